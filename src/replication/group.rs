@@ -166,11 +166,11 @@ impl Group {
             self.core.check_readable().await?;
         } else if !self.core.has_data() {
             // Boxed, here and below, because few reads need it, and it would make the futures of all reads larger.
-            Box::pin(self.await_applied(1, self.leader_until(deadline))).await.map_err(|_| self.core.no_data())?;
+            Box::pin(self.core.await_applied(1, self.leader_until(deadline))).await.map_err(|_| self.core.no_data())?;
         }
         let view = self.core.store.view();
         let view = match want.min_revision {
-            Some(least) if view.revision() < least => Box::pin(self.await_revision(least, deadline)).await?,
+            Some(least) if view.revision() < least => Box::pin(self.core.await_revision(least, deadline)).await?,
             _ => view,
         };
         view.seen_by(by)
@@ -262,30 +262,6 @@ impl Group {
             return Ok(());
         }
         Box::pin(self.await_read_index(index, until, deadline)).await
-    }
-
-    pub(super) async fn await_applied(&self, index: u64, until: Instant) -> Result<(), ReadIndexError> {
-        let mut applied = self.core.applied.clone();
-        match timeout_at(until, applied.wait_for(|applied| *applied >= index)).await {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) => Err(ReadIndexError::shutting_down()),
-            Err(_) => Err(ReadIndexError::Late),
-        }
-    }
-
-    async fn await_revision(&self, least: u64, deadline: Instant) -> Result<View, Failure> {
-        let mut applied = self.core.applied.clone();
-        loop {
-            applied.mark_unchanged();
-            let view = self.core.store.view();
-            if view.revision() >= least {
-                return Ok(view);
-            }
-            if !matches!(timeout_at(deadline, applied.changed()).await, Ok(Ok(()))) {
-                let message = format!("node {} has not reached revision {least} in time", self.core.id);
-                return Err(Failure::new(Code::Timeout, message));
-            }
-        }
     }
 
     /// Updates the metrics that are only computed on request.

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use tokio::time::Instant;
 
 use super::call::{
-    Adopt, AskNodes, Borrow, Call, Confirm, CountRestored, Define, Describe, Described, Fetch, FinishUpgrade,
-    FollowMain, GetProgress, GetUpgrade, Hold, Introduce, Introduction, MoveNames, NextChunk, Poll, Pull, Raise,
-    ReadPiece, Rejoin, Renew, Report, Summarize, Summary, Verify, encode_reply, serve,
+    Adopt, AskNodes, AwaitLeases, Borrow, Call, Confirm, CountRestored, Define, Describe, Described, Fetch,
+    FinishUpgrade, FollowMain, GetProgress, GetUpgrade, Hold, Introduce, Introduction, MoveNames, NextChunk, Poll,
+    Pull, Raise, ReadPiece, Rejoin, Renew, Report, Summarize, Summary, Verify, encode_reply, serve,
 };
 use super::catalog_ids::Trailing;
 use super::link::{PING, Pong, lock};
@@ -46,6 +47,7 @@ impl Shards {
             Introduce::NAME => serve(body, |Introduce {}| self.introduce()).await,
             Poll::NAME => serve(body, |poll| self.report(poll, deadline)).await,
             Adopt::NAME => serve(body, |Adopt { shard, offer }| self.adopt(shard, offer, deadline)).await,
+            AwaitLeases::NAME => serve(body, |AwaitLeases {}| group.await_access_leases().map(Ok)).await,
             Fetch::NAME => serve(body, |call| self.answer_fetch(call, deadline)).await,
             ExchangeSyncPoints::NAME => {
                 serve(body, |ExchangeSyncPoints { recorded }| self.answer_sync(recorded, deadline)).await

@@ -46,6 +46,8 @@ calls! {
     pub(crate) Poll = "poll" { highest: u64, lists_vacant: bool } -> Report;
     /// Makes a shard adopt a catalog, unless it has that version or a later one.
     pub(crate) Adopt = "adopt" { shard: ShardId, offer: CatalogOffer } -> ();
+    /// Waits until no node of a shard trusts rights from before its catalog. Since protocol 7.
+    pub(crate) AwaitLeases = "await-leases" {} -> ();
     /// Asks main for its catalog, if that is newer.
     pub(crate) Fetch = "fetch" { known: u64, known_id: Trailing<u64> } -> Option<CatalogOffer>;
     /// Makes a shard skip to a revision unless it is there; it replies with its revision, as of a default read.

@@ -7,13 +7,14 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::time::{Instant, timeout_at};
 
-use super::call::{Adopt, Fetch, Raise};
+use super::call::{Adopt, AwaitLeases, Fetch, Raise};
 use super::catalog_ids::{CatalogOffer, CatalogStamp, Trailing};
 use super::link::lock;
 use super::node::{Shards, late, no_shard};
 use super::rollback::has_missed_move;
 use ddb_model::{Code, FOURTH_EDITION, Failure, MAIN, ShardId, ShardStep};
 use ddb_mutants::{Mutant, on};
+use ddb_replication::Group;
 use ddb_store::View;
 
 /// How often an adoption is tried while others come in between.
@@ -130,6 +131,18 @@ impl Shards {
     pub async fn publish(&self, deadline: Instant) -> Result<(), Failure> {
         let Some(local) = self.read(deadline).await?.shard().cloned() else { return Ok(()) };
         self.publish_to(local.map.active().collect::<Vec<_>>(), deadline).await
+    }
+
+    /// As `publish`, and also waits for the leases that nodes have on the rights of before.
+    pub(super) async fn publish_revocation(&self, deadline: Instant) -> Result<(), Failure> {
+        self.publish(deadline).await?;
+        let (local, expiry) = (self.required()?, Instant::now() + Group::ACCESS_LEASE_EXPIRY);
+        let others = local.map.active().filter(|shard| *shard != MAIN);
+        let calls: Vec<_> = others.map(|shard| self.call(shard, &AwaitLeases {}, expiry)).collect();
+        if join_all(calls).await.iter().any(Result::is_err) {
+            tokio::time::sleep_until(expiry).await;
+        }
+        Ok(())
     }
 
     /// Makes these shards adopt this node's catalog, in main.

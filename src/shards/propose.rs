@@ -127,7 +127,7 @@ impl Shards {
             Err(failure) if failure.retryable || failure.fate == WriteOutcome::Unknown => {}
             Err(_) if revokes && on(Mutant::RevokeRetryAtOnce) => {}
             // A refusal may be that of a retry, after an attempt that has not reached all shards.
-            _ if revokes => self.publish(deadline).await.map_err(|failure| {
+            _ if revokes => self.publish_revocation(deadline).await.map_err(|failure| {
                 let message = format!("the change has not reached all shards: {}", failure.message);
                 Failure::new(Code::Timeout, message).hint("it arrives there once that shard is back").unknown()
             })?,

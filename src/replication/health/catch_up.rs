@@ -56,7 +56,7 @@ impl Group {
 
     /// Whether it promptly applies the log up to `index`, which the leader has just confirmed.
     pub(super) async fn catches_up_to(&self, index: u64) -> bool {
-        let applied = self.await_applied(index, Instant::now() + CATCH_UP_TIMEOUT).await;
+        let applied = self.core.await_applied(index, Instant::now() + CATCH_UP_TIMEOUT).await;
         applied.map(|()| self.catch_up(|state| state.in_step = Some(Instant::now()))).is_ok()
     }
 

@@ -32,11 +32,6 @@ pub(crate) fn is_lock_holder() -> bool {
     current_writer() == Some(Writer::LockHolder)
 }
 
-/// Until when the writes of the current task wait for an open transaction.
-pub(crate) fn busy_deadline(deadline: Instant) -> Instant {
-    if let Some(Writer::BusyDeadline(busy)) = current_writer() { deadline.min(busy) } else { deadline }
-}
-
 /// What a holder asks of a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum HoldStep {

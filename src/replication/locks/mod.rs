@@ -9,8 +9,8 @@ mod write_lock;
 pub use write_gate::HoldScope;
 pub use write_lock::WriteLock;
 
-pub(crate) use hold_writes::{HoldStep, busy_deadline, is_holder, is_lock_holder};
-pub(crate) use write_gate::{LockRequest, LockState, WriteGate};
+pub(crate) use hold_writes::{HoldStep, is_holder, is_lock_holder};
+pub(crate) use write_gate::{LockRequest, LockState, WriteGate, busy_deadline};
 pub(crate) use write_lock::LockClient;
 
 #[cfg(test)]

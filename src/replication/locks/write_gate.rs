@@ -43,6 +43,11 @@ pub(super) fn current_writer() -> Option<Writer> {
     WRITER.try_with(|writer| *writer).ok()
 }
 
+/// Until when the writes of the current task wait for an open transaction.
+pub(crate) fn busy_deadline(deadline: Instant) -> Instant {
+    if let Some(Writer::BusyDeadline(busy)) = current_writer() { deadline.min(busy) } else { deadline }
+}
+
 /// The writes that are held back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HoldScope {
@@ -308,10 +313,7 @@ impl WriteGate {
                 queue.in_flight.insert(position, scope);
                 return Ok(WritePermit { gate: self, position, is_in_doubt: false });
             }
-            let deadline = match writer {
-                Some(Writer::BusyDeadline(busy)) if queue.is_locked(&scope) => deadline.min(busy),
-                _ => deadline,
-            };
+            let deadline = if queue.is_locked(&scope) { busy_deadline(deadline) } else { deadline };
             queue.waiting.insert(position, (scope, writer));
             (position, deadline)
         };

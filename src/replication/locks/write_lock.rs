@@ -196,8 +196,7 @@ impl WriteLock {
         let peers = core.gates_in_order().into_iter().filter(|disk| *disk != core.disk());
         let mut revisions = peers.map(|disk| drained.get(&disk).copied()).chain([core.drained_revision()]);
         let Some(revision) = revisions.try_fold(0, |highest, own| Some(own?.max(highest))) else { return false };
-        let (mut applied, deadline) = (core.applied.clone(), Instant::now() + INTERVAL);
-        matches!(timeout_at(deadline, applied.wait_for(|_| core.store.view().revision() >= revision)).await, Ok(Ok(_)))
+        core.await_revision(revision, Instant::now() + INTERVAL).await.is_ok()
     }
 
     /// Runs the commit, whose write passes the lock.

@@ -1,7 +1,7 @@
 //! A lease on the access control, so that the statements of an open transaction need not ask the quorum for their rights.
 //!
 //! A node has the lease for a moment after it began a linearizable read. In return, a revocation is acknowledged only once
-//! all members have applied it, or all leases from before it have expired. Only shard 0, where access changes, has leases.
+//! all members have applied it, or all leases from before it have expired. With shards, that holds in each.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use crate::group::{Group, ReadWant};
 use crate::group_state::GroupState;
 use crate::peer::{Request, Response};
-use ddb_model::{FIFTH_EDITION, Failure, MAIN, Requester};
+use ddb_model::{FIFTH_EDITION, Failure, Requester};
 use ddb_mutants::{Mutant, on};
 use ddb_store::View;
 
@@ -38,6 +38,10 @@ impl AccessLease {
 }
 
 impl Group {
+    /// After this long, all leases have expired.
+    #[doc(hidden)]
+    pub const ACCESS_LEASE_EXPIRY: Duration = EXPIRY;
+
     /// Whether this node knows all revocations that were acknowledged.
     #[doc(hidden)]
     pub fn has_access_lease(&self) -> bool {
@@ -52,7 +56,7 @@ impl Group {
     pub async fn read_with_lease(&self, by: &Requester, deadline: Instant) -> Result<View, Failure> {
         let began = (Instant::now(), self.now_ms());
         let view = self.read(by, ReadWant::default(), deadline).await?;
-        if view.edition() >= FIFTH_EDITION && self.config().shard == MAIN {
+        if view.edition() >= FIFTH_EDITION {
             let mut state = self.core.access_lease.state();
             state.began = state.began.max(Some(began));
         }
@@ -60,7 +64,8 @@ impl Group {
     }
 
     /// Waits until no node has a lease without the writes that are committed now.
-    pub(crate) async fn await_access_leases(&self) {
+    #[doc(hidden)]
+    pub async fn await_access_leases(&self) {
         let expiry = Instant::now() + EXPIRY;
         if !on(Mutant::LeaseNotAwaited) && timeout_at(expiry, self.are_leases_current(expiry)).await != Ok(true) {
             sleep_until(expiry).await;
@@ -104,7 +109,6 @@ impl GroupState {
 
     /// Answers `Request::AwaitApplied`.
     pub(crate) async fn applies_in_time(&self, index: u64) -> bool {
-        let mut applied = self.applied.clone();
-        matches!(timeout_at(Instant::now() + EXPIRY, applied.wait_for(|applied| *applied >= index)).await, Ok(Ok(_)))
+        self.await_applied(index, Instant::now() + EXPIRY).await.is_ok()
     }
 }

@@ -1,6 +1,7 @@
 //! Linearizable reads: the `barrier` shares one `read_index` round among all waiting reads.
 
 mod access_lease;
+mod await_applied;
 mod barrier;
 pub mod blocking;
 mod overlap;

@@ -70,7 +70,7 @@ impl Group {
     ) -> Result<(), ReadIndexError> {
         let mut was_busy = self.is_applying_large();
         loop {
-            match self.await_applied(index, until).await {
+            match self.core.await_applied(index, until).await {
                 Err(ReadIndexError::Late) => {}
                 result => return result,
             }

@@ -7,10 +7,13 @@ use tokio::time::Instant;
 
 use super::connection::Connection;
 use super::execute::DriverQuery;
+use crate::request::Destination;
+use crate::routing::Target;
+use crate::session::Session;
 use crate::sql::TextHash;
-use crate::transactions::COMMIT_MARGIN;
-use ddb_model::{Code, FOURTH_EDITION, Failure, SqlResult, Value, WriteOutcome};
-use ddb_sql::{DriverStatement, Statements, in_sqlite_words};
+use crate::transactions::{COMMIT_MARGIN, Committed};
+use ddb_model::{Code, FOURTH_EDITION, Failure, SqlQuery, SqlResult, Value, WriteOutcome};
+use ddb_sql::{DriverStatement, Reservation, Statements, TableReferences, in_sqlite_words};
 
 /// Other requests get a turn after this many statements are parsed.
 const STATEMENTS_PER_TURN: usize = 32;
@@ -24,6 +27,23 @@ pub struct BatchResult {
     pub rows_read: u64,
     /// `last_insert_rowid()` after it.
     pub last_insert_rowid: Option<i64>,
+    /// Counts the rows of all results until the last is dropped.
+    pub memory: Option<Reservation>,
+}
+
+impl Session {
+    /// The session for a batch whose tables are wholly in this node's shard.
+    async fn routed_here(&self, queries: &[SqlQuery], deadline: Instant) -> Option<Session> {
+        let mut all = TableReferences::default();
+        (all.writes, all.statements) = (true, queries.len() + 1);
+        for query in queries {
+            let references = TableReferences::of(&query.text).ok().filter(|references| !references.reads_catalog)?;
+            all.tables.extend(references.tables.iter().cloned());
+        }
+        let session = self.routed(&Target::Sql(Arc::new(all), Vec::new(), None), None, deadline).await.ok()?;
+        (matches!(session.route.destination, Destination::Local) && session.route.hashed_over.is_none())
+            .then_some(session)
+    }
 }
 
 impl Connection {
@@ -36,7 +56,7 @@ impl Connection {
     ) -> Option<Result<Vec<BatchResult>, Failure>> {
         let (session, mut parsed, mut bound, mut parts) =
             (self.session.for_statement(), Vec::new(), Vec::new(), Vec::new());
-        if session.needs_route() || session.is_on_trial() || session.group().local().edition() < FOURTH_EDITION {
+        if session.is_on_trial() || session.group().local().edition() < FOURTH_EDITION {
             return None;
         }
         for DriverQuery { text, listed, named } in queries {
@@ -52,23 +72,26 @@ impl Connection {
         let batch = Arc::new(
             Statements::batch(parts, self.baton.context).filter(|batch| !session.is_contended_follower(batch))?,
         );
+        let session =
+            if session.needs_route() { Box::pin(session.routed_here(&bound, self.deadline())).await? } else { session };
         self.confirmed = None;
         let busy_deadline = Instant::now() + self.baton.context.busy_timeout();
         let has_waited = |code| {
             code == Code::Timeout
                 || matches!(code, Code::NoLeader | Code::Conflict) && Instant::now() + COMMIT_MARGIN >= busy_deadline
         };
-        let result = match session.commit_batch(&batch, TextHash::of_batch(&bound), self.deadline()).await {
-            Err(failure) if failure.fate == WriteOutcome::NotApplied && !has_waited(failure.code) => {
-                return None;
-            }
-            result => result,
-        };
+        let result =
+            match session.commit_batch(&batch, TextHash::of_batch(&bound), busy_deadline, self.deadline()).await {
+                Err(failure) if failure.fate == WriteOutcome::NotApplied && !has_waited(failure.code) => {
+                    return None;
+                }
+                result => result,
+            };
         session.audit_statements(&batch, result.is_ok());
         session.finish_statement(result.as_ref().map(|committed| Some(committed.revision)), status);
         self.end_transaction();
         Some(match result {
-            Ok(committed) => Ok(self.batch_results(&batch, &parsed, committed.results)),
+            Ok(committed) => Ok(self.batch_results(&batch, &parsed, committed)),
             Err(failure) => Err(in_sqlite_words(failure, None)),
         })
     }
@@ -77,17 +100,21 @@ impl Connection {
         &mut self,
         batch: &Statements,
         parsed: &[Arc<DriverStatement>],
-        results: Vec<SqlResult>,
+        committed: Committed,
     ) -> Vec<BatchResult> {
-        let mut results = results.into_iter();
+        let mut results = committed.results.into_iter();
         let next = |statement: &Arc<DriverStatement>| {
             let pair: Vec<SqlResult> = results.by_ref().take(2).collect();
             let counts = pair.last().and_then(|counts| counts.rows.first()?.last());
             let rows_read = if let Some(Value::Int(rows)) = counts { rows.unsigned_abs() } else { 0 };
             let mut result = self.record_write(batch, pair);
             statement.restore_names(&mut result.columns);
-            BatchResult { result, rows_read, last_insert_rowid: self.last_insert_rowid() }
+            BatchResult { result, rows_read, last_insert_rowid: self.last_insert_rowid(), memory: None }
         };
-        parsed.iter().map(next).collect()
+        let mut all: Vec<BatchResult> = parsed.iter().map(next).collect();
+        if let Some(last) = all.last_mut() {
+            last.memory = committed.memory;
+        }
+        all
     }
 }

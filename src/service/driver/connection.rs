@@ -49,6 +49,7 @@ pub struct Connection {
     stored: StoredSql,
     changes: StoredSql,
     room: usize,
+    _pin: Option<Arc<()>>,
     slot: Option<OwnedSemaphorePermit>,
     response: Option<(ReservedMemory, usize)>,
 }
@@ -97,6 +98,7 @@ impl Session {
             begins_immediately,
             trace,
             settled: None,
+            _pin: baton.stream.and_then(|stream| self.service.streams.pin(stream.id)),
             confirmed: None,
             stored,
             changes,

@@ -172,6 +172,7 @@ impl Connection {
                     self.send(session, Request::KeepAlive).await?;
                 }
                 if (setting, value) == (Setting::SqliteTypes, Some(TableKind::Exact as u32))
+                    && session.group().local().edition() < FIFTH_EDITION
                     && session.read_latest(self.deadline()).await?.edition() < FIFTH_EDITION
                 {
                     return Err(

@@ -56,6 +56,8 @@ struct Stream {
     user: Option<String>,
     nonce: u128,
     last_request: Instant,
+    /// Shared with the request that uses it on this node, which may be waiting for the lock.
+    in_use: Arc<()>,
     /// Each text with its share of the node's bytes.
     stored: BTreeMap<i32, (Arc<str>, OwnedSemaphorePermit)>,
     _slot: OwnedSemaphorePermit,
@@ -99,7 +101,7 @@ impl OpenStreams {
             key: *id,
             user: stream.user.as_deref(),
             share: share(stream),
-            idle: Some(stream.last_request.elapsed()),
+            idle: (Arc::strong_count(&stream.in_use) == 1).then(|| stream.last_request.elapsed()),
         });
         self.evictions.choose("streams", user, occupants).is_some_and(|id| streams.remove(&id).is_some())
     }
@@ -115,6 +117,11 @@ impl OpenStreams {
         let was_full = is_full();
         while is_full() && self.evict(user().as_deref(), Stream::bytes) {}
         was_full && !is_full()
+    }
+
+    /// Keeps a stream from being evicted until the result is dropped.
+    pub(crate) fn pin(&self, id: u64) -> Option<Arc<()>> {
+        Some(lock(&self.streams).get(&id)?.in_use.clone())
     }
 
     pub(crate) fn was_used_within(&self, time: Duration) -> bool {
@@ -133,8 +140,18 @@ impl OpenStreams {
         (owner, user): (Actor, Option<String>),
         _slot: OwnedSemaphorePermit,
     ) {
-        lock(&self.streams)
-            .insert(id, Stream { owner, user, nonce, last_request: Instant::now(), stored: BTreeMap::new(), _slot });
+        lock(&self.streams).insert(
+            id,
+            Stream {
+                owner,
+                user,
+                nonce,
+                last_request: Instant::now(),
+                in_use: Arc::default(),
+                stored: BTreeMap::new(),
+                _slot,
+            },
+        );
     }
 
     pub(crate) fn serve(&self, (id, nonce): (u64, u128), actor: &Actor, request: StreamRequest) -> StreamReply {

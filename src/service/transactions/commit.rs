@@ -20,7 +20,7 @@ pub struct Committed {
     pub results: Vec<SqlResult>,
     /// Warnings about the statements and their writes.
     pub warnings: Vec<String>,
-    memory: Option<Reservation>,
+    pub(crate) memory: Option<Reservation>,
 }
 
 /// A transaction whose statements have all run.

@@ -21,7 +21,7 @@ use crate::request::{RequestOptions, history_lost};
 use crate::routing::{Dispatch, Target};
 use crate::session::Session;
 use crate::sql::{Behavior, TextHash};
-use ddb_model::{Code, Detail, Failure, IdempotencyKey, Principal, Reason, SqlQuery, THIRD_EDITION, WriteOutcome};
+use ddb_model::{Code, Detail, Failure, IdempotencyKey, Reason, SqlQuery, THIRD_EDITION, WriteOutcome};
 use ddb_protocol::sql_key;
 use ddb_replication::{Group, HoldScope};
 use ddb_sql::Statements;
@@ -144,9 +144,8 @@ impl Session {
         if statements.declare() {
             Box::pin(self.await_initial_edition(deadline)).await?;
         }
-        let principal = self.group().access().principal(&self.requester.actor);
-        let user = principal.as_ref().and_then(Principal::user);
-        let key = options.key.map(|key| sql_key(key.as_bytes(), query, user)).transpose()?;
+        let user = || self.service.user_of(&self.requester.actor);
+        let key = options.key.map(|key| sql_key(key.as_bytes(), query, user().as_deref())).transpose()?;
         let busy_deadline = statements.context.is_driver.then(|| Instant::now() + statements.context.busy_timeout());
         let runs = Runs { text: self.pipelined_text(query, statements, options), busy_deadline, ..Runs::default() };
         let run = self.run_until_committed(statements, key.as_ref(), runs, options);
@@ -187,9 +186,9 @@ impl Session {
         &self,
         batch: &Arc<Statements>,
         text: Option<TextHash>,
+        busy_deadline: Instant,
         deadline: Instant,
     ) -> Result<Committed, Failure> {
-        let busy_deadline = Instant::now() + batch.context.busy_timeout();
         let runs =
             Runs { text, max_conflicts: Some(PIPELINED_RUNS), busy_deadline: Some(busy_deadline), ..Runs::default() };
         let options = RequestOptions { deadline, ..RequestOptions::new(Duration::ZERO) };

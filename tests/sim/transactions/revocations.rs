@@ -6,11 +6,11 @@ use rand::{Rng as _, SeedableRng as _};
 use serde_json::json;
 
 use super::failures::require_logins;
-use super::scenario::{Cluster, pass, scenario};
+use super::scenario::{Cluster, pass, run_in, scenario};
 use crate::http::log_out;
 use crate::workload::hrana::Stream;
 use crate::workload::{Request, Transport as _};
-use crate::world::name;
+use crate::world::{address, name};
 
 fn each_link(node: u64, act: fn(String, String)) {
     (1..=3).filter(|other| *other != node).for_each(|other| act(name(node), name(other)));
@@ -63,5 +63,39 @@ fn grant_holds_on_a_node_that_has_not_applied_it() {
         };
         assert_eq!(futures::future::join(reader.run("SELECT count(*) FROM b"), heal).await.0, json!([[2]]));
         log_out();
+    });
+}
+
+#[test]
+fn turning_logins_on_holds_behind_a_partition() {
+    scenario(async |cluster| {
+        let mut reader = cluster.open(2, "BEGIN; SELECT * FROM b; PRAGMA busy_timeout = 0").await;
+        reader.node = Some(2);
+        each_link(2, turmoil::hold);
+        require_logins(cluster).await;
+        log_out();
+        assert!(reader.execute("SELECT * FROM b").await.is_err(), "{}", reader.report("a read needed no login"));
+        each_link(2, turmoil::release);
+    });
+}
+
+#[test]
+fn revocation_waits_for_leases_in_other_shards() {
+    let links = |act: fn(String, String)| (1..6).for_each(|other| act(name(6), name(other)));
+    crate::scene::play(6, |scene| {
+        scene.shared.shard_size.set(Some(3));
+        crate::shards::succeed(scene, 1, "POST", "/v1/shards", json!({"id": 1, "address": address(4)}));
+        run_in(scene, async move |cluster| {
+            super::shards::move_table(cluster, "b", 1).await;
+            let mut reader = Stream::new(cluster, 0);
+            (reader.token, reader.node) = (Some(require_logins(cluster).await), Some(6));
+            reader.run("BEGIN; SELECT * FROM b; PRAGMA busy_timeout = 0").await;
+            links(turmoil::hold);
+            reader.run("SELECT * FROM b").await;
+            change(cluster, 1, "revoke").await;
+            assert!(reader.execute("SELECT * FROM b").await.is_err(), "{}", reader.report("a revoked right was used"));
+            links(turmoil::release);
+            log_out();
+        });
     });
 }

@@ -11,7 +11,7 @@ use crate::workload::hrana::{BUSY, Ending, LOST};
 
 const CROSS_SHARD: &str = "CROSS_SHARD";
 
-async fn move_table(cluster: &Cluster, table: &str, shard: u64) {
+pub(super) async fn move_table(cluster: &Cluster, table: &str, shard: u64) {
     cluster.succeed("POST", "/v1/move?yes=true&timeout=30s", json!({"tables": [table], "shards": [shard]})).await;
 }
 
@@ -95,5 +95,26 @@ fn a_move_loses_open_transactions_and_no_commit() {
         move_table(cluster, "a", 2).await;
         holder.assert_fails("COMMIT", LOST).await;
         assert_eq!([sum(cluster, "a").await, sum(cluster, "b").await], [2, 2]);
+    });
+}
+
+#[test]
+fn batch_in_its_own_shard_needs_no_lock() {
+    sharded_scenario(async |cluster| {
+        cluster.write("CREATE TABLE c (id INTEGER PRIMARY KEY, n INT)").await;
+        move_table(cluster, "c", 1).await;
+        let batch = |second: &str| ["BEGIN IMMEDIATE", "UPDATE b SET n = n + 1", second, "COMMIT"].map(String::from);
+        let mut holder = cluster.open(2, "BEGIN IMMEDIATE; DELETE FROM c").await;
+        let mut client = cluster.open(2, "PRAGMA busy_timeout = 0").await;
+        client.node = Some(2);
+        client.batch(&batch("SELECT * FROM b")).await.unwrap();
+        holder.run("COMMIT").await;
+        for node in 1..=3 {
+            let mut client = cluster.open(node, "SELECT 1").await;
+            client.node = Some(node);
+            client.batch(&batch("INSERT INTO c (n) VALUES (1)")).await.unwrap();
+            assert_eq!(client.batch(&batch("SELECT * FROM a")).await.unwrap_err().code, CROSS_SHARD);
+        }
+        assert_eq!([sum(cluster, "b").await, sum(cluster, "c").await], [8, 3]);
     });
 }

@@ -97,7 +97,7 @@ impl Runner {
         number: Option<usize>,
     ) -> Option<Result<(), Failure>> {
         let result = match batch.scripted.pop_front() {
-            Some(Ok(BatchResult { result, rows_read, last_insert_rowid })) => {
+            Some(Ok(BatchResult { result, rows_read, last_insert_rowid, memory: _memory })) => {
                 let (format, rows_written) =
                     (RowFormat { step: number, wants_rows: step.statement.wants_rows }, result.changed.unwrap_or(0));
                 let written = self.write_rows(format, result, true).await;

@@ -6,7 +6,7 @@ use super::messages::{
     CallTransaction, CommitReport, Executed, Reply, Request, TransactionId, outcome_unknown, wrong_state,
 };
 use super::open_transactions::{OpenTransaction, busy, lock, lost};
-use super::statement::{Placed, Turn};
+use super::statement::{LeaseUse, Placed, Turn};
 use crate::request::Route;
 use crate::session::Session;
 use crate::transactions::fenced_commit::with_leader;
@@ -100,7 +100,7 @@ impl Session {
             context,
             busy_deadline,
             deadline,
-            trusts_lease: true,
+            lease: LeaseUse::Allowed,
         };
         let reply = match relay() {
             Some(node) if !matches!(request, Request::Set(..)) => Box::pin(turn.relay(node, request)).await,

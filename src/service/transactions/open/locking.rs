@@ -9,12 +9,12 @@ use futures::future::join;
 use tokio::time::Instant;
 
 use super::open_transactions::{OpenTransaction, busy, lock, lost};
-use super::statement::Turn;
+use super::statement::{LeaseUse, Turn};
 use crate::request::{Route, read_error};
 use crate::routing::expand_views;
 use crate::session::Session;
 use crate::transactions::fenced_commit::with_leader;
-use ddb_model::{AuthMode, Code, Failure, Need, TableRight, TransactionMode, check_table_name};
+use ddb_model::{AuthMode, Code, FIFTH_EDITION, Failure, Need, TableRight, TransactionMode, check_table_name};
 use ddb_protocol::LockStatus;
 use ddb_replication::WriteLock;
 use ddb_sql::{SqlError, Statements, TableReferences};
@@ -210,8 +210,14 @@ impl Turn<'_> {
         let Turn { session, deadline, busy_deadline, .. } = *self;
         let group = session.group();
         let read = || with_leader(busy_deadline, move || group.read_with_lease(&session.requester, deadline));
-        let lacks_rights = group.auth_mode() == AuthMode::On && !(self.trusts_lease && group.has_access_lease());
+        // Without logins, the lease says that they are still off. Earlier editions have none.
+        let has_lease = self.lease != LeaseUse::Refused && group.has_access_lease();
+        let lacks_rights =
+            !has_lease && (group.auth_mode() == AuthMode::On || group.local().edition() >= FIFTH_EDITION);
         let needs_quorum = uses_tables && (self.open.draft.is_none() || lacks_rights);
+        if has_lease && !needs_quorum {
+            self.lease = LeaseUse::Used;
+        }
         let has_locked = match (locks, needs_quorum) {
             (false, true) => return read().await,
             (true, true) => {

@@ -36,7 +36,15 @@ pub(super) struct Turn<'a> {
     pub(super) busy_deadline: Instant,
     pub(super) deadline: Instant,
     /// Whether the node's own rights suffice while it has the access lease. They may lack a new grant.
-    pub(super) trusts_lease: bool,
+    pub(super) lease: LeaseUse,
+}
+
+/// Whether a request relies on its node's access lease.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum LeaseUse {
+    Allowed,
+    Used,
+    Refused,
 }
 
 pub(super) enum Placed {
@@ -77,7 +85,9 @@ impl Turn<'_> {
             let view = draft.view();
             references.tables.retain(|name| !view.named_ignoring_case(name).iter().any(|table| table.is_temporary()));
         }
-        self.trusts_lease &= !references.reads_catalog;
+        if references.reads_catalog && self.session.group().access().is_on() {
+            self.lease = LeaseUse::Refused;
+        }
         let is_first = self.open.draft.is_none();
         loop {
             self.check_not_moved(&self.session.group().local(), &self.open.tables)?;
@@ -107,7 +117,7 @@ impl Turn<'_> {
                 Some(Detail::Refusal(Reason::OtherShard { shard })) => {
                     return self.elsewhere(ShardId::try_from(*shard).unwrap_or(0));
                 }
-                _ if failure.code == Code::Forbidden && std::mem::take(&mut self.trusts_lease) => {}
+                _ if failure.code == Code::Forbidden && self.lease == LeaseUse::Used => self.lease = LeaseUse::Refused,
                 _ if is_misplaced && Box::pin(self.session.is_outdated(&route, failure, self.busy_deadline)).await => {}
                 _ => return result.map(Placed::Here),
             }
