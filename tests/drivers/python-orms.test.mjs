@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { Cluster } from './cluster.mjs';
-import { dialectUrl, DJANGO, install, PYTEST, ROOT, SQLALCHEMY, startProject } from './python.mjs';
+import { dialectUrl, DJANGO, install, login, PYTEST, ROOT, SQLALCHEMY, startProject } from './python.mjs';
 
 const libsql = ['sqlalchemy-libsql==0.2.0', 'libsql-experimental==0.0.55'];
 const python = install('python-orms', [...SQLALCHEMY, ...libsql, DJANGO, PYTEST, 'pandas==3.1.2']);
@@ -80,10 +80,9 @@ test('URLs, errors and lost connections of ddb-backends', options, async (t) => 
 test('the examples of docs/python.md, with TLS and a token', options, async (t) => {
   const cluster = await Cluster.start({ scheme: 'https' });
   t.after(() => cluster.stop());
-  await cluster.ddb('user', 'create', 'shop', 'schema', '--no-password');
-  const token = await cluster.ddb('token', 'create', 'web', 'schema', '--user', 'shop');
-  const env = { DDB_TOKEN: token, SSL_CERT_FILE: join(cluster.directory, 'cluster.crt') };
-  const manual = readFileSync(join(ROOT, 'docs/python.md'), 'utf8').replaceAll('db1:8080', new URL(cluster.urls[1]).host);
+  const { DDB_TOKEN, CA_FILE } = await login(cluster);
+  const env = { DDB_TOKEN, SSL_CERT_FILE: CA_FILE };
+  const manual = readFileSync(join(ROOT, 'docs/python.md'), 'utf8').replace(/db(\d):8080/g, (_, id) => new URL(cluster.urls[id - 1]).host);
   const blocks = [...manual.matchAll(/^```python\n(.*?)^```$/gms)].map((block) => block[1]);
   assert.equal(blocks.length, 5);
   const [engine, pandas, alembic, libsqlEngine, settings] = blocks;

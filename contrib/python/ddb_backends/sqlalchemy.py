@@ -10,7 +10,9 @@ from sqlalchemy.util import asbool
 
 from . import dbapi
 
-URL_FORMAT = "sqlite+ddb://[:TOKEN@]HOST[:PORT][?secure=true&timeout=SECONDS]"
+URL_FORMAT = (
+    "sqlite+ddb://[:TOKEN@]HOST[:PORT][?host=HOST:PORT&secure=true&ca_file=PATH&timeout=SECONDS&node_timeout=SECONDS]"
+)
 
 
 class DdbDialect(SQLiteDialect_pysqlite):
@@ -29,15 +31,22 @@ class DdbDialect(SQLiteDialect_pysqlite):
         if not url.host or url.username or url.database:
             raise ArgumentError(f"invalid URL: expected {URL_FORMAT}")
         options = {name: values[-1] for name, values in url.normalized_query.items()}
+        options.pop("host", None)
+        arguments: dict[str, Any] = {"auth_token": url.password}
         try:
             scheme = "https" if asbool(options.pop("secure", False)) else "http"
-            timeout = float(options.pop("timeout")) if "timeout" in options else None
+            for name, convert in ("ca_file", str), ("timeout", float), ("node_timeout", float):
+                if name in options:
+                    arguments[name] = convert(options.pop(name))
         except ValueError as error:
             raise ArgumentError(f"invalid URL option: {error}") from None
         if options:
             raise ArgumentError(f'unrecognized URL option "{min(options)}": expected {URL_FORMAT}')
-        address = URL.create(scheme, host=url.host, port=url.port)
-        return [str(address)], {"auth_token": url.password, "timeout": timeout}
+        if "ca_file" in arguments and scheme == "http":
+            raise ArgumentError('the URL option "ca_file" needs secure=true')
+        addresses = [str(URL.create(scheme, host=url.host, port=url.port))]
+        addresses += (f"{scheme}://{host}" for host in url.normalized_query.get("host", ()))
+        return [",".join(addresses)], arguments
 
     def on_connect(self) -> None:  # type: ignore[override]
         """Omits the Python functions that the base class registers."""

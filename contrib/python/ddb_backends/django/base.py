@@ -1,71 +1,23 @@
 """Django's SQLite back end, with a connection to ddb in place of a file."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
-import turso_serverless
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError
 from django.db import IntegrityError
 from django.db.backends.base.client import BaseDatabaseClient
-from django.db.backends.sqlite3 import base, features, operations
+from django.db.backends.sqlite3 import base
 from django.utils.asyncio import async_unsafe
 
 from .. import dbapi
 from .creation import DatabaseCreation
+from .cursor import Cursor
+from .features import DatabaseFeatures
+from .operations import DatabaseOperations
 
-Parameters = Sequence[Any] | Mapping[str, Any]
-OPTIONS = {"init_command", "timeout", "transaction_mode"}
-
-
-def _convert_placeholders(sql: str, parameters: Parameters) -> str:
-    names = list(parameters) if isinstance(parameters, Mapping) else None
-    return str(base.SQLiteCursorWrapper.convert_query(None, sql, param_names=names))
-
-
-class Cursor(turso_serverless.Cursor):
-    """Accepts Django's placeholders, `%s` and `%(name)s`."""
-
-    def execute(self, sql: str, parameters: Parameters | None = None) -> turso_serverless.Cursor:
-        if parameters is None:
-            return super().execute(sql)
-        return super().execute(_convert_placeholders(sql, parameters), parameters)
-
-    def executemany(self, sql: str, seq_of_parameters: Iterable[Parameters]) -> turso_serverless.Cursor:
-        rows = list(seq_of_parameters)
-        return super().executemany(_convert_placeholders(sql, rows[0] if rows else ()), rows)
-
-
-class DatabaseFeatures(features.DatabaseFeatures):
-    can_alter_table_drop_column = True
-    can_clone_databases = False
-    can_return_columns_from_insert = True
-    supports_json_field = True
-    test_db_allows_multiple_connections = True
-
-
-class DatabaseOperations(operations.DatabaseOperations):
-    def max_name_length(self) -> int:
-        """ddb's limit for table names, less the prefix of a migration's copy."""
-        return 63 - len("new__")
-
-    def _quote_params_for_last_executed_query(self, params: Sequence[object]) -> tuple[str, ...]:
-        """Quotes parameters for the debug log, without the base class's extra query."""
-        return tuple(map(self.connection.schema_editor().quote_value, params))
-
-    def _references_graph(self, table_name: str) -> list[str]:
-        """The table and all that refer to it, directly or not. The base class needs REGEXP for this."""
-        sql = """
-            WITH RECURSIVE referrers (name) AS (
-                VALUES (%s)
-                UNION
-                SELECT child.name FROM referrers, sqlite_master child, pragma_foreign_key_list(child.name) fk
-                WHERE child.type = 'table' AND fk."table" = referrers.name COLLATE NOCASE
-            )
-            SELECT name FROM referrers
-        """
-        with self.connection.cursor() as cursor:
-            return [name for (name,) in cursor.execute(sql, [table_name])]
+CONNECT_OPTIONS = {"ca_file", "node_timeout", "timeout"}
+OPTIONS = {"init_command", "transaction_mode", *CONNECT_OPTIONS}
 
 
 class DatabaseClient(BaseDatabaseClient):
@@ -87,15 +39,24 @@ class DatabaseWrapper(base.DatabaseWrapper):
             raise ImproperlyConfigured(f'NAME of database "{self.alias}" must be a URL, such as https://db1:8080')
         if unknown := self.settings_dict["OPTIONS"].keys() - OPTIONS:
             raise ImproperlyConfigured(f'unrecognized option "{min(unknown)}" of database "{self.alias}"')
-        timeout = super().get_connection_params().get("timeout")
-        return {"url": url, "auth_token": self.settings_dict["PASSWORD"], "timeout": timeout}
+        options = {name: value for name, value in super().get_connection_params().items() if name in CONNECT_OPTIONS}
+        return {"url": url, "auth_token": self.settings_dict["PASSWORD"], **options}
 
     @async_unsafe
     def get_new_connection(self, conn_params: dict[str, Any]) -> dbapi.Connection:
-        connection = dbapi.connect(**conn_params, isolation_level=None)
+        try:
+            connection = dbapi.connect(**conn_params, isolation_level=None)
+        except ValueError as error:
+            raise ImproperlyConfigured(f'database "{self.alias}": {error}') from None
         for command in filter(str.strip, self.init_commands):
             connection.execute(command)
         return connection
+
+    def ensure_connection(self) -> None:
+        """Replaces a lost connection outside a transaction, so that a program without requests goes on too."""
+        if self.connection and self.connection.is_replaceable and self.autocommit and not self.in_atomic_block:
+            self.close()
+        super().ensure_connection()
 
     def create_cursor(self, name: str | None = None) -> Cursor:
         return Cursor(self.connection)

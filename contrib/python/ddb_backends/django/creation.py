@@ -20,7 +20,9 @@ class DatabaseCreation(BaseDatabaseCreation):
         return url
 
     def _connect(self) -> closing[dbapi.Connection]:
-        return closing(dbapi.connect(self._get_test_db_name(), auth_token=self.connection.settings_dict["PASSWORD"]))
+        test = self.connection.copy()
+        test.settings_dict["NAME"] = self._get_test_db_name()
+        return closing(dbapi.connect(**test.get_connection_params()))
 
     def _create_test_db(self, verbosity: int, autoclobber: bool, keepdb: bool = False) -> str:
         url = self._get_test_db_name()

@@ -20,7 +20,16 @@ def engine():
 
 
 @pytest.mark.parametrize(
-    "rest", ["/file.db", "secret@db1", ":secret@db1/shop", ":secret@db1?ssl=true", "db1?secure=maybe", "db1?timeout=x"]
+    "rest",
+    [
+        "/file.db",
+        "secret@db1",
+        ":secret@db1/shop",
+        ":secret@db1?ssl=true",
+        "db1?secure=maybe",
+        "db1?timeout=x",
+        "db1?ca_file=a",
+    ],
 )
 def test_invalid_url_is_refused(rest):
     with pytest.raises(sa.exc.ArgumentError) as error:
@@ -42,9 +51,23 @@ def test_parameters_are_adapted(engine):
     assert row == ("2025-01-02", b"\0\xff")
 
 
-def test_regular_expressions_are_refused(engine):
+def test_url_with_several_addresses():
+    url = sa.make_url("sqlite+ddb://db1:1?host=db2:2&host=[::1]:3&secure=true&ca_file=/a.crt&node_timeout=9")
+    assert url.get_dialect()().create_connect_args(url) == (
+        ["https://db1:1,https://db2:2,https://[::1]:3"],
+        {"auth_token": None, "ca_file": "/a.crt", "node_timeout": 9},
+    )
+
+
+def test_regular_expressions(engine):
+    with engine.connect() as connection:
+        connection.execute(items.insert(), [{"name": "Ab"}, {"name": "ba"}, {"name": None}])
+        assert connection.scalars(items.select().where(items.c.name.regexp_match("(?i)^a"))).all() == ["Ab"]
+
+
+def test_python_functions_are_refused(engine):
     with engine.connect() as connection, pytest.raises(sa.exc.NotSupportedError, match="written in Python"):
-        connection.execute(items.select().where(items.c.name.regexp_match("a")))
+        connection.execute(sa.select(sa.func.slugify("a")))
 
 
 def test_errors_have_codes(engine):
@@ -74,7 +97,7 @@ def test_commit_fails_after_a_lost_connection(engine):
     with sa.create_engine(URL).connect() as connection:
         connection.execute(items.insert().values(name="a"))
         with (
-            mock.patch("urllib.request.urlopen", side_effect=ConnectionResetError),
+            mock.patch("ddb_backends.channel.Channel.post", side_effect=ConnectionResetError),
             pytest.raises(sa.exc.OperationalError),
         ):
             connection.execute(items.select())

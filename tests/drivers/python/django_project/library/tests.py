@@ -5,51 +5,14 @@ from unittest import mock
 
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
-from django.db import (
-    DatabaseError,
-    IntegrityError,
-    NotSupportedError,
-    OperationalError,
-    connection,
-    models,
-    transaction,
-)
-from django.db.models import F, Func, IntegerField, StdDev, Variance, functions
+from django.db import DatabaseError, IntegrityError, OperationalError, connection, models, transaction
 from django.test import TestCase, TransactionTestCase
 from django.test.utils import isolate_apps
 
-from .models import Author, Book, Loan, Tag
+from .models import Author, Loan, Tag
 
 
 class BackendTest(TestCase):
-    def test_missing_functions_are_refused(self):
-        books = Book.objects
-        text_functions = "MD5", "SHA1", "SHA224", "SHA256", "SHA384", "SHA512", "Reverse"
-        expressions = [
-            *(getattr(functions, name)("title") for name in text_functions),
-            *(function("title", 3) for function in (functions.LPad, functions.RPad, functions.Repeat)),
-            *(function("pages") for function in (functions.Cot, StdDev, Variance)),
-            F("pages").bitxor(1),
-            F("published") + timedelta(days=1),
-            F("published") - F("published"),
-        ]
-        queries = [
-            books.filter(title__regex="a"),
-            books.exclude(title__iregex="a"),
-            books.filter(published__month=1),
-            books.filter(published__date="2025-01-01"),
-            books.filter(published__time="10:00"),
-            books.dates("published", "year"),
-            books.datetimes("published", "day"),
-            books.order_by("?"),
-            *(books.values(value=expression) for expression in expressions),
-        ]
-        for query in queries:
-            with self.subTest(str(query.query)), self.assertRaisesMessage(NotSupportedError, "written in Python"):
-                list(query)
-        with self.assertRaisesMessage(NotSupportedError, "written in Python"):
-            books.update(title=functions.Reverse("title"))
-
     def test_invalid_foreign_keys_are_reported(self):
         loan = Loan(id=1, book_id=99, day="2025-01-01", time="10:00", period=timedelta())
         for row, message in (Author(id=7, mentor_id=99), "primary key '7'"), (loan, f"primary key '{1:032}'"):
@@ -58,12 +21,10 @@ class BackendTest(TestCase):
                     row.save()
                     connection.check_constraints(tables)
 
-    def test_random_order(self):
-        author = Author.objects.create(name="Ada")
-        self.assertEqual(Author.objects.order_by(Func(function="random", output_field=IntegerField())).first(), author)
-
     def test_invalid_settings_are_refused(self):
-        for changes in {"NAME": "db.sqlite3"}, {"OPTIONS": {"uri": True}}, {"OPTIONS": {"transaction_mode": "x"}}:
+        names = [{"NAME": name} for name in ("db.sqlite3", connection.settings_dict["NAME"] + ",")]
+        options = [{"OPTIONS": option} for option in ({"uri": True}, {"transaction_mode": "x"}, {"node_timeout": 0})]
+        for changes in names + options:
             with mock.patch.dict(connection.settings_dict, changes), self.assertRaises(ImproperlyConfigured):
                 connection.copy().connect()
 
@@ -108,10 +69,22 @@ class RenamedKeyTest(TransactionTestCase):
 
 
 class LostConnectionTest(TransactionTestCase):
+    def test_next_query_reconnects(self):
+        with mock.patch("ddb_backends.channel.Channel.post", side_effect=ConnectionResetError):
+            self.assertRaises(OperationalError, Tag.objects.count)
+        self.assertEqual(Tag.objects.count(), 0)
+
+    def test_transaction_begun_by_raw_sql_does_not_reconnect(self):
+        connection.cursor().execute("BEGIN")
+        with mock.patch("ddb_backends.channel.Channel.post", side_effect=ConnectionResetError):
+            self.assertRaises(OperationalError, Tag.objects.count)
+        self.assertRaises(DatabaseError, Tag.objects.create, name="after")
+        connection.close()
+
     def test_no_part_of_an_atomic_block_is_committed(self):
         with self.assertRaises(DatabaseError), transaction.atomic():
             Tag.objects.create(name="before")
-            with mock.patch("urllib.request.urlopen", side_effect=ConnectionResetError):
+            with mock.patch("ddb_backends.channel.Channel.post", side_effect=ConnectionResetError):
                 self.assertRaises(OperationalError, Tag.objects.count)
             Tag.objects.create(name="after")
         self.assertEqual(Tag.objects.count(), 0)
