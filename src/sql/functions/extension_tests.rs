@@ -112,3 +112,14 @@ fn variance_loses_no_digits() {
     ]);
     assert!(error("var_pop(9e999)").to_string().contains("out of range"));
 }
+
+#[test]
+fn bitwise_aggregates_skip_nulls() {
+    assert_selects(&[
+        (
+            "bit_and(column1), bit_or(column1), bit_xor(column1), bit_or(NULL) FROM (VALUES (-2), (3), (NULL))",
+            "2, -1, -3, NULL",
+        ),
+        ("bit_and(column1) OVER (ROWS 1 PRECEDING) FROM (VALUES (0), (7), (5)) LIMIT 1 OFFSET 2", "5"),
+    ]);
+}

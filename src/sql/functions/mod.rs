@@ -4,9 +4,10 @@
 //! replace functions that cannot be interrupted and whose time is the product of two lengths: `text` by linear ones,
 //! `pattern` by ones that end with their request, and `json` by ones that refuse too much work. `builtins` calls the
 //! originals, and `registry` adds to a connection what a statement needs. `decimal_sum` and `base64` serve the
-//! types that SQLite lacks. `digest`, `padding`, `regexp`, `time` and `variance` have what ORMs expect of a server.
+//! types that SQLite lacks. The remaining modules have what ORMs expect of a server.
 
 mod base64;
+mod bitwise;
 mod builtins;
 mod decimal_sum;
 mod digest;

@@ -7,7 +7,7 @@ use rusqlite::{Connection, Result};
 use sqlite3_parser::dialect::TokenType::{TK_COLLATE, TK_CONCAT, TK_DOT, TK_LIKE_KW, TK_PTR, TK_STRING, TK_VARIABLE};
 
 use super::builtins::Builtins;
-use super::{base64, decimal_sum, digest, json, math, padding, pattern, regexp, text, time, variance};
+use super::{base64, bitwise, decimal_sum, digest, json, math, padding, pattern, regexp, text, time, variance};
 use crate::limits::QueryCancellation;
 use crate::text::Tokens;
 use ddb_model::{ColumnType, Table};
@@ -25,6 +25,7 @@ fn names() -> impl Iterator<Item = &'static str> {
         .chain(pattern::NAMES)
         .chain(json::WITH_PATHS)
         .chain(json::OTHERS)
+        .chain(bitwise::NAMES)
         .chain(digest::NAMES)
         .chain(padding::NAMES)
         .chain(time::NAMES)
@@ -99,6 +100,7 @@ impl Functions {
             _ if !self.registered.insert(name) => Ok(()),
             base64::NAME => base64::register(connection),
             regexp::NAME => regexp::register(connection, self.builtins.clone()),
+            _ if bitwise::NAMES.contains(&name) => bitwise::register(connection, name, self.builtins.clone()),
             _ if digest::NAMES.contains(&name) => digest::register(connection, name, self.builtins.clone()),
             _ if padding::NAMES.contains(&name) => padding::register(connection, name, &self.builtins),
             _ if time::NAMES.contains(&name) => time::register(connection, name, self.builtins.clone()),

@@ -170,7 +170,7 @@ pub(super) fn result_kind(function: &str) -> Kind {
     const NUMERIC: &str = "abs avg changes count cume_dist dense_rank glob instr json_array_length json_error_position \
         json_valid julianday last_insert_rowid length like ntile octet_length percent_rank random rank round row_number \
         median percentile percentile_cont percentile_disc sign sum total total_changes unicode unixepoch \
-        regexp stddev_pop stddev_samp unix_micros var_pop var_samp";
+        bit_and bit_or bit_xor regexp stddev_pop stddev_samp unix_micros var_pop var_samp";
     match function {
         "json_extract" | "jsonb_extract" => Kind::Dynamic,
         "date" | "datetime" | "time" | "convert_tz" | "timestamp_micros" => Kind::TimeText,
