@@ -6,7 +6,7 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api dashboard picture drivers flights install deb static dist image containers soak lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-text-keys bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-sql-scaling sql-limits memory-limit sql-differential
+.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api archive bench-archive dashboard picture drivers flights install deb static dist image containers soak lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-text-keys bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-sql-scaling sql-limits memory-limit sql-differential
 
 verify: quick test-slow lint-minimal doc
 
@@ -19,7 +19,7 @@ verify-long:
 	$(MAKE) containers TESTS=all_faults
 	$(MAKE) upgrade upgrade-old upgrade-next
 	$(MAKE) sql-limits memory-limit
-	$(MAKE) drivers dashboard
+	$(MAKE) drivers dashboard archive
 	$(MAKE) soak
 	$(MAKE) large-transaction-faults bench-large-transactions
 	$(MAKE) flights
@@ -31,8 +31,8 @@ verify-long:
 	$(MAKE) mutants
 	$(MAKE) mutants MUTANTS=upgrades
 	$(MAKE) mutants MUTANTS=shards
-	$(MAKE) chaos-moves MOVES=100
-	$(MAKE) chaos SEED=2 SECS=120
+	DDB_CHAOS_ARCHIVE=1 $(MAKE) chaos-moves MOVES=100
+	DDB_CHAOS_ARCHIVE=1 $(MAKE) chaos SEED=2 SECS=120
 	$(MAKE) chaos SEED=4 SECS=120
 	$(MAKE) fuzz-coverage
 
@@ -123,7 +123,7 @@ demo:
 
 # Kills, disconnects and power failures of real nodes, and full disks; as root also in namespaces: make chaos SEED=7
 # SECS=60. DDB_BINARY=path tests another build, DDB_CHAOS_ONLY=power_loss,freeze only some faults, DDB_CHAOS_NODES=5
-# more nodes.
+# more nodes. DDB_CHAOS_ARCHIVE=1 adds an archiver, and compares its moments with backups.
 SEED ?= 1
 
 chaos:
@@ -235,6 +235,17 @@ drivers:
 	$(if $(DDB_BINARY),,$(CARGO) build --release --locked)
 	DDB_BINARY="$(abspath $(or $(DDB_BINARY),$(BINARY)))" tests/drivers/run $(TESTS)
 
+# Tests continuous archives with an S3 server, kills and full disks; needs micromamba and curl, and root for the disks.
+# DDB_BINARY=path tests another build, TESTS="s3_restore shards" selects tests.
+archive:
+	$(if $(DDB_BINARY),,$(CARGO) build --release --locked)
+	tests/archive/run "$(or $(DDB_BINARY),$(BINARY))" "$(TARGET)/archive-tools" $(TESTS)
+
+# What an archiver costs, and how long a restore takes. ROWS=10000000 uses a larger table.
+bench-archive:
+	$(CARGO) build --release --locked
+	contrib/bench/archive "$(BINARY)"
+
 # Imports all flights from New York in 2013 into three nodes, queries them, and changes them while nodes fail; compares
 # the results with SQLite. Needs pip.
 FLIGHTS ?= $(abspath $(or $(CARGO_TARGET_DIR),target))/flights
@@ -291,8 +302,10 @@ install:
 	$(INSTALL) -m 644 man/*.5 "$(share)/man/man5"
 	$(INSTALL) -m 644 contrib/monitoring/ddb.rules.yml contrib/monitoring/ddb-grafana.json "$(share)/ddb"
 	$(INSTALL) -m 644 contrib/ddb.sysusers "$(DESTDIR)$(PREFIX)/lib/sysusers.d/ddb.conf"
-	sed 's|/usr/local|$(PREFIX)|' contrib/ddb@.service > "$(DESTDIR)$(PREFIX)/lib/systemd/system/ddb@.service"
-	chmod 644 "$(DESTDIR)$(PREFIX)/lib/systemd/system/ddb@.service"
+	for unit in ddb@.service ddb-archive.service; do \
+		sed 's|/usr/local|$(PREFIX)|' "contrib/$$unit" > "$(DESTDIR)$(PREFIX)/lib/systemd/system/$$unit" && \
+		chmod 644 "$(DESTDIR)$(PREFIX)/lib/systemd/system/$$unit" || exit; \
+	done
 
 # The release build without shared libraries; needs glibc 2.34 or later with libc.a. Only its last step differs, so it
 # shares the compiled crates.

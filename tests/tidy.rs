@@ -40,22 +40,24 @@ fn below(room: &str) -> &'static [&'static str] {
             "model",
         ],
         "server" => &["service", "memory", "watch", "replication", "tls", "world", "protocol", "config", "model"],
+        "archive" => &["protocol", "backup", "client", "replication", "store", "tls", "model"],
         "cli" => &[
-            "backup", "secrets", "tls", "sql", "store", "bench", "client", "server", "ingest", "protocol", "config",
-            "model",
+            "archive", "backup", "secrets", "tls", "sql", "store", "bench", "client", "server", "ingest", "protocol",
+            "config", "model",
         ],
         other => panic!("the room {other} is not on the map"),
     }
 }
 
 /// Libraries that only some rooms may name.
-const LIBRARIES: [(&str, &[&str]); 24] = [
+const LIBRARIES: [(&str, &[&str]); 25] = [
     ("rustls", &["tls"]),
     ("tokio_rustls", &["tls"]),
     ("rcgen", &["tls"]),
     ("argon2", &["secrets"]),
     ("subtle", &["secrets"]),
-    ("lz4_flex", &["backup"]),
+    ("lz4_flex", &["archive", "backup"]),
+    ("object_store", &["archive"]),
     ("fail", &["disk"]),
     ("calamine", &["ingest"]),
     ("encoding_rs", &["ingest"]),
@@ -71,8 +73,11 @@ const LIBRARIES: [(&str, &[&str]); 24] = [
     ("rustyline", &["cli"]),
     ("indicatif", &["cli"]),
     ("anyhow", &["cli"]),
-    ("reqwest", &["client"]),
-    ("tokio", &["shards", "bench", "tls", "world", "replication", "watch", "service", "server", "client", "cli"]),
+    ("reqwest", &["archive", "client"]),
+    (
+        "tokio",
+        &["archive", "shards", "bench", "tls", "world", "replication", "watch", "service", "server", "client", "cli"],
+    ),
     ("metrics_exporter_prometheus", &["server"]),
 ];
 

@@ -125,6 +125,14 @@ groups:
           summary: A transaction on node {{ $labels.node }} of {{ $labels.job }} keeps other writers waiting.
           description: ddb txn list shows its client, and ddb txn abort ends it.
 
+      - alert: DdbBackupLate
+        expr: max by (job) (ddb_alarm{code="backup_late"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The continuous backup of {{ $labels.job }} is not current.
+          description: Look at the output of ddb archive run. If it was stopped for good, run ddb archive forget.
+
       - alert: DdbDriverErrors
         expr: sum by (job, code) (rate(ddb_driver_statements_total{code=~"SQLITE_BUSY|SQLITE_FULL|TRANSACTION_LOST|OUTCOME_UNKNOWN"}[2m])) > 0
         for: 3m
@@ -134,7 +142,7 @@ groups:
           description: Look at ddb status and ddb txn list.
 
       - alert: DdbAlarm
-        expr: max by (job, code, node) (ddb_alarm{code!~"node_silent|no_tolerance|disk_low|disk_full|replicas_differ|files_lost|cert_expires|shard_unreachable|shard_recovering|shard_lost|shard_fenced|shard_rolled_back|other_cluster|transaction_blocking"}) == 1
+        expr: max by (job, code, node) (ddb_alarm{code!~"node_silent|no_tolerance|disk_low|disk_full|replicas_differ|files_lost|cert_expires|shard_unreachable|shard_recovering|shard_lost|shard_fenced|shard_rolled_back|other_cluster|transaction_blocking|backup_late"}) == 1
         for: 10m
         labels: {severity: warning}
         annotations:

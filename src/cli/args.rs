@@ -5,9 +5,9 @@ use std::ffi::OsString;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use super::commands::{
-    auth, backup, bench, cert, completions, config, contexts, dashboard, delete, demo, doctor, dump, export, generate,
-    get, help, history, import, init, insert, lock, login, migrate, node, recover, restore, search, serve, shard,
-    shell, slow, sql, status, table, token, txn, undo, update, upgrade, user, verify, wait, watch,
+    archive, auth, backup, bench, cert, completions, config, contexts, dashboard, delete, demo, doctor, dump, export,
+    generate, get, help, history, import, init, insert, lock, login, migrate, node, recover, restore, search, serve,
+    shard, shell, slow, sql, status, table, token, txn, undo, update, upgrade, user, verify, wait, watch,
 };
 use super::global::{Explicit, Global, passing_over_empty};
 use super::help::{EXIT_CODES, with_groups};
@@ -90,6 +90,8 @@ pub(crate) enum ClientCommand {
     Migrate(migrate::Args),
     Backup(backup::Args),
     Restore(restore::Args),
+    #[command(subcommand)]
+    Archive(archive::Command),
     #[command(subcommand)]
     Node(node::Command),
     #[command(subcommand)]

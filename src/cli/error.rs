@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::json;
 
 use super::print::{Format, escape};
+use ddb_archive::ArchiveError;
 use ddb_client::{ClientError, FailedAttempt};
 use ddb_config::ConfigError;
 use ddb_model::{Code, Failure, WriteOutcome, io_message, without_scheme};
@@ -71,6 +72,30 @@ pub(crate) enum CliError {
     /// Everything was already reported.
     #[error("exit code {0}")]
     Said(u8),
+}
+
+impl From<ArchiveError> for CliError {
+    fn from(error: ArchiveError) -> CliError {
+        let message = error.to_string();
+        match error {
+            ArchiveError::Cluster(error) if error.has_code(Code::NotFound) => {
+                Failure::new(Code::NeedsUpgrade, "archives need release 0.5 on all nodes")
+                    .hint("see ddb upgrade")
+                    .into()
+            }
+            ArchiveError::Cluster(error) => error.into(),
+            ArchiveError::Unusable(_, hint) => usage(message, hint),
+            ArchiveError::NotFound(_) => CliError::Result { exit: exit::NOT_FOUND, message },
+            ArchiveError::OtherHistory(_) => Failure::new(Code::NotEmpty, message)
+                .hint("choose a new path; the old archive can still be restored")
+                .into(),
+            ArchiveError::Unavailable(_, hint) => Failure::new(Code::BadBackup, message).hint(hint).into(),
+            ArchiveError::Damaged(..) => Failure::new(Code::BadBackup, message).into(),
+            ArchiveError::Destination(_) | ArchiveError::Store(_) | ArchiveError::Io(_) => {
+                CliError::Result { exit: exit::ERROR, message }
+            }
+        }
+    }
 }
 
 /// A usage error with a hint.

@@ -85,6 +85,9 @@ pub(super) fn local(cli: Cli, context: &Context) -> Result<(), CliError> {
         Command::Client(ClientCommand::Txn(args)) if !args.command.is_empty() => {
             return block_on(false, commands::txn_script::run(&args.command, context));
         }
+        Command::Client(ClientCommand::Archive(commands::archive::Command::Run(args))) if !context.is_in_shell() => {
+            return block_on(true, commands::archive::run_archiver(args, context));
+        }
         Command::Context(command) => return commands::contexts::run(command, &cli.global, context),
         Command::Shell(args) => return commands::shell::run(&args, &cli.global),
         Command::Doctor(args) => return commands::doctor::run(&args, &cli.global, context),
@@ -100,7 +103,12 @@ pub(super) fn local(cli: Cli, context: &Context) -> Result<(), CliError> {
     signals::end_on_signal();
     let streams = matches!(
         command,
-        ClientCommand::Sql(_) | ClientCommand::Export(_) | ClientCommand::Dump(_) | ClientCommand::Backup(_)
+        ClientCommand::Sql(_)
+            | ClientCommand::Export(_)
+            | ClientCommand::Dump(_)
+            | ClientCommand::Backup(_)
+            | ClientCommand::Archive(_)
+            | ClientCommand::Restore(_)
     );
     block_on(streams, ask(command, context))
 }
@@ -141,6 +149,7 @@ pub(super) async fn ask(command: ClientCommand, context: &Context) -> Result<(),
         ClientCommand::Migrate(args) => commands::migrate::run(args, context).await,
         ClientCommand::Backup(args) => commands::backup::run(args, context).await,
         ClientCommand::Restore(args) => commands::restore::run(args, context).await,
+        ClientCommand::Archive(command) => commands::archive::run(command, context).await,
         ClientCommand::Login(args) => commands::login::login(args, context).await,
         ClientCommand::Logout(_) => commands::login::logout(context).await,
         ClientCommand::Whoami(_) => commands::login::whoami(context).await,

@@ -1,16 +1,19 @@
 //! SIGINT and SIGTERM in client commands. They end the program at once, with the usual exit codes. In an interactive
 //! session SIGINT only cancels the statement, and it is ignored while a pager uses the terminal.
 
+use std::fs::Permissions;
 use std::io;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use tempfile::TempDir;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::Notify;
 
 use super::ctrl_c;
-use super::error::exit;
+use super::error::{CliError, exit, unwritable};
 
 /// Ends the process on a signal. A separate thread listens, so this works even if the command is blocked on stdin or
 /// stdout.
@@ -60,6 +63,35 @@ fn remove_unfinished() {
     }
 }
 
+/// The temporary directories of the running command.
+static SCRATCH: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+
+/// A private directory in `TMPDIR` that is removed, even if a signal ends the program.
+pub(crate) struct Scratch(TempDir);
+
+impl Scratch {
+    pub(crate) fn new() -> Result<Scratch, CliError> {
+        let directory = tempfile::Builder::new().prefix("ddb-").permissions(Permissions::from_mode(0o700)).tempdir();
+        let directory = directory.map_err(|error| unwritable(&std::env::temp_dir(), &error))?;
+        scratch().push(directory.path().into());
+        Ok(Scratch(directory))
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        self.0.path()
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        scratch().retain(|path| path != self.path());
+    }
+}
+
+fn scratch() -> MutexGuard<'static, Vec<PathBuf>> {
+    SCRATCH.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 /// Whether SIGTERM has to wait for the current work, and whether it has arrived.
 static HELD: AtomicBool = AtomicBool::new(false);
 static ENDS: AtomicBool = AtomicBool::new(false);
@@ -81,6 +113,7 @@ pub(crate) fn end_if_told() {
 
 /// Ends the program.
 fn leave(code: u8) {
+    scratch().iter().for_each(|path| drop(std::fs::remove_dir_all(path)));
     remove_unfinished();
     super::row_output::interrupt();
     if code == exit::INTERRUPTED {

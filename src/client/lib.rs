@@ -6,6 +6,7 @@
 //!
 //! Not supported: proxies and redirects.
 
+mod archive;
 mod attempt;
 mod dashboard_proxy;
 mod discovery;
@@ -36,6 +37,7 @@ mod users;
 #[cfg(test)]
 mod tests;
 
+pub use archive::Frames;
 pub use dashboard_proxy::DashboardProxy;
 pub use endpoint::{BadEndpoint, Endpoint};
 pub use error::read_only_failure;

@@ -89,6 +89,7 @@ mod tests {
             ("threads", "0", "default".into()),
             ("memory_mb", "0", "default".into()),
             ("transaction_mb", "0", "default".into()),
+            ("archive_hold_mb", "1024", "default".into()),
             ("default_sqlite_types", "on", "default".into()),
             ("drain_ms", "0", "default".into()),
             ("slow_ms", "1000", "default".into()),

@@ -19,9 +19,20 @@ impl Config {
                 list.push(ConfigChange { key: key.into(), from, to });
             }
         }
-        let Config { max_connections, transaction_mb, drain_ms, slow_ms, origins, audit, log, .. } = new;
+        let Config { max_connections, transaction_mb, archive_hold_mb, drain_ms, slow_ms, origins, audit, log, .. } =
+            new;
         (
-            Config { max_connections, transaction_mb, drain_ms, slow_ms, origins, audit, log, ..self.clone() },
+            Config {
+                max_connections,
+                transaction_mb,
+                archive_hold_mb,
+                drain_ms,
+                slow_ms,
+                origins,
+                audit,
+                log,
+                ..self.clone()
+            },
             changed,
             restart,
         )
@@ -39,6 +50,7 @@ impl Config {
             "threads" => self.threads.to_string(),
             "memory_mb" => self.memory_mb.to_string(),
             "transaction_mb" => self.transaction_mb.to_string(),
+            "archive_hold_mb" => self.archive_hold_mb.to_string(),
             "default_sqlite_types" => self.default_sqlite_types.clone(),
             "drain_ms" => self.drain_ms.to_string(),
             "slow_ms" => self.slow_ms.to_string(),
@@ -84,6 +96,7 @@ mod tests {
             ("threads", "7"),
             ("memory_mb", "77"),
             ("transaction_mb", "77"),
+            ("archive_hold_mb", "77"),
             ("default_sqlite_types", "exact"),
             ("drain_ms", "7"),
             ("slow_ms", "7"),
@@ -98,7 +111,8 @@ mod tests {
         let new = load(&others);
         let (now, changed, restart) = old.reloaded(new.clone());
         let keys = |list: &[ConfigChange]| list.iter().map(|changed| changed.key.clone()).collect::<Vec<_>>();
-        let live = ["max_connections", "transaction_mb", "drain_ms", "slow_ms", "origins", "audit", "log"];
+        let live =
+            ["max_connections", "transaction_mb", "archive_hold_mb", "drain_ms", "slow_ms", "origins", "audit", "log"];
         assert_eq!(keys(&changed), live);
         assert_eq!(changed.len() + restart.len(), SETTINGS.len());
         let help = include_str!("../cli/help/topics/config.txt");

@@ -31,6 +31,8 @@ pub struct Config {
     pub memory_mb: u64,
     /// The memory for a large transaction, in MiB; 0 chooses it in the same way (`transaction_mb`, 0).
     pub transaction_mb: u64,
+    /// The most log that a node holds for archivers, in MiB (`archive_hold_mb`, 1,024).
+    pub archive_hold_mb: u64,
     /// The `PRAGMA default_sqlite_types` of a new cluster: `on` or `exact` (`default_sqlite_types`, `on`).
     pub default_sqlite_types: String,
     /// How long a node continues to serve after it was told to stop (`drain_ms`, 0).
@@ -93,7 +95,7 @@ const HOUR_MS: u64 = 3_600_000;
 /// Up to half of this enters one memtable, whose arena of 4 GiB may be only half used, and holds other writes too.
 const MAX_TRANSACTION_MB: u64 = 2_048;
 
-pub(super) const SETTINGS: [Setting; 18] = [
+pub(super) const SETTINGS: [Setting; 19] = [
     fixed("cluster", "DDB_CLUSTER", "ddb", Rule::Name),
     fixed("data_dir", "DDB_DATA_DIR", "data", Rule::Path),
     fixed("heartbeat_ms", "DDB_HEARTBEAT_MS", "100", Rule::Number(1, HOUR_MS)),
@@ -103,6 +105,7 @@ pub(super) const SETTINGS: [Setting; 18] = [
     fixed("threads", "DDB_THREADS", "0", Rule::Number(0, 1_024)),
     fixed("memory_mb", "DDB_MEMORY_MB", "0", Rule::Number(0, 1 << 20)),
     live("transaction_mb", "DDB_TRANSACTION_MB", "0", Rule::Number(0, MAX_TRANSACTION_MB)),
+    live("archive_hold_mb", "DDB_ARCHIVE_HOLD_MB", "1024", Rule::Number(0, 1 << 20)),
     fixed("default_sqlite_types", "DDB_DEFAULT_SQLITE_TYPES", "on", Rule::Words(&["on", "exact"])),
     live("drain_ms", "DDB_DRAIN_MS", "0", Rule::Number(0, HOUR_MS)),
     live("slow_ms", "DDB_SLOW_MS", "1000", Rule::Number(0, HOUR_MS)),
@@ -230,6 +233,7 @@ impl Config {
             threads,
             memory,
             transaction,
+            archive_hold,
             types,
             drain,
             slow,
@@ -268,6 +272,7 @@ impl Config {
             threads: usize::try_from(threads.number()).unwrap_or(usize::MAX),
             memory_mb: memory?.number(),
             transaction_mb: transaction?.number(),
+            archive_hold_mb: archive_hold?.number(),
             default_sqlite_types: types?.text,
             drain_ms: drain.number(),
             slow_ms: slow.number(),

@@ -18,6 +18,7 @@ pub fn test_config(data_dir: &Path, nodes: Vec<NodeConfig>) -> Config {
         threads: 0,
         memory_mb: 0,
         transaction_mb: 0,
+        archive_hold_mb: 1_024,
         default_sqlite_types: "on".into(),
         drain_ms: 0,
         slow_ms: 1_000,

@@ -25,10 +25,11 @@ pub use access::{
 };
 pub use backup::{BackupHeader, Restored, RestoredFrom, TableRows};
 pub use cluster::{
-    AddedNode, Alarm, ClusterStatus, ConfigChange, Configured, Contact, EXPIRY_OVERDUE, EndedChange, FILES_LOST,
-    HistoryStatus, Impairment, JoiningNode, Leader, LeaderRequest, LockHolder, Member, MemberChange, Members,
-    MembersAnswer, MembersRequest, NodeDigest, NodeStatus, NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Reloaded,
-    ReplacedNode, Role, SetNode, Upgrade, UpgradeNode, VerifyReport, Voters, editions_up_to, parse_address, parse_site,
+    AddedNode, Alarm, ArchiveConfirmation, ArchiveSlot, ArchiveStatus, ArchiveStep, ClusterStatus, ConfigChange,
+    Configured, Contact, EXPIRY_OVERDUE, EndedChange, FILES_LOST, HistoryStatus, Impairment, JoiningNode, Leader,
+    LeaderRequest, LockHolder, LogPosition, MAX_ARCHIVES, Member, MemberChange, Members, MembersAnswer, MembersRequest,
+    NodeDigest, NodeStatus, NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Reloaded, ReplacedNode, RestorePoint, Role,
+    SetNode, ShardPosition, Upgrade, UpgradeNode, VerifyReport, Voters, editions_up_to, parse_address, parse_site,
     without_scheme,
 };
 pub use error::{

@@ -54,7 +54,7 @@ pub use lines::{
     APPEND_HINT, EXCEL_MARK, LineFormat, RecordEnds, RowReader, check_object, excel_text, is_line_number,
     missing_row_id, write_csv_field, write_csv_head, write_csv_text, write_excel_head, write_excel_row, write_line,
 };
-pub use members::{Led, encode_request, parse_leader_request, parse_members_request};
+pub use members::{Led, encode_request, parse_archive_confirmation, parse_leader_request, parse_members_request};
 pub use moment::Moment;
 pub use open_transactions::{LockStatus, TransactionInfo, TransactionList, TransactionNode};
 pub use request::{

@@ -19,6 +19,14 @@ pub fn parse_leader_request(body: &[u8]) -> Result<LeaderRequest, Failure> {
     read_object(body)
 }
 
+/// Parses the body of `POST /v1/archive`.
+///
+/// # Errors
+/// `bad_json`.
+pub fn parse_archive_confirmation(body: &[u8]) -> Result<ddb_model::ArchiveConfirmation, Failure> {
+    read_object(body)
+}
+
 /// The answer of `POST /v1/leader`.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Led {

@@ -79,6 +79,8 @@ pub(crate) struct GroupState {
     pub(crate) beginning: tokio::sync::Mutex<()>,
     /// The stored members, as this node last read them.
     pub(crate) stored_members: watch::Sender<StoredMembers>,
+    pub(crate) log_hold: crate::log::LogHold,
+    pub(crate) snapshot_built: Arc<tokio::sync::Notify>,
     pub(crate) directory: Arc<Directory>,
     pub(crate) store: Store,
     pub(crate) log: LogStore,

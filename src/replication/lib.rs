@@ -8,6 +8,7 @@
 //! Not here: the meaning of writes (`store`), and how they are requested (`service`). A node has one group so far, but
 //! everything here belongs to one group, so that it could have several.
 
+mod archive;
 mod consistency;
 mod directory;
 mod group;
@@ -29,6 +30,7 @@ mod formats;
 // A boxed async function is compiled here, not in each crate that awaits it (docs/developing.md).
 use async_recursion::async_recursion as boxed;
 
+pub use archive::{LogPage, LogReplayer, ReplayTarget};
 pub use directory::{DirectoryError, Inspected, LEAST_FREE, Scratch, inspect, least_free};
 pub use group::{Check, Group, ReadWant};
 pub use health::{AlarmCode, AlarmReport};

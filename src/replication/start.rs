@@ -35,8 +35,6 @@ use ddb_world::{World, spawn_blocking};
 pub(super) const LOG: &str = "log";
 /// The file of the store.
 pub(super) const STORE: &str = "store.redb";
-/// The number of log entries kept after a snapshot, for followers that are slightly behind.
-const KEPT_ENTRIES: u64 = 1_000;
 
 /// Why a node cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -121,6 +119,7 @@ impl Group {
         let spare = applied_sender.clone();
         let mut applier = Applier::new(id, store.clone(), applied_sender, hashes.clone());
         applier.plays = world.edition;
+        let snapshot_built = applier.snapshot_built.clone();
         let factory = Factory(network.clone());
         let raft = Raft::new(disk, Arc::new(raft_config(&config)?), factory, log.clone(), applier)
             .await
@@ -132,6 +131,8 @@ impl Group {
         let core = Arc::new(GroupState {
             shared_settings: Mutex::new(config.shared()),
             capacities: Mutex::default(),
+            log_hold: Default::default(),
+            snapshot_built,
             config,
             world,
             id,
@@ -185,6 +186,9 @@ impl Group {
         let barrier = Barrier::start(move || round.clone().read_index());
         let group = Group { core, dialer, local, remote, barrier };
         group.set_memory_limits(&group.core.config);
+        group.set_archive_hold(&group.core.config);
+        ddb_world::spawn(super::log::run_purges(group.core.clone()));
+        ddb_world::spawn(super::archive::run_alarm(group.clone()));
         ddb_world::spawn(super::health::catch_up::run(group.clone()));
         ddb_world::spawn(super::health::monitor::run(group.clone()));
         if knows.edition >= THIRD_EDITION {
@@ -274,7 +278,8 @@ pub(super) fn raft_config(config: &Config) -> Result<openraft::Config, StartErro
         // A follower whose disk was rolled back gets its entries again.
         allow_log_reversion: Some(true),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_entries),
-        max_in_snapshot_log_to_keep: KEPT_ENTRIES.min(config.snapshot_entries / 2),
+        // `log_compaction` purges the log.
+        max_in_snapshot_log_to_keep: u64::MAX,
         replication_lag_threshold: config.snapshot_entries.saturating_mul(2),
         install_snapshot_timeout: 600_000,
         backoff: "20ms 50ms 100ms ...250ms".into(),

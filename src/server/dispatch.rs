@@ -23,8 +23,8 @@ use super::find_route::{Found, find};
 use super::forward::{self, Forwarded};
 use super::guarded_body::until_revoked;
 use super::handlers::{
-    activity, backup, bulk_change, change_feed, cluster, export, history, hrana, import, login, peer, probes, read,
-    replace_table, restore, search, shards, sql, transactions, undo, users, write,
+    activity, archive, backup, bulk_change, change_feed, cluster, export, history, hrana, import, login, peer, probes,
+    read, replace_table, restore, search, shards, sql, transactions, undo, users, write,
 };
 use super::params::Params;
 use super::request::{PREFER, RequestContext, check_headers, host, is_encoded};
@@ -315,6 +315,11 @@ impl App {
             Endpoint::Verify => Box::pin(cluster::verify(session, request)),
             Endpoint::Upgrade => Box::pin(cluster::upgrade(session, request)),
             Endpoint::FinishUpgrade => Box::pin(cluster::finish_upgrade(session, request)),
+            Endpoint::ArchivePoint => Box::pin(archive::point(session, request)),
+            Endpoint::ArchiveSnapshot => Box::pin(archive::snapshot(session, request)),
+            Endpoint::ArchiveLog => Box::pin(archive::log(session, request)),
+            Endpoint::ConfirmArchive => Box::pin(archive::confirm(session, request)),
+            Endpoint::ForgetArchives => Box::pin(archive::forget(session, request)),
             Endpoint::Backup => Box::pin(backup::backup(session, request)),
             Endpoint::Dump => Box::pin(backup::dump(session, request)),
             Endpoint::QuerySql => Box::pin(sql::query(session, request)),

@@ -16,8 +16,10 @@ const BOUNDS: [f64; 14] =
     [0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0];
 
 /// The help text of each metric.
-const HELP: [(&str, &str); 34] = [
+const HELP: [(&str, &str); 36] = [
     ("ddb_alarm", "1 while the alarm is on, else 0; the same alarms as in the cluster's status."),
+    ("ddb_archive_age_seconds", "How long ago the most outdated archive was last current; 0 without archives."),
+    ("ddb_archives", "The continuous archives that the cluster expects."),
     ("ddb_build_info", "The version that runs, as a label; always 1."),
     ("ddb_disk_free_bytes", "Free space on the disk of the data directory."),
     ("ddb_driver_statements_total", "Statements of drivers, by the code of their error, or OK."),

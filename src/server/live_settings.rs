@@ -90,6 +90,7 @@ impl LiveSettings {
         }
         self.service.reconfigure(&now);
         self.group.set_memory_limits(&now);
+        self.group.set_archive_hold(&now);
         self.drain_ms.store(now.drain_ms, Ordering::Relaxed);
         *self.pages.write().unwrap_or_else(PoisonError::into_inner) =
             Arc::new(OriginPolicy::new(&now, self.is_loopback));

@@ -96,6 +96,11 @@ pub(super) enum Endpoint {
     RollBackTransaction,
     Hrana2,
     Hrana3,
+    ArchivePoint,
+    ArchiveSnapshot,
+    ArchiveLog,
+    ConfirmArchive,
+    ForgetArchives,
     #[cfg(feature = "next-edition")]
     Truncate,
 }
@@ -181,7 +186,7 @@ const fn write(access: Access, endpoint: Endpoint, method: &'static str, path: &
 }
 
 /// The number of routes in a release. A build with the feature `next-edition` has one more, which is undocumented.
-pub(super) const RELEASED: usize = 90;
+pub(super) const RELEASED: usize = 95;
 
 /// Every route in the order of `Endpoint`, the most frequent first.
 pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as usize] = [
@@ -316,6 +321,11 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     write(Access::Named, Endpoint::RollBackTransaction, "DELETE", TRANSACTION, BodyKind::Nothing),
     get(Access::Anybody, Endpoint::Hrana2, "/v2", &[]),
     get(Access::Anybody, Endpoint::Hrana3, "/v3", &[]),
+    get(Access::Archive, Endpoint::ArchivePoint, "/v1/archive/point", &[]),
+    get(Access::Archive, Endpoint::ArchiveSnapshot, "/v1/archive/snapshot", &["of"]),
+    get(Access::Archive, Endpoint::ArchiveLog, "/v1/archive/log", &["of", "after", "to"]),
+    write(Access::Archive, Endpoint::ConfirmArchive, "POST", "/v1/archive", BodyKind::Json),
+    write(Access::Admin, Endpoint::ForgetArchives, "DELETE", "/v1/archive", BodyKind::Nothing),
     #[cfg(feature = "next-edition")]
     write(WRITE, Endpoint::Truncate, "POST", "/v1/tables/{table}/truncate", BodyKind::Nothing),
 ];
@@ -369,7 +379,7 @@ impl Route {
         use Endpoint::{Backup, CreateTable, CreateTableV0, Dump, EndReplacement, Login, Peer, ShardCall};
         Some(match (self.endpoint, self.access) {
             (Login | Peer | ShardCall, _) => return None,
-            (Backup | Dump, _) => AuditLevel::Changes,
+            (Backup | Dump | Endpoint::ArchiveSnapshot, _) => AuditLevel::Changes,
             _ if self.method == "GET" || self.endpoint == Endpoint::PreviewImport => AuditLevel::All,
             (CreateTable | CreateTableV0 | EndReplacement, _) | (_, SCHEMA | Access::Admin | Access::Login) => {
                 AuditLevel::Changes

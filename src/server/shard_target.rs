@@ -122,6 +122,7 @@ pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
         | DropUser | ListTokens | CreateToken | RevokeToken | SetAuth | AddShard | BeginMove | CancelMove => {
             Target::Main
         }
+        ArchivePoint | ArchiveSnapshot | ArchiveLog | ConfirmArchive | ForgetArchives => Target::Cluster,
         RemoveShard => Target::Removal,
         ListTables | TableChanges | Changes | Backup | Dump | ListShards | GetAuth => Target::Cluster,
         Status | Nodes | Verify | Upgrade | FinishUpgrade | ListTransactions | AbortTransaction | Slow | Load

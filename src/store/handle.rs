@@ -11,7 +11,8 @@ use redb::backends::InMemoryBackend;
 
 use ddb_disk::{File, RealFile, check_completed, fail_point};
 use ddb_model::{
-    AccessControl, Actor, Answer, AuthMode, Proposal, StagedSteps, Write, WriteBudget, WriteCost, WriteLimits,
+    AccessControl, Actor, Answer, AuthMode, Proposal, Reason, Refusal, StagedSteps, Write, WriteBudget, WriteCost,
+    WriteLimits,
 };
 
 use super::StoreError;
@@ -46,6 +47,8 @@ struct Inner {
     /// before the engine's.
     writer: Mutex<Option<(Catalog, ExistingKeyCache)>>,
     receivers: AtomicU64,
+    /// From this revision on, all writes are refused.
+    last_revision: AtomicU64,
 }
 
 impl Store {
@@ -97,8 +100,19 @@ impl Store {
 
     fn start(disk: Database, path: Option<PathBuf>) -> Result<Store, StoreError> {
         let engine = Engine::new(disk, path, garbage_collection::collect_garbage)?;
-        let inner = Inner { engine, writer: Mutex::new(None), receivers: AtomicU64::new(0) };
+        let inner = Inner {
+            engine,
+            writer: Mutex::new(None),
+            receivers: AtomicU64::new(0),
+            last_revision: AtomicU64::new(u64::MAX),
+        };
         Ok(Store { inner: Arc::new(inner) })
+    }
+
+    /// Refuses all writes once the store has this revision, so that a replay can end within a log entry.
+    #[doc(hidden)]
+    pub fn stop_at(&self, revision: u64) {
+        self.inner.last_revision.store(revision, Ordering::Relaxed);
     }
 
     /// Applies writes of the cluster itself, as `apply_for` does.
@@ -154,7 +168,10 @@ impl Store {
             catalog.meter.begin_entry(budget);
             for (actor, proposal) in proposals {
                 catalog.meter.check_batch(WriteCost::default())?;
-                answers.push(apply(&mut catalog, &mut batch, actor, proposal)?);
+                answers.push(match catalog.counters.revision < self.inner.last_revision.load(Ordering::Relaxed) {
+                    true => apply(&mut catalog, &mut batch, actor, proposal)?,
+                    false => Err(Refusal::from(Reason::Postponed {}).into()),
+                });
                 catalog.meter.end_write();
                 checksums.push(catalog.checksum);
             }

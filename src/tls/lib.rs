@@ -23,4 +23,4 @@ pub use peers::KeyedNetwork;
 pub use rustls::ClientConfig;
 pub use rustls::server::ResolvesServerCert;
 pub use server_certificates::{CertificateIssuer, OwnCertificate};
-pub use trust::{TrustError, client_config};
+pub use trust::{TrustError, client_config, public_client_config};

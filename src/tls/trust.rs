@@ -65,6 +65,20 @@ fn verifier(
     WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build().map(Some)
 }
 
+/// Trusts the system's authorities, or Mozilla's on a system without any, such as a small container.
+///
+/// # Errors
+/// None are known.
+pub fn public_client_config() -> Result<ClientConfig, TrustError> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    if roots.is_empty() {
+        roots.add_parsable_certificates(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned());
+    }
+    let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+    Ok(builder.map_err(|error| TrustError(error.to_string()))?.with_root_certificates(roots).with_no_client_auth())
+}
+
 impl Trust {
     fn system(&self) -> Option<&Arc<WebPkiServerVerifier>> {
         let read = || {

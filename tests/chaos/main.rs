@@ -6,6 +6,8 @@
 
 #![allow(clippy::print_stdout, clippy::unwrap_used, reason = "the run reports its progress")]
 
+#[path = "../harness/archiver.rs"]
+mod archiver;
 #[path = "../history/mod.rs"]
 mod check;
 mod clients;
@@ -23,6 +25,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use archiver::Archiver;
 use clients::{Client, Load};
 use harness::Cluster;
 use nemesis::{Nemesis, Victim};
@@ -97,12 +100,18 @@ fn start_clients(load: &Arc<Load>, seed: u64) -> Vec<JoinHandle<()>> {
     (1..=8).map(|id| tokio::spawn(Client::new(load, id, own(id), seed).run())).collect()
 }
 
+/// With DDB_CHAOS_ARCHIVE=1.
+async fn start_archiver(cluster: &Cluster) -> Option<Archiver> {
+    if setting("DDB_CHAOS_ARCHIVE", 0) > 0 { Some(Archiver::start(cluster).await) } else { None }
+}
+
 async fn run(seed: u64, time: Duration, only: &str) {
     let size = setting("DDB_CHAOS_NODES", if seed.is_multiple_of(4) { 5 } else { 3 });
     let sandbox = Sandbox::build(size);
     let keyed = seed.is_multiple_of(2);
     let deck = deck(&sandbox, keyed, only);
     let cluster = prepare(&sandbox, size, keyed).await;
+    let archiver = start_archiver(&cluster).await;
     let syncs = Sandbox::syncs_per_second(&cluster);
     let load = Load::new(cluster.nodes.iter().map(|node| node.address.clone()).collect());
     let clients = start_clients(&load, seed);
@@ -150,6 +159,10 @@ async fn run(seed: u64, time: Duration, only: &str) {
     }
     let told = watchers::judge(&victim.cluster, &load, stopped).await;
     let laws = mixed.finish().map(|steps| println!("{steps} steps of the mixed workload"));
+    // Full disks give up the held log, so there may be gaps.
+    if let Some(archiver) = archiver {
+        archiver.finish(40).await;
+    }
     if !keyed {
         println!("{:>6.1} s {}", began.elapsed().as_secs_f64(), Nemesis::Recover.name());
         load.stop.store(false, Ordering::Relaxed);

@@ -98,6 +98,7 @@ async fn run(seed: u64, moves: u64) {
     }
     shards[0].type_in("table create t id v:int", 0);
     let load = Load::new(shards.iter().flat_map(|shard| &shard.nodes).map(|node| node.address.clone()).collect());
+    let archiver = super::start_archiver(&shards[0]).await;
     let clients = start_clients(&load, seed);
     let watchers: Vec<_> = (2..=4).map(|id| tokio::spawn(Watcher::of_moves(&load, id, seed).run())).collect();
     let (mut source, mut commits) = (0, Vec::new());
@@ -127,6 +128,9 @@ async fn run(seed: u64, moves: u64) {
         }
     }
     shards[0].verify().await;
+    if let Some(archiver) = archiver {
+        assert_eq!(archiver.finish(0).await, 1);
+    }
     judge_moved(&load, watchers, &commits).await.unwrap();
     let history = load.history.lock().unwrap();
     let (report, mut wrong) = (check::check(&history, BUDGET), load.strange.lock().unwrap().clone());

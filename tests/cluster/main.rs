@@ -1,5 +1,7 @@
 //! Tests with real nodes and the real program: a folder for each part of the manual, in one test program.
 
+#[path = "../harness/archiver.rs"]
+mod archiver;
 #[path = "../harness/feed.rs"]
 mod feed;
 #[path = "../harness/mod.rs"]
@@ -13,6 +15,7 @@ mod workload;
 
 mod api;
 mod applications;
+mod archive;
 mod changes;
 mod drivers;
 mod files;

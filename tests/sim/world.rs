@@ -200,6 +200,7 @@ impl Shared {
             threads: 1,
             memory_mb: 128,
             transaction_mb: 1_024,
+            archive_hold_mb: 1_024,
             default_sqlite_types: "on".into(),
             drain_ms: 0,
             slow_ms: 1_000,

@@ -83,6 +83,7 @@ fn costly_kind(write: &Write) -> Option<&'static str> {
         | Write::RaiseEdition { .. }
         | Write::SetMembers { .. }
         | Write::LimitHistory(_)
+        | Write::Archive(_)
         | Write::Access(_)
         | Write::Restore(_)
         | Write::Shard(_)

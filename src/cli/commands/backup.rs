@@ -12,7 +12,6 @@ use crate::output;
 use crate::print::{Layout, View, number, plural, text};
 use crate::signals::Unfinished;
 use ddb_backup::{BadBackup, Reader};
-use ddb_client::Export;
 use ddb_model::{BackupHeader, NEWEST_EDITION};
 
 /// How long the stream may be without data, unless a timeout is given.
@@ -78,12 +77,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         (Some(Command::Check { file }), _) => return check(&file, context),
         (None, file) => file.unwrap_or_default(),
     };
-    if file == "-" && io::stdout().is_terminal() {
-        return Err(usage("a backup cannot be written to a terminal", "name a file, or write to a pipe"));
-    }
-    let backup = context.client_for(STALL_TIMEOUT)?.backup(&args.table).await?;
+    refuse_terminal(&file)?;
+    let mut backup = context.client_for(STALL_TIMEOUT)?.backup(&args.table).await?;
     let target = Target::open(&file)?;
-    let header = target.fill(backup, context).await?;
+    let header = target.fill(async || Ok(backup.next().await?), context).await?;
     if header.edition > NEWEST_EDITION {
         context.warn(&format!(
             "the backup has edition {}, so a newer release than this client is needed to check or restore it; \
@@ -96,13 +93,20 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if file == "-" { Ok(()) } else { context.done(&told) }
 }
 
+pub(super) fn refuse_terminal(file: &str) -> Result<(), CliError> {
+    if file == "-" && io::stdout().is_terminal() {
+        return Err(usage("a backup cannot be written to a terminal", "name a file, or write to a pipe"));
+    }
+    Ok(())
+}
+
 /// The numbers of tables and rows, as text.
 pub(crate) fn what(header: &BackupHeader) -> String {
     let tables = format!("{} with {}", plural(header.tables.len() as u64, "table"), plural(header.rows(), "row"));
     if header.users == 0 { tables } else { format!("{tables} and {}", plural(header.users, "user")) }
 }
 
-fn header_view(header: &BackupHeader, sentence: &str) -> View {
+pub(super) fn header_view(header: &BackupHeader, sentence: &str) -> View {
     let BackupHeader { cluster, revision, time, tables, .. } = header;
     let row = vec![text(cluster), number(*revision), text(time), number(tables.len() as u64), number(header.rows())];
     View::single(&["cluster", "revision", "time", "tables", "rows"], row)
@@ -111,7 +115,7 @@ fn header_view(header: &BackupHeader, sentence: &str) -> View {
 }
 
 /// The destination of a backup.
-enum Target {
+pub(super) enum Target {
     Stdout,
     /// A device or pipe, written directly.
     Device(String, File),
@@ -124,7 +128,7 @@ enum Target {
 }
 
 impl Target {
-    fn open(name: &str) -> Result<Target, CliError> {
+    pub(super) fn open(name: &str) -> Result<Target, CliError> {
         let path = Path::new(name);
         let failed = |error| unwritable(path, &error);
         if name == "-" {
@@ -158,9 +162,13 @@ impl Target {
     }
 
     /// Writes a whole backup and checks it at the same time.
-    async fn fill(mut self, backup: Export, context: &Context) -> Result<BackupHeader, CliError> {
+    pub(super) async fn fill<B: AsRef<[u8]>>(
+        mut self,
+        next: impl AsyncFnMut() -> Result<Option<B>, CliError>,
+        context: &Context,
+    ) -> Result<BackupHeader, CliError> {
         let unfinished = if let Target::New { part, .. } = &self { Some(Unfinished::new(part)) } else { None };
-        let header = self.copy(backup).await?;
+        let header = self.copy(next).await?;
         let kept = if let Target::New { name, .. } = &self { keep_newer(name, header.revision)? } else { None };
         self.end()?;
         kept.iter().for_each(|warning| context.warn(warning));
@@ -170,7 +178,10 @@ impl Target {
         Ok(header)
     }
 
-    async fn copy(&mut self, mut backup: Export) -> Result<BackupHeader, CliError> {
+    async fn copy<B: AsRef<[u8]>>(
+        &mut self,
+        mut next: impl AsyncFnMut() -> Result<Option<B>, CliError>,
+    ) -> Result<BackupHeader, CliError> {
         // The node has just made it from checked data.
         let mut reader = Reader::checksum_only();
         let broken = |bad: &BadBackup| {
@@ -180,9 +191,9 @@ impl Target {
             };
             CliError::Result { exit: exit::ERROR, message }
         };
-        while let Some(piece) = backup.next().await? {
-            reader.check(&piece).map_err(|bad| broken(&bad))?;
-            self.write(&piece)?;
+        while let Some(piece) = next().await? {
+            reader.check(piece.as_ref()).map_err(|bad| broken(&bad))?;
+            self.write(piece.as_ref())?;
         }
         reader.finish().map_err(|bad| broken(&bad))
     }

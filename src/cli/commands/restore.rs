@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::Read as _;
+use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,6 +12,7 @@ use crate::context::Context;
 use crate::error::{CliError, unreadable};
 use crate::print::{Layout, View, number, plural, text};
 use crate::progress::Progress;
+use crate::signals::Scratch;
 use ddb_backup::Reader;
 use ddb_client::Restore;
 use ddb_model::{BackupHeader, Failure, Restored};
@@ -32,14 +34,25 @@ Examples:
   ddb restore students.ddb
   ddb restore students.ddb --table students --as students_old
   ddb restore students.ddb --table students --replace --yes
-  ddb restore students.ddb --dry-run";
+  ddb restore students.ddb --dry-run
+  ddb restore --archive s3://backups/shop --at 10m --replace --yes";
 
 /// Restore the tables of a backup, all or none.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
     /// The backup, or - for stdin
-    file: String,
+    #[arg(required_unless_present = "archive", conflicts_with_all = ["archive", "at", "identity"])]
+    file: Option<String>,
+    /// Restore from this continuous archive instead: a directory, or s3://BUCKET/PATH
+    #[arg(long, value_name = "DEST")]
+    archive: Option<String>,
+    /// The archive's moment: a revision, a time, or a duration before now [default: the last]
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, requires = "archive")]
+    at: Option<String>,
+    /// The secret key of an encrypted archive
+    #[arg(long, value_name = "FILE", requires = "archive")]
+    identity: Option<PathBuf>,
     /// Restore only these tables, separated by commas
     #[arg(long, value_name = "TABLE")]
     table: Option<String>,
@@ -67,7 +80,15 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let Args { file, table, name, replace, no_ttl, shards, users, dry_run, yes } = args;
+    let Args { file, archive, at, identity, table, name, replace, no_ttl, shards, users, dry_run, yes } = args;
+    let scratch = archive.as_ref().map(|_| Scratch::new()).transpose()?;
+    let file = scratch
+        .as_ref()
+        .map_or(file.unwrap_or_default(), |scratch| scratch.path().join("backup").display().to_string());
+    if let Some(dest) = archive {
+        let header = super::archive::extract(&dest, at.as_deref(), identity, &file, context).await?;
+        context.note(&format!("extracted the archive as of {} (revision {})", header.time, header.revision));
+    }
     // A pipe can be read only once.
     let is_file = std::fs::metadata(&file).is_ok_and(|about| about.is_file());
     let header = is_file.then(|| check_header(&file, table.as_deref())).transpose()?;

@@ -8,7 +8,7 @@ use crate::global::timeout;
 use crate::output;
 use crate::pager::height;
 use crate::print::{Format, Layout, View, bytes, escape, number, text};
-use ddb_model::{ClusterStatus, LockHolder, NodeStatus, Role, Value, without_scheme};
+use ddb_model::{ArchiveStatus, ClusterStatus, LockHolder, NodeStatus, Role, Value, without_scheme};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -164,6 +164,10 @@ fn title(status: &ClusterStatus) -> String {
     for problem in &listed {
         title += &format!("\n  - {}", escape(problem));
     }
+    for ArchiveStatus { id, age_seconds, has_copy, .. } in &status.archives {
+        let state = if *has_copy { format!("was current {age_seconds} s ago") } else { "has no full copy yet".into() };
+        title += &format!("\narchive {} {state}", escape(id));
+    }
     for LockHolder { node, user, seconds } in &status.lock_holders {
         let owner = user.as_ref().map_or(String::new(), |user| format!(" of user \"{}\"", escape(user)));
         title += &format!("\na transaction{owner} on node {node} has held the write lock for {seconds} s");
@@ -273,6 +277,7 @@ mod tests {
         };
         let down = NodeStatus::silent(2, up.address.clone(), Configured::Slave, Some(3_400));
         ClusterStatus {
+            archives: Vec::new(),
             lock_holders: Vec::new(),
             cluster: "demo".into(),
             node: 1,

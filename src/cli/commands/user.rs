@@ -9,8 +9,8 @@ use ddb_protocol::{UserBody, UserInfo};
 
 const EXAMPLES: &str = "\
 The rights read, insert, write and schema apply to all tables, or to some:
-write:orders,log_%. monitor, backup and admin concern the cluster, and as:staff
-means all rights of user staff. See also ddb help rights.
+write:orders,log_%. monitor, backup, archive and admin concern the cluster, and
+as:staff means all rights of user staff. See also ddb help rights.
 
 Examples:
   ddb user create sara admin

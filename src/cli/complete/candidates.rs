@@ -159,7 +159,7 @@ fn values(place: &CursorContext<'_>, arg: &Arg, current: &str, cluster: &dyn Clu
         (_, "level") => ["linearizable", "stale"].map(|level| Candidate::new(level, "")).into(),
         ("help", "topic") => help_topics(place),
         _ => match arg.get_value_names() {
-            Some([name]) if matches!(name.as_str(), "FILE" | "DIR" | "CMD") => files(current),
+            Some([name]) if matches!(name.as_str(), "FILE" | "DEST" | "DIR" | "CMD") => files(current),
             _ => Vec::new(),
         },
     }

@@ -4,7 +4,7 @@ use clap::Command;
 
 const GROUPS: [(&str, &[&str]); 7] = [
     ("Everyday commands", &["table", "insert", "get", "search", "update", "delete", "sql", "shell", "status"]),
-    ("Files", &["import", "export", "dump", "backup", "restore"]),
+    ("Files", &["import", "export", "dump", "backup", "restore", "archive"]),
     ("Scripts and CI", &["demo", "migrate", "lock", "wait", "txn", "context"]),
     ("Changes", &["watch", "history", "undo"]),
     ("Access", &["login", "logout", "whoami", "user", "token", "auth", "cert"]),

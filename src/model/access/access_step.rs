@@ -101,6 +101,20 @@ pub enum AccessDone {
     Removed,
 }
 
+fn has_archive<'a>(users: impl Iterator<Item = &'a User>, tokens: impl Iterator<Item = &'a Token>) -> bool {
+    users
+        .map(|user| &user.rights)
+        .chain(tokens.map(|token| &token.rights))
+        .any(|rights| rights.contains(&Right::Archive))
+}
+
+impl AccessControl {
+    /// Whether a user or a token has the right `archive`, which earlier editions cannot read.
+    pub(crate) fn grants_archive(&self) -> bool {
+        has_archive(self.users.values().map(Arc::as_ref), self.tokens.values().map(Arc::as_ref))
+    }
+}
+
 impl AccessStep {
     /// The right required for the step.
     pub fn need(&self) -> Need<'_> {
@@ -117,6 +131,20 @@ impl AccessStep {
     /// The first edition that can apply it.
     pub(crate) fn needs(&self) -> u32 {
         match self {
+            AccessStep::PutUser { user: User { rights, .. }, .. }
+            | AccessStep::PutToken { token: Token { rights, .. }, .. }
+            | AccessStep::ChangeUser { grant: rights, .. }
+            | AccessStep::ChangeUser { revoke: rights, .. }
+                if rights.contains(&Right::Archive) =>
+            {
+                crate::FIFTH_EDITION
+            }
+            AccessStep::Merge(access) if access.grants_archive() => crate::FIFTH_EDITION,
+            AccessStep::Restore { users, tokens, .. }
+                if has_archive(users.iter().map(|(_, user)| user), tokens.iter().map(|(_, token)| token)) =>
+            {
+                crate::FIFTH_EDITION
+            }
             AccessStep::PutToken { token: Token { parent: Some(_), .. }, .. }
             | AccessStep::RevokeTokenBy { .. }
             | AccessStep::Merge(_) => THIRD_EDITION,

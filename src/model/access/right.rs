@@ -62,6 +62,8 @@ pub enum Right {
     Admin,
     /// All rights of another user.
     As(String),
+    /// Run a continuous archive, which holds the history and deleted data too.
+    Archive,
 }
 
 /// The right that a request needs.
@@ -77,13 +79,18 @@ pub enum Need<'a> {
     Admin,
     /// To be this user, or `admin`.
     Own(&'a str),
+    /// `archive`.
+    Archive,
 }
 
 impl Right {
     /// Whether it is sufficient for `need`, without considering rights as other users.
     pub(super) fn covers(&self, need: Need<'_>) -> bool {
         match (self, need) {
-            (Right::Admin, _) | (Right::Monitor, Need::Monitor) | (Right::Backup, Need::Backup) => true,
+            (Right::Admin, _)
+            | (Right::Monitor, Need::Monitor)
+            | (Right::Backup, Need::Backup)
+            | (Right::Archive, Need::Archive) => true,
             (Right::Table(right, names), Need::Table(wanted, table)) => {
                 right.covers(wanted) && names.strip_suffix(ANY).map_or(names == table, |head| table.starts_with(head))
             }
@@ -109,6 +116,7 @@ impl Right {
             }
             ("monitor", None, None) => Ok(vec![Right::Monitor]),
             ("backup", None, None) => Ok(vec![Right::Backup]),
+            ("archive", None, None) => Ok(vec![Right::Archive]),
             ("admin", None, None) => Ok(vec![Right::Admin]),
             ("as", None, Some(user)) => {
                 check_account("user", user)?;
@@ -153,12 +161,12 @@ fn bad(word: &str, why: &str) -> Failure {
 }
 
 fn unknown(word: &str, kind: &str) -> Failure {
-    const KINDS: [&str; 8] = ["read", "insert", "write", "schema", "monitor", "backup", "admin", "as"];
+    const KINDS: [&str; 9] = ["read", "insert", "write", "schema", "monitor", "backup", "archive", "admin", "as"];
     let hint = match nearest(kind, KINDS) {
         Some("as") => "write as:USER".into(),
         Some(near) if near != kind => format!("did you mean \"{near}\"?"),
         _ => "rights are read, insert, write and schema, each also for some tables (read:a,log_%), monitor, backup, \
-              admin and as:USER"
+              archive, admin and as:USER"
             .to_string(),
     };
     Failure::new(Code::BadRight, format!("\"{}\" is not a right", excerpt(word, 80))).hint(hint)
@@ -185,6 +193,7 @@ impl fmt::Display for Right {
             Right::Table(right, names) => write!(f, "{}:{names}", right.as_str()),
             Right::Monitor => f.write_str("monitor"),
             Right::Backup => f.write_str("backup"),
+            Right::Archive => f.write_str("archive"),
             Right::Admin => f.write_str("admin"),
             Right::As(user) => write!(f, "as:{user}"),
         }
@@ -197,6 +206,7 @@ impl fmt::Display for Need<'_> {
             Need::Table(right, table) => write!(f, "{}:{}", right.as_str(), excerpt(table, 80)),
             Need::Monitor => f.write_str("monitor"),
             Need::Backup => f.write_str("backup"),
+            Need::Archive => f.write_str("archive"),
             Need::Admin | Need::Own(_) => f.write_str("admin"),
         }
     }

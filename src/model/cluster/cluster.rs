@@ -263,6 +263,10 @@ pub struct ClusterStatus {
     /// The open transactions that have had the write lock of their shards for more than five seconds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lock_holders: Vec<LockHolder>,
+    /// The continuous archives that the cluster expects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[doc(hidden)]
+    pub archives: Vec<crate::ArchiveStatus>,
     /// The history of changes that the answering node has; none before the edition that has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<HistoryStatus>,

@@ -1,12 +1,17 @@
-//! The nodes of a cluster: their addresses, status, membership and upgrades.
+//! The nodes of a cluster: their addresses, status, membership and upgrades, and their archives.
 
 mod address;
+mod archive;
 mod cluster;
 mod member;
 mod reload;
 mod upgrade;
 
 pub use address::{parse_address, parse_site, without_scheme};
+pub use archive::{
+    ArchiveConfirmation, ArchiveSlot, ArchiveStatus, ArchiveStep, LogPosition, MAX_ARCHIVES, RestorePoint,
+    ShardPosition,
+};
 pub use cluster::{
     Alarm, ClusterStatus, Configured, Contact, EXPIRY_OVERDUE, FILES_LOST, HistoryStatus, Impairment, Leader,
     LockHolder, NodeDigest, NodeStatus, NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Role, VerifyReport,

@@ -74,6 +74,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "updates and deletes compare an application's times as instants: ddb delete --where at.lt=-30d",
             "ddb insert --key, ddb table alter reset-ids, and commands within ddb txn",
             "exact tables, which behave as SQLite's: --sqlite-types=exact",
+            "continuous backups: ddb archive",
         ],
         _ => &[],
     }
@@ -98,7 +99,7 @@ impl Write {
             Write::Continue { write, .. } => write.needs().max(SECOND_EDITION),
             Write::Restore(step) => step.needs(),
             Write::Access(step) => step.needs(),
-            Write::KeyedTransaction { .. } => FIFTH_EDITION,
+            Write::KeyedTransaction { .. } | Write::Archive(_) => FIFTH_EDITION,
             Write::Transaction { checks, .. } if checks.iter().any(|check| compare_times(&check.filters)) => {
                 FIFTH_EDITION
             }
@@ -184,6 +185,7 @@ impl RestoreStep {
             RestoreStep::TableWithOptions(table, options) => {
                 table.clone().with_options(options.clone()).needs().max(THIRD_EDITION)
             }
+            RestoreStep::ShowAll { access, .. } if access.grants_archive() => FIFTH_EDITION,
             RestoreStep::LastNumber { .. } => THIRD_EDITION,
             RestoreStep::Begin { .. }
             | RestoreStep::Rows { .. }

@@ -341,6 +341,9 @@ pub enum Write {
     /// As `Transaction`, with primary keys in place of row ids. Each operation has a text id, in case it inserts a row.
     #[doc(hidden)]
     KeyedTransaction { checks: Vec<Check>, operations: Vec<Operation>, text_ids: Vec<String> },
+    /// Records how far a continuous archive is. It takes no revision.
+    #[doc(hidden)]
+    Archive(crate::ArchiveStep),
     /// Removes all rows of a table at once. Not released yet.
     #[cfg(feature = "next-edition")]
     Truncate {

@@ -22,7 +22,9 @@ impl Write {
                 script.steps.len() == usize::from(has_plain_header) && script.choices.is_empty()
             }
             Write::TakeRows { row_ids, .. } => row_ids.is_empty(),
-            Write::ReserveIds { .. } | Write::StagePiece { .. } | Write::PurgeRetained { .. } => true,
+            Write::ReserveIds { .. } | Write::StagePiece { .. } | Write::PurgeRetained { .. } | Write::Archive(_) => {
+                true
+            }
             Write::CreateTable { .. }
             | Write::DropTable { .. }
             | Write::Put { .. }
@@ -100,6 +102,7 @@ impl Write {
             | Write::Undrop(_)
             | Write::PurgeTable { .. }
             | Write::PurgeRetained { .. }
+            | Write::Archive(_)
             | Write::StagePiece { .. }
             | Write::ReserveIds { .. } => false,
             #[cfg(feature = "next-edition")]

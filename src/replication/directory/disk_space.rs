@@ -55,6 +55,7 @@ fn write_frees(write: &Write) -> bool {
         | Write::DropIndex { .. }
         | Write::PurgeTable { .. }
         | Write::PurgeRetained { .. }
+        | Write::Archive(_)
         | Write::TrimHistory { .. }
         | Write::Expire { .. } => true,
         #[cfg(feature = "next-edition")]
@@ -284,6 +285,11 @@ impl DiskSpace {
             (_, true) => self.least / 4,
             _ => (self.least / 4).max(store / 2),
         }
+    }
+
+    /// The most log to hold for archivers, if the next checkpoint takes `unwritten` bytes. It is 0 before writes are refused.
+    pub(crate) fn archive_room(&self, unwritten: u64) -> u64 {
+        self.free.load(Ordering::Relaxed).saturating_sub(unwritten.saturating_add(2 * self.least)) / 3
     }
 
     /// Whether little is left before writes are refused.

@@ -1,7 +1,8 @@
 //! Commands on an application's table, for the log of a release: rows by key, filters on times, `reset-ids`, exact tables.
 
 use ddb_model::{
-    Alteration, Cell, Change, Check, Constraint, Filter, Op, Operation, Precondition, Proposal, PutMode, TimeOp, Write,
+    Alteration, ArchiveStep, Cell, Change, Check, Constraint, Filter, Op, Operation, Precondition, Proposal, PutMode,
+    TimeOp, Write,
 };
 
 use super::triggers::Recorder;
@@ -38,6 +39,10 @@ pub(super) fn keyed_writes() -> Vec<Vec<Proposal>> {
     recorder.apply(Write::alter_table(table(), vec![Alteration::Constrain(Constraint::ResetIds)])).unwrap();
     recorder.apply(keyed(vec![put("", PutMode::Insert)], "g")).unwrap();
     recorder.assert_rows("SELECT k FROM visits ORDER BY k", &[1, 3, 7, 8]);
+    let confirm = |id, current_ms| ArchiveStep::Confirm { id, interval_ms: 10_000, current_ms, index: 5 };
+    for step in [confirm(1, None), ArchiveStep::Forget, confirm(2, Some(7)), confirm(2, None), confirm(3, None)] {
+        recorder.apply(Write::Archive(step)).unwrap();
+    }
     recorder.batches
 }
 

@@ -38,6 +38,8 @@ pub enum AlarmCode {
     TransactionBlocking,
     /// Open transactions or streams have used up their places or their memory.
     PoolFull,
+    /// A continuous archive was not confirmed as current for long.
+    BackupLate,
     /// An alarm of a later release.
     #[serde(other)]
     Other,
@@ -57,6 +59,7 @@ impl AlarmCode {
             AlarmCode::OtherCluster => OTHER_CLUSTER,
             AlarmCode::TransactionBlocking => "transaction_blocking",
             AlarmCode::PoolFull => "pool_full",
+            AlarmCode::BackupLate => "backup_late",
             AlarmCode::Other => "other",
         }
     }

@@ -143,6 +143,7 @@ impl Group {
         let is_problem = |code: &str| [REPLICAS_DIFFER, AlarmCode::ShardRolledBack.as_str()].contains(&code);
         problems.extend(alarms.iter().filter(|alarm| is_problem(&alarm.code)).map(|alarm| alarm.message.clone()));
         ClusterStatus {
+            archives: self.archives(),
             lock_holders: self.lock_holder().into_iter().filter(|holder| holder.seconds >= 5).collect(),
             cluster: core.config.cluster.clone(),
             node: core.id,

@@ -1,7 +1,28 @@
 //! Decides when to take a snapshot and purge the Raft log.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+use tokio::time::timeout;
+
 use crate::group_state::GroupState;
 use crate::raft::read_marks;
+
+/// The number of log entries kept after a snapshot, for followers that are slightly behind.
+const KEPT_ENTRIES: u64 = 1_000;
+const PURGE_INTERVAL: Duration = Duration::from_millis(200);
+/// The position of each entry is in memory, so one is held for this many bytes of a memory limit.
+const MEMORY_PER_HELD_ENTRY: u64 = 512;
+
+/// The log that is held for archivers.
+#[derive(Default)]
+pub(crate) struct LogHold {
+    /// The setting `archive_hold_mb`, in bytes.
+    pub(crate) max_bytes: AtomicU64,
+    /// At least so much space would be freed without it.
+    pub(crate) held_bytes: AtomicU64,
+}
 
 /// While nodes join, makes sure that the log lacks its beginning, so that they get a snapshot from whoever leads. From
 /// the whole log they would compute rows of their own, including writes that the members lost under release 0.2.
@@ -19,26 +40,55 @@ pub(crate) async fn purge_first_entry(core: &GroupState) {
 }
 
 /// Compacts the log once it has grown much beyond `kept`, its smallest size since the last compaction; returns the new
-/// value. Raft keeps a fixed number of entries, whatever their size; this removes those that take too much space.
+/// value.
 pub(crate) async fn compact_log(core: &GroupState, kept: u64) -> u64 {
     let (log, store) = (core.log.bytes(), core.store.disk_bytes());
     metrics::gauge!("ddb_log_bytes").set(log as f64);
     metrics::gauge!("ddb_store_bytes").set(store as f64);
-    let keep = core.disk_space.log_kept(store);
-    if log > keep {
-        let metrics = core.metrics();
-        // After a start, Raft's own snapshot is only in memory and needs the log; the checkpoint on disk does not.
-        let stored = read_marks(&core.store.durable_marks()).ok().and_then(|(applied, _)| applied);
-        let compacted = metrics.snapshot.min(stored).map(|id| id.index);
-        let purged = metrics.purged.map(|id| id.index);
-        if let Some(upto) = compacted.filter(|_| compacted > purged).and_then(|upto| core.log.beyond(keep, upto)) {
-            // This call and the next fail only once Raft has stopped.
-            let _ = core.raft().trigger().purge_log(upto).await;
-        }
-    }
     if log <= kept.min(log) + core.disk_space.log_growth() {
         return kept.min(log);
     }
     let _ = core.raft().trigger().snapshot().await;
     log
+}
+
+/// Purges the log until the node stops: regularly, and when a snapshot was built. Raft's own policy is off.
+pub(crate) async fn run_purges(core: Arc<GroupState>) {
+    let mut known = None;
+    while !core.stopping.load(Relaxed) {
+        if timeout(PURGE_INTERVAL, core.snapshot_built.notified()).await.is_ok() {
+            let _ =
+                core.raft().wait(Some(PURGE_INTERVAL)).metrics(|metrics| metrics.snapshot > known, "a snapshot").await;
+        }
+        known = core.metrics().snapshot;
+        if let Some(upto) = purge_target(&core) {
+            // It fails only once Raft has stopped.
+            let _ = core.raft().trigger().purge_log(upto).await;
+        }
+    }
+}
+
+/// The last entry that neither followers nor archivers need, unless it is purged already.
+fn purge_target(core: &GroupState) -> Option<u64> {
+    let (metrics, keep) = (core.metrics(), core.disk_space.log_kept(core.store.disk_bytes()));
+    let purged = metrics.purged.map(|id| id.index);
+    let held = first_held(core, purged);
+    let extra = core.log.bytes().saturating_sub(keep + core.disk_space.log_growth());
+    core.log_hold.held_bytes.store(held.map_or(0, |_| extra), Relaxed);
+    // After a start, Raft's own snapshot is only in memory and needs the log; the checkpoint on disk does not.
+    let stored = read_marks(&core.store.durable_marks()).ok().and_then(|(applied, _)| applied);
+    let compacted = metrics.snapshot.min(stored)?.index;
+    let last = compacted.min(held.unwrap_or(u64::MAX).checked_sub(1)?);
+    let by_count = compacted.checked_sub(KEPT_ENTRIES.min(core.config.snapshot_entries / 2));
+    by_count.max(core.log.beyond(keep, last)).min(Some(last)).filter(|upto| Some(*upto) > purged)
+}
+
+/// The first entry that an archiver needs. One that needs more than the limits allow gets nothing, as a part is useless.
+fn first_held(core: &GroupState, purged: Option<u64>) -> Option<u64> {
+    let slots = core.store.view().archive_slots().ok()?;
+    let max_bytes = core.log_hold.max_bytes.load(Relaxed).min(core.disk_space.archive_room(core.store.disk_cost().1));
+    let max_entries = ddb_memory::budget().map_or(u64::MAX, |budget| budget.limit() as u64 / MEMORY_PER_HELD_ENTRY);
+    let oldest = core.log.last_index()?.saturating_sub(max_entries).max(purged.unwrap_or(0));
+    let fits = |index: &u64| *index >= oldest && core.log.beyond(max_bytes, index.saturating_add(1)) <= Some(*index);
+    slots.values().map(|slot| slot.index).filter(fits).min()
 }

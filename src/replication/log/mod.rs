@@ -22,7 +22,7 @@ mod openraft_suite;
 mod tests;
 
 pub(crate) use format::io_error;
-pub(crate) use log_compaction::{compact_log, purge_first_entry};
+pub(crate) use log_compaction::{LogHold, compact_log, purge_first_entry, run_purges};
 pub(crate) use store::LogStore;
 
 #[cfg(any(test, feature = "fuzzing"))]

@@ -79,6 +79,11 @@ impl LogStore {
         last.map(|last| last.committed_leader_id().term)
     }
 
+    /// Reads the entries that it has of `from..=to`, up to about `bytes` but at least one. It may wait for the disk.
+    pub(crate) fn read(&self, from: u64, to: u64, bytes: usize) -> io::Result<Vec<Entry>> {
+        self.shared.read(from, to.saturating_add(1), bytes)
+    }
+
     /// The size of the entries in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.shared.places().bytes

@@ -147,6 +147,7 @@ impl GroupState {
             return Err(self.cannot_join(format!("cannot note that it joins a cluster: {e}")));
         }
         let mut applier = Applier::new(self.id, self.store.clone(), applied, self.hashes.clone());
+        applier.snapshot_built = self.snapshot_built.clone();
         applier.plays = self.world.edition;
         let config = raft_config(&self.config).map_err(|e| self.cannot_join(e.to_string()))?;
         let factory = Factory(self.network.clone());

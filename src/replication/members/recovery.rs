@@ -16,7 +16,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use futures::stream;
+use futures::{TryStreamExt as _, stream};
 use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
 use openraft::{BasicNode, EntryPayload, RaftLogReader as _};
 
@@ -33,7 +33,7 @@ use crate::start::{LOG, STORE, StartError, open_files};
 use crate::write::Applier;
 use ddb_config::Config;
 use ddb_disk::{Disk as _, RealDisk, fail_point};
-use ddb_model::{Members, NEWEST_EDITION, Proposal, RestoreStep, ShardStep, Write};
+use ddb_model::{ArchiveStep, Members, NEWEST_EDITION, Proposal, RestoreStep, ShardStep, Write};
 use ddb_store::{RaftMetadata, Store, StoreError};
 use ddb_world::{World, random_uuid};
 
@@ -269,7 +269,12 @@ async fn replay(directory: &Directory, id: u64, is_fork: bool) -> Result<Replaye
         EntryPayload::Normal(batch) => batch.at_ms,
         _ => None,
     };
-    let time_ms = log.try_get_log_entries(..).await?.iter().rev().find_map(time);
+    // The log that is held for an archiver may not fit into memory.
+    let time_ms = log
+        .entries_stream(..)
+        .await
+        .try_fold(None, |last, entry| std::future::ready(Ok(time(&entry).or(last))))
+        .await?;
     let mut applier = Applier::new(id, store.clone(), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
     applier.apply(stream::iter(entries.into_iter().map(|entry| Ok((entry, None))))).await?;
     if is_fork && store.view().shard().is_some() {
@@ -341,7 +346,7 @@ fn found_anew(
     let alone = Membership::new(Some(last), alone);
     let marks = RaftMetadata { applied: None, membership: Some(serde_json::to_vec(&Encoded(&alone)).map_err(odd)?) };
     let mark = is_sharded.then(|| Write::Shard(ShardStep::Recover(members.cluster.clone())));
-    for write in writes.into_iter().chain(mark) {
+    for write in writes.into_iter().chain(mark).chain(is_fork.then_some(Write::Archive(ArchiveStep::Forget))) {
         let proposal = Proposal { write, key: None, at_ms };
         if let Some(Err(refusal)) = store.apply(&[proposal], marks.clone())?.pop() {
             return Err(StartError::Raft(refusal.to_string()));

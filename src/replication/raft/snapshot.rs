@@ -1,8 +1,10 @@
 //! Raft's snapshots: builds one as a checkpoint of the store, and installs one that the leader has sent.
 
 use std::io;
+use std::sync::Arc;
 
 use openraft::storage::RaftSnapshotBuilder;
+use tokio::sync::Notify;
 
 use super::encoding::Encoded;
 use super::types::{LogId, Membership, SnapshotMeta, TypeConfig};
@@ -56,7 +58,7 @@ pub(crate) fn install(store: &Store, snapshot: SnapshotData) -> Result<(), Store
 }
 
 /// openraft's snapshot builder: makes the store durable, so that the log can be purged up to that point.
-pub(crate) struct Checkpointer(pub(crate) Store);
+pub(crate) struct Checkpointer(pub(crate) Store, pub(crate) Arc<Notify>);
 
 impl RaftSnapshotBuilder<TypeConfig> for Checkpointer {
     type SnapshotData = SnapshotData;
@@ -74,6 +76,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Checkpointer {
         };
         let meta = snapshot_meta(&marks)?;
         tracing::debug!("the store is on disk up to log index {}", meta.last_log_id.map_or(0, |id| id.index));
+        self.1.notify_one();
         // The view may be newer than the metadata, which only says how far the log may be purged;
         // `get_current_snapshot` makes the snapshots for peers.
         Ok(Snapshot { meta, snapshot: SnapshotData::View(self.0.view()) })

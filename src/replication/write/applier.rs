@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
@@ -56,6 +56,8 @@ pub(crate) struct Applier {
     pub(crate) plays: Option<u32>,
     /// All answers so far, if a `Replay` collects them.
     pub(crate) answers: Option<Vec<Answer>>,
+    /// Notified when the log may be purged further.
+    pub(crate) snapshot_built: Arc<Notify>,
 }
 
 /// The answers of a batch, and the checksums before and after each.
@@ -111,7 +113,17 @@ impl Pending {
 impl Applier {
     /// An applier for `store`, which reports its progress through `applied`.
     pub(crate) fn new(node: u64, store: Store, applied: watch::Sender<u64>, hashes: ReplicaHashes) -> Applier {
-        Applier { node, store, applied, hashes, unpaced_bytes: 0, blocking_batches: 0, plays: None, answers: None }
+        Applier {
+            node,
+            store,
+            applied,
+            hashes,
+            unpaced_bytes: 0,
+            blocking_batches: 0,
+            plays: None,
+            answers: None,
+            snapshot_built: Arc::default(),
+        }
     }
 
     fn decode(&self, entry: EntryResponder<TypeConfig>) -> io::Result<PendingEntry> {
@@ -343,7 +355,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
     }
 
     async fn get_snapshot_builder(&mut self) -> Checkpointer {
-        Checkpointer(self.store.clone())
+        Checkpointer(self.store.clone(), self.snapshot_built.clone())
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotData) -> io::Result<()> {

@@ -3,6 +3,7 @@
 //! Every member must apply a write, so the least memory counts. Only a majority must store it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
@@ -87,7 +88,8 @@ impl GroupState {
         // In this order, a checkpoint that ends meanwhile does not widen the window.
         let (durable_cost, reusable) = (self.store.disk_cost().0, self.store.reusable_bytes());
         self.disk_space.check();
-        let room = self.disk_space.checkpoint_room(reusable);
+        // The log that is held for archivers is given up when a checkpoint needs its space.
+        let room = self.disk_space.checkpoint_room(reusable + self.log_hold.held_bytes.load(Relaxed));
         let (members, voters, is_leader) =
             (self.network.book().nodes(), self.voting_nodes(), self.metrics().state.is_leader());
         let leader = self.health.borrow().leader.filter(|_| !is_leader).map_or(self.id, node_of);

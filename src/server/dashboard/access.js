@@ -156,7 +156,7 @@ function NewAccount({ kind, close }) {
   return html`<${Dialog} title=${`New ${kind}`} close=${close}><form onSubmit=${submit}>
     <label>Name <input name="name" required autocomplete="off" autocapitalize="off" spellcheck=${false} /></label>
     <label>Rights <input name="rights" placeholder="read write:orders" autocomplete="off" autocapitalize="off" spellcheck=${false} /></label>
-    <p class="soft">read, insert, write, schema, monitor, backup, admin, or as:USER. A colon names tables: write:orders,log_% or "read:Order Details"</p>
+    <p class="soft">read, insert, write, schema, monitor, backup, archive, admin, or as:USER. A colon names tables: write:orders,log_% or "read:Order Details"</p>
     ${kind === 'user' && html`<label>Password <input name="password" type="password" minlength="10" autocomplete="new-password" /></label><p class="soft">At least 10 characters. Without one nobody logs in as this user.</p>`}
     <${Failed} of=${wrong} />
     <footer><button type="button" onClick=${close}>Cancel</button><button class="primary">Create ${kind}</button></footer>

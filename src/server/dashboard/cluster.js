@@ -33,7 +33,7 @@ const voters = (nodes) => nodes.filter(({ member }) => (member ?? 'voter') === '
 /** The shards without a quorum. @param {Status} status */
 const downShards = (status) => (status.shards ?? []).filter(({ id, quorum }) => !(id === status.shard ? status.quorum : quorum)).map(({ id }) => id);
 
-/** How the cluster is, in two sentences. The worst shard decides. @param {Status} status */
+/** How the cluster is, in a few sentences. The worst shard decides. @param {Status} status */
 export function verdict(status) {
   const others = (status.shards ?? []).filter(({ id }) => id !== status.shard).map((shard) => {
     const nodes = voters(status.other_nodes ?? []).filter(({ id }) => shard.nodes.includes(id));
@@ -42,7 +42,10 @@ export function verdict(status) {
   });
   const local = { id: status.shard, nodes: status.nodes, leader: status.leader?.id ?? null, quorum: status.quorum, tolerates: status.tolerates ?? 0 };
   const verdicts = [local, ...others].sort((a, b) => a.tolerates - b.tolerates).map((shard) => shardVerdict(shard, status));
-  return verdicts.reduce((worst, next) => (next.severity > worst.severity ? next : worst));
+  const chosen = verdicts.reduce((worst, next) => (next.severity > worst.severity ? next : worst));
+  const archives = (status.archives ?? []).map((archive) =>
+    ` Archive ${archive.id} ${archive.has_copy ? `was current ${archive.age_seconds} s ago` : 'has no full copy yet'}.`);
+  return { ...chosen, text: chosen.text + archives.join('') };
 }
 
 /**

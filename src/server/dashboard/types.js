@@ -38,6 +38,7 @@
  * @property {number | null} tolerates
  * @property {Alarm[]} alarms
  * @property {number} [shard]
+ * @property {{id: string, age_seconds: number, has_copy: boolean, late: boolean}[]} [archives]
  * @property {Shard[]} [shards]
  * @property {NodeStatus[]} [other_nodes]
  */

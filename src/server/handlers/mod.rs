@@ -3,6 +3,7 @@
 //! A handler gets a request that was read and checked. It does not know sockets or the statuses of errors.
 
 pub(super) mod activity;
+pub(super) mod archive;
 pub(super) mod backup;
 pub(super) mod bulk_change;
 pub(super) mod change_feed;

@@ -28,7 +28,7 @@ fn case(endpoint: Endpoint) -> (&'static str, &'static str, Value) {
         E::History | E::ListTables | E::Status | E::Nodes | E::Version | E::OpenApi => (LOGIN, "", none),
         E::AllCommands | E::ListShards | E::Logout | E::Whoami | E::ListTokens => (LOGIN, "", none),
         E::Hrana2 | E::Hrana3 => (NOTHING, "", none),
-        E::ListTransactions | E::AbortTransaction => ("admin", "", none),
+        E::ForgetArchives | E::ListTransactions | E::AbortTransaction => ("admin", "", none),
         E::BeginTransaction => (LOGIN, "mode=deferred", none),
         E::KeepTransaction | E::CommitTransaction | E::RollBackTransaction => (LOGIN, "", none),
         // The refusals of their statements come with status 200.
@@ -62,6 +62,9 @@ fn case(endpoint: Endpoint) -> (&'static str, &'static str, Value) {
         E::CreateIndex => ("schema:t", "", json!({"columns": ["x"]})),
         E::DropTable | E::DropIndex => ("schema:t", "", none),
         E::Verify | E::Upgrade | E::Slow | E::Load | E::Metrics => ("monitor", "", none),
+        E::ArchivePoint | E::ArchiveSnapshot => ("archive", "", none),
+        E::ArchiveLog => ("archive", "after=0&to=1", none),
+        E::ConfirmArchive => ("archive", "", json!({"id": 1, "interval_ms": 1, "shards": []})),
         E::Backup => ("backup", "", none),
         E::Logs | E::Reload | E::RemoveNode | E::ListUsers | E::GetUser | E::DropUser | E::GetAuth => {
             ("admin", "", none)
@@ -88,11 +91,11 @@ fn case(endpoint: Endpoint) -> (&'static str, &'static str, Value) {
 /// The most that a user can have without `right`.
 fn all_but(right: &str) -> Vec<String> {
     let rights = match right.split_once(':') {
-        Some(("read", table)) => format!("insert:{table} schema:other monitor backup"),
-        Some(("insert", table)) => format!("read:{table} schema:other monitor backup"),
-        Some(("write", table)) => format!("read:{table} insert:{table} schema:other monitor backup"),
-        Some((_, table)) => format!("write:{table} schema:other monitor backup"),
-        None => "schema monitor backup".replace(right, ""),
+        Some(("read", table)) => format!("insert:{table} schema:other monitor backup archive"),
+        Some(("insert", table)) => format!("read:{table} schema:other monitor backup archive"),
+        Some(("write", table)) => format!("read:{table} insert:{table} schema:other monitor backup archive"),
+        Some((_, table)) => format!("write:{table} schema:other monitor backup archive"),
+        None => "schema monitor backup archive".replace(right, ""),
     };
     rights.split_whitespace().map(String::from).collect()
 }

@@ -16,5 +16,5 @@ pub use import::{Import, ImportFormat};
 pub use undo::UndoOutcome;
 pub use upload::{Disconnected, Upload, UploadLimits};
 
-pub(crate) use backup::OpenTables;
+pub(crate) use backup::{ChangeArchives, OpenStore, OpenTables, ReadLog};
 pub(crate) use undo::UndoPart;

@@ -4,7 +4,7 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::shard_reports::ListTables;
-use crate::bulk::{OpenTables, UndoPart};
+use crate::bulk::{ChangeArchives, OpenStore, OpenTables, ReadLog, UndoPart};
 use crate::driver::CallStream;
 use crate::history::ListAllCommands;
 use crate::routing::HasAnswer;
@@ -68,6 +68,7 @@ impl Session {
         match name {
             CallTransaction::NAME => serve(body, |call| self.answer_transaction(call)).await,
             CallStream::NAME => serve(body, async |call| Ok(self.answer_stream(call))).await,
+            ReadLog::NAME => serve(body, |call| self.read_log(call, deadline)).await,
             _ if name != PING && !self.is_sharded() => Err(Failure::new(Code::Forbidden, "this cluster has no shards")),
             _ if is_batch_of::<GetRow>(name) => serve_batch(body, |calls| self.get_for_others(calls, deadline)).await,
             _ if is_batch_of::<Propose>(name) => {
@@ -86,6 +87,8 @@ impl Session {
             SearchRows::NAME => serve(body, |call| self.search_part(call, deadline)).await,
             FetchRows::NAME => serve(body, |call| self.fetch_part(call)).await,
             DescribeParts::NAME => serve(body, |call| self.describe_parts(call)).await,
+            OpenStore::NAME => serve(body, |call| self.open_store(call)).await,
+            ChangeArchives::NAME => serve(body, |call| self.change_archives(call, deadline)).await,
             OpenTables::NAME => serve(body, |call| self.open_tables(call)).await,
             ListSchemas::NAME => serve(body, |call| self.list_schemas(call, deadline)).await,
             ListTables::NAME => serve(body, |call| self.list_own_tables(call, deadline)).await,

@@ -19,6 +19,8 @@ pub enum Access {
     Monitor,
     /// `backup`.
     Backup,
+    /// `archive`.
+    Archive,
     /// `admin`.
     Admin,
 }
@@ -46,6 +48,7 @@ impl Operation {
         match self.access {
             Access::Monitor => Some(Need::Monitor),
             Access::Backup => Some(Need::Backup),
+            Access::Archive => Some(Need::Archive),
             Access::Admin => Some(Need::Admin),
             Access::Anybody | Access::Login | Access::Table(_) | Access::Named => None,
         }

@@ -75,6 +75,12 @@ impl View {
         Ok(kept.unwrap_or_default())
     }
 
+    /// The continuous archives, by id.
+    #[doc(hidden)]
+    pub fn archive_slots(&self) -> Result<std::collections::BTreeMap<u32, ddb_model::ArchiveSlot>, StoreError> {
+        Ok(self.snapshot.look(&keys::archives(), |record| decode(self.snapshot.file(), record))?.unwrap_or_default())
+    }
+
     /// The running checksum of all writes since edition 3 began; `None` before it.
     ///
     /// # Errors

@@ -18,7 +18,7 @@ use super::rows::ChildIndexes;
 use super::rows::KeyedExecutor as _;
 use super::schema::restore;
 use super::shards::shard_catalog;
-use super::{idempotency, keys, limits, users};
+use super::{archive_slots, idempotency, keys, limits, users};
 use crate::error::StoreError;
 use ddb_mutants::{Mutant, on};
 
@@ -158,6 +158,10 @@ fn execute(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &Write) -> Resul
         // A continuation never contains another one.
         Write::Continue { write, .. } => return execute(catalog, batch, write),
         Write::Access(part) => return users::apply(catalog, batch, part),
+        Write::Archive(step) => {
+            archive_slots::apply(batch, step, catalog.counters.now_ms)?;
+            return Ok(Ok(Applied { revision: catalog.counters.revision, effect: Effect::Built }));
+        }
         Write::Shard(step) => return shard_catalog::apply(catalog, batch, step),
         _ => {}
     }
@@ -266,9 +270,11 @@ impl WriteExecutor<'_, '_> {
                 self.all_or_nothing(|step| step.stage_piece(*transaction, *number, bytes))
             }
             // These writes are handled by `execute` above, and cannot be steps of a script.
-            Write::RaiseEdition { .. } | Write::Restore(_) | Write::SetMembers { .. } | Write::Shard(_) => {
-                Err(Reason::ReadChanged {}.into())
-            }
+            Write::RaiseEdition { .. }
+            | Write::Restore(_)
+            | Write::SetMembers { .. }
+            | Write::Shard(_)
+            | Write::Archive(_) => Err(Reason::ReadChanged {}.into()),
             Write::TrimHistory { .. } | Write::LimitHistory(_) | Write::Continue { .. } | Write::Access(_) => {
                 Err(Reason::ReadChanged {}.into())
             }

@@ -67,6 +67,11 @@ pub(crate) fn members() -> Vec<u8> {
     vec![META, b'n']
 }
 
+/// The continuous archives, by id; absent until there was one.
+pub(crate) fn archives() -> Vec<u8> {
+    vec![META, b'r']
+}
+
 /// The applied log id of the caller.
 pub(crate) fn applied() -> Vec<u8> {
     vec![META, b'a']

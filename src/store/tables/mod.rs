@@ -2,6 +2,7 @@
 //! delete, and never the file itself.
 
 mod apply;
+mod archive_slots;
 mod batch;
 mod catalog;
 mod catalog_summary;

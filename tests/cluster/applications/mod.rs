@@ -8,9 +8,14 @@ use crate::shards::three_shards;
 use crate::terminal::Terminal;
 
 fn run(cluster: &Cluster, script: &str, function: &str) {
+    run_scripts(cluster, &[script], function);
+}
+
+pub(crate) fn run_scripts(cluster: &Cluster, scripts: &[&str], function: &str) {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/applications");
-    let prelude = format!("export DDB_TIMEOUT=1m; . '{folder}/assert.sh'; . '{folder}/{script}.sh'");
-    stdout_of(cluster, &format!("{prelude}; {function}"));
+    let prelude: String =
+        ["assert"].iter().chain(scripts).map(|script| format!(". '{folder}/{script}.sh'; ")).collect();
+    stdout_of(cluster, &format!("export DDB_TIMEOUT=1m; {prelude}{function}"));
     let failures = std::fs::read_to_string(cluster.path().join("failures")).unwrap_or_default();
     assert!(failures.is_empty(), "{failures}");
 }

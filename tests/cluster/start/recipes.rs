@@ -187,6 +187,7 @@ fn is_runnable(example: &str) -> bool {
         "ddb recover",
         "ddb backup",
         "ddb restore",
+        "s3://",
         "people.xlsx",
         "umsatz.csv",
         "december.csv",

@@ -1,5 +1,6 @@
 //! Makes backups and dumps, and restores backups.
 
+mod archive;
 mod backup;
 mod backup_file;
 mod restore;
@@ -11,5 +12,6 @@ mod table_snapshot;
 
 pub use restore_options::RestoreOptions;
 
+pub(crate) use archive::{ChangeArchives, OpenStore, ReadLog};
 pub(crate) use restored_triggers::{local_tables_with_triggers, trigger_warnings};
 pub(crate) use table_snapshot::OpenTables;

@@ -13,7 +13,7 @@ use crate::session::Session;
 use ddb_model::{Actor, Failure, Level, MAIN, Need, Refusal, Requester, ShardId, ShardMap, Table};
 use ddb_mutants::{Mutant, on};
 use ddb_replication::Group;
-use ddb_shards::{ChunkReader, Chunks, calls};
+use ddb_shards::{ChunkReader, Chunks, Snapshot, calls};
 use ddb_sql::Dump;
 use ddb_store::{LocalShard, View, decode_schema, encode_schema};
 use ddb_world::spawn_low_priority;
@@ -71,6 +71,23 @@ impl TableSnapshot {
 /// Runs work on a thread that yields to requests.
 pub(super) async fn in_background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Failure> {
     spawn_low_priority(work).await.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))
+}
+
+/// Reads chunks in the background.
+pub(super) fn local_chunks(chunks: Chunks) -> ByteStream {
+    stream::try_unfold(chunks, |mut chunks| async move {
+        let (next, chunks) = in_background(move || (chunks.next(), chunks)).await?;
+        Ok(next.transpose()?.map(|chunk| (chunk.into(), chunks)))
+    })
+    .boxed()
+}
+
+/// Reads the chunks of a part of a snapshot.
+pub(super) fn remote_chunks(snapshot: &Arc<Snapshot>, index: usize) -> ByteStream {
+    let rows = stream::try_unfold(ChunkReader::new(snapshot, index, 0), |mut reader| async move {
+        Ok(reader.next().await?.map(|chunk| (chunk, reader)))
+    });
+    rows.boxed()
 }
 
 /// The shards that have these tables, or all.
@@ -143,10 +160,7 @@ impl Session {
             Ok((chunks.next().transpose()?, chunks, opened))
         };
         let (first, chunks, opened) = run_slice(&self.service.answers.scan_permits, begin).await?;
-        let rows = stream::try_unfold(chunks, |mut chunks| async move {
-            let (next, chunks) = in_background(move || (chunks.next(), chunks)).await?;
-            Ok(next.transpose()?.map(|chunk| (chunk.into(), chunks)))
-        });
+        let rows = local_chunks(chunks);
         all.add_part(opened, stream::iter(first.map(|chunk| Ok(chunk.into()))).chain(rows).boxed()).map(|()| all)
     }
 
@@ -169,10 +183,7 @@ impl Session {
                 metrics::counter!("ddb_shard_rows_received_total")
                     .increment(opened.tables.iter().map(|own| own.1).sum());
             }
-            let rows = stream::try_unfold(ChunkReader::new(&snapshot, index, 0), |mut reader| async move {
-                Ok(reader.next().await?.map(|chunk| (chunk, reader)))
-            });
-            all.add_part(opened, rows.boxed())?;
+            all.add_part(opened, remote_chunks(&snapshot, index))?;
         }
         Ok(all)
     }

@@ -1,0 +1,191 @@
+//! The listing of an archive: its periods, and the objects that lead to a moment.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+
+use crate::error::{ArchiveError, Result};
+use crate::storage::{Archive, Content, CopyId, Coverage, FULL, LOG, OWNER, Object, POINTS, Point, Timeline};
+use ddb_model::utc_ms;
+use ddb_replication::ReplayTarget;
+
+/// The times of two nodes may differ by this much without either clock being wrong.
+const CLOCK_TOLERANCE_MS: u64 = 2_000;
+
+/// A time without a gap.
+#[derive(Serialize)]
+pub struct Period {
+    /// Its first moment, in RFC 3339.
+    pub from: String,
+    /// Its last moment.
+    pub to: String,
+    /// The revision at its first moment.
+    pub from_revision: u64,
+    /// The revision at its last moment.
+    pub to_revision: u64,
+}
+
+/// How to reach a moment: from a point, and perhaps through a part of the log up to the next one's index.
+pub(super) struct Plan<'a> {
+    pub(super) point: &'a Object,
+    pub(super) beyond: Option<(u64, ReplayTarget)>,
+}
+
+/// All objects of an archive.
+#[derive(Default)]
+pub struct Catalog {
+    /// Sorted, so points come first.
+    pub(super) objects: Vec<Object>,
+    pub(super) coverage: Coverage,
+    damaged: BTreeSet<Object>,
+    pub(super) point_times: BTreeSet<u64>,
+}
+
+impl Archive {
+    /// Lists the archive. Points are listed first, because they are written last.
+    ///
+    /// # Errors
+    /// The destination fails, or has no archive.
+    pub async fn catalog(&self) -> Result<Catalog> {
+        let mut catalog = Catalog::default();
+        for folder in [POINTS, FULL, LOG, OWNER] {
+            self.list(folder, |object| catalog.objects.push(object)).await?;
+        }
+        catalog.objects.sort_unstable();
+        catalog.objects.iter().for_each(|object| catalog.coverage.add(object));
+        catalog.point_times = catalog.points().map(|(_, point)| point.time_ms).collect();
+        match catalog.points().map(|(_, point)| point.positions[0].0).collect::<BTreeSet<_>>().len() {
+            0 => Err(ArchiveError::NotFound(self.location.clone())),
+            1 => Ok(catalog),
+            _ => Err(ArchiveError::Unusable(
+                "the archives of two clusters were copied together".into(),
+                "keep each in a path of its own",
+            )),
+        }
+    }
+}
+
+fn describe(point: &Point) -> String {
+    format!("{} (revision {})", utc_ms(point.time_ms), point.revision)
+}
+
+impl Catalog {
+    /// The size of all objects.
+    pub fn bytes(&self) -> u64 {
+        self.objects.iter().map(|object| object.bytes).sum()
+    }
+
+    pub(super) fn points(&self) -> impl Iterator<Item = (&Object, &Point)> {
+        self.objects.iter().map_while(|object| Some(object).zip(object.point()))
+    }
+
+    /// Plans without an object from now on. Returns false if it did so already.
+    pub(super) fn mark_damaged(&mut self, name: &str) -> bool {
+        let is_new = self
+            .objects
+            .iter()
+            .find(|object| object.name() == name)
+            .is_some_and(|object| self.damaged.insert(object.clone()));
+        self.coverage = Coverage::default();
+        self.objects
+            .iter()
+            .filter(|object| !self.damaged.contains(object))
+            .for_each(|object| self.coverage.add(object));
+        is_new
+    }
+
+    fn is_restorable(&self, (object, point): (&Object, &Point)) -> bool {
+        !self.damaged.contains(object) && self.coverage.missing_for(point).is_none()
+    }
+
+    /// Whether the moments up to a point follow from the one before. With shards, each needs a point of its own.
+    fn continues(&self, from: &Point, to: &Point) -> bool {
+        let lacks_point = to.is_sharded && to.previous_ms > from.time_ms && !self.point_times.contains(&to.previous_ms);
+        !lacks_point && self.coverage.missing_between(from, to).is_none()
+    }
+
+    /// The periods, oldest first.
+    pub fn periods(&self) -> Vec<Period> {
+        let points: Vec<&Point> =
+            self.points().filter(|point| self.is_restorable(*point)).map(|(_, point)| point).collect();
+        let period = |run: &[&Point]| {
+            let (from, to) = (run[0], run[run.len() - 1]);
+            Period {
+                from: utc_ms(from.time_ms),
+                to: utc_ms(to.time_ms),
+                from_revision: from.revision,
+                to_revision: to.revision,
+            }
+        };
+        points.chunk_by(|from, to| self.continues(from, to)).map(period).collect()
+    }
+
+    /// The way to a revision or a time, or to the last moment. `damage` is what an earlier attempt has met.
+    pub(super) fn plan(&self, moment: Option<ReplayTarget>, damage: Option<String>) -> Result<Plan<'_>> {
+        let points: Vec<_> = self.points().collect();
+        let order = |point: &Point| match moment {
+            Some(ReplayTarget::Revision(revision)) => point.revision.cmp(&revision),
+            Some(ReplayTarget::Time(time_ms)) => point.time_ms.cmp(&time_ms),
+            None => Some(point).cmp(&points.last().map(|(_, last)| *last)),
+        };
+        if let Some((point, _)) = points.iter().rfind(|own| order(own.1).is_eq() && self.is_restorable(**own)) {
+            return Ok(Plan { point, beyond: None });
+        }
+        let (before, after) = points.split_at(points.iter().take_while(|(_, point)| order(point).is_lt()).count());
+        if let Some(ReplayTarget::Time(time_ms)) = moment
+            && let Some((_, later)) = after.iter().rfind(|(_, point)| point.time_ms + CLOCK_TOLERANCE_MS < time_ms)
+        {
+            let candidates = format!("{}, or {}", describe(before.last().unwrap_or(&after[0]).1), describe(later));
+            return Err(ArchiveError::Unavailable(
+                "that time is ambiguous: the cluster's clock has stepped back".into(),
+                format!("name a revision; it is near {candidates}"),
+            ));
+        }
+        if let (Some(from), Some((_, to)), Some(moment)) = (before.last(), after.first(), moment)
+            && self.is_restorable(*from)
+            && self.continues(from.1, to)
+            && order(to).is_gt()
+        {
+            return Ok(Plan { point: from.0, beyond: (!to.is_sharded).then_some((to.positions[0].1, moment)) });
+        }
+        let reason = damage.unwrap_or_else(|| match after.first().map(|(_, next)| self.coverage.missing_for(next)) {
+            None => "the archive ends before it".into(),
+            Some(Some(missing)) => missing,
+            Some(None) if before.is_empty() => "the archive begins after it".into(),
+            Some(None) => "the archive has a gap there".into(),
+        });
+        let nearest =
+            [before.iter().rfind(|own| self.is_restorable(**own)), after.iter().find(|own| self.is_restorable(**own))];
+        let hint = match nearest.into_iter().flatten().map(|(_, point)| describe(point)).collect::<Vec<_>>() {
+            nearest if nearest.is_empty() => "no other moment works either".into(),
+            nearest => format!("the nearest that works: --at {}", nearest.join(", or --at ")),
+        };
+        Err(ArchiveError::Unavailable(
+            format!("cannot restore {} moment: {reason}", moment.map_or("the last", |_| "that")),
+            hint,
+        ))
+    }
+
+    /// The parts of a copy, in order.
+    pub(super) fn parts(&self, wanted: CopyId) -> Vec<Object> {
+        self.objects
+            .iter()
+            .filter(|object| matches!(object.content, Content::CopyPart { copy, .. } if copy == wanted))
+            .cloned()
+            .collect()
+    }
+
+    /// The log objects that lead from one index to another.
+    pub(super) fn log(&self, wanted: Timeline, mut from: u64, to: u64) -> Vec<Object> {
+        let is_next = |object: &&Object| match object.content {
+            Content::Log { timeline, after, last, .. }
+                if timeline == wanted && (after..last.min(to)).contains(&from) && !self.damaged.contains(object) =>
+            {
+                from = last;
+                true
+            }
+            _ => false,
+        };
+        self.objects.iter().filter(is_next).cloned().collect()
+    }
+}

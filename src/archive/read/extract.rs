@@ -1,0 +1,127 @@
+//! Makes the backup of a moment.
+
+use std::path::Path;
+use std::time::UNIX_EPOCH;
+
+use super::catalog::Plan;
+use super::replay::{ReadProgress, Reader};
+use crate::error::{ArchiveError, Result};
+use crate::storage::Archive;
+use ddb_backup::{About, Packer};
+use ddb_model::{Distribution, MAIN, RestorePoint, utc_ms};
+use ddb_protocol::Moment;
+use ddb_replication::ReplayTarget;
+use ddb_store::{Export, FrameMerger, Merged, View};
+
+/// The bytes of a backup, which are read from temporary stores. Their files are already unlinked.
+pub struct Extracted {
+    packer: Packer,
+    parts: Vec<Export>,
+    merger: Option<FrameMerger>,
+    /// The damage that other objects made up for, and the tables that are left out.
+    pub warnings: Vec<String>,
+}
+
+impl Archive {
+    /// Replays the archive in `directory` up to a moment, by default the last.
+    ///
+    /// # Errors
+    /// The archive lacks that moment, or cannot be read; the directory fails.
+    pub async fn extract(
+        &self,
+        moment: Option<Moment>,
+        directory: &Path,
+        progress: ReadProgress<'_>,
+    ) -> Result<Extracted> {
+        let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+        let moment = moment.map(|moment| match moment {
+            Moment::Revision(revision) => ReplayTarget::Revision(revision),
+            moment => ReplayTarget::Time(moment.time(now_ms).unwrap_or(now_ms)),
+        });
+        let (mut catalog, mut warnings) = (self.catalog().await?, Vec::new());
+        loop {
+            let reader = Reader { archive: self, catalog: &catalog, directory, progress };
+            match reader.extract(catalog.plan(moment, warnings.last().cloned())?).await {
+                // An older copy, or the log of another archiver, may lead there too.
+                Err(ref error @ ArchiveError::Damaged(ref name, _)) if catalog.mark_damaged(name) => {
+                    warnings.push(error.to_string())
+                }
+                result => return result.map(|own| Extracted { warnings: [warnings, own.warnings].concat(), ..own }),
+            }
+        }
+    }
+}
+
+impl Reader<'_> {
+    async fn extract(&self, plan: Plan<'_>) -> Result<Extracted> {
+        let (mut point, mut views) = (self.archive.get_manifest(plan.point).await?.point, Vec::new());
+        for shard in &point.shards {
+            let copy = self.catalog.coverage.base(shard.timeline, shard.position.index);
+            let mut replica = self
+                .load(copy.ok_or_else(|| ArchiveError::Damaged(plan.point.name(), "it contradicts its name"))?)
+                .await?;
+            self.reach(&mut replica, plan.point).await?;
+            if let Some((index, moment)) = plan.beyond {
+                self.replay(&mut replica, index, Some(moment)).await?;
+                point.time_ms = match moment {
+                    ReplayTarget::Time(time_ms) => time_ms,
+                    ReplayTarget::Revision(_) => replica.replayer.time_ms.unwrap_or(point.time_ms),
+                };
+                point.revision = replica.store.view().revision();
+            }
+            if point.sharded {
+                // Only one shard at a time keeps changes and pages in memory.
+                replica.store.checkpoint()?;
+                replica.store.set_memory(0);
+            }
+            views.push(replica.store.view());
+        }
+        Extracted::new(point, &views)
+    }
+}
+
+impl Extracted {
+    /// The views are those of all shards, shard 0 first.
+    fn new(point: RestorePoint, views: &[View]) -> Result<Extracted> {
+        let (mut tables, mut parts) = (Vec::new(), Vec::new());
+        let local = views[0].shard().cloned().unwrap_or_default();
+        let is_lost = |name: &str| local.map.lost_in(name).is_some();
+        for view in views {
+            let (mut own, is_main) = (view.tables_and_views()?, view.shard_id() == MAIN);
+            own.retain(|(table, _)| (is_main || table.view().is_none()) && !is_lost(&table.name));
+            parts.push(view.contents(&own.iter().map(|(table, _)| table.clone()).collect::<Vec<_>>(), is_main));
+            tables.extend(own);
+        }
+        tables.sort_by(|a, b| a.0.name.cmp(&b.0.name));
+        tables.dedup_by(|part, table| (part.0.id == table.0.id).then(|| table.1 += part.1).is_some());
+        let (main, about) = (&views[0], About { cluster: point.cluster, time: utc_ms(point.time_ms), stale: false });
+        let mut header =
+            about.header((point.revision, main.edition()), &tables, Some(main.access().users.size() as u64));
+        let placed = header.tables.iter().map(|rows| (rows.table.clone(), local.map.distribution(&rows.table)));
+        header.shards = placed.filter(|(_, shards)| *shards != Distribution::default()).collect();
+        let lost = local.map.placements.values().map(|placement| &placement.name).filter(|name| is_lost(name));
+        let warnings = lost
+            .map(|name| format!("table \"{name}\" was lost with its shard; restore it from an earlier moment"))
+            .collect();
+        let packer = Packer::new(&header).map_err(std::io::Error::from)?;
+        Ok(Extracted { packer, merger: Some(FrameMerger::new(parts.len())), parts, warnings })
+    }
+
+    /// The next bytes of the backup; `None` at its end.
+    ///
+    /// # Errors
+    /// A temporary store fails.
+    pub fn next_piece(&mut self) -> Result<Option<Vec<u8>>> {
+        while let Some(merger) = &mut self.merger {
+            match merger.advance()? {
+                Merged::Needs(part) => merger.push(part, &self.parts[part].next().transpose()?.unwrap_or_default())?,
+                Merged::Frame(frame) => return Ok(Some(self.packer.pack(&frame))),
+                Merged::End(frame) => {
+                    self.merger = None;
+                    return Ok(Some([self.packer.pack(&frame), self.packer.end()].concat()));
+                }
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,14 @@
+//! The objects of an archive: where they are, their names and bytes, and what they cover.
+
+mod coverage;
+mod destination;
+mod encryption;
+mod name;
+mod objects;
+
+pub use encryption::Keys;
+pub use objects::Archive;
+
+pub(crate) use coverage::{CopyState, Coverage};
+pub(crate) use name::{Content, CopyId, FULL, LOG, OWNER, Object, POINTS, Point, Timeline};
+pub(crate) use objects::OBJECT_BYTES;

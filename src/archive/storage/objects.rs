@@ -1,0 +1,149 @@
+//! Writes, reads, lists and deletes objects. Data is compressed with LZ4, then encrypted, then hashed.
+
+use std::error::Error;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::{StreamExt as _, stream};
+use object_store::{ObjectStore, ObjectStoreExt as _};
+use serde::{Deserialize, Serialize};
+
+use super::destination::{self, CREDENTIALS};
+use super::encryption::Keys;
+use super::name::{Content, Object, Point};
+use crate::error::{ArchiveError, Result};
+use ddb_model::RestorePoint;
+
+/// An object is written once it has this much data.
+pub(crate) const OBJECT_BYTES: usize = 4 << 20;
+
+/// The format that this release writes, and the newest that it reads.
+const FORMAT: u32 = 1;
+
+/// The JSON of a restore point. It is never encrypted, so that an archiver can resume without the secret key.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Manifest {
+    format: u32,
+    /// The public keys to which data is encrypted.
+    pub(crate) recipients: Vec<String>,
+    pub(crate) point: RestorePoint,
+}
+
+/// The destination of an archive; clones share it.
+#[derive(Clone)]
+pub struct Archive {
+    store: Arc<dyn ObjectStore>,
+    pub(crate) location: String,
+    pub(crate) keys: Arc<Keys>,
+}
+
+impl Archive {
+    /// Opens a directory or a bucket, without any request.
+    ///
+    /// # Errors
+    /// The destination is invalid or missing, or lacks credentials.
+    pub fn open(destination: &str, may_create: bool, keys: Keys) -> Result<Archive> {
+        let (store, location) = destination::open(destination, may_create)?;
+        Ok(Archive { store, location, keys: Arc::new(keys) })
+    }
+
+    pub(crate) fn encrypts(&self) -> bool {
+        !self.keys.recipients.is_empty()
+    }
+
+    fn failed(&self, verb: &str, error: &(dyn Error + 'static)) -> ArchiveError {
+        let text = std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error).to_string();
+        // The rest of an answer of S3 may repeat the request, with its credentials.
+        let element = |name: &str| Some(text.split_once(&format!("<{name}>"))?.1.split_once('<')?.0);
+        let reason =
+            element("Code").map_or(text.clone(), |code| format!("{code}: {}", element("Message").unwrap_or_default()));
+        let secrets = CREDENTIALS.iter().filter_map(|name| std::env::var(name).ok().filter(|secret| secret.len() >= 8));
+        let reason = secrets.fold(reason, |reason, secret| reason.replace(&secret, "…"));
+        ArchiveError::Destination(format!("cannot {verb} \"{}\": {}", self.location, ddb_model::excerpt(&reason, 300)))
+    }
+
+    pub(crate) fn is_directory(&self) -> bool {
+        self.location.starts_with('/')
+    }
+
+    pub(crate) async fn put(&self, content: Content, data: &[u8]) -> Result<Object> {
+        let is_encrypted = content.is_data() && self.encrypts();
+        let mut bytes = if content.is_data() { lz4_flex::compress_prepend_size(data) } else { data.into() };
+        if is_encrypted {
+            bytes = self.keys.encrypt(&bytes).await?;
+        }
+        let object = Object::new(content, is_encrypted, &bytes);
+        self.store.put(&object.name().into(), bytes.into()).await.map_err(|error| self.failed("write to", &error))?;
+        Ok(object)
+    }
+
+    /// Writes a restore point that continues the one with the time `previous_ms`.
+    pub(crate) async fn put_point(&self, point: RestorePoint, previous_ms: u64) -> Result<Object> {
+        let positions = point.shards.iter().map(|shard| (shard.timeline, shard.position.index)).collect();
+        let name = Point {
+            positions,
+            revision: point.revision,
+            time_ms: point.time_ms,
+            previous_ms,
+            is_sharded: point.sharded,
+        };
+        let manifest = Manifest { format: FORMAT, recipients: self.keys.recipients.clone(), point };
+        self.put(Content::Point(name), &serde_json::to_vec(&manifest).map_err(std::io::Error::from)?).await
+    }
+
+    /// The stored bytes, if they match the name.
+    pub(crate) async fn get_stored(&self, object: &Object) -> Result<Bytes> {
+        match async { self.store.get(&object.name().into()).await?.bytes().await }.await {
+            Ok(bytes) if object.matches(&bytes) => Ok(bytes),
+            Ok(_) => Err(ArchiveError::Damaged(object.name(), "its hash differs")),
+            Err(object_store::Error::NotFound { .. }) => {
+                Err(ArchiveError::Damaged(object.name(), "it is listed, but does not exist"))
+            }
+            Err(_) if self.is_directory() => Err(ArchiveError::Damaged(object.name(), "it cannot be read")),
+            Err(error) => Err(self.failed(&format!("read {} from", object.name()), &error)),
+        }
+    }
+
+    /// The data of a part of a copy, or of a log object.
+    pub(crate) async fn get(&self, object: &Object) -> Result<Vec<u8>> {
+        let mut bytes = self.get_stored(object).await?;
+        if object.is_encrypted {
+            bytes = self.keys.decrypt(&bytes).await?.into();
+        }
+        lz4_flex::decompress_size_prepended(&bytes).map_err(|_| ArchiveError::Damaged(object.name(), "it is not LZ4"))
+    }
+
+    pub(crate) async fn get_manifest(&self, object: &Object) -> Result<Manifest> {
+        let manifest = serde_json::from_slice(&self.get_stored(object).await?)
+            .ok()
+            .filter(|manifest: &Manifest| manifest.format <= FORMAT);
+        manifest.ok_or_else(|| {
+            ArchiveError::Unusable("a newer release of ddb wrote the archive".into(), "upgrade this program")
+        })
+    }
+
+    /// Visits the objects in a folder, in no particular order.
+    pub(crate) async fn list(&self, folder: &str, mut visit: impl FnMut(Object)) -> Result<()> {
+        let mut listing = self.store.list(Some(&folder.into()));
+        while let Some(entry) = listing.next().await {
+            match entry {
+                Ok(entry) => Object::parse(entry.location.as_ref(), entry.size).into_iter().for_each(&mut visit),
+                Err(error) => return Err(self.failed("list", &error)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes objects, about in this order, up to the first error.
+    pub(crate) async fn delete(&self, objects: Vec<Object>) -> Result<()> {
+        let mut results =
+            self.store.delete_stream(stream::iter(objects).map(|object| Ok(object.name().into())).boxed());
+        while let Some(result) = results.next().await {
+            match result {
+                Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
+                Err(error) => return Err(self.failed("delete from", &error)),
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,67 @@
+//! Deletes what no moment since a cutoff needs. Points go first, so that those which remain can always be restored.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::error::Result;
+use crate::storage::{Archive, Content, Coverage, FULL, LOG, Object, POINTS, Timeline};
+
+/// The most objects that are deleted after one listing.
+const BATCH_OBJECTS: usize = 50_000;
+
+pub(super) async fn prune(archive: &Archive, coverage: &Coverage, cutoff_ms: u64) -> Result<()> {
+    let (mut last_expired, mut first_kept, mut last_uses) = (None, None::<Object>, BTreeMap::new());
+    let visit = |object: Object| {
+        let Some(point) = object.point() else { return };
+        for (timeline, _) in &point.positions {
+            let last_use = last_uses.entry(*timeline).or_insert(0);
+            *last_use = point.positions[0].1.max(*last_use);
+        }
+        if point.time_ms <= cutoff_ms {
+            last_expired = last_expired.take().max(Some(object));
+        } else {
+            first_kept = first_kept.take().into_iter().chain([object]).min();
+        }
+    };
+    archive.list(POINTS, visit).await?;
+    // The cutoff itself is replayed from the point before it. After a clock has stepped back, a kept one may be earlier.
+    let anchor = last_expired.and_then(|last| first_kept.into_iter().chain([last]).min());
+    let Some(anchor) = anchor.as_ref().and_then(Object::point) else { return Ok(()) };
+    let last_uses: BTreeMap<Timeline, u64> =
+        last_uses.into_iter().filter(|(_, last)| *last < anchor.positions[0].1).collect();
+    let floor = |timeline: Timeline| match anchor.index(timeline) {
+        Some(index) => coverage.base(timeline, index).map_or(0, |copy| copy.index),
+        // Its shard was removed.
+        None if last_uses.contains_key(&timeline) => u64::MAX,
+        None => 0,
+    };
+    let is_expired = |object: &Object| match &object.content {
+        Content::Point(point) => {
+            point.positions.iter().any(|(timeline, index)| *index < floor(*timeline))
+                || anchor.positions.iter().any(|(timeline, _)| point < anchor && point.index(*timeline).is_none())
+                || Some(&point.positions[0].1) <= last_uses.values().max()
+        }
+        Content::CopyEnd { copy, .. } | Content::CopyPart { copy, .. } => copy.index < floor(copy.timeline),
+        Content::Log { timeline, last, .. } => *last <= floor(*timeline),
+        Content::Owner { .. } => false,
+    };
+    for folder in [POINTS, FULL, LOG] {
+        while delete_oldest(archive, folder, &is_expired).await? == BATCH_OBJECTS {}
+    }
+    Ok(())
+}
+
+async fn delete_oldest(
+    archive: &Archive,
+    folder: &str,
+    is_expired: &(dyn Fn(&Object) -> bool + Sync),
+) -> Result<usize> {
+    let mut oldest = BTreeSet::new();
+    let visit = |object: Object| {
+        if is_expired(&object) && oldest.insert(object) && oldest.len() > BATCH_OBJECTS {
+            oldest.pop_last();
+        }
+    };
+    archive.list(folder, visit).await?;
+    let count = oldest.len();
+    archive.delete(oldest.into_iter().collect()).await.map(|()| count)
+}

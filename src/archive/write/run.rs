@@ -1,0 +1,190 @@
+//! The loop of an archiver: its start, outages, maintenance, and the last upload.
+
+use std::pin::pin;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, UNIX_EPOCH};
+
+use tokio::task::JoinSet;
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
+
+use super::archiver::{Archiver, Event, IDLE_INTERVAL, Settings, State};
+use super::retention::prune;
+use super::survey::Survey;
+use crate::error::{ArchiveError, Result};
+use crate::storage::Archive;
+use ddb_client::Client;
+use ddb_model::{Code, RestorePoint};
+
+/// How often the progress of a copy is reported, and an outage.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// The longest pause after a failure.
+const RETRY_PAUSE: Duration = Duration::from_secs(10);
+
+impl Archive {
+    /// Archives a cluster until `stop` completes, or once. Returns the last point, which has all that was acknowledged.
+    ///
+    /// # Errors
+    /// The first or the last upload fails, the login is refused, or the cluster has another history.
+    pub async fn run(
+        &self,
+        client: &Client,
+        settings: &Settings,
+        report: &dyn Fn(Event),
+        stop: impl Future<Output = ()>,
+    ) -> Result<RestorePoint> {
+        let next_copy = Instant::now();
+        let (state, seen, confirmed, copied_bytes) = Default::default();
+        let mut archiver =
+            Archiver { archive: self, client, settings, report, state, seen, confirmed, next_copy, copied_bytes };
+        archiver.start().await.map_err(|error| match error {
+            ArchiveError::Destination(cause) => {
+                ArchiveError::Unusable(cause, "the archiver must list, read and write there")
+            }
+            error => error,
+        })?;
+        if !settings.once {
+            report(Event::Note(format!(
+                "archive {:08x} follows the cluster in \"{}\"",
+                archiver.state.id.unwrap_or(0),
+                self.location
+            )));
+            archiver.follow_until(stop).await?;
+            (archiver.state.periodic_copy, archiver.next_copy) = (JoinSet::new(), Instant::now() + IDLE_INTERVAL);
+            archiver.step(true).await?;
+            archiver.finish_copies().await?;
+        } else if let Err(error) = archiver.maintenance().await {
+            archiver.warn(error.to_string());
+        }
+        archiver.state.last.map(|(_, point)| point).ok_or_else(|| ArchiveError::NotFound(self.location.clone()))
+    }
+}
+
+fn ticks(period: Duration) -> Interval {
+    let mut ticks = interval_at(Instant::now() + period, period);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
+}
+
+/// Whether waiting cannot help.
+fn is_fatal(error: &ArchiveError) -> bool {
+    match error {
+        ArchiveError::Cluster(error) => error.has_code(Code::Unauthenticated) || error.has_code(Code::Forbidden),
+        error => matches!(error, ArchiveError::OtherHistory(_)),
+    }
+}
+
+impl Archiver<'_> {
+    async fn start(&mut self) -> Result<()> {
+        if self.archive.encrypts() {
+            self.archive.keys.encrypt(b"").await?;
+        }
+        match self.step(true).await {
+            // The destination may be full of objects that have expired.
+            Err(ArchiveError::Destination(_)) if self.state.last.is_some() && self.maintenance().await.is_ok() => {
+                self.step(true).await?
+            }
+            result => result?,
+        }
+        if self.settings.once { self.finish_copies().await } else { Ok(()) }
+    }
+
+    fn is_copying(&self) -> bool {
+        !(self.state.required_copies.is_empty() && self.state.periodic_copy.is_empty())
+    }
+
+    /// Waits until a copy ends, and reports its progress. It can be cancelled.
+    async fn next_copy_end(&mut self, progress: &mut Interval) -> Result<()> {
+        loop {
+            let (result, is_required) = tokio::select! {
+                biased;
+                Some(result) = self.state.required_copies.join_next() => (result, true),
+                Some(result) = self.state.periodic_copy.join_next() => (result, false),
+                _ = progress.tick() => {
+                    if let mebibytes @ 1.. = self.copied_bytes.load(Relaxed) >> 20 {
+                        (self.report)(Event::Note(format!("the full copy has {mebibytes} MiB so far")));
+                    }
+                    continue;
+                }
+            };
+            return self.end_copy(result.unwrap_or_else(|error| Err(error.into())), is_required);
+        }
+    }
+
+    async fn finish_copies(&mut self) -> Result<()> {
+        while self.is_copying() {
+            self.next_copy_end(&mut ticks(PROGRESS_INTERVAL)).await?;
+        }
+        self.publish().await
+    }
+
+    async fn follow_until(&mut self, stop: impl Future<Output = ()>) -> Result<()> {
+        let [mut uploads, mut progress, mut hours] =
+            [self.settings.interval, PROGRESS_INTERVAL, IDLE_INTERVAL].map(ticks);
+        let (mut stop, mut maintenance, mut warned) = (pin!(stop), JoinSet::new(), None::<Instant>);
+        hours.reset_immediately();
+        loop {
+            let result = tokio::select! {
+                biased;
+                () = &mut stop => return Ok(()),
+                result = self.next_copy_end(&mut progress), if self.is_copying() => match result {
+                    Ok(()) => self.step(false).await.inspect(|()| hours.reset_immediately()),
+                    failed => failed,
+                },
+                Some(result) = maintenance.join_next() => {
+                    self.end_maintenance(result?);
+                    continue;
+                }
+                _ = hours.tick(), if maintenance.is_empty() => {
+                    maintenance.spawn(self.maintenance());
+                    continue;
+                }
+                _ = uploads.tick() => self.step(false).await,
+            };
+            match result {
+                Err(error) if is_fatal(&error) => return Err(error),
+                Err(error) => {
+                    uploads.reset_after(self.settings.interval.min(RETRY_PAUSE));
+                    if warned.is_none_or(|time| time.elapsed() >= WARNING_INTERVAL) {
+                        self.warn(format!("{error}; trying again"));
+                        warned = Some(Instant::now());
+                    }
+                }
+                Ok(()) if self.state.last.is_some() && warned.take().is_some() => {
+                    (self.report)(Event::Note("the archive is current again".into()))
+                }
+                Ok(()) => {}
+            }
+        }
+    }
+
+    /// Deletes what has expired. Returns false instead if the last point can no longer be restored.
+    fn maintenance(&self) -> impl Future<Output = Result<bool>> + use<> {
+        let (archive, last, keep) = (self.archive.clone(), self.state.last.clone(), self.settings.keep);
+        let now_ms = self.seen.as_ref().map_or(0, |seen| seen.time_ms);
+        async move {
+            let Some((object, _)) = last else { return Ok(true) };
+            let survey = Survey::take(&archive).await?;
+            if survey.base_of(&object).is_err() {
+                return Ok(false);
+            }
+            // One clock that is ahead must not expire anything.
+            let now = Duration::from_millis(now_ms).min(UNIX_EPOCH.elapsed().unwrap_or_default());
+            if let Some(cutoff) = now.checked_sub(keep) {
+                prune(&archive, &survey.coverage, cutoff.as_millis() as u64).await?;
+            }
+            Ok(true)
+        }
+    }
+
+    fn end_maintenance(&mut self, result: Result<bool>) {
+        match result {
+            Ok(true) => {}
+            Ok(false) => {
+                self.warn("objects have vanished from the archive".into());
+                self.state = State::default();
+            }
+            Err(error) => self.warn(error.to_string()),
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! The subcommands of `ddb archive`.
+
+use std::path::PathBuf;
+
+use super::read;
+use super::run::RunArgs;
+use crate::commands::backup::{header_view, refuse_terminal, what};
+use crate::context::Context;
+use crate::error::{CliError, usage};
+use crate::print::{Layout, View};
+
+const EXAMPLES: &str = "\
+DEST is a directory, or s3://BUCKET/PATH, optionally with
+?endpoint=https://HOST&region=REGION. The credentials for S3 are read from
+AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN. Unlike a backup,
+an archive holds the history and deleted data.
+
+Examples:
+  ddb archive run archive --once
+  ddb archive list archive
+  ddb restore --archive archive --table students --as students_then";
+
+const LIST_EXAMPLES: &str = "\
+This needs neither a cluster nor a key. Only a gap divides periods.
+
+Examples:
+  ddb archive list archive
+  ddb archive list archive -o json";
+
+const CHECK_EXAMPLES: &str = "\
+This needs no cluster. The exit code is 1 if an object is damaged or missing.
+
+Examples:
+  ddb archive check archive
+  ddb archive check archive --full";
+
+const EXTRACT_EXAMPLES: &str = "\
+This needs no cluster, but space for the whole database in TMPDIR. The exit code
+is 8 if the archive lacks the moment.
+
+Examples:
+  ddb archive extract archive last.ddb
+  ddb archive extract s3://backups/shop before.ddb --at 2026-03-01T09:30:00Z";
+
+const FORGET_EXAMPLES: &str = "\
+The nodes release the log that they hold, and the alarm backup_late ends. No
+archive is deleted. An archiver that still runs makes itself known again.
+
+Examples:
+  ddb archive forget --yes";
+
+/// Back up continuously, so that any moment can be restored.
+#[derive(Debug, clap::Subcommand)]
+#[command(after_help = EXAMPLES)]
+pub(crate) enum Command {
+    Run(RunArgs),
+    /// Show the periods that can be restored
+    #[command(after_help = LIST_EXAMPLES)]
+    List {
+        /// A directory, or s3://BUCKET/PATH
+        dest: String,
+    },
+    /// Read a whole archive, and name what is damaged or missing
+    #[command(after_help = CHECK_EXAMPLES)]
+    Check {
+        /// A directory, or s3://BUCKET/PATH
+        dest: String,
+        /// Also replay it in TMPDIR, and compare the checksums
+        #[arg(long)]
+        full: bool,
+        /// The secret key of an encrypted archive
+        #[arg(long, value_name = "FILE")]
+        identity: Option<PathBuf>,
+    },
+    /// Write the backup of a moment
+    #[command(after_help = EXTRACT_EXAMPLES)]
+    Extract {
+        /// A directory, or s3://BUCKET/PATH
+        dest: String,
+        /// The file, or - for stdout
+        file: String,
+        /// A revision, a time, or a duration before now [default: the last moment]
+        #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
+        at: Option<String>,
+        /// The secret key of an encrypted archive
+        #[arg(long, value_name = "FILE")]
+        identity: Option<PathBuf>,
+    },
+    /// Make the cluster stop expecting archivers
+    #[command(after_help = FORGET_EXAMPLES)]
+    Forget {
+        /// Do not ask
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliError> {
+    match command {
+        Command::Run(_) => Err(usage("an archiver cannot run within ddb shell", "start it as a command of its own")),
+        Command::List { dest } => read::list(&dest, context).await,
+        Command::Check { dest, full, identity } => read::check(&dest, full, identity, context).await,
+        Command::Extract { dest, file, at, identity } => {
+            refuse_terminal(&file)?;
+            let header = read::extract(&dest, at.as_deref(), identity, &file, context).await?;
+            let sentence = format!("extracted {} to {file}, as of {}", what(&header), header.time);
+            if file != "-" {
+                return context.done(&header_view(&header, &sentence));
+            }
+            context.note(&format!("{sentence} (revision {})", header.revision));
+            Ok(())
+        }
+        Command::Forget { yes } => {
+            context.confirm("stop holding the log for all archivers, and stop warning when they are late", yes)?;
+            context.client()?.forget_archives().await?;
+            let view = View::single(&["archives"], vec![crate::print::number(0)]);
+            context.done(&view.layout(Layout::Sentence("the cluster no longer expects archivers".into())))
+        }
+    }
+}

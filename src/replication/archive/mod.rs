@@ -1,0 +1,10 @@
+//! The log as continuous archives get it and replay it, and the alarm about late ones.
+
+mod alarm;
+mod read_log;
+mod replay_log;
+
+pub use read_log::LogPage;
+pub use replay_log::{LogReplayer, ReplayTarget};
+
+pub(crate) use alarm::run_alarm;

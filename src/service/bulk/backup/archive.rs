@@ -1,0 +1,196 @@
+//! Serves archivers: the current restore point, snapshots of the shards, pages of their logs, and confirmations.
+//!
+//! Streams consist of frames, each after its length in four bytes, little-endian. The first frame is JSON.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use futures::{StreamExt as _, stream};
+use tokio::time::Instant;
+
+use super::table_snapshot::{local_chunks, remote_chunks};
+use crate::request::{ByteStream, read_error};
+use crate::session::Session;
+use ddb_model::{
+    Actor, ArchiveConfirmation, ArchiveStep, Code, FIFTH_EDITION, Failure, MAX_ARCHIVES, Need, RestorePoint, ShardId,
+    ShardPosition, Write,
+};
+use ddb_replication::LogPage;
+use ddb_secrets::sha256;
+use ddb_shards::{Chunks, NodeId, calls};
+use ddb_store::View;
+
+/// How long other members, which may be restarting, are asked for entries that this node has purged.
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(8);
+const MEMBER_PAUSE: Duration = Duration::from_millis(250);
+
+calls! {
+    /// Begins to read the whole store in a snapshot. Since protocol 7, like the others.
+    pub(crate) OpenStore = "open-store" { token: u64, actor: Actor } -> ShardPosition;
+    /// Reads a page of the log. With `may_ask`, other members are asked for what the node has purged.
+    pub(crate) ReadLog = "read-log" { actor: Actor, after: u64, to: u64, may_ask: bool } -> LogPage;
+    /// Proposes a step.
+    pub(crate) ChangeArchives = "change-archives" { actor: Actor, step: ArchiveStep } -> ();
+}
+
+fn frame(bytes: &[u8]) -> Vec<u8> {
+    [&(bytes.len() as u32).to_le_bytes(), bytes].concat()
+}
+
+fn json_frame(value: &impl serde::Serialize) -> Result<Vec<u8>, Failure> {
+    serde_json::to_vec(value).map(|json| frame(&json)).map_err(|error| Failure::internal(error.to_string()))
+}
+
+#[doc(hidden)]
+impl Session {
+    /// The current restore point, and the stores of these shards at that point. An empty frame ends each store.
+    pub async fn archive_snapshot(&self, wanted: &BTreeSet<ShardId>, deadline: Instant) -> Result<ByteStream, Failure> {
+        let (memory, group) = (self.service.answers.stream_tables()?, self.group());
+        group.await_edition(FIFTH_EDITION, deadline).await?;
+        if !wanted.is_empty() {
+            group.flush_before_long_view().await;
+        }
+        let view = self.read_latest(deadline).await?.whole(Need::Archive)?;
+        let (mut revision, sharded, mut parts) = (view.revision(), view.shard().is_some(), Vec::new());
+        if sharded {
+            let snapshot =
+                Arc::new(self.service.shards.snapshot(|map| Ok(map.active().collect()), false, deadline).await?);
+            let call = OpenStore { token: snapshot.token, actor: self.requester.actor.clone() };
+            for part in 0..snapshot.parts.len() {
+                parts.push((snapshot.call(part, &call, deadline).await?, remote_chunks(&snapshot, part)));
+            }
+            revision = snapshot.revision;
+        } else {
+            let (position, chunks) = self.export_store(view).await?;
+            parts.push((position, local_chunks(chunks)));
+        }
+        let (cluster, shards) = (group.config().cluster.clone(), parts.iter().map(|(position, _)| *position).collect());
+        let mut frames = stream::iter([json_frame(&RestorePoint {
+            cluster,
+            time_ms: group.leaders_time_ms(),
+            revision,
+            sharded,
+            shards,
+        })])
+        .boxed();
+        for (_, chunks) in parts.into_iter().filter(|(position, _)| wanted.contains(&position.shard)) {
+            frames = frames.chain(chunks.map(|chunk| Ok(frame(&chunk?)))).chain(stream::iter([Ok(frame(&[]))])).boxed();
+        }
+        Ok(frames.map(move |frame| memory.next(frame?)).boxed())
+    }
+
+    async fn export_store(&self, view: View) -> Result<(ShardPosition, Chunks), Failure> {
+        let group = self.group().clone();
+        let id = group.random_id().ok_or_else(|| Failure::new(Code::NoLeader, "the cluster is still forming"))?;
+        // The id itself stays private: without a cluster key it admits peers.
+        let [a, b, c, d, ..] = sha256(&[b"ddb timeline", id.as_bytes()]);
+        let position = ShardPosition {
+            shard: view.shard_id(),
+            timeline: u32::from_be_bytes([a, b, c, d]),
+            position: group.position_of(view.clone()).await?,
+        };
+        Ok((position, Box::new(view.export().map(move |chunk| chunk.map_err(read_error(&group))))))
+    }
+
+    pub(crate) async fn open_store(&self, OpenStore { token, actor }: OpenStore) -> Result<ShardPosition, Failure> {
+        let shards = &self.service.shards;
+        let view = shards.kept_view(token)?.seen_by(&self.on_behalf_of(actor).requester)?.whole(Need::Archive)?;
+        let (position, chunks) = self.export_store(view).await?;
+        shards.keep_stream(token, 0, chunks).map(|()| position)
+    }
+
+    /// A page of a shard's log: the positions before and at its end, and its entries. It is empty if they are purged.
+    pub async fn archive_log(
+        &self,
+        shard: ShardId,
+        after: u64,
+        to: u64,
+        deadline: Instant,
+    ) -> Result<ByteStream, Failure> {
+        let (memory, shards) = (self.service.answers.stream_tables()?, &self.service.shards);
+        self.read_latest(deadline).await?.check(Need::Archive)?;
+        let call = ReadLog { actor: self.requester.actor.clone(), after, to, may_ask: true };
+        let page = if shard == shards.id() {
+            self.read_log(call, deadline).await?
+        } else {
+            shards.call(shard, &call, deadline).await?
+        };
+        let frames = [memory.next(json_frame(&[page.after, page.last])?)?, memory.next(frame(&page.entries))?];
+        Ok(stream::iter(frames.map(Ok)).boxed())
+    }
+
+    pub(crate) async fn read_log(&self, call: ReadLog, deadline: Instant) -> Result<LogPage, Failure> {
+        let (group, shards) = (self.group(), &self.service.shards);
+        let mut page = group.read_log(call.after, call.to, deadline).await?;
+        group.local().seen_by(&self.on_behalf_of(call.actor.clone()).requester)?.check(Need::Archive)?;
+        // A node that has installed a snapshot lacks what the others still hold.
+        let members = group.shard_nodes().filter(|_| call.may_ask).map(|nodes| nodes.addresses).unwrap_or_default();
+        let mut unanswered: VecDeque<u64> = members.into_keys().filter(|node| *node != group.id()).collect();
+        let (call, until) = (ReadLog { may_ask: false, ..call }, deadline.min(Instant::now() + MEMBER_TIMEOUT));
+        while page.entries.is_empty()
+            && Instant::now() < until
+            && let Some(node) = unanswered.pop_front()
+        {
+            match shards
+                .call_member(NodeId { node, ..shards.node_id() }, &call, Instant::now() + MEMBER_TIMEOUT / 2)
+                .await
+            {
+                Ok(other) if other.entries.is_empty() => {}
+                Ok(other) => page = other,
+                Err(_) => {
+                    unanswered.push_back(node);
+                    tokio::time::sleep(MEMBER_PAUSE).await;
+                }
+            }
+        }
+        Ok(page)
+    }
+
+    /// Records how far an archive is, in each shard that it names. `None` forgets all archives.
+    pub async fn confirm_archive(
+        &self,
+        confirmation: Option<ArchiveConfirmation>,
+        deadline: Instant,
+    ) -> Result<(), Failure> {
+        let (view, shards) = (self.read_latest(deadline).await?, &self.service.shards);
+        let mut calls = Vec::new();
+        for shard in view.shard().map_or(vec![shards.id()], |local| local.map.active().collect()) {
+            let step = match &confirmation {
+                Some(ArchiveConfirmation { id, interval_ms, current_ms, shards }) => {
+                    let Some(own) = shards.iter().find(|own| own.shard == shard) else { continue };
+                    ArchiveStep::Confirm {
+                        id: *id,
+                        interval_ms: *interval_ms,
+                        current_ms: *current_ms,
+                        index: own.position.index,
+                    }
+                }
+                None => ArchiveStep::Forget,
+            };
+            let call = ChangeArchives { actor: self.requester.actor.clone(), step };
+            calls.push(async move {
+                if shard == shards.id() {
+                    self.change_archives(call, deadline).await
+                } else {
+                    shards.call(shard, &call, deadline).await
+                }
+            });
+        }
+        try_join_all(calls).await.map(drop)
+    }
+
+    pub(crate) async fn change_archives(
+        &self,
+        ChangeArchives { actor, step }: ChangeArchives,
+        deadline: Instant,
+    ) -> Result<(), Failure> {
+        let slots = self.group().local().archive_slots().map_err(read_error(self.group()))?;
+        if matches!(&step, ArchiveStep::Confirm { id, .. } if slots.len() >= MAX_ARCHIVES && !slots.contains_key(id)) {
+            return Err(Failure::new(Code::TooLarge, format!("a cluster can have at most {MAX_ARCHIVES} archives"))
+                .hint("ddb archive forget removes those that no longer run"));
+        }
+        self.group().propose(&actor, Write::Archive(step), None, deadline).await.map(drop)
+    }
+}

@@ -1,0 +1,106 @@
+//! An archiver beside a test, and backups of random moments, with which its archive is compared at the end.
+
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use ddb::backup::{Held, Reader};
+use rand::seq::IndexedRandom as _;
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
+use tokio::process::{Child, Command};
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
+
+use crate::harness::{Cluster, ddb, eventually};
+
+pub(crate) struct Archiver {
+    directory: PathBuf,
+    child: Child,
+    stop: oneshot::Sender<()>,
+    backups: JoinHandle<Vec<Vec<u8>>>,
+}
+
+fn command(directory: &Path, words: &str) -> Command {
+    let mut command = Command::new(ddb());
+    command.args(words.split(' ')).current_dir(directory).env_remove("DDB_ENDPOINTS").kill_on_drop(true);
+    command
+}
+
+async fn stdout(directory: &Path, words: &str) -> Result<Vec<u8>, String> {
+    let output = command(directory, words).output().await.expect("ddb runs");
+    if output.status.success() { Ok(output.stdout) } else { Err(String::from_utf8_lossy(&output.stderr).into()) }
+}
+
+/// The revision and the contents of a backup. Reserving ids takes no revision, so the highest ones are left out.
+fn contents(backup: &[u8]) -> (u64, Vec<String>) {
+    let mut reader = Reader::default();
+    let lines = |part| match part {
+        Held::Table(table) => vec![format!("{table:?}")],
+        Held::Rows(table, rows) => rows.iter().map(|row| format!("{} {row:?}", table.name)).collect(),
+        Held::Users(access) => vec![
+            serde_json::json!([
+                access.switch,
+                access.users.iter().collect::<Vec<_>>(),
+                access.tokens.iter().collect::<Vec<_>>()
+            ])
+            .to_string(),
+        ],
+        Held::End(..) | Held::LastNumber(..) => Vec::new(),
+    };
+    let lines = reader.take(backup).expect("a valid backup").into_iter().flat_map(lines).collect();
+    (reader.finish().expect("a complete backup").revision, lines)
+}
+
+impl Archiver {
+    pub(crate) async fn start(cluster: &Cluster) -> Archiver {
+        let directory = cluster.path().to_path_buf();
+        let child = command(&directory, "archive run archive --interval 1s --full-every 10s -q")
+            .stdout(Stdio::null())
+            .spawn()
+            .expect("ddb runs");
+        eventually("the first full copy", async || stdout(&directory, "archive list archive").await.ok()).await;
+        let ((stop, mut stopped), own) = (oneshot::channel(), directory.clone());
+        let backups = tokio::spawn(async move {
+            let mut backups = Vec::new();
+            while tokio::time::timeout(Duration::from_millis(rand::random_range(0..1_000)), &mut stopped).await.is_err()
+            {
+                backups.extend(stdout(&own, "backup - --timeout 3s").await);
+            }
+            backups
+        });
+        Archiver { directory, child, stop, backups }
+    }
+
+    /// Stops it, and compares the last backup and up to `count` others. Returns the number of periods.
+    pub(crate) async fn finish(self, count: usize) -> usize {
+        let Archiver { directory, mut child, stop, backups } = self;
+        let run = async |words: &str| stdout(&directory, words).await.expect(words);
+        drop(stop);
+        let (mut backups, last) = (backups.await.expect("the backups"), run("backup -").await);
+        let pid = child.id().and_then(|pid| Pid::from_raw(pid as i32)).expect("a process");
+        kill_process(pid, Signal::TERM).expect("a signal");
+        assert!(child.wait().await.expect("an exit").success());
+        let list: Value = serde_json::from_slice(&run("archive list archive -o json").await).expect("JSON");
+        let periods = list["periods"].as_array().expect("periods");
+        backups.retain(|backup| {
+            let revision = Some(contents(backup).0);
+            periods
+                .iter()
+                .any(|period| (period["from_revision"].as_u64()..=period["to_revision"].as_u64()).contains(&revision))
+        });
+        let chosen: Vec<_> = backups.choose_multiple(&mut rand::rng(), count).chain([&last]).collect();
+        crate::harness::remark(&format!(
+            "comparing {} moments of {} periods with their backups",
+            chosen.len(),
+            periods.len()
+        ));
+        for (revision, expected) in chosen.into_iter().map(|backup| contents(backup)) {
+            let (reached, found) = contents(&run(&format!("archive extract archive - --at {revision}")).await);
+            assert_eq!(found.iter().zip(&expected).find(|(a, b)| a != b), None, "at revision {revision}");
+            assert_eq!((reached, found.len()), (revision, expected.len()));
+        }
+        run("archive check archive --full").await;
+        periods.len()
+    }
+}
