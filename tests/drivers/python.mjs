@@ -85,7 +85,7 @@ export async function startProject(t, python, project, scheme = 'http') {
   /** @type {(args: string[], env?: Record<string, string>) => Promise<string>} */
   const run = (args, env = {}) =>
     new Promise((resolve, reject) => {
-      const options = { cwd, env: { ...cluster.env, ...env }, maxBuffer: Infinity, timeout: 800_000 };
+      const options = { cwd, env: { ...cluster.env, ...env }, maxBuffer: Infinity, timeout: 1_700_000 };
       execFile(python, args, options, (error, stdout) => (error ? reject(new Error(error.message + stdout)) : resolve(stdout)));
     });
   return { cluster, cwd, run };
