@@ -116,7 +116,7 @@ mod tests {
         assert_eq!(keys(&changed), live);
         assert_eq!(changed.len() + restart.len(), SETTINGS.len());
         let help = include_str!("../cli/help/topics/config.txt");
-        assert!(help.replace('\n', " ").contains(&format!("{} and log", live[..6].join(", "))), "it names them");
+        assert!(help.replace('\n', " ").contains(&format!("{} and log", live[..7].join(", "))), "it names them");
         // A second reload reports only the changes that still require a restart.
         let (_, changed, again) = now.reloaded(new);
         assert_eq!((changed, again), (vec![], restart));

@@ -234,9 +234,11 @@ late_alarm() {
     stop_nodes
     start_nodes
     eventually mentions backup_late ddb status -o json
+    eventually mentions 'archive .* last current' ddb doctor
     exits 0 '^ddb_archive_age_seconds ([5-9].|...)$' curl -sf "${urls[2]}/metrics"
     start_archiver
-    eventually ddb status --check
+    eventually mentions 'was current . s' ddb status
+    eventually mentions '"alarms": ?\[\]' ddb status -o json
     assert_complete 1
 }
 
@@ -266,4 +268,20 @@ held_log_on_a_small_disk() {
     write_rows 1500 200000
     start_archiving
     assert_complete 2
+}
+
+lost_shard() {
+    start_cluster
+    write_rows 1 1
+    add_shard 1 >/dev/null
+    ddb table create h id:int --shards 0,1 -q
+    once
+    local before
+    before=$(last_time)
+    for node in 101 102 103; do kill_node "$node"; done
+    ddb shard remove 1 --lost --yes -q
+    once
+    exits 0 'table "h" was lost' ddb archive extract archive x.ddb
+    has '1 table with 1 row'
+    ok ddb restore --archive archive --at "$before" --table h --shards 0
 }

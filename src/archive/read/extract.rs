@@ -84,8 +84,8 @@ impl Extracted {
     /// The views are those of all shards, shard 0 first.
     fn new(point: RestorePoint, views: &[View]) -> Result<Extracted> {
         let (mut tables, mut parts) = (Vec::new(), Vec::new());
-        let local = views[0].shard().cloned().unwrap_or_default();
-        let is_lost = |name: &str| local.map.lost_in(name).is_some();
+        let map = views[0].shard().map(|local| &local.map);
+        let is_lost = |name: &str| map.is_some_and(|map| map.lost_in(name).is_some());
         for view in views {
             let (mut own, is_main) = (view.tables_and_views()?, view.shard_id() == MAIN);
             own.retain(|(table, _)| (is_main || table.view().is_none()) && !is_lost(&table.name));
@@ -97,9 +97,13 @@ impl Extracted {
         let (main, about) = (&views[0], About { cluster: point.cluster, time: utc_ms(point.time_ms), stale: false });
         let mut header =
             about.header((point.revision, main.edition()), &tables, Some(main.access().users.size() as u64));
-        let placed = header.tables.iter().map(|rows| (rows.table.clone(), local.map.distribution(&rows.table)));
+        let placed = header.tables.iter().filter_map(|rows| Some((rows.table.clone(), map?.distribution(&rows.table))));
         header.shards = placed.filter(|(_, shards)| *shards != Distribution::default()).collect();
-        let lost = local.map.placements.values().map(|placement| &placement.name).filter(|name| is_lost(name));
+        let lost = map
+            .iter()
+            .flat_map(|map| map.placements.values())
+            .map(|placement| &placement.name)
+            .filter(|name| is_lost(name));
         let warnings = lost
             .map(|name| format!("table \"{name}\" was lost with its shard; restore it from an earlier moment"))
             .collect();

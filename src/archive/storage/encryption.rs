@@ -41,12 +41,19 @@ impl Keys {
             self.identity.as_ref().ok_or_else(|| ArchiveError::Unusable("the archive is encrypted".into(), hint))?;
         // It is read for each object.
         if !identity.is_file() {
-            return Err(ArchiveError::Unusable(format!("\"{}\" is not a regular file", identity.display()), hint));
+            return Err(ArchiveError::Unusable(
+                format!("\"{}\" does not exist, or is not a regular file", identity.display()),
+                hint,
+            ));
         }
         let mut age = Command::new("age");
         age.args(["--decrypt", "--identity"]).arg(identity);
         pipe(age, data, |reason| {
-            ArchiveError::Unavailable(format!("cannot decrypt the archive: {reason}"), hint.into())
+            ArchiveError::Unavailable(
+                format!("cannot decrypt the archive: {reason}"),
+                "--identity needs the secret key for --encrypt-to; if that has changed, put all keys into one file"
+                    .into(),
+            )
         })
         .await
     }

@@ -12,7 +12,7 @@ use super::retention::prune;
 use super::survey::Survey;
 use crate::error::{ArchiveError, Result};
 use crate::storage::Archive;
-use ddb_client::Client;
+use ddb_client::{Client, ClientError};
 use ddb_model::{Code, RestorePoint};
 
 /// How often the progress of a copy is reported, and an outage.
@@ -64,6 +64,13 @@ fn ticks(period: Duration) -> Interval {
     let mut ticks = interval_at(Instant::now() + period, period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks
+}
+
+fn cause_of(error: &ArchiveError) -> String {
+    let ArchiveError::Cluster(ClientError::Unreachable(tried)) = error else { return error.to_string() };
+    let reasons: Vec<String> =
+        tried.iter().map(|attempt| format!("{} ({})", attempt.endpoint, attempt.reason)).collect();
+    format!("cannot reach {}", reasons.join(", "))
 }
 
 /// Whether waiting cannot help.
@@ -121,7 +128,7 @@ impl Archiver<'_> {
     async fn follow_until(&mut self, stop: impl Future<Output = ()>) -> Result<()> {
         let [mut uploads, mut progress, mut hours] =
             [self.settings.interval, PROGRESS_INTERVAL, IDLE_INTERVAL].map(ticks);
-        let (mut stop, mut maintenance, mut warned) = (pin!(stop), JoinSet::new(), None::<Instant>);
+        let (mut stop, mut maintenance, mut warned) = (pin!(stop), JoinSet::new(), None::<(Instant, String)>);
         hours.reset_immediately();
         loop {
             let result = tokio::select! {
@@ -145,9 +152,12 @@ impl Archiver<'_> {
                 Err(error) if is_fatal(&error) => return Err(error),
                 Err(error) => {
                     uploads.reset_after(self.settings.interval.min(RETRY_PAUSE));
-                    if warned.is_none_or(|time| time.elapsed() >= WARNING_INTERVAL) {
-                        self.warn(format!("{error}; trying again"));
-                        warned = Some(Instant::now());
+                    let cause = cause_of(&error);
+                    if warned.as_ref().is_none_or(|(time, last)| {
+                        time.elapsed() >= if *last == cause { WARNING_INTERVAL } else { PROGRESS_INTERVAL }
+                    }) {
+                        self.warn(format!("{cause}; trying again"));
+                        warned = Some((Instant::now(), cause));
                     }
                 }
                 Ok(()) if self.state.last.is_some() && warned.take().is_some() => {

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use crate::context::Context;
-use crate::error::{CliError, unreadable};
+use crate::error::{CliError, unreadable, usage};
 use crate::print::{Layout, View, number, plural, text};
 use crate::progress::Progress;
 use crate::signals::Scratch;
@@ -88,6 +88,17 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if let Some(dest) = archive {
         let header = super::archive::extract(&dest, at.as_deref(), identity, &file, context).await?;
         context.note(&format!("extracted the archive as of {} (revision {})", header.time, header.revision));
+        let unknown = |failure: Failure| failure.hint("it did not exist at that moment; choose another with --at");
+        table
+            .iter()
+            .flat_map(|tables| tables.split(','))
+            .try_for_each(|table| header.check_table(table))
+            .map_err(unknown)?;
+    } else if std::path::Path::new(&file).is_dir() || file.starts_with("s3://") {
+        return Err(usage(
+            "this is a directory or a bucket, not a backup",
+            "for a continuous archive, write: ddb restore --archive DEST",
+        ));
     }
     // A pipe can be read only once.
     let is_file = std::fs::metadata(&file).is_ok_and(|about| about.is_file());

@@ -164,7 +164,11 @@ fn title(status: &ClusterStatus) -> String {
     for problem in &listed {
         title += &format!("\n  - {}", escape(problem));
     }
-    for ArchiveStatus { id, age_seconds, has_copy, .. } in &status.archives {
+    for ArchiveStatus { id, age_seconds, has_copy, .. } in status
+        .archives
+        .iter()
+        .filter(|archive| !archive.late || !status.alarms.iter().any(|alarm| alarm.code == "backup_late"))
+    {
         let state = if *has_copy { format!("was current {age_seconds} s ago") } else { "has no full copy yet".into() };
         title += &format!("\narchive {} {state}", escape(id));
     }

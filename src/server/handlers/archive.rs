@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use futures::TryStreamExt as _;
 use warp::reply::Response;
 
 use crate::connection::in_flight::SendsBackup;
@@ -19,7 +20,8 @@ fn parse_shard(text: &str) -> Result<ShardId, Failure> {
 
 /// `GET /v1/archive/point`.
 pub(crate) async fn point(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    Ok(reply::stream(FRAMES, session.archive_snapshot(&BTreeSet::new(), request.deadline).await?))
+    let mut frames = session.archive_snapshot(&BTreeSet::new(), request.deadline).await?;
+    Ok(reply::bytes(200, FRAMES, frames.try_next().await?.unwrap_or_default()))
 }
 
 /// `GET /v1/archive/snapshot?of=`.
@@ -35,7 +37,7 @@ pub(crate) async fn log(session: &Session, request: RequestContext) -> Result<Re
     let index =
         |name: &str| request.params.number(name)?.ok_or_else(|| bad(format!("the parameter \"{name}\" is missing")));
     let (shard, after, to) = (parse_shard(request.params.get("of").unwrap_or("0"))?, index("after")?, index("to")?);
-    Ok(reply::stream(FRAMES, session.archive_log(shard, after, to, request.deadline).await?))
+    Ok(reply::bytes(200, FRAMES, session.archive_log(shard, after, to, request.deadline).await?))
 }
 
 /// `POST /v1/archive`.

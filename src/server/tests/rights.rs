@@ -279,7 +279,9 @@ async fn every_route_and_stream_refuses_a_user_without_its_right() {
         }
     }
     use Endpoint::{Backup, Changes, Dump, Export, QuerySql, Rows, SearchV0, Sql, TableChanges};
-    for endpoint in [SearchV0, Rows, Export, TableChanges, Changes, Sql, Backup, Dump, QuerySql] {
+    for endpoint in
+        [SearchV0, Rows, Export, TableChanges, Changes, Sql, Backup, Dump, QuerySql, Endpoint::ArchiveSnapshot]
+    {
         assert!(streams.contains(&endpoint), "{endpoint:?} was not tested as a stream");
     }
     closed.server.stop().await;

@@ -60,6 +60,7 @@ fn convert_tz_follows_summer_time() {
 
 #[test]
 fn microseconds_round_trip() {
+    assert!(error("unix_micros('now')").to_string().contains("datetime('now'"));
     assert_selects(&[
         ("unix_micros('1969-12-31 23:59:59.999999'), timestamp_micros(-1)", "-1, '1969-12-31 23:59:59.999999'"),
         ("unix_micros('12:30'), unix_micros('1970-01-01 01:00+01:00')", "unixepoch('12:30') * 1000000, 0"),
@@ -67,7 +68,7 @@ fn microseconds_round_trip() {
             "timestamp_micros(unix_micros('0001-01-01') + 1), timestamp_micros(1e6)",
             "'0001-01-01 00:00:00.000001', '1970-01-01 00:00:01'",
         ),
-        ("timestamp_micros(9223372036854775807), unix_micros(20250101), unix_micros(NULL)", "NULL, NULL, NULL"),
+        ("timestamp_micros(9223372036854775807), unix_micros(20250101), timestamp_micros('x')", "NULL, NULL, NULL"),
     ]);
 }
 

@@ -27,7 +27,14 @@ pub(super) fn register(connection: &Connection, name: &'static str, builtins: Ar
 fn call(name: &str, context: &Context<'_>, builtins: &Builtins) -> Result<Option<Output>> {
     let text = |at: usize| builtins.text(context.get_raw(at));
     let zone = |at: usize| text(at)?.map(|name| parse_zone(&name)).transpose();
+    let first = context.get_raw(0).as_str().ok();
+    if first.is_some_and(|text| text.eq_ignore_ascii_case("now")) {
+        return Err(Error::UserFunctionError(
+            format!("{name}() does not take 'now'; write datetime('now', 'subsec')").into(),
+        ));
+    }
     Ok(match name {
+        "timestamp_micros" if first.is_some_and(|text| text.trim().parse::<i64>().is_err()) => None,
         "timestamp_micros" => builtins.integer(context.get_raw(0))?.and_then(format_time),
         "unix_micros" => text(0)?.and_then(|time| parse_time(&time, &TimeZone::UTC)).map(Output::Integer),
         _ => match (text(0)?, zone(1)?, zone(2)?) {

@@ -28,7 +28,7 @@ scenarios!(
 
 #[tokio::test]
 async fn archive_of_format_1_is_read() {
-    let data = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/formats/archive-1");
+    let data = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/formats/0.5/archive");
     run_scripts(&Cluster::start(1).await, SCRIPTS, &format!("archive_of_format_1_is_read '{data}'"));
 }
 

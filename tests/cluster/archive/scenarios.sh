@@ -26,6 +26,7 @@ moment_is_restored_by_revision_or_time() {
         prints "$(csv sql --at "$at" 'SELECT count(*) FROM b')" csv sql --backup b.ddb 'SELECT count(*) FROM b'
     done
     exits 8 'revision 2' ddb archive extract "$DEST" b.ddb --at 1h
+    exits 2 'restore --archive' ddb restore "$DEST"
     exits 8 'ends before' ddb restore --archive "$DEST" --at 9999
     exits 0 'revision 100' ddb restore --archive "$DEST" --at 100 --table t
     rows '1 2 3' 'SELECT id FROM t'

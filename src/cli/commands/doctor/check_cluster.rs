@@ -179,6 +179,8 @@ pub(super) fn findings(asked: &[Asked]) -> Vec<Finding> {
         quorum(&answered),
         logins(&answered),
     ];
+    let late = alarms(asked).filter(|alarm| alarm.code == "backup_late");
+    found.extend(late.map(|alarm| Finding::warn("archive", alarm.message.clone(), alarm.hint.clone())));
     let overdue = alarms(asked).filter(|alarm| alarm.code == EXPIRY_OVERDUE);
     found.extend(overdue.map(|alarm| Finding::warn("expiry", alarm.message.clone(), alarm.hint.clone())));
     found

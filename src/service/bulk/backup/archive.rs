@@ -1,11 +1,12 @@
 //! Serves archivers: the current restore point, snapshots of the shards, pages of their logs, and confirmations.
 //!
-//! Streams consist of frames, each after its length in four bytes, little-endian. The first frame is JSON.
+//! Answers consist of frames, each after its length in four bytes, little-endian. The first frame is JSON.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::future::try_join_all;
 use futures::{StreamExt as _, stream};
 use tokio::time::Instant;
@@ -102,13 +103,7 @@ impl Session {
     }
 
     /// A page of a shard's log: the positions before and at its end, and its entries. It is empty if they are purged.
-    pub async fn archive_log(
-        &self,
-        shard: ShardId,
-        after: u64,
-        to: u64,
-        deadline: Instant,
-    ) -> Result<ByteStream, Failure> {
+    pub async fn archive_log(&self, shard: ShardId, after: u64, to: u64, deadline: Instant) -> Result<Bytes, Failure> {
         let (memory, shards) = (self.service.answers.stream_tables()?, &self.service.shards);
         self.read_latest(deadline).await?.check(Need::Archive)?;
         let call = ReadLog { actor: self.requester.actor.clone(), after, to, may_ask: true };
@@ -117,8 +112,7 @@ impl Session {
         } else {
             shards.call(shard, &call, deadline).await?
         };
-        let frames = [memory.next(json_frame(&[page.after, page.last])?)?, memory.next(frame(&page.entries))?];
-        Ok(stream::iter(frames.map(Ok)).boxed())
+        memory.next([json_frame(&[page.after, page.last])?, frame(&page.entries)].concat())
     }
 
     pub(crate) async fn read_log(&self, call: ReadLog, deadline: Instant) -> Result<LogPage, Failure> {
