@@ -40,7 +40,7 @@ fn below(room: &str) -> &'static [&'static str] {
             "model",
         ],
         "server" => &["service", "memory", "watch", "replication", "tls", "world", "protocol", "config", "model"],
-        "archive" => &["protocol", "backup", "client", "replication", "store", "tls", "model"],
+        "archive" => &["memory", "protocol", "backup", "client", "replication", "store", "tls", "model"],
         "cli" => &[
             "archive", "backup", "secrets", "tls", "sql", "store", "bench", "client", "server", "ingest", "protocol",
             "config", "model",

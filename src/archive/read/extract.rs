@@ -41,7 +41,7 @@ impl Archive {
         let (mut catalog, mut warnings) = (self.catalog().await?, Vec::new());
         loop {
             let reader = Reader { archive: self, catalog: &catalog, directory, progress };
-            match reader.extract(catalog.plan(moment, warnings.last().cloned())?).await {
+            match reader.extract(catalog.plan(moment, warnings.last().cloned())?, moment).await {
                 // An older copy, or the log of another archiver, may lead there too.
                 Err(ref error @ ArchiveError::Damaged(ref name, _)) if catalog.mark_damaged(name) => {
                     warnings.push(error.to_string())
@@ -53,7 +53,7 @@ impl Archive {
 }
 
 impl Reader<'_> {
-    async fn extract(&self, plan: Plan<'_>) -> Result<Extracted> {
+    async fn extract(&self, plan: Plan<'_>, moment: Option<ReplayTarget>) -> Result<Extracted> {
         let (mut point, mut views) = (self.archive.get_manifest(plan.point).await?.point, Vec::new());
         for shard in &point.shards {
             let copy = self.catalog.coverage.base(shard.timeline, shard.position.index);
@@ -73,6 +73,10 @@ impl Reader<'_> {
                 // Only one shard at a time keeps changes and pages in memory.
                 replica.store.checkpoint()?;
                 replica.store.set_memory(0);
+            }
+            // A user who goes back from the printed time must get to before that write.
+            if matches!(moment, Some(ReplayTarget::Revision(_))) && !point.sharded {
+                point.time_ms = replica.store.view().time_of(point.revision)?.unwrap_or(point.time_ms);
             }
             views.push(replica.store.view());
         }

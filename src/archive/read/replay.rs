@@ -15,7 +15,7 @@ use ddb_store::Store;
 /// How many objects are fetched at once.
 pub(super) const PARALLEL_READS: usize = 8;
 /// The memory of the temporary store.
-const STORE_BYTES: usize = 256 << 20;
+const STORE_BYTES: usize = 128 << 20;
 
 /// Gets the name of a long step, and how many of its bytes are done.
 pub type ReadProgress<'a> = &'a dyn Fn(&str, u64, u64);

@@ -1,11 +1,12 @@
 //! Writes, reads, lists and deletes objects. Data is compressed with LZ4, then encrypted, then hashed.
 
 use std::error::Error;
+use std::io::Read as _;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt as _, stream};
-use object_store::{ObjectStore, ObjectStoreExt as _};
+use object_store::{GetResultPayload, ObjectStore, ObjectStoreExt as _};
 use serde::{Deserialize, Serialize};
 
 use super::destination::{self, CREDENTIALS};
@@ -35,6 +36,13 @@ pub struct Archive {
     store: Arc<dyn ObjectStore>,
     pub(crate) location: String,
     pub(crate) keys: Arc<Keys>,
+}
+
+/// Buffers are freed by other threads, and the allocator would keep a hundred of them.
+fn reclaim_before(bytes: u64) {
+    if bytes > 16 << 10 {
+        ddb_memory::release_free_memory();
+    }
 }
 
 impl Archive {
@@ -67,6 +75,7 @@ impl Archive {
     }
 
     pub(crate) async fn put(&self, content: Content, data: &[u8]) -> Result<Object> {
+        reclaim_before(data.len() as u64);
         let is_encrypted = content.is_data() && self.encrypts();
         let mut bytes = if content.is_data() { lz4_flex::compress_prepend_size(data) } else { data.into() };
         if is_encrypted {
@@ -91,9 +100,20 @@ impl Archive {
         self.put(Content::Point(name), &serde_json::to_vec(&manifest).map_err(std::io::Error::from)?).await
     }
 
+    async fn read(&self, object: &Object) -> object_store::Result<Bytes> {
+        let mut result = self.store.get(&object.name().into()).await?;
+        reclaim_before(object.bytes);
+        // The library would read a file on other threads, each of which keeps its own dead buffers.
+        let GetResultPayload::File(file, _) = &mut result.payload else { return result.bytes().await };
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes)
+            .map_err(|error| object_store::Error::Generic { store: "directory", source: error.into() })?;
+        Ok(bytes.into())
+    }
+
     /// The stored bytes, if they match the name.
     pub(crate) async fn get_stored(&self, object: &Object) -> Result<Bytes> {
-        match async { self.store.get(&object.name().into()).await?.bytes().await }.await {
+        match self.read(object).await {
             Ok(bytes) if object.matches(&bytes) => Ok(bytes),
             Ok(_) => Err(ArchiveError::Damaged(object.name(), "its hash differs")),
             Err(object_store::Error::NotFound { .. }) => {

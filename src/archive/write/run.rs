@@ -39,7 +39,7 @@ impl Archive {
             Archiver { archive: self, client, settings, report, state, seen, confirmed, next_copy, copied_bytes };
         archiver.start().await.map_err(|error| match error {
             ArchiveError::Destination(cause) => {
-                ArchiveError::Unusable(cause, "the archiver must list, read and write there")
+                ArchiveError::Unusable(cause, "check the destination and the rights to list, read and write it; SSL_CERT_FILE names a private authority")
             }
             error => error,
         })?;

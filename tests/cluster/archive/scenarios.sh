@@ -20,6 +20,8 @@ moment_is_restored_by_revision_or_time() {
     once
     prints 1 periods
     equals 2.ddb --at 3
+    has "as of $(csv history t 2 | cut -d , -f 1)"
+    exits 8 'cannot restore' env TZ=UTC ddb archive extract "$DEST" b.ddb --at '2020-01-01 10:00'
     equals 3.ddb --at "$time"
     for at in 100 101 102; do
         exits 0 "revision $at" ddb archive extract "$DEST" b.ddb --at "$at"

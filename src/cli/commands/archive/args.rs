@@ -45,6 +45,7 @@ Examples:
 const FORGET_EXAMPLES: &str = "\
 The nodes release the log that they hold, and the alarm backup_late ends. No
 archive is deleted. An archiver that still runs makes itself known again.
+This needs the right admin.
 
 Examples:
   ddb archive forget --yes";

@@ -8,6 +8,7 @@ use serde_json::json;
 use crate::commands::backup::Target;
 use crate::context::Context;
 use crate::error::{CliError, exit};
+use crate::local_time::moment;
 use crate::print::{Layout, View, bytes, number, plural, text};
 use crate::progress::Progress;
 use crate::signals::Scratch;
@@ -84,7 +85,7 @@ pub(crate) async fn extract(
     file: &str,
     context: &Context,
 ) -> Result<BackupHeader, CliError> {
-    let (moment, archive) = (at.map(Moment::parse).transpose()?, open(dest, identity)?);
+    let (moment, archive) = (at.map(|at| Moment::parse(&moment(at))).transpose()?, open(dest, identity)?);
     let (scratch, steps, mut extracted, mut written) = (Scratch::new()?, Steps::new(context), None, 0);
     // The file is opened first, so that a wrong name costs no replay.
     let next = async || {

@@ -16,9 +16,9 @@ use ddb_model::utc_ms;
 const MAX_INTERVAL: Duration = Duration::from_secs(7 * 86_400);
 
 const EXAMPLES: &str = "\
-It needs the right archive, and is best run on another machine. It waits out
-outages of the cluster and of DEST. On SIGTERM or Ctrl-C it uploads the rest and
-exits with 0. The exit code is 5 if DEST has the archive of another cluster.
+It needs the right archive, and is best run on another machine. Once started, it
+waits out outages of the cluster and of DEST. On SIGTERM or Ctrl-C it uploads
+the rest and exits with 0. The exit code is 5 if DEST has another history.
 
 Examples:
   ddb archive run archive --once
