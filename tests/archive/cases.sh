@@ -40,6 +40,8 @@ kill_archiver() { { kill -9 "$archiver" && wait "$archiver"; } 2>/dev/null || tr
 stop_nodes() { for node in "${!pids[@]}"; do kill_node "$node"; done; }
 start_nodes() { for node in 1 2 3; do start_node "$node"; done && ddb wait -q --for leader --for nodes=3; }
 
+replace_node() { kill_node "$1" && rm -r "data/node-$1" && start_node "$1" && ddb node replace "$1" -q && ddb wait -q --for nodes=all; }
+
 # Stops the archiver, whose archive must then be complete and have this many periods.
 assert_complete() {
     ddb backup last.ddb -q
@@ -136,17 +138,19 @@ held_log() {
     start_nodes
     write_rows 60 1
     # Node 3 begins again from a snapshot, and has to ask the others.
-    kill_node 3
-    rm -r data/node-3
-    start_node 3
-    ddb node replace 3 -q
+    replace_node 3
     once -e "${urls[3]}"
+    # It holds the later entries, which the others then lose.
+    write_rows 60 1
+    replace_node 1
+    replace_node 2
+    once
     prints 1 periods
     ddb archive forget --yes -q
     write_rows 60 1
     await_purges
     exits 0 'a gap' ddb archive run archive --once
-    exits 8 'revision 122.*revision 182' ddb archive extract archive x.ddb --at 150
+    exits 8 'revision 182.*revision 242' ddb archive extract archive x.ddb --at 200
     ok ddb archive check archive --full
 }
 

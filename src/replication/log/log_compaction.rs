@@ -83,12 +83,13 @@ fn purge_target(core: &GroupState) -> Option<u64> {
     by_count.max(core.log.beyond(keep, last)).min(Some(last)).filter(|upto| Some(*upto) > purged)
 }
 
-/// The first entry that an archiver needs. One that needs more than the limits allow gets nothing, as a part is useless.
+/// The first entry that an archiver needs. Beyond the limits, all that was held is given up, as a part is useless.
 fn first_held(core: &GroupState, purged: Option<u64>) -> Option<u64> {
     let slots = core.store.view().archive_slots().ok()?;
     let max_bytes = core.log_hold.max_bytes.load(Relaxed).min(core.disk_space.archive_room(core.store.disk_cost().1));
     let max_entries = ddb_memory::budget().map_or(u64::MAX, |budget| budget.limit() as u64 / MEMORY_PER_HELD_ENTRY);
-    let oldest = core.log.last_index()?.saturating_sub(max_entries).max(purged.unwrap_or(0));
+    let oldest = core.log.last_index()?.saturating_sub(max_entries);
     let fits = |index: &u64| *index >= oldest && core.log.beyond(max_bytes, index.saturating_add(1)) <= Some(*index);
-    slots.values().map(|slot| slot.index).filter(fits).min()
+    // After a snapshot this node lacks that entry, but may soon be the only one with the later ones.
+    slots.values().map(|slot| slot.index.max(purged.unwrap_or(0))).filter(fits).min()
 }

@@ -13,15 +13,15 @@ three_uploads() {
 moment_is_restored_by_revision_or_time() {
     exits 4 'no archive' ddb archive list "$DEST"
     three_uploads
-    time=$(last_time)
+    time=$(last_time) written=$(csv history t 2 | cut -d , -f 1)
     # Concurrent writes share log entries.
     ddb bench insert --count 200 -c 16 --spread sequential --table b --keep -q >/dev/null
     ddb table drop t --purge --yes -q
     once
     prints 1 periods
     equals 2.ddb --at 3
-    has "as of $(csv history t 2 | cut -d , -f 1)"
-    exits 8 'cannot restore' env TZ=UTC ddb archive extract "$DEST" b.ddb --at '2020-01-01 10:00'
+    exits 0 "as of $written" ddb archive extract "$DEST" b.ddb --at 3
+    exits 8 'begins after' env TZ=UTC ddb archive extract "$DEST" b.ddb --at "$(TZ=XXX+1 date +%H:%M)"
     equals 3.ddb --at "$time"
     for at in 100 101 102; do
         exits 0 "revision $at" ddb archive extract "$DEST" b.ddb --at "$at"
