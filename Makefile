@@ -19,7 +19,7 @@ verify-long:
 	$(MAKE) containers TESTS=all_faults
 	$(MAKE) upgrade upgrade-old upgrade-next
 	$(MAKE) sql-limits memory-limit
-	$(MAKE) drivers dashboard archive
+	$(MAKE) drivers dashboard archive fuzz-api
 	$(MAKE) soak
 	$(MAKE) large-transaction-faults bench-large-transactions
 	$(MAKE) flights
@@ -212,7 +212,7 @@ fuzz-coverage:
 	PROFILE=$(FUZZ_PROFILE) fuzz/run "$(if $(RUNS),-runs=$(RUNS) -seed=1,-max_total_time=$(or $(SECS),30))" $(TARGETS)
 
 # Tests the HTTP API of a real cluster with valid and invalid requests according to /openapi.json; needs pip.
-# DDB_BINARY=path tests another build.
+# DDB_BINARY=path tests another build. FUZZ_EXAMPLES=5 sends so many random requests to each route, on any machine.
 FUZZ_SECONDS ?= 120
 fuzz-api:
 	$(if $(DDB_BINARY),,$(CARGO) build --release --locked)

@@ -13,7 +13,7 @@ end_case() {
     local code=$1
     { jobs -p | xargs -r kill -9 || true; wait; } 2>/dev/null
     [ ! -s failures ] || code=1
-    [ "$code" = 0 ] || tail -n 40 failures archiver.log || true
+    [ "$code" = 0 ] || tail -n 40 failures archiver.log 2>/dev/null || true
     [ -z "${mounted:-}" ] || umount "$mounted"
     rm -rf "$dir"
     exit "$code"
@@ -40,7 +40,15 @@ kill_archiver() { { kill -9 "$archiver" && wait "$archiver"; } 2>/dev/null || tr
 stop_nodes() { for node in "${!pids[@]}"; do kill_node "$node"; done; }
 start_nodes() { for node in 1 2 3; do start_node "$node"; done && ddb wait -q --for leader --for nodes=3; }
 
-replace_node() { kill_node "$1" && rm -r "data/node-$1" && start_node "$1" && ddb node replace "$1" -q && ddb wait -q --for nodes=all; }
+replace_node() {
+    kill_node "$1"
+    rm -r "data/node-$1"
+    ddb get w 1 >/dev/null
+    start_node "$1"
+    eventually curl -s "${urls[$1]}/livez"
+    ddb node replace "$1" -q
+    ddb wait -q --for nodes=all
+}
 
 # Stops the archiver, whose archive must then be complete and have this many periods.
 assert_complete() {
@@ -72,7 +80,7 @@ start_s3() {
 s3_restore() {
     start_s3
     start_cluster
-    exits 2 SignatureDoesNotMatch env AWS_SECRET_ACCESS_KEY=wrong-secret ddb archive run "$DEST"
+    exits 2 SignatureDoesNotMatch env AWS_SECRET_ACCESS_KEY=wrong-secret ddb archive run "$DEST" --once
     lacks 'wrong-secret|test-access'
     moment_is_restored_by_revision_or_time
     once --full-every 1ms
@@ -169,16 +177,16 @@ older_directories() {
     mv data newer
     mv older data
     start_nodes
-    exits 5 'older data' ddb archive run archive
+    exits 5 'older data' ddb archive run archive --once
     write_rows 30 1
-    exits 5 'older data' ddb archive run archive
+    exits 5 'older data' ddb archive run archive --once
     stop_nodes
     rm -r data
     mv newer data
     ddb recover --id 1 --lost 2,3 --yes -q 2>/dev/null
     start_node 1
     ddb wait -q --for leader
-    exits 5 recovered ddb archive run archive
+    exits 5 recovered ddb archive run archive --once
     ok diff -r saved archive
     exits 0 archives ddb status -o json
 }

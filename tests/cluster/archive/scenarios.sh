@@ -25,7 +25,7 @@ moment_is_restored_by_revision_or_time() {
     equals 3.ddb --at "$time"
     for at in 100 101 102; do
         exits 0 "revision $at" ddb archive extract "$DEST" b.ddb --at "$at"
-        prints "$(csv sql --at "$at" 'SELECT count(*) FROM b')" csv sql --backup b.ddb 'SELECT count(*) FROM b'
+        prints "$(csv -q sql --at "$at" 'SELECT count(*) FROM b')" csv sql --backup b.ddb 'SELECT count(*) FROM b'
     done
     exits 8 'revision 2' ddb archive extract "$DEST" b.ddb --at 1h
     exits 2 'restore --archive' ddb restore "$DEST"
@@ -115,7 +115,7 @@ encrypted_archive_needs_its_key() {
 
 archive_of_format_1_is_read() {
     cp -R "$1" archive
-    exits 5 'new path' ddb archive run archive
+    exits 5 'new path' ddb archive run archive --once
     ok diff -r "$1" archive
     ok ddb archive check archive --full
     ok ddb restore --archive archive --at 3 --table t --as earlier
