@@ -134,3 +134,12 @@ test('a page of another site can show and change nothing', async () => {
   const refused = await fetch(`${node}/v1/tables/students/import`, { method: 'POST', headers: foreign, body: 'id\n9\n' });
   assert.equal(refused.status, 403);
 });
+
+test('the headline shows the age of an archive', async (t) => {
+  const shards = [{ shard: 0, timeline: 0, position: { index: 0 } }];
+  await cluster.send('POST', '/v1/archive', { id: 42, interval_ms: 3_600_000, current_ms: Date.now() - 100_000, shards });
+  t.after(() => cluster.send('DELETE', '/v1/archive'));
+  const page = await open(browser, cluster.address(1));
+  await page.locator('.verdict').getByText(/Archive 0000002a was current 1\d\d s ago/).waitFor();
+  await page.context().close();
+});
