@@ -7,6 +7,7 @@
 //! `storage` names and stores objects, `write` is the archiver, and `read` lists, checks and replays an archive.
 //! Nodes know nothing of this crate. Later releases read all earlier formats (`tests/data/formats`).
 
+mod clock;
 mod error;
 mod read;
 mod storage;

@@ -52,7 +52,7 @@ impl Archive {
             self.list(folder, |object| catalog.objects.push(object)).await?;
         }
         catalog.objects.sort_unstable();
-        catalog.objects.iter().for_each(|object| catalog.coverage.add(object));
+        catalog.update_coverage();
         catalog.point_times = catalog.points().map(|(_, point)| point.time_ms).collect();
         match catalog.points().map(|(_, point)| point.positions[0].0).collect::<BTreeSet<_>>().len() {
             0 => Err(ArchiveError::NotFound(self.location.clone())),
@@ -86,12 +86,16 @@ impl Catalog {
             .iter()
             .find(|object| object.name() == name)
             .is_some_and(|object| self.damaged.insert(object.clone()));
+        self.update_coverage();
+        is_new
+    }
+
+    fn update_coverage(&mut self) {
         self.coverage = Coverage::default();
         self.objects
             .iter()
             .filter(|object| !self.damaged.contains(object))
             .for_each(|object| self.coverage.add(object));
-        is_new
     }
 
     fn is_restorable(&self, (object, point): (&Object, &Point)) -> bool {

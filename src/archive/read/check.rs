@@ -93,7 +93,11 @@ impl Reader<'_> {
         }
         let mut damage = Vec::new();
         for (copy, point) in targets {
-            damage.extend(damage_of(async { self.reach(&mut self.load(copy).await?, point).await }.await)?);
+            let replay = async {
+                let mut replica = self.load(copy).await?;
+                self.reach(&mut replica, point, &self.archive.get_manifest(point).await?.point.shards).await
+            };
+            damage.extend(damage_of(replay.await)?);
         }
         Ok(damage)
     }

@@ -1,10 +1,10 @@
 //! Makes the backup of a moment.
 
 use std::path::Path;
-use std::time::UNIX_EPOCH;
 
 use super::catalog::Plan;
 use super::replay::{ReadProgress, Reader};
+use crate::clock::since_epoch;
 use crate::error::{ArchiveError, Result};
 use crate::storage::Archive;
 use ddb_backup::{About, Packer};
@@ -33,7 +33,7 @@ impl Archive {
         directory: &Path,
         progress: ReadProgress<'_>,
     ) -> Result<Extracted> {
-        let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+        let now_ms = since_epoch().as_millis() as u64;
         let moment = moment.map(|moment| match moment {
             Moment::Revision(revision) => ReplayTarget::Revision(revision),
             moment => ReplayTarget::Time(moment.time(now_ms).unwrap_or(now_ms)),
@@ -60,7 +60,7 @@ impl Reader<'_> {
             let mut replica = self
                 .load(copy.ok_or_else(|| ArchiveError::Damaged(plan.point.name(), "it contradicts its name"))?)
                 .await?;
-            self.reach(&mut replica, plan.point).await?;
+            self.reach(&mut replica, plan.point, &point.shards).await?;
             if let Some((index, moment)) = plan.beyond {
                 self.replay(&mut replica, index, Some(moment)).await?;
                 point.time_ms = match moment {

@@ -1,6 +1,5 @@
 //! Rebuilds the store of one shard in a temporary directory, from a full copy and the log.
 
-use std::cell::Cell;
 use std::path::Path;
 
 use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
@@ -9,6 +8,7 @@ use tempfile::TempDir;
 use super::catalog::Catalog;
 use crate::error::{ArchiveError, Result};
 use crate::storage::{Archive, CopyId, Object, Timeline};
+use ddb_model::ShardPosition;
 use ddb_replication::{LogReplayer, ReplayTarget};
 use ddb_store::Store;
 
@@ -37,14 +37,15 @@ pub(super) struct Replica {
 
 impl Reader<'_> {
     fn fetch(&self, step: &'static str, objects: Vec<Object>) -> impl Stream<Item = Result<Vec<u8>>> + Unpin {
-        let (done, total) = (Cell::new(0), objects.iter().map(|object| object.bytes).sum());
+        let (mut done, total) = (0, objects.iter().map(|object| object.bytes).sum());
         let get = |object: Object| {
             let archive = self.archive.clone();
             tokio::spawn(async move { (archive.get(&object).await, object.bytes) })
         };
         stream::iter(objects).map(get).buffered(PARALLEL_READS).map(move |result| {
             let (data, bytes) = result?;
-            (self.progress)(step, done.replace(done.get() + bytes), total);
+            (self.progress)(step, done, total);
+            done += bytes;
             data
         })
     }
@@ -82,9 +83,9 @@ impl Reader<'_> {
         }
     }
 
-    /// Replays up to a point, and compares the result with what the cluster had then.
-    pub(super) async fn reach(&self, replica: &mut Replica, point: &Object) -> Result<()> {
-        let (shards, timeline) = (self.archive.get_manifest(point).await?.point.shards, replica.timeline);
+    /// Replays up to a point, and compares the result with what the `shards` of its manifest had then.
+    pub(super) async fn reach(&self, replica: &mut Replica, point: &Object, shards: &[ShardPosition]) -> Result<()> {
+        let timeline = replica.timeline;
         for shard in shards.iter().filter(|shard| shard.timeline == timeline) {
             self.replay(replica, shard.position.index, None).await?;
             if replica.store.view().checksum()? != shard.position.checksum {

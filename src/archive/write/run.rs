@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
@@ -10,6 +10,7 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use super::archiver::{Archiver, Event, IDLE_INTERVAL, Settings, State};
 use super::retention::prune;
 use super::survey::Survey;
+use crate::clock::since_epoch;
 use crate::error::{ArchiveError, Result};
 use crate::storage::Archive;
 use ddb_client::{Client, ClientError};
@@ -179,7 +180,7 @@ impl Archiver<'_> {
                 return Ok(false);
             }
             // One clock that is ahead must not expire anything.
-            let now = Duration::from_millis(now_ms).min(UNIX_EPOCH.elapsed().unwrap_or_default());
+            let now = Duration::from_millis(now_ms).min(since_epoch());
             if let Some(cutoff) = now.checked_sub(keep) {
                 prune(&archive, &survey.coverage, cutoff.as_millis() as u64).await?;
             }
