@@ -103,6 +103,12 @@ fn spoilt(outcome: Outcome, spoil: u8) -> Outcome {
     }
 }
 
+#[test]
+fn unknown_insert_and_delete_may_precede_a_read_of_no_row() {
+    let history = history(&[(16, 0, 2), (186, 0, 0), (109, 0, 2), (22, 20, 0), (6, 0, 5)]);
+    assert_eq!(super::check::linear_verdict(&history), Verdict::Holds);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 3_000, failure_persistence: None, ..ProptestConfig::default() })]
 

@@ -278,12 +278,15 @@ impl<'a> Search<'a> {
 
     fn take_all_that_fit(&mut self, state: &mut State, taken: &mut Vec<usize>) {
         loop {
+            let window = self.window().0;
+            // An operation without a position may need unknown writes that insert and delete the row below a read's revision.
+            let has_unplaced = window.iter().any(|i| self.actions[*i].place.is_none());
             let fits = |i: &usize| {
                 let action = &self.actions[*i];
                 let next = state.step(action).filter(|_| self.is_in_place(*i) && state.is_untouched_by(action))?;
-                Some((*i, next))
+                (!has_unplaced || state.value.is_some() || next.floor == state.floor).then_some((*i, next))
             };
-            let Some((i, next)) = self.window().0.iter().find_map(fits) else { return };
+            let Some((i, next)) = window.iter().find_map(fits) else { return };
             self.mark(i);
             taken.push(i);
             *state = next;
