@@ -6,7 +6,7 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api archive bench-archive dashboard picture drivers flights install deb static dist image containers soak lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-text-keys bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-sql-scaling sql-limits memory-limit sql-differential
+.PHONY: quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api archive bench-archive dashboard picture drivers flights install deb static dist image containers soak lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-text-keys bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-statements bench-full-text bench-application bench-sql-scaling sql-limits memory-limit sql-differential
 
 verify: quick test-slow lint-minimal doc
 
@@ -281,6 +281,22 @@ bench-flights:
 bench-sql-queries:
 	$(CARGO) build --release --locked
 	contrib/bench/queries "$(BINARY)" $(ARGS)
+
+# Compares the CPU time of an ORM's statements with that of an earlier release build: make bench-statements BEFORE=path
+bench-statements:
+	@test -n "$(BEFORE)" || { echo "name the earlier program: make bench-statements BEFORE=path" >&2; exit 2; }
+	$(CARGO) build --release --locked
+	contrib/bench/statements "$(BINARY)" "$(BEFORE)" $(ARGS)
+
+# Compares full-text search with SQLite's. DOCUMENTS=1000000 is ten times the usual size.
+bench-full-text:
+	$(CARGO) build --release --locked
+	contrib/bench/full-text "$(BINARY)" $(if $(DOCUMENTS),--documents $(DOCUMENTS)) $(ARGS)
+
+# Measures a Django site on three nodes and on PostgreSQL with two standbys, by turns; needs pip, wrk and PostgreSQL.
+bench-application:
+	$(CARGO) build --release --locked
+	contrib/bench/application "$(BINARY)"
 
 # Also compares whole commands for SQL, a search and an export with sqlite3 on a file; needs pip and sqlite3.
 bench-sql: bench-sql-queries

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154
-# Sourced by the benchmark "postgres", whose variables it shares. Runs a primary and two standbys.
+# Sourced by the benchmarks "postgres" and "application", whose variables it shares. Runs a primary and two standbys.
 
 # Debian keeps the server programs out of PATH.
 find_postgres() {

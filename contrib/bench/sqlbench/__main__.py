@@ -12,7 +12,6 @@ Exits with 1 if a query fails or its rows differ. Timeouts and missed targets ar
 
 import argparse
 import re
-import signal
 import sqlite3
 import sys
 import tempfile
@@ -21,7 +20,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-from . import generate
+from . import command, generate
 from .engines import QueryError, open_engines
 from .measure import measure
 from .report import Report
@@ -38,11 +37,8 @@ class Suite:
 
 
 def parse_args() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(
-        prog="contrib/bench/queries", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
+    parser = command.parser("queries", __doc__)
     add = parser.add_argument
-    add("ddb", type=Path, help="the program to measure")
     add("parts", nargs="*", default=PARTS, metavar="part", help="app, pages or tpch (default: all)")
     add("--only", default="", metavar="REGEX", help="run the queries whose names match")
     add("--exact", action="store_true", help="load exact tables instead of ddb's")
@@ -54,7 +50,6 @@ def parse_args() -> argparse.Namespace:
     args = parser.parse_intermixed_args()
     args.scale = args.scale or [0.01, 0.1]
     for valid, message in [
-        (args.ddb.is_file(), f"there is no program {args.ddb}"),
         (set(args.parts) <= set(PARTS), f"a part must be one of {', '.join(PARTS)}"),
         (args.rows >= 1000, "--rows must be at least 1000"),
         (min(args.scale) >= 0.01, "--scale must be at least 0.01"),
@@ -93,7 +88,7 @@ def run_suite(suite: Suite, queries: list[Query], args: argparse.Namespace) -> R
     with ExitStack() as stack:
         data_dir = args.data_dir or Path(stack.enter_context(tempfile.TemporaryDirectory()))
         pairs = [
-            stack.enter_context(open_engines(dataset, args.ddb.resolve(), data_dir, args.timeout, args.exact))
+            stack.enter_context(open_engines(dataset, args.ddb, data_dir, args.timeout, args.exact))
             for dataset in suite.datasets
         ]
         for query in queries:
@@ -107,8 +102,6 @@ def run_suite(suite: Suite, queries: list[Query], args: argparse.Namespace) -> R
 
 def main() -> int:
     args = parse_args()
-    # Unwind on SIGTERM too, so that the nodes are stopped.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     print(f"Median CPU milliseconds per query; SQLite {sqlite3.sqlite_version}")
     reports = []
     for suite in suites(args):
@@ -120,7 +113,4 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    try:
-        sys.exit(main())
-    except KeyboardInterrupt:
-        sys.exit(130)
+    command.run(main)

@@ -34,6 +34,23 @@ SELECT "posts"."id", "posts"."title" FROM "posts" WHERE "posts"."created_at" BET
 SELECT "users"."id", "users"."name" FROM "users" WHERE "users"."name" LIKE ? ESCAPE '\'
 ORDER BY "users"."name" ASC LIMIT 10;
 
+-- Declared indexes
+
+-- name: index_lower ["user77@example.com"]
+SELECT * FROM jobs WHERE lower(mail) = ?;
+-- name: index_json ["key77"]
+SELECT * FROM jobs WHERE json_extract(doc, '$.k') = ?;
+-- name: index_nocase ["JOB77"]
+SELECT * FROM jobs WHERE name = ? COLLATE NOCASE;
+-- name: index_mixed_order
+SELECT * FROM jobs WHERE state = 'done' ORDER BY prio DESC, at LIMIT 1;
+-- name: index_order_prefix
+SELECT * FROM jobs ORDER BY at DESC, name LIMIT 20;
+-- name: index_partial_bound ["done", 77]
+SELECT * FROM jobs WHERE state = ? AND code = ?;
+-- name: index_is [77]
+SELECT * FROM jobs WHERE worker IS ?;
+
 -- Pages
 
 -- name: first_by_id [20]
@@ -82,6 +99,12 @@ SELECT MIN("posts"."reviewed_at") FROM "posts";
 SELECT COUNT(*) AS "__count" FROM "posts";
 -- name: count_by_index ["archived"]
 SELECT COUNT(*) FROM "posts" WHERE "posts"."status" = ?;
+-- name: count_time_since ["2025-01-01T00:00:00Z"]
+SELECT COUNT(*) FROM "posts" WHERE "posts"."created_at" >= ?;
+-- name: count_time_between ["2025-03-01T00:00:00Z", "2025-05-31T23:59:59Z"]
+SELECT COUNT(*) FROM "posts" WHERE "posts"."created_at" BETWEEN ? AND ?;
+-- name: count_time_dates
+SELECT count(*) FROM posts WHERE created_at >= '2025-01-01' AND created_at < '2025-07-01';
 -- name: count_subquery [2]
 SELECT count(*) AS count_1 FROM (SELECT posts.id AS posts_id, posts.title AS posts_title FROM posts
 WHERE posts.forum_id = ? AND posts.deleted_at IS NULL) AS anon_1;
@@ -120,6 +143,14 @@ ORDER BY U0."created_at" DESC LIMIT 1) AS "last_title" FROM "forums";
 -- name: where_exists ["EG", "refunded"]
 SELECT "id", "email" FROM "users" WHERE "country" = ?
 AND EXISTS (SELECT * FROM "orders" WHERE "users"."id" = "orders"."user_id" AND "status" = ?);
+-- name: not_exists
+SELECT count(*) FROM posts p WHERE NOT EXISTS (SELECT 1 FROM comments c WHERE c.post_id = p.id);
+-- name: not_exists_many_children
+SELECT count(*) FROM users u WHERE NOT EXISTS (SELECT 1 FROM posts p WHERE p.user_id = u.id);
+-- name: not_exists_filtered ["paid"]
+SELECT u.id FROM users u WHERE NOT EXISTS (SELECT 1 FROM orders o WHERE o.user_id = u.id AND o.status = ?);
+-- name: not_exists_parent
+SELECT count(*) FROM comments c WHERE NOT EXISTS (SELECT 1 FROM posts p WHERE p.id = c.post_id);
 -- name: where_missing
 SELECT "users"."id" FROM "users" LEFT OUTER JOIN "orders" ON "orders"."user_id" = "users"."id" WHERE "orders"."id" IS NULL;
 -- name: reply_tree [101]

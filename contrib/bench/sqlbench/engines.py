@@ -12,6 +12,7 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
+from typing import Any
 
 from .workload import Dataset, Query, Value
 
@@ -39,7 +40,10 @@ class Sqlite:
 
     def execute(self, query: Query) -> Rows:
         try:
-            return self.connection.execute(query.sql, query.params).fetchall()
+            rows = self.connection.execute(query.sql, query.params).fetchall()
+            if query.write:
+                self.connection.commit()
+            return rows
         except sqlite3.Error as error:
             raise QueryError(f"SQLite: {error}") from error
 
@@ -56,9 +60,12 @@ class Node:
         self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout + 30)
         config = {"data_dir": "data", "nodes": [{"id": 1, "address": self.address}]}
         (directory / "config.json").write_text(json.dumps(config))
-        with (directory / "log").open("w") as log:
-            command = [str(binary), "serve", "--id", "1"]
-            self.process = subprocess.Popen(command, cwd=directory, env=self.env, stdout=log, stderr=log)
+        self.start()
+
+    def start(self) -> None:
+        with (self.directory / "log").open("w") as log:
+            command = [str(self.binary), "serve", "--id", "1"]
+            self.process = subprocess.Popen(command, cwd=self.directory, env=self.env, stdout=log, stderr=log)
 
     def close(self) -> None:
         self.connection.close()
@@ -85,17 +92,21 @@ class Node:
                 return
         print("warning: the node is still busy, so its times will be too high", file=sys.stderr)
 
-    def execute(self, query: Query) -> Rows:
-        body = json.dumps({"query": query.sql, "params": query.params}).encode()
+    def post(self, path: str, body: object) -> dict[str, Any]:
         try:
-            path = f"/v1/sql?timeout={self.timeout}s"
-            self.connection.request("POST", path, body, {"content-type": "application/json"})
-            response = json.load(self.connection.getresponse())
+            self.connection.request("POST", path, json.dumps(body).encode(), {"content-type": "application/json"})
+            response: dict[str, Any] = json.load(self.connection.getresponse())
         except (OSError, http.client.HTTPException, json.JSONDecodeError) as error:
             raise QueryError(f"ddb: {error!r}") from error
         if "error" in response:
-            raise (QueryTimeout if response["error"]["code"] == "timeout" else QueryError)(f"ddb: {response['error']}")
-        rows: Rows = response["rows"]
+            timed_out = response["error"]["code"] in ("timeout", "index_building")
+            raise (QueryTimeout if timed_out else QueryError)(f"ddb: {response['error']}")
+        return response
+
+    def execute(self, query: Query) -> Rows:
+        body = {"query": query.sql, "params": query.params, "write": query.write}
+        response = self.post(f"/v1/sql?timeout={self.timeout}s", body)
+        rows: Rows = [] if query.write else response["rows"]
         return rows
 
 

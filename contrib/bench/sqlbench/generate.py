@@ -38,6 +38,7 @@ class Forum:
     def __init__(self, posts: int) -> None:
         self.random = Random(1)
         self.posts, self.users, self.comments, self.orders = posts, posts // 20, posts // 2, posts // 4
+        self.jobs = posts * 16 // 100
 
     def text(self, words: int) -> str:
         return " ".join(self.random.choices(WORDS, k=words))
@@ -85,6 +86,12 @@ class Forum:
     def contact(self, _: int) -> Row:
         return f"user{self.random.randint(1, 2 * self.users)}@example.com", self.random.choice(["ad", "fair", "web"])
 
+    def job(self, n: int) -> Row:
+        """Four jobs share each time, and differ in their priority."""
+        state, at = "done" if n % 5 else "queued", timestamp(n // 4, self.jobs // 4)
+        worker = n // 2 if n % 10 else None
+        return f"User{n}@Example.com", json.dumps({"k": f"key{n}"}), f"Job{n}", state, n % 4, at, n, worker
+
     def populate(self, database: sqlite3.Connection) -> None:
         database.executescript(read_sql("schema.sql"))
         insert(database, "users", self.users, self.user)
@@ -96,6 +103,7 @@ class Forum:
         insert(database, "orders", self.orders, self.order)
         insert(database, "leads", self.posts * 3 // 100, self.contact)
         insert(database, "subscribers", self.posts // 20, self.contact)
+        insert(database, "jobs", self.jobs, self.job)
 
 
 def forum(posts: int) -> Dataset:

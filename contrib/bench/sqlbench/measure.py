@@ -43,12 +43,12 @@ def sort_key(row: Sequence[Value]) -> list[str]:
 
 def check_rows(query: Query, actual: Rows, expected: Rows) -> None:
     if len(actual) != len(expected):
-        raise QueryError(f"results differ: ddb has {len(actual)} rows, SQLite {len(expected)}")
+        raise QueryError(f"results differ: ddb has {len(actual)} rows, expected {len(expected)}")
     if not query.ordered:
         actual, expected = sorted(actual, key=sort_key), sorted(expected, key=sort_key)
     for number, (ours, theirs) in enumerate(zip(actual, expected, strict=True), 1):
         if len(ours) != len(theirs) or not all(map(values_equal, ours, theirs)):
-            raise QueryError(f"results differ in row {number}: ddb has {ours}, SQLite {list(theirs)}")
+            raise QueryError(f"results differ in row {number}: ddb has {ours}, expected {list(theirs)}")
 
 
 class Sampler:

@@ -66,6 +66,26 @@ CREATE TABLE orders (
 CREATE INDEX orders_user ON orders (user_id);
 CREATE INDEX orders_pending ON orders (created_at) WHERE status = 'pending';
 
+-- A queue, whose indexes are more than ascending columns.
+CREATE TABLE jobs (
+    id INTEGER PRIMARY KEY,
+    mail TEXT NOT NULL,
+    doc TEXT NOT NULL,
+    name TEXT NOT NULL,
+    state TEXT NOT NULL,
+    prio INTEGER NOT NULL,
+    at DATETIME NOT NULL,
+    code INTEGER NOT NULL,
+    worker INTEGER
+);
+CREATE INDEX jobs_mail ON jobs (lower(mail));
+CREATE INDEX jobs_key ON jobs (json_extract(doc, '$.k'));
+CREATE INDEX jobs_name ON jobs (name COLLATE NOCASE);
+CREATE INDEX jobs_next ON jobs (state, prio DESC, at);
+CREATE INDEX jobs_at ON jobs (at);
+CREATE INDEX jobs_done ON jobs (code) WHERE state = 'done';
+CREATE INDEX jobs_worker ON jobs (worker);
+
 -- Two imported files, without indexes.
 CREATE TABLE leads (id INTEGER PRIMARY KEY, email TEXT, source TEXT);
 CREATE TABLE subscribers (id INTEGER PRIMARY KEY, email TEXT, source TEXT);

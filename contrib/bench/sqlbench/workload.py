@@ -15,6 +15,7 @@ class Query:
     name: str
     sql: str
     params: tuple[Value, ...] = ()
+    write: bool = False
 
     @property
     def ordered(self) -> bool:
