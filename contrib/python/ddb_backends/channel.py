@@ -167,9 +167,11 @@ class Channel:
         headers = {**self._headers, **headers, "Content-Length": str(len(body))}
         # A file is sent in blocks, so the timeout applies to each block and not to a whole large body.
         self._http.request("POST", self._prefix + path, io.BytesIO(body), headers)
-        response = self._http.getresponse()
+        # urllib3's own response checks and copies all headers, which is costly, and nothing here reads them.
+        with http.client.HTTPConnection.getresponse(self._http) as response:
+            data = response.read()
         self.last_used = time.monotonic()
-        return response.status, response.data
+        return response.status, data
 
     def close(self) -> None:
         if self._http:
