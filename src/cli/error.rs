@@ -150,7 +150,7 @@ pub(crate) fn exit_code(failure: &Failure, write: bool) -> u8 {
         // A write that is known not to have been applied in time is safe to try again.
         Code::Timeout if write => exit::NO_QUORUM,
         Code::Timeout => exit::UNKNOWN,
-        Code::TransactionLost => exit::NO_QUORUM,
+        Code::TransactionLost | Code::IndexBuilding => exit::NO_QUORUM,
         Code::BadRequest | Code::BadJson | Code::BadName | Code::BadFilter | Code::BadSql => exit::USAGE,
         Code::ConfirmationNeeded => exit::USAGE,
         Code::TableNotFound | Code::RowNotFound | Code::IndexNotFound | Code::NodeNotFound => exit::NOT_FOUND,

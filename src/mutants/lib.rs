@@ -151,11 +151,13 @@ pub enum Mutant {
     CommitNotFenced,
     /// A write changes a row without its triggers.
     TriggerSkipped,
+    /// A prepared commit is published although the schemas have changed since.
+    PreparationTrusted,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 72] = [
+    pub const ALL: [(&str, Mutant); 73] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -228,6 +230,7 @@ impl Mutant {
         ("lease-not-awaited", Mutant::LeaseNotAwaited),
         ("commit-not-fenced", Mutant::CommitNotFenced),
         ("trigger-skipped", Mutant::TriggerSkipped),
+        ("preparation-trusted", Mutant::PreparationTrusted),
     ];
 }
 

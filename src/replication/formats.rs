@@ -346,7 +346,12 @@ async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
         ),
         (
             "protocol-7.txt",
-            vec![budgets::append_request(), Request::AwaitApplied(300), budgets::gated_request()],
+            vec![
+                budgets::append_request(),
+                Request::AwaitApplied(300),
+                budgets::gated_request(),
+                budgets::prepare_request(),
+            ],
             vec![budgets::postponed_response(), Response::LockedAt(LockState::Draining, 300), Response::Applied(true)],
         ),
     ] {

@@ -29,7 +29,7 @@ pub(super) fn status(code: Code) -> u16 {
         Code::BadRight | Code::CheckViolation | Code::TriggerViolation | Code::CrossShard => 422,
         Code::Overloaded | Code::TooManyTries => 429,
         Code::Internal => 500,
-        Code::NoLeader | Code::ShuttingDown => 503,
+        Code::NoLeader | Code::ShuttingDown | Code::IndexBuilding => 503,
         Code::Timeout => 504,
         Code::DiskFull => 507,
     }

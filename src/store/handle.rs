@@ -1,30 +1,28 @@
-//! The handle of the store for the rest of the node, and the store's files.
+//! The handle of the store for the rest of the node.
 
-use std::fs::{self, OpenOptions, TryLockError};
+use std::any::Any;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
+use std::sync::{OnceLock, Weak};
 use std::time::Duration;
 
 use redb::StorageBackend;
 use redb::backends::InMemoryBackend;
 
-use ddb_disk::{File, RealFile, check_completed, fail_point};
+use ddb_disk::{File, check_completed};
 use ddb_model::{
     AccessControl, Actor, Answer, AuthMode, Proposal, Reason, Refusal, StagedSteps, Write, WriteBudget, WriteCost,
     WriteLimits,
 };
 
 use super::StoreError;
-use super::engine::{Backend, ChecksummedFile, Database, Engine, lock};
+use super::engine::{Database, Engine, lock};
 use super::read::View;
-use super::tables::{Batch, Catalog, ExistingKeyCache, RaftMetadata, apply, garbage_collection, keys};
-use super::transfer::{Received, Receiver, Temporary, directory};
-
-/// The suffix of a file that is being created.
-const NEW: &str = ".new";
-/// The suffix, before a number, of a file that receives a copy.
-const RECEIVED: &str = ".received-";
+use super::tables::{Batch, Catalog, ExistingKeyCache, RaftMetadata, apply, garbage_collection};
+use super::transfer::{Received, Receiver};
+use crate::files::{RECEIVED, copy_over, create_file, new_beside, open_file, pages, remove_leftovers, rename_over};
+use crate::tables::PreparedCommit;
 
 /// The tables of one group on this node. Clones are cheap and share the store.
 #[derive(Clone)]
@@ -49,6 +47,22 @@ struct Inner {
     receivers: AtomicU64,
     /// From this revision on, all writes are refused.
     last_revision: AtomicU64,
+    /// Locked while a commit is prepared, and while a large batch is applied, as there is memory for only one of them.
+    prepared: Mutex<Option<PreparedCommit>>,
+    published: AtomicU64,
+}
+
+/// What all views of a store share.
+#[derive(Default)]
+pub(crate) struct Origin {
+    store: OnceLock<Weak<Inner>>,
+    pub(crate) attachment: OnceLock<Arc<dyn Any + Send + Sync>>,
+}
+
+impl Origin {
+    pub(crate) fn store(&self) -> Option<Store> {
+        self.store.get()?.upgrade().map(|inner| Store { inner })
+    }
 }
 
 impl Store {
@@ -105,8 +119,12 @@ impl Store {
             writer: Mutex::new(None),
             receivers: AtomicU64::new(0),
             last_revision: AtomicU64::new(u64::MAX),
+            prepared: Mutex::default(),
+            published: AtomicU64::new(0),
         };
-        Ok(Store { inner: Arc::new(inner) })
+        let inner = Arc::new(inner);
+        inner.engine.snapshot().origin.store.get_or_init(|| Arc::downgrade(&inner));
+        Ok(Store { inner })
     }
 
     /// Refuses all writes once the store has this revision, so that a replay can end within a log entry.
@@ -147,6 +165,7 @@ impl Store {
         marks: RaftMetadata,
         memory: BatchMemory,
     ) -> Result<(Vec<Answer>, Vec<Option<u64>>), StoreError> {
+        let mut prepared = self.is_applying_large().then(|| lock(&self.inner.prepared));
         let mut writer = lock(&self.inner.writer);
         let snapshot = self.inner.engine.snapshot();
         let (mut catalog, mut known) = match writer.take() {
@@ -164,10 +183,12 @@ impl Store {
         checksums.push(catalog.checksum);
         catalog.meter.begin_batch(memory.max);
         catalog.log.reserve(memory.expected);
+        catalog.prepared = prepared.as_mut().and_then(|prepared| prepared.take()).map(Box::new);
         for (budget, proposals) in entries {
             catalog.meter.begin_entry(budget);
             for (actor, proposal) in proposals {
                 catalog.meter.check_batch(WriteCost::default())?;
+                catalog.meter.is_last_write = answers.len() + 1 == count;
                 answers.push(match catalog.counters.revision < self.inner.last_revision.load(Ordering::Relaxed) {
                     true => apply(&mut catalog, &mut batch, actor, proposal)?,
                     false => Err(Refusal::from(Reason::Postponed {}).into()),
@@ -176,15 +197,50 @@ impl Store {
                 checksums.push(catalog.checksum);
             }
         }
+        catalog.prepared = None;
         let finished = catalog.finish(&mut batch, marks)?;
         check_completed().map_err(|error| StoreError::io(batch.file(), error))?;
-        let changes = batch.into_changes();
+        self.inner.published.fetch_add(batch.prepared.is_some().into(), Ordering::Relaxed);
+        let changes = (batch.prepared.take(), batch.into_changes());
         // If this was the last reference, the current snapshot can be changed without a copy.
         drop(snapshot);
         self.inner.engine.commit(changes, catalog.log.take(), finished, catalog.access.clone());
 
         *writer = Some((catalog, known));
         Ok((answers, checksums))
+    }
+
+    /// Applies the steps of a large script to a private copy, so that its commit only has to publish the result. Returns whether
+    /// that has worked; it gives up once `has_memory` is false.
+    #[doc(hidden)]
+    pub fn prepare(&self, actor: &Actor, steps: &[Write], has_memory: fn() -> bool) -> bool {
+        let mut prepared = lock(&self.inner.prepared);
+        // The second attempt is for a change of any schema, or of the length of revisions, during the first.
+        for _ in 0..2 {
+            *prepared = None;
+            *prepared = PreparedCommit::new(&self.view(), actor, steps, has_memory);
+            if prepared.as_ref().is_none_or(|prepared| prepared.may_suit(&self.view())) {
+                break;
+            }
+        }
+        prepared.is_some()
+    }
+
+    /// Whether a commit is prepared, or being prepared. One that is outdated or not `is_wanted` is freed.
+    #[doc(hidden)]
+    pub fn keep_preparation(&self, is_wanted: bool) -> bool {
+        let mut prepared = match self.inner.prepared.try_lock() {
+            Ok(prepared) => prepared,
+            Err(error) => return matches!(error, std::sync::TryLockError::WouldBlock),
+        };
+        prepared.take_if(|prepared| !is_wanted || !prepared.may_suit(&self.view()));
+        prepared.is_some()
+    }
+
+    /// How many commits have published their preparation.
+    #[doc(hidden)]
+    pub fn published_preparations(&self) -> u64 {
+        self.inner.published.load(Ordering::Relaxed)
     }
 
     /// A view of the current tables; it never changes.
@@ -388,113 +444,4 @@ impl View {
     pub fn has_pieces(&self) -> bool {
         self.snapshot().schemas.keys().any(|name| StagedSteps::is_table(name))
     }
-}
-
-/// The file of that name with `suffix` after it, in the same directory.
-fn beside(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.file_name().unwrap_or_default().to_os_string();
-    name.push(suffix);
-    path.with_file_name(name)
-}
-
-/// Removes files that a crash left during creation or an install.
-fn remove_leftovers(path: &Path) -> std::io::Result<()> {
-    let own = path.file_name().unwrap_or_default().to_string_lossy();
-    for entry in std::fs::read_dir(directory(path))? {
-        let entry = entry?;
-        let name = entry.file_name();
-        let suffix = name.to_str().and_then(|name| name.strip_prefix(&*own));
-        if suffix.is_some_and(|suffix| suffix == NEW || suffix.starts_with(RECEIVED)) {
-            std::fs::remove_file(entry.path())?;
-        }
-    }
-    Ok(())
-}
-
-fn sync_directory(path: &Path) -> std::io::Result<()> {
-    fs::File::open(directory(path))?.sync_all()
-}
-
-fn open_file(path: &Path) -> Result<Database, StoreError> {
-    let file = path.display().to_string();
-    let open = OpenOptions::new().read(true).write(true).open(path).map_err(|error| StoreError::io(&file, error))?;
-    if open.metadata().map_err(|error| StoreError::io(&file, error))?.len() == 0 {
-        // A new store gets its name only when it is complete, so this one has lost its contents.
-        return Err(StoreError::damaged(&file, "it is empty"));
-    }
-    open_disk(&file, open)
-}
-
-fn new_file(path: &Path) -> Result<Database, StoreError> {
-    let file = path.display().to_string();
-    let created = OpenOptions::new().read(true).write(true).create_new(true).open(path);
-    open_disk(&file, created.map_err(|error| StoreError::io(&file, error))?)
-}
-
-/// An empty store in a new file that will replace the store's.
-pub(super) fn new_file_for(path: &Path) -> Result<(Database, Temporary), StoreError> {
-    new_beside(path, NEW)
-}
-
-/// An empty store in a new file beside the store's.
-fn new_beside(path: &Path, suffix: &str) -> Result<(Database, Temporary), StoreError> {
-    let failed = |error| StoreError::io(&path.display().to_string(), error);
-    let temporary = Temporary::new(beside(path, suffix)).map_err(failed)?;
-    Ok((new_file(temporary.path())?, temporary))
-}
-
-/// A file as redb sees it, whichever disk it is on.
-pub(super) fn pages(file: Box<dyn File>) -> ChecksummedFile<Backend> {
-    ChecksummedFile::new(Backend::new(file))
-}
-
-fn open_disk(file: &str, open: fs::File) -> Result<Database, StoreError> {
-    match open.try_lock() {
-        Ok(()) => {}
-        Err(TryLockError::WouldBlock) => return Err(StoreError::InUse { file: file.into() }),
-        Err(TryLockError::Error(error)) => return Err(StoreError::io(file, error)),
-    }
-    Database::open(file, Arc::new(pages(Box::new(RealFile(open)))))
-}
-
-/// redb cannot open a file if a crash interrupted its creation, so it gets its name only when it is complete.
-fn create_file(path: &Path) -> Result<Database, StoreError> {
-    let file = path.display().to_string();
-    let temporary = beside(path, NEW);
-    let mut disk = new_file(&temporary)?;
-    let rename = || {
-        fail_point("store-create")?;
-        std::fs::rename(&temporary, path)?;
-        fail_point("store-created")?;
-        sync_directory(path)
-    };
-    let renamed = rename();
-    renamed.map_err(|error| StoreError::io(&file, error))?;
-    disk.set_file(&file);
-    Ok(disk)
-}
-
-fn rename_over(disk: &mut Database, received: Received, path: &Path) -> Result<(), StoreError> {
-    let Received { disk: mut new, temporary, .. } = received;
-    let file = path.display().to_string();
-    temporary.map_or(Ok(()), |temporary| temporary.rename(path)).map_err(|error| StoreError::io(&file, error))?;
-    new.set_file(&file);
-    *disk = new;
-    Ok(())
-}
-
-/// Without a file to rename, one transaction replaces all pairs.
-fn copy_over(disk: &Database, received: &Database) -> Result<(), StoreError> {
-    let base = received.base()?;
-    let (first, last) = ([keys::META], vec![keys::END]);
-    disk.write(|pairs| {
-        for key in pairs.first_keys(&first, &last, usize::MAX)? {
-            pairs.delete(&key)?;
-        }
-        for pair in base.scan(&first, &last)? {
-            let (key, value) = pair?;
-            pairs.put(&key, &value)?;
-        }
-        Ok(())
-    })
 }

@@ -17,6 +17,7 @@
 mod drafts;
 mod engine;
 mod error;
+mod files;
 mod handle;
 mod history;
 mod read;
@@ -33,8 +34,8 @@ pub use drafts::{Draft, DraftMark, Pipeline, RowState, SideEffects, Ticket};
 pub use error::StoreError;
 pub use handle::{BatchMemory, Store};
 pub use history::{
-    Changes, LogSize, OversizedRevision, PastScope, Reverts, SelectedCommand, UndoError, UndoPlan, UndoSample,
-    UndoScope, UndropPlan, Version, VersionCursor, Versions,
+    Changes, FeedPage, FeedPosition, LogSize, OversizedRevision, PastScope, Reverts, RowImages, SelectedCommand,
+    UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan, Version, VersionCursor, Versions,
 };
 pub use read::{
     AllSchemas, Build, Digest, Examined, FilteredScan, IndexScan, RowCursor, RowReader, Scan, TableSize, View,

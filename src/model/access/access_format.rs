@@ -1,4 +1,4 @@
-//! The serialized forms of tokens and of the whole access control, which are those of release 0.2.
+//! The serialized forms of rights, of tokens and of the whole access control, which are those of release 0.2.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,6 +9,46 @@ use crate::{AccessControl, AuthSwitch, Right, Token, TokenDigest, User};
 
 /// Begins the name that stands for a token's parent. No user can have such a name.
 const PARENT: &str = "#";
+
+/// The name that stands for the right `archive`.
+const ARCHIVE: &str = "#archive";
+
+/// A right in the store, in the log and in backups. `archive` is written as `as:#archive`, so that clients of earlier
+/// releases can read a backup that has it.
+#[derive(Serialize, Deserialize)]
+pub(super) enum StoredRight {
+    Table(crate::TableRight, String),
+    Monitor,
+    Backup,
+    Admin,
+    As(String),
+}
+
+impl From<Right> for StoredRight {
+    fn from(right: Right) -> StoredRight {
+        match right {
+            Right::Table(right, tables) => StoredRight::Table(right, tables),
+            Right::Monitor => StoredRight::Monitor,
+            Right::Backup => StoredRight::Backup,
+            Right::Admin => StoredRight::Admin,
+            Right::As(user) => StoredRight::As(user),
+            Right::Archive => StoredRight::As(ARCHIVE.into()),
+        }
+    }
+}
+
+impl From<StoredRight> for Right {
+    fn from(stored: StoredRight) -> Right {
+        match stored {
+            StoredRight::Table(right, tables) => Right::Table(right, tables),
+            StoredRight::Monitor => Right::Monitor,
+            StoredRight::Backup => Right::Backup,
+            StoredRight::Admin => Right::Admin,
+            StoredRight::As(user) if user == ARCHIVE => Right::Archive,
+            StoredRight::As(user) => Right::As(user),
+        }
+    }
+}
 
 /// A token in the store, in the log and in backups.
 ///

@@ -51,6 +51,7 @@ impl TableRight {
 
 /// A right of a user or a token.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(from = "super::access_format::StoredRight", into = "super::access_format::StoredRight")]
 pub enum Right {
     /// For tables with this name; a final `%` matches any rest.
     Table(TableRight, String),

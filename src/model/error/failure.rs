@@ -154,6 +154,8 @@ codes! {
     TransactionLost = "transaction_lost",
     /// A trigger has refused the write; the message is its own.
     TriggerViolation = "trigger_violation",
+    /// The node is still building the full-text index that a search needs.
+    IndexBuilding = "index_building",
 }
 
 impl Code {
@@ -213,7 +215,7 @@ impl Failure {
         let retryable = matches!(
             code,
             Code::Overloaded | Code::NoLeader | Code::Timeout | Code::DiskFull | Code::ShuttingDown | Code::Conflict
-        ) || code == Code::TableMoved;
+        ) || matches!(code, Code::TableMoved | Code::IndexBuilding);
         let (message, fate) = (message.into(), WriteOutcome::NotApplied);
         // No node can apply such a request, whatever its state.
         let settled = matches!(code, Code::BadJson | Code::MethodNotAllowed | Code::UnsupportedMediaType);

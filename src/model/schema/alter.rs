@@ -67,7 +67,9 @@ impl Alteration {
             Alteration::Rename { .. } | Alteration::Drop { .. } => FIRST_EDITION,
             Alteration::Retype { kind, .. } => kind.edition().max(SECOND_EDITION),
             Alteration::Ttl { .. } => SECOND_EDITION,
-            Alteration::Constrain(Constraint::SetExact(_) | Constraint::RaiseLimits) => crate::FIFTH_EDITION,
+            Alteration::Constrain(Constraint::SetExact(_) | Constraint::RaiseLimits | Constraint::SetFullText(_)) => {
+                crate::FIFTH_EDITION
+            }
             Alteration::Constrain(
                 Constraint::SetFlags(_)
                 | Constraint::Generate(_)
@@ -125,6 +127,9 @@ impl Table {
         }
         let mut names = None;
         for change in changes {
+            if !matches!(change, Alteration::Constrain(Constraint::SetFullText(_) | Constraint::ResetIds)) {
+                self.refuse_if_full_text("be altered or indexed")?;
+            }
             // Other changes may free a name.
             if !matches!(change, Alteration::Constrain(Constraint::AddCheck(_) | Constraint::AddForeignKey(_))) {
                 names = None;
@@ -148,6 +153,7 @@ impl Table {
                             | Constraint::FillIndex { .. }
                             | Constraint::Enforce
                             | Constraint::RaiseLimits
+                            | Constraint::SetFullText(_)
                             | Constraint::ResetIds
                     )
                 )

@@ -62,12 +62,15 @@ pub enum Constraint {
     OnConflict(Option<String>, super::options::Resolution),
     /// Makes generated ids follow the highest that exists. Since edition 5.
     ResetIds,
-    /// Makes a new table exact. Since edition 5, as is the following.
+    /// Makes a new table exact. Since edition 5, as are the following.
     #[doc(hidden)]
     SetExact(Box<super::ExactOptions>),
     /// Allows a table the long names and wide indexes that exact ones may have.
     #[doc(hidden)]
     RaiseLimits,
+    /// Makes a new exact table an FTS5 table, or replaces the declaration of one.
+    #[doc(hidden)]
+    SetFullText(std::sync::Arc<super::FullText>),
 }
 
 impl Table {
@@ -86,6 +89,7 @@ impl Table {
             Constraint::SetExact(exact) if empty && self.options.len() == 1 => {
                 self.options.push(TableOption::Exact(exact.clone()))
             }
+            Constraint::SetFullText(declaration) => self.set_full_text(declaration),
             Constraint::RaiseLimits => self.options.push(TableOption::RaisedLimits),
             Constraint::Auto(column) => self.set_auto(column, empty)?,
             Constraint::NoCase(column) => self.set_nocase(column, context)?,

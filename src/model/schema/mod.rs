@@ -11,6 +11,7 @@ mod declared_type;
 mod exact;
 mod flags;
 mod foreign_key;
+mod full_text;
 mod generated;
 mod indexes;
 mod link;
@@ -27,6 +28,7 @@ mod trigger;
 mod user_version;
 
 pub use exact::{ExactOptions, TableKind};
+pub use full_text::FullText;
 pub(crate) use indexes::BLOB;
 pub(crate) use row_name::ROWID_PREFIX;
 pub use row_name::RowLocator;

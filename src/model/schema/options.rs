@@ -44,12 +44,15 @@ pub enum TableOption {
     /// What SQL does about a conflict in the unique index with this name, or else in the row id. Since edition 4.
     #[doc(hidden)]
     OnConflict(Option<String>, Resolution),
-    /// It is an exact table. Since edition 5, as is the following.
+    /// It is an exact table. Since edition 5, as are the following.
     #[doc(hidden)]
     Exact(Box<super::ExactOptions>),
     /// It has the limits of an exact table.
     #[doc(hidden)]
     RaisedLimits,
+    /// It has the documents of an FTS5 table.
+    #[doc(hidden)]
+    FullText(std::sync::Arc<super::FullText>),
 }
 
 /// The `ON CONFLICT` of a key.
@@ -257,6 +260,7 @@ impl Table {
             TableOption::View(_) => self.view().is_some() && self.rules().count() == 1,
             TableOption::Flags(flags) => self.flags() == Some(*flags),
             TableOption::Generated(generated) => is_known(generated.column) && is_sound(&generated.expression),
+            TableOption::FullText(_) => self.full_text().is_some() && self.has_rowid() && self.prints_row_id(),
             TableOption::Exact(exact) => self.exact_options_are_sound(exact),
             TableOption::Temporary
             | TableOption::RaisedLimits

@@ -26,6 +26,7 @@ impl Table {
     /// # Errors
     /// `cross_shard`.
     pub fn check_hashable(&self) -> Result<(), Reason> {
+        self.refuse_if_full_text("be hashed")?;
         self.refuse_if_exact("be hashed")?;
         let what = match () {
             () if self.foreign_keys().next().is_some() => "foreign keys",

@@ -62,6 +62,26 @@ impl Group {
         Scratch::new(self.core.directory.disk(), self.core.disk_space.least())
     }
 
+    /// The data directory, unless the disk is simulated.
+    #[doc(hidden)]
+    pub fn real_directory(&self) -> Option<std::path::PathBuf> {
+        self.core.directory.lock().is_some().then(|| self.core.directory.path().into())
+    }
+
+    /// A function that measures the disk's free bytes, and how many of them caches have to leave for writes.
+    #[doc(hidden)]
+    pub fn disk_gauge(&self) -> impl Fn() -> (u64, u64) + Send + Sync + use<> {
+        let core = Arc::downgrade(&self.core);
+        move || {
+            core.upgrade().map_or((0, 0), |core| {
+                (
+                    core.disk_space.free().unwrap_or(u64::MAX),
+                    LEAVES * core.disk_space.least() + core.store.disk_cost().1,
+                )
+            })
+        }
+    }
+
     /// Records that this node made a backup of all tables, which began at this time.
     pub fn backed_up(&self, at_ms: u64) {
         if let Err(error) = self.core.directory.note_backup(at_ms) {

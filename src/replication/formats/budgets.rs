@@ -96,3 +96,8 @@ pub(super) fn gated_request() -> Request {
         wait: std::time::Duration::from_millis(250),
     }
 }
+
+pub(super) fn prepare_request() -> Request {
+    let steps = vec![ddb_model::Write::DropTable { name: "t".into() }];
+    Request::Prepare(Box::new(crate::write::PrepareRequest { index: 300, actor: ddb_model::Actor::Trusted, steps }))
+}

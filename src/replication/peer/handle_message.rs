@@ -70,6 +70,7 @@ impl GroupState {
                 })
             }
             Request::AwaitApplied(index) => Response::Applied(Box::pin(self.applies_in_time(index)).await),
+            Request::Prepare(request) => Response::Applied(Box::pin(self.prepare_commit(*request)).await),
             Request::Voted => {
                 self.voted_term().await.map_or_else(|| fault("Raft has stopped here".into()), Response::Voted)
             }

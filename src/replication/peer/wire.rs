@@ -75,6 +75,8 @@ pub(crate) enum Request {
     AwaitApplied(u64),
     /// A replica's write, which waits this long in the leader's gate. Since protocol 7.
     ForwardGated { item: Bytes, scope: HoldScope, wait: std::time::Duration },
+    /// Asks to prepare a large commit, and is answered by `Applied`. Since protocol 7.
+    Prepare(Box<crate::write::PrepareRequest>),
 }
 
 /// An answer.
@@ -210,7 +212,7 @@ impl Request {
     /// The first protocol that has this request: the sender must make sure that the peer knows it.
     pub(crate) fn protocol(&self) -> u32 {
         match self {
-            Request::AwaitApplied(_) | Request::ForwardGated { .. } => 7,
+            Request::AwaitApplied(_) | Request::ForwardGated { .. } | Request::Prepare(_) => 7,
             Request::Delegate(_) | Request::Lock(_) | Request::Hold(_, HoldStep::Acquire(HoldScope::Snapshot)) => 6,
             Request::Checksum(_) | Request::Hold(..) => 5,
             Request::Describe | Request::Upgrade { .. } | Request::Ask(_) | Request::Join(_) | Request::Order(_) => 4,

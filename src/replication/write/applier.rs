@@ -233,6 +233,16 @@ impl Applier {
             spawn_blocking(move || apply().inspect(|_| ddb_memory::release_free_memory())).await.map_err(io_error)?
         };
         enter_large_stage("applying").await;
+        // Publishing a preparation takes little memory. One that is of no use is freed by this attempt.
+        let published = self.store.published_preparations();
+        if self.store.keep_preparation(true)
+            && let Some(outcomes) = attempt(apply_memory::ordinary()).await?
+        {
+            if self.store.published_preparations() > published {
+                tracing::info!("large transaction: published as prepared");
+            }
+            return Ok(outcomes);
+        }
         // There is memory for only one of them. With a full disk, the second one stops further writes.
         if self.store.has_large_backlog() {
             apply_memory::checkpoint(&self.store).await?;

@@ -35,6 +35,11 @@ pub(crate) fn available() -> BatchMemory {
     BatchMemory { max: Some(budget.available() as u64), expected: budget.limit() as u64 / 2 }
 }
 
+/// Whether optional work leaves the memory for an ordinary batch.
+pub(crate) fn has_spare() -> bool {
+    ddb_memory::budget().is_none_or(|budget| budget.available() as u64 > BATCH_BYTES)
+}
+
 /// Writes a checkpoint; false if the disk is full.
 pub(crate) async fn checkpoint(store: &Store) -> io::Result<bool> {
     let store = store.clone();

@@ -41,7 +41,7 @@ impl RestoreCleaner {
     /// Removes what is left of abandoned restores.
     pub(super) async fn run(&mut self, group: &Group) {
         // Nothing makes progress behind a large commit.
-        if group.is_applying_large() {
+        if group.is_applying_large() || group.is_preparing() {
             return self.0.clear();
         }
         let restores = match group.local().restores() {

@@ -21,7 +21,7 @@ const MAX_TEXT_BYTES: usize = 4 << 10;
 const MAX_PARAMETER_BYTES: usize = 16 << 10;
 
 /// How many texts are remembered.
-const SLOTS: u64 = 1_024;
+const SLOTS: u64 = 16_384;
 
 /// What the last run of a text has shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

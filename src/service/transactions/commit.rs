@@ -101,6 +101,8 @@ impl Prepared {
             return Ok(None);
         };
         let staging = Box::pin(session.stage(*pieces, deadline)).await?;
+        session.group().prepare_commit(&session.requester.actor, &script.steps, deadline).await;
+        ddb_replication::enter_large_stage("committing").await;
         session.group().local().advance_script(script);
         Ok(Some(staging))
     }

@@ -60,7 +60,7 @@ impl Session {
             }
         };
         stream::iter(pieces.into_writes()).map(send).buffered(PIECES_IN_FLIGHT).try_collect::<()>().await?;
-        enter_large_stage("committing").await;
+
         Ok(staging)
     }
 }

@@ -90,9 +90,11 @@ impl ErrorContext<'_> {
 
     fn no_such_column(&self, name: &str, said: &str, location: Option<Location>) -> Failure {
         let failure = located(Failure::new(Code::UnknownColumn, shown(said)), location);
-        let columns = self.notes.columns.lock().unwrap_or_else(PoisonError::into_inner);
+        let tables = self.notes.tables.lock().unwrap_or_else(PoisonError::into_inner);
         let last = name.rsplit('.').next().unwrap_or(name);
-        match rowid_hint(last).or_else(|| suggestion(last, columns.iter().map(String::as_str))) {
+        match rowid_hint(last).or_else(|| {
+            suggestion(last, tables.iter().flat_map(|table| &table.columns).map(|column| column.name.as_str()))
+        }) {
             Some(hint) => failure.hint(hint),
             None if name.starts_with('"') => failure.hint("write text in single quotes: 'Ahmed'"),
             None => failure,

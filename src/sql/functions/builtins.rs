@@ -47,21 +47,33 @@ impl ToSql for Output {
     }
 }
 
-/// SQLite's functions, for one request.
+/// SQLite's functions, for one connection.
 pub(super) struct Builtins {
     /// Opened when it is first needed.
     connection: Mutex<Option<Connection>>,
-    cancellation: Arc<QueryCancellation>,
+    cancellation: Mutex<Arc<QueryCancellation>>,
 }
 
 impl Builtins {
     pub(super) fn new(cancellation: Arc<QueryCancellation>) -> Builtins {
-        Builtins { connection: Mutex::default(), cancellation }
+        Builtins { connection: Mutex::default(), cancellation: cancellation.into() }
+    }
+
+    pub(super) fn end_by(&self, cancellation: Arc<QueryCancellation>) {
+        *self.cancellation.lock().unwrap_or_else(PoisonError::into_inner) = cancellation;
+    }
+
+    pub(super) fn close(&self) {
+        *self.connection.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
     /// Fails if the request has ended.
     pub(super) fn check_cancelled(&self) -> Result<()> {
-        self.cancellation.ended().map_or(Ok(()), |_| Err(stopped(ffi::SQLITE_INTERRUPT)))
+        self.cancellation
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .ended()
+            .map_or(Ok(()), |_| Err(stopped(ffi::SQLITE_INTERRUPT)))
     }
 
     /// The value of an expression with a `?` for each argument.

@@ -39,15 +39,14 @@ impl Functions {
         Functions { registered: HashSet::new(), builtins: Arc::new(Builtins::new(cancellation)), has_slow_parameter }
     }
 
-    /// Makes the functions that are registered from now on end with another request.
+    /// Makes the functions end with another request.
     pub(crate) fn end_by(&mut self, cancellation: Arc<QueryCancellation>) {
-        self.builtins = Arc::new(Builtins::new(cancellation));
+        self.builtins.end_by(cancellation);
     }
 
-    /// Whether a registered function ends with the present request.
-    pub(crate) fn know_the_request(&self) -> bool {
-        let is_plain = |name: &&str| ["sum", base64::NAME].contains(name) || math::names().any(|own| own == *name);
-        !self.registered.iter().all(is_plain)
+    /// Frees what only a running request needs.
+    pub(crate) fn release(&mut self) {
+        self.builtins.close();
     }
 
     /// Registers what a statement needs. SQLite's own functions stay where they are known to be quick: only with them

@@ -40,6 +40,13 @@ fn wrap() -> Option<()> {
         size: methods.xSize?,
     };
     SYSTEM.set(system).ok()?;
+    // Each kept statement has a connection, which by default reserves 130 KiB. SQLite's own count takes a global mutex.
+    // SAFETY: each option gets the integers and the null pointer that it takes.
+    unsafe {
+        ffi::sqlite3_config(ffi::SQLITE_CONFIG_LOOKASIDE, 400 as c_int, 16 as c_int);
+        ffi::sqlite3_config(ffi::SQLITE_CONFIG_PAGECACHE, null_mut::<c_void>(), 0 as c_int, 0 as c_int);
+        ffi::sqlite3_config(ffi::SQLITE_CONFIG_MEMSTATUS, 0 as c_int);
+    }
     // SAFETY: the option takes a pointer to this struct, and copies it.
     let status = unsafe { ffi::sqlite3_config(ffi::SQLITE_CONFIG_MALLOC, &raw const methods) };
     (status == ffi::SQLITE_OK).then_some(())

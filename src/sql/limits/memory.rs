@@ -3,6 +3,7 @@
 
 use std::cell::Cell;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicIsize, AtomicUsize};
 
@@ -42,6 +43,19 @@ thread_local! {
 static HEAP: AtomicIsize = AtomicIsize::new(0);
 static RESERVED: AtomicUsize = AtomicUsize::new(0);
 
+/// The part of the heap that idle connections have, and whether they should give it up.
+static IDLE_HEAP: AtomicUsize = AtomicUsize::new(0);
+static IS_SHORT: AtomicBool = AtomicBool::new(false);
+
+pub(crate) fn set_idle_heap(bytes: usize) {
+    IDLE_HEAP.store(bytes, Relaxed);
+}
+
+/// Whether memory has been short since the last call.
+pub(super) fn take_shortage() -> bool {
+    IS_SHORT.load(Relaxed) && IS_SHORT.swap(false, Relaxed)
+}
+
 /// Records that SQLite's heap has grown or shrunk.
 pub(super) fn resize_heap(bytes: isize) {
     HEAP.fetch_add(bytes, Relaxed);
@@ -49,7 +63,7 @@ pub(super) fn resize_heap(bytes: isize) {
 }
 
 fn heap() -> usize {
-    usize::try_from(HEAP.load(Relaxed)).unwrap_or(0)
+    usize::try_from(HEAP.load(Relaxed)).unwrap_or(0).saturating_sub(IDLE_HEAP.load(Relaxed))
 }
 
 /// About the heap of the request on this thread; pooled connections move between threads.
@@ -60,6 +74,10 @@ fn thread_heap() -> usize {
 /// Whether SQLite's heap may grow by this much.
 pub(super) fn heap_has_room(bytes: usize) -> bool {
     let heap = heap() + bytes;
+    if heap + IDLE_HEAP.load(Relaxed) + RESERVED.load(Relaxed) > HEAP_BYTES {
+        IS_SHORT.store(true, Relaxed);
+    }
+
     heap <= HEAP_BYTES && heap + RESERVED.load(Relaxed) <= POOL_BYTES
 }
 
@@ -156,6 +174,7 @@ impl Budget {
         if needed <= ceiling && node.admits(Priority::Low, bytes, margin) {
             return Ok(());
         }
+        IS_SHORT.store(true, Relaxed);
         let is_contended = others + others_heap >= CONTENDED_BYTES;
         if needed <= if is_contended { ceiling } else { ceiling / 2 } {
             return Err(node.refusal());

@@ -20,5 +20,5 @@ pub use memory::{Reservation, transaction_too_large};
 pub(crate) use allocator::install;
 pub(crate) use cancellation::Ended;
 pub(crate) use heap_charge::HeapCharge;
-pub(crate) use memory::Budget;
-pub(crate) use watchdog::{spare_next_allocation, supervise};
+pub(crate) use memory::{Budget, set_idle_heap};
+pub(crate) use watchdog::{spare_next_allocation, supervise, unsupervised};

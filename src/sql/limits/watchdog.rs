@@ -68,6 +68,13 @@ pub(crate) fn spare_next_allocation() {
     IS_SPARED.set(true);
 }
 
+/// Runs bounded work that belongs to no request, and so must not fail with the current one.
+pub(crate) fn unsupervised<T>(work: impl FnOnce() -> T) -> T {
+    let (outer, result) = (WATCH.take(), work());
+    WATCH.set(outer);
+    result
+}
+
 impl Watch {
     fn allows(&mut self, bytes: usize, block_bytes: usize) -> bool {
         if self.failure.is_some() {
@@ -116,6 +123,10 @@ pub(crate) fn supervise<T, E: From<Failure>>(
         }));
         // rusqlite panics if SQLite has no memory to hand over a value.
         let result = catch_unwind(AssertUnwindSafe(work));
+        if super::memory::take_shortage() {
+            unsupervised(|| crate::query::close_idle(|_| true));
+        }
+
         match WATCH.replace(outer).and_then(|watch| watch.failure) {
             Some(failure) => Err(failure.into()),
             None => result.unwrap_or_else(|panic| resume_unwind(panic)),

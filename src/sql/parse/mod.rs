@@ -29,6 +29,7 @@ pub(crate) use clauses::{
 };
 pub(crate) use column_text::ColumnText;
 pub(crate) use detect_queue::{Constant, Next, Test, conjuncts};
+pub(crate) use parse_ddl::parse_index;
 pub(crate) use parse_statement::cut;
 pub(crate) use split_statements::{Names, parameter, position_of};
 pub(crate) use unsupported::refused;

@@ -8,6 +8,7 @@ use sqlite3_parser::{Bump, FallibleIterator as _};
 use super::clauses::Statement;
 use super::parse_alter;
 use super::unsupported::refused;
+use crate::ddl::UnboundIndex;
 use crate::ddl::translate_ddl;
 use crate::errors::{Location, invalid, located};
 use crate::text::{Tokens, unquote};
@@ -77,6 +78,14 @@ pub(super) fn with_tree<T>(
         located(invalid(Syntax, said.split(" at line: ").next().unwrap_or(&said)), Location::Line(line + offset))
     })?;
     translate(if let Some(Cmd::Stmt(statement)) = &command { Some(statement) } else { None })
+}
+
+/// Parses the terms of an index in their parentheses, and its condition. The text must have passed `check_size`.
+pub(crate) fn parse_index(text: &str) -> Result<UnboundIndex, Failure> {
+    with_tree(&format!("CREATE INDEX i ON t {text}"), 1, |statement| match statement {
+        Some(Stmt::CreateIndex { columns, where_clause, .. }) => UnboundIndex::new(columns, where_clause.as_ref()),
+        _ => Err(invalid(Syntax, "near \"(\": syntax error")),
+    })
 }
 
 /// The end of a `GENERATED … AS IDENTITY` that begins at `at`, with its options.

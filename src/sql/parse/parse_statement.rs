@@ -5,7 +5,6 @@
 
 use std::ops::Range;
 
-use sqlite3_parser::ast::Stmt;
 use sqlite3_parser::dialect::TokenType;
 use sqlite3_parser::dialect::TokenType::*;
 
@@ -278,14 +277,7 @@ impl Cutter<'_> {
     /// The terms and the condition after ON CONFLICT, which are those of an index.
     fn index(&self, range: Range<usize>) -> Result<UnboundIndex, Failure> {
         parse_ddl::check_size(self.tokens, range.clone())?;
-        parse_ddl::with_tree(&format!("CREATE INDEX i ON t {}", self.tokens.span(range.clone())), 1, |statement| {
-            match statement {
-                Some(Stmt::CreateIndex { columns, where_clause, .. }) => {
-                    UnboundIndex::new(columns, where_clause.as_ref())
-                }
-                _ => Err(self.syntax_error(range.start)),
-            }
-        })
+        parse_ddl::parse_index(self.tokens.span(range))
     }
 
     fn assignments(&mut self) -> Result<Assignments, Failure> {

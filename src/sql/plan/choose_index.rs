@@ -118,6 +118,8 @@ pub(crate) struct Asked {
     pub(crate) is_indexable: bool,
     /// Whether the other side may be a column of another table.
     pub(crate) is_join: bool,
+    /// Whether it is `IS` with a value that may be null.
+    pub(crate) matches_null: bool,
     /// The share of the rows that pass, if there is a sample.
     pub(crate) selectivity: Option<f64>,
 }
@@ -141,6 +143,9 @@ const LOOKUP_COST: f64 = 3.0;
 /// The cost of sorting a row.
 const SORT_COST: f64 = 2.0;
 
+/// How many times a row costs more if an index is read group by group.
+const GROUP_COST: f64 = 4.0;
+
 /// A plan to read a table.
 #[derive(Debug)]
 pub(crate) struct ScanPlan {
@@ -157,6 +162,8 @@ pub(crate) struct ScanPlan {
     pub(crate) one: bool,
     /// How it is read, if that gives the order that SQLite needs.
     pub(crate) walk: Option<Walk>,
+    /// If no single walk gives the order: how many of its terms the index gives, group by group.
+    pub(crate) indexed_terms: Option<usize>,
     /// Whether the index has all the columns that are needed.
     pub(crate) is_covering: bool,
 }
@@ -184,12 +191,13 @@ impl ScanPlan {
 
     /// Its cost if the rows are needed in an order, and perhaps only the first ones.
     pub(super) fn ordered_cost(&self, asked: &[Asked], limit: Option<f64>) -> f64 {
+        let cost = self.cost * self.indexed_terms.map_or(1.0, |terms| GROUP_COST + 1.0 / terms as f64);
         match (self.walk, limit) {
             // In the inner loop of a join it would be read to its end.
             (Some(_), Some(limit)) if !self.others(asked).any(|asked| asked.is_join) => {
-                self.cost * (limit / self.matching_rows(asked)).min(1.0)
+                cost * (limit / self.matching_rows(asked)).min(1.0)
             }
-            (Some(_), _) => self.cost,
+            (Some(_), _) => cost,
             (None, _) => self.cost + SORT_COST * (self.matching_rows(asked) - 1.0),
         }
     }
@@ -215,10 +223,16 @@ pub(crate) fn best(table: &Table, all: u64, asked: &[Asked], needs: Needs<'_>) -
     let (all, Needs { order, limit, .. }) = (all.max(1) as f64, needs);
     let total_cost = |plan: &ScanPlan| if order.is_empty() { plan.cost } else { plan.ordered_cost(asked, limit) };
     let ready = (0..table.indexes.len()).filter(|index| table.indexes[*index].state == IndexState::Ready);
-    let indexes = ready.filter_map(|index| through(table, index, all, asked, needs));
+    let plans = ready.filter_map(|index| through(table, index, all, asked, needs));
+    // Reading by groups may cost more than leaving the order to SQLite.
+    let indexes = plans.flat_map(|plan| {
+        let unordered =
+            plan.indexed_terms.and_then(|_| through(table, plan.index?, all, asked, Needs { limit: None, ..needs }));
+        unordered.into_iter().chain([plan])
+    });
     let mut by_id = by_row_id(table, all, asked, order);
     if let Some(Ok(key)) = table.clustered_key().filter(|_| by_id.taken.is_empty()).map(|key| table.index(&key.name)) {
-        by_id = through(table, key, all, asked, needs).unwrap_or(by_id);
+        by_id = through(table, key, all, asked, Needs { limit: None, ..needs }).unwrap_or(by_id);
     }
     let mut least_cost = by_id.cost;
     let is_useful =
@@ -259,19 +273,18 @@ pub(crate) fn by_row_id(table: &Table, all: f64, asked: &[Asked], order: &[SortT
         cost: rows,
         one,
         walk,
+        indexed_terms: None,
         is_covering: false,
     }
 }
 
 /// The plan to use an index; `None` for one on expressions.
 pub(crate) fn through(table: &Table, position: usize, all: f64, asked: &[Asked], needs: Needs<'_>) -> Option<ScanPlan> {
-    let index = Some(&table.indexes[position]).filter(|index| !index.columns.is_empty())?;
-    let columns = index.columns.iter().map(|id| Some(VtabColumn::at(table, table.place_of(*id)?)));
-    let columns: Vec<VtabColumn> = columns.collect::<Option<_>>()?;
+    let (index, columns) = (&table.indexes[position], super::index_columns(table, position)?);
     let (mut taken, mut fixed) = (Vec::<Asked>::new(), 0);
     for column in columns.iter().take_while(|column| **column != VtabColumn::RowId) {
         let fitting = || asked.iter().filter(|own| own.place == *column && own.is_indexable);
-        let Some(equal) = fitting().find(|own| own.sign.is_equal()) else {
+        let Some(equal) = fitting().filter(|own| own.sign.is_equal()).min_by_key(|own| own.matches_null) else {
             taken.extend(fitting().cloned());
             break;
         };
@@ -279,7 +292,8 @@ pub(crate) fn through(table: &Table, position: usize, all: f64, asked: &[Asked],
         fixed += 1;
     }
     let has = |sign: Sign| taken.iter().any(|own| own.sign == sign);
-    let is_unique = index.unique && fixed == columns.len() && !has(Sign::Null);
+    let is_unique =
+        index.unique && fixed == columns.len() && !has(Sign::Null) && !taken.iter().any(|own| own.matches_null);
     let rows = if is_unique { 1.0 } else { taken.iter().fold(all, |rows, own| own.narrow(rows)) };
     // The columns of an index often depend on each other. Lookups that cannot multiply rows should come first in a join.
     let is_underestimated = !is_unique && fixed > 1 && taken.iter().all(|own| own.is_join && own.selectivity.is_some());
@@ -294,9 +308,16 @@ pub(crate) fn through(table: &Table, position: usize, all: f64, asked: &[Asked],
         rows
     };
     let walk = index_walk(table, &columns, fixed, needs.order).filter(|_| !has(Sign::AnyOf));
+    let is_by_groups =
+        walk.is_none() && !has(Sign::AnyOf) && needs.limit.is_some_and(|limit| limit * GROUP_COST < rows);
+    let indexed_terms = Some(super::index_order::indexed_terms(table, &columns, fixed, needs.order))
+        .filter(|terms| is_by_groups && *terms > 0);
+    let first_term = indexed_terms.and_then(|_| super::unfixed(table, &columns[..fixed], needs.order).next());
+    let walk = walk.or(first_term.map(|(_, is_descending)| if is_descending { Walk::Backward } else { Walk::Forward }));
     let is_covered = |needed: &usize| covered_columns(table, index).any(|position| position == *needed);
-    let is_covering =
-        walk.is_none_or(|walk| walk == Walk::Forward) && needs.columns.is_some_and(|all| all.iter().all(is_covered));
+    let is_covering = indexed_terms.is_none()
+        && walk.is_none_or(|walk| walk == Walk::Forward)
+        && needs.columns.is_some_and(|all| all.iter().all(is_covered));
     Some(ScanPlan {
         number: 3,
         index: Some(position),
@@ -304,6 +325,7 @@ pub(crate) fn through(table: &Table, position: usize, all: f64, asked: &[Asked],
         cost: 1.0 + if is_covering { looked_up } else { LOOKUP_COST * looked_up },
         one: is_unique && columns.iter().all(is_number) && !has(Sign::AnyOf),
         walk,
+        indexed_terms,
         is_covering,
         taken,
     })

@@ -32,6 +32,8 @@ pub(crate) struct PlanHints {
     pub(crate) has_distinct: bool,
     /// Whether rows that differ only in their ids give the same result as one of them.
     pub(crate) ignores_duplicates: bool,
+    /// The lower-case names that seem to occur only before `<`, `BETWEEN` and their like.
+    pub(crate) only_bounded: HashSet<String>,
     /// The lower-case columns in `(a, b) IN (SELECT …)`, and whether others may be there under another name.
     row_value_columns: HashSet<String>,
     has_unknown_row_value: bool,
@@ -59,6 +61,7 @@ impl PlanHints {
             has_join: has(TK_JOIN),
             anti_join: super::anti_join::find(tokens, tables),
             ignores_duplicates: ignores_duplicates(tokens),
+            only_bounded: only_bounded(tokens),
             has_distinct: has(TK_DISTINCT),
             groups_without_limit: has(TK_GROUP) && !has(TK_LIMIT),
             casts_constants: all(TK_CAST).any(|at| tokens.kind(at + 1) == TK_LP && !is_variable(at + 2)),
@@ -103,6 +106,24 @@ fn ignores_duplicates(tokens: &Tokens<'_>) -> bool {
     };
     SimpleSelect::parse(tokens).is_some_and(|select| tokens.kind(1) == TK_DISTINCT || !select.group.is_empty())
         && !tokens.indexes().any(may_differ)
+}
+
+fn only_bounded(tokens: &Tokens<'_>) -> HashSet<String> {
+    let is_bounded = |at: &usize| {
+        ["<", "<=", ">", ">=", "between"].iter().any(|sign| tokens.text(at + 1).eq_ignore_ascii_case(sign))
+    };
+    let words = || tokens.indexes().filter(|at| tokens.is_word(*at));
+    let mut names: HashSet<String> =
+        words().filter(is_bounded).take(16).map(|at| tokens.name(at).to_ascii_lowercase()).collect();
+    // `*` reads them, and SQLite makes bounds of its own for a pattern.
+    if tokens
+        .indexes()
+        .any(|at| tokens.kind(at) == TK_STAR && tokens.previous(at) != TK_LP || tokens.is_any(at, &["like", "glob"]))
+    {
+        names.clear();
+    }
+    names.retain(|name| words().all(|at| !tokens.is_any(at, &[name]) || is_bounded(&at)));
+    names
 }
 
 /// The least limit with its offset, or 1 for the `min` or `max` of all rows.

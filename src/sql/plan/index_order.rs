@@ -12,15 +12,34 @@ use ddb_store::{StoreError, View};
 /// A term of `ORDER BY`: a column, and whether it is descending.
 pub(crate) type SortTerm = (VtabColumn, bool);
 
+/// In a column without a type, SQL puts all numbers before all texts, and an index does not.
+fn is_typed(table: &Table, column: VtabColumn) -> bool {
+    column.kind(table) != ColumnType::Any && (column != VtabColumn::RowId || !table.has_untyped_ids())
+}
+
+/// The columns of an index; `None` if it has expressions in their place.
+pub(crate) fn index_columns(table: &Table, index: usize) -> Option<Vec<VtabColumn>> {
+    let ids = Some(&table.indexes[index].columns).filter(|ids| !ids.is_empty())?;
+    ids.iter().map(|id| Some(VtabColumn::at(table, table.place_of(*id)?))).collect()
+}
+
+/// The terms of an order, without the columns that have only one value.
+pub(crate) fn unfixed(table: &Table, fixed: &[VtabColumn], order: &[SortTerm]) -> impl Iterator<Item = SortTerm> {
+    order.iter().copied().filter(|(column, _)| !(fixed.contains(column) && is_typed(table, *column)))
+}
+
+/// How many of the first terms of an order are the next columns of an index, in any directions.
+pub(super) fn indexed_terms(table: &Table, columns: &[VtabColumn], fixed: usize, order: &[SortTerm]) -> usize {
+    let pairs = unfixed(table, &columns[..fixed], order).zip(&columns[fixed..]);
+    pairs
+        .take_while(|((term, _), column)| term == *column && *term != VtabColumn::RowId && is_typed(table, *term))
+        .count()
+}
+
 /// How to walk an index on `columns` for this order, if its first `fixed` columns have one value each.
-pub(super) fn index_walk(table: &Table, columns: &[VtabColumn], fixed: usize, order: &[SortTerm]) -> Option<Walk> {
-    // In a column without a type, SQL puts all numbers before all texts, and an index does not.
-    let is_typed = |column: &VtabColumn| {
-        column.kind(table) != ColumnType::Any && (*column != VtabColumn::RowId || !table.has_untyped_ids())
-    };
-    let terms = order.iter().filter(|(column, _)| !(columns[..fixed].contains(column) && is_typed(column)));
+pub(crate) fn index_walk(table: &Table, columns: &[VtabColumn], fixed: usize, order: &[SortTerm]) -> Option<Walk> {
     let (mut rest, mut direction) = (columns[fixed..].iter(), None);
-    for &(column, is_descending) in terms {
+    for (column, is_descending) in unfixed(table, &columns[..fixed], order) {
         let is_first = direction.is_none();
         let has_same_direction = *direction.get_or_insert(is_descending) == is_descending;
         // Nulls come last in an index and first in SQL. Those of the first column are read as a range of their own.
@@ -28,7 +47,8 @@ pub(super) fn index_walk(table: &Table, columns: &[VtabColumn], fixed: usize, or
         match rest.next() {
             None if column == VtabColumn::RowId && has_same_direction => {}
             None if column == VtabColumn::RowId && !is_descending => return Some(Walk::BackwardByValues),
-            Some(next) if *next == column && has_same_direction && is_typed(next) && (is_first || !may_be_null) => {}
+            Some(next)
+                if *next == column && has_same_direction && is_typed(table, *next) && (is_first || !may_be_null) => {}
             _ => return None,
         }
         if column == VtabColumn::RowId {
@@ -59,7 +79,7 @@ pub(crate) fn ordered_ranges(
     values: &[Sought],
     now_ms: u64,
 ) -> Option<Vec<KeyRange>> {
-    if table.is_exact() {
+    if super::term_columns::has_exact_values(table, index) {
         return super::exact_ranges::ordered(table, index, plan, values);
     }
     let (mut conditions, mut fixed) = (Vec::<Condition>::new(), 0);

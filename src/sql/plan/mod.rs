@@ -14,7 +14,10 @@ mod read_plan;
 mod rows_to_read;
 mod search_plan;
 mod statistics;
+mod term_columns;
 
+#[cfg(test)]
+mod declared_index_tests;
 #[cfg(test)]
 mod index_tests;
 #[cfg(test)]
@@ -24,8 +27,9 @@ pub use search_plan::search_index;
 
 pub(crate) use choose_index::{Asked, Needs, ScanPlan, Sign, VtabColumn, best, by_row_id, serves, through};
 pub(crate) use hints::PlanHints;
-pub(crate) use index_order::{SortTerm, compare_rows, keeps_order, ordered_ranges};
-pub(crate) use partial_index::with_implied_indexes;
-pub(crate) use read_plan::{Comparison, ReadPlan};
+pub(crate) use index_order::{SortTerm, compare_rows, index_columns, index_walk, keeps_order, ordered_ranges, unfixed};
+pub(crate) use partial_index::{assumptions, with_implied_indexes};
+pub(crate) use read_plan::{Alternative, Comparison, ReadPlan};
 pub(crate) use rows_to_read::{BYTES_PER_VALUE, RowsToRead, Sought, apart, combined_bytes, filter, reach};
 pub(crate) use statistics::{MIN_ROWS, add_estimates};
+pub(crate) use term_columns::{hidden_terms, is_term_column, term_column_name, term_position, with_term_columns};

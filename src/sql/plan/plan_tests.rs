@@ -193,7 +193,7 @@ const TABLE: &str =
     "CREATE TABLE t (id INTEGER PRIMARY KEY, a INT, n INT NOT NULL, s TEXT, c TEXT COLLATE NOCASE, u, f REAL);
     CREATE TABLE log (id INTEGER PRIMARY KEY, v);";
 
-const INDEXES: [&str; 16] = [
+const INDEXES: [&str; 24] = [
     "(a)",
     "(s)",
     "(c)",
@@ -203,6 +203,14 @@ const INDEXES: [&str; 16] = [
     "(n, a)",
     "(s, c)",
     "(u, a)",
+    "(n, a DESC, s)",
+    "(lower(s))",
+    "(s COLLATE NOCASE)",
+    "(c COLLATE BINARY, a)",
+    "(n, a + 1)",
+    "(coalesce(u, 1), f)",
+    "(lower(s), a) WHERE n = 1",
+    "(a, f)",
     "(c, id)",
     "(n, id, a)",
     "(s) WHERE s IS NOT NULL",
@@ -211,6 +219,7 @@ const INDEXES: [&str; 16] = [
     "(n) WHERE c = 'a'",
     "(f) WHERE n = 1 AND c IS NOT NULL",
 ];
+const TERMS: [&str; 4] = ["lower(t.s)", "t.a + 1", "coalesce(t.u, 1)", "t.s COLLATE NOCASE"];
 const COLUMNS: [&str; 7] = ["id", "a", "n", "s", "c", "u", "f"];
 
 struct Generator {
@@ -248,7 +257,7 @@ impl Generator {
     }
 
     fn indexes(&mut self) -> String {
-        let chosen = INDEXES.choose_multiple(&mut self.rng, 5).zip(0..);
+        let chosen = INDEXES.choose_multiple(&mut self.rng, 7).zip(0..);
         chosen.map(|(index, number)| format!("CREATE INDEX i{number} ON t {index};")).collect()
     }
 
@@ -262,10 +271,16 @@ impl Generator {
             "<= #",
             "IS NULL",
             "IS NOT NULL",
+            "IS #",
+            "IS (SELECT #)",
+            "= (SELECT #)",
+            "= # COLLATE NOCASE",
+            "> # COLLATE BINARY",
             "IN (#, 1)",
             "= (SELECT CAST(1 AS INT))",
         ]);
-        format!(" AND t.{column} {}", test.replace('#', &self.value(column)))
+        let left = if self.rng.random_bool(0.2) { self.pick(&TERMS).into() } else { format!("t.{column}") };
+        format!(" AND {left} {}", test.replace('#', &self.value(column)))
     }
 
     /// A query with only one right answer.
@@ -273,7 +288,7 @@ impl Generator {
         let conditions: String = (0..self.rng.random_range(0..3)).map(|_| self.condition()).collect();
         let (first, second) = (self.pick(&COLUMNS), self.pick(&COLUMNS));
         let ([one, other], limit) = ([(); 2].map(|()| self.pick(&["", "DESC"])), self.pick(&["1", "3", "15"]));
-        match self.rng.random_range(0..12) {
+        match self.rng.random_range(0..17) {
             0 => format!("SELECT lower(max({first})) FROM t WHERE 1{conditions}"),
             1 => format!(
                 "SELECT count(t.id), total(o.id % 99 * (t.id % 99)) FROM t o LEFT JOIN t ON t.{first} = o.{second}{conditions}"
@@ -292,6 +307,21 @@ impl Generator {
                 "SELECT lower((SELECT min(t.{first}) FROM t WHERE 1{conditions}{}))",
                 self.pick(&["", " OR n = 1"])
             ),
+            9 | 10 => format!(
+                "SELECT id FROM t WHERE 1{conditions} ORDER BY {first} {one}, {second} {other}, id LIMIT {limit}"
+            ),
+            11 => {
+                format!("SELECT id FROM t WHERE 1{conditions} ORDER BY n {one}, a {other}, s {one}, id LIMIT {limit}")
+            }
+            12 => format!(
+                "SELECT id FROM t WHERE 1{conditions} ORDER BY {} {one}, {second} {other}, id LIMIT {limit}",
+                self.pick(&TERMS)
+            ),
+            13 => format!(
+                "SELECT count(*), total(t.id % 99) FROM t o {} JOIN t ON {} = o.{second} WHERE 1{conditions}",
+                self.pick(&["", "LEFT"]),
+                self.pick(&TERMS)
+            ),
             7 | 8 if first != "c" => format!("SELECT DISTINCT {first} FROM t WHERE 1{conditions} ORDER BY 1"),
             _ => format!("SELECT id FROM t WHERE 1{conditions} ORDER BY {first} {one}, id {other} LIMIT {limit}"),
         }
@@ -306,8 +336,15 @@ fn seeds(usual: u64) -> std::ops::Range<u64> {
 fn queries_give_the_rows_of_sqlite_with_and_without_indexes() {
     for seed in seeds(6) {
         let mut generator = Generator { rng: StdRng::seed_from_u64(seed), has_long_texts: false };
-        let (all, sqlite) =
-            ([TABLE.into(), TABLE.to_string() + &generator.indexes()].map(|schema| Tables::with(&schema)), oracle());
+        let (all, sqlite) = (
+            [
+                TABLE.into(),
+                TABLE.to_string() + &generator.indexes(),
+                format!("PRAGMA sqlite_types = EXACT; {TABLE}{}", generator.indexes()),
+            ]
+            .map(|schema| Tables::with(&schema)),
+            oracle(),
+        );
         sqlite.execute_batch(&format!("{TABLE} PRAGMA automatic_index = OFF")).unwrap();
         let queries: Vec<String> = (0..40).map(|_| generator.query()).collect();
         for has_long_texts in [false, true] {

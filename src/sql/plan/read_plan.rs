@@ -3,20 +3,22 @@
 //! SQLite can only pass a text from planning to the cursor. That text is shown by `EXPLAIN` and is the key under which
 //! the plan is found again; it is never parsed.
 
+use std::sync::Arc;
+
 use super::choose_index::{Sign, VtabColumn};
 use super::index_order::SortTerm;
-use ddb_model::{Table, Walk};
+use ddb_model::{Table, Value, Walk};
 
 /// A comparison of a column with a value that is known when the cursor starts.
 pub(crate) type Comparison = (VtabColumn, Sign);
 
 /// The plan for a cursor.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ReadPlan {
     /// The position of the index; `None` to read by row id.
     pub(crate) index: Option<usize>,
-    /// If that is a partial index: the table in which it looks like an ordinary one.
-    pub(crate) partial: Option<Table>,
+    /// If that is partial or has hidden columns: the table in which it looks like an ordinary one.
+    pub(crate) partial: Option<Arc<Table>>,
     /// The order of the rows that SQLite was promised, and the direction that gives it.
     pub(crate) order: Vec<SortTerm>,
     pub(crate) walk: Option<Walk>,
@@ -36,6 +38,24 @@ pub(crate) struct ReadPlan {
     pub(crate) grouping: Option<(Vec<VtabColumn>, Vec<VtabColumn>)>,
     /// For a table in other shards: the positions of the columns that the query uses.
     pub(crate) columns: Vec<usize>,
+    /// If the cursor has to sort: how many terms of the order the index gives (`ordered_groups`).
+    pub(crate) indexed_terms: Option<usize>,
+    /// The positions of the bounds that are `IS`.
+    pub(crate) null_safe: Vec<usize>,
+    /// The column of the last bounds, if a covering scan is planned without its values (`tight_range`).
+    pub(crate) unread: Option<VtabColumn>,
+    /// The terms of the table's hidden columns, if it uses one.
+    pub(crate) computed: Vec<ddb_model::IndexTerm>,
+    /// For each of its values, the position among the cursor's arguments.
+    pub(crate) arguments: Vec<usize>,
+    pub(crate) alternatives: Vec<Alternative>,
+}
+
+/// The plan for a partial index, which applies if the arguments at these positions have these values.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Alternative {
+    pub(crate) conditions: Vec<(usize, Value)>,
+    pub(crate) plan: Arc<ReadPlan>,
 }
 
 impl ReadPlan {
@@ -68,6 +88,9 @@ impl ReadPlan {
         if let Some((by, kept)) = &self.grouping {
             text += &format!(" grouped by {} with {}", names(by), names(kept));
         }
-        text
+        if self.indexed_terms.is_some() {
+            text += " sorted";
+        }
+        self.alternatives.iter().fold(text, |text, other| format!("{}, or else {text}", other.plan.describe(table)))
     }
 }

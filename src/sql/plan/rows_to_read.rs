@@ -106,7 +106,7 @@ fn by_index(table: &Table, place: usize, own: &[Comparison], values: &[Sought], 
     if stored.clone().all(|value| value.is_some()) {
         return RowsToRead::Index(place, vec![equality_range(table, stored.flatten())]);
     }
-    if table.is_exact() {
+    if super::term_columns::has_exact_values(table, place) {
         return RowsToRead::Index(place, super::exact_ranges::unordered(table, own, values));
     }
     // A choice has one value from each list.

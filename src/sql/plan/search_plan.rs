@@ -64,5 +64,5 @@ fn constraint((at, condition): (usize, &Condition)) -> Option<Asked> {
         (Op::Gt | Op::Ge | Op::Prefix, literal) => (Sign::AtLeast, literal),
     };
     let place = VtabColumn::Column(condition.column()?);
-    Some(Asked { at, place, sign, literal, is_indexable: true, is_join: false, selectivity: None })
+    Some(Asked { at, place, sign, literal, is_indexable: true, is_join: false, matches_null: false, selectivity: None })
 }

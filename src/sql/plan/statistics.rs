@@ -34,12 +34,13 @@ pub(crate) fn add_estimates(view: &View, table: &Arc<Table>, rows: u64, conditio
     let mut remaining = BTreeMap::new();
     for asked in conditions {
         let VtabColumn::Column(position) = asked.place else { continue };
-        let sample = || Sample::of(view, table, position, rows);
+        let sample = || table.columns.get(position).and_then(|_| Sample::of(view, table, position, rows));
         asked.selectivity = match (asked.sign, &asked.literal) {
             (Sign::NotNull, _) => sample().map(|sample| 1.0 - sample.frequency(&Value::Null)),
             (Sign::AnyOf, _) => sample().map(|sample| (ASSUMED_LIST_LENGTH * sample.selectivity).min(0.5)),
             (sign, None) if sign.is_equal() => sample().map(|sample| sample.selectivity),
             (sign, Some(literal)) if sign.is_equal() => sample().map(|sample| sample.frequency(literal)),
+            _ if position >= table.columns.len() => None,
             (_, None) => None,
             (sign, Some(literal)) => magnitude(asked.place.kind(table), literal.into()).and_then(|bound| {
                 let sample = sample()?;

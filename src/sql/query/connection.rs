@@ -17,10 +17,14 @@ use crate::plan::PlanHints;
 use crate::text::Parameters;
 use crate::values::{Findings, moment};
 use ddb_model::{SqlColumn, Table};
-use ddb_store::{AllSchemas, View};
+use ddb_store::{View, VisibleSchemas};
 
 /// The most statements that stay prepared in a connection.
-pub(super) const MAX_STATEMENTS: usize = 16;
+pub(super) const MAX_STATEMENTS: usize = 256;
+
+/// The memory of an empty connection, and for a column of its tables.
+const CONNECTION_BYTES: usize = 32 << 10;
+const COLUMN_BYTES: usize = 192;
 
 /// The request that a connection works for.
 #[derive(Clone)]
@@ -47,10 +51,10 @@ pub(crate) struct Shared {
     filtered: Mutex<BTreeSet<(u32, String)>>,
 }
 
-/// The number of rows that plans assume: many are rounded to three binary digits, so that a kept plan is the one that would be
-/// made anew.
+/// The number of rows that plans assume: a power of two for few, else three binary digits. So a kept plan is the one that
+/// would be made anew.
 pub(crate) fn estimate(rows: u64) -> u64 {
-    let dropped_bits = if rows < 256 { 0 } else { rows.ilog2() - 2 };
+    let dropped_bits = if rows < 256 { rows.max(1).ilog2() } else { rows.ilog2() - 2 };
     rows >> dropped_bits << dropped_bits
 }
 
@@ -82,10 +86,10 @@ impl Shared {
 }
 
 impl Request {
-    fn note_table(&self, table: &Table) {
+    fn note_table(&self, table: &Arc<Table>) {
         lock(&self.gate.tables).extend((!self.notes.is_trigger && !table.is_temporary()).then(|| table.name.clone()));
         self.notes.reads.iter().for_each(|reads| reads.named(table));
-        lock(&self.notes.columns).extend(table.columns.iter().map(|column| column.name.clone()));
+        lock(&self.notes.tables).push(table.clone());
     }
 }
 
@@ -102,6 +106,8 @@ pub(crate) struct Prepared {
     pub(crate) audited_text: Option<String>,
     /// With views: the length of all texts, by which its stack is sized.
     pub(super) expanded_bytes: Option<usize>,
+    /// The memory of its program, and of the copies of its texts.
+    pub(super) bytes: usize,
 }
 
 /// A connection, and all that its statements depend on.
@@ -119,7 +125,7 @@ pub(crate) struct SqlConnection {
     /// Each word that could be a name, in lower case, with the readable tables and views that it stood for.
     pub(crate) names: RefCell<BTreeMap<String, Vec<Arc<Table>>>>,
     /// The schemas with which the names were last compared.
-    schemas: Option<AllSchemas>,
+    schemas: Option<VisibleSchemas>,
     /// The registered tables and views by their ids, and the number of rows for which plans were made.
     pub(crate) registered: RefCell<BTreeMap<u32, (Arc<Table>, u64)>>,
     /// The texts of writes that SQLite has accepted, with the tables that they change.
@@ -159,8 +165,8 @@ impl SqlConnection {
     /// Whether its statements are right for this view and its reader: each name stands for the same tables with the same
     /// schemas, and with about as many rows.
     pub(super) fn suits(&mut self, view: &View) -> bool {
-        let earlier = std::mem::replace(&mut self.schemas, view.all_schemas());
-        (earlier.is_some_and(|earlier| view.has_same_schemas(&earlier))
+        let earlier = self.schemas.replace(view.visible_schemas());
+        (earlier.is_some_and(|earlier| earlier.are_those_of(view))
             || self.names.borrow().iter().all(|(name, tables)| view.readable_ignoring_case(name) == *tables))
             && self.registered.borrow().values().all(|(table, then)| {
                 table.view().is_some() || view.rows(table).is_ok_and(|rows| estimate(rows) == *then)
@@ -187,7 +193,14 @@ impl SqlConnection {
     /// Ends its request; `None` if it cannot serve another one.
     pub(super) fn detach(mut self) -> Option<SqlConnection> {
         *lock(&self.shared.request) = None;
-        let is_bound = self.shared.is_single_use.load(Relaxed) || self.functions.get_mut().know_the_request();
-        (!is_bound).then_some(self)
+        self.functions.get_mut().release();
+        (!self.shared.is_single_use.load(Relaxed)).then_some(self)
+    }
+
+    /// About its memory.
+    pub(super) fn bytes(&self) -> usize {
+        let columns: usize = self.registered.borrow().values().map(|(table, _)| table.columns.len()).sum();
+        let statements: usize = self.prepared.borrow().values().map(|prepared| prepared.bytes).sum();
+        CONNECTION_BYTES + COLUMN_BYTES * (columns + self.names.borrow().len()) + statements
     }
 }

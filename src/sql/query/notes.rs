@@ -30,8 +30,8 @@ pub(crate) struct Notes {
     /// Whether rows may be grouped here, and whether that needed more memory than there is.
     pub(crate) groups: bool,
     pub(crate) crowded: AtomicBool,
-    /// The columns of the tables that it uses.
-    pub(crate) columns: Mutex<Vec<String>>,
+    /// The tables that it uses.
+    pub(crate) tables: Mutex<Vec<Arc<ddb_model::Table>>>,
     /// The failure of a read.
     pub(crate) error: Mutex<Option<StoreError>>,
     /// The tables, if they are in other shards, and why a row could not be fetched.

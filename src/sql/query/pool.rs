@@ -2,19 +2,57 @@
 //!
 //! A connection only serves requests with the same text, and only while `SqlConnection::suits` their view and rights.
 
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::MutexGuard;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
 
 use super::connection::SqlConnection;
+use crate::limits::set_idle_heap;
+use crate::text::MAX_CACHED_TEXT_BYTES;
 use crate::text::ParameterFlags;
 use ddb_store::View;
 
-/// The most idle connections, and the longest text for which one is kept.
-const MAX_IDLE: usize = 128;
-const MAX_TEXT_BYTES: usize = 4 << 10;
+/// The most memory for idle connections, and for those whose text has only been seen once.
+const MAX_BYTES: usize = 64 << 20;
+const PROBATION_BYTES: usize = 4 << 20;
 
-/// The most recently used first.
-static IDLE: Mutex<VecDeque<(PoolKey, SqlConnection)>> = Mutex::new(VecDeque::new());
+static IDLE: Mutex<Idle> = Mutex::new(Idle { by_key: BTreeMap::new(), by_age: BTreeMap::new(), clock: 0, bytes: 0 });
+
+/// The hashes of recent texts. Statements with literal values rarely repeat, and must not fill the pool.
+static SEEN: [[AtomicU32; 2]; 8_192] = [const { [const { AtomicU32::new(0) }; 2] }; 8_192];
+
+struct Entry {
+    key: PoolKey,
+    connection: Box<SqlConnection>,
+    bytes: usize,
+}
+
+/// A cache from which entries are taken while they are used, and whose keys repeat.
+struct Idle {
+    /// By the hash of the text, and the time of the last use.
+    by_key: BTreeMap<(u64, u64), Entry>,
+    by_age: BTreeMap<u64, u64>,
+    clock: u64,
+    bytes: usize,
+}
+
+impl Idle {
+    fn lock() -> MutexGuard<'static, Idle> {
+        IDLE.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn remove(&mut self, (hash, time): (u64, u64)) -> Option<Entry> {
+        self.by_age.remove(&time);
+        self.by_key.remove(&(hash, time)).inspect(|entry| self.resize(self.bytes - entry.bytes))
+    }
+
+    fn resize(&mut self, bytes: usize) {
+        self.bytes = bytes;
+        set_idle_heap(bytes);
+    }
+}
 
 /// What a connection runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,13 +74,13 @@ pub(crate) struct PoolKey {
     hash: u64,
     purpose: Purpose,
     flags: ParameterFlags,
-    text: String,
+    text: Arc<str>,
 }
 
 impl PoolKey {
     /// `None` for a long text.
     pub(crate) fn new(text: &str, purpose: Purpose, flags: ParameterFlags) -> Option<PoolKey> {
-        (text.len() <= MAX_TEXT_BYTES).then(|| PoolKey {
+        (text.len() <= MAX_CACHED_TEXT_BYTES).then(|| PoolKey {
             hash: xxhash_rust::xxh3::xxh3_64(text.as_bytes()),
             purpose,
             flags,
@@ -53,21 +91,49 @@ impl PoolKey {
 
 /// Takes a connection that suits a request. One that does not is closed.
 pub(super) fn take(key: &PoolKey, view: &View) -> Option<SqlConnection> {
-    let mut idle = IDLE.lock().unwrap_or_else(PoisonError::into_inner);
-    let (_, mut connection) = idle.iter().position(|(own, _)| own == key).and_then(|at| idle.remove(at))?;
+    let mut idle = Idle::lock();
+    let (&place, _) = idle.by_key.range((key.hash, 0)..=(key.hash, u64::MAX)).rfind(|(_, entry)| entry.key == *key)?;
+    let mut connection = idle.remove(place)?.connection;
     drop(idle);
-    connection.suits(view).then_some(connection)
+    connection.suits(view).then_some(*connection)
 }
 
 /// Keeps the connection of a request that has succeeded.
 pub(super) fn put(key: PoolKey, connection: SqlConnection) {
-    let Some(connection) = connection.detach() else { return };
-    let mut idle = IDLE.lock().unwrap_or_else(PoisonError::into_inner);
-    idle.push_front((key, connection));
-    let oldest = (idle.len() > ddb_memory::scaled(MAX_IDLE)).then(|| idle.pop_back());
-    // It is closed without the lock.
-    drop(idle);
-    drop(oldest);
+    let Some(connection) = connection.detach().map(Box::new) else { return };
+    let (bytes, max_bytes, is_repeated) =
+        (connection.bytes() + key.text.len(), ddb_memory::scaled(MAX_BYTES), was_seen(key.hash));
+    // The evicted ones are closed without the lock.
+    let mut evicted = Vec::new();
+    let idle = &mut *Idle::lock();
+    if bytes > max_bytes / 4 || !is_repeated && idle.bytes + bytes > PROBATION_BYTES {
+        return;
+    }
+    idle.clock += 1;
+    idle.by_age.insert(idle.clock, key.hash);
+    idle.by_key.insert((key.hash, idle.clock), Entry { key, connection, bytes });
+    idle.resize(idle.bytes + bytes);
+    while idle.bytes > max_bytes
+        && let Some((&time, &hash)) = idle.by_age.first_key_value()
+    {
+        evicted.extend(idle.remove((hash, time)));
+    }
+}
+
+/// Records a text, and returns whether it was recorded before.
+fn was_seen(hash: u64) -> bool {
+    let ([newer, older], tag) = (&SEEN[hash as usize % SEEN.len()], (hash >> 32) as u32);
+    let previous = newer.swap(tag, Relaxed);
+    previous == tag || older.swap(previous, Relaxed) == tag
+}
+
+/// Closes the idle connections that pass a test.
+pub(crate) fn close_idle(is_closed: impl Fn(&SqlConnection) -> bool) {
+    let mut idle = Idle::lock();
+    let places: Vec<_> =
+        idle.by_key.iter().filter(|(_, entry)| is_closed(&entry.connection)).map(|(place, _)| *place).collect();
+    let closed: Vec<Entry> = places.into_iter().filter_map(|place| idle.remove(place)).collect();
+    drop((idle, closed));
 }
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ use crate::catalog::{Relation, with_module_names, without_module_names};
 use crate::errors::{ErrorContext, SqlError, bad, ended, in_whole_text};
 use crate::limits::authorizer::{Denied, LENGTH};
 use crate::limits::{QueryCancellation, supervise, value_limit};
-use crate::plan::PlanHints;
+use crate::plan::{PlanHints, with_term_columns};
 use crate::text::instants::{COLLATE, COMPARED_AS_TEXT};
 use crate::text::{Parameters, Tokens, instants, resolve};
 use crate::values::{NOT_CONVERTED, coercion};
@@ -34,10 +34,6 @@ use crate::vtab::vtab;
 use crate::vtab::vtab::Registration;
 use ddb_model::{Failure, SqlColumn, Table};
 use ddb_store::{View, check_completed};
-
-/// A connection is only kept if no statement has more bytes than this, and its tables no more columns.
-const MAX_KEPT_STATEMENT_BYTES: i32 = 32 << 10;
-const MAX_KEPT_COLUMNS: usize = 200;
 
 /// The connection of one request.
 pub(crate) struct Session {
@@ -110,9 +106,8 @@ impl Session {
 
     /// Ends a request that has succeeded, and keeps its connection for the next one.
     pub(crate) fn finish(self) {
-        let columns: usize = self.connection.registered.borrow().values().map(|(table, _)| table.columns.len()).sum();
         // On a thread that must not wait, plans may have been made without their samples.
-        if let Some(key) = self.key.filter(|_| columns <= MAX_KEPT_COLUMNS && check_completed().is_ok()) {
+        if let Some(key) = self.key.filter(|_| check_completed().is_ok()) {
             pool::put(key, self.connection);
         }
     }
@@ -150,9 +145,7 @@ impl Session {
             None => {
                 let (statement, prepared) = self.prepare_anew(text)?;
                 let (prepared, mut all) = (Arc::new(prepared), self.connection.prepared.borrow_mut());
-                if all.len() == MAX_STATEMENTS
-                    || statement.get().get_status(StatementStatus::MemUsed) > MAX_KEPT_STATEMENT_BYTES
-                {
+                if all.len() == MAX_STATEMENTS {
                     self.connection.shared.is_single_use.store(true, Ordering::Relaxed);
                 } else if self.keeps_statements() {
                     all.insert(text.into(), prepared.clone());
@@ -269,6 +262,9 @@ impl Session {
             columns.iter_mut().for_each(|column| column.name = column.name.replace(COLLATE, ""));
         }
         let parameters = parameters.filter(|_| is_adapted).unwrap_or_else(|| Parameters::of(statement.get()));
+        let bytes = statement.get().get_status(StatementStatus::MemUsed) as usize
+            + 4 * text.len()
+            + 16 * expanded_bytes.unwrap_or(0);
         let audited_text =
             ((findings.needs_audit || findings.may_misorder) && self.notes.reads.is_some()).then(|| text.into());
         Ok((
@@ -282,6 +278,7 @@ impl Session {
                 findings,
                 audited_text,
                 expanded_bytes,
+                bytes,
             },
         ))
     }
@@ -368,7 +365,8 @@ impl Session {
             entry.insert((table.clone(), rows));
             let source = Registration {
                 shared: self.connection.shared.clone(),
-                table: table.clone(),
+                table: if self.notes.remote.is_none() { with_term_columns(table) } else { table.clone() },
+                stored: table.clone(),
                 rows,
                 clash: is_ambiguous
                     .then(|| format!("there is another table \"{name}\" but for case, which SQL does not tell apart")),

@@ -24,4 +24,4 @@ pub(crate) use lexer::{Boundary, Tokens, is_word, lex, unquote, with_normalized_
 pub(crate) use parameters::{ParameterFlags, Parameters, any_text};
 pub(crate) use simple_select::{Parameter, SimpleSelect, parameters};
 pub(crate) use table_references::TABLE_FUNCTIONS;
-pub(crate) use text_cache::TextCache;
+pub(crate) use text_cache::{MAX_CACHED_TEXT_BYTES, TextCache};

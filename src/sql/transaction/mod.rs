@@ -25,6 +25,8 @@ mod large_tests;
 #[cfg(test)]
 mod pipeline_tests;
 #[cfg(test)]
+mod prepared_commit_tests;
+#[cfg(test)]
 mod tests;
 
 pub use command::{command_effect, command_footprint};

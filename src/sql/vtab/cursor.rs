@@ -1,6 +1,7 @@
 //! A cursor over a virtual table. Its trait is unsafe to implement for the same reason as that of the table.
 
 mod memoize;
+mod ordered_groups;
 mod temporary_index;
 
 use std::ffi::c_int;
@@ -14,6 +15,7 @@ use rusqlite::vtab::{Context, Filters, VTabCursor, sqlite3_vtab_cursor};
 use rusqlite::{Error, Result, ffi};
 
 use super::exact_bounds::ExactBound;
+use super::exact_bounds::tight_range;
 use super::grouped::Grouped;
 use super::pushdown::Test;
 use super::vtab::Source;
@@ -25,8 +27,9 @@ use crate::plan::{
 };
 use crate::remote::FoundRows;
 use crate::values::value;
-use ddb_model::{ColumnType, Failure, RowIdPlan, Walk};
+use ddb_model::{ColumnType, Failure, RowIdPlan, Value, Walk, covered_columns};
 use ddb_store::{RowCursor, StoreError, View};
+use ordered_groups::Group;
 use temporary_index::HashIndex;
 
 /// The number of skipped rows between checks whether the query has to end: SQLite does not check while it gets no rows.
@@ -49,6 +52,12 @@ pub(super) struct Cursor {
     fetched: Option<FoundRows>,
     /// The last plan, after its description. In a join it is used for each row of the outer table.
     plan: Option<(String, Arc<ReadPlan>)>,
+    /// That plan, or its alternative for the current values.
+    current: Arc<ReadPlan>,
+    /// What follows `rows`, the next group last.
+    groups: Vec<Group>,
+    /// The column that the current covering scan lacks.
+    unread: Option<VtabColumn>,
     /// The conditions that rows must pass before SQLite sees them.
     tests: Vec<Test>,
     exact_bounds: Vec<ExactBound>,
@@ -73,8 +82,8 @@ impl Drop for Cursor {
     fn drop(&mut self) {
         self.note_reads();
         // Without a plan it was never used.
-        if let Some((_, plan)) = &self.plan {
-            self.source.gate.scans.note(&self.source.table, plan, self.examined);
+        if self.plan.is_some() {
+            self.source.gate.scans.note(&self.source.table, &self.current, self.examined);
         }
     }
 }
@@ -90,7 +99,7 @@ impl Cursor {
             sized.map(|(index, _)| VtabColumn::Column(index)).chain(compared.map(|(_, column)| *column)).collect();
         let is_local_query = source.notes.reads.is_none() && source.notes.remote.is_none();
         let anti_join = hints.anti_join.filter(|(table, _)| *table == source.table.id && is_local_query);
-        let rows = view.cursor(&source.table);
+        let rows = view.cursor(&source.stored);
         let (base, plan, tests) = (sqlite3_vtab_cursor::default(), None, Vec::new());
         let memory = source.notes.budget.empty();
         let (grouped, there, reach, examined) = (None, false, None, 0);
@@ -103,6 +112,9 @@ impl Cursor {
             rows,
             fetched: None,
             plan,
+            current: Arc::default(),
+            groups: Vec::new(),
+            unread: None,
             tests,
             exact_bounds: Vec::new(),
             grouped,
@@ -122,34 +134,53 @@ impl Cursor {
         let Source { table, notes, .. } = &self.source;
         let (planned, sought) = (plan.partial.as_ref().unwrap_or(table), &values[..plan.bounds.len()]);
         let unordered = || reach(planned, plan, sought, notes.now_ms);
+        if let Some((index, range)) =
+            plan.unread.and_then(|_| plan.index.zip(tight_range(table, plan, sought, notes.now_ms)))
+        {
+            let index = &table.indexes[index];
+            self.rows.scan_covering(index, &[range], covered_columns(table, index).count(), false);
+            (self.unread, self.exact_bounds) = (plan.unread, Vec::new());
+            return Ok(());
+        }
         let reach = match plan.index.filter(|_| plan.walk.is_some()) {
-            None => unordered(),
+            None => plan.indexed_terms.is_none().then(unordered),
             Some(index) => {
                 // A value that is too long to be in order may have been written since the plan was made.
                 let is_sorted =
                     keeps_order(&self.view, table, index, &plan.order).map_err(|error| self.noted(error))?;
-                let Some(ranges) = ordered_ranges(planned, index, plan, sought, notes.now_ms).filter(|_| is_sorted)
-                else {
-                    return self.sort(unordered(), plan, sought).map(|keys| self.rows.look_up(keys));
+                ordered_ranges(planned, index, plan, sought, notes.now_ms)
+                    .filter(|_| is_sorted)
+                    .map(|ranges| RowsToRead::Index(index, ranges))
+            }
+        };
+        let reach = match reach {
+            Some(reach) if plan.indexed_terms.is_none() => reach,
+            other => {
+                self.groups = match other {
+                    Some(RowsToRead::Index(_, ranges)) => {
+                        ranges.into_iter().rev().map(|range| Group::Entries(0, range)).collect()
+                    }
+                    _ => vec![Group::Unsorted(unordered(), None)],
                 };
-                RowsToRead::Index(index, ranges)
+                self.rows.look_up(Vec::new());
+                return Ok(());
             }
         };
         match self.probe(&reach, plan, values)? {
             Some(mut keys) if self.source.notes.remote.is_some() => {
                 keys.sort_unstable();
-                self.begin(RowsToRead::Rows(RowIdPlan::Point(keys)), plan)?;
+                self.begin(RowsToRead::Rows(RowIdPlan::Point(keys)), plan, plan.walk)?;
             }
             Some(keys) => self.rows.look_up(keys),
-            None => self.begin(reach, plan)?,
+            None => self.begin(reach, plan, plan.walk)?,
         }
         Ok(())
     }
 
     /// Starts reading these rows.
-    fn begin(&mut self, reach: RowsToRead, plan: &ReadPlan) -> Result<()> {
+    fn begin(&mut self, reach: RowsToRead, plan: &ReadPlan, walk: Option<Walk>) -> Result<()> {
         let Source { table, notes, .. } = &self.source;
-        let walk = plan.walk.unwrap_or(Walk::Forward);
+        let walk = walk.unwrap_or(Walk::Forward);
         if let Some(reads) = &notes.reads {
             reads.depend_on_actions();
             reads.shard_keys.iter().for_each(|keys| keys.note_rows(table, &reach));
@@ -185,7 +216,7 @@ impl Cursor {
     /// Records what has been read: all of `reach` at its end, otherwise up to the current row.
     fn note_reads(&mut self) {
         if let (Some(reach), Some(reads)) = (self.reach.take(), &self.source.notes.reads) {
-            let Source { table, notes, .. } = &self.source;
+            let Source { stored: table, notes, .. } = &self.source;
             // Rows that are grouped here have all been read.
             let last = if self.there && self.grouped.is_none() { self.rows.row().ok() } else { None };
             let filters = self.tests.iter().filter_map(|test| test.to_filter(table, notes.now_ms));
@@ -194,7 +225,13 @@ impl Cursor {
     }
 
     fn advance(&mut self) -> Result<()> {
-        let Some(grouped) = &mut self.grouped else { return self.find() };
+        let Some(grouped) = &mut self.grouped else {
+            self.find()?;
+            while !self.there && self.next_group()? {
+                self.find()?;
+            }
+            return Ok(());
+        };
         self.there = grouped.advance();
         Ok(())
     }
@@ -311,8 +348,11 @@ fn sought_values(plan: &ReadPlan, given: &Filters<'_>, memory: &mut Reservation)
         return unknown();
     }
     let mut values: Vec<Sought> = given.iter().map(|own| Sought::One(value::sought(own))).collect();
+    if !plan.arguments.iter().copied().eq(0..plan.arguments.len()) {
+        values = plan.arguments.iter().map(|at| values[*at].clone()).collect();
+    }
     for (at, _) in plan.bounds.iter().enumerate().filter(|(_, (_, sign))| *sign == Sign::AnyOf) {
-        let (mut list, mut rest) = (Vec::new(), given.in_values(at)?);
+        let (mut list, mut rest) = (Vec::new(), given.in_values(plan.arguments[at])?);
         while let Some(own) = rest.next()? {
             if !fits(size(own)) {
                 return unknown();
@@ -322,6 +362,18 @@ fn sought_values(plan: &ReadPlan, given: &Filters<'_>, memory: &mut Reservation)
         values[at] = Sought::AnyOf(list);
     }
     if plan.index.is_some() && !fits(combined_bytes(&values[..plan.bounds.len()])) { unknown() } else { Ok(values) }
+}
+
+/// The plan, or that of its variants which suits these arguments.
+fn plan_for(plan: &Arc<ReadPlan>, given: &Filters<'_>) -> Arc<ReadPlan> {
+    let has = |at: usize, value: &Value| given.iter().nth(at).and_then(value::sought).as_ref() == Some(value);
+    let other = plan.alternatives.iter().find(|other| other.conditions.iter().all(|(at, value)| has(*at, value)));
+    let plan = other.map_or(plan, |other| &other.plan);
+    let mut variant = plan.clone();
+    for at in plan.null_safe.iter().filter(|at| has(plan.arguments[**at], &Value::Null)) {
+        Arc::make_mut(&mut variant).bounds[*at].1 = Sign::Null;
+    }
+    variant
 }
 
 /// Catches panics, which would end the process if they reached C. Every error with a message must pass through here.
@@ -339,18 +391,29 @@ unsafe impl VTabCursor for Cursor {
             self.plan = plans.get(text).map(|plan| (text.into(), plan.clone()));
             self.hash_index = HashIndex::default();
             // The hint of a timeout needs it while the cursor is still open.
-            if let Some((_, plan)) = self.plan.as_ref().filter(|(_, plan)| plan.bounds.is_empty()) {
+            if let Some((_, plan)) =
+                self.plan.as_ref().filter(|(_, plan)| plan.bounds.is_empty() && plan.alternatives.is_empty())
+            {
                 self.source.gate.scans.note(&self.source.table, plan, 0);
             }
         }
-        // It is only missing if SQLite had no memory for its description.
-        let plan = self.plan.as_ref().ok_or_else(|| stopped(ffi::SQLITE_NOMEM))?.1.clone();
+
         catch_panic(|| {
+            // It is only missing if SQLite had no memory for its description.
+            let plan = plan_for(&self.plan.as_ref().ok_or_else(|| stopped(ffi::SQLITE_NOMEM))?.1, given);
             self.note_reads();
-            self.there = false;
+            (self.there, self.unread, self.current) = (false, None, plan.clone());
+            self.groups.clear();
+            self.rows.compute(&plan.computed);
             let Source { table, notes, .. } = &self.source;
             let mut values = sought_values(&plan, given, &mut self.memory)?;
-            let exact = plan.exact.iter().map(|at| ExactBound::new(table, plan.bounds[*at], &mut values[*at]));
+            let exact = plan.exact.iter().map(|at| {
+                // A value such as infinity is compared, although no index can be searched for it.
+                let unknown =
+                    || Sought::One(given.iter().nth(*at).filter(|_| plan.unread.is_some()).map(value::verbatim));
+                ExactBound::new(table, plan.bounds[*at], &mut values[*at])
+                    .or_else(|| ExactBound::new(table, plan.bounds[*at], &mut unknown()))
+            });
             let unsearchable = || Error::ModuleError("a random value is infinite, too large or not valid UTF-8".into());
             self.exact_bounds = exact.collect::<Option<_>>().ok_or_else(unsearchable)?;
             self.tests = Test::bind(table, &plan.tests, &values[plan.bounds.len()..]);
@@ -380,6 +443,15 @@ unsafe impl VTabCursor for Cursor {
     }
 
     fn column(&self, context: &mut Context, at: c_int) -> Result<()> {
+        if let Some(VtabColumn::Column(position)) =
+            self.unread.filter(|unread| self.places.get(at as usize) == Some(unread))
+        {
+            let row = self.view.row(&self.source.stored, &self.rows.key()).map_err(|error| self.noted(error))?;
+            return context.set_result(value::shown(
+                self.source.table.columns[position].kind,
+                row.as_ref().map_or(&Value::Null, |row| &row.values[position]),
+            ));
+        }
         let value = self.shown(at).map_err(|error| self.noted(error))?;
         if matches!(value, ToSqlOutput::Borrowed(ValueRef::Text(text) | ValueRef::Blob(text)) if text.len() > LONG_VALUE)
         {

@@ -5,9 +5,11 @@
 
 use std::cmp::Ordering;
 
-use crate::plan::{Comparison, Sought};
+use crate::plan::{Comparison, ReadPlan, Sign, Sought};
 use crate::values::{moment, parse_number, value};
-use ddb_model::{ColumnType, Table, Value, compare_numbers, sql_literal};
+use ddb_model::{
+    ColumnType, KeyRange, MAX_INDEXED_BYTES, Table, Value, compare_numbers, equality_range, sql_literal, utc,
+};
 use ddb_store::{RowCursor, StoreError};
 
 /// A comparison of a column with values, of which one must hold.
@@ -40,6 +42,35 @@ impl ExactBound {
     }
 }
 
+/// The range of a plan's index that has no other rows than those within its exact bounds, if the values allow one.
+pub(super) fn tight_range(table: &Table, plan: &ReadPlan, values: &[Sought], now_ms: u64) -> Option<KeyRange> {
+    let (mut prefix, mut range) = (Vec::new(), None);
+    for ((column, sign), sought) in plan.bounds.iter().zip(values) {
+        let (position, Sought::One(Some(value))) = (column.position()?, sought) else { return None };
+        let stored = match (column.kind(table).for_commands(), value) {
+            (ColumnType::Int, Value::Int(_)) | (ColumnType::Text, Value::Text(_)) => value.clone(),
+            _ if sign.is_equal() || value.size() >= MAX_INDEXED_BYTES => return None,
+            (ColumnType::Timestamp, Value::Text(text)) => Value::Text(moment::named(text, now_ms).and_then(utc)?),
+            (ColumnType::Variant, Value::Int(_) | Value::Text(_)) => value.clone(),
+            _ => return None,
+        };
+        if sign.is_equal() {
+            prefix.push((position, value));
+            continue;
+        }
+        let point = |value| equality_range(table, prefix.iter().copied().chain([(position, value)]));
+        let (from, to) =
+            range.get_or_insert_with(|| (equality_range(table, prefix.iter().copied()).from, point(&Value::Null).from));
+        let edge = if matches!(sign, Sign::AtLeast | Sign::Less) { point(&stored).from } else { point(&stored).to? };
+        if matches!(sign, Sign::AtLeast | Sign::Greater) {
+            *from = edge.max(from.clone())
+        } else {
+            *to = edge.min(to.clone())
+        }
+    }
+    range.map(|(from, to)| KeyRange { to: Some(to.max(from.clone())), from })
+}
+
 /// SQLite's order in a column of this type and collation: numbers, texts, blobs. `None` for a null.
 pub(crate) fn compare(
     (kind, is_nocase): (ColumnType, bool),
@@ -65,9 +96,8 @@ pub(crate) fn compare(
 fn with_affinity(kind: ColumnType, value: Value) -> Value {
     use ColumnType::{Bool, Date, Decimal, Float, Int, Text, Timestamp};
     match (kind.for_commands(), &value) {
-        (Int | Float | Bool | ColumnType::Variant | Decimal(_), Value::Text(text)) => {
-            parse_number(text).unwrap_or(value)
-        }
+        (ColumnType::Variant, Value::Text(_)) => ddb_model::ExactType::Numeric.store(value.clone()).unwrap_or(value),
+        (Int | Float | Bool | Decimal(_), Value::Text(text)) => parse_number(text).unwrap_or(value),
         (Text | Timestamp | Date, Value::Int(_) | Value::Float(_)) => Value::Text(sql_literal(&value)),
         _ => value,
     }

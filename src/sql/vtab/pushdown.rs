@@ -12,6 +12,8 @@ pub(super) fn tested(table: &Table, asked: &[Asked], taken: &[Asked]) -> Vec<Ask
     let fits = |own: &&Asked| {
         let VtabColumn::Column(column) = own.place else { return false };
         !matches!(own.sign, Sign::AnyOf | Sign::Null | Sign::NotNull)
+            && !own.matches_null
+            && !crate::plan::is_term_column(&table.columns[column])
             && taken.iter().all(|taken| taken.at != own.at)
             && match table.columns[column].kind.for_commands() {
                 ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Decimal(_) => true,

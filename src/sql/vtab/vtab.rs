@@ -4,6 +4,7 @@
 //! There are no other requirements, and no unsafe code runs here.
 
 mod best_index;
+mod remote_plan;
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
@@ -24,7 +25,9 @@ use ddb_model::{ColumnType, ExactType, Table};
 /// A table in a connection.
 pub(crate) struct Registration {
     pub(crate) shared: Arc<Shared>,
+    /// The table with its `term_columns`, and as it is stored.
     pub(crate) table: Arc<Table>,
+    pub(crate) stored: Arc<Table>,
     /// The number of rows.
     pub(crate) rows: u64,
     /// Why SQL cannot refer to the table, if it cannot.
@@ -35,6 +38,7 @@ pub(crate) struct Registration {
 
 /// What a cursor reads, and for which request.
 pub(super) struct Source {
+    pub(crate) stored: Arc<Table>,
     pub(crate) table: Arc<Table>,
     pub(crate) gate: Arc<QueryCancellation>,
     pub(crate) notes: Arc<Notes>,
@@ -104,6 +108,9 @@ fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
     let columns = own.into_iter().chain(table.columns.iter().map(|column| (column.name.as_str(), column.kind)));
     let (names, mut kinds): (Vec<&str>, Vec<Cow<'_, str>>) =
         columns.map(|(name, own)| (name, declared(name, own))).unzip();
+    for place in (0..table.columns.len()).filter(|place| crate::plan::is_term_column(&table.columns[*place])) {
+        kinds[usize::from(own.is_some()) + place] += " hidden";
+    }
     for place in (0..table.columns.len()).filter(|place| table.is_nocase(*place)) {
         kinds[usize::from(own.is_some()) + place] += " collate NOCASE";
     }
@@ -173,7 +180,7 @@ unsafe impl VTab<'_> for Tab {
                 return Err(Error::ModuleError(why.clone()));
             }
             let request = source.shared.request()?;
-            source.shared.use_table(&request, table);
+            source.shared.use_table(&request, &source.stored);
             let id = c_int::try_from(table.id_column().unwrap_or(0)).unwrap_or(0);
             let declared = Cow::Owned(declaration(table, &request.notes.spelled)?);
             let places = places(table);
@@ -188,6 +195,10 @@ unsafe impl VTab<'_> for Tab {
     fn open(&mut self) -> Result<Cursor> {
         let Request { view, gate, notes } = catch_panic(|| self.source.shared.request())?;
         let (table, plans) = (self.source.table.clone(), self.source.plans.clone());
-        Ok(Cursor::new(Source { table, gate, notes, plans }, view, self.places.clone()))
+        Ok(Cursor::new(
+            Source { stored: self.source.stored.clone(), table, gate, notes, plans },
+            view,
+            self.places.clone(),
+        ))
     }
 }

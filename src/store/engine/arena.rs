@@ -97,6 +97,11 @@ impl Arena {
         ArenaOffset(place.expect("an arena of 4 GiB"))
     }
 
+    pub(crate) fn get_mut(&mut self, offset: ArenaOffset) -> &mut [u8] {
+        let (length, place) = (self.get(offset).len(), offset.0.get() as usize);
+        &mut self.chunks[(place >> BITS) - 1].room[(place & ((1 << BITS) - 1)) + digits(length).1..][..length]
+    }
+
     /// The stored bytes.
     pub(crate) fn get(&self, ArenaOffset(place): ArenaOffset) -> &[u8] {
         let (chunk, at) = (place.get() >> BITS, place.get() & ((1 << BITS) - 1));

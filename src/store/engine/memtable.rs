@@ -19,6 +19,7 @@ use super::arena::{Arena, ArenaOffset};
 use super::database::ChangeRef;
 use super::deleted_run::RunCache;
 
+mod large_batch;
 mod scan;
 
 pub(crate) use scan::MemTableScan;
@@ -392,24 +393,6 @@ impl MemTable {
         !map.is_ordered(seq)
             && !map.has_few_new_keys()
             && (keys - map.in_order.len() > QUICK_SORT.0 || keys > QUICK_SORT.1)
-    }
-
-    /// A sorted copy with the changes of a large transaction. Inserting and sorting them in place would keep readers from
-    /// the lock for seconds, also on the threads that send heartbeats.
-    pub(super) fn with_large_batch(
-        &self,
-        seq: u64,
-        changes: impl IntoIterator<Item = Hashed>,
-        record_bytes: usize,
-    ) -> MemTable {
-        let copy = self.sibling();
-        copy.absorb(self);
-        let bytes_before = copy.bytes();
-        copy.insert(seq, changes);
-        let added = copy.bytes() - bytes_before + record_bytes;
-        copy.large_bytes.store(added.max(self.large_bytes.load(Relaxed)), Relaxed);
-        copy.in_order(None, |_| ());
-        copy
     }
 
     /// Frees the sorted order, which only older snapshots still need.

@@ -51,6 +51,7 @@ pub(crate) struct Snapshot {
     pub(crate) access: Arc<AccessControl>,
     /// What this node expects the leader to allow. Only drafts and trials use it.
     pub(crate) write_limits: WriteLimits,
+    pub(crate) origin: Arc<crate::handle::Origin>,
 }
 
 impl Snapshot {
@@ -85,6 +86,7 @@ impl Snapshot {
             schemas,
             access,
             write_limits: WriteLimits::NONE,
+            origin: Arc::default(),
         })
     }
 

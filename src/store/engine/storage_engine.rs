@@ -16,7 +16,7 @@ use super::page_cache::SMALL_CACHE_BYTES;
 use super::shrink::{Copied, copy, is_sparse, least_used};
 use super::snapshot::Snapshot;
 use crate::error::StoreError;
-use crate::handle::new_file_for;
+use crate::files::new_file_for;
 use crate::tables::{Finished, keys};
 use ddb_disk::fail_point;
 use ddb_model::{AccessControl, AuthMode, WriteLimits};
@@ -194,7 +194,7 @@ impl Engine {
     /// one.
     pub(crate) fn commit(
         &self,
-        changes: impl IntoIterator<Item = Hashed>,
+        (prepared, changes): (Option<Arc<MemTable>>, impl IntoIterator<Item = Hashed>),
         records: Option<(u64, bytes::Bytes)>,
         Finished { tip, schemas, summary }: Finished,
         access: Arc<AccessControl>,
@@ -206,7 +206,10 @@ impl Engine {
                 before.log.push(first, records);
             }
             let seq = before.seq + 1;
-            if self.is_batch_large.load(Ordering::Relaxed) {
+            if let Some(prepared) = prepared {
+                prepared.publish(seq, &before.active, changes, record_bytes);
+                (seq, Some(prepared))
+            } else if self.is_batch_large.load(Ordering::Relaxed) {
                 (seq, Some(Arc::new(before.active.with_large_batch(seq, changes, record_bytes))))
             } else {
                 before.active.insert(seq, changes);
@@ -436,7 +439,8 @@ impl Engine {
         own.health = Health::Unknown;
         replace(&mut own.disk)?;
         let Snapshot { seq, write_limits, .. } = *self.snapshot();
-        let present = Snapshot { write_limits, ..Snapshot::of(own.disk.base()?, seq)? };
+        let present =
+            Snapshot { write_limits, origin: self.snapshot().origin.clone(), ..Snapshot::of(own.disk.base()?, seq)? };
         self.is_closed.store(false, Ordering::Relaxed);
         own.health = Health::Good;
         (own.has_garbage, own.dense) = (true, false);

@@ -6,6 +6,7 @@ mod changes;
 mod past;
 mod past_schemas;
 mod retained;
+mod table_feed;
 mod timeline;
 mod undo;
 mod versions;
@@ -17,6 +18,7 @@ mod retained_tests;
 
 pub use changes::{Changes, LogSize, OversizedRevision};
 pub use past::PastScope;
+pub use table_feed::{FeedPage, FeedPosition, RowImages};
 pub use undo::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan};
 pub use versions::{Version, VersionCursor, Versions};
 

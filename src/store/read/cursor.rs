@@ -24,6 +24,8 @@ pub struct RowCursor {
     /// Whether the table was altered in such a way that its rows have to be decoded completely.
     altered: bool,
     whole: Option<Arc<(RowKey, Row)>>,
+    /// The terms whose values follow those of the columns.
+    computed: Vec<ddb_model::IndexTerm>,
 }
 
 /// The rows of the cursor.
@@ -64,6 +66,7 @@ impl RowCursor {
             rows: Rows::None,
             place: Cell::default(),
             whole: None,
+            computed: Vec::new(),
         }
     }
 
@@ -111,6 +114,14 @@ impl RowCursor {
     #[doc(hidden)]
     pub fn scan_covering(&mut self, index: &Index, ranges: &[KeyRange], columns: usize, skips_duplicates: bool) {
         self.rows = Rows::Covered(Box::new(CoveringScan::new(&self.table, index, ranges, columns, skips_duplicates)));
+    }
+
+    /// Gives the following rows one more column for each of these terms.
+    #[doc(hidden)]
+    pub fn compute(&mut self, terms: &[ddb_model::IndexTerm]) {
+        if self.computed.len() < terms.len() {
+            (self.computed, self.altered) = (terms.into(), true);
+        }
     }
 
     /// The key of the current row.
@@ -176,7 +187,10 @@ impl RowCursor {
         if there && self.altered {
             let (key, record) = self.pair();
             let key = RowKey(key.to_vec());
-            let row = decode_row(self.snapshot.file(), &self.table, &key, record)?;
+            let mut row = decode_row(self.snapshot.file(), &self.table, &key, record)?;
+            for term in &self.computed {
+                row.values.push(term.value(&self.table, &key, &row.values).unwrap_or(Value::Null));
+            }
             self.whole = Some(Arc::new((key, row)));
         }
         Ok(there)

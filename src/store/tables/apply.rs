@@ -218,6 +218,7 @@ pub(crate) struct WriteExecutor<'a, 'b> {
 impl WriteExecutor<'_, '_> {
     /// Applies a write on its own, or as a step of a script.
     pub(crate) fn execute(&mut self, write: &Write) -> Result<Effect, ApplyError> {
+        self.check_preparable(write)?;
         self.check_used_schemas(write)?;
         match write {
             Write::CreateTable { name, columns } => self.create_table(name, columns, None, false),

@@ -2,13 +2,17 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Included};
+use std::sync::Arc;
 
 use hashbrown::HashTable;
 
 use super::existing_keys::ExistingKeyCache;
-use crate::engine::{AbsentRange, Hashed, Snapshot};
+use super::keys;
+use crate::engine::{AbsentRange, Hashed, MemTable, Snapshot};
 use crate::error::StoreError;
+use ddb_model::Thresholds;
 
 /// Reading this many bytes counts as the work of one more row.
 const BYTES_PER_ROW: usize = 4_096;
@@ -30,6 +34,29 @@ pub(crate) struct Batch<'a> {
     known: &'a mut ExistingKeyCache,
     /// A known gap between the keys of the file.
     gap: AbsentRange,
+    /// Set while a commit is being prepared.
+    pub(super) spill: Option<Box<Spill>>,
+    /// The rows and index entries of a prepared commit. Reads do not include them.
+    pub(crate) prepared: Option<Arc<MemTable>>,
+}
+
+/// The state of a batch that moves its rows and index entries to its snapshot's draft, which takes less memory. Such a
+/// batch cannot be rolled back.
+pub(super) struct Spill {
+    /// The ids of the tables that it has read or changed.
+    pub(super) tables: RefCell<BTreeSet<u32>>,
+    /// About the memory of the changes since the last move.
+    bytes: usize,
+    has_memory: fn() -> bool,
+    is_out_of_memory: bool,
+}
+
+impl Spill {
+    const INTERVAL_BYTES: usize = 256 << 10;
+
+    pub(super) fn new(has_memory: fn() -> bool) -> Box<Spill> {
+        Box::new(Spill { tables: RefCell::default(), bytes: 0, has_memory, is_out_of_memory: false })
+    }
 }
 
 /// The state at the savepoint.
@@ -46,10 +73,47 @@ impl<'a> Batch<'a> {
     /// An empty batch with capacity for this many changes.
     pub(crate) fn new(snapshot: &'a Snapshot, known: &'a mut ExistingKeyCache, changes: usize) -> Batch<'a> {
         let (staged, by_key) = (Vec::with_capacity(changes), HashTable::with_capacity(changes));
-        Batch { snapshot, staged, by_key, sorted: RefCell::default(), undo: None, known, gap: AbsentRange::default() }
+        Batch {
+            snapshot,
+            staged,
+            by_key,
+            sorted: RefCell::default(),
+            undo: None,
+            known,
+            gap: AbsentRange::default(),
+            spill: None,
+            prepared: None,
+        }
+    }
+
+    /// Records the table of a key, if a commit is being prepared.
+    pub(super) fn depend_on(&self, key: &[u8]) {
+        if let Some(spill) = &self.spill {
+            spill.tables.borrow_mut().extend(keys::owner(key));
+        }
+    }
+
+    pub(super) fn spill(&mut self) {
+        let (Some(spill), Some((draft, seq))) = (&mut self.spill, &self.snapshot.draft) else { return };
+        draft.insert(
+            *seq,
+            self.staged.extract_if(.., |change| matches!(change.key[0], keys::ROW | keys::INDEX | keys::TOMBSTONE)),
+        );
+        self.sorted.get_mut().clear();
+        self.by_key.clear();
+        for (place, change) in (0..).zip(&self.staged) {
+            self.by_key.insert_unique(change.hash, place, |place| self.staged[*place as usize].hash);
+        }
+        (spill.bytes, spill.is_out_of_memory) = (0, !(spill.has_memory)());
+    }
+
+    /// Takes over what another batch has spilled. No row or index entry may be read afterwards.
+    pub(super) fn adopt(&mut self, rows: Arc<MemTable>) {
+        (self.prepared, *self.known) = (Some(rows), ExistingKeyCache::default());
     }
 
     fn find(&self, hash: u64, key: &[u8]) -> Option<u32> {
+        self.depend_on(key);
         self.by_key.find(hash, |place| self.staged[*place as usize].key == key).copied()
     }
 
@@ -131,6 +195,7 @@ impl<'a> Batch<'a> {
 
     /// The first pairs from `from` (inclusive) to `to` (exclusive), in key order, limited by number and size.
     pub(crate) fn range(&self, from: &[u8], to: &[u8], most: usize, bytes: usize) -> Result<Vec<Pair>, StoreError> {
+        self.depend_on(from);
         let mut sorted = self.sorted.borrow_mut();
         let unsorted = self.staged.iter().enumerate().skip(sorted.len());
         sorted.extend(unsorted.map(|(place, change)| (change.key.clone(), place as u32)));
@@ -166,6 +231,9 @@ impl<'a> Batch<'a> {
 
     /// Counts rows as work, so that a long write leaves the thread of the heartbeats.
     pub(super) fn consume_budget(&self, rows: usize) -> Result<(), StoreError> {
+        if self.spill.as_ref().is_some_and(|spill| spill.is_out_of_memory) {
+            return Err(StoreError::io(self.file(), std::io::ErrorKind::OutOfMemory.into()));
+        }
         ddb_disk::consume_budget(rows).map_err(|error| StoreError::io(self.file(), error))
     }
 
@@ -197,6 +265,12 @@ impl<'a> Batch<'a> {
     }
 
     fn stage(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) {
+        if let Some(spill) = &mut self.spill {
+            spill.bytes += size_of::<Hashed>() + key.len() + value.as_ref().map_or(0, Vec::len);
+            if spill.bytes > Spill::INTERVAL_BYTES.min(Thresholds::current().record_bytes) {
+                self.spill();
+            }
+        }
         let hash = self.snapshot.hash(&key);
         if let Some(undo) = &mut self.undo {
             undo.bytes += value.as_ref().map_or(0, Vec::len);
@@ -230,6 +304,7 @@ impl<'a> Batch<'a> {
 
     /// The last pair in a range.
     pub(crate) fn last(&self, from: &[u8], to: &[u8]) -> Result<Option<Pair>, StoreError> {
+        self.depend_on(from);
         let inside = self.staged.iter().filter(|change| (from..to).contains(&change.key.as_slice()));
         let staged = inside.filter_map(|change| Some((&change.key, change.value.as_ref()?))).max();
         let is_changed = |(key, _): &Pair| self.find(self.snapshot.hash(key), key).is_some();

@@ -57,6 +57,8 @@ pub(crate) struct Catalog {
     /// What foreign keys still have to do for the current write.
     pub(crate) key_work: KeyWork,
     pub(crate) meter: CostMeter,
+    /// The result of a script that this batch may contain.
+    pub(crate) prepared: Option<Box<super::PreparedCommit>>,
     pub(super) child_indexes: ChildIndexes,
     /// The tables whose schemas this batch may have changed.
     schemas_changed: Vec<String>,
@@ -131,6 +133,7 @@ impl Catalog {
             links: BTreeMap::new(),
             key_work: KeyWork::default(),
             meter: CostMeter::new(snapshot.write_limits, snapshot.tip.disk_total),
+            prepared: None,
             child_indexes: ChildIndexes::default(),
             schemas_changed,
             touched,
@@ -222,6 +225,27 @@ impl Catalog {
             self.touched.push(table.name.clone());
         }
         self.tables.insert(table.name.clone(), Entry { table, rows, highest_id, touched });
+    }
+
+    /// Takes over what another batch on the same schemas has changed, with each changed schema passed through `stamp`.
+    pub(super) fn adopt(&mut self, other: Catalog, stamp: impl Fn(Table) -> Table) {
+        for name in other.schemas_changed.iter().chain(&other.touched).chain(&other.numbered) {
+            self.tables.remove(name);
+            self.tables.extend(other.tables.get(name).map(|entry| (name.clone(), entry.clone())));
+        }
+        for name in BTreeSet::from_iter(other.schemas_changed) {
+            self.note_schema(&name);
+            self.tables.entry(name).and_modify(|entry| entry.table = Arc::new(stamp(Table::clone(&entry.table))));
+        }
+        self.touched.extend(other.touched);
+        self.numbered.extend(other.numbered);
+        self.counters.next_table = other.counters.next_table;
+    }
+
+    /// The ids of the existing tables whose entries this batch may have changed.
+    pub(super) fn changed_entries(&self) -> impl Iterator<Item = u32> {
+        let names = self.schemas_changed.iter().chain(&self.touched).chain(&self.numbered);
+        names.filter_map(|name| Some(self.tables.get(name)?.table.id))
     }
 
     /// The hidden tables of a restore.
@@ -330,8 +354,13 @@ impl Catalog {
             }
         }
         for name in self.touched.drain(..).chain(std::mem::take(&mut self.numbered)) {
-            if let Some(Entry { table, highest_id: Some(id), .. }) = self.tables.get(&name) {
-                summary.highest_ids.insert_mut(table.id, *id);
+            match self.tables.get(&name) {
+                Some(Entry { table, highest_id: Some(id), .. }) => summary.highest_ids.insert_mut(table.id, *id),
+                // A prepared commit has not followed an id that was looked up in the meantime.
+                Some(Entry { table, .. }) if summary.highest_ids.contains_key(&table.id) => {
+                    _ = summary.highest_ids.remove_mut(&table.id)
+                }
+                _ => {}
             }
         }
         let Catalog { edition, history, .. } = *self;

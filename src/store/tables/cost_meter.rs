@@ -27,6 +27,8 @@ pub(crate) struct CostMeter {
     max_batch_memory: Option<u64>,
     /// The disk cost of all writes that had a budget. It is replicated.
     pub(crate) disk_total: u64,
+    /// Whether the current write is the last of its batch.
+    pub(crate) is_last_write: bool,
 }
 
 impl CostMeter {
@@ -76,6 +78,16 @@ impl CostMeter {
         self.check_batch(total)?;
         self.write = total;
         Ok(())
+    }
+
+    /// Adds the cost of a prepared commit, if the budget allows it and no later write of the batch will be applied.
+    pub(super) fn admit_prepared(&mut self, cost: WriteCost) -> bool {
+        let ends_batch = self.is_last_write || self.budget.is_some_and(|budget| cost.memory() > budget.entry_memory);
+        // Its memory is in use already.
+        let limit = self.max_batch_memory.take();
+        let is_admitted = ends_batch && self.charge(cost).is_ok();
+        self.max_batch_memory = limit.filter(|_| !is_admitted);
+        is_admitted
     }
 
     /// Checks the costs that were added without `charge`. The caller must be able to roll back.

@@ -141,6 +141,12 @@ pub(crate) fn table_id(key: &[u8]) -> Option<u32> {
     key.get(1..5)?.try_into().ok().map(u32::from_be_bytes)
 }
 
+/// The table to which any key belongs by its id.
+pub(crate) fn owner(key: &[u8]) -> Option<u32> {
+    matches!(*key.first()?, ROW | COUNT | DROPPED | INDEX | BUILD | SCHEMA | TOMBSTONE | DELETED_ID)
+        .then(|| table_id(key))?
+}
+
 /// The row key within the key of a row.
 pub(crate) fn row_key(key: &[u8]) -> RowKey {
     RowKey(row_bytes(key).to_vec())

@@ -43,3 +43,4 @@ pub(crate) use records::{
     CommitState, Progress, RowRecord, decode, decode_table, digest_if_later, encode, encode_table, row_revision,
 };
 pub(crate) use rows::{KeyWorkMark, Links, fills_batch};
+pub(crate) use scripts::PreparedCommit;

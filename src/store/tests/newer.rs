@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::common::{apply, create, plain};
 use crate::engine::Database;
-use crate::handle::pages;
+use crate::files::pages;
 use crate::tables::keys;
 use crate::transfer::FrameWriter;
 use crate::{RaftMetadata, Store, StoreError};

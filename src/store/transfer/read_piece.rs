@@ -31,7 +31,7 @@ const MAX_CHANGE_BYTES: usize = 24 << 20;
 const BYTES_PER_ROW: usize = 16;
 
 impl View {
-    /// The tables with these names in any case, if no foreign key or trigger links them to others.
+    /// The tables with these names in any case, if no foreign key, trigger or external content links them to others.
     ///
     /// # Errors
     /// `cross_shard`.
@@ -41,6 +41,16 @@ impl View {
             if let Some(key) = table.foreign_keys().find(|key| is_named(&key.table) != is_named(&table.name)) {
                 let (table, parent) = (table.name.clone(), key.table.clone());
                 return Err(Refusal::from(Reason::KeyAcrossShards { table, parent }).into());
+            }
+            if let Some(content) = table
+                .external_content()
+                .filter(|name| is_named(name) != is_named(&table.name) && !self.named_ignoring_case(name).is_empty())
+            {
+                return Err(Refusal::from(Reason::ContentAcrossShards {
+                    table: table.name.clone(),
+                    content: content.into(),
+                })
+                .into());
             }
             for trigger in table.triggers() {
                 if let Some(name) = trigger.tables.iter().find(|name| is_named(name) != is_named(&table.name)) {

@@ -114,6 +114,14 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
         hint "leave the key out of the row; UPDATE in SQL can change it";
     /// Marks the error of a conflict that ends its transaction. It is never stored.
     RolledBack {} TransactionLost "a conflict has rolled the transaction back";
+    /// A change that an FTS5 table does not allow.
+    NotForFullText { table: String, what: String } BadRequest
+        "table \"{table}\" is an FTS5 table, and cannot {what}" nothing changed
+        hint "it can only be renamed or dropped; create a new one, and copy the rows into it";
+    /// An FTS5 table and its external content would be in different shards.
+    ContentAcrossShards { table: String, content: String } CrossShard
+        "FTS5 table \"{table}\" has its content in \"{content}\", so both must be in one shard" nothing changed
+        hint "ddb table move {table} {content} --shards N moves them together; views are in shard 0";
 } } }
 
 pub(super) use with_shard_reasons;

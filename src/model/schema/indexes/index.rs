@@ -166,6 +166,7 @@ impl Table {
     }
 
     pub(super) fn check_index_room(&self, name: Option<&str>, columns: usize) -> Result<(), Refusal> {
+        self.refuse_if_full_text("be altered or indexed")?;
         if columns == 0 || columns > self.max_index_columns() {
             let (columns, most) = (columns as u64, self.max_index_columns() as u64);
             return Err(Reason::IndexColumnCount { columns, most }.into());

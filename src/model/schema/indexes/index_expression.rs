@@ -23,6 +23,17 @@ pub struct IndexTerm {
     pub nocase: bool,
 }
 
+impl IndexTerm {
+    /// Its value in a row. Only a row that a partial index leaves out can fail to have one.
+    #[doc(hidden)]
+    pub fn value(&self, table: &Table, key: &RowKey, values: &[Value]) -> Option<Value> {
+        match self.expression.as_column().and_then(|id| table.place_of(id)) {
+            Some(place) => Some(indexed_value(table, place, key, values).1.into_owned()),
+            None => self.expression.value(table, key, values).ok(),
+        }
+    }
+}
+
 impl IndexExpression {
     pub(crate) fn expressions(&self) -> impl Iterator<Item = &Expression> {
         self.terms.iter().map(|term| &term.expression).chain(&self.filter)

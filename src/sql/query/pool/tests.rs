@@ -67,3 +67,14 @@ fn a_script_knows_only_its_own_writes_and_records_all_its_reads() {
     assert!(tables.apply(late.script.into_checked_write(late.filters, late.reads, late.guards), None).is_err());
     assert!(tables.write(script).unwrap_err().message.contains("knows of no row"));
 }
+
+#[test]
+fn kept_function_does_not_end_with_an_earlier_request() {
+    let query = SqlQuery { text: "SELECT instr(hex(zeroblob(20000)), 1.5)".into(), params: SqlParams::Listed(vec![]) };
+    let view = Tables::with(SCHEMA).store.view();
+    for _ in 0..3 {
+        let gate = Arc::new(QueryCancellation::new(Duration::from_secs(60)));
+        assert_eq!(run(&view, &query, &gate, NOW_MS, &mut Collected::default()).unwrap().rows, 1);
+        gate.close();
+    }
+}

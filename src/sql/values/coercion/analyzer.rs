@@ -46,6 +46,8 @@ pub(crate) struct ComparedColumns {
     pub(crate) with_numeric_columns: BTreeSet<ColumnRef>,
     /// Columns that are compared with a volatile value, each with whether that is for equality.
     pub(crate) with_volatile: BTreeSet<(ColumnRef, bool)>,
+    /// Whether an expression was replaced by its hidden column.
+    pub(crate) has_index_terms: bool,
 }
 
 /// What the analysis has to say about a query.
@@ -96,6 +98,8 @@ pub(crate) struct Context<'a> {
     pub(crate) has_edits: bool,
     /// Whether it reads only exact tables, so that no comparison is converted.
     pub(super) is_exact: bool,
+    /// Whether expressions may be replaced by hidden columns.
+    pub(super) has_hidden_terms: bool,
     depth: usize,
     steps: usize,
     memory: Reservation,
@@ -119,6 +123,9 @@ impl<'a> Context<'a> {
             findings: Findings::default(),
             has_edits: false,
             is_exact: !tables.is_empty() && tables.iter().all(|table| table.is_exact()),
+            has_hidden_terms: notes.audit.is_none()
+                && notes.remote.is_none()
+                && tables.iter().any(|table| !crate::plan::hidden_terms(table).is_empty()),
             depth: 0,
             steps: 0,
             memory: notes.budget.empty(),

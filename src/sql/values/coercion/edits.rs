@@ -58,6 +58,10 @@ impl<'a> Edits<'a> {
         self.by_token.range(range).next().is_some()
     }
 
+    pub(super) fn is_untouched(&self, range: Range<usize>) -> bool {
+        !self.has_any(range.clone()) && self.collated.range(range).next().is_none()
+    }
+
     pub(super) fn clear(&mut self, range: Range<usize>) {
         range.for_each(|token| drop(self.by_token.remove(&token)));
     }

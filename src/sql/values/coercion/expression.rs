@@ -166,6 +166,12 @@ impl Analyzer<'_, '_> {
         // `IS TRUE` compares nothing.
         let is_truth_test = token == TK_IS && self.tokens.is_any(self.at - 1, &["true", "false", "null"]);
         let (range, is_negated) = (left.range.start..self.at, is_negated || token == TK_NE);
+        if !matches!(token, TK_LIKE_KW | TK_MATCH) && !is_negated {
+            self.compare_by_index(left, &right)?;
+            if let ([only], false) = (&right[..], token == TK_IN) {
+                self.compare_by_index(only, std::slice::from_ref(left))?;
+            }
+        }
         match token {
             TK_LIKE_KW | TK_MATCH if self.accept(TK_ESCAPE) => drop(self.operand(precedence)?),
             TK_EQ | TK_NE | TK_IS | TK_IN if !is_truth_test => {

@@ -17,6 +17,7 @@ mod comparison;
 mod convert;
 mod edits;
 mod expression;
+mod index_terms;
 mod minimum;
 mod mismatch;
 mod scope;

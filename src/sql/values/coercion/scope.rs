@@ -38,6 +38,10 @@ pub(super) struct Scope<'c> {
     pub(super) results: Vec<Column>,
     /// The first token of each `ON` condition, which may use all these names.
     pub(super) join_conditions: Vec<usize>,
+    /// Whether its `WHERE` is being analyzed.
+    pub(super) is_filtering: bool,
+    /// Whether it has a join in parentheses, whose tables lose their hidden columns.
+    pub(super) has_nested_join: bool,
 }
 
 pub(super) fn find(columns: &[Column], name: &str) -> Option<Type> {

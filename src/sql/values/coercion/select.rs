@@ -173,7 +173,9 @@ impl<'c> Analyzer<'_, 'c> {
         }
         let has_limit = clause(TK_LIMIT).is_some();
         if self.accept(TK_WHERE) {
+            self.scope()?.is_filtering = true;
             self.condition(!self.is_negated && (usage == Usage::Statement || has_limit))?;
+            self.scope()?.is_filtering = false;
         }
         if let (Some(from), [Relation { name, source: Source::Table(table), .. }]) =
             (from, &self.scope()?.relations[..])
@@ -348,6 +350,7 @@ impl<'c> Analyzer<'_, 'c> {
             (String::new(), Source::Derived(columns.into()))
         } else {
             let first = self.scope()?.relations.len();
+            self.scope()?.has_nested_join = true;
             self.joins()?;
             self.expect(TK_RP)?;
             if let Some(alias) = self.alias() {
@@ -429,6 +432,7 @@ impl<'c> Analyzer<'_, 'c> {
                 term.ty = numbered.map(|(_, ty)| *ty).or_else(|| find(results, &name)).unwrap_or(term.ty);
             }
             if decides_rows {
+                self.order_by_index(&term)?;
                 self.audit_order(&term)?;
             }
             let _ = self.accept(TK_ASC) || self.accept(TK_DESC);

@@ -1,11 +1,10 @@
-//! What a cursor builds where the store has no fitting index: a hash index for a join, or its rows in a promised order.
+//! What a cursor builds where the store has no fitting index: a hash index for a join.
 
 use rusqlite::Result;
 
 use super::Cursor;
 use crate::limits::Reservation;
-use crate::plan::{ReadPlan, RowsToRead, Sign, Sought, VtabColumn, compare_rows};
-use crate::values::value;
+use crate::plan::{ReadPlan, RowsToRead, Sought};
 use crate::vtab::join_key::JoinKey;
 use ddb_model::{RowKey, Value};
 use ddb_store::StoreError;
@@ -37,7 +36,7 @@ fn combine(hash: u64, next: u64) -> u64 {
 
 impl Cursor {
     /// Reads all rows of `reach`, unless `each` returns false; returns whether it has.
-    fn read_all(
+    pub(super) fn read_all(
         &mut self,
         reach: RowsToRead,
         plan: &ReadPlan,
@@ -45,7 +44,7 @@ impl Cursor {
     ) -> Result<bool> {
         // Later lookups have other values, so neither shards nor the read set get filters.
         let tests = std::mem::take(&mut self.tests);
-        self.begin(reach, plan)?;
+        self.begin(reach, plan, plan.walk)?;
         let mut is_complete = true;
         while is_complete && self.step()? {
             self.examined += 1;
@@ -105,40 +104,5 @@ impl Cursor {
         }
         entries.sort_by_key(|(hash, _)| *hash);
         Ok(HashIndex::Built { reach: reach.clone(), entries, _memory: memory })
-    }
-
-    /// The rows of `reach` in the plan's order, for values with which its index cannot give that.
-    pub(super) fn sort(&mut self, reach: RowsToRead, plan: &ReadPlan, values: &[Sought]) -> Result<Vec<RowKey>> {
-        let (table, now_ms) = (self.source.table.clone(), self.source.notes.now_ms);
-        let equalities = plan.bounds.iter().zip(values).filter_map(|pair| match pair {
-            ((column, Sign::Equal | Sign::Literal), Sought::One(Some(value))) => {
-                let key = JoinKey::new(&table, *column, now_ms);
-                Some((key, key.of_value(value)))
-            }
-            _ => None,
-        });
-        let equalities: Vec<(JoinKey, u64)> = equalities.collect();
-        let (mut sorted, mut memory, mut reserved) = (Vec::new(), self.source.notes.budget.empty(), Ok(()));
-        self.read_all(reach, plan, |cursor| {
-            for (key, hash) in &equalities {
-                if key.of_row(&cursor.rows)? != *hash {
-                    return Ok(true);
-                }
-            }
-            let read = |(column, _): &(_, _)| {
-                Ok(value::as_read(VtabColumn::kind(*column, &table), value::of(&cursor.rows, *column)?))
-            };
-            let (terms, key) =
-                (plan.order.iter().map(read).collect::<Result<Vec<Value>, StoreError>>()?, cursor.rows.key());
-            reserved = memory.grow(
-                2 * ENTRY_BYTES + key.0.len() + size_of_val(&terms[..]) + terms.iter().map(Value::size).sum::<usize>(),
-            );
-            sorted.push((terms, key));
-            Ok(reserved.is_ok())
-        })?;
-        reserved.map_err(|failure| self.failed(failure))?;
-        self.memory = memory;
-        sorted.sort_by(|(left, _), (right, _)| compare_rows(&table, &plan.order, left, right, now_ms));
-        Ok(sorted.into_iter().map(|(_, key)| key).collect())
     }
 }

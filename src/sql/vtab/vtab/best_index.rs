@@ -8,15 +8,16 @@ use rusqlite::types::ValueRef;
 use rusqlite::vtab::{DistinctMode, IndexConstraintOp, IndexFlags, IndexInfo, OrderBy};
 
 use super::Tab;
+use super::remote_plan::{most_selective, remote_plan};
 use crate::limits::spare_next_allocation;
 use crate::plan::{
-    Asked, MIN_ROWS, Needs, PlanHints, ReadPlan, ScanPlan, Sign, SortTerm, VtabColumn, add_estimates, best, by_row_id,
-    keeps_order, serves, through, with_implied_indexes,
+    Alternative, Asked, Needs, PlanHints, ReadPlan, ScanPlan, Sign, SortTerm, VtabColumn, add_estimates, assumptions,
+    best, hidden_terms, keeps_order, serves, term_position, with_implied_indexes,
 };
 use crate::query::Request;
 use crate::values::{moment, value};
 use crate::vtab::{grouped, pushdown};
-use ddb_model::{ColumnType, IndexState, Table, Value, Walk, covered_columns};
+use ddb_model::{ColumnType, ExactType, Expression, IndexTerm, Node, Table, Value, Walk, covered_columns};
 
 /// The most conditions that a plan considers. SQLite tests all of them anyway.
 const MAX_CONSTRAINTS: usize = 256;
@@ -34,10 +35,19 @@ impl Tab {
                 self.source.shared.filter(request, table, place.name(table));
             }
             let Some(mut sign) = sign(&constraint.operator()).filter(|_| constraint.is_usable()) else { continue };
-            // A condition with another collation than that of our keys is useless.
-            if !sign.is_null_test()
-                && !info.collation(at).is_ok_and(|name| name.eq_ignore_ascii_case(self.collation(place)))
-            {
+            let collated = if sign.is_null_test() {
+                Some(place)
+            } else {
+                self.with_collation(place, info.collation(at).unwrap_or_default())
+            };
+            let Some(collated) =
+                collated.filter(|collated| *collated == place || hints.compared.with_volatile.is_empty())
+            else {
+                continue;
+            };
+            let matches_null =
+                constraint.operator() == IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_IS && place != VtabColumn::RowId;
+            if matches_null && !hints.compared.with_volatile.is_empty() {
                 continue;
             }
             if sign == Sign::Equal {
@@ -67,11 +77,22 @@ impl Tab {
             // Row ids are never null.
             if !sign.is_null_test() || matches!(place, VtabColumn::Column(_)) {
                 // Beside a numeric column, a text that spells a number is less than any other.
-                let is_converted = table.is_exact()
+                let is_converted = (table.is_exact()
+                    || table.columns.len() > self.source.stored.columns.len() && !sign.is_equal()
+                    || matches!(place.kind(table), ColumnType::Exact(_)))
                     && !place.kind(table).has_numeric_affinity()
                     && hints.compared.with_numeric_columns.contains(&(table.id, place));
                 let is_indexable = serves(place.kind(table), sign) && !(is_converted && literal.is_none());
-                asked.push(Asked { at, place, sign, literal, is_indexable, is_join, selectivity: None });
+                asked.push(Asked {
+                    at,
+                    place: collated,
+                    matches_null,
+                    sign,
+                    literal,
+                    is_indexable,
+                    is_join,
+                    selectivity: None,
+                });
             }
         }
         Ok(asked)
@@ -92,7 +113,7 @@ impl Tab {
             return (best(table, rows, &by_id, Needs { order, ..Needs::default() }), None);
         }
         if !asked.iter().any(|asked| asked.place == VtabColumn::RowId && asked.sign.is_equal()) {
-            add_estimates(&request.view, &self.source.table, rows, asked);
+            add_estimates(&request.view, &self.source.stored, rows, asked);
         }
         let partial = with_implied_indexes(table, asked);
         let planned = partial.as_ref().unwrap_or(table);
@@ -126,16 +147,56 @@ impl Tab {
         let (table, hints) = (&self.source.table, request.notes.hints());
         let mut asked = self.constraints(&request, info, &hints)?;
         let order = self.order(info, &asked);
-        let limit = hints.limit.filter(|_| matches!(info.distinct(), DistinctMode::Ordered));
+        let is_sortable = order.iter().all(|(column, _)| *column != VtabColumn::Revision);
+        let limit = hints.limit.filter(|_| matches!(info.distinct(), DistinctMode::Ordered) && is_sortable);
         // A read set is made of whole rows.
         let columns = self.stored_columns(info.col_used()).filter(|_| request.notes.reads.is_none());
-        let (way, partial) =
-            self.choose(&request, &mut asked, Needs { order: &order, limit, columns: columns.as_deref() });
+        let needs = Needs { order: &order, limit, columns: columns.as_deref() };
+        let (way, partial) = self.choose(&request, &mut asked, needs);
+        let mut arguments = Vec::new();
+        let (mut plan, cost) = self.read_plan((&request, info), (&way, partial), (&asked, needs), &mut arguments);
+        if !way.one && is_sortable && hints.compared.with_volatile.is_empty() && request.notes.remote.is_none() {
+            self.add_alternatives((&request, info), &mut plan, (&asked, needs), &mut arguments);
+        }
+        if plan.alternatives.is_empty()
+            && plan.exact.is_empty()
+            && !way.taken.iter().any(|taken| taken.is_join)
+            && request.notes.remote.is_none()
+        {
+            leave_bounded_unread(table, &mut plan, needs, &hints);
+        }
+        for (position, at) in arguments.into_iter().enumerate() {
+            info.constraint_usage(at).set_argv_index(position as c_int + 1);
+            info.constraint_usage(at).set_omit(plan.exact.contains(&position));
+            // One by one, SQLite would compare the values without the types of both sides, and find rows twice.
+            if asked.iter().any(|asked| asked.at == at && asked.sign == Sign::AnyOf) {
+                info.set_in_constraint(at, true)?;
+            }
+        }
+        if way.one {
+            info.set_idx_flags(IndexFlags::SQLITE_INDEX_SCAN_UNIQUE);
+        }
+        info.set_idx_num(way.number);
+        info.set_estimated_rows((way.matching_rows(&asked) * pattern_selectivity(info)).max(1.0) as i64);
+        info.set_estimated_cost(cost);
+        self.offer(plan, info);
+        Ok(())
+    }
+
+    /// The plan for an access path, and its cost. It adds the conditions whose values it needs to `arguments`.
+    fn read_plan(
+        &self,
+        (request, info): (&Request, &IndexInfo),
+        (way, partial): (&ScanPlan, Option<Table>),
+        (asked, Needs { order, columns, .. }): (&[Asked], Needs<'_>),
+        arguments: &mut Vec<usize>,
+    ) -> (ReadPlan, f64) {
+        let (table, hints) = (&self.source.table, request.notes.hints());
         let is_volatile = |asked: &Asked| {
             !asked.sign.is_null_test()
                 && hints.compared.with_volatile.contains(&((table.id, asked.place), asked.sign.is_equal()))
         };
-        let mut tested = pushdown::tested(table, &asked, &way.taken);
+        let mut tested = pushdown::tested(table, asked, &way.taken);
         tested.retain(|asked| !is_volatile(asked));
         // Shards return the rows with given ids in ascending order only.
         let is_remote_order = request.notes.remote.is_some() && way.walk == Some(Walk::Backward);
@@ -143,24 +204,13 @@ impl Tab {
         let repeats = !way.one && !is_remote_order && !way.taken.iter().any(|taken| taken.is_join);
         let is_hashed = |asked: &&Asked| {
             let is_equijoin = asked.is_join && asked.sign == Sign::Equal && asked.place != VtabColumn::Revision;
-            repeats && is_equijoin && !is_volatile(asked)
+            repeats && is_equijoin && !asked.matches_null && !is_volatile(asked)
         };
-        let hashed: Vec<Asked> = way.others(&asked).filter(is_hashed).cloned().collect();
+        let hashed: Vec<Asked> = way.others(asked).filter(is_hashed).cloned().collect();
         let untested = hashed.iter().filter(|hashed| tested.iter().all(|tested| tested.at != hashed.at));
-        let arguments: Vec<&Asked> = way.taken.iter().chain(&tested).chain(untested).collect();
-        for (argument, own) in (1..).zip(&arguments) {
-            info.constraint_usage(own.at).set_argv_index(argument);
-            info.constraint_usage(own.at).set_omit(is_volatile(own));
-            // One by one, SQLite would compare the values without the types of both sides, and find rows twice.
-            if own.sign == Sign::AnyOf {
-                info.set_in_constraint(own.at, true)?;
-            }
-        }
-        if way.one {
-            info.set_idx_flags(IndexFlags::SQLITE_INDEX_SCAN_UNIQUE);
-        }
+        let valued: Vec<&Asked> = way.taken.iter().chain(&tested).chain(untested).collect();
         let may_group = way.walk.is_none() && request.notes.groups && !way.one;
-        let grouping = (may_group && self.groups(&order, &info.distinct(), &hints)).then(|| {
+        let grouping = (may_group && self.groups(order, &info.distinct(), &hints)).then(|| {
             let by: Vec<VtabColumn> = order.iter().map(|(column, _)| *column).collect();
             // The mask does not tell whether the rowid is used.
             let rowid = table.has_rowid().then_some(VtabColumn::RowId);
@@ -168,27 +218,63 @@ impl Tab {
             (by, kept)
         });
         let comparisons = |all: &[Asked]| all.iter().map(|own| (own.place, own.sign)).collect();
-        let used = self.used(info.col_used()).filter(|_| request.notes.remote.is_some());
-        let positions = arguments.iter().zip(0..).skip(way.taken.len());
+        let used = |is_needed: bool| self.used(info.col_used()).filter(move |_| is_needed);
+        let computes = used(hints.compared.has_index_terms)
+            .chain(valued.iter().map(|own| own.place))
+            .any(|place| self.is_hidden_term(place));
+        let positions = valued.iter().zip(0..).skip(way.taken.len());
         let plan = ReadPlan {
             index: way.index,
-            partial,
-            order: if way.walk.is_some() { order } else { Vec::new() },
+            partial: partial.map(Arc::new),
+            order: if way.walk.is_some() { order.into() } else { Vec::new() },
             walk: way.walk,
-            covered: covered_prefix(table, &way, columns.as_deref()),
+            covered: covered_prefix(table, way, columns).filter(|_| !computes),
             skips_duplicates: hints.ignores_duplicates,
             hashed: positions.filter(|(own, _)| is_hashed(own)).map(|(own, at)| (own.place, at)).collect(),
             bounds: comparisons(&way.taken),
             exact: (0..way.taken.len()).filter(|at| is_volatile(&way.taken[*at])).collect(),
             tests: comparisons(&tested),
             grouping,
-            columns: used.filter_map(VtabColumn::position).collect(),
+            columns: used(request.notes.remote.is_some()).filter_map(VtabColumn::position).collect(),
+            indexed_terms: way.indexed_terms,
+            null_safe: (0..way.taken.len()).filter(|at| way.taken[*at].matches_null).collect(),
+            computed: if computes { hidden_terms(table) } else { Vec::new() },
+            arguments: valued.iter().map(|own| argument(arguments, own)).collect(),
+            ..ReadPlan::default()
         };
-        info.set_idx_num(way.number);
-        info.set_estimated_rows((way.matching_rows(&asked) * pattern_selectivity(info)).max(1.0) as i64);
-        info.set_estimated_cost(way.hashed_cost(&hashed).max(way.least_join_cost(table)));
-        self.offer(plan, info);
-        Ok(())
+        (plan, way.hashed_cost(&hashed).max(way.least_join_cost(table)))
+    }
+
+    /// Adds the plans for partial indexes that only apply for some values of the parameters.
+    fn add_alternatives(
+        &self,
+        (request, info): (&Request, &IndexInfo),
+        plan: &mut ReadPlan,
+        (asked, needs): (&[Asked], Needs<'_>),
+        arguments: &mut Vec<usize>,
+    ) {
+        for index in 0..self.source.table.indexes.len() {
+            let Some(mut assumed) = assumptions(&self.source.table, index, asked) else { continue };
+            let (way, partial) = self.choose(request, &mut assumed, needs);
+            if way.index == Some(index) {
+                let changed = assumed.iter().zip(asked).filter(|(_, before)| before.literal.is_none());
+                let conditions = changed
+                    .filter_map(|(own, _)| own.literal.clone().map(|value| (argument(arguments, own), value)))
+                    .collect();
+                let (other, _) = self.read_plan((request, info), (&way, partial), (&assumed, needs), arguments);
+                plan.alternatives.push(Alternative { conditions, plan: other.into() });
+            }
+        }
+        // SQLite is promised the order by all of them, or by none.
+        let promise_order = |plan: &mut ReadPlan| {
+            if !has_order(plan) {
+                (plan.order, plan.indexed_terms, plan.covered) = (needs.order.into(), Some(0), None);
+            }
+        };
+        if has_order(plan) || needs.limit.is_some() && plan.alternatives.iter().any(|other| has_order(&other.plan)) {
+            promise_order(plan);
+            plan.alternatives.iter_mut().for_each(|other| promise_order(Arc::make_mut(&mut other.plan)));
+        }
     }
 
     /// Keeps a plan under its description, by which SQLite will ask for it.
@@ -202,7 +288,7 @@ impl Tab {
         }
         spare_next_allocation();
         info.set_idx_str(&description);
-        info.set_order_by_consumed(plan.walk.is_some() || plan.grouping.is_some());
+        info.set_order_by_consumed(has_order(&plan));
         plans.insert(description, Arc::new(plan));
     }
 
@@ -240,6 +326,24 @@ impl Tab {
         if column == self.id || column < 0 { Some(VtabColumn::RowId) } else { place }
     }
 
+    /// The plain or hidden column that has the values of a column in this collation. Without one, a condition is useless.
+    fn with_collation(&self, place: VtabColumn, collation: &str) -> Option<VtabColumn> {
+        let table = &self.source.table;
+        if collation.eq_ignore_ascii_case(self.collation(place)) {
+            return Some(place);
+        }
+        let nocase = ["BINARY", "NOCASE"].iter().position(|known| collation.eq_ignore_ascii_case(known))? == 1;
+        let term =
+            IndexTerm { expression: Expression(vec![Node::Column(table.columns[place.position()?].id)]), nocase };
+        term_position(table, &term)
+            .map(VtabColumn::Column)
+            .filter(|hidden| self.is_hidden_term(*hidden) && *hidden != place)
+    }
+
+    fn is_hidden_term(&self, place: VtabColumn) -> bool {
+        place.position().is_some_and(|position| position >= self.source.stored.columns.len())
+    }
+
     /// The collation with the same order as our keys.
     fn collation(&self, place: VtabColumn) -> &'static str {
         match place {
@@ -252,55 +356,43 @@ impl Tab {
     }
 }
 
-/// The access path for a table in other shards, whose rows are merged by their ids.
-fn remote_plan(table: &Table, rows: u64, asked: &[Asked], needs: Needs<'_>, can_search: bool) -> ScanPlan {
-    let unordered = best(table, rows, asked, Needs::default());
-    let Some(order @ [(VtabColumn::RowId, is_descending)]) = needs.order.get(..1) else { return unordered };
-    let is_page = match unordered.index {
-        index if !can_search => index.is_none() && !is_descending,
-        None => !(*is_descending && unordered.taken.iter().any(|taken| taken.sign.is_equal())),
-        // Each shard finds the index again by the tests.
-        Some(_) => {
-            let is_tested = pushdown::tested(table, &unordered.taken, &[]).len() == unordered.taken.len();
-            needs.limit.is_some()
-                && is_tested
-                && !asked.iter().any(|asked| asked.is_join || asked.place == VtabColumn::RowId && asked.sign.is_equal())
-        }
-    };
-    if is_page {
-        ScanPlan { cost: unordered.cost, ..by_row_id(table, rows.max(1) as f64, asked, order) }
-    } else {
-        unordered
-    }
+fn has_order(plan: &ReadPlan) -> bool {
+    plan.walk.is_some() || plan.grouping.is_some() || plan.indexed_terms.is_some()
 }
 
-/// Chooses among the indexes of a remote table that seem as good for a join as that of `plan`. A sample costs a round
-/// trip, which is little beside repeating the wrong lookup for each row.
-fn most_selective(
-    table: &Table,
-    rows: u64,
-    asked: &[Asked],
-    plan: ScanPlan,
-    selectivity: impl Fn(usize) -> Option<f64>,
-) -> ScanPlan {
-    if rows < MIN_ROWS || plan.rows <= 1.0 || plan.index.is_none() || !asked.iter().any(|asked| asked.is_join) {
-        return plan;
-    }
-    let ready = (0..table.indexes.len()).filter(|index| table.indexes[*index].state == IndexState::Ready);
-    let mut tied: Vec<ScanPlan> =
-        ready.filter_map(|index| through(table, index, rows as f64, asked, Needs::default())).collect();
-    tied.retain(|other| other.cost <= plan.cost);
-    if tied.len() < 2 {
-        return plan;
-    }
-    let share = |plan: &ScanPlan| -> f64 {
-        plan.taken
-            .iter()
-            .filter(|taken| taken.sign.is_equal())
-            .filter_map(|taken| selectivity(taken.place.position()?))
-            .product()
+/// The position of a condition's value among a cursor's arguments, to which it is added if necessary.
+fn argument(arguments: &mut Vec<usize>, asked: &Asked) -> usize {
+    arguments.iter().position(|at| *at == asked.at).unwrap_or_else(|| {
+        arguments.push(asked.at);
+        arguments.len() - 1
+    })
+}
+
+/// Lets the index alone answer for a range of times, although its entries do not keep how those are written. The cursor then
+/// tests these bounds in place of SQLite.
+fn leave_bounded_unread(table: &Table, plan: &mut ReadPlan, needs: Needs<'_>, hints: &PlanHints) {
+    let (Some(index), Some(used), Some(&(last, sign))) = (plan.index, needs.columns, plan.bounds.last()) else {
+        return;
     };
-    tied.into_iter().min_by(|a, b| share(a).total_cmp(&share(b))).unwrap_or(plan)
+    let fixed: Vec<usize> = covered_columns(table, &table.indexes[index]).collect();
+    let is_time =
+        matches!(last.kind(table), ColumnType::Timestamp | ColumnType::Variant | ColumnType::Exact(ExactType::Numeric));
+    let is_plain = !has_order(plan)
+        && plan.partial.is_none()
+        && plan.hashed.is_empty()
+        && plan.computed.is_empty()
+        && table.is_as_declared();
+    if is_time
+        && is_plain
+        && !sign.is_equal()
+        && !hints.casts_constants
+        && plan.bounds.iter().all(|(_, sign)| *sign != Sign::NotNull)
+        && hints.only_bounded.contains(&last.name(table).to_ascii_lowercase())
+        && used.iter().all(|position| fixed.contains(position) || last.position() == Some(*position))
+    {
+        plan.exact = (0..plan.bounds.len()).filter(|at| plan.bounds[*at].0 == last).collect();
+        plan.unread = Some(last);
+    }
 }
 
 /// How many leading columns of a covering index have to be decoded for the `used` ones.
@@ -330,7 +422,7 @@ fn has_value(info: &IndexInfo, at: usize, operator: IndexConstraintOp) -> bool {
 
 fn sign(operator: &IndexConstraintOp) -> Option<Sign> {
     Some(match operator {
-        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ => Sign::Equal,
+        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ | IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_IS => Sign::Equal,
         IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_GT => Sign::Greater,
         IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_GE => Sign::AtLeast,
         IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_LT => Sign::Less,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::engine::database::Database;
 use crate::engine::shrink::{Copied, copy};
-use crate::handle::pages;
+use crate::files::pages;
 use crate::tests::{apply, contents, create, delete, drop_table, on, put};
 use crate::{RaftMetadata, Store};
 use ddb_disk::{Disk as _, SimDisk};

@@ -209,7 +209,7 @@ impl<'r> Record<'r> {
     }
 
     /// Its changes with their positions in `bytes`, up to the first invalid one.
-    pub(super) fn spans(&self) -> impl Iterator<Item = (Range<usize>, Logged<'r>)> + use<'r> {
+    pub(crate) fn spans(&self) -> impl Iterator<Item = (Range<usize>, Logged<'r>)> + use<'r> {
         let (length, mut rest) = (self.bytes.len(), self.changes);
         std::iter::from_fn(move || {
             let start = length - rest.len();

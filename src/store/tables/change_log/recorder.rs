@@ -177,6 +177,24 @@ impl Recorder {
         true
     }
 
+    /// Merges the changes of its only record, and returns that; it is empty without changes.
+    pub(crate) fn take_merged(&mut self) -> Option<Vec<u8>> {
+        u32::try_from(self.records.len()).ok()?;
+        if !self.records.is_empty() {
+            finish(&mut self.records, 0);
+            merge_changes(&mut self.records, 0);
+        }
+        Some(std::mem::take(&mut self.records))
+    }
+
+    /// Gives the current record, which has no changes yet, those that follow the head of a merged one.
+    pub(crate) fn adopt(&mut self, mut record: Vec<u8>, head_bytes: usize) {
+        if !record.is_empty() && self.open().is_some() {
+            record.splice(..head_bytes, self.records.drain(..));
+            self.records = record;
+        }
+    }
+
     /// Reserves address space, so that large records are not copied as they grow. Without it, they still can.
     pub(crate) fn reserve(&mut self, bytes: u64) {
         let _ = self.records.try_reserve_exact(bytes as usize);

@@ -120,7 +120,11 @@ impl WriteExecutor<'_, '_> {
 
     /// The number of rows in a table.
     pub(crate) fn row_count(&self, name: &str) -> u64 {
-        self.catalog.tables.get(name).map_or(0, |entry| entry.rows)
+        self.catalog
+            .tables
+            .get(name)
+            .inspect(|entry| self.batch.depend_on(&keys::count(entry.table.id)))
+            .map_or(0, |entry| entry.rows)
     }
 
     /// A table whose schema can change now.

@@ -244,6 +244,10 @@ impl WriteExecutor<'_, '_> {
         if !changes_rows {
             return Ok(());
         }
+        if action == Action::SetDefault && self.batch.spill.is_some() {
+            // The default may be the time of the commit.
+            return Err(Reason::ReadChanged {}.into());
+        }
         let cells = change.child_values(
             Some(first).filter(|_| self.catalog.may_see(&link.child.name)),
             self.catalog.counters.now_ms,

@@ -50,6 +50,7 @@ impl WriteExecutor<'_, '_> {
     pub(crate) fn set_triggers(&mut self, name: &str, triggers: &[Arc<Trigger>]) -> Result<Effect, ApplyError> {
         self.check_all_schemas()?;
         let mut table = self.settled(name)?.with_triggers(triggers);
+        table.refuse_if_full_text("have triggers")?;
         table.revision = self.revision;
         self.put_table(name, table)
     }

@@ -2,7 +2,11 @@
 
 mod detect_conflicts;
 mod detect_range_conflicts;
+mod prepared_commit;
+mod restamp;
 mod script;
 mod staged_steps;
 
 pub use staged_steps::PieceWriter;
+
+pub(crate) use prepared_commit::PreparedCommit;

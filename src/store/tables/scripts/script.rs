@@ -3,7 +3,7 @@
 
 use ddb_model::{
     Change, Choice, Condition, Effect, Filter, OperationEffect, Precondition, RangeRead, ReadRow, Reason, Script,
-    ScriptStep,
+    ScriptStep, Write,
 };
 
 use crate::tables::apply::{ApplyError, WriteExecutor};
@@ -41,13 +41,17 @@ impl WriteExecutor<'_, '_> {
         Ok(())
     }
 
+    pub(super) fn run_steps(&mut self, steps: &[Write]) -> Result<(), ApplyError> {
+        self.all_or_nothing(|step| {
+            steps.iter().try_for_each(|write| step.execute(write).and_then(|_| step.catalog.meter.check()))
+        })
+    }
+
     fn write_steps(&mut self, script: &Script, filters: Option<&[Filter]>) -> Result<Effect, ApplyError> {
         self.catalog.key_work.has_stored_rows = true;
         let choice = self.choose(script, filters)?;
         let steps = choice.map_or(&script.steps, |(_, choice)| &choice.steps);
-        match self.all_or_nothing(|step| {
-            steps.iter().try_for_each(|write| step.execute(write).and_then(|_| step.catalog.meter.check()))
-        }) {
+        match if self.adopt_prepared(steps)? { Ok(()) } else { self.run_steps(steps) } {
             // These writes succeeded when the script ran, so something else has changed.
             Err(error) if error.is_of_data() => return Err(Reason::ReadChanged {}.into()),
             done => done?,

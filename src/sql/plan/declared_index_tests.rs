@@ -1,0 +1,101 @@
+//! Tests that the indexes which applications declare are read: expressions, collations, directions and conditions.
+
+use std::sync::Arc;
+
+use crate::QueryCancellation;
+use crate::query::{Collected, LONG, NOW_MS, oracle, run};
+use crate::transaction::Tables;
+use crate::values::value;
+use ddb_model::{SqlParams, SqlQuery, Value};
+
+const JOBS: &str = "
+    CREATE TABLE jobs (id INTEGER PRIMARY KEY, mail TEXT, doc TEXT, name TEXT, state TEXT, prio INT, at DATETIME, code INT, x INT);
+    CREATE INDEX a ON jobs (lower(mail)); CREATE INDEX b ON jobs (json_extract(doc, '$.k')); CREATE INDEX c ON jobs (name COLLATE NOCASE);
+    CREATE INDEX d ON jobs (state, prio DESC, at); CREATE INDEX e ON jobs (at); CREATE INDEX f ON jobs (code) WHERE state = 'done';
+    CREATE INDEX g ON jobs (x);
+    WITH c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 1200)
+    INSERT INTO jobs SELECT n, 'U' || n, json_object('k', n), 'Job' || n, iif(n % 9, 'done', 'new'), nullif(n % 5, 0),
+        strftime('%Y-%m-%dT%H:%M:%SZ', 1700000000 + nullif(n / 2, 0) * 3600, 'unixepoch'), n * 7 % 1201, nullif(n % 400, 0) FROM c";
+
+/// The first column of an answer, and the number of rows read.
+fn answer(tables: &Tables, text: &str, params: &[Value]) -> (Vec<Value>, u64) {
+    let query = SqlQuery { text: text.into(), params: SqlParams::Listed(params.into()) };
+    let (gate, mut found) = (Arc::new(QueryCancellation::new(LONG)), Collected::default());
+    run(&tables.store.view(), &query, &gate, NOW_MS, &mut found).unwrap();
+    (found.rows.into_iter().map(|mut row| row.remove(0)).collect(), gate.scans().values().map(|scan| scan.rows).sum())
+}
+
+fn text(text: &str) -> Value {
+    Value::Text(text.into())
+}
+
+#[test]
+fn cost_follows_the_rows_found() {
+    let sqlite = oracle();
+    sqlite.execute_batch(JOBS).unwrap();
+    for kind in ["OFF", "ON", "EXACT"] {
+        let tables = Tables::with(&format!("PRAGMA sqlite_types = {kind}; {JOBS}"));
+        for (most, rest, params) in [
+            (1, "WHERE lower(mail) = ?", vec![text("u77")]),
+            (2, "j WHERE (LOWER(\"j\".\"mail\")) IN (lower(?), 'u5') ORDER BY +id", vec![text("U77")]),
+            (1, "WHERE ? = json_extract(doc, '$.k')", vec![Value::Int(77)]),
+            (5, "ORDER BY lower(mail) DESC LIMIT 5", vec![]),
+            (1, "WHERE name = ? COLLATE NOCASE", vec![text("JOB77")]),
+            (5, "ORDER BY name COLLATE NOCASE LIMIT 5", vec![]),
+            (5, "WHERE state = 'done' ORDER BY prio DESC, at LIMIT 1", vec![]),
+            (60, "ORDER BY at DESC, name LIMIT 20", vec![]),
+            (1, "WHERE state = ? AND code = ?", vec![text("done"), Value::Int(77)]),
+            (140, "WHERE state = ? AND code = ?", vec![text("new"), Value::Int(63)]),
+            (30, "WHERE state = ? ORDER BY code LIMIT 30", vec![text("done")]),
+            (300, "WHERE state = ? ORDER BY code LIMIT 30", vec![text("new")]),
+            (3, "WHERE x IS ?", vec![Value::Int(77)]),
+            (3, "WHERE x IS ?", vec![Value::Null]),
+        ] {
+            let query = format!("SELECT id FROM jobs {rest}");
+            let mut statement = sqlite.prepare(&query).unwrap();
+            let expected = statement.query_map(rusqlite::params_from_iter(params.iter().map(value::given)), |row| {
+                row.get(0).map(Value::Int)
+            });
+            let (ids, read) = answer(&tables, &query, &params);
+            assert_eq!(ids, expected.unwrap().map(Result::unwrap).collect::<Vec<_>>(), "{kind}: {rest}");
+            assert!(!ids.is_empty() && read <= most, "{kind}: {rest} has read {read} rows");
+        }
+    }
+}
+
+#[test]
+fn range_of_times_is_counted_as_without_an_index() {
+    let bounds = [
+        "2023-11-20T22:13:20Z",
+        "2023-11-20T22:13:20.000Z",
+        "2023-11-20 23:13:20+01:00",
+        "2023-12-01",
+        "2023-12",
+        "now",
+        "x",
+        " 5",
+    ];
+    let bounds =
+        [&bounds.map(text)[..], &[Value::Null, Value::Int(1_700_500_000), Value::Float(f64::INFINITY)]].concat();
+    for kind in ["OFF", "EXACT"] {
+        let [indexed, plain] = ["", "DROP INDEX d; DROP INDEX e"]
+            .map(|drop| Tables::with(&format!("PRAGMA sqlite_types = {kind}; {JOBS}; {drop}")));
+        for condition in [
+            "at > ?",
+            "at >= ?",
+            "at < ?",
+            "at BETWEEN '2023-11-18' AND ?",
+            "state = 'done' AND prio = 2 AND at <= ?",
+            "at > ? AND NOT at > '2023-12-03'",
+        ] {
+            for bound in bounds.chunks(1) {
+                let query = format!("SELECT count(*) FROM jobs WHERE {condition}");
+                assert_eq!(
+                    answer(&indexed, &query, bound).0,
+                    answer(&plain, &query, bound).0,
+                    "{kind}: {condition} with {bound:?}"
+                );
+            }
+        }
+    }
+}

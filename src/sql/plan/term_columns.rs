@@ -1,0 +1,77 @@
+//! Shows the terms of indexes that are no plain columns, such as `lower(mail)` and `name COLLATE NOCASE`, as hidden columns.
+//! SQLite only offers a virtual table the conditions on its columns.
+
+use std::sync::Arc;
+
+use ddb_model::{Column, ColumnType, ExactType, IndexState, IndexTerm, Table, TableOption};
+
+/// The id of the first hidden column, which no table reaches.
+const FIRST_ID: u32 = 1 << 30;
+
+/// A plan that uses one of them computes all.
+const MAX_TERMS: usize = 32;
+
+/// The position of the column that a term consists of, whatever its collation.
+fn column_of(table: &Table, term: &IndexTerm) -> Option<usize> {
+    table.place_of(term.expression.as_column()?)
+}
+
+/// The terms that get a hidden column, in their order.
+pub(crate) fn hidden_terms(table: &Table) -> Vec<IndexTerm> {
+    let (mut terms, ready) = (Vec::new(), table.indexes.iter().filter(|index| index.state == IndexState::Ready));
+    for term in ready.filter_map(|index| table.index_expression(index)).flat_map(|definition| &definition.terms) {
+        let is_hidden = column_of(table, term).is_none_or(|place| {
+            table.is_nocase(place) != term.nocase
+                && Some(place) != table.id_column()
+                && matches!(table.columns[place].kind, ColumnType::Text | ColumnType::Variant | ColumnType::Exact(_))
+        });
+        if is_hidden && terms.len() < MAX_TERMS && !terms.contains(term) {
+            terms.push(term.clone());
+        }
+    }
+    terms
+}
+
+pub(crate) fn term_column_name(number: usize) -> String {
+    format!("_ddb_term_{number}")
+}
+
+pub(crate) fn is_term_column(column: &Column) -> bool {
+    column.id >= FIRST_ID
+}
+
+/// The table with its hidden columns after the others.
+pub(crate) fn with_term_columns(table: &Arc<Table>) -> Arc<Table> {
+    let terms = hidden_terms(table);
+    if terms.is_empty() {
+        return table.clone();
+    }
+    let (mut extended, mut options) = (Table::clone(table), table.options().to_vec());
+    for (number, term) in terms.iter().enumerate() {
+        let (id, column) = (FIRST_ID + number as u32, column_of(table, term).map(|place| &table.columns[place]));
+        let kind = column.map_or(ColumnType::Exact(ExactType::Untyped), |column| column.kind);
+        extended.columns.push(Column {
+            id,
+            name: term_column_name(number),
+            kind,
+            not_null: false,
+            default: None,
+            since: 0,
+        });
+        options.extend(term.nocase.then_some(TableOption::NoCase(id)));
+    }
+    Arc::new(extended.with_options(options))
+}
+
+/// The position of the plain or hidden column with the values and the collation of a term.
+pub(crate) fn term_position(table: &Table, term: &IndexTerm) -> Option<usize> {
+    let hidden = || table.place_of(FIRST_ID + hidden_terms(table).iter().position(|known| known == term)? as u32);
+    column_of(table, term).filter(|place| table.is_nocase(*place) == term.nocase).or_else(hidden)
+}
+
+/// Whether an index is searched by `exact_ranges`, as that of an exact table or on an expression is.
+pub(super) fn has_exact_values(table: &Table, index: usize) -> bool {
+    let is_exact =
+        |id: &u32| table.place_of(*id).is_some_and(|place| matches!(table.columns[place].kind, ColumnType::Exact(_)));
+    table.is_exact() || table.indexes[index].columns.iter().any(is_exact)
+}

@@ -1,0 +1,124 @@
+//! The store's files: creating, opening and replacing them.
+
+use super::StoreError;
+use super::engine::{Backend, ChecksummedFile, Database};
+use super::tables::keys;
+use super::transfer::{Received, Temporary, directory};
+use ddb_disk::{File, RealFile, fail_point};
+use std::fs::{self, OpenOptions, TryLockError};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// The suffix of a file that is being created.
+const NEW: &str = ".new";
+/// The suffix, before a number, of a file that receives a copy.
+pub(super) const RECEIVED: &str = ".received-";
+
+/// The file of that name with `suffix` after it, in the same directory.
+fn beside(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.file_name().unwrap_or_default().to_os_string();
+    name.push(suffix);
+    path.with_file_name(name)
+}
+
+/// Removes files that a crash left during creation or an install.
+pub(super) fn remove_leftovers(path: &Path) -> std::io::Result<()> {
+    let own = path.file_name().unwrap_or_default().to_string_lossy();
+    for entry in std::fs::read_dir(directory(path))? {
+        let entry = entry?;
+        let name = entry.file_name();
+        let suffix = name.to_str().and_then(|name| name.strip_prefix(&*own));
+        if suffix.is_some_and(|suffix| suffix == NEW || suffix.starts_with(RECEIVED)) {
+            std::fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
+fn sync_directory(path: &Path) -> std::io::Result<()> {
+    fs::File::open(directory(path))?.sync_all()
+}
+
+pub(super) fn open_file(path: &Path) -> Result<Database, StoreError> {
+    let file = path.display().to_string();
+    let open = OpenOptions::new().read(true).write(true).open(path).map_err(|error| StoreError::io(&file, error))?;
+    if open.metadata().map_err(|error| StoreError::io(&file, error))?.len() == 0 {
+        // A new store gets its name only when it is complete, so this one has lost its contents.
+        return Err(StoreError::damaged(&file, "it is empty"));
+    }
+    open_disk(&file, open)
+}
+
+fn new_file(path: &Path) -> Result<Database, StoreError> {
+    let file = path.display().to_string();
+    let created = OpenOptions::new().read(true).write(true).create_new(true).open(path);
+    open_disk(&file, created.map_err(|error| StoreError::io(&file, error))?)
+}
+
+/// An empty store in a new file that will replace the store's.
+pub(super) fn new_file_for(path: &Path) -> Result<(Database, Temporary), StoreError> {
+    new_beside(path, NEW)
+}
+
+/// An empty store in a new file beside the store's.
+pub(super) fn new_beside(path: &Path, suffix: &str) -> Result<(Database, Temporary), StoreError> {
+    let failed = |error| StoreError::io(&path.display().to_string(), error);
+    let temporary = Temporary::new(beside(path, suffix)).map_err(failed)?;
+    Ok((new_file(temporary.path())?, temporary))
+}
+
+/// A file as redb sees it, whichever disk it is on.
+pub(super) fn pages(file: Box<dyn File>) -> ChecksummedFile<Backend> {
+    ChecksummedFile::new(Backend::new(file))
+}
+
+fn open_disk(file: &str, open: fs::File) -> Result<Database, StoreError> {
+    match open.try_lock() {
+        Ok(()) => {}
+        Err(TryLockError::WouldBlock) => return Err(StoreError::InUse { file: file.into() }),
+        Err(TryLockError::Error(error)) => return Err(StoreError::io(file, error)),
+    }
+    Database::open(file, Arc::new(pages(Box::new(RealFile(open)))))
+}
+
+/// redb cannot open a file if a crash interrupted its creation, so it gets its name only when it is complete.
+pub(super) fn create_file(path: &Path) -> Result<Database, StoreError> {
+    let file = path.display().to_string();
+    let temporary = beside(path, NEW);
+    let mut disk = new_file(&temporary)?;
+    let rename = || {
+        fail_point("store-create")?;
+        std::fs::rename(&temporary, path)?;
+        fail_point("store-created")?;
+        sync_directory(path)
+    };
+    let renamed = rename();
+    renamed.map_err(|error| StoreError::io(&file, error))?;
+    disk.set_file(&file);
+    Ok(disk)
+}
+
+pub(super) fn rename_over(disk: &mut Database, received: Received, path: &Path) -> Result<(), StoreError> {
+    let Received { disk: mut new, temporary, .. } = received;
+    let file = path.display().to_string();
+    temporary.map_or(Ok(()), |temporary| temporary.rename(path)).map_err(|error| StoreError::io(&file, error))?;
+    new.set_file(&file);
+    *disk = new;
+    Ok(())
+}
+
+/// Without a file to rename, one transaction replaces all pairs.
+pub(super) fn copy_over(disk: &Database, received: &Database) -> Result<(), StoreError> {
+    let base = received.base()?;
+    let (first, last) = ([keys::META], vec![keys::END]);
+    disk.write(|pairs| {
+        for key in pairs.first_keys(&first, &last, usize::MAX)? {
+            pairs.delete(&key)?;
+        }
+        for pair in base.scan(&first, &last)? {
+            let (key, value) = pair?;
+            pairs.put(&key, &value)?;
+        }
+        Ok(())
+    })
+}
