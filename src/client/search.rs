@@ -25,6 +25,8 @@ pub struct Search {
     pub table: String,
     /// All filters have to pass.
     pub filters: Vec<Filter>,
+    /// The words that a row must have. Without an order, the best rows come first, and all in one page.
+    pub words: Option<String>,
     /// The columns to return; all if empty.
     pub columns: Vec<String>,
     /// The order, such as `a,-b`; by default the row id.
@@ -72,6 +74,9 @@ impl Pages<'_> {
         for filter in filters {
             request = request.param("filter", &filter.to_string());
         }
+        if let Some(words) = &self.search.words {
+            request = request.param("match", words);
+        }
         if let Some(order) = order {
             request = request.param("order", order);
         }
@@ -84,7 +89,8 @@ impl Pages<'_> {
         if *count {
             request = request.param("count", "1");
         }
-        let size = if *count { self.left } else { self.size.min(self.left) };
+        let size =
+            if *count || self.search.words.is_some() && order.is_none() { self.left } else { self.size.min(self.left) };
         if size < u64::MAX {
             request = request.param("limit", &size.to_string());
         }

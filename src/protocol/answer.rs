@@ -184,6 +184,9 @@ pub struct TableInfo {
     /// Whether it is an exact table, whose rows are named by its primary key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exact: bool,
+    /// The arguments of its declaration, if it is an FTS5 table.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fts5: Option<String>,
     /// Whether it has a column `id` that is not its row id.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ordinary_id: bool,
@@ -249,6 +252,7 @@ impl TableInfo {
             primary_key,
             sqlite_types: false,
             exact: false,
+            fts5: None,
             ordinary_id: false,
             checks,
             foreign_keys,
@@ -277,6 +281,7 @@ impl TableInfo {
             primary_key: primary_key(table),
             sqlite_types: table.has_sqlite_types(),
             exact: table.is_exact(),
+            fts5: table.full_text().map(|declaration| declaration.arguments.clone()),
             ordinary_id: !table.is_named_by("id") && table.columns.iter().any(|column| column.name == "id"),
             checks: checks(table),
             foreign_keys,

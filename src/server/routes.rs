@@ -203,7 +203,7 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
         READ,
         Endpoint::Rows,
         ROWS,
-        &["filter", "columns", "order", "limit", "cursor", "explain", "count", "at", "shard"],
+        &["filter", "match", "columns", "order", "limit", "cursor", "explain", "count", "at", "shard"],
     ),
     Route { params: CHANGE_PARAMS, ..write(WRITE, Endpoint::UpdateRows, "PATCH", ROWS, BodyKind::Json) },
     Route { params: CHANGE_PARAMS, ..write(WRITE, Endpoint::DeleteRows, "DELETE", ROWS, BodyKind::Nothing) },

@@ -98,6 +98,7 @@ impl Service {
     /// Serves `group`, and starts the jobs of its leader. Answers that clients have not read yet may take `answer_bytes`.
     pub fn start(group: Group, answer_bytes: usize) -> Arc<Service> {
         ddb_world::spawn(run_jobs(group.clone()));
+        crate::search::start_indexing(&group);
         let (config, clock) = (group.config(), group.clone());
         let shards = Shards::start(group.clone());
         let service = Arc::new(Service {

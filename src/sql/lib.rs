@@ -13,7 +13,7 @@
 //! type, values keep their own type, and an array or object is its JSON text. These two types have no affinity: a
 //! number and its text differ. Names are case-insensitive, as usual in SQL.
 //!
-//! Invariants: SQLite writes nothing, not even to a temporary file; it is not used before the first query; no panic
+//! Invariants: SQLite writes no file but the indexes of `full_text`; it is not used before the first query; no panic
 //! crosses into C.
 //!
 //! Not supported: async.
@@ -23,6 +23,7 @@ mod ddl;
 mod dml;
 mod errors;
 mod files;
+mod full_text;
 mod functions;
 mod limits;
 mod parse;
@@ -39,6 +40,7 @@ pub use catalog::ClusterCatalog;
 pub use dml::{NewIds, ReservedIds, add_defaults};
 pub use errors::{SqlError, in_sqlite_words, late, only_reading};
 pub use files::{Dump, SqliteFile, StagedDump};
+pub use full_text::{SearchIndexes, find_words};
 pub use limits::{QueryCancellation, Reservation, thread_cpu_time, transaction_too_large};
 #[cfg(any(test, feature = "fuzzing"))]
 pub use parse::fuzz;

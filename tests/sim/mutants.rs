@@ -112,6 +112,10 @@ fn hunt() {
         crate::shards::a_revocation_waits_for_all_shards();
         crate::shard_recovery::a_recovered_main_goes_on_with_the_newest_catalog();
     }
+    if matches!(mutant, Mutant::PreparationTrusted) {
+        crate::transactions::preparations::prepared_commit_equals_ordinary_apply_beside_new_tables();
+        panic!("{name}: no scenario reveals it");
+    }
     if matches!(mutant, Mutant::LeaseNotAwaited) {
         crate::transactions::revocations::acknowledged_revocation_holds_behind_a_partition();
     }

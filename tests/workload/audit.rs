@@ -1,6 +1,6 @@
 //! The law of triggers: each runs exactly once for each change of a row, whichever kind of write makes it.
 //!
-//! Triggers keep a log of the changes of `items`, their totals, and the number of edits in each row. Concurrent clients
+//! Triggers keep a log of the changes of `items`, their totals, a full-text index, and the edits of each row. Clients
 //! write in every way, and also drop the triggers and create them again. In every view that has the triggers, the log
 //! and the totals must agree with the rows. Item 0 counts writes, to show any that took effect twice.
 
@@ -18,7 +18,7 @@ use super::table::EXPIRED;
 use super::transport::{PATIENCE, RETRY_PAUSE};
 use super::{Checked, Request, Response, Transport};
 
-pub(crate) const TABLES: [&str; 4] = ["owners", "items", "item_log", "totals"];
+pub(crate) const TABLES: [&str; 5] = ["owners", "items", "item_log", "totals", "words"];
 
 const SCHEMA: &str = "
     CREATE TABLE owners (id INTEGER PRIMARY KEY, name TEXT);
@@ -28,6 +28,7 @@ const SCHEMA: &str = "
     CREATE INDEX by_weight ON items (weight);
     CREATE TABLE item_log (id INTEGER PRIMARY KEY, item INT, items INT, weight INT, edits INT);
     CREATE TABLE totals (id INTEGER PRIMARY KEY, items INT, weight INT);
+    CREATE VIRTUAL TABLE words USING fts5(amount, owner, content=items, content_rowid=id);
     INSERT INTO items (id, amount) VALUES (0, 0)";
 
 const REFILL: &str = "
@@ -41,18 +42,22 @@ const DROP_TRIGGERS: &str = "
     DROP TRIGGER IF EXISTS logged; DROP TRIGGER IF EXISTS negative; DELETE FROM totals";
 
 const CREATE_TRIGGERS: &str = "
-    DELETE FROM items WHERE amount < 0; DELETE FROM item_log;
+    DELETE FROM items WHERE amount < 0; DELETE FROM item_log; INSERT INTO words(words) VALUES ('rebuild');
     CREATE TEMP TABLE opening AS SELECT id, 1 AS items, weight, edits FROM items;
     INSERT INTO totals VALUES (1, 0, 0);
     CREATE TRIGGER logged AFTER INSERT ON item_log BEGIN
         UPDATE totals SET items = items + NEW.items, weight = weight + NEW.weight WHERE id = 1; END;
     INSERT INTO item_log (item, items, weight, edits) SELECT * FROM opening;
     CREATE TRIGGER inserted AFTER INSERT ON items BEGIN
+        INSERT INTO words(rowid, amount, owner) VALUES (NEW.id, NEW.amount, NEW.owner);
         INSERT INTO item_log VALUES (NULL, NEW.id, 1, NEW.weight, 0); END;
     CREATE TRIGGER updated AFTER UPDATE ON items BEGIN
+        INSERT INTO words(words, rowid, amount, owner) VALUES ('delete', OLD.id, OLD.amount, OLD.owner);
+        INSERT INTO words(rowid, amount, owner) VALUES (NEW.id, NEW.amount, NEW.owner);
         INSERT INTO item_log VALUES (NULL, NEW.id, 0, NEW.weight - OLD.weight, 1);
         UPDATE items SET edits = OLD.edits + 1 WHERE id = NEW.id; END;
     CREATE TRIGGER deleted BEFORE DELETE ON items BEGIN
+        DELETE FROM words WHERE rowid = OLD.id;
         INSERT INTO item_log VALUES (NULL, OLD.id, -1, -OLD.weight, -OLD.edits); END;
     CREATE TRIGGER negative AFTER UPDATE OF amount ON items WHEN NEW.amount < 0 BEGIN
         SELECT RAISE(ABORT, 'negative amount'); END";
@@ -66,6 +71,9 @@ const VIOLATIONS: &str = "
     UNION ALL SELECT 'the amount of item', items.id FROM items, totals WHERE amount < 0
     UNION ALL SELECT 'the weight of item', id FROM items WHERE weight IS NOT 2 * amount + coalesce(reviewer, 0)
     UNION ALL SELECT 'the index entry of item', id FROM items WHERE id NOT IN (SELECT id FROM items WHERE weight > -99)
+    UNION ALL SELECT 'the search for item', a.id FROM totals CROSS JOIN items a
+        WHERE (SELECT group_concat(rowid ORDER BY rowid) FROM words('amount: ' || abs(a.amount)))
+        IS NOT (SELECT group_concat(id ORDER BY id) FROM items WHERE amount = a.amount)
     UNION ALL SELECT 'the owners of item', id FROM items
         WHERE coalesce(owner, reviewer) NOTNULL AND (owner NOT IN (SELECT id FROM owners) OR reviewer NOT IN (SELECT id FROM owners))";
 
@@ -196,7 +204,7 @@ impl<T: Transport> Audit<T> {
 
     /// L6: an undo reverts what the triggers wrote, and fires none. No other client may write meanwhile.
     pub(crate) async fn check_undo(&self) -> Checked {
-        let queries = TABLES.map(|table| format!("SELECT * FROM {table} ORDER BY id"));
+        let queries = TABLES.map(|table| format!("SELECT * FROM {table} ORDER BY rowid"));
         let read_all = async || try_join_all(queries.iter().map(|query| self.read(query))).await.map(Value::from);
         let before = read_all().await?;
         for request in [Request::new("DELETE", "/v1/tables/owners/rows/1"), sql("DELETE FROM owners")] {
@@ -264,6 +272,7 @@ impl<T: Transport> Audit<T> {
             "SAVEPOINT s",
             "DELETE FROM owners",
             "DELETE FROM chosen",
+            "SELECT rowid FROM words('1 OR 2') ORDER BY rank",
             "ROLLBACK TO s",
             "UPDATE items SET amount = -1 WHERE id > 8",
             "UPDATE items SET amount = amount + 2 WHERE id IN chosen",

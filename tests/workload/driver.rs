@@ -129,6 +129,9 @@ impl<T: Transport> Workload<T> {
             let Slot { name, states, .. } = &self.slots[slot];
             let check = async |node| {
                 let found = TableState::read(&self.transport, node, name).await?;
+                if let Some(state) = found.as_ref().filter(|_| self.can_match()) {
+                    state.check_words(&self.transport, node).await?;
+                }
                 TableState::require_same(&format!("L2, through node {node}"), states.last(), found.as_ref())
             };
             try_join_all((1..=self.transport.nodes()).map(check)).await.map_err(|error| self.report(&error))?;
@@ -156,6 +159,10 @@ impl<T: Transport> Workload<T> {
         self.slot().commands.clear();
         let after = self.observe(0).await.map_err(|error| self.report(&error))?;
         TableState::require_same("L2, after a move", Some(&before), after.as_ref()).map_err(|error| self.report(&error))
+    }
+
+    fn can_match(&self) -> bool {
+        self.options.release == Release::Current && !self.options.is_hashed
     }
 
     fn kinds(&self) -> impl Iterator<Item = Kind> + use<T> {
@@ -300,6 +307,9 @@ impl<T: Transport> Workload<T> {
         }
         if self.options.release > Release::V0_1 {
             self.check_history(&state).await?;
+        }
+        if self.can_match() && (self.slot().states.is_empty() || self.steps.is_multiple_of(3)) {
+            state.check_words(&self.transport, node).await?;
         }
         self.slot().states.push(state.clone());
         Ok(Some(state))

@@ -19,6 +19,7 @@ mod background;
 mod constraints;
 mod create_table;
 mod driver;
+mod full_text;
 mod generator;
 mod history;
 pub(crate) mod hrana;

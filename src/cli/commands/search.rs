@@ -8,6 +8,7 @@ use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::filter_hints::filters;
 use crate::pager::Pages;
+use crate::print::Highlighter;
 use crate::print::{Format, Layout, Printer, View, number, text};
 use crate::rows::{JsonColumns, REVISION, ROW_ID, Shape};
 use ddb_client::{Client, Search};
@@ -33,6 +34,7 @@ Examples:
   ddb search students age.ge=18 age.lt=30 --order grade,-age --limit 10
   ddb search students name.prefix=Ah grade.in=A,B email.null=false
   ddb search students grade=F --keys-only | ddb delete students - --yes
+  ddb search students --match 'ahm*' grade=A --limit 10
   ddb search students -o jsonl --limit 10
   ddb search students name.prefix=Ah --explain";
 
@@ -48,6 +50,9 @@ pub(crate) struct Args {
     /// The same as FILTER, as in update and delete
     #[arg(long = "where", value_name = "FILTER")]
     wheres: Vec<String>,
+    /// Only rows with all these words in their texts, the best first; "a b" is a phrase, and qui* a beginning
+    #[arg(long = "match", value_name = "WORDS", allow_hyphen_values = true)]
+    words: Option<String>,
     /// The columns to show, in this order; row_id is the row id, _revision the revision of the row's last change
     #[arg(long, value_name = "A,B", value_delimiter = ',', conflicts_with_all = ["count", "keys_only"])]
     columns: Vec<String>,
@@ -86,13 +91,14 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
     let search = Search {
         table: args.table.clone(),
         filters,
+        words: args.words.clone(),
         columns,
         order,
         limit: args.limit,
         explain: args.explain,
         count: args.count,
     };
-    let is_limited = args.at.is_some() || args.shard.is_some();
+    let is_limited = args.at.is_some() || args.shard.is_some() || args.words.is_some();
     let client = as_of(context.client()?.in_shard(args.shard), args.at.as_deref(), context).await?;
     let found = if args.explain {
         explain(&client, &search, context).await
@@ -114,6 +120,12 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
 }
 
 async fn search_view(view: &SqlView, args: &Args, search: Search, context: &Context) -> Result<u64, CliError> {
+    if args.words.is_some() {
+        return Err(usage(
+            "--match is for tables",
+            "search one of the view's tables, or make it the content of an FTS5 table",
+        ));
+    }
     if args.explain {
         return Err(usage("--explain is for tables", "for a view use: ddb sql --explain 'SELECT …'"));
     }
@@ -197,6 +209,7 @@ struct Listing<'a> {
     bare: bool,
     printer: Option<Printer>,
     json: Option<JsonColumns>,
+    highlighter: Option<Highlighter>,
     found: u64,
     pages: Pages,
 }
@@ -210,6 +223,7 @@ impl<'a> Listing<'a> {
             bare,
             printer: None,
             json: None,
+            highlighter: None,
             found: 0,
             pages: context.pages().for_rows(context.format),
         }
@@ -217,6 +231,8 @@ impl<'a> Listing<'a> {
 
     /// Prints the rows of a search page by page, and returns their number.
     async fn run(mut self, client: &Client, search: &Search) -> Result<u64, CliError> {
+        self.highlighter =
+            search.words.as_ref().and_then(|words| Highlighter::new(words, self.context.format, self.context.style));
         let mut pages = client.search(search);
         while let Some(page) = pages.next().await? {
             if page.rows.is_empty() {
@@ -256,9 +272,14 @@ impl<'a> Listing<'a> {
             return self.pages.write(&view.render(Format::Table, self.context.style));
         }
         self.json.iter().for_each(|json| json.quote(&mut rows));
+        self.highlighter.iter().for_each(|highlighter| rows.iter_mut().for_each(|row| highlighter.mark(row)));
         let begun = self.begin(shape);
         let printed = self.printer.as_mut().map(|printer| printer.rows(rows)).unwrap_or_default();
-        self.pages.write(&(begun + &printed))
+        self.write(begun + &printed)
+    }
+
+    fn write(&mut self, printed: String) -> Result<(), CliError> {
+        self.pages.write(&if self.highlighter.is_some() { Highlighter::paint(&printed) } else { printed })
     }
 
     /// The text before the first row.
@@ -277,8 +298,8 @@ impl<'a> Listing<'a> {
             return self.pages.end().map(|()| self.found);
         }
         let head = self.begin(shape);
-        let foot = self.printer.map(Printer::foot).unwrap_or_default();
-        self.pages.write(&(head + &foot))?;
+        let foot = self.printer.take().map(Printer::foot).unwrap_or_default();
+        self.write(head + &foot)?;
         self.pages.end()?;
         self.context.counted(self.found);
         Ok(self.found)

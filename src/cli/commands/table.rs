@@ -297,7 +297,9 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
         title += &format!(", in {}", shards_in_words(&table.shards));
         title.extend(table.separator.map(|separator| format!(" by the id up to \"{separator}\"")));
     }
-    if table.sqlite_types {
+    if let Some(arguments) = &table.fts5 {
+        title += &format!("\nan FTS5 table ({})", escape(&arguments.split_whitespace().collect::<Vec<_>>().join(" ")));
+    } else if table.sqlite_types {
         title += if table.exact { "\nan exact table" } else { "\nwith sqlite_types" };
     }
     if table.ordinary_id && !table.exact {

@@ -8,6 +8,7 @@ mod delimited;
 mod escape;
 mod format;
 mod framed;
+mod highlight;
 mod json;
 mod printer;
 mod prose;
@@ -18,5 +19,6 @@ mod tests;
 
 pub(crate) use escape::{escape, escape_for_terminal, escape_multiline};
 pub(crate) use format::{Format, Style};
+pub(crate) use highlight::Highlighter;
 pub(crate) use printer::Printer;
 pub(crate) use view::{Layout, View, bytes, number, plural, text, value_text};

@@ -36,7 +36,8 @@ async fn search(
     let params = &request.params;
     let (limit, explain, count) = (params.limit()?, switch(params, "explain")?, switch(params, "count")?);
     let (columns, order, cursor) = (params.get("columns"), params.get("order"), params.get("cursor"));
-    let search = Search { table, filters, columns, order, limit, cursor, explain, count, shape };
+    let search =
+        Search { table, filters, words: params.get("match"), columns, order, limit, cursor, explain, count, shape };
     let rows = session.search(search, &request.read_options()).await?;
     Ok(request.read_at(reply::payload("application/json", rows.value), rows.revision))
 }

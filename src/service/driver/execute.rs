@@ -100,6 +100,8 @@ impl Connection {
                     if failure.code == Code::UnknownColumn
                         && query.text.contains('"')
                         && self.table_kind() == TableKind::Exact => {}
+                // Rows can be fetched from another shard, but a search has to run there.
+                Err(failure) if failure.code == Code::CrossShard => {}
                 rows => {
                     let rows = rows?;
                     self.confirmed = confirmed.or_else(|| Some(Instant::now()));

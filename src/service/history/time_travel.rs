@@ -103,16 +103,15 @@ fn past_scope(view: &View, scope: Scope<'_>) -> PastScope {
                 let own = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').map(str::to_ascii_lowercase);
                 let known = words.len();
                 words.extend(own);
-                // The tables of the views that it may name.
+                // The tables of the views that it may name, and external content.
                 let is_named = |name: &str| {
                     words.contains(&name.to_ascii_lowercase())
                         || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
                 };
-                let views = view.all_views().filter(|own| words.len() > known && is_named(&own.name));
-                texts.extend(
-                    Some(views.filter_map(|own| Some(own.view()?.select.as_str())).collect::<Vec<_>>().join(" "))
-                        .filter(|text| !text.is_empty()),
-                );
+                let named =
+                    view.all_views().chain(view.shown()).filter(|own| words.len() > known && is_named(&own.name));
+                let used = named.filter_map(|own| own.external_content().or_else(|| Some(&own.view()?.select)));
+                texts.extend(Some(used.collect::<Vec<_>>().join(" ")).filter(|text| !text.is_empty()));
             }
             PastScope::Named(words)
         }

@@ -14,4 +14,4 @@ pub use dispatch::{Dispatch, MAX_HOPS};
 pub use target::{TableUse, Target};
 
 pub(crate) use hashed::is_stored_error;
-pub(crate) use resolve::{HasAnswer, expand_views};
+pub(crate) use resolve::{HasAnswer, expand_names};

@@ -81,6 +81,15 @@ pub(crate) fn split(map: &ShardMap, tables: &[String]) -> Failure {
 
 /// The tables that SQL reads or writes, also through views, and the views that it defines.
 pub(crate) fn expand_views(view: &View, references: &TableReferences) -> Result<Vec<String>, Failure> {
+    expand_names(view, references, false)
+}
+
+/// As `expand_views`, perhaps with the external content of FTS5 tables.
+pub(crate) fn expand_names(
+    view: &View,
+    references: &TableReferences,
+    with_contents: bool,
+) -> Result<Vec<String>, Failure> {
     let (mut tables, mut seen) = (references.defined_views.clone(), BTreeSet::new());
     let mut pending: Vec<String> = references.tables.iter().cloned().collect();
     while let Some(name) = pending.pop() {
@@ -89,7 +98,11 @@ pub(crate) fn expand_views(view: &View, references: &TableReferences) -> Result<
                 pending.extend(TableReferences::of(own.view().map_or("", |view| &view.select))?.tables.iter().cloned());
             }
             Some(_) => {}
-            None => _ = tables.insert(name),
+            None if tables.insert(name.clone()) => {
+                let own = view.named_ignoring_case(&name).into_iter().filter(|_| with_contents);
+                pending.extend(own.filter_map(|table| table.external_content().map(String::from)));
+            }
+            None => {}
         }
     }
     Ok(tables.into_iter().collect())

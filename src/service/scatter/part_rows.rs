@@ -124,6 +124,7 @@ impl Session {
         let PartSearch { filters, columns, order, limit, cursor, count } = query;
         let (columns, order, cursor) = (columns.as_deref(), order.as_deref(), cursor.as_deref());
         let search = Search {
+            words: None,
             table: &source.table,
             filters,
             columns,

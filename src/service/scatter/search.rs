@@ -52,6 +52,7 @@ impl Session {
         let rows = MergedRows::new(Arc::new(decode_schema(&first.schema).map_err(store_failure)?), parts, reserve)?;
         self.trace.record_search(&rows.table, filters, first.access.clone());
         let plan = Plan {
+            has_cursor: true,
             table: rows.table.clone(),
             cursor_id: first.cursor_id,
             order: order.map(|order| Order::parse(&rows.table, order)).transpose()?.flatten(),

@@ -48,8 +48,8 @@ pub(crate) enum AccessPath {
     Rows(RowIdPlan),
     /// By an index, whose rows are read on demand.
     Index(IndexPlan),
-    /// By the row ids that an index yields, in their order.
-    Keys { index: usize, keys: Arc<[RowKey]> },
+    /// By the row ids that an index yields, in their order; without one, by those that have some words.
+    Keys { index: Option<usize>, keys: Arc<[RowKey]> },
 }
 
 impl AccessPath {
@@ -90,7 +90,7 @@ impl AccessPath {
             index_keys(&view, &table, &index).map_err(read_error(&group))
         })
         .await?;
-        Ok(keys.map_or(AccessPath::Rows(access), |keys| AccessPath::Keys { index: position, keys: keys.into() }))
+        Ok(keys.map_or(AccessPath::Rows(access), |keys| AccessPath::Keys { index: Some(position), keys: keys.into() }))
     }
 
     /// Its name: `point`, `range`, `scan`, `index NAME`.
@@ -98,7 +98,8 @@ impl AccessPath {
         let index = |position: usize| format!("index {}", table.indexes[position].name);
         match self {
             AccessPath::Rows(access) => access.name().into(),
-            AccessPath::Index(IndexPlan { index: position, .. }) | AccessPath::Keys { index: position, .. } => {
+            AccessPath::Keys { index: None, .. } => "full text".into(),
+            AccessPath::Index(IndexPlan { index: position, .. }) | AccessPath::Keys { index: Some(position), .. } => {
                 index(*position)
             }
         }

@@ -32,6 +32,8 @@ pub struct Search<'a> {
     pub table: &'a str,
     /// A row must pass all filters.
     pub filters: Vec<Filter>,
+    /// The words that a row must have.
+    pub words: Option<&'a str>,
     /// The columns to return: `a,b`.
     pub columns: Option<&'a str>,
     /// The order: `a,-b`.
@@ -77,6 +79,7 @@ impl Session {
         let search = Search {
             table,
             filters,
+            words: None,
             columns: None,
             order: None,
             limit: None,
@@ -105,6 +108,13 @@ impl Session {
     ) -> Result<(Scan, Vec<u8>), Failure> {
         self.service.answers.check()?;
         if self.destination() == Destination::Scattered {
+            if search.words.is_some() {
+                return Err(Failure::new(
+                    Code::BadRequest,
+                    format!("table \"{}\" is hashed, and words are matched in one shard at a time", search.table),
+                )
+                .hint("add --shard N"));
+            }
             let (plan, rows) = Box::pin(self.open_parts(search, options)).await?;
             return Ok((Scan::new(plan, RowSource::Merged(rows), encoding), Vec::new()));
         }
@@ -132,7 +142,10 @@ impl Session {
         if cursor.is_none() {
             text_date_refusal(&self.service, view, &table, filters, deadline).await?.map_or(Ok(()), Err)?;
         }
-        let path = AccessPath::choose(&self.service, view, &table, &conditions, order.as_ref(), limit).await?;
+        let path = match search.words {
+            Some(words) => Box::pin(self.path_by_words((view, &table), words, search, deadline)).await?,
+            None => AccessPath::choose(&self.service, view, &table, &conditions, order.as_ref(), limit).await?,
+        };
         let access = path.name(&table);
         let (explain, revision) = (explain.then(|| access.clone()), view.revision());
         self.trace.record_search(&table, filters, access);
@@ -169,8 +182,22 @@ impl Session {
             }
         };
         let is_sorted = rows.is_sorted;
+        let has_cursor = search.words.is_none() || search.order.is_some();
         Ok((
-            Plan { table, cursor_id, order, columns, limit, explain, is_sorted, key_bytes, count, warning, revision },
+            Plan {
+                table,
+                cursor_id,
+                has_cursor,
+                order,
+                columns,
+                limit,
+                explain,
+                is_sorted,
+                key_bytes,
+                count,
+                warning,
+                revision,
+            },
             rows,
         ))
     }
@@ -288,6 +315,7 @@ mod tests {
         let broken = std::iter::once(Err(StoreError::Damaged { file: "f".into(), what: "w".into() }));
         let rows: Rows = Box::new((0..good).map(row).chain(broken));
         let plan = Plan {
+            has_cursor: true,
             cursor_id: 1,
             table: table.into(),
             order: None,

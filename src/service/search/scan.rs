@@ -32,6 +32,8 @@ pub(crate) struct Plan {
     pub(crate) table: Arc<Table>,
     /// The id of the table in cursors.
     pub(crate) cursor_id: u32,
+    /// False if the rows come by rank.
+    pub(crate) has_cursor: bool,
     /// The order of the rows, unless it is that of their ids.
     pub(crate) order: Option<Order>,
     /// The positions of the columns to return; `None` for all.
@@ -128,7 +130,7 @@ impl Scan {
             }
         }
         self.count += 1;
-        if plan.limit == Some(self.count) {
+        if plan.has_cursor && plan.limit == Some(self.count) {
             self.last = Some(match &plan.order {
                 Some(order) => encode_ordered_cursor(
                     plan.cursor_id,
@@ -176,6 +178,7 @@ mod tests {
         };
         let conditions = filters.iter().map(|text| Filter::parse(text).unwrap().bind(&table).unwrap()).collect();
         let plan = Plan {
+            has_cursor: true,
             cursor_id: table.id,
             table: table.into(),
             order: None,

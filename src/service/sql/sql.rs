@@ -176,6 +176,20 @@ impl Session {
         encoder: impl RowEncoder,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<Payload>, Failure> {
+        loop {
+            match self.attempt_query(query.clone(), encoder.clone(), options).await {
+                Err(failure) if Box::pin(super::wait_for_index(&failure, options.deadline)).await => {}
+                answer => return answer,
+            }
+        }
+    }
+
+    async fn attempt_query(
+        &self,
+        query: Arc<SqlQuery>,
+        encoder: impl RowEncoder,
+        options: &RequestOptions<'_>,
+    ) -> Result<Revisioned<Payload>, Failure> {
         if options.as_of.is_some()
             && ddb_sql::TableReferences::of(&query.text)
                 .is_ok_and(|names| names.reads_catalog || !names.defined_views.is_empty() && !names.defines)

@@ -14,7 +14,7 @@ use crate::observe::{AuditLevel, sql_details};
 use crate::request::{Destination, history_lost, redirect_to};
 use crate::routing::is_stored_error;
 use crate::session::Session;
-use crate::sql::{sql_failure, wait_for_memory};
+use crate::sql::{sql_failure, wait_for_index, wait_for_memory};
 use ddb_model::{Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, SqlAction, SqlErrorKind, SqlResult};
 use ddb_sql::{self as sql, ExecutionContext, NewIds, QueryCancellation, ScriptOutput, SqlError, Statements};
 use ddb_store::View;
@@ -208,7 +208,9 @@ impl Transaction {
                 Ok(Execution::Finished(Box::new(output), sql::thread_cpu_time().saturating_sub(began)))
             };
             match run_blocking(session, text_bytes, deadline, work).await? {
-                Err(SqlError::Refused(failure)) if wait_for_memory(&failure, memory_deadline).await => {}
+                Err(SqlError::Refused(failure))
+                    if wait_for_memory(&failure, memory_deadline).await || wait_for_index(&failure, deadline).await => {
+                }
                 execution => break execution,
             }
         };

@@ -80,6 +80,9 @@ pub(crate) fn is_constraint(table: &Table, index: &Index) -> bool {
 }
 
 pub(crate) fn create_table(table: &Table, layout: Layout, is_kept: impl Fn(&ForeignKey) -> bool) -> String {
+    if let Some(declaration) = table.full_text() {
+        return crate::full_text::create_statement(&table.name, declaration);
+    }
     let row_id = if table.primary_key().is_some() { "row_id TEXT NOT NULL UNIQUE" } else { "row_id TEXT PRIMARY KEY" };
     let mut parts: Vec<String> =
         layout.shows_row_id.then(|| row_id.to_string() + on_conflict(table, None)).into_iter().collect();

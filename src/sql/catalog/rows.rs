@@ -150,11 +150,12 @@ impl Reader {
         let tables = self.listed(tables);
         // Each row ends with its rowid. Programs take a root page of 0 for a view or a virtual table.
         let mut add = |kind: &str, name: Value, table: &str, sql: Value, rowid: i64| {
+            let is_virtual = matches!(&sql, Value::Text(sql) if sql.starts_with("CREATE VIRTUAL"));
             rows.push(vec![
                 text(kind),
                 name,
                 text(table),
-                Value::Int(if matches!(kind, "view" | "trigger") { 0 } else { 2 }),
+                Value::Int(if is_virtual || matches!(kind, "view" | "trigger") { 0 } else { 2 }),
                 sql,
                 Value::Int(rowid),
             ])
@@ -205,10 +206,15 @@ impl Reader {
             };
             let width = match table.view() {
                 Some(_) => self.view_columns(&table, 0).map_or(0, |columns| columns.len()),
+                None if table.full_text().is_some() => table.columns.len() + 2,
                 None => table.columns.len() + usize::from(table.id_column().is_none() && !table.hides_ids()),
             };
             add(
-                [if table.is_temporary() { "temp" } else { "main" }, &table.name, type_of(&table)],
+                [
+                    if table.is_temporary() { "temp" } else { "main" },
+                    &table.name,
+                    table.full_text().map_or(type_of(&table), |_| "virtual"),
+                ],
                 [width, has("rowid").into(), has("strict").into()],
             )?;
         }

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::ffi::{CStr, CString, c_int};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use ddb_model::Value;
 use rusqlite::vtab::{
@@ -13,7 +13,6 @@ use rusqlite::{Connection, Error, Result};
 
 use super::relation::{Kind, Relation};
 use super::rows::{Arguments, Reader, Rows};
-use crate::errors::SqlError;
 use crate::query::Shared;
 use crate::values::value;
 use crate::vtab::catch_panic;
@@ -120,16 +119,6 @@ impl CatalogCursor {
     fn row(&self) -> Option<&Vec<Value>> {
         self.rows.as_ref()?.all.get(self.position)
     }
-
-    /// Keeps an error for the result of the query.
-    fn noted(&self, error: SqlError) -> Error {
-        let (notes, message) = (&self.reader.request.notes, error.to_string());
-        match error {
-            SqlError::Refused(failure) => *notes.failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(failure),
-            SqlError::Store(error) => *notes.error.lock().unwrap_or_else(PoisonError::into_inner) = Some(error),
-        }
-        Error::ModuleError(message)
-    }
 }
 
 #[expect(unsafe_code, reason = "SQLite accesses the struct through a pointer to its first field")]
@@ -141,7 +130,11 @@ unsafe impl VTabCursor for CatalogCursor {
             let arguments = [1, 2, 4].map(|bit| if given & bit == 0 { None } else { values.next().flatten() });
             if self.rows.is_none() || arguments != self.arguments {
                 self.rows = None;
-                self.rows = Some(self.reader.read(self.relation, &arguments).map_err(|error| self.noted(error))?);
+                self.rows = Some(
+                    self.reader
+                        .read(self.relation, &arguments)
+                        .map_err(|error| self.reader.request.notes.keep_error(error))?,
+                );
             }
             (self.arguments, self.position) = (arguments, 0);
             Ok(())

@@ -110,6 +110,7 @@ impl Executor<'_> {
             None if table.is_temporary => self.free_name(&table.name),
             None => self.existing(&table.name)?.map_or_else(|| self.free_name(&table.name), |table| table.name.clone()),
         };
+        table.full_text.iter().try_for_each(|declaration| self.check_full_text(&name, declaration))?;
         let mut columns = table.columns.clone();
         if self.draft.view().edition() >= THIRD_EDITION {
             table.integer_key.into_iter().for_each(|place| columns[place].options.auto = true);
@@ -141,8 +142,10 @@ impl Executor<'_> {
                 1..1,
                 table.exact.clone().map(Box::new).map(Constraint::SetExact).or(raised).map(Alteration::Constrain),
             );
+            changes.extend(table.full_text.clone().map(Constraint::SetFullText).map(Alteration::Constrain));
         }
         if table.is_temporary { self.create_temporary(&name, write) } else { self.step(&name, write) }?;
+        table.full_text.iter().try_for_each(|_| self.follow_view(&name))?;
         self.add_generated(&name, &table.constraints)?;
         self.add_constraints(&name, &table.constraints, key_mode)?;
         if table.has_implicit_key {
@@ -174,7 +177,9 @@ impl Executor<'_> {
             (name, to) if self.keys_follow_renames() => Definition::RenameTable { name, to },
             (name, to) => Definition::RenameTableOnly { name, to },
         };
+        table.full_text().iter().try_for_each(|declaration| self.check_full_text(&to, declaration))?;
         self.change_names(&table, Write::Define(rename))?;
+        table.full_text().iter().try_for_each(|_| self.follow_view(&to))?;
         // They are those of a table, and not of its name.
         self.ids.reserved.retain(|name, _| *name != table.name && *name != to);
         Ok(())

@@ -67,7 +67,7 @@ impl Executor<'_> {
         let (mut settings, is_chosen) = (self.statements.settings(index), self.statements.sets_sqlite_types(index));
         let Some(Declared::Table(new)) = self.statements.all[index].declared() else { return Ok(settings) };
         let default = self.draft.view().default_table_kind();
-        if is_chosen && settings.table_kind().unwrap_or(default) != TableKind::Legacy {
+        if new.full_text.is_some() || is_chosen && settings.table_kind().unwrap_or(default) != TableKind::Legacy {
             return Ok(settings);
         }
         match self.replaced_by(index, new) {
@@ -94,6 +94,7 @@ impl Executor<'_> {
         let Some(target) = self.with_sqlite_types(to).filter(|table| !table.is_exact()) else { return Ok(()) };
         let is_successor = |source: &Arc<Table>| {
             source.is_exact()
+                && source.full_text().is_none()
                 && (is_scratch_name(&target.name, &source.name) || is_scratch_name(&source.name, &target.name))
         };
         let source = names_in(query).iter().filter_map(|name| self.with_sqlite_types(name)).find(is_successor);

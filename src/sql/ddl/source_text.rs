@@ -70,7 +70,7 @@ impl Executor<'_> {
             }
             _ => None,
         };
-        let is_new = matches!(parsed, Declared::Table(table) if table.query.is_none());
+        let is_new = matches!(parsed, Declared::Table(table) if table.query.is_none() && table.full_text.is_none());
         let kind =
             target.as_ref().map_or(if is_new { self.table_kind() } else { TableKind::Ddb }, |table| table.kind());
         let mut again = (kind != original.kind || kind == TableKind::Exact)
@@ -148,7 +148,9 @@ impl Executor<'_> {
             constraints: table.indexes.iter().filter(|index| index.unique).map(|index| index.name.clone()).collect(),
             ..TableSource::default()
         };
-        add_types(&mut source, table, &tokens);
+        if table.full_text().is_none() {
+            add_types(&mut source, table, &tokens);
+        }
         self.set_source(source)
     }
 

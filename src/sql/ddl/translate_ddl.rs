@@ -89,6 +89,7 @@ pub(crate) struct NewTable {
     pub(super) integer_key: Option<usize>,
     pub(super) flags: Option<TableFlags>,
     pub(super) exact: Option<ExactOptions>,
+    pub(super) full_text: Option<std::sync::Arc<ddb_model::FullText>>,
     pub(super) is_temporary: bool,
     /// The query of `CREATE TABLE … AS`, which decides the columns.
     pub(super) query: Option<String>,
@@ -128,6 +129,25 @@ pub(crate) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, kind: TableKin
     Ok(Statement::declaring(what, tokens.source, kind))
 }
 
+/// Translates `CREATE VIRTUAL TABLE` into the exact table of its documents.
+pub(crate) fn full_text_table(tokens: &Tokens<'_>, line: usize) -> Result<Declared, Failure> {
+    let (name, declaration, if_not_exists) = crate::full_text::parse_create(tokens, line)?;
+    let columns = crate::full_text::Arguments::of(&declaration)?.columns;
+    Ok(Declared::Table(NewTable {
+        name: table_name(name, TableKind::Exact)?,
+        if_not_exists,
+        columns: columns
+            .iter()
+            .map(|(name, _)| ColumnSpec::plain(name, ColumnType::Exact(ddb_model::ExactType::Untyped)))
+            .collect(),
+        hides_ids: true,
+        flags: Some(TableFlags { sqlite_types: true, ordinary_id: true }),
+        exact: Some(ExactOptions::default()),
+        full_text: Some(declaration.into()),
+        ..NewTable::default()
+    }))
+}
+
 /// Checks the name of a new table.
 pub(super) fn table_name(name: String, kind: TableKind) -> Result<String, Failure> {
     if kind == TableKind::Ddb { check_name("table", &name) } else { check_table_name(&name) }?;
@@ -136,7 +156,6 @@ pub(super) fn table_name(name: String, kind: TableKind) -> Result<String, Failur
 
 fn unknown(statement: &Stmt<'_>) -> Failure {
     let (what, instead) = match statement {
-        Stmt::CreateVirtualTable { .. } => ("virtual tables", "create a table, and look into texts with LIKE"),
         Stmt::Savepoint(_) | Stmt::Release(_) | Stmt::Rollback { .. } => {
             ("savepoints within one request", "send each statement alone, in ddb txn -- COMMAND or through a driver")
         }

@@ -12,6 +12,8 @@ impl OnClash {
     /// That of a statement with this `OR …`.
     pub(crate) fn of(given: Option<OnClash>, table: &Table) -> OnClash {
         match given {
+            // FTS5 knows of no conflict among documents that it does not store.
+            _ if table.full_text().is_some_and(|declaration| declaration.content.is_some()) => OnClash::Replace,
             None if table.has_resolutions() => OnClash::AsDeclared,
             None | Some(OnClash::Rollback) => OnClash::Refuse,
             Some(given) => given,

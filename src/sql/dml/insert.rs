@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use super::new_values::{Layout, Rows, Targets, ValueQuery, drain, given_id, places};
 use super::returning::Returning;
+use super::text_of;
 use super::update_delete::{delete, put};
 use super::upsert::Upserts;
 use super::validate::Verdict;
+use crate::ddl::alike;
 use crate::ddl::check_settable;
 use crate::errors::{SqlError, bad};
 use crate::parse::{Insert, OnClash};
@@ -33,6 +35,15 @@ impl Executor<'_> {
 
     fn insert_into(&mut self, table: Arc<Table>, own: &Insert) -> Result<SqlResult, SqlError> {
         let session = self.session.clone();
+        if table.full_text().is_some() {
+            if !own.upserts.is_empty() {
+                return Err(bad(&format!("UPSERT not implemented for virtual table \"{}\"", table.name)).into());
+            } else if let (Some(names), Some(rows)) = (&own.columns, &own.rows)
+                && names.iter().any(|name| alike(name, &table.name) || alike(name, "rank"))
+            {
+                return self.insert_commands(&table, own, names, rows);
+            }
+        }
         let mut upserts = Upserts::new(&session, &table, own)?;
         let is_valid = match self.validate(&own.dml, &table)? {
             Verdict::Valid => true,
@@ -61,6 +72,46 @@ impl Executor<'_> {
             }
         }
         Ok(returning.take())
+    }
+
+    /// An INSERT into the hidden columns of an FTS5 table. A row is a command unless its value for the table's name is null.
+    fn insert_commands(
+        &mut self,
+        table: &Arc<Table>,
+        own: &Insert,
+        names: &[String],
+        rows: &str,
+    ) -> Result<SqlResult, SqlError> {
+        let session = self.session.clone();
+        let [command, rank] = [&table.name, "rank"].map(|hidden| names.iter().position(|name| alike(name, hidden)));
+        let stored = (0..names.len()).rev().filter(|at| ![command, rank].contains(&Some(*at)));
+        let places: Vec<_> = stored
+            .map(|at| crate::transaction::place(table, &names[at]).map(|place| (at, place)))
+            .collect::<Result<_, _>>()?;
+        let query = self.prepare(&session, rows)?;
+        if query.columns.len() != names.len() {
+            return Err(bad(&format!("{} values for {} columns", query.columns.len(), names.len())).into());
+        }
+        let mut source = ValueQuery {
+            query,
+            layout: Layout::Plain,
+            widths: vec![1; names.len()],
+            targets: Targets::new(places.into_iter()),
+        };
+        let ((rows, memory), targets) = (self.collect(&mut source, &[])?, &source.targets);
+        let (mut upserts, mut returning) =
+            (Upserts::new(&session, table, own)?, self.returning(&session, &own.dml, table, false)?);
+        let changed = Some(rows.len() as u64);
+        for mut row in drain(rows, memory) {
+            let value = |at: Option<usize>| at.map_or(&Value::Null, |at| &row[at]);
+            if let Some(command) = text_of(value(command)) {
+                self.run_full_text_command(table, &command, value(targets.id), value(rank))?;
+            } else {
+                self.apply_affinities(table, targets, std::slice::from_mut(&mut row))?;
+                self.insert_rows(table, targets, (vec![row], self.notes.budget.empty()), &mut upserts, &mut returning)?;
+            }
+        }
+        Ok(SqlResult { changed, ..returning.take() })
     }
 
     /// Numbers and inserts rows. With triggers there is only one.

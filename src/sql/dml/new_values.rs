@@ -132,7 +132,12 @@ impl Executor<'_> {
     }
 
     /// Makes the conversions for an exact table that the store does not make as SQLite does.
-    fn apply_affinities(&self, table: &Table, targets: &Targets, rows: &mut [Vec<Value>]) -> Result<(), SqlError> {
+    pub(super) fn apply_affinities(
+        &self,
+        table: &Table,
+        targets: &Targets,
+        rows: &mut [Vec<Value>],
+    ) -> Result<(), SqlError> {
         let (mut cast, is_text) =
             (None, |place: &usize| table.columns[*place].kind == ColumnType::Exact(ExactType::Text));
         for row in rows {
@@ -154,7 +159,7 @@ impl Executor<'_> {
         Ok(())
     }
 
-    fn collect(&self, source: &mut ValueQuery<'_>, inputs: &[Input<'_>]) -> Result<Rows, SqlError> {
+    pub(super) fn collect(&self, source: &mut ValueQuery<'_>, inputs: &[Input<'_>]) -> Result<Rows, SqlError> {
         let ValueQuery { query, layout, widths, .. } = source;
         let (mut rows, mut memory): Rows = (Vec::new(), self.notes.budget.empty());
         let (mut positions, mut bytes) = (HashMap::new(), 0);

@@ -84,7 +84,7 @@ impl Executor<'_> {
     }
 
     /// As `answer`. With `has_ids`, the first column has the ids of rows to change, which are no part of the answer.
-    pub(super) fn answer_rows(
+    pub(crate) fn answer_rows(
         &mut self,
         query: &mut Query<'_>,
         inputs: &[Input<'_>],

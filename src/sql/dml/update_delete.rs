@@ -42,6 +42,9 @@ impl Executor<'_> {
         let mut source = self.update_query(&session, &table, (own, &own.set.values), &own.selection.text)?;
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
         let (rows, memory) = self.compute(&table, &mut source, &[])?;
+        if !rows.is_empty() {
+            Self::check_contentless(&table, Some(&own.set.columns))?;
+        }
         let has_several = rows.len() > 1;
         let mut rows: Vec<_> = rows.into_iter().filter_map(|values| Some((text_of(&values[0])?, values))).collect();
         // The actions of one row may reach a later one.
@@ -243,6 +246,9 @@ impl Executor<'_> {
         self.check_delete(&table, own)?;
         let (columns, mut rows) = self.deleted_rows(&table, &own.dml, &own.selection.text)?;
 
+        if !rows.is_empty() {
+            Self::check_contentless(&table, None)?;
+        }
         rows.iter().for_each(|(row_id, _)| self.note(&table, row_id, true));
         if table.foreign_keys().next().is_some() && self.draft.is_referenced(&table)? || self.may_fire(&table)? {
             rows = in_key_order(&self.draft.view(), &table, &own.selection, rows)?;

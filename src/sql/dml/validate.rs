@@ -23,10 +23,12 @@ const MAX_CACHED_SCHEMA_BYTES: usize = 80 << 10;
 static CACHE: Mutex<VecDeque<(String, Connection)>> = Mutex::new(VecDeque::new());
 
 /// Parts of the errors that need not be errors in ddb.
-const UNDECIDED: [&str; 8] = [
+const UNDECIDED: [&str; 9] = [
     // Hidden columns, an alias in RETURNING, ddb's own functions. The SELECTs resolve all names again.
     "no such ",
     " has no column named ",
+    // An FTS5 table with its query.
+    " is not a function",
     // The row id may be left out.
     " values were supplied",
     " values for ",

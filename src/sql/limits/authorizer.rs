@@ -38,7 +38,7 @@ pub(crate) type Denied = Arc<Mutex<Option<String>>>;
 /// An empty in-memory SQLite database, with temporary data in memory as well.
 pub(crate) fn open() -> Result<Connection> {
     let is_counted = allocator::install();
-    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_MEMORY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_URI | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let connection = Connection::open_in_memory_with_flags(flags)?;
     connection.execute_batch("PRAGMA temp_store = MEMORY")?;
     if !is_counted {
@@ -65,8 +65,11 @@ pub(crate) fn close_in(connection: &mut Connection, shared: Arc<Shared>) -> Resu
     connection.authorizer(Some(move |asked: AuthContext<'_>| {
         let is_temporary = matches!(asked.action, AuthAction::Read { .. })
             && asked.database_name.is_some_and(|name| name.eq_ignore_ascii_case("temp"));
-        let Some(what) =
-            refused(&asked.action).filter(|_| !is_temporary && !shared.is_declaring.load(Ordering::Relaxed))
+        // FTS5 asks whether its file has changed.
+        let is_of_index = matches!(asked.action, AuthAction::Pragma { pragma_name: "data_version", .. })
+            && asked.database_name.is_some_and(crate::full_text::is_index_schema);
+        let Some(what) = refused(&asked.action)
+            .filter(|_| !is_temporary && !is_of_index && !shared.is_declaring.load(Ordering::Relaxed))
         else {
             return Authorization::Allow;
         };

@@ -42,6 +42,9 @@ pub(crate) fn cut(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure
         [TK_SET, ..] if tokens.is_any(1, &["foreign_keys"]) => {
             Ok(Statement::Set(Setting::ForeignKeys, Setting::ForeignKeys.parse(tokens.text(tokens.len().min(4) - 1))?))
         }
+        [TK_CREATE, TK_VIRTUAL, _] => {
+            Ok(Statement::declaring(translate_ddl::full_text_table(tokens, line)?, tokens.source, TableKind::Ddb))
+        }
         [TK_CREATE, TK_TEMP, TK_TRIGGER] => {
             Err(refused("ddb has no temporary triggers", "leave TEMP out, and drop it afterwards"))
         }

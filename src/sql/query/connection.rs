@@ -45,7 +45,7 @@ pub(crate) struct Shared {
     /// Whether ddb itself is creating a view, which the authorizer allows.
     pub(crate) is_declaring: AtomicBool,
     /// Whether something in the connection only suits the present request, such as a plan that depends on the rows.
-    pub(super) is_single_use: AtomicBool,
+    pub(crate) is_single_use: AtomicBool,
     /// What SQLite has told while it prepared: the tables that it uses, and their columns that it compares with values.
     used: Mutex<Vec<Arc<Table>>>,
     filtered: Mutex<BTreeSet<(u32, String)>>,
@@ -54,8 +54,11 @@ pub(crate) struct Shared {
 /// The number of rows that plans assume: a power of two for few, else three binary digits. So a kept plan is the one that
 /// would be made anew.
 pub(crate) fn estimate(rows: u64) -> u64 {
-    let dropped_bits = if rows < 256 { rows.max(1).ilog2() } else { rows.ilog2() - 2 };
-    rows >> dropped_bits << dropped_bits
+    match rows {
+        0 => 0,
+        1..256 => rows.next_power_of_two(),
+        _ => rows >> (rows.ilog2() - 2) << (rows.ilog2() - 2),
+    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -86,7 +89,7 @@ impl Shared {
 }
 
 impl Request {
-    fn note_table(&self, table: &Arc<Table>) {
+    pub(crate) fn note_table(&self, table: &Arc<Table>) {
         lock(&self.gate.tables).extend((!self.notes.is_trigger && !table.is_temporary()).then(|| table.name.clone()));
         self.notes.reads.iter().for_each(|reads| reads.named(table));
         lock(&self.notes.tables).push(table.clone());
@@ -108,6 +111,8 @@ pub(crate) struct Prepared {
     pub(super) expanded_bytes: Option<usize>,
     /// The memory of its program, and of the copies of its texts.
     pub(super) bytes: usize,
+    /// The FTS5 tables that it may read through their indexes.
+    pub(super) searched: Vec<u32>,
 }
 
 /// A connection, and all that its statements depend on.
@@ -115,6 +120,7 @@ pub(crate) struct SqlConnection {
     pub(crate) sqlite: Connection,
     pub(crate) shared: Arc<Shared>,
     pub(crate) denied: Denied,
+    pub(crate) attachments: crate::full_text::Attachments,
     pub(crate) functions: RefCell<Functions>,
     /// Whether it has the functions of scripts.
     pub(crate) is_for_scripts: Cell<bool>,
@@ -151,6 +157,7 @@ impl SqlConnection {
             denied,
             functions,
             is_for_scripts,
+            attachments: Default::default(),
             has_conversions: Cell::new(false),
             relations: RefCell::default(),
             names,
@@ -194,13 +201,13 @@ impl SqlConnection {
     pub(super) fn detach(mut self) -> Option<SqlConnection> {
         *lock(&self.shared.request) = None;
         self.functions.get_mut().release();
-        (!self.shared.is_single_use.load(Relaxed)).then_some(self)
+        (!self.shared.is_single_use.load(Relaxed) && !self.attachments.has_discarded()).then_some(self)
     }
 
     /// About its memory.
     pub(super) fn bytes(&self) -> usize {
         let columns: usize = self.registered.borrow().values().map(|(table, _)| table.columns.len()).sum();
         let statements: usize = self.prepared.borrow().values().map(|prepared| prepared.bytes).sum();
-        CONNECTION_BYTES + COLUMN_BYTES * (columns + self.names.borrow().len()) + statements
+        CONNECTION_BYTES + COLUMN_BYTES * (columns + self.names.borrow().len()) + statements + self.attachments.bytes()
     }
 }

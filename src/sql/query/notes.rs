@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use crate::SqlError;
 use crate::dml::LastWrite;
 use crate::limits::Budget;
 use crate::plan::PlanHints;
@@ -53,6 +54,8 @@ pub(crate) struct Notes {
     pub(crate) quoted_text: QuotedText,
     /// Whether the statements are those of a trigger.
     pub(crate) is_trigger: bool,
+    /// Whether they read the content of an FTS5 table.
+    pub(crate) is_content: bool,
     /// What the statements of a script have written so far.
     pub(crate) last: LastWrite,
     pub(crate) budget: Budget,
@@ -69,6 +72,21 @@ impl Notes {
 
     pub(super) fn set_hints(&self, hints: &Arc<PlanHints>) {
         *self.hints.lock().unwrap_or_else(PoisonError::into_inner) = hints.clone();
+    }
+
+    /// Keeps the error of a virtual table for the result of the query, and returns one for SQLite.
+    pub(crate) fn keep_error(&self, error: SqlError) -> rusqlite::Error {
+        let message = error.to_string();
+        match error {
+            SqlError::Refused(failure) => *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(failure),
+            SqlError::Store(error) => *self.error.lock().unwrap_or_else(PoisonError::into_inner) = Some(error),
+        }
+        rusqlite::Error::ModuleError(message)
+    }
+
+    pub(crate) fn has_error(&self) -> bool {
+        self.failure.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+            || self.error.lock().unwrap_or_else(PoisonError::into_inner).is_some()
     }
 
     /// Adds a warning to the answer, once.

@@ -66,6 +66,8 @@ pub(crate) enum Purpose {
     Trigger,
     /// The audit of a query in a script.
     Audit,
+    /// A query of `full_text`.
+    Content,
 }
 
 /// All of a request that decides how its statements are prepared.
@@ -92,7 +94,12 @@ impl PoolKey {
 /// Takes a connection that suits a request. One that does not is closed.
 pub(super) fn take(key: &PoolKey, view: &View) -> Option<SqlConnection> {
     let mut idle = Idle::lock();
-    let (&place, _) = idle.by_key.range((key.hash, 0)..=(key.hash, u64::MAX)).rfind(|(_, entry)| entry.key == *key)?;
+    let (&place, entry) =
+        idle.by_key.range((key.hash, 0)..=(key.hash, u64::MAX)).rfind(|(_, entry)| entry.key == *key)?;
+    if !entry.connection.attachments.is_empty() {
+        // A search reads files, so it is repeated on a thread that may wait. That one gets the connection.
+        ddb_store::check_may_block().ok()?;
+    }
     let mut connection = idle.remove(place)?.connection;
     drop(idle);
     connection.suits(view).then_some(*connection)

@@ -201,16 +201,21 @@ fn answer(
     sink: &mut Begun<'_>,
 ) -> Result<Answered, SqlError> {
     let notes = &session.notes;
-    let mut statement = session.prepare(&query.text)?;
+    let mut statement = session.prepare_as(&query.text, true)?;
     bind(&mut statement, &query.params)?;
     if !sink.columns(statement.columns.clone()) {
         return Err(ended(gate).into());
     }
-    if let Some(row) = shortcut::answer(view, words, notes.remote.is_none())? {
+    let attachments = &session.connection.attachments;
+    if attachments.is_empty()
+        && let Some(row) = shortcut::answer(view, words, notes.remote.is_none())?
+    {
         return if sink.row(&row) { Ok(Answered { rows: 1, warnings: Vec::new() }) } else { Err(ended(gate).into()) };
     }
     let (mut values, mut number, mut widest_row) = (Vec::new(), 0, notes.budget.empty());
     let is_verbatim = sink.sink.is_verbatim();
+    // The rows that wait until the lock of an index is released.
+    let (mut held, mut held_memory) = (Vec::new(), notes.budget.empty());
     statement.for_each(|row, columns| {
         values.clear();
         // The previous rows may still wait for the client.
@@ -223,8 +228,16 @@ fn answer(
             values.push(if is_verbatim { value::verbatim(own) } else { value::told(column.kind, own) });
         }
         number += 1;
+        if attachments.is_locked.get() {
+            held.push(std::mem::take(&mut values));
+            return Ok(held_memory.grow(bytes + size_of_val(&values))?);
+        }
+
         if sink.row(&values) { Ok(()) } else { Err(ended(gate).into()) }
     })?;
+    if !held.into_iter().all(|row| sink.row(&row)) {
+        return Err(ended(gate).into());
+    }
     Ok(Answered { rows: number, warnings: notes.take_warnings() })
 }
 

@@ -92,6 +92,7 @@ impl Session {
         let request = Request { view: view.clone(), gate: cancellation.clone(), notes: notes.clone() };
         let connection = match key.as_ref().and_then(|key| pool::take(key, &view)) {
             Some(idle) => idle.attach(request),
+            None if check_completed().is_err() => return Err(ended(cancellation).into()),
             None => SqlConnection::open(request),
         };
         Ok(Session {
@@ -112,7 +113,7 @@ impl Session {
         }
     }
 
-    fn view(&self) -> View {
+    pub(crate) fn view(&self) -> View {
         self.view.borrow().clone()
     }
 
@@ -135,6 +136,11 @@ impl Session {
 
     /// Prepares a SELECT, unless the connection has it.
     pub(crate) fn prepare(&self, text: &str) -> Result<Query<'_>, SqlError> {
+        self.prepare_as(text, false)
+    }
+
+    /// As `prepare`; `is_query` says that it is a whole statement of the user, and no part of a write.
+    pub(crate) fn prepare_as(&self, text: &str, is_query: bool) -> Result<Query<'_>, SqlError> {
         let known = self.connection.prepared.borrow().get(text).filter(|_| self.keeps_statements()).cloned();
         let (statement, prepared) = match known {
             Some(prepared) => {
@@ -143,7 +149,7 @@ impl Session {
                 (self.with_stack(prepared.expanded_bytes, compile)?, prepared)
             }
             None => {
-                let (statement, prepared) = self.prepare_anew(text)?;
+                let (statement, prepared) = self.prepare_anew(text, is_query)?;
                 let (prepared, mut all) = (Arc::new(prepared), self.connection.prepared.borrow_mut());
                 if all.len() == MAX_STATEMENTS {
                     self.connection.shared.is_single_use.store(true, Ordering::Relaxed);
@@ -210,7 +216,7 @@ impl Session {
         }
     }
 
-    fn prepare_anew(&self, text: &str) -> Result<(Handle<'_>, Prepared), SqlError> {
+    fn prepare_anew(&self, text: &str, is_query: bool) -> Result<(Handle<'_>, Prepared), SqlError> {
         let tokens = Tokens::new(text, &self.notes.budget)?;
         let mut named = self.named_tables(&tokens)?;
         let views = self.find_views(&named)?;
@@ -222,6 +228,7 @@ impl Session {
         }
         let (tables, whole) = (self.register_tables(named)?, expanded_tokens.as_ref().unwrap_or(&tokens));
         self.register_catalog(whole, &tables)?;
+        let usage = self.attach_indexes(whole, (&tables, &views), is_query)?;
         let collated = instants::collate(&tokens, &tables, self.notes.parameters.has_relative_time);
         let needs_collation = !collated.after.is_empty();
         let mut analysis = coercion::Context::new((&tables, &views), &self.notes, &self.cancellation);
@@ -236,7 +243,8 @@ impl Session {
             None => Parameters::anonymize(tokens).unzip(),
         };
         let prepare = |text: &str| {
-            let text = &*self.with_catalog(text);
+            let redirected = usage.redirect(text, self).map_err(|failure| self.notes.keep_error(failure.into()))?;
+            let text = &*self.with_catalog(redirected.as_deref().unwrap_or(text));
             let statement = self.compile(text)?;
             let limit =
                 is_complex.then(|| value_limit::max_value_bytes(&self.connection.sqlite, statement.get(), text));
@@ -244,7 +252,7 @@ impl Session {
             Ok((statement, limit.transpose()?.unwrap_or(LENGTH), kept))
         };
         let (is_adapted, (statement, max_value_bytes, kept)) = self.with_stack(expanded_bytes, || {
-            self.register_views(&views, &mut analysis)?;
+            self.register_views(&views, &mut analysis, &usage)?;
             // Errors always refer to the text as it was written.
             let adapted = anonymous.as_ref().or(rewritten.as_ref()).and_then(|adapted| prepare(adapted).ok());
             Ok((adapted.is_some(), adapted.map_or_else(|| prepare(text), Ok).map_err(|error| self.map_error(&error))?))
@@ -267,20 +275,20 @@ impl Session {
             + 16 * expanded_bytes.unwrap_or(0);
         let audited_text =
             ((findings.needs_audit || findings.may_misorder) && self.notes.reads.is_some()).then(|| text.into());
-        Ok((
-            statement,
-            Prepared {
-                text: kept,
-                hints,
-                max_value_bytes,
-                parameters,
-                columns,
-                findings,
-                audited_text,
-                expanded_bytes,
-                bytes,
-            },
-        ))
+        let (text, searched) = (kept, usage.tables);
+        let prepared = Prepared {
+            text,
+            hints,
+            max_value_bytes,
+            parameters,
+            columns,
+            findings,
+            audited_text,
+            expanded_bytes,
+            bytes,
+            searched,
+        };
+        Ok((statement, prepared))
     }
 
     /// Registers the relations of the catalog that a statement names, unless a table or column has that name.
@@ -318,11 +326,16 @@ impl Session {
 
     /// Runs a statement of ddb's own that changes the connection's schema.
     pub(crate) fn declare(&self, text: &str) -> Result<(), SqlError> {
-        self.connection.shared.is_declaring.store(true, Ordering::Relaxed);
-        let result =
-            self.connection.sqlite.prepare(&self.with_catalog(text)).and_then(|mut statement| statement.raw_execute());
-        self.connection.shared.is_declaring.store(false, Ordering::Relaxed);
+        let result = self.unrestricted(|| self.connection.sqlite.prepare(&self.with_catalog(text))?.raw_execute());
         result.map(drop).map_err(|error| self.map_error(&error))
+    }
+
+    /// Runs statements of ddb's own, which the authorizer allows.
+    pub(crate) fn unrestricted<T>(&self, work: impl FnOnce() -> T) -> T {
+        let is_declaring = &self.connection.shared.is_declaring;
+        let (before, result) = (is_declaring.swap(true, Ordering::Relaxed), work());
+        is_declaring.store(before, Ordering::Relaxed);
+        result
     }
 
     /// The views and readable tables whose names occur in a statement, each with whether its name is ambiguous.
@@ -408,8 +421,10 @@ impl Query<'_> {
         // SQLite may plan again with the values of the parameters.
         self.session.notes.set_hints(&self.prepared.hints);
         let (session, max_bytes) = (self.session, self.prepared.max_value_bytes);
+        let search = session.begin_search(&self.prepared.searched)?;
         let map_error = |error: Error| match error.sqlite_error_code() {
             Some(ErrorCode::TooBig) if max_bytes < LENGTH => value_limit::too_long(max_bytes).into(),
+            _ if let Some(search) = &search => search.map_error(error),
             _ => session.map_error(&error),
         };
         let set_limit =

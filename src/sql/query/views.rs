@@ -35,11 +35,19 @@ impl Session {
     }
 
     /// Declares the views that the connection lacks, as the analysis has rewritten them.
-    pub(super) fn register_views(&self, views: &[Arc<Table>], analysis: &mut Context<'_>) -> Result<(), SqlError> {
+    pub(super) fn register_views(
+        &self,
+        views: &[Arc<Table>],
+        analysis: &mut Context<'_>,
+        usage: &crate::full_text::Usage,
+    ) -> Result<(), SqlError> {
         for table in views {
             let is_new = self.connection.registered.borrow_mut().insert(table.id, (table.clone(), 0)).is_none();
             let Some(view) = table.view().filter(|_| is_new) else { continue };
-            let declare = |select: &str| self.declare(&create_view(&table.name, view, select));
+            let declare = |select: &str| {
+                let text = create_view(&table.name, view, usage.redirect(select, self)?.as_deref().unwrap_or(select));
+                self.declare(&if usage.is_temporary(table) { text.replacen("VIEW", "TEMP VIEW", 1) } else { text })
+            };
             if declare(analysis.view_texts.get(&table.id).unwrap_or(&view.select)).is_err() {
                 declare(&view.select)?;
                 analysis.findings.warnings.insert(NOT_CONVERTED);

@@ -165,6 +165,9 @@ impl TableReferences {
                 self.created_triggers.insert(object(start + 2));
                 return self.add_trigger(tokens, start, end);
             }
+            (TK_CREATE, TK_VIRTUAL) => self
+                .tables
+                .extend([object(start + 3)].into_iter().chain(crate::full_text::declared_content(tokens, start..end))),
             (TK_DROP, TK_TRIGGER) => _ = self.dropped_triggers.insert(object(start + 2)),
             (TK_CREATE, TK_TEMP) => {
                 self.temporary.insert(placement_key(&object(start + 3)));

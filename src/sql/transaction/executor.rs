@@ -188,7 +188,8 @@ impl<'a> Executor<'a> {
         let result = match statement {
             Statement::Read(text) => {
                 let session = self.session.clone();
-                let mut query = self.prepare(&session, select_for(text, &settings).as_ref().unwrap_or(text))?;
+                let mut query = self
+                    .with_parameters(session.prepare_as(select_for(text, &settings).as_ref().unwrap_or(text), true)?)?;
                 SqlResult { rows: self.answer(&mut query, &[])?, columns: query.columns, changed: None }
             }
             Statement::Insert(own) => self.insert(own)?,
@@ -245,7 +246,10 @@ impl<'a> Executor<'a> {
 
     /// Prepares a SELECT, with the values of the user's parameters.
     pub(crate) fn prepare<'s>(&self, session: &'s Session, text: &str) -> Result<Query<'s>, SqlError> {
-        let mut query = session.prepare(text)?;
+        self.with_parameters(session.prepare(text)?)
+    }
+
+    fn with_parameters<'s>(&self, mut query: Query<'s>) -> Result<Query<'s>, SqlError> {
         query.bind(|_, name| self.statements.given.get(name).map(value::given))?;
         Ok(query)
     }
@@ -430,7 +434,13 @@ pub(crate) fn by_id(table: &Table, alias: &str) -> String {
 
 /// The row id in a statement.
 pub(crate) fn id_of(table: &Table) -> String {
-    if table.is_exact() { quoted(table.id_name()) } else { table.id_name().into() }
+    if table.full_text().is_some() {
+        "rowid".into()
+    } else if table.is_exact() {
+        quoted(table.id_name())
+    } else {
+        table.id_name().into()
+    }
 }
 
 /// The position of a column, whose name is case-insensitive.

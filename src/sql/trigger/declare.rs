@@ -19,15 +19,18 @@ use ddb_store::View;
 const MAX_TRIGGERS: usize = 200;
 const MAX_BYTES: usize = 512 << 10;
 
-/// The tables and views that a text names, also through views.
+/// The tables and views that a text names, also through views and as external content.
 pub(crate) fn used_tables(view: &View, sql: &str) -> Result<BTreeSet<String>, Failure> {
     let (mut found, mut pending) = (BTreeSet::new(), Vec::from_iter(TableReferences::of(sql)?.tables.iter().cloned()));
     while let Some(name) = pending.pop() {
         let table = view.named_ignoring_case(&name).into_iter().min_by_key(|table| table.name != name);
         if found.insert(table.as_ref().map_or(name, |table| table.name.clone()))
-            && let Some(definition) = table.as_deref().and_then(Table::view)
+            && let Some(table) = table
         {
-            pending.extend(TableReferences::of(&definition.select)?.tables.iter().cloned());
+            pending.extend(table.external_content().map(String::from));
+            if let Some(definition) = table.view() {
+                pending.extend(TableReferences::of(&definition.select)?.tables.iter().cloned());
+            }
         }
     }
     Ok(found)
@@ -80,6 +83,7 @@ pub(crate) fn outline(table: &Table) -> String {
         .chain((table.id_column().is_none() && !table.is_exact()).then_some("row_id"));
     match table.view() {
         Some(_) => table_sql(table),
+        None if table.full_text().is_some() => table_sql(table),
         None => format!(
             "CREATE TABLE {} ({}{})",
             quoted(&table.name),
@@ -158,7 +162,7 @@ impl Executor<'_> {
         self.step(name, Write::Define(Definition::SetTriggers { name: name.into(), triggers }))
     }
 
-    /// Adds the tables of a new view to the triggers that name it.
+    /// Adds the tables of a new view or FTS5 table to the triggers that name it.
     pub(crate) fn follow_view(&mut self, name: &str) -> Result<(), SqlError> {
         self.owners(|trigger| trigger.uses(name))
             .iter()

@@ -109,7 +109,9 @@ fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
     let (names, mut kinds): (Vec<&str>, Vec<Cow<'_, str>>) =
         columns.map(|(name, own)| (name, declared(name, own))).unzip();
     for place in (0..table.columns.len()).filter(|place| crate::plan::is_term_column(&table.columns[*place])) {
-        kinds[usize::from(own.is_some()) + place] += " hidden";
+        // SQLite deletes this word in place, and then takes the type's last six letters for the name of the collation.
+        let kind = &mut kinds[usize::from(own.is_some()) + place];
+        *kind = format!("hidden {kind}{}", if table.is_nocase(place) { " NOCASE" } else { "" }).into();
     }
     for place in (0..table.columns.len()).filter(|place| table.is_nocase(*place)) {
         kinds[usize::from(own.is_some()) + place] += " collate NOCASE";

@@ -63,6 +63,7 @@ shell_tests!("untidy":
     import_names_every_table_that_does_not_fit,
     harmless_statements_succeed
 );
+shell_tests!("full_text": match_finds_words_in_any_table, searches_follow_undo_backups_and_dumps, later_migrations_keep_their_fts5_table, external_content_needs_its_own_right);
 shell_tests!("history":
     history_follows_the_name_across_rebuilds,
     undo_follows_renamed_columns_and_warns_of_computed_ones,
@@ -133,4 +134,25 @@ async fn file_with_a_trigger_on_a_shadow_table_is_imported() {
     );
     cluster.type_in("import copy app.db --from notes --create", 0);
     assert_eq!(stdout_of(&cluster, "ddb sql 'SELECT * FROM notes, copy' -o csv --no-header"), "1,0,1,0\n");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn searches_need_one_shard() {
+    run(&three_shards().await[0], "full_text", "searches_need_one_shard");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn restarted_node_builds_its_indexes_without_a_search() {
+    let mut cluster = Cluster::start(3).await;
+    run(&cluster, "full_text", "create_notes");
+    cluster.kill(3);
+    let directory = cluster.data(3).join("search");
+    std::fs::create_dir_all(directory.join("stale")).unwrap();
+    cluster.type_in("insert notes 9 body=owl", 0);
+    cluster.spawn(3);
+    let is_new = || !directory.join("stale").exists() && directory.read_dir().is_ok_and(|files| files.count() > 0);
+    crate::harness::eventually("the index is built", async || is_new().then_some(())).await;
+    assert_eq!(cluster.type_in(&format!("search words --match owl --keys-only -e {}", cluster.url(3, "")), 0), "9\n");
 }

@@ -88,7 +88,7 @@ async fn skip_unsupported_keeps_triggers_only_with_sqlite_types() {
     let cluster = Cluster::start(1).await;
     let dump = format!(
         "{SCHEMA} CREATE TRIGGER sync AFTER DELETE ON t BEGIN DELETE FROM log WHERE what IN hits; END;
-        CREATE VIEW hits AS SELECT * FROM f; CREATE VIRTUAL TABLE f USING fts5(a); UPDATE f SET a = 1;"
+        CREATE VIEW hits AS SELECT * FROM f; CREATE VIRTUAL TABLE f USING fts4(a); UPDATE f SET a = 1;"
     );
     std::fs::write(cluster.path().join("dump.sql"), dump).unwrap();
     assert!(stderr_of(&cluster, "ddb import --all dump.sql", 8).contains("ddb has no virtual tables"));

@@ -177,7 +177,7 @@ async fn a_commit_that_is_repeated_after_a_failover_pauses_requests_once() {
 #[tokio::test]
 #[ignore = "make large-transaction-faults"]
 async fn a_kill_at_any_stage_leaves_one_whole_table_and_no_pieces() {
-    for stage in ["running", "staging", "committing", "applying"] {
+    for stage in ["running", "staging", "preparing", "committing", "applying"] {
         for victim in [None, Some(2), Some(1)] {
             let mut cluster = kill_at(stage, victim).await;
             // Only the leader can remove the pieces of a node that was killed.
@@ -192,4 +192,14 @@ async fn a_kill_at_any_stage_leaves_one_whole_table_and_no_pieces() {
             }
         }
     }
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn node_publishes_the_rebuild_that_it_has_prepared() {
+    let cluster = Cluster::start(3).await;
+    fill(&cluster).await;
+    through_follower(&cluster, REBUILD).finish(0);
+    cluster.says(2, "large transaction: published as prepared").await;
+    cluster.verify().await;
 }

@@ -4,6 +4,7 @@
 mod batches;
 pub(crate) mod failures;
 mod locks;
+pub(crate) mod preparations;
 pub(crate) mod random;
 pub(crate) mod revocations;
 mod round_trips;

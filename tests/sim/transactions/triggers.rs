@@ -20,7 +20,7 @@ use crate::workload::{Checked, Request, Response, Transport};
 const CLEANUP_TIME: Duration = Duration::from_secs(25);
 
 /// Three nodes, whose clients wait long enough for many tiny pieces.
-struct PatientNetwork;
+pub(super) struct PatientNetwork;
 
 impl Transport for PatientNetwork {
     fn nodes(&self) -> u64 {

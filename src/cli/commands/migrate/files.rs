@@ -6,7 +6,6 @@ use super::flyway::{self, Callback};
 use super::remarks::{Remarks, with_names};
 use super::rollback::FileName;
 use super::sections::forward_part;
-use super::unsupported;
 use super::version::{Version, split_version};
 use crate::error::{CliError, unreadable};
 use crate::text_file;
@@ -73,6 +72,7 @@ impl Migration {
 pub(super) fn read_all(
     directory: &Path,
     is_recorded: &dyn Fn(&String) -> bool,
+
     remarks: &mut Remarks,
 ) -> Result<Vec<Migration>, CliError> {
     let names = find_names(directory, is_recorded, remarks)?;
@@ -81,7 +81,7 @@ pub(super) fn read_all(
         names.into_iter().map(|name| Migration::read(directory, name, is_flyway)).collect::<Result<Vec<_>, _>>()?;
     files.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
     mark_skipped(&mut files, remarks);
-    unsupported::remove(&mut files);
+
     inherit_legacy_alter_table(&mut files);
     Ok(files)
 }

@@ -64,7 +64,7 @@ pub(crate) struct Args {
     /// Do not warn of applied files that are not in the directory
     #[arg(long)]
     ignore_missing: bool,
-    /// Leave out virtual tables, INSTEAD OF and temporary triggers, and what uses them, and name each
+    /// Leave out virtual tables (FTS5 too), INSTEAD OF and temporary triggers, and what uses them, and name each
     #[arg(long)]
     skip_unsupported: bool,
     /// Enforce the foreign keys that files declare after PRAGMA foreign_keys = OFF, also those of earlier runs
@@ -104,7 +104,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 async fn migrate(args: &Args, migrator: &mut Migrator<'_>, remarks: &mut Remarks) -> Result<(), CliError> {
     let (context, records) = (migrator.context, migrator.records(&[]).await?);
     let (has_table, records) = (records.is_some(), records.unwrap_or_default());
-    let files = read_all(&args.directory, &|name| records.contains_key(name), remarks)?;
+    let mut files = read_all(&args.directory, &|name| records.contains_key(name), remarks)?;
+    unsupported::remove(&mut files, |file| records.contains_key(&file.name), migrator).await?;
     let plan = Plan { files: &files, records: &records };
     if !args.ignore_missing {
         let message = format!("applied migrations are missing from \"{}\"", args.directory.display());

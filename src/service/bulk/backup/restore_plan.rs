@@ -75,9 +75,15 @@ pub(super) fn across(table: &str, parent: &str) -> Failure {
     Refusal::from(Reason::KeyAcrossShards { table: table.into(), parent: parent.into() }).into()
 }
 
-/// The names that have to be in the shard of a table: its parents, and what its triggers use.
+/// The names that have to be in the shard of a table: its parents, its external content, and what its triggers use.
 fn linked_names(table: &Table) -> impl Iterator<Item = &String> {
-    table.foreign_keys().map(|key| &key.table).chain(table.triggers().flat_map(|trigger| &trigger.tables))
+    let content =
+        table.full_text().and_then(|declaration| declaration.content.as_ref()).filter(|name| !name.is_empty());
+    table
+        .foreign_keys()
+        .map(|key| &key.table)
+        .chain(content)
+        .chain(table.triggers().flat_map(|trigger| &trigger.tables))
 }
 
 /// The shards of the restored tables that have an existing ancestor, by `placement_key`.

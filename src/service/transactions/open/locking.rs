@@ -11,7 +11,6 @@ use tokio::time::Instant;
 use super::open_transactions::{OpenTransaction, busy, lock, lost};
 use super::statement::{LeaseUse, Turn};
 use crate::request::{Route, read_error};
-use crate::routing::expand_views;
 use crate::session::Session;
 use crate::transactions::fenced_commit::with_leader;
 use ddb_model::{AuthMode, Code, FIFTH_EDITION, Failure, Need, TableRight, TransactionMode, check_table_name};
@@ -62,7 +61,8 @@ impl Session {
         let mut tables: BTreeSet<String> =
             statements.written_tables().filter(|name| is_permitted(name, TableRight::Insert)).collect();
         view.add_descendants(&mut tables).map_err(read_error(group))?;
-        let read = expand_views(view, references)?.into_iter().chain(references.tables.iter().cloned());
+        let read =
+            crate::routing::expand_names(view, references, true)?.into_iter().chain(references.tables.iter().cloned());
         tables.extend(read.filter(|name| is_permitted(name, TableRight::Read)));
         if references.checks_all_keys || !references.dropped_indexes.is_empty() {
             let is_dropped = |name: &str| references.dropped_indexes.iter().any(|own| own.eq_ignore_ascii_case(name));

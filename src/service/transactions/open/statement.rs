@@ -194,7 +194,13 @@ impl Turn<'_> {
         query: &SqlQuery,
         statements: &Arc<Statements>,
     ) -> Result<(Vec<SqlResult>, Vec<String>), Failure> {
-        let result = self.run_on_thread(query, statements.clone()).await;
+        let until = self.deadline.min(Instant::now() + STATEMENT_TIMEOUT);
+        let result = loop {
+            match self.run_on_thread(query, statements.clone()).await {
+                Err(failure) if crate::sql::wait_for_index(&failure, until).await => {}
+                result => break result,
+            }
+        };
         if !result.as_ref().is_err_and(|failure| self.session.may_become_large(failure)) {
             return result;
         }

@@ -7,6 +7,7 @@ use sqlite3_parser::dialect::TokenType::TK_ON;
 
 use super::column_types::NO_AFFINITY;
 use super::conversions::Conversions;
+use super::documents::Origin;
 use super::repairs::Repairs;
 use super::stage::{StagedDump, TRIGGER, VIEW, VIRTUAL_TABLE, bad};
 use crate::dml::ID_SEQUENCE;
@@ -72,6 +73,17 @@ impl StagedDump {
         };
         let all = self.connection.prepare(query).and_then(|mut query| query.query_map([], read)?.collect());
         let mut all: Vec<Object> = all.map_err(|error| bad(&error))?;
+        for Object { kind, name, sql, .. } in all.iter_mut().filter(|_| !self.skips_unsupported) {
+            match self.full_text.get(&name.to_ascii_lowercase()) {
+                Some((declared, Origin::Shadows | Origin::Documents)) if *kind == "table" => sql.clone_from(declared),
+                _ if crate::full_text::is_fts5(sql) => {
+                    *kind = "table";
+                    self.full_text.entry(name.to_ascii_lowercase()).or_insert((sql.clone(), Origin::Shadows));
+                }
+                _ => {}
+            }
+        }
+        all.retain(|object| !self.is_shadow(&object.table));
         // An object may use a later one, so each omission needs another pass.
         loop {
             let count = all.len();
@@ -111,6 +123,10 @@ impl StagedDump {
         );
         for table in objects.iter_mut().filter(|object| object.kind == "table") {
             match self.kind_of(&table.name) {
+                _ if crate::full_text::is_fts5(&table.sql) => table.sql.extend(
+                    self.rank_of(&table.name)
+                        .map(|function| format!("; {}", crate::full_text::rank_statement(&table.name, &function))),
+                ),
                 TableKind::Ddb => self.declare_integer_ids(&table.name, &mut table.sql)?,
                 kind => {
                     table.sql =
@@ -213,8 +229,11 @@ impl StagedDump {
         total: &mut u64,
     ) -> Result<(), SqlError> {
         let rowid = super::write::hidden_rowid(table).map_or(String::new(), |name| format!(", {name} AS row_id"));
-        let mut query =
-            self.connection.prepare(&format!("SELECT *{rowid} FROM {}", quoted(name))).map_err(|error| bad(&error))?;
+        let documents = table.full_text().map(|declaration| self.documents(name, declaration)).transpose()?;
+        let mut query = self
+            .connection
+            .prepare(&documents.unwrap_or_else(|| format!("SELECT *{rowid} FROM {}", quoted(name))))
+            .map_err(|error| bad(&error))?;
         let place =
             |name: &str| column_of(table, &normalize_name(name)).ok().filter(|place| Some(*place) != table.id_column());
         let mut places: Vec<(usize, Option<usize>)> = query.column_names().map(place).enumerate().collect();

@@ -8,6 +8,7 @@
 
 mod column_types;
 mod conversions;
+mod documents;
 mod load;
 mod references;
 mod repairs;

@@ -10,10 +10,12 @@ use rusqlite::{Connection, ffi};
 use sqlite3_parser::dialect::TokenType::*;
 
 use super::column_types::for_staging;
+use super::documents::Origin;
 use super::split::Splitter;
 use super::unsupported::{find_used, lost_writes, shadowed_table, unsupported_trigger};
 use crate::errors::said;
 use crate::files::read_sqlite_file::quoted;
+use crate::full_text::is_fts5;
 use crate::limits::Budget;
 use crate::parse::parse_ddl::is_statistics;
 use crate::text::{Tokens, lex, unquote};
@@ -27,6 +29,10 @@ pub struct StagedDump {
     /// Whether all triggers are left out, as in release 0.3.
     skips_triggers: bool,
     skipped: Vec<Skipped>,
+    /// The FTS5 tables with their declarations, by their names in lower case.
+    pub(super) full_text: HashMap<String, (String, Origin)>,
+    /// Whether `ddb dump` has written it.
+    is_of_ddb: bool,
     /// `PRAGMA sqlite_types`; `None` until the caller or the dump sets it.
     sqlite_types: Option<TableKind>,
     /// That setting when each table was created, by its name in lower case.
@@ -78,6 +84,8 @@ impl StagedDump {
             skipped,
             sqlite_types: Some(kind).filter(|kind| *kind != TableKind::Ddb),
             is_exact_by_default: false,
+            full_text: HashMap::new(),
+            is_of_ddb: false,
             table_types,
             variant_column,
             is_for_edition_3,
@@ -125,7 +133,7 @@ impl StagedDump {
         let (connection, mut statements) = (open_temporary().map_err(|error| bad(&error))?, Splitter::new(source));
         let mut staged = StagedDump::new(connection, skips_unsupported, kind);
         if statements.starts_with(Dump::START)? {
-            staged.sqlite_types = Some(TableKind::Ddb);
+            (staged.sqlite_types, staged.is_of_ddb) = (Some(TableKind::Ddb), true);
         }
         while let Some((line, text)) = statements.next()? {
             staged
@@ -162,22 +170,30 @@ impl StagedDump {
             [TK_CREATE, TK_TRIGGER, ..] => self.create(TRIGGER, &name(2), text),
             [TK_CREATE, TK_TEMP, TK_TRIGGER, ..] => self.create(TRIGGER, &name(3), text),
             [TK_CREATE, TK_VIEW, ..] => self.create(VIEW, &name(2), text),
-            [TK_CREATE, TK_VIRTUAL, ..] => self.create(VIRTUAL_TABLE, &name(3), text),
+            [TK_CREATE, TK_VIRTUAL, ..] => {
+                self.create_virtual(&name(3), text, if self.is_of_ddb { Origin::Documents } else { Origin::Script })
+            }
             // So the shell of SQLite dumps a virtual table.
             [TK_INSERT, TK_INTO, ..] if ["sqlite_master", "sqlite_schema"].contains(&name(2).as_str()) => {
                 let texts = lex(text).filter(|(_, kind)| matches!(kind, Ok(TK_STRING)));
-                self.create(
-                    VIRTUAL_TABLE,
-                    &texts.map(|(range, _)| unquote(&text[range])).nth(1).unwrap_or_default(),
-                    "",
+                let mut texts = texts.map(|(range, _)| unquote(&text[range]));
+                self.create_virtual(
+                    &texts.nth(1).unwrap_or_default(),
+                    &texts.nth(1).unwrap_or_default(),
+                    Origin::Shadows,
                 )
             }
+            [TK_CREATE, TK_TABLE, ..] if self.is_shadow(&name(2)) => self.run_statement(text),
             [TK_INSERT, TK_INTO, ..] | [TK_DELETE, TK_FROM, ..] | [TK_DROP, TK_TABLE, ..]
                 if self.is_skipped_table(&name(2)) =>
             {
                 Ok(())
             }
-            [TK_INSERT, TK_INTO, ..] if is_statistics(&name(2)) => Ok(()),
+            [TK_INSERT, TK_INTO, ..]
+                if is_statistics(&name(2)) || self.origin_of(&name(2)) == Some(Origin::Shadows) =>
+            {
+                Ok(())
+            }
             [TK_CREATE, TK_TABLE, ..] if is_internal(name(2)) => Ok(()),
             [TK_ALTER, TK_TABLE, ..] if let Some(at) = kinds.windows(2).position(|pair| pair == [TK_RENAME, TK_TO]) => {
                 let sqlite_types = self.table_types.remove(&name(2).to_ascii_lowercase());
@@ -209,6 +225,10 @@ impl StagedDump {
 
     fn create(&mut self, kind: &'static str, name: &str, text: &str) -> Result<(), Failure> {
         if self.skip_if_unsupported(kind, name, text)? { Ok(()) } else { self.run_statement(text) }
+    }
+
+    fn create_virtual(&mut self, name: &str, text: &str, origin: Origin) -> Result<(), Failure> {
+        if self.skip_if_unsupported(VIRTUAL_TABLE, name, text)? { Ok(()) } else { self.stage_full_text(text, origin) }
     }
 
     /// Drops a trigger or view, which may have been left out.
@@ -256,7 +276,8 @@ impl StagedDump {
     /// Leaves out an object that ddb cannot have, if that is allowed. Returns whether it is left out.
     pub(super) fn skip_if_unsupported(&mut self, kind: &'static str, name: &str, sql: &str) -> Result<bool, Failure> {
         let feature = match kind {
-            VIRTUAL_TABLE => Some("virtual tables".into()),
+            VIRTUAL_TABLE if is_fts5(sql) && !self.skips_unsupported => return Ok(false),
+            VIRTUAL_TABLE => Some("virtual tables other than FTS5".into()),
             TRIGGER => {
                 unsupported_trigger(&Tokens::new(sql, &Budget::default())?).map(|kind| format!("{kind} triggers"))
             }
@@ -301,7 +322,12 @@ impl StagedDump {
         self.skipped.iter().map(|Skipped { kind, name, sql }| {
             let tokens = Tokens::new(sql, &Budget::default()).ok().filter(|_| *kind != TRIGGER || !self.skips_triggers);
             let lost = tokens.map(|tokens| lost_writes(&tokens, |name| self.is_skipped_table(name)));
-            format!("{kind} \"{}\"{}", excerpt(name, 80), lost.unwrap_or_default())
+            format!(
+                "{kind} \"{}\"{}{}",
+                excerpt(name, 80),
+                lost.unwrap_or_default(),
+                super::unsupported::fts5_remark(sql)
+            )
         })
     }
 }

@@ -59,7 +59,7 @@ fn what_ddb_cannot_keep_is_refused_or_skipped() {
     let trigger =
         "CREATE TABLE t (a); CREATE TRIGGER x AFTER INSERT ON t BEGIN DELETE FROM t; END; INSERT INTO t VALUES (1);";
     for (text, code) in [
-        ("CREATE VIRTUAL TABLE f USING fts5(a);", Code::BadLine),
+        ("CREATE VIRTUAL TABLE f USING fts4(a);", Code::BadLine),
         ("ATTACH ':memory:' AS other;", Code::BadLine),
         ("CREATE TABLE t (a INT); INSERT INTO t VALUES ('x');", Code::BadLine),
         (

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use sqlite3_parser::dialect::TokenType::*;
 
+use crate::full_text::is_fts5;
 use crate::limits::Budget;
 use crate::text::{Tokens, lex};
 use crate::{Dump, TableReferences, each_statement};
@@ -18,6 +19,11 @@ const SHADOW_SUFFIXES: [&str; 11] =
 pub(super) fn shadowed_table(name: &str) -> Option<&str> {
     let (table, suffix) = name.rsplit_once('_')?;
     SHADOW_SUFFIXES.iter().any(|known| known.eq_ignore_ascii_case(suffix)).then_some(table)
+}
+
+/// What follows the name of an object that is left out, if it need not be.
+pub(super) fn fts5_remark(sql: &str) -> &'static str {
+    if is_fts5(sql) { " (FTS5 works without --skip-unsupported)" } else { "" }
 }
 
 /// The position of the name at `at`, after any `IF [NOT] EXISTS` and schema.
@@ -90,21 +96,28 @@ struct Schema {
     triggers: HashMap<String, TriggerState>,
     /// The virtual tables that the rest of the script creates. Triggers and views may name them already.
     upcoming: HashSet<String>,
+    keeps_fts5: bool,
 }
 
 impl Dump {
     /// Replaces the unsupported statements of consecutive scripts by spaces. Returns for each script the lines and
-    /// descriptions of those statements.
+    /// descriptions of those statements. Each script comes with whether its FTS5 tables are kept.
     #[doc(hidden)]
-    pub fn skip_unsupported<'s>(scripts: impl Iterator<Item = &'s mut String>) -> Vec<Vec<(usize, String)>> {
+    pub fn skip_unsupported<'s>(scripts: impl Iterator<Item = (&'s mut String, bool)>) -> Vec<Vec<(usize, String)>> {
         let mut schema = Schema::default();
-        scripts.map(|script| schema.filter(script)).collect()
+        scripts
+            .map(|(script, keeps_fts5)| {
+                schema.keeps_fts5 = keeps_fts5;
+                schema.filter(script)
+            })
+            .collect()
     }
 }
 
 impl Schema {
     fn filter(&mut self, script: &mut String) -> Vec<(usize, String)> {
-        let is_virtual = |text: &&str| matches!(lex(text).nth(1), Some((_, Ok(TK_VIRTUAL))));
+        let is_virtual =
+            |text: &&str| matches!(lex(text).nth(1), Some((_, Ok(TK_VIRTUAL)))) && !(self.keeps_fts5 && is_fts5(text));
         let created = |text: &str| Some(key_at(&Tokens::new(text, &Budget::default()).ok()?, 3));
         self.upcoming = each_statement(script).filter(is_virtual).filter_map(created).collect();
         let (mut kept, mut skipped, mut line) = (String::with_capacity(script.len()), Vec::new(), 1);
@@ -176,7 +189,8 @@ impl Schema {
         let (key, is_view) = (key_at(tokens, noun + 1), tokens.kind(noun) == TK_VIEW);
         let description = if tokens.kind(1) == TK_VIRTUAL {
             self.upcoming.remove(&key);
-            Some(format!("virtual table {name}"))
+            (!(self.keeps_fts5 && is_fts5(tokens.source)))
+                .then(|| format!("virtual table {name}{}", fts5_remark(tokens.source)))
         } else {
             let query = tokens.top_level(tokens.indexes()).find(|at| tokens.kind(*at) == TK_AS);
             let is_missing = |name: &str| if is_view { self.is_missing(name) } else { self.is_skipped(name) };

@@ -125,6 +125,9 @@ impl Dump {
             }
             tail.extend(table.view().map(|view| escape(&create_view(&table.name, view, &view.select)) + ";\n"));
         }
+        tail.extend(settled.iter().filter_map(|table| {
+            Some(crate::full_text::rank_statement(&table.name, table.full_text()?.rank.as_ref()?) + ";\n")
+        }));
         // Triggers come last, so that no row fires them. Their order decides which fires first.
         tail.extend(settled.iter().flat_map(Table::triggers).map(|trigger| escape(&trigger.sql) + ";\n"));
         if settled.iter().any(has_exact_check) {

@@ -1,0 +1,209 @@
+//! The index file of one table. Whoever has its lock brings it forward in short steps: each applies a page of the history and,
+//! while it is being built, adds the next rows. So a build holds no old view, and little memory.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::time::Duration;
+
+use rusqlite::{Connection, OpenFlags};
+
+use super::layout::Layout;
+use crate::limits::install;
+use ddb_model::{RowKey, Table, Thresholds, Value};
+use ddb_store::{FeedPosition, StoreError, View};
+
+/// The bytes of rows that a step of a build adds.
+const STEP_BYTES: usize = 2 << 20;
+
+/// The file is deleted at the next start, so it needs no syncs.
+const SETTINGS: &str = "PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 4194304; PRAGMA temp_store = MEMORY";
+
+/// Why an index cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum IndexError {
+    #[error("the history lacks changes that it needs")]
+    Outdated,
+    #[error(transparent)]
+    File(#[from] rusqlite::Error),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+pub(super) struct Index {
+    pub(super) table: Arc<Table>,
+    pub(super) layout: Layout,
+    path: PathBuf,
+    /// The layout of the shards, if the table is hashed. A move adds and removes its rows without a trace in the history.
+    placement: Option<u64>,
+    /// `None` while it is locked.
+    writer: Mutex<Option<Writer>>,
+    unlocked: Condvar,
+    pub(super) bytes: AtomicU64,
+    pub(super) is_built: AtomicBool,
+    is_discarded: AtomicBool,
+}
+
+#[derive(Default)]
+struct Writer {
+    connection: Option<Connection>,
+    /// The changes that the index has; `None` before the first step.
+    position: Option<FeedPosition>,
+    /// During the build, the last row that it has.
+    last_key: Option<RowKey>,
+    /// Whether the file states a revision.
+    is_consistent: bool,
+}
+
+/// The right to write to an index.
+pub(super) struct IndexLock {
+    pub(super) index: Arc<Index>,
+    writer: Writer,
+}
+
+impl Drop for IndexLock {
+    fn drop(&mut self) {
+        *self.index.writer.lock().unwrap_or_else(PoisonError::into_inner) = Some(std::mem::take(&mut self.writer));
+        self.index.unlocked.notify_one();
+    }
+}
+
+impl Drop for Index {
+    fn drop(&mut self) {
+        self.discard();
+    }
+}
+
+fn placement(view: &View, table: &Table) -> Option<u64> {
+    view.shard().filter(|_| view.distribution(&table.name).is_hashed()).map(|local| local.map.layout)
+}
+
+/// Whether a table, perhaps of a draft or of the past, has the same schema in `other`, so that the history connects its rows.
+pub(super) fn is_same_in(other: &View, view: &View, table: &Table) -> bool {
+    has_schema(other, table) && placement(other, table) == placement(view, table)
+}
+
+fn has_schema(view: &View, table: &Table) -> bool {
+    view.schema_for_write(&table.name).is_some_and(|own| {
+        std::ptr::eq(&**own, table)
+            || (own.id, own.revision, &own.columns, own.full_text())
+                == (table.id, table.revision, &table.columns, table.full_text())
+    })
+}
+
+impl Index {
+    /// Creates an empty file.
+    pub(super) fn create(path: &Path, view: &View, table: &Arc<Table>, layout: Layout) -> rusqlite::Result<Arc<Index>> {
+        let (unlocked, bytes, is_built, is_discarded) = Default::default();
+        let (writer, placement) = (Mutex::new(Some(Writer::default())), placement(view, table));
+        let index = Index {
+            table: table.clone(),
+            layout,
+            path: path.into(),
+            placement,
+            writer,
+            unlocked,
+            bytes,
+            is_built,
+            is_discarded,
+        };
+        index.open("rwc")?.execute_batch(&index.layout.schema)?;
+        Ok(Arc::new(index))
+    }
+
+    /// With this VFS, connections share memory instead of a mapped file, whose truncation would end the process.
+    pub(super) fn uri(&self, mode: &str) -> String {
+        let path: String = self.path.as_os_str().as_encoded_bytes().iter().map(|byte| format!("%{byte:02x}")).collect();
+        format!("file:{path}?vfs=unix-excl&mode={mode}")
+    }
+
+    fn open(&self, mode: &str) -> rusqlite::Result<Connection> {
+        install();
+        let connection = Connection::open_with_flags(self.uri(mode), OpenFlags::default())?;
+        connection.execute_batch(SETTINGS).map(|()| connection)
+    }
+
+    fn files(&self) -> [PathBuf; 2] {
+        [self.path.clone(), self.path.with_extension("db-wal")]
+    }
+
+    /// Whether it can follow this view of its store.
+    pub(super) fn suits(&self, view: &View) -> bool {
+        !self.is_discarded() && has_schema(view, &self.table) && self.placement == placement(view, &self.table)
+    }
+
+    /// Deletes the files. Searches that are reading them can finish.
+    pub(super) fn discard(&self) {
+        self.is_discarded.store(true, Relaxed);
+        // They may be gone already.
+        self.files().into_iter().for_each(|file| drop(std::fs::remove_file(file)));
+    }
+
+    pub(super) fn is_discarded(&self) -> bool {
+        self.is_discarded.load(Relaxed)
+    }
+
+    pub(super) fn lock(self: &Arc<Index>, timeout: Duration) -> Option<IndexLock> {
+        let writer = self.writer.lock().unwrap_or_else(PoisonError::into_inner);
+        let (mut writer, _) = self
+            .unlocked
+            .wait_timeout_while(writer, timeout, |writer| writer.is_none())
+            .unwrap_or_else(PoisonError::into_inner);
+        writer.take().map(|writer| IndexLock { index: self.clone(), writer })
+    }
+}
+
+impl IndexLock {
+    /// Whether steps can bring it to this revision.
+    pub(super) fn can_reach(&self, revision: u64) -> bool {
+        self.writer.position <= Some(FeedPosition::after(revision))
+    }
+
+    /// Frees the memory and the file descriptors of its writer.
+    pub(super) fn close(&mut self) {
+        self.writer.connection = None;
+    }
+
+    /// Takes one step towards a view that it `can_reach`; returns whether it has arrived. After an error it is unusable.
+    pub(super) fn step(&mut self, view: &View) -> Result<bool, IndexError> {
+        let (IndexLock { index, writer }, target) = (self, FeedPosition::after(view.revision()));
+        let page = view
+            .feed_page(&index.table, writer.position.unwrap_or(target))?
+            .filter(|_| !index.is_discarded())
+            .ok_or(IndexError::Outdated)?;
+        let (is_current, mut is_built) = (*writer.position.insert(page.end) == target, index.is_built.load(Relaxed));
+        let mut changes = page.into_rows(&index.table).peekable();
+        if writer.is_consistent && changes.peek().is_none() {
+            return Ok(is_current);
+        }
+        let sqlite = writer.connection.take().map_or_else(|| index.open("rw"), Ok)?;
+        sqlite.prepare_cached("BEGIN IMMEDIATE")?.raw_execute()?;
+        let mut write = index.layout.writer(&sqlite, "main")?;
+        for change in changes {
+            let (key, images) = change?;
+            if is_built || Some(&key) <= writer.last_key.as_ref() {
+                write(&key, &images)?;
+            }
+        }
+        if is_current && !is_built {
+            let (mut rows, mut bytes) = (view.scan(&index.table, writer.last_key.as_ref()).peekable(), 0);
+            while bytes < STEP_BYTES.min(Thresholds::current().record_bytes)
+                && let Some((key, row)) = rows.next().transpose()?
+            {
+                bytes += size_of_val(&row) + row.values.iter().map(Value::size).sum::<usize>();
+                write(writer.last_key.insert(key), &[None, Some(row.values)])?;
+            }
+            is_built = rows.peek().is_none();
+        }
+        drop(write);
+        writer.is_consistent = is_current && is_built;
+        sqlite
+            .prepare_cached("UPDATE _ddb_state SET revision = ?")?
+            .execute([writer.is_consistent.then_some(view.revision().cast_signed())])?;
+        sqlite.prepare_cached("COMMIT")?.raw_execute()?;
+        writer.connection = Some(sqlite);
+        index.is_built.store(is_built, Relaxed);
+        index.bytes.store(index.files().iter().flat_map(std::fs::metadata).map(|file| file.len()).sum(), Relaxed);
+        Ok(writer.is_consistent)
+    }
+}

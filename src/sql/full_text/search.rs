@@ -1,0 +1,217 @@
+//! Makes the attached indexes equal to the view of a statement while that runs.
+//!
+//! Mostly an index is current, and a read transaction keeps it so. Otherwise the statement takes its lock and brings it forward.
+//! If the view is a draft or older than the index, it writes the difference, keeps the lock, and rolls back at its end.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
+use rusqlite::ErrorCode;
+
+use super::attachment::{Attachment, schema_of};
+use super::index::{Index, IndexLock};
+use super::registry::{SearchIndexes, building};
+use crate::SqlError;
+use crate::errors::{bad, said};
+use crate::limits::unsupervised;
+use crate::query::Session;
+use ddb_model::RowKey;
+use ddb_store::View;
+
+/// How long a search keeps its thread for an index. It then fails, and its node tries again until the timeout.
+const PATIENCE: Duration = Duration::from_millis(100);
+
+/// With more changed rows since its view, a search builds an index of its own.
+const MAX_DIFFERENCE: usize = 100_000;
+
+/// The memory for the key of a differing row.
+const KEY_BYTES: usize = 64;
+
+/// A transaction on the indexes of a statement, which ends when this is dropped.
+pub(crate) struct Search<'s> {
+    session: &'s Session,
+    attachments: Vec<Attachment>,
+    locks: Vec<IndexLock>,
+}
+
+/// A locked index, the view whose rows it has, and the keys of those that may differ for the statement.
+type Difference = (IndexLock, View, BTreeSet<RowKey>);
+
+impl Drop for Search<'_> {
+    fn drop(&mut self) {
+        self.attachments.iter().flat_map(|attachment| &attachment.content).for_each(|content| content.close());
+        self.roll_back();
+        self.session.connection.attachments.is_locked.set(false);
+    }
+}
+
+impl Session {
+    /// Prepares those of these tables whose index is attached; `None` if there is none.
+    pub(crate) fn begin_search(&self, tables: &[u32]) -> Result<Option<Search<'_>>, SqlError> {
+        let attached = tables.iter().filter_map(|table| self.connection.attachments.get(*table));
+        let attachments: Vec<Attachment> =
+            attached.map(|known| self.attach(&known.index.table)).collect::<Result<_, _>>()?;
+        if attachments.is_empty() {
+            return Ok(None);
+        }
+        let request = self.connection.shared.request().map_err(|error| self.map_error(&error))?;
+        for table in attachments.iter().map(|attachment| &attachment.index.table) {
+            request.view.table(&table.name)?;
+            request.note_table(table);
+            self.notes.reads.iter().for_each(|reads| reads.add_whole(table));
+        }
+        let mut search = Search { session: self, attachments, locks: Vec::new() };
+        if !search.begin_if_current(&request.view)? {
+            search.roll_back();
+            search.begin_with_locks(&request.view)?;
+        }
+        Ok(Some(search))
+    }
+}
+
+impl Search<'_> {
+    fn execute(&self, text: &str) -> rusqlite::Result<()> {
+        self.session.unrestricted(|| self.session.connection.sqlite.prepare_cached(text)?.raw_execute().map(drop))
+    }
+
+    fn roll_back(&self) {
+        let connection = &self.session.connection;
+        if !connection.sqlite.is_autocommit() && unsupervised(|| self.execute("ROLLBACK")).is_err() {
+            connection.shared.is_single_use.store(true, Relaxed);
+        }
+    }
+
+    /// The revision of an index, which it keeps for the rest of the transaction.
+    fn pin(&self, index: &Index) -> Result<Option<u64>, SqlError> {
+        let sqlite = &self.session.connection.sqlite;
+        let read = || {
+            sqlite.is_autocommit().then(|| self.execute("BEGIN")).transpose()?;
+            sqlite
+                .prepare_cached(&format!("SELECT revision FROM {}._ddb_state", schema_of(&index.table)))?
+                .query_row([], |row| row.get::<_, Option<i64>>(0))
+        };
+        Ok(read().map_err(|error| self.session.index_error(index, error))?.map(i64::cast_unsigned))
+    }
+
+    fn begin_if_current(&self, view: &View) -> Result<bool, SqlError> {
+        for Attachment { index, .. } in &self.attachments {
+            let is_current = |revision: u64| {
+                let is_unchanged = |later: &View| {
+                    index.suits(later) && later.is_unchanged_since(&index.table, revision.min(view.revision()))
+                };
+                revision <= view.revision() && is_unchanged(view)
+                    || view.latest().is_some_and(|latest| is_unchanged(&latest))
+            };
+            if view.drafted_keys(&index.table).next().is_some() || !self.pin(index)?.is_some_and(is_current) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn begin_with_locks(&mut self, view: &View) -> Result<(), SqlError> {
+        let session = self.session;
+        let differences: Vec<Difference> = self
+            .attachments
+            .iter_mut()
+            .map(|attachment| catch_up(session, attachment, view))
+            .collect::<Result<_, _>>()?;
+        for (lock, indexed, mut keys) in differences {
+            let (index, mut memory) = (lock.index.clone(), session.notes.budget.empty());
+            self.pin(&index)?;
+            view.drafted_keys(&index.table)
+                .try_for_each(|key| memory.grow(KEY_BYTES + key.0.len()).map(|()| _ = keys.insert(key)))?;
+            if keys.is_empty() {
+                continue;
+            }
+            self.locks.push(lock);
+            session.connection.attachments.is_locked.set(true);
+            session.unrestricted(|| {
+                let failed = |error| session.index_error(&index, error);
+                let mut write =
+                    index.layout.writer(&session.connection.sqlite, &schema_of(&index.table)).map_err(failed)?;
+                keys.iter().try_for_each(|key| {
+                    let values = |view: &View| view.row(&index.table, key).map(|row| row.map(|row| row.values));
+                    session.check_cancelled()?;
+                    write(key, &[values(&indexed)?, values(view)?]).map_err(failed)
+                })
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Converts an error of the statement.
+    pub(crate) fn map_error(&self, error: rusqlite::Error) -> SqlError {
+        let message = said(&error).0;
+        let external = self.attachments.iter().find(|attachment| {
+            attachment.index.table.external_content().is_some()
+                && attachment.content.iter().any(|content| content.is_open())
+        });
+        match error.sqlite_error_code() {
+            _ if self.session.notes.has_error() => self.session.map_error(&error),
+            Some(ErrorCode::DatabaseCorrupt)
+                if let Some(Attachment { index, .. }) = external
+                    && error.sqlite_extended_error_code() == Some(rusqlite::ffi::SQLITE_CORRUPT_VTAB) =>
+            {
+                let name = &index.layout.name;
+                bad(&format!("fts5: a document of {name} is missing from its content table, or differs"))
+                    .hint(format!("check its triggers, and run INSERT INTO {name}({name}) VALUES('rebuild')"))
+                    .into()
+            }
+            Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase | ErrorCode::SystemIoFailure) => {
+                self.attachments.iter().for_each(|attachment| attachment.index.discard());
+                self.session.index_error(&self.attachments[0].index, error)
+            }
+            _ if ["fts5: syntax error", "no such column", "unterminated string", "unknown special query"]
+                .iter()
+                .any(|start| message.starts_with(start)) =>
+            {
+                bad(&message)
+                    .hint("in a full-text query, put words with punctuation in double quotes: MATCH '\"e-mail\"'")
+                    .into()
+            }
+            _ => self.session.map_error(&error),
+        }
+    }
+}
+
+/// Locks an index, and brings it to the committed rows of a view or, if it is past those, to the latest ones.
+fn catch_up(session: &Session, attachment: &mut Attachment, view: &View) -> Result<Difference, SqlError> {
+    let (indexes, table, began) = (SearchIndexes::of(view), attachment.index.table.clone(), Instant::now());
+    loop {
+        let is_built = attachment.index.is_built.load(Relaxed);
+        let may_leave = indexes.is_maintained() && !attachment.is_private;
+        if may_leave && began.elapsed() >= PATIENCE {
+            return Err(building(&table).into());
+        }
+        session.check_cancelled()?;
+        let mut lock = match attachment.index.lock(if is_built { PATIENCE } else { PATIENCE / 10 }) {
+            Some(lock) => lock,
+            None if may_leave => return Err(building(&table).into()),
+            None => continue,
+        };
+        let target = match attachment.is_private {
+            true => Some(view.committed_rows()),
+            false if is_built && !view.is_speculative() && lock.can_reach(view.revision()) => Some(view.clone()),
+            false => view.latest().filter(|latest| lock.index.suits(latest)),
+        };
+        match target.as_ref().map(|target| indexes.step(&mut lock, target)).transpose() {
+            Ok(Some(false)) => {}
+            Ok(None) => *attachment = session.attach(&table)?,
+            Err(SqlError::Refused(failure))
+                if failure.code == ddb_model::Code::IndexBuilding && is_built && !attachment.is_private =>
+            {
+                *attachment = session.attach(&table)?
+            }
+            Err(error) => return Err(error),
+            Ok(Some(true))
+                if let Some(target) = target
+                    && let Some(keys) = target.keys_changed_since(&table, view.revision(), MAX_DIFFERENCE)? =>
+            {
+                return Ok((lock, target, keys));
+            }
+            Ok(Some(true)) => *attachment = session.attach_private(&table)?,
+        }
+    }
+}

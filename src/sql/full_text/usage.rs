@@ -1,0 +1,129 @@
+//! Decides from the text of a statement which of its FTS5 tables need their index.
+//!
+//! In a connection, `main.t` is the table of documents. Once the index is attached, a bare `t` is SQLite's FTS5 table.
+
+use std::sync::Arc;
+
+use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_EQ, TK_ID, TK_LIKE_KW, TK_LP};
+
+use super::declaration::Arguments;
+use crate::ddl::alike;
+use crate::errors::bad;
+use crate::query::Session;
+use crate::text::Tokens;
+use crate::{SqlError, TableReferences};
+use ddb_model::{Code, Failure, Table};
+
+/// The tables in which FTS5 keeps its data.
+pub(crate) const SHADOW_SUFFIXES: [&str; 5] = ["data", "idx", "docsize", "config", "content"];
+
+/// How a statement uses FTS5 tables.
+#[derive(Default)]
+pub(crate) struct Usage {
+    /// The ids of those that it reads through their index if that is attached, in ascending order.
+    pub(crate) tables: Vec<u32>,
+    /// The tables and views that are not in SQLite's schema `main`.
+    redirected: Vec<String>,
+}
+
+impl Usage {
+    /// Whether a view reads an FTS5 table. It then has to be temporary, as no other sees an attached file.
+    pub(crate) fn is_temporary(&self, view: &Table) -> bool {
+        self.redirected.contains(&view.name)
+    }
+
+    /// The text with spaces in place of `main.` where that would miss the table.
+    pub(crate) fn redirect(&self, text: &str, session: &Session) -> Result<Option<String>, Failure> {
+        if self.redirected.is_empty() {
+            return Ok(None);
+        }
+        let tokens = Tokens::new(text, &session.notes.budget)?;
+        let is_schema =
+            |at: usize| is_main(&tokens, at) && self.redirected.iter().any(|name| alike(name, &tokens.name(at + 2)));
+        Ok(Some(tokens.rewrite(tokens.len(), |at| {
+            (is_schema(at) || is_schema(at.wrapping_sub(1))).then(|| " ".repeat(tokens.text(at).len()))
+        })))
+    }
+}
+
+fn is_main(tokens: &Tokens<'_>, at: usize) -> bool {
+    tokens.is_any(at, &["main"]) && tokens.kind(at + 1) == TK_DOT
+}
+
+/// Whether a statement may use more of an FTS5 table than its rows.
+fn searches(tokens: &Tokens<'_>, table: &Table, arguments: &Arguments) -> bool {
+    tokens.indexes().any(|at| match tokens.kind(at) {
+        _ if tokens.is_any(at, &["match"]) => tokens.kind(at) != TK_ID,
+        TK_LIKE_KW => arguments.tokenizes_by("trigram"),
+        _ if tokens.kind(at + 1) == TK_DOT => false,
+        _ if tokens.is_any(at, &["rank"]) => {
+            tokens.kind(at + 1) != TK_LP && (tokens.previous(at) != TK_DOT || tokens.is_any(at - 2, &[&table.name]))
+        }
+        // Its name is also that of a function, and of a hidden column.
+        _ => {
+            tokens.is_any(at, &[&table.name])
+                && [tokens.previous(tokens.qualified_start(at)), tokens.kind(at + 1)]
+                    .iter()
+                    .any(|kind| matches!(kind, TK_LP | TK_EQ))
+        }
+    })
+}
+
+impl Session {
+    /// Attaches the indexes that a statement needs; `tokens` include its views. Only a query reads external content without
+    /// searching, so that no other write waits for an index.
+    pub(crate) fn attach_indexes(
+        &self,
+        tokens: &Tokens<'_>,
+        (tables, views): (&[Arc<Table>], &[Arc<Table>]),
+        is_query: bool,
+    ) -> Result<Usage, SqlError> {
+        let (mut usage, attachments) = (Usage::default(), &self.connection.attachments);
+        if tables.iter().all(|table| table.full_text().is_none()) && attachments.is_empty() {
+            return Ok(usage);
+        }
+        let read = TableReferences::of(tokens.source)?;
+        for table in tables.iter().filter(|table| read.tables.iter().any(|name| alike(name, &table.name))) {
+            let Some(declaration) = table.full_text() else { continue };
+            let is_needed = searches(tokens, table, &Arguments::of(declaration)?)
+                || is_query && declaration.content.is_some() && self.notes.remote.is_none();
+            if is_needed && self.notes.remote.is_some() {
+                let message =
+                    format!("all tables of a statement that searches \"{}\" must be in one shard", table.name);
+                return Err(Failure::new(Code::CrossShard, message)
+                    .hint("ddb table move TABLE… --shards N brings them together")
+                    .into());
+            } else if is_needed && self.notes.is_content {
+                return Err(bad("recursively defined fts5 content table").into());
+            } else if is_needed {
+                self.attach(table)?;
+                usage.redirected.push(table.name.clone());
+            }
+            let is_bare = |at: usize| {
+                alike(&tokens.name(at), &table.name)
+                    && tokens.kind(at + 1) != TK_DOT
+                    && !is_main(tokens, at.wrapping_sub(2))
+                    && !tokens.is_any(at.wrapping_sub(1), &["as"])
+            };
+            usage.tables.extend((is_needed || tokens.indexes().any(is_bare)).then_some(table.id));
+        }
+        if let Some(name) = read.tables.iter().find(|name| attachments.has_internal_table(name)) {
+            return Err(bad(&format!(
+                "{name} is the name of a shadow table of FTS5, and cannot be read beside a search"
+            ))
+            .into());
+        }
+        let view = self.view();
+        for own in views {
+            let used = crate::trigger::used_tables(&view, own.view().map_or("", |definition| &definition.select))?;
+            usage.redirected.extend(
+                tables
+                    .iter()
+                    .any(|table| table.full_text().is_some() && used.contains(&table.name))
+                    .then(|| own.name.clone()),
+            );
+        }
+        usage.tables.sort_unstable();
+        Ok(usage)
+    }
+}

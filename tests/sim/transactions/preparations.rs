@@ -1,0 +1,48 @@
+//! Large commits that the nodes prepare while other clients create tables.
+
+use ddb::model::Thresholds;
+use serde_json::json;
+use tokio::time::Instant;
+
+use super::triggers::PatientNetwork;
+use crate::judge::compare;
+use crate::scene::play_seed;
+use crate::workload::{Request, Transport as _};
+
+async fn write(node: u64, key: &str, request: Request) {
+    let response = PatientNetwork.retry(node, &request.header("idempotency-key", key.to_string())).await.unwrap();
+    assert!(response.is_ok(), "{key}: {response}");
+}
+
+#[test]
+#[ignore = "slow"]
+pub(crate) fn prepared_commit_equals_ordinary_apply_beside_new_tables() {
+    Thresholds { script_rows: 5, record_bytes: 100, ..Thresholds::NONE }.install();
+    play_seed(1, 3, |scene| {
+        scene.begin();
+        for round in 0..4 {
+            let difference = scene.ask("a migration", async move {
+                let query = format!(
+                    "CREATE TABLE large_{round} AS SELECT value FROM json_each('[1,2,3,4,5,6,7,8,9,10,11,12]')"
+                );
+                let create_tables = async {
+                    for name in (0..30).map(|number| format!("small_{round}_{number}")) {
+                        write(
+                            1,
+                            &name,
+                            Request::new("POST", "/v1/tables").json(json!({"name": name, "columns": ["a"]})),
+                        )
+                        .await;
+                    }
+                };
+                let (key, migration) = (
+                    format!("large-{round}"),
+                    Request::new("POST", "/v1/sql").json(json!({"query": query, "write": true})),
+                );
+                tokio::join!(biased; write(2, &key, migration), create_tables);
+                compare(Instant::now()).await
+            });
+            assert_eq!(difference, None);
+        }
+    });
+}
