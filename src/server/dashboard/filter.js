@@ -1,9 +1,9 @@
 /**
- * The filters of a table in the syntax of the command line, with completion.
+ * The filters of a table in the syntax of the command line, with completion, and the field for words to search.
  */
 
 import { identifier } from './copy.js';
-import { html, useEffect, useRef, useState } from './preact.js';
+import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { quoteName } from './values.js';
 
 /**
@@ -108,4 +108,20 @@ export function Filters({ columns, filters, set }) {
     </span>
     ${text && wrong === text && html`<small role="alert">Name a column: ${columns.find((column) => column.type === 'text' && !column.name.endsWith('id'))?.name ?? 'name'}.contains=${text}</small>`}
   </div>`;
+}
+
+/**
+ * The words to search. It waits for Enter, because the first search of a table builds an index.
+ * @param {{match: string, shard: string, shards?: number[], set: (change: {match?: string, shard?: string}) => void}} props
+ */
+export function Words({ match, shard, shards = [], set }) {
+  const [text, type] = useState(match);
+  useLayoutEffect(() => type(match), [match]);
+  return html`<form class="words" role="search" aria-label="Words" onSubmit=${(/** @type {Event} */ e) => { e.preventDefault(); set({ match: text.trim() }); }}>
+    <input type="search" aria-label="Search words" placeholder="Search words" title='All words must occur; "quick fox" is a phrase, and qui* a beginning'
+      autocomplete="off" autocapitalize="off" spellcheck=${false} value=${text}
+      onInput=${(/** @type {any} */ e) => { type(e.target.value); if (!e.target.value) set({ match: '' }); }} />
+    ${shard && html`<label title="A hashed table is searched one shard at a time">in shard <select value=${shard} onChange=${(/** @type {any} */ e) => set({ shard: e.target.value })}>
+      ${shards.map((id) => html`<option key=${id} value=${id}>${id}</option>`)}</select></label>`}
+  </form>`;
 }

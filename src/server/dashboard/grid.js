@@ -9,19 +9,40 @@ import { tablePath } from './copy.js';
 import { attempt, changes, complain, count, counted, Failed, useLoad } from './parts.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { Conflict, isConflict } from './row.js';
-import { idName, inField, isNumber, isReadOnly, keyNames, keyText, orderedColumns, pageOf, parentLinks, plain, quoteName, splitNames, typed, typeText, Value, withEnds } from './values.js';
+import { idName, inField, isNumber, isReadOnly, isSearched, keyNames, keyText, orderedColumns, pageOf, parentLinks, plain, quoteName, splitNames, typed, typeText, Value, withEnds } from './values.js';
 
 /**
  * @typedef {import('./values.js').Row} Row
  * @typedef {import('./values.js').Column} Column
  * @typedef {import('./values.js').Table} Table
  * @typedef {import('./values.js').Cell} Cell
- * @typedef {{filters: string[], order: string, columns: string}} Search
- * @typedef {{rows: Row[], cursor: string | null, stale: boolean, of: string, after: number}} Page `after` counts the changes of this page that it reflects.
+ * @typedef {{filters: string[], match: string, shard: string, order: string, columns: string, limit: number}} Search
+ * @typedef {{rows: Row[], cursor: string | null, hasMore: boolean, stale: boolean, of: string, after: number}} Page `after` counts the changes of this page that it reflects.
  */
 
 /** The number of rows per page. */
-const PAGE = 100;
+export const PAGE = 100;
+
+/** Whether the best matches come first. They have no cursor, so their one page grows. @param {{match: string, order: string}} search */
+export const isRanked = ({ match, order }) => Boolean(match) && !order;
+
+/** The parameters that select the rows of a search. @param {Search} search @returns {[string, string][]} */
+export function selectionOf({ filters, match, shard }) {
+  return [...filters.map((filter) => /** @type {[string, string]} */ (['filter', filter])), ['match', match], ['shard', match && shard]];
+}
+
+/** What stands in the place of no rows. @param {Search} search */
+function emptyText({ filters, match, shard }) {
+  if (match) return `No row ${shard && `in shard ${shard} `}has these words${filters.length ? ' and passes the filters' : ''}.`;
+  return filters.length ? 'No row passes.' : 'There are no rows yet.';
+}
+
+/** A search for words that has no answer yet. @param {{failure: unknown}} props */
+function Searching({ failure }) {
+  const isBuilding = failure instanceof Failure && failure.code === 'index_building';
+  if (failure && !isBuilding) return html`<${Failed} of=${failure} />`;
+  return html`<p class="empty" role="status">${isBuilding ? 'The search index is being built. The rows appear when it is ready.' : 'Searching …'}</p>`;
+}
 
 /** What a click on a column makes of an order: up, down, none. @param {string} order @param {string} name */
 export function nextOrder(order, name) {
@@ -105,19 +126,21 @@ function withKeys(table, columns) {
 }
 
 /**
- * @param {{table: Table, search: Search, sort: (order: string) => void}} props
+ * @param {{table: Table, search: Search, set: (change: Partial<Search>) => void}} props
  */
-export function Grid({ table, search, sort }) {
-  const { filters, order, columns } = search;
+export function Grid({ table, search, set }) {
+  const { match, order, columns, limit } = search;
+  const ranked = isRanked(search);
   const [trail, walk] = useState(/** @type {string[]} */ ([]));
-  const cursor = trail[trail.length - 1];
-  const of = JSON.stringify([filters, order, columns, cursor]);
+  const cursor = ranked ? undefined : trail[trail.length - 1];
+  const of = JSON.stringify([search, cursor]);
   const fresh = useLoad(async (signal) => {
     /** @type {Array<[string, string | undefined]>} */
-    const query = [...filters.map((filter) => /** @type {[string, string]} */ (['filter', filter])), ['order', order], ['columns', withKeys(table, columns)], ['limit', String(PAGE)], ['cursor', cursor]];
+    const query = [...selectionOf(search), ['order', order], ['columns', withKeys(table, columns)], ['limit', String(ranked ? limit + 1 : limit)], ['cursor', cursor]];
     const after = changes.value;
     const answer = await read(`${tablePath(table.name)}/rows`, { query, signal });
-    return /** @type {Page} */ ({ ...pageOf(answer.text), stale: answer.stale, of, after });
+    const found = pageOf(answer.text);
+    return /** @type {Page} */ ({ ...found, rows: found.rows.slice(0, limit), hasMore: found.rows.length > limit, stale: answer.stale, of, after });
   }, [table.name, table.revision, of], 5_000);
   const [page, show] = useState(/** @type {Page | null} */ (null));
   const [edit, begin] = useState(/** @type {{row: Row, column: Column} | null} */ (null));
@@ -137,7 +160,7 @@ export function Grid({ table, search, sort }) {
     const first = body.current?.rows[0]?.cells[0];
     if (first && !body.current?.querySelector('[tabindex="0"]')) first.tabIndex = 0;
   });
-  if (!page) return html`<${Failed} of=${fresh.failure} />`;
+  if (!page) return match ? html`<${Searching} failure=${fresh.failure} />` : html`<${Failed} of=${fresh.failure} />`;
   const wanted = [...keyNames(table), ...splitNames(columns)];
   const all = orderedColumns(table).filter((column) => !columns || wanted.includes(column.name));
   const known = new Map(page.rows.map((row) => [row.id, row.revision]));
@@ -152,7 +175,7 @@ export function Grid({ table, search, sort }) {
     const down = order === `-${word}`;
     const sorted = down || order === word;
     return html`<th key=${name} scope="col" class=${isNumber(type) ? 'number' : ''} aria-sort=${sorted ? (down ? 'descending' : 'ascending') : undefined}>
-      <button type="button" class="plain" title=${`${typeText(column)}; sort by ${name}`} onClick=${() => { walk([]); sort(nextOrder(order, word)); }}>${name}<span class="arrow" aria-hidden="true">${sorted ? (down ? '↓' : '↑') : ''}</span></button>
+      <button type="button" class="plain" title=${`${typeText(column)}; sort by ${name}`} onClick=${() => { walk([]); set({ order: nextOrder(order, word) }); }}>${name}<span class="arrow" aria-hidden="true">${sorted ? (down ? '↓' : '↑') : ''}</span></button>
       <small class="type">${column.declared_type ?? type}</small></th>`;
   };
   return html`<div class="grid" aria-busy=${fresh.busy && page.of !== of}>
@@ -161,41 +184,42 @@ export function Grid({ table, search, sort }) {
     <div class="scroll">
       <table class="data rows" role="grid" aria-label=${`Rows of ${table.name}`} aria-rowcount=${-1} onKeyDown=${moves} onfocusin=${remember}>
         <thead><tr>${all.map(head)}<th><span class="hidden">delete</span></th></tr></thead>
-        <tbody ref=${body}>${page.rows.map((row) => html`<${Line} key=${row.id} table=${table} columns=${all} row=${row}
+        <tbody ref=${body}>${page.rows.map((row) => html`<${Line} key=${row.id} table=${table} columns=${all} row=${row} match=${match}
           edited=${edit?.row.id === row.id ? edit.column.name : null} begin=${begin} replace=${replace} />`)}</tbody>
       </table>
-      ${page.rows.length === 0 && html`<p class="empty">${filters.length ? 'No row passes.' : 'There are no rows yet.'}</p>`}
+      ${page.rows.length === 0 && html`<p class="empty">${emptyText(search)}</p>`}
     </div>
     <footer class="pages">
-      <${Total} table=${table} filters=${filters} first=${trail.length * PAGE + 1} shown=${page.rows.length} />
+      <${Total} table=${table} search=${search} first=${ranked ? 1 : trail.length * PAGE + 1} shown=${page.rows.length} />
       ${fresher + gone > 0 && html`<button type="button" class="news" onClick=${() => { begin(null); show(fresh.value ?? page); }}>${count(Math.max(fresher, gone))} ${fresher ? 'new or changed' : 'gone'}: show</button>`}
-      <span class="right">
+      <span class="right">${ranked ? html`<button type="button" disabled=${!page.hasMore} onClick=${() => set({ limit: limit + PAGE })}>Show more</button>` : html`
         <button type="button" disabled=${!trail.length} onClick=${() => walk(trail.slice(0, -1))}>Previous</button>
-        <button type="button" disabled=${!page.cursor || page.of !== of} onClick=${() => walk([...trail, page.cursor ?? ''])}>Next</button>
+        <button type="button" disabled=${!page.cursor || page.of !== of} onClick=${() => walk([...trail, page.cursor ?? ''])}>Next</button>`}
       </span>
     </footer>
   </div>`;
 }
 
-/** Which rows are shown, of how many. @param {{table: Table, filters: string[], first: number, shown: number}} props */
-function Total({ table, filters, first, shown }) {
+/** Which rows are shown, of how many. @param {{table: Table, search: Search, first: number, shown: number}} props */
+function Total({ table, search, first, shown }) {
+  const isAll = !search.filters.length && !search.match;
   const total = useLoad(async (signal) => {
-    if (!filters.length) return null;
+    if (isAll) return null;
     /** @type {[string, string][]} */
-    const query = [...filters.map((filter) => /** @type {[string, string]} */ (['filter', filter])), ['count', '1'], ['timeout', '3s']];
+    const query = [...selectionOf(search), ['count', '1'], ['timeout', '3s']];
     return pageOf((await read(`${tablePath(table.name)}/rows`, { query, signal })).text).count;
-  }, [table.name, JSON.stringify(filters)]);
-  const rows = filters.length ? total.value : table.rows;
+  }, [table.name, JSON.stringify(selectionOf(search)), shown]);
+  const rows = isAll ? table.rows : total.value;
   if (!shown) return null;
-  return html`<span>${count(first)}–${count(first + shown - 1)}${rows !== null && rows !== undefined && ` of ${counted(rows, 'row')}`}</span>`;
+  return html`<span>${count(first)}–${count(first + shown - 1)}${rows !== null && rows !== undefined && ` of ${counted(rows, 'row')}`}${search.shard && ` in shard ${search.shard}`}${isRanked(search) && ', the best first'}</span>`;
 }
 
 /**
  * One row, and the editor in one of its cells.
- * @param {{table: Table, columns: Column[], row: Row, edited: string | null,
+ * @param {{table: Table, columns: Column[], row: Row, match: string, edited: string | null,
  *   begin: (edit: {row: Row, column: Column} | null) => void, replace: (row: Row) => void}} props
  */
-function Line({ table, columns, row, edited, begin, replace }) {
+function Line({ table, columns, row, match, edited, begin, replace }) {
   const [busy, work] = useState(false);
   const [conflict, clash] = useState(/** @type {import('./row.js').Clash | null} */ (null));
   const key = useRef({ word: '', name: '' });
@@ -256,7 +280,7 @@ function Line({ table, columns, row, edited, begin, replace }) {
           save=${(/** @type {string | null} */ word) => attempt(async () => save(row, new Map([[column.name, typed(column, word, raw)]])))} /></td>`;
       }
       const parents = parentLinks(table, row, column.name);
-      const value = html`<${Value} raw=${raw} type=${column.type} />`;
+      const value = html`<${Value} raw=${raw} type=${column.type} match=${match && isSearched(table, column) ? match : ''} />`;
       if (keys.includes(column.name)) {
         return html`<td key=${column.name} tabindex="-1" class=${`${isId ? 'id' : 'key'} ${isNumber(column.type) ? 'number' : ''}`} onDblClick=${() => open(column)}>
           <a tabindex="-1" href=${link(['tables', table.name, plain(row.id)])}>${value}</a>

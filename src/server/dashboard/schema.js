@@ -211,6 +211,16 @@ export function Schema({ table }) {
   </section>`;
 }
 
+/** The schema of an FTS5 table, which cannot be changed. @param {{table: Table}} props */
+export function FullTextSchema({ table }) {
+  return html`<section class="schema">
+    <${Stale} />
+    <header class="head"><h2>Declaration</h2><span class="tools"><${Copy} ...${both(['table', 'show', table.name], 'GET', tablePath(table.name))} /></span></header>
+    <p>This is an FTS5 table for full-text search. It cannot be altered or indexed.</p>
+    <p class="note calm"><code>CREATE VIRTUAL TABLE ${identifier(table.name)} USING fts5(${table.fts5})</code></p>
+  </section>`;
+}
+
 /** The primary key, foreign keys and checks. @param {{table: Table}} props */
 function Constraints({ table }) {
   /** @param {string} name @param {unknown} definition */

@@ -6,15 +6,15 @@ import { cluster, read, write } from './api.js';
 import { describeWrite, variants } from './change.js';
 import { download } from './download.js';
 import { both, curl, ddb, quote, tablePath } from './copy.js';
-import { Filters } from './filter.js';
-import { Grid } from './grid.js';
+import { Filters, Words } from './filter.js';
+import { Grid, isRanked, PAGE, selectionOf } from './grid.js';
 import { undoOf } from './history.js';
 import { Import } from './import.js';
-import { attempt, changes, Confirm, Copy, counted, Failed, Menu, size, tell, useKeys, useLoad, Warnings } from './parts.js';
+import { attempt, changes, Confirm, Copy, CopyButton, counted, Failed, Menu, size, tell, useKeys, useLoad, Warnings } from './parts.js';
 import { html, useLayoutEffect, useState } from './preact.js';
 import { go, link, Title } from './route.js';
 import { NewRow, RowPage } from './row.js';
-import { DropTable, Schema } from './schema.js';
+import { DropTable, FullTextSchema, Schema } from './schema.js';
 import { keyNames, orderedColumns, quoteName, splitNames, tableOf, valueColumns } from './values.js';
 
 /**
@@ -23,14 +23,28 @@ import { keyNames, orderedColumns, quoteName, splitNames, tableOf, valueColumns 
  */
 
 /** The query of a search, as the API and the address have it. @param {Search} search @returns {[string, string][]} */
-function queryOf({ filters, order, columns }) {
-  return [...filters.map((filter) => /** @type {[string, string]} */ (['filter', filter])), ['order', order], ['columns', columns]];
+function queryOf(search) {
+  return [...selectionOf(search), ['order', search.order], ['columns', search.columns]];
+}
+
+/** The search in an address. Words are matched in one shard of a hashed table. @param {Table} table @param {URLSearchParams} query @returns {Search} */
+function searchOf({ shards = [] }, query) {
+  const [match, order, columns] = ['match', 'order', 'columns'].map((name) => query.get(name) ?? '');
+  const shard = match && shards.length > 1 ? String(shards.find((id) => String(id) === query.get('shard')) ?? shards[0]) : '';
+  const limit = isRanked({ match, order }) ? Math.max(PAGE, parseInt(query.get('limit') ?? '') || 0) : PAGE;
+  return { filters: query.getAll('filter'), match, shard, order, columns, limit };
+}
+
+/** Parameters as the arguments of `ddb search`. @param {[string, string][]} query */
+function argumentsOf(query) {
+  return query.filter(([, value]) => value).flatMap(([name, value]) => (name === 'filter' ? [value] : [`--${name}`, value]));
 }
 
 /** The commands that show what the page shows. @param {string} table @param {Search} search */
 function searchCommands(table, search) {
-  const options = [...(search.order ? ['--order', search.order] : []), ...(search.columns ? ['--columns', search.columns] : []), '--limit', '100'];
-  return both(['search', table, ...search.filters, ...options], 'GET', `${tablePath(table)}/rows`, { query: [...queryOf(search), ['limit', '100']] });
+  /** @type {[string, string][]} */
+  const query = [...queryOf(search), ['limit', String(search.limit)]];
+  return both(['search', table, ...argumentsOf(query)], 'GET', `${tablePath(table)}/rows`, { query });
 }
 
 /** The way back. @param {{table?: string}} props */
@@ -50,11 +64,11 @@ export function TablePage({ path, query }) {
 /** @param {{table: Table, query: URLSearchParams}} props */
 function Rows({ table, query }) {
   const [open, show] = useState('');
-  const search = { filters: query.getAll('filter'), order: query.get('order') ?? '', columns: query.get('columns') ?? '' };
+  const search = searchOf(table, query);
   const schema = query.has('schema');
   const path = ['tables', table.name];
   /** @param {Partial<Search>} change */
-  const set = (change) => go(path, queryOf({ ...search, ...change }));
+  const set = (change) => go(path, [...queryOf({ ...search, ...change }), ['limit', String(change.limit ?? '')]], 'limit' in change);
   const shut = () => show('');
   useKeys((event) => {
     if (event.key === 'n') show('new');
@@ -63,7 +77,7 @@ function Rows({ table, query }) {
     event.preventDefault();
   });
   useDrop(false, () => show('import'));
-  const about = [counted(table.rows, 'row'), table.bytes !== undefined && size(table.bytes), table.shards && `shard ${table.shards}`, table.exact ? 'exact table' : table.sqlite_types && 'SQLite types'].filter(Boolean).join(' · ');
+  const about = [counted(table.rows, 'row'), table.bytes !== undefined && size(table.bytes), table.shards && `shard ${table.shards}`, table.fts5 ? 'FTS5 table' : table.exact ? 'exact table' : table.sqlite_types && 'SQLite types'].filter(Boolean).join(' · ');
   return html`
     <${Crumbs} />
     <header class="head">
@@ -71,25 +85,27 @@ function Rows({ table, query }) {
       <span class="tools">
         <a class="button" href=${schema ? link(path) : link(path, [['schema', '1']])}>${schema ? 'Rows' : 'Schema'}</a>
         <button type="button" onClick=${() => show('import')}>Import</button>
-        <${Export} table=${table.name} hasVariants=${variants(table).length > 0} filters=${search.filters} />
+        <${Export} table=${table.name} hasVariants=${variants(table).length > 0} search=${search} />
         <${Menu} label="More">
-          <button type="button" class="plain" onClick=${() => show('delete')}>Delete ${search.filters.length ? 'the rows that pass' : 'all rows'} …</button>
+          <button type="button" class="plain" disabled=${Boolean(search.match)} onClick=${() => show('delete')}>Delete ${search.filters.length ? 'the rows that pass' : 'all rows'} …</button>
+          ${search.match && html`<small>Rows cannot be deleted by words. Clear the search first.</small>`}
           <button type="button" class="plain bad" onClick=${() => show('drop')}>Drop this table …</button>
         </${Menu}>
         <button type="button" class="primary" onClick=${() => show('new')}>New row</button>
       </span>
     </header>
-    ${schema ? html`<${Schema} table=${table} />` : html`
+    ${schema ? html`<${table.fts5 ? FullTextSchema : Schema} table=${table} />` : html`
       <div class="bar">
+        <${Words} match=${search.match} shard=${search.shard} shards=${table.shards} set=${set} />
         <${Filters} columns=${orderedColumns(table)} filters=${search.filters} set=${(/** @type {string[]} */ filters) => set({ filters })} />
         <${Columns} table=${table} chosen=${search.columns} set=${(/** @type {string} */ columns) => set({ columns })} />
         <${Copy} ...${searchCommands(table.name, search)} />
       </div>
-      <${Grid} key=${JSON.stringify([search.filters, search.columns])} table=${table} search=${search} sort=${(/** @type {string} */ order) => set({ order })} />`}
+      <${Grid} key=${JSON.stringify([selectionOf(search), search.columns])} table=${table} search=${search} set=${set} />`}
     ${open === 'new' && html`<${NewRow} table=${table} close=${shut} done=${() => { shut(); changes.set(changes.value + 1); }} />`}
     ${open === 'import' && html`<${Import} table=${table} close=${shut} />`}
     ${open === 'drop' && html`<${DropTable} table=${table} close=${shut} />`}
-    ${open === 'delete' && html`<${DeleteRows} table=${table} filters=${search.filters} close=${shut} />`}`;
+    ${open === 'delete' && !search.match && html`<${DeleteRows} table=${table} filters=${search.filters} close=${shut} />`}`;
 }
 
 /** A file that was dropped on the page, until the import takes it. @type {{file: File | null}} */
@@ -117,8 +133,15 @@ export function useDrop(inside, take) {
   });
 }
 
-/** @param {{table: string, hasVariants: boolean, filters: string[]}} props */
-function Export({ table, hasVariants, filters }) {
+/** @param {{table: string, hasVariants: boolean, search: Search}} props */
+function Export({ table, hasVariants, search }) {
+  const { filters, match } = search;
+  if (match) {
+    return html`<${Menu} label="Export">
+      <small>Downloads cannot search for words. This command saves all matches as CSV.</small>
+      <${CopyButton} label="Copy as ddb" text=${`${ddb('search', table, ...argumentsOf(selectionOf(search)), '-o', 'csv')} > ${quote(`${table}.csv`)}`} />
+    </${Menu}>`;
+  }
   const path = `${tablePath(table)}/export`;
   const query = (format = '') => /** @type {[string, string][]} */ ([['format', format], ...(cluster.value?.quorum === false ? [['level', 'stale']] : []), ...filters.map((filter) => ['filter', filter])]);
   const item = (label = '', format = '', ending = format) => html`<button type="button" class="plain" onClick=${() => attempt(() => download(path, query(format), `${table}.${ending}`))}>${label}</button>`;

@@ -90,6 +90,7 @@
  * @property {{name: string, sql: string}[]} [generated]
  * @property {{name: string, sql: string}[]} [triggers]
  * @property {ForeignKey[]} [foreign_keys]
+ * @property {string} [fts5] the arguments of its declaration, if it is an FTS5 table
  * @property {string} [ttl] the column with the time at which a row expires
  * @property {{state: string, rows_checked?: number, error?: string}} [type_change]
  * @property {number} rows

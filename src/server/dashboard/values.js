@@ -189,11 +189,44 @@ export function bodyOf(cells) {
 /** The most characters of a value that a cell shows. */
 const SHOWN = 300;
 
+/** The characters that a shortened text keeps before its first match. */
+const LEAD = 12;
+
+const WORD = /[\p{L}\p{N}\p{M}]+/gu;
+
+/** A word in lower case, without accents. @param {string} word */
+const fold = (word) => word.normalize('NFD').replace(/[\u0300-\u036f]/g, '').toLowerCase();
+
+/** Whether a search for words looks at a column. @param {Table} table @param {Column} column */
+export function isSearched(table, column) {
+  if (table.fts5) {
+    const declared = table.fts5.replace(/"[^"]*"|'[^']*'|`[^`]*`|\[[^\]]*\]/g, '_').split(',').filter((part) => !part.includes('='));
+    return table.columns.some(({ name }, at) => name === column.name && !/\S\s+unindexed\s*$/i.test(declared[at]));
+  }
+  return ['text', 'any'].includes(column.type) && !(isNamedByKey(table) ? keyNames(table) : [idName(table)]).includes(column.name);
+}
+
+/** A text with the words of a search marked. A long one begins shortly before its first match. @param {string} text @param {string} match */
+function highlight(text, match) {
+  const sought = [...match.matchAll(WORD)].map(({ 0: word, index }) => ({ word: fold(word), isPrefix: /^"?\*/.test(match.slice(index + word.length)) }));
+  const parts = [];
+  let [start, done] = [0, 0];
+  for (const { 0: found, index } of text.matchAll(WORD)) {
+    if (parts.length && index >= start + SHOWN) break;
+    const folded = fold(found);
+    if (!sought.some(({ word, isPrefix }) => (isPrefix ? folded.startsWith(word) : folded === word))) continue;
+    if (!parts.length && index > 3 * LEAD) start = done = index - [...text.slice(index - 2 * LEAD, index)].slice(-LEAD).join('').length;
+    parts.push(visible(text.slice(done, index)), html`<mark>${found.slice(0, start + SHOWN - index)}</mark>`);
+    done = index + found.length;
+  }
+  return [start > 0 && '…', ...parts, visible(text.slice(done, start + SHOWN)), text.length > start + SHOWN && '…'];
+}
+
 /**
- * A value on one line.
- * @param {{raw?: Raw, type?: string}} props
+ * A value on one line, with the words of `match` marked.
+ * @param {{raw?: Raw, type?: string, match?: string}} props
  */
-export function Value({ raw = 'null', type }) {
+export function Value({ raw = 'null', type, match }) {
   if (raw === 'null') return html`<i class="none">null</i>`;
   if (raw === '""' && type !== 'json') return html`<i class="none" title="an empty text">""</i>`;
   const text = plain(raw, type);
@@ -203,7 +236,7 @@ export function Value({ raw = 'null', type }) {
   }
   const short = text.length > SHOWN ? `${text.slice(0, SHOWN)}…` : text;
   if (type === 'timestamp') return html`${short}<${Local} time=${text} />`;
-  return html`<span class=${raw[0] === '{' || raw[0] === '[' || type === 'json' ? 'code' : ''}>${visible(short)}</span>`;
+  return html`<span class=${raw[0] === '{' || raw[0] === '[' || type === 'json' ? 'code' : ''}>${match ? highlight(text, match) : visible(short)}</span>`;
 }
 
 /** Line ends and other signs that nobody sees, as signs. @param {string} text */
