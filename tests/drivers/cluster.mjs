@@ -1,4 +1,4 @@
-// Three real nodes on loopback, with an optional load balancer in front of them.
+// Real nodes on loopback, three by default, with an optional load balancer in front of them.
 
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -57,17 +57,17 @@ export class Cluster {
   processes = [];
   #onExit = () => this.stop();
 
-  /** @param {{ scheme?: 'http' | 'https', exact?: boolean, drain_ms?: number }} options Unless `exact`, drivers create the tables of release 0.4. */
-  static async start({ scheme = 'http', exact = true, drain_ms = 0 } = {}) {
+  /** @param {{ scheme?: 'http' | 'https', exact?: boolean, drain_ms?: number, size?: number }} options Unless `exact`, drivers create the tables of release 0.4. */
+  static async start({ scheme = 'http', exact = true, drain_ms = 0, size = 3 } = {}) {
     const cluster = new Cluster();
     process.on('exit', cluster.#onExit);
-    cluster.urls = (await freeAddresses(3)).map((address) => `${scheme}://${address}`);
+    cluster.urls = (await freeAddresses(size)).map((address) => `${scheme}://${address}`);
     const nodes = cluster.urls.map((address, index) => ({ id: index + 1, address }));
     const config = { data_dir: join(cluster.directory, 'data'), nodes, drain_ms, ...(exact && { default_sqlite_types: 'exact' }) };
     writeFileSync(cluster.env.DDB_CONFIG, JSON.stringify(config));
     if (scheme === 'https') await cluster.run(BINARY, ['cert', 'create']);
     for (const { id } of nodes) cluster.serve(id);
-    await cluster.ddb('wait', '--for', 'leader', '--for', 'nodes=3');
+    await cluster.ddb('wait', '--for', 'leader', '--for', `nodes=${size}`);
     return cluster;
   }
 

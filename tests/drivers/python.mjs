@@ -77,8 +77,8 @@ export function dialectUrl(url, driver = 'ddb') {
  * @param {string} project
  * @param {'http' | 'https'} scheme
  */
-export async function startProject(t, python, project, scheme = 'http') {
-  const cluster = await Cluster.start({ scheme });
+export async function startProject(t, python, project, scheme = 'http', size = 3) {
+  const cluster = await Cluster.start({ scheme, size });
   t.after(() => cluster.stop());
   const cwd = join(cluster.directory, project);
   cpSync(join(ROOT, 'tests/drivers/python', project), cwd, { recursive: true });
