@@ -46,6 +46,11 @@ async fn rows_page_prints_what_it_shows() {
 }
 
 #[tokio::test]
+async fn full_text_page_prints_what_it_shows() {
+    check_pages(&["docs/full-text.md"]).await;
+}
+
+#[tokio::test]
 async fn scripts_page_prints_what_it_shows() {
     check_pages(&["docs/scripts.md"]).await;
 }
