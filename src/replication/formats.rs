@@ -144,6 +144,7 @@ async fn writes_the_log_of_this_release() {
         ("triggers and generated columns", triggers::trigger_writes()),
         ("keys and times in commands", commands::keyed_writes()),
         ("exact tables", commands::exact_writes()),
+        ("FTS5 tables", commands::full_text_writes()),
         ("shards", writes::shard_writes()),
     ];
     let scripts = fs::read(std::env::var("STORE_WRITES").unwrap()).unwrap();

@@ -49,6 +49,8 @@ struct Inner {
     last_revision: AtomicU64,
     /// Locked while a commit is prepared, and while a large batch is applied, as there is memory for only one of them.
     prepared: Mutex<Option<PreparedCommit>>,
+    /// The steps of that commit. Removing them cancels its preparation.
+    prepared_steps: Mutex<Option<Vec<Write>>>,
     published: AtomicU64,
 }
 
@@ -120,6 +122,7 @@ impl Store {
             receivers: AtomicU64::new(0),
             last_revision: AtomicU64::new(u64::MAX),
             prepared: Mutex::default(),
+            prepared_steps: Mutex::default(),
             published: AtomicU64::new(0),
         };
         let inner = Arc::new(inner);
@@ -165,7 +168,11 @@ impl Store {
         marks: RaftMetadata,
         memory: BatchMemory,
     ) -> Result<(Vec<Answer>, Vec<Option<u64>>), StoreError> {
-        let mut prepared = self.is_applying_large().then(|| lock(&self.inner.prepared));
+        let proposals = || entries.clone().flat_map(|(_, proposals)| proposals);
+        let is_commit_of = |steps: &[Write]| {
+            proposals().any(|(_, proposal)| proposal.write.script().is_some_and(|script| script.steps == steps))
+        };
+        let mut prepared = self.is_applying_large().then(|| self.await_preparation(is_commit_of));
         let mut writer = lock(&self.inner.writer);
         let snapshot = self.inner.engine.snapshot();
         let (mut catalog, mut known) = match writer.take() {
@@ -176,7 +183,7 @@ impl Store {
             Write::PutRows { rows, .. } | Write::AppendRows { rows, .. } => rows.len(),
             _ => 1,
         };
-        let proposals = || entries.clone().flat_map(|(_, proposals)| proposals);
+
         let mut batch = Batch::new(&snapshot, &mut known, proposals().map(|(_, proposal)| rows(proposal)).sum());
         let count = proposals().count();
         let (mut answers, mut checksums) = (Vec::with_capacity(count), Vec::with_capacity(count + 1));
@@ -211,19 +218,44 @@ impl Store {
     }
 
     /// Applies the steps of a large script to a private copy, so that its commit only has to publish the result. Returns whether
-    /// that has worked; it gives up once `has_memory` is false.
+    /// that has worked; it gives up once `has_memory` is false for the bytes that finishing would take.
     #[doc(hidden)]
-    pub fn prepare(&self, actor: &Actor, steps: &[Write], has_memory: fn() -> bool) -> bool {
+    pub fn prepare(&self, actor: &Actor, steps: &[Write], has_memory: fn(usize) -> bool) -> bool {
         let mut prepared = lock(&self.inner.prepared);
+        (*prepared, *lock(&self.inner.prepared_steps)) = (None, Some(steps.into()));
         // The second attempt is for a change of any schema, or of the length of revisions, during the first.
         for _ in 0..2 {
-            *prepared = None;
-            *prepared = PreparedCommit::new(&self.view(), actor, steps, has_memory);
-            if prepared.as_ref().is_none_or(|prepared| prepared.may_suit(&self.view())) {
+            if self.is_applying_large() || self.has_large_backlog() {
+                break;
+            }
+            let (store, view) = (self.clone(), self.view());
+            let schemas = view.snapshot().schemas.clone();
+            let has_same_schemas = move |store: &Store| store.view().snapshot().schemas.ptr_eq(&schemas);
+            let is_current = has_same_schemas.clone();
+            let may_continue = move |bytes: usize| {
+                has_memory(bytes / 2) && lock(&store.inner.prepared_steps).is_some() && is_current(&store)
+            };
+            *prepared = PreparedCommit::new(&view, actor, steps, Box::new(may_continue));
+            if prepared.take_if(|prepared| !prepared.may_suit(&self.view())).is_none()
+                && (prepared.is_some() || has_same_schemas(self))
+            {
                 break;
             }
         }
         prepared.is_some()
+    }
+
+    /// Locks the preparation for a large batch. It waits for that batch's own, and cancels and frees any other.
+    fn await_preparation(
+        &self,
+        is_own: impl Fn(&[Write]) -> bool,
+    ) -> std::sync::MutexGuard<'_, Option<PreparedCommit>> {
+        lock(&self.inner.prepared_steps).take_if(|steps| !is_own(steps));
+        let mut prepared = lock(&self.inner.prepared);
+        if lock(&self.inner.prepared_steps).take().is_none() {
+            *prepared = None;
+        }
+        prepared
     }
 
     /// Whether a commit is prepared, or being prepared. One that is outdated or not `is_wanted` is freed.
@@ -231,7 +263,8 @@ impl Store {
     pub fn keep_preparation(&self, is_wanted: bool) -> bool {
         let mut prepared = match self.inner.prepared.try_lock() {
             Ok(prepared) => prepared,
-            Err(error) => return matches!(error, std::sync::TryLockError::WouldBlock),
+            Err(std::sync::TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
+            Err(std::sync::TryLockError::WouldBlock) => return true,
         };
         prepared.take_if(|prepared| !is_wanted || !prepared.may_suit(&self.view()));
         prepared.is_some()

@@ -72,3 +72,14 @@ pub(super) fn exact_writes() -> Vec<Vec<Proposal>> {
     recorder.assert_rows("SELECT rowid + n FROM seats", &[11, 33, 44]);
     recorder.batches
 }
+
+pub(super) fn full_text_writes() -> Vec<Vec<Proposal>> {
+    let mut recorder = Recorder::new();
+    recorder.apply_sql(
+"CREATE VIRTUAL TABLE texts USING fts5(id UNINDEXED, body, tokenize=porter);
+        INSERT INTO texts VALUES (7, 'running foxes'), (x'00', 1.5); INSERT INTO texts(texts, rank) VALUES ('rank', 'bm25(2.0)');
+        CREATE TABLE pages (nr INTEGER PRIMARY KEY, body TEXT); INSERT INTO pages VALUES (3, 'fox');
+        CREATE VIRTUAL TABLE copies USING fts5(body, content=pages); INSERT INTO copies(copies) VALUES ('rebuild')");
+    recorder.assert_rows("SELECT rowid FROM texts('run') UNION ALL SELECT rowid FROM copies('fox')", &[1, 3]);
+    recorder.batches
+}

@@ -35,9 +35,9 @@ pub(crate) fn available() -> BatchMemory {
     BatchMemory { max: Some(budget.available() as u64), expected: budget.limit() as u64 / 2 }
 }
 
-/// Whether optional work leaves the memory for an ordinary batch.
-pub(crate) fn has_spare() -> bool {
-    ddb_memory::budget().is_none_or(|budget| budget.available() as u64 > BATCH_BYTES)
+/// Whether optional work can take `bytes` more, and leave what `drain_backlog` wants for ordinary batches.
+pub(crate) fn has_spare(bytes: usize) -> bool {
+    ddb_memory::budget().is_none_or(|budget| budget.available() as u64 > 2 * BATCH_BYTES + bytes as u64)
 }
 
 /// Writes a checkpoint; false if the disk is full.

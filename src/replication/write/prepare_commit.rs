@@ -90,7 +90,7 @@ impl GroupState {
             };
             let _ = sender.send(spawn_blocking(prepare).await.unwrap_or(false));
             let expiry = Instant::now() + 2 * began.elapsed() + KEEP_TIME;
-            while store.keep_preparation(Instant::now() < expiry && apply_memory::has_spare()) {
+            while store.keep_preparation(Instant::now() < expiry && apply_memory::has_spare(0)) {
                 sleep(POLL_INTERVAL).await;
             }
         });

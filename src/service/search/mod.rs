@@ -5,6 +5,7 @@ mod export;
 mod find_rows;
 mod first_rows;
 mod full_text;
+mod indexer;
 mod loose_bounds;
 mod matching_rows;
 mod merged_rows;
@@ -19,7 +20,7 @@ pub use find_rows::Search;
 pub use take_rows::Take;
 
 pub(crate) use access_path::{AccessPath, bind_filters};
-pub(crate) use full_text::start_indexing;
+pub(crate) use indexer::start_indexing;
 pub(crate) use loose_bounds::{misordered_refusal, sample_bounds};
 pub(crate) use matching_rows::MatchingRows;
 pub(crate) use merged_rows::{MergedRows, RowChunk, SentRow};

@@ -63,6 +63,7 @@ impl SqliteFile {
             ("indexes", "pragma_index_list(t.name) AS i WHERE NOT i.\"unique\""),
             ("views", "sqlite_schema AS v WHERE v.type = 'view'"),
             ("triggers", "sqlite_schema AS v WHERE v.type = 'trigger'"),
+            ("full-text indexes", "sqlite_schema AS v WHERE v.sql LIKE 'CREATE VIRTUAL%fts5%'"),
             ("expressions of generated columns", "pragma_table_xinfo(t.name) AS c WHERE c.hidden > 1"),
         ];
         let mut found = Vec::new();

@@ -53,7 +53,7 @@ pub(super) fn register(session: &Session, table: &Arc<Table>) -> std::result::Re
     let (key, values) = (arguments.content_key(), arguments.columns.iter().map(value).collect::<String>());
     let select = format!(
         "SELECT {key}{values} FROM {} AS c WHERE {key}",
-        quoted(table.external_content().unwrap_or(&table.name))
+        table.external_content().map_or_else(|| format!("main.{}", quoted(&table.name)), quoted)
     );
     let scan = |direction: &str| format!("{select} BETWEEN ?1 AND ?2 ORDER BY {key} {direction} LIMIT ?3");
     let (shared, queries) = (session.connection.shared.clone(), [format!("{select} = ?1"), scan("ASC"), scan("DESC")]);

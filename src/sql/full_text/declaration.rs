@@ -69,6 +69,10 @@ impl Arguments {
         self.get(option) == Some("1")
     }
 
+    pub(super) fn has_phrases(&self) -> bool {
+        self.get("detail").is_none_or(|detail| detail.starts_with(['f', 'F']))
+    }
+
     /// Whether the tokenizer, or one of its settings, has this name.
     pub(super) fn tokenizes_by(&self, name: &str) -> bool {
         self.get("tokenize").is_some_and(|tokenizer| tokenizer.to_ascii_lowercase().contains(name))

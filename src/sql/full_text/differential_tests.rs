@@ -5,10 +5,11 @@ use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use rusqlite::Connection;
 
-use crate::query::ask;
+use crate::query::{LONG, ask};
 use crate::transaction::Tables;
 use crate::values::value::verbatim;
-use ddb_model::{Thresholds, Value};
+use crate::{InteractiveTransaction, QueryCancellation, Statements};
+use ddb_model::{SqlParams, SqlQuery, Thresholds, Value};
 
 const WORDS: [&str; 10] = ["quick", "Quickly", "fox", "foxes", "café", "cafe", "e-mail", "dog", "7", "running"];
 
@@ -33,7 +34,7 @@ const DECLARATIONS: [&str; 8] = [
 ];
 
 /// `#` is a word.
-const QUERIES: [&str; 13] = [
+const QUERIES: [&str; 15] = [
     "SELECT rowid, rank, * FROM f WHERE f MATCH '#' ORDER BY rank, rowid",
     "SELECT rowid, highlight(f, 0, '[', ']'), snippet(f, -1, '<', '>', '…', 3) FROM f('# OR #') ORDER BY rowid DESC",
     "SELECT rowid, bm25(f, 3.0, 0.5) FROM main.f WHERE f = '# NOT #' AND rowid > 4",
@@ -44,6 +45,8 @@ const QUERIES: [&str; 13] = [
     "SELECT * FROM hits ORDER BY 1",
     "SELECT rowid, * FROM f ORDER BY rowid DESC",
     "SELECT count(*), max(rowid) FROM f",
+    "SELECT s.rank FROM f s",
+    "SELECT rowid FROM f WHERE f IN ('#', 'owl') ORDER BY 1",
     "SELECT count(*) FROM f WHERE f MATCH '#'",
     "SELECT s.rank < 0, s.a FROM f('#') AS s WHERE s.rowid BETWEEN 2 AND 9",
     "SELECT value, (SELECT count(*) FROM f WHERE f MATCH value) FROM json_each('[\"#\", \"#\"]')",
@@ -81,6 +84,14 @@ fn rows_in(sqlite: &Connection, query: &str) -> Vec<Vec<Value>> {
         .collect()
 }
 
+/// The rows of the last statement.
+fn execute(open: &mut InteractiveTransaction, text: &str) -> Vec<Vec<Value>> {
+    let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) }).unwrap();
+    let result = open.execute(&statements, (0, String::new), &QueryCancellation::new(LONG).into());
+    open.keep_statement();
+    result.unwrap_or_else(|error| panic!("{text}: {error}")).0.pop().unwrap().rows
+}
+
 fn compare(declaration: &str, seed: u64) {
     let (table, triggers) = if declaration.contains("content") { ("c", TRIGGERS) } else { ("f", "") };
     let schema = format!(
@@ -94,10 +105,11 @@ fn compare(declaration: &str, seed: u64) {
         let query = with_words(query, &mut rng);
         let [kept, undone] = [6, 2].map(|count| (0..count).map(|_| random_write(table, &mut rng)).collect::<String>());
         sqlite.execute_batch(&kept).unwrap();
-        let (expected, script) =
-            (rows_in(&sqlite, &query), format!("{kept} SAVEPOINT s; {undone} {query}; ROLLBACK TO s; {query}"));
-        let mut results = tables.write(&script).unwrap_or_else(|failure| panic!("{declaration}: {script}: {failure}"));
-        assert_eq!(results.pop().unwrap().rows, expected, "{declaration}: {script}");
+        let (expected, mut open) =
+            (rows_in(&sqlite, &query), InteractiveTransaction::begin(tables.store.view()).unwrap());
+        execute(&mut open, &kept);
+        let mut results = tables.write(&format!("{kept} {query}")).unwrap();
+        assert_eq!(results.pop().unwrap().rows, expected, "{declaration}: {kept} {query}");
         past.push((tables.store.view(), query, expected));
         for (view, query, expected) in [past.last().unwrap(), past.choose(&mut rng).unwrap()] {
             let found = ask(view, query).map(|answer| answer.rows);
@@ -108,6 +120,12 @@ fn compare(declaration: &str, seed: u64) {
                 view.revision()
             );
         }
+        // The index is now past the snapshot of the open transaction.
+        let (_, query, expected) = past.last().unwrap();
+        open.savepoint();
+        execute(&mut open, &format!("{undone} {query}"));
+        open.roll_back_to(0).unwrap();
+        assert_eq!(execute(&mut open, query), *expected, "{declaration}: {kept} {query}");
     }
 }
 

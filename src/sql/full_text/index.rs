@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rusqlite::{Connection, OpenFlags};
 
@@ -13,8 +13,9 @@ use crate::limits::install;
 use ddb_model::{RowKey, Table, Thresholds, Value};
 use ddb_store::{FeedPosition, StoreError, View};
 
-/// The bytes of rows that a step of a build adds.
+/// The bytes of rows that a step of a build adds, and its time, which a search may have to wait for.
 const STEP_BYTES: usize = 2 << 20;
+const STEP_TIME: Duration = Duration::from_millis(100);
 
 /// The file is deleted at the next start, so it needs no syncs.
 const SETTINGS: &str = "PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 4194304; PRAGMA temp_store = MEMORY";
@@ -187,7 +188,9 @@ impl IndexLock {
         }
         if is_current && !is_built {
             let (mut rows, mut bytes) = (view.scan(&index.table, writer.last_key.as_ref()).peekable(), 0);
+            let began = Instant::now();
             while bytes < STEP_BYTES.min(Thresholds::current().record_bytes)
+                && began.elapsed() < STEP_TIME
                 && let Some((key, row)) = rows.next().transpose()?
             {
                 bytes += size_of_val(&row) + row.values.iter().map(Value::size).sum::<usize>();

@@ -148,6 +148,14 @@ impl Search<'_> {
             attachment.index.table.external_content().is_some()
                 && attachment.content.iter().any(|content| content.is_open())
         });
+        // Only a damaged index has a rowid without a document.
+        let missing = message.strip_prefix("fts5: missing row ").and_then(|rest| rest.split(' ').next()?.parse().ok());
+        let is_document = |rowid: i64| {
+            self.attachments
+                .iter()
+                .any(|own| matches!(self.session.view().row(&own.index.table, &RowKey::int(rowid)), Ok(Some(_))))
+        };
+        let external = external.filter(|_| missing.is_none_or(is_document));
         match error.sqlite_error_code() {
             _ if self.session.notes.has_error() => self.session.map_error(&error),
             Some(ErrorCode::DatabaseCorrupt)

@@ -67,6 +67,7 @@ fn mistakes_name_their_cause() {
     let tables = external();
     for (text, cause) in [
         ("SELECT * FROM f('e-mail')", "double quotes"),
+        ("SELECT * FROM c('fox')", "not an FTS5 table"),
         ("SELECT * FROM f('a AND')", "fts5: syntax error"),
         ("SELECT * FROM f('fox'), f_data", "shadow table"),
         ("CREATE VIRTUAL TABLE g USING fts4(a)", "FTS5"),
@@ -149,4 +150,36 @@ fn index_recovers_from_writes_during_its_build_damage_and_a_full_disk() {
     );
     free.store(1 << 40, Relaxed);
     check();
+}
+
+#[test]
+fn words_are_found_without_positions() {
+    for (options, text) in [("detail=column", "日本、語"), ("detail=none, tokenize=trigram", "QUICK")] {
+        let view = Tables::with(&format!(
+            "CREATE VIRTUAL TABLE f USING fts5(a, {options}); INSERT INTO f VALUES ('quic ick'), ('quickly 語 日本')"
+        ))
+        .store
+        .view();
+        let found = find_words(
+            (&view, &view.table("f").unwrap()),
+            text,
+            true,
+            Some(1),
+            &Arc::new(QueryCancellation::new(LONG)),
+        );
+        assert_eq!(found.unwrap(), [RowKey::int(2)], "{options}");
+    }
+}
+
+#[test]
+fn write_reads_external_content_as_a_query_does() {
+    let tables = external();
+    tables.write("INSERT INTO f(f) VALUES ('delete-all'); CREATE TABLE copy AS SELECT a FROM f").unwrap();
+    assert_eq!(tables.line("SELECT a FROM copy"), "quick fox dog");
+}
+
+#[test]
+fn command_cannot_name_a_table_like_its_column() {
+    let rename = ddb_model::Definition::RenameTable { name: "f".into(), to: "A".into() };
+    assert_eq!(external().apply(ddb_model::Write::Define(rename), None).unwrap_err().code, Code::BadRequest);
 }

@@ -2,9 +2,12 @@
 //!
 //! In a connection, `main.t` is the table of documents. Once the index is attached, a bare `t` is SQLite's FTS5 table.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_EQ, TK_ID, TK_LIKE_KW, TK_LP};
+use sqlite3_parser::dialect::TokenType::{
+    TK_AS, TK_DISTINCT, TK_DOT, TK_EQ, TK_FROM, TK_ID, TK_IN, TK_JOIN, TK_LIKE_KW, TK_LP, TK_SELECT,
+};
 
 use super::declaration::Arguments;
 use crate::ddl::alike;
@@ -52,26 +55,33 @@ fn is_main(tokens: &Tokens<'_>, at: usize) -> bool {
 
 /// Whether a statement may use more of an FTS5 table than its rows.
 fn searches(tokens: &Tokens<'_>, table: &Table, arguments: &Arguments) -> bool {
+    let is_table = |at: &usize| tokens.is_any(*at, &[&table.name]);
+    let names: HashSet<String> = tokens
+        .indexes()
+        .filter(is_table)
+        .flat_map(|at| [at, at + 1 + usize::from(tokens.kind(at + 1) == TK_AS)])
+        .map(|at| tokens.name(at).to_ascii_lowercase())
+        .collect();
     tokens.indexes().any(|at| match tokens.kind(at) {
         _ if tokens.is_any(at, &["match"]) => tokens.kind(at) != TK_ID,
         TK_LIKE_KW => arguments.tokenizes_by("trigram"),
         _ if tokens.kind(at + 1) == TK_DOT => false,
         _ if tokens.is_any(at, &["rank"]) => {
-            tokens.kind(at + 1) != TK_LP && (tokens.previous(at) != TK_DOT || tokens.is_any(at - 2, &[&table.name]))
+            tokens.kind(at + 1) != TK_LP
+                && (tokens.previous(at) != TK_DOT || names.contains(&tokens.name(at - 2).to_ascii_lowercase()))
         }
         // Its name is also that of a function, and of a hidden column.
         _ => {
-            tokens.is_any(at, &[&table.name])
-                && [tokens.previous(tokens.qualified_start(at)), tokens.kind(at + 1)]
-                    .iter()
-                    .any(|kind| matches!(kind, TK_LP | TK_EQ))
+            is_table(&at)
+                && (matches!(tokens.previous(tokens.qualified_start(at)), TK_LP | TK_EQ | TK_SELECT)
+                    || matches!(tokens.kind(at + 1), TK_LP | TK_EQ | TK_IN | TK_FROM))
         }
     })
 }
 
 impl Session {
-    /// Attaches the indexes that a statement needs; `tokens` include its views. Only a query reads external content without
-    /// searching, so that no other write waits for an index.
+    /// Attaches the indexes that a statement needs; `tokens` include its views. External and contentless tables are always read
+    /// through theirs, except by a write that looks for the documents to change.
     pub(crate) fn attach_indexes(
         &self,
         tokens: &Tokens<'_>,
@@ -79,14 +89,31 @@ impl Session {
         is_query: bool,
     ) -> Result<Usage, SqlError> {
         let (mut usage, attachments) = (Usage::default(), &self.connection.attachments);
+        // SQLite would compare the argument with a hidden column, and find nothing.
+        let mut calls = tokens.indexes().filter(|at| {
+            tokens.kind(at + 1) == TK_LP
+                && matches!(tokens.previous(*at), TK_FROM | TK_JOIN)
+                && tokens.previous(at - 1) != TK_DISTINCT
+        });
+        if let Some(table) = calls.find_map(|at| {
+            tables.iter().find(|table| table.full_text().is_none() && alike(&table.name, &tokens.name(at)))
+        }) {
+            return Err(bad(&format!("'{}' is not a function", table.name)).hint("it is not an FTS5 table").into());
+        }
         if tables.iter().all(|table| table.full_text().is_none()) && attachments.is_empty() {
             return Ok(usage);
         }
         let read = TableReferences::of(tokens.source)?;
         for table in tables.iter().filter(|table| read.tables.iter().any(|name| alike(name, &table.name))) {
             let Some(declaration) = table.full_text() else { continue };
+            let is_bare = tokens.indexes().any(|at| {
+                alike(&tokens.name(at), &table.name)
+                    && tokens.kind(at + 1) != TK_DOT
+                    && !is_main(tokens, at.wrapping_sub(2))
+                    && tokens.previous(at) != TK_AS
+            });
             let is_needed = searches(tokens, table, &Arguments::of(declaration)?)
-                || is_query && declaration.content.is_some() && self.notes.remote.is_none();
+                || (is_query || is_bare) && declaration.content.is_some() && self.notes.remote.is_none();
             if is_needed && self.notes.remote.is_some() {
                 let message =
                     format!("all tables of a statement that searches \"{}\" must be in one shard", table.name);
@@ -99,13 +126,7 @@ impl Session {
                 self.attach(table)?;
                 usage.redirected.push(table.name.clone());
             }
-            let is_bare = |at: usize| {
-                alike(&tokens.name(at), &table.name)
-                    && tokens.kind(at + 1) != TK_DOT
-                    && !is_main(tokens, at.wrapping_sub(2))
-                    && !tokens.is_any(at.wrapping_sub(1), &["as"])
-            };
-            usage.tables.extend((is_needed || tokens.indexes().any(is_bare)).then_some(table.id));
+            usage.tables.extend((is_needed || is_bare).then_some(table.id));
         }
         if let Some(name) = read.tables.iter().find(|name| attachments.has_internal_table(name)) {
             return Err(bad(&format!(

@@ -14,20 +14,25 @@ use ddb_store::View;
 /// Each word costs memory, and time in each row that is ranked.
 const MAX_BYTES: usize = 4 << 10;
 
-/// The FTS5 query for a user's text, in which only pairs of double quotes and a final `*` are syntax.
-fn to_query(text: &str, arguments: &Arguments) -> String {
-    let has_phrases = arguments.get("detail").is_none_or(|detail| detail.starts_with(['f', 'F']));
+/// The phrases of a user's text, and whether each ends in a prefix. Only pairs of double quotes and a final `*` are syntax.
+fn phrases(text: &str, arguments: &Arguments) -> Vec<(String, bool)> {
+    let has_phrases = arguments.has_phrases() || arguments.tokenizes_by("trigram");
     let keeps_punctuation = ["trigram", "tokenchars", "categories"].iter().any(|name| arguments.tokenizes_by(name));
     let is_separator = |c: char| {
         c.is_whitespace()
+            || !has_phrases
+                && !c.is_alphanumeric()
+                && c != '*'
+                && !arguments
+                    .get("tokenize")
+                    .is_some_and(|settings| keeps_punctuation && c != '\'' && settings.contains(c))
             || !keeps_punctuation && (c.is_ascii_punctuation() && c != '*' || ('\u{2010}'..='\u{2027}').contains(&c))
     };
-    let phrase =
-        |words: &str, is_prefix: bool| format!("\"{}\"{} ", words.replace('\0', " "), if is_prefix { "*" } else { "" });
-    let (parts, mut query) = (text.split('"').collect::<Vec<_>>(), String::new());
+    let phrase = |words: &str, is_prefix: bool| (words.replace('\0', " "), is_prefix);
+    let (parts, mut query) = (text.split('"').collect::<Vec<_>>(), Vec::new());
     for (number, part) in parts.iter().enumerate() {
         match parts.get(number + 1).filter(|_| number % 2 == 1 && has_phrases) {
-            Some(rest) => query += &phrase(part.trim_end_matches('*'), rest.starts_with('*') || part.ends_with('*')),
+            Some(rest) => query.push(phrase(part.trim_end_matches('*'), rest.starts_with('*') || part.ends_with('*'))),
             None => {
                 let words =
                     part.split(is_separator).flat_map(|word| word.split_inclusive('*')).filter(|word| *word != "*");
@@ -36,6 +41,10 @@ fn to_query(text: &str, arguments: &Arguments) -> String {
         }
     }
     query
+}
+
+fn trigrams(text: &str) -> Vec<(String, bool)> {
+    text.chars().collect::<Vec<_>>().windows(3).map(|window| (window.iter().collect(), false)).collect()
 }
 
 /// The keys of the rows that have all words of a text, up to `limit`: the best first if `is_ranked`, else in their order. It blocks.
@@ -53,7 +62,16 @@ pub fn find_words(
         )
         .into());
     }
-    let words = to_query(text, &table.full_text().map(Arguments::of).transpose()?.unwrap_or_default());
+    let arguments = table.full_text().map(Arguments::of).transpose()?.unwrap_or_default();
+    // Without positions, an index of trigrams only finds candidates.
+    let (mut terms, mut substrings) = (phrases(text, &arguments), Vec::new());
+    if !arguments.has_phrases() && arguments.tokenizes_by("trigram") {
+        substrings = terms.iter().map(|(phrase, _)| phrase.to_lowercase()).collect();
+        terms = terms.iter().flat_map(|(phrase, _)| trigrams(phrase)).collect();
+    }
+    let limit = limit.filter(|_| substrings.is_empty());
+    let words: String =
+        terms.iter().map(|(phrase, is_prefix)| format!("\"{phrase}\"{} ", if *is_prefix { "*" } else { "" })).collect();
     let (Layout { name, positions, has_text_ids, .. }, schema) = (Layout::of(table)?, schema_of(table));
     if words.is_empty() || positions.is_empty() {
         return Ok(Vec::new());
@@ -79,6 +97,18 @@ pub fn find_words(
             };
             for key in statement.query_map((&words, limit.map_or(-1, u64::cast_signed)), read).map_err(failed)? {
                 let key = key.map_err(failed)?;
+                if !substrings.is_empty()
+                    && let Some(row) = view.row(table, &key)?
+                {
+                    let texts: Vec<String> = positions
+                        .iter()
+                        .filter_map(|at| crate::dml::text_of(&row.values[*at]))
+                        .map(|text| text.to_lowercase())
+                        .collect();
+                    if !substrings.iter().all(|sought| texts.iter().any(|text| text.contains(sought))) {
+                        continue;
+                    }
+                }
                 memory.grow(2 * size_of::<RowKey>() + key.0.len())?;
                 keys.push(key);
             }

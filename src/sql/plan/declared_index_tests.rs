@@ -99,3 +99,38 @@ fn range_of_times_is_counted_as_without_an_index() {
         }
     }
 }
+
+#[test]
+fn index_on_an_expression_changes_no_result() {
+    let schema = "CREATE TABLE t (id INTEGER PRIMARY KEY, s TEXT, o TEXT, p INT, f REAL);
+        INSERT INTO t VALUES (1, 'a', 'A', 2, 1 / 3.0), (2, 'b', '1', 1, 2), (3, 'now', '', 1, 2)";
+    for (index, query, rows) in [
+        ("(trim(s) COLLATE NOCASE)", "SELECT id FROM t WHERE o = trim(s) COLLATE NOCASE", "1"),
+        ("(CAST(o AS INT))", "SELECT id FROM t WHERE CAST(o AS INT) COLLATE BINARY = '1'", "2"),
+        (
+            "(s COLLATE NOCASE)",
+            "SELECT (SELECT s FROM t y WHERE y.id = t.p) AS s FROM t ORDER BY s COLLATE NOCASE",
+            "a a b",
+        ),
+        ("(f || '')", "SELECT count(*) FROM t WHERE f || '' = '' || f", "3"),
+        ("(date(s)) WHERE p = 2", "SELECT id FROM t WHERE date(s) > '1900'", "3"),
+    ] {
+        assert_eq!(Tables::with(&format!("{schema}; CREATE INDEX i ON t {index}")).line(query), rows, "{index}");
+    }
+}
+
+#[test]
+fn ascending_lookups_find_all_entries() {
+    let script = format!("{JOBS}; DELETE FROM jobs WHERE id > 200 AND id % 7 < 3");
+    let (tables, sqlite) = (Tables::with(&script), oracle());
+    sqlite.execute_batch(&script).unwrap();
+    for condition in ["= a.id", "= 5 * a.id", "= a.id % 37", "= a.id / 2", "BETWEEN 3 * a.id AND 3 * a.id + a.prio - 2"]
+    {
+        let matches = format!("FROM jobs b WHERE b.x {condition}");
+        crate::query::same(
+            &tables.store.view(),
+            &sqlite,
+            &format!("SELECT EXISTS (SELECT 1 {matches}), (SELECT sum(b.id) {matches}) FROM jobs a ORDER BY id"),
+        );
+    }
+}

@@ -59,6 +59,16 @@ pub(crate) struct Alternative {
 }
 
 impl ReadPlan {
+    /// About its memory, most of which is a copy of the table if it has one.
+    pub(crate) fn bytes(&self) -> usize {
+        const PART_BYTES: usize = 256;
+        let parts =
+            self.partial.as_ref().map_or(0, |table| table.columns.len() + table.indexes.len() + table.options().len());
+        size_of::<ReadPlan>()
+            + PART_BYTES * (1 + parts + self.computed.len())
+            + self.alternatives.iter().map(|other| other.plan.bytes()).sum::<usize>()
+    }
+
     /// Describes the plan.
     pub(crate) fn describe(&self, table: &Table) -> String {
         let comparisons = |all: &[Comparison]| {

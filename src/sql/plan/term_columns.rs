@@ -3,7 +3,9 @@
 
 use std::sync::Arc;
 
-use ddb_model::{Column, ColumnType, ExactType, IndexState, IndexTerm, Table, TableOption};
+use ddb_model::{
+    Column, ColumnType, ExactType, Function, IndexState, IndexTerm, Node, Operator, Table, TableOption, Value,
+};
 
 /// The id of the first hidden column, which no table reaches.
 const FIRST_ID: u32 = 1 << 30;
@@ -16,10 +18,67 @@ fn column_of(table: &Table, term: &IndexTerm) -> Option<usize> {
     table.place_of(term.expression.as_column()?)
 }
 
+/// Whether ddb computes a term as SQLite does. Their texts of a float can differ, and a cast has an affinity. Only the rows of a
+/// partial index are known to have a value.
+fn equals_sqlite(table: &Table, term: &IndexTerm, is_partial: bool) -> bool {
+    use Function::{
+        Abs, Coalesce, Date, DateTime, JsonArrayLength, JsonExtract, JsonType, Max, Min, NullIf, Round, UnixEpoch,
+    };
+    use Operator::{
+        Add, Call, Case, CaseOf, CastToBlob, CastToInteger, CastToNumeric, CastToReal, CastToText, Divide, ExtractJson,
+        ExtractValue, Modulo, Multiply, Negate, Subtract,
+    };
+    let mut may_be_float = Vec::new();
+    for node in &term.expression.0 {
+        let result = match node {
+            Node::Constant(value) => matches!(value, Value::Float(_) | Value::Decimal(_)),
+            Node::Column(id) => table.place_of(*id).is_none_or(|place| {
+                !matches!(
+                    table.columns[place].kind,
+                    ColumnType::Int
+                        | ColumnType::Bool
+                        | ColumnType::Text
+                        | ColumnType::Date
+                        | ColumnType::Timestamp
+                        | ColumnType::Exact(ExactType::Text)
+                )
+            }),
+            Node::Apply(operator, count) => {
+                let has_float =
+                    may_be_float.split_off(may_be_float.len().saturating_sub(usize::from(*count))).contains(&true);
+                match operator {
+                    ExtractJson
+                    | ExtractValue
+                    | Call(Abs | JsonExtract | JsonType | JsonArrayLength | Date | DateTime | UnixEpoch) => {
+                        if is_partial {
+                            return false;
+                        }
+                        true
+                    }
+                    Add | Subtract | Multiply | Divide | Modulo | Negate | CastToReal | CastToNumeric | Call(Round) => {
+                        true
+                    }
+                    Case | CaseOf(_) | Call(Coalesce | NullIf(_) | Min(_) | Max(_)) => has_float,
+                    _ if has_float => return false,
+                    _ => false,
+                }
+            }
+        };
+        may_be_float.push(result);
+    }
+    !matches!(
+        term.expression.0.last(),
+        Some(Node::Apply(CastToInteger | CastToReal | CastToNumeric | CastToText | CastToBlob, _))
+    )
+}
+
 /// The terms that get a hidden column, in their order.
 pub(crate) fn hidden_terms(table: &Table) -> Vec<IndexTerm> {
     let (mut terms, ready) = (Vec::new(), table.indexes.iter().filter(|index| index.state == IndexState::Ready));
-    for term in ready.filter_map(|index| table.index_expression(index)).flat_map(|definition| &definition.terms) {
+    let definitions = ready.filter_map(|index| table.index_expression(index));
+    for term in definitions
+        .flat_map(|index| index.terms.iter().filter(|term| equals_sqlite(table, term, index.filter.is_some())))
+    {
         let is_hidden = column_of(table, term).is_none_or(|place| {
             table.is_nocase(place) != term.nocase
                 && Some(place) != table.id_column()

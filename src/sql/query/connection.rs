@@ -46,6 +46,8 @@ pub(crate) struct Shared {
     pub(crate) is_declaring: AtomicBool,
     /// Whether something in the connection only suits the present request, such as a plan that depends on the rows.
     pub(crate) is_single_use: AtomicBool,
+    /// About the memory of the plans that its tables have offered.
+    pub(crate) plan_bytes: std::sync::atomic::AtomicUsize,
     /// What SQLite has told while it prepared: the tables that it uses, and their columns that it compares with values.
     used: Mutex<Vec<Arc<Table>>>,
     filtered: Mutex<BTreeSet<(u32, String)>>,
@@ -208,6 +210,10 @@ impl SqlConnection {
     pub(super) fn bytes(&self) -> usize {
         let columns: usize = self.registered.borrow().values().map(|(table, _)| table.columns.len()).sum();
         let statements: usize = self.prepared.borrow().values().map(|prepared| prepared.bytes).sum();
-        CONNECTION_BYTES + COLUMN_BYTES * (columns + self.names.borrow().len()) + statements + self.attachments.bytes()
+        CONNECTION_BYTES
+            + COLUMN_BYTES * (columns + self.names.borrow().len())
+            + statements
+            + self.attachments.bytes()
+            + self.shared.plan_bytes.load(Relaxed)
     }
 }

@@ -46,7 +46,7 @@ fn commit_after(text: &str, shares_batch: bool, meanwhile: impl Fn(&Tables) -> V
     };
     let (output, store) = (replicas[0].run_large(text, 1 << 30).unwrap(), &replicas[0].store);
     apply(output.pieces.unwrap().into_writes().collect());
-    assert!(store.prepare(&Actor::Trusted, &output.script.steps, || true), "{text}");
+    assert!(store.prepare(&Actor::Trusted, &output.script.steps, |_| true), "{text}");
     let mut writes = meanwhile(&replicas[0]);
     if !shares_batch {
         apply(std::mem::take(&mut writes));
@@ -104,8 +104,8 @@ fn change_of_what_was_read_gives_the_ordinary_result() {
 fn nothing_is_prepared_without_memory_or_with_the_time_of_the_commit() {
     Thresholds { record_bytes: 500, ..Thresholds::NONE }.install();
     let tables = Tables::with(SCHEMA);
-    assert!(!tables.store.prepare(&Actor::Trusted, &tables.run(SCRIPTS[0]).unwrap().script.steps, || false));
+    assert!(!tables.store.prepare(&Actor::Trusted, &tables.run(SCRIPTS[0]).unwrap().script.steps, |_| false));
     let put =
         crate::dml::put(&tables.store.view().table("t").unwrap(), "99".into(), Vec::new(), ddb_model::PutMode::Insert);
-    assert!(!tables.store.prepare(&Actor::Trusted, &[put], || true));
+    assert!(!tables.store.prepare(&Actor::Trusted, &[put], |_| true));
 }

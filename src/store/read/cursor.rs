@@ -113,7 +113,11 @@ impl RowCursor {
     /// can be read. With `skips_duplicates`, rows that repeat the values in these columns may be left out.
     #[doc(hidden)]
     pub fn scan_covering(&mut self, index: &Index, ranges: &[KeyRange], columns: usize, skips_duplicates: bool) {
-        self.rows = Rows::Covered(Box::new(CoveringScan::new(&self.table, index, ranges, columns, skips_duplicates)));
+        let scan = CoveringScan::new(&self.table, index, ranges, columns, skips_duplicates);
+        match &mut self.rows {
+            Rows::Covered(previous) => scan.follow(previous),
+            rows => *rows = Rows::Covered(Box::new(scan)),
+        }
     }
 
     /// Gives the following rows one more column for each of these terms.

@@ -47,15 +47,18 @@ pub(super) struct Spill {
     pub(super) tables: RefCell<BTreeSet<u32>>,
     /// About the memory of the changes since the last move.
     bytes: usize,
-    has_memory: fn() -> bool,
-    is_out_of_memory: bool,
+    may_continue: MayContinue,
+    pub(super) is_cancelled: bool,
 }
+
+/// Whether a preparation goes on, given the bytes of its rows so far.
+pub(super) type MayContinue = Box<dyn Fn(usize) -> bool + Send>;
 
 impl Spill {
     const INTERVAL_BYTES: usize = 256 << 10;
 
-    pub(super) fn new(has_memory: fn() -> bool) -> Box<Spill> {
-        Box::new(Spill { tables: RefCell::default(), bytes: 0, has_memory, is_out_of_memory: false })
+    pub(super) fn new(may_continue: MayContinue) -> Box<Spill> {
+        Box::new(Spill { tables: RefCell::default(), bytes: 0, may_continue, is_cancelled: false })
     }
 }
 
@@ -104,7 +107,7 @@ impl<'a> Batch<'a> {
         for (place, change) in (0..).zip(&self.staged) {
             self.by_key.insert_unique(change.hash, place, |place| self.staged[*place as usize].hash);
         }
-        (spill.bytes, spill.is_out_of_memory) = (0, !(spill.has_memory)());
+        (spill.bytes, spill.is_cancelled) = (0, spill.is_cancelled || !(spill.may_continue)(draft.bytes()));
     }
 
     /// Takes over what another batch has spilled. No row or index entry may be read afterwards.
@@ -231,7 +234,7 @@ impl<'a> Batch<'a> {
 
     /// Counts rows as work, so that a long write leaves the thread of the heartbeats.
     pub(super) fn consume_budget(&self, rows: usize) -> Result<(), StoreError> {
-        if self.spill.as_ref().is_some_and(|spill| spill.is_out_of_memory) {
+        if self.spill.as_ref().is_some_and(|spill| spill.is_cancelled) {
             return Err(StoreError::io(self.file(), std::io::ErrorKind::OutOfMemory.into()));
         }
         ddb_disk::consume_budget(rows).map_err(|error| StoreError::io(self.file(), error))

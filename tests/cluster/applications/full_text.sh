@@ -82,9 +82,7 @@ searches_need_one_shard() {
     ddb insert other 1 body=fox
     ddb table move notes words --shards 1 --yes
     rows "$FOUND" "$SEARCH"
-    request="{\"requests\": [{\"type\": \"execute\", \"stmt\": {\"sql\": \"$SEARCH\"}}]}"
-    exits 0 'a quick \[fox\]' curl -s "${DDB_ENDPOINTS%%,*}/v2/pipeline" -H 'content-type: application/json' -d "$request"
-    exits 2 'one shard' ddb sql "SELECT 1 FROM words('fox'), other"
+    exits 8 'one shard' ddb sql "SELECT 1 FROM words('fox'), other"
     ddb table move other --shards 0,1 --yes
     exits 2 '--shard' ddb search other --match fox
     prints 1 sh -c 'for shard in 0 1; do ddb search other --match fox --keys-only --shard $shard; done'

@@ -139,7 +139,9 @@ async fn file_with_a_trigger_on_a_shadow_table_is_imported() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn searches_need_one_shard() {
-    run(&three_shards().await[0], "full_text", "searches_need_one_shard");
+    let shards = three_shards().await;
+    run(&shards[0], "full_text", "searches_need_one_shard");
+    crate::drivers::Stream::default().expect(&shards[0], &[("SELECT rowid FROM words('quick')", "1")]).await;
 }
 
 #[tokio::test]

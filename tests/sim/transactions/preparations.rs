@@ -21,7 +21,7 @@ pub(crate) fn prepared_commit_equals_ordinary_apply_beside_new_tables() {
     play_seed(1, 3, |scene| {
         scene.begin();
         for round in 0..4 {
-            let difference = scene.ask("a migration", async move {
+            let difference = scene.ask(&format!("migration {round}"), async move {
                 let query = format!(
                     "CREATE TABLE large_{round} AS SELECT value FROM json_each('[1,2,3,4,5,6,7,8,9,10,11,12]')"
                 );

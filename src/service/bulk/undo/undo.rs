@@ -267,6 +267,7 @@ impl UndoTask {
         staged.iter().for_each(|step| header.rights.add_write(step));
         self.writer.timeout = self.writer.timeout.max(self.writer.session.large_timeout.unwrap_or(LARGE_TIMEOUT));
         let _staging = self.writer.session.stage(pieces, self.writer.deadline()).await?;
+        ddb_replication::enter_large_stage("committing").await;
         let steps = [header.into_step()].into_iter().chain(staged).collect();
         self.propose(
             Script::of_steps(self.writer.session.group().local().revision(), steps).into_write(Vec::new()),

@@ -85,8 +85,15 @@ impl StagedDump {
             }
             Some("") => "SELECT 1 WHERE 0".into(),
             Some(content) => {
-                let (key, is_listed) =
-                    (arguments.content_key(), origin != Some(Origin::Script) && count("docsize").is_ok());
+                // A dump without rowids may have renumbered the content. Then all of it is indexed.
+                let key = arguments.content_key();
+                let orphans = format!(
+                    "SELECT count(*) FROM {} WHERE id NOT IN (SELECT {key} FROM {} AS c)",
+                    shadow("docsize"),
+                    quoted(content)
+                );
+                let is_listed = origin != Some(Origin::Script)
+                    && self.connection.query_row(&orphans, [], |row| row.get(0)) == Ok(0);
                 let indexed = if is_listed {
                     format!("WHERE {key} IN (SELECT id FROM {})", shadow("docsize"))
                 } else {

@@ -122,3 +122,16 @@ fn ids_and_numbers_of_one_table_both_continue() {
     let loaded = Tables::with(&dump(&load(&dump(&tables.store.view()), false).unwrap()));
     assert_eq!(shown(&loaded.write("INSERT INTO t DEFAULT VALUES RETURNING *").unwrap()[0].rows), "8,4");
 }
+
+#[test]
+fn renumbered_content_is_indexed_anew() {
+    let text = "CREATE TABLE t (nr INTEGER PRIMARY KEY, a); INSERT INTO t VALUES (1, 'fox'), (2, 'fox'); PRAGMA writable_schema=ON;
+        INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','f','f',0,'CREATE VIRTUAL TABLE f USING fts5(a, content=t)');
+        CREATE TABLE IF NOT EXISTS 'f_docsize'(id INTEGER PRIMARY KEY, sz BLOB); INSERT INTO f_docsize VALUES (2, X'01');";
+    for (more, found) in [("", "2"), ("INSERT INTO f_docsize VALUES (3, X'01');", "1 2")] {
+        assert_eq!(
+            shown(&ask(&load(&format!("{text}{more}"), false).unwrap(), "SELECT rowid FROM f('fox')").unwrap().rows),
+            found
+        );
+    }
+}

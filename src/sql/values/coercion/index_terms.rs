@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use sqlite3_parser::lexer::sql::TokenType::{TK_DOT, TK_ID, TK_LP};
+use sqlite3_parser::lexer::sql::TokenType::{TK_COLLATE, TK_DOT, TK_ID, TK_LP, TK_SELECT};
 
 use super::analyzer::{Analyzer, Step};
 use super::scope::{Relation, Source, find};
@@ -52,10 +52,14 @@ impl<'c> Analyzer<'_, 'c> {
     /// Replaces a term of `ORDER BY`, unless that has to match a result column.
     pub(super) fn order_by_index(&mut self, operand: &Operand) -> Step {
         let is_free = |this: &Self, term: &IndexTerm| {
+            // The same column of another row may have its name.
+            let has_other_rows = this.scopes.last().is_some_and(|scope| scope.relations.len() > 1)
+                || this.tokens.indexes().filter(|at| this.tokens.kind(*at) == TK_SELECT).count() > 1;
             let is_alias = |at: usize| {
                 let result = this.scopes.last().and_then(|scope| find(&scope.results, &this.tokens.name(at)));
                 result.is_some_and(|result| {
-                    !result.has_affinity
+                    has_other_rows && this.tokens.previous(at) != TK_DOT
+                        || !result.has_affinity
                         || result.origin != this.resolve(None, &this.tokens.name(at)).and_then(|column| column.origin)
                 })
             };
@@ -91,8 +95,13 @@ impl<'c> Analyzer<'_, 'c> {
         if !((keeps_null || has_row) && suits(self, &terms[number])) || has_word(self.tokens, &["right", "full"]) {
             return Ok(None);
         }
-        let mut name = format!("{}.{}", quoted(&alias), term_column_name(number));
-        range.clone().try_for_each(|token| self.edits.replace(token, std::mem::take(&mut name)))?;
+        // An explicit collation stays, as it wins over that of the other side.
+        let end = range.clone().find(|at| self.tokens.kind(*at) == TK_COLLATE).unwrap_or(range.end);
+        if end + 2 < range.end {
+            return Ok(None);
+        }
+        let mut name = format!("{}.{} ", quoted(&alias), term_column_name(number));
+        (range.start..end).try_for_each(|token| self.edits.replace(token, std::mem::take(&mut name)))?;
         self.context.compared.has_index_terms = true;
         Ok(Some((table.id, VtabColumn::Column(table.columns.len() + number))))
     }

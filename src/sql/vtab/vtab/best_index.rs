@@ -289,7 +289,10 @@ impl Tab {
         spare_next_allocation();
         info.set_idx_str(&description);
         info.set_order_by_consumed(has_order(&plan));
-        plans.insert(description, Arc::new(plan));
+        let bytes = description.len() + plan.bytes();
+        if plans.insert(description, Arc::new(plan)).is_none() {
+            self.source.shared.plan_bytes.fetch_add(bytes, std::sync::atomic::Ordering::Relaxed);
+        }
     }
 
     /// Whether to group rows here, if SQLite needs them in this order, or only grouped. With a limit, an order may be

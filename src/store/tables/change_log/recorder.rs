@@ -209,7 +209,7 @@ impl Recorder {
     pub(crate) fn take(&mut self) -> Option<(u64, Bytes)> {
         let records = match self.records.len() {
             ..=PART_BYTES => Bytes::copy_from_slice(&self.records),
-            _ => std::mem::take(&mut self.records).into_boxed_slice().into(),
+            _ => std::mem::take(&mut self.records).into(),
         };
         self.records.clear();
         self.records.shrink_to(2 * PART_BYTES);

@@ -191,6 +191,7 @@ impl WriteExecutor<'_, '_> {
     fn rename_table(&mut self, name: &str, to: &str, keys_follow: bool) -> Result<Effect, ApplyError> {
         self.load(name)?.map_or(Naming::Wide, |table| table.table_naming()).check("table", to)?;
         let before = self.settled(name)?;
+        check_full_text_name(&before, to)?;
         if self.load(to)?.is_some() {
             return Err(Reason::TableExists { table: to.into() }.into());
         }
@@ -233,4 +234,13 @@ impl WriteExecutor<'_, '_> {
             .for_each(|check| check.child = to.into());
         Ok(described(table))
     }
+}
+
+/// The name of an FTS5 table is also that of a hidden column.
+pub(super) fn check_full_text_name(table: &Table, name: &str) -> Result<(), Reason> {
+    let mut columns = table.columns.iter().map(|column| column.name.as_str()).chain(["rank"]);
+    if table.full_text().is_some() && columns.any(|column| column.eq_ignore_ascii_case(name)) {
+        return Err(Reason::NotForFullText { table: name.into(), what: "have the name of one of its columns".into() });
+    }
+    Ok(())
 }

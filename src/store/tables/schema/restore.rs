@@ -76,6 +76,7 @@ pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &Restore
 impl WriteExecutor<'_, '_> {
     pub(crate) fn add_hidden(&mut self, table: &Table) -> Result<(), ApplyError> {
         let (_, name) = hidden_parts(&table.name).ok_or(Reason::RestoreEnded {})?;
+        super::alter_table::check_full_text_name(table, name)?;
         if table.stored_setting().is_none() {
             table.table_naming().check("table", name)?;
         }

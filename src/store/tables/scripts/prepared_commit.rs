@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use super::restamp::{FILE, PreparedRecord, Restamp};
 use crate::engine::{Hashed, MemTable, Schemas, Snapshot};
-use crate::tables::batch::{Pair, Spill};
+use crate::tables::batch::{MayContinue, Pair, Spill};
 use crate::tables::{ApplyError, Batch, Catalog, ExistingKeyCache, WriteExecutor, encode, keys};
 use crate::{StoreError, View};
 use ddb_model::{
-    Actor, Alteration, Cell, ColumnDefault, ColumnType, Constraint, Definition, FIFTH_EDITION, OnConflict, PutMode,
-    Reason, ScriptStep, Table, TableOption, Value, Write,
+    Actor, Alteration, Cell, ColumnDefault, ColumnType, Constraint, Definition, FIFTH_EDITION, OnConflict,
+    Precondition, PutMode, Reason, ScriptStep, Table, TableOption, Value, Write,
 };
 use ddb_mutants::{Mutant, on};
 
@@ -50,7 +50,12 @@ fn counters(snapshot: &Snapshot, tables: &BTreeSet<u32>) -> Result<Vec<Pair>, St
 
 impl PreparedCommit {
     /// `None` if the steps are refused, depend on the time, or meet an error. Their commit then finds that out by itself.
-    pub(crate) fn new(view: &View, actor: &Actor, steps: &[Write], has_memory: fn() -> bool) -> Option<PreparedCommit> {
+    pub(crate) fn new(
+        view: &View,
+        actor: &Actor,
+        steps: &[Write],
+        may_continue: MayContinue,
+    ) -> Option<PreparedCommit> {
         let base = Some(view.snapshot()).filter(|_| view.edition() >= FIFTH_EDITION)?;
         let rows = Arc::new(base.active.sibling());
         let snapshot = Snapshot { draft: Some((rows.clone(), 0)), ..Snapshot::clone(base) };
@@ -62,14 +67,14 @@ impl PreparedCommit {
         catalog.log.begin(revision, catalog.counters.now_ms, revision);
 
         let mut batch = Batch::new(&snapshot, &mut known, 0);
-        batch.spill = Some(Spill::new(has_memory));
+        batch.spill = Some(Spill::new(may_continue));
         WriteExecutor { catalog: &mut catalog, batch: &mut batch, revision }.run_steps(steps).ok()?;
         batch.spill();
+        let mut tables = batch.spill.take().filter(|spill| !spill.is_cancelled)?.tables.into_inner();
         catalog.child_indexes = Default::default();
         let record = PreparedRecord::new(catalog.log.take_merged()?).ok()?;
         rows.sort();
 
-        let mut tables = batch.spill.take()?.tables.into_inner();
         tables.extend(catalog.changed_entries());
         Some(PreparedCommit {
             steps: encode(FILE, &steps).ok()?,
@@ -144,6 +149,9 @@ impl WriteExecutor<'_, '_> {
             return Ok(());
         }
         let is_preparable = match step {
+            // The revision of the commit is not known yet.
+            Write::Put { when: Precondition::Revision(_), .. }
+            | Write::Delete { when: Precondition::Revision(_), .. } => false,
             Write::Put { table, cells, .. } | Write::Step(ScriptStep::MoveRow { table, cells, .. }) => {
                 let takes_defaults = !matches!(step, Write::Put { mode: PutMode::Update, .. });
                 !uses_time(&*self.table(table)?, cells.iter().map(|(name, cell)| (name, cell)), takes_defaults)
@@ -193,6 +201,6 @@ fn uses_time<'c>(
                 (text == "now" || text.starts_with(['+', '-']))
                     && table.column(name).is_ok_and(|place| table.columns[place].kind == ColumnType::Timestamp)
             }
-            cell => matches!(cell, Cell::Increment(_)),
+            cell => matches!(cell, Cell::Increment(_) | Cell::Default { .. }),
         })
 }
