@@ -181,5 +181,11 @@ fn write_reads_external_content_as_a_query_does() {
 #[test]
 fn command_cannot_name_a_table_like_its_column() {
     let rename = ddb_model::Definition::RenameTable { name: "f".into(), to: "A".into() };
-    assert_eq!(external().apply(ddb_model::Write::Define(rename), None).unwrap_err().code, Code::BadRequest);
+    assert_eq!(
+        Tables::with("CREATE VIRTUAL TABLE f USING fts5(a)")
+            .apply(ddb_model::Write::Define(rename), None)
+            .unwrap_err()
+            .code,
+        Code::BadRequest
+    );
 }

@@ -20,15 +20,16 @@ pub(crate) fn prepared_commit_equals_ordinary_apply_beside_new_tables() {
     Thresholds { script_rows: 5, record_bytes: 100, ..Thresholds::NONE }.install();
     play_seed(1, 3, |scene| {
         scene.begin();
-        for round in 0..4 {
+        for round in 0..10 {
             let difference = scene.ask(&format!("migration {round}"), async move {
-                let query = format!(
-                    "CREATE TABLE large_{round} AS SELECT value FROM json_each('[1,2,3,4,5,6,7,8,9,10,11,12]')"
-                );
-                let create_tables = async {
-                    for name in (0..30).map(|number| format!("small_{round}_{number}")) {
+                let query = match round {
+                    0 => "CREATE TABLE large AS SELECT value FROM json_each('[1,2,3,4,5,6,7,8,9,10,11,12]')",
+                    _ => "UPDATE large SET value = value + 1",
+                };
+                let create_tables = async |client: u64| {
+                    for name in (0..10).map(|number| format!("small_{round}_{client}_{number}")) {
                         write(
-                            1,
+                            client,
                             &name,
                             Request::new("POST", "/v1/tables").json(json!({"name": name, "columns": ["a"]})),
                         )
@@ -39,7 +40,7 @@ pub(crate) fn prepared_commit_equals_ordinary_apply_beside_new_tables() {
                     format!("large-{round}"),
                     Request::new("POST", "/v1/sql").json(json!({"query": query, "write": true})),
                 );
-                tokio::join!(biased; write(2, &key, migration), create_tables);
+                tokio::join!(biased; write(2, &key, migration), create_tables(1), create_tables(2), create_tables(3));
                 compare(Instant::now()).await
             });
             assert_eq!(difference, None);
