@@ -84,8 +84,24 @@ async fn project() -> Cluster {
             chmod +x $name.sh
         done
         echo 'ddb get users 1' >> test.sh"#;
-    expect_exit(&cluster, &(Examples::of("docs/scripts.md").save_files + files), 0);
+    let scripts = ["docs/scripts.md", "docs/application.md"].map(|page| Examples::of(page).save_files).concat();
+    expect_exit(&cluster, &(scripts + files), 0);
     cluster
+}
+
+#[tokio::test]
+async fn application_page_leads_from_an_sqlite_file_to_a_deploy() {
+    let cluster = project().await;
+    let sql = "CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO users VALUES (7, 'Ahmed')";
+    rusqlite::Connection::open(cluster.path().join("app.db")).expect("a file").execute_batch(sql).expect("valid SQL");
+    // The tests get a database of their own with the new column, and the deploy runs under the lock.
+    let checks = r#"
+        echo 'ddb -e "$DATABASE_URL" update users 1 email=x' >> test.sh
+        echo 'ddb get ddb_locks deploy' >> deploy.sh"#;
+    expect_exit(&cluster, checks, 0);
+    let examples = Examples::of("docs/application.md");
+    examples.assert_matches(&sh(&cluster, &examples.script));
+    assert_eq!(expect_exit(&cluster, "cat ran", 0), "test\ntest\ndeploy\n");
 }
 
 #[tokio::test]
