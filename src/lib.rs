@@ -1,4 +1,4 @@
-//! ddb: a distributed table database for the command line.
+//! ddb: a replicated SQL database for the command line.
 //!
 //! A Rust program talks to a cluster through [`client`], with the types of [`model`] and [`protocol`]. The other
 //! modules are the parts of the `ddb` program, which ARCHITECTURE.md describes.

@@ -26,7 +26,7 @@ const TOPICS: &str = "\
 Topics: ddb help exit-codes|environment|filters|values|output|config|consistency
         ddb help rights|scaling";
 
-/// A distributed table database: run its nodes, and work with its tables.
+/// A replicated SQL database: run its nodes, and work with its tables.
 #[derive(Debug, Parser)]
 #[command(name = "ddb", version, long_version = long_version(), max_term_width = 100, arg_required_else_help = true)]
 #[command(after_help = format!("{TOPICS}\n\n{EXAMPLES}"))]

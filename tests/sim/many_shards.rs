@@ -1,4 +1,4 @@
-//! Sixteen shards of three nodes with one table over all of them. It prints the messages that docs/scaling.md estimates from.
+//! Sixteen shards of three nodes with one table over all of them. docs/design/shards.md estimates from its messages.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;

@@ -91,7 +91,7 @@ impl Session {
         let (mut usage, attachments) = (Usage::default(), &self.connection.attachments);
         // SQLite would compare the argument with a hidden column, and find nothing.
         let mut calls = tokens.indexes().filter(|at| {
-            tokens.kind(at + 1) == TK_LP
+            tokens.inside(at + 1).is_some_and(|arguments| !arguments.is_empty())
                 && matches!(tokens.previous(*at), TK_FROM | TK_JOIN)
                 && tokens.previous(at - 1) != TK_DISTINCT
         });

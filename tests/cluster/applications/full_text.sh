@@ -42,6 +42,7 @@ searches_follow_undo_backups_and_dumps() {
     rows 'a quick [fox]' "$SEARCH"
     prints "$FOUND" csv sql --at "$before" "$SEARCH"
     prints "$FOUND" csv sql --backup saved "$SEARCH"
+    exits 0 "\"words\" is not reverted.*'rebuild'" ddb undo "$deleted" --table notes --dry-run
     ddb undo "$deleted" --yes
     rows "$FOUND" "$SEARCH"
     prints 1 ddb search words --match owl --count

@@ -28,7 +28,7 @@ so jobs that run at once apply it once.
 It stops at the first failure. If an applied file has changed, nothing runs, and
 the exit code is 5. It asks no questions; --timeout applies to each request.
 
-For an application that uses a driver, add --sqlite-types to the first run.
+For an application with a driver, add --sqlite-types=exact to the first run.
 Later runs remember it. It implies --enforce-keys, without which foreign keys
 that are declared after PRAGMA foreign_keys = OFF are not enforced.
 

@@ -167,9 +167,15 @@ impl UndoTask {
         }
         let (now_ms, mut done) =
             (self.writer.session.group().leaders_time_ms(), Undone { revision: view.revision(), ..self.done });
+        let indexed: Vec<_> = view
+            .shown()
+            .filter(|table| table.external_content().is_some() && view.may_see(&table.name))
+            .cloned()
+            .collect();
         let plan = blocking(move || Ok(view.plan_undo(&scope, now_ms))).await?;
         let UndoPlan { rows, expired, conflicts, cut, refusal, shards, reverts, triggers, sample } = plan?;
         self.warnings = sample.warnings;
+        self.warnings.extend(indexed.iter().filter_map(|table| outdated_documents(table, &sample.tables)));
         self.preview = sample.first_write.filter(|_| dry_run).map(|(at_ms, by)| UndoPreview {
             time: utc_ms(at_ms),
             by: Some(by).filter(|by| !by.is_empty()),
@@ -300,4 +306,12 @@ impl From<UndoError> for Stop {
             UndoError::Store(error) => Stop::Failed(store_failure(error)),
         }
     }
+}
+
+/// The warning for an FTS5 table whose content is reverted without it.
+fn outdated_documents(table: &ddb_model::Table, reverted: &std::collections::BTreeMap<String, u64>) -> Option<String> {
+    let (name, content) = (&table.name, table.external_content()?);
+    (reverted.keys().any(|own| own.eq_ignore_ascii_case(content)) && !reverted.contains_key(name)).then(|| {
+        format!("FTS5 table \"{name}\" is not reverted with \"{content}\"; if texts change, run its command 'rebuild'")
+    })
 }
