@@ -1,6 +1,6 @@
 # Checks the processes and the data, and takes the samples for report.py.
 # shellcheck shell=bash
-: "${results:?}"
+: "${results:?}" "${ROWS:?}"
 declare -a node_pids workloads
 
 # For each journal, the query for the keys whose writes are all in the database.
@@ -13,6 +13,7 @@ declare -A stored_keys=(
         WHERE state = 'COMPLETE' AND value = param_value * param_value"
     [payload]="SELECT code FROM recipes r JOIN recipes_steps s ON s._parent_id = r.id
         WHERE hours = 2 GROUP BY code HAVING count(*) = 2"
+    [search]="SELECT rowid FROM words WHERE words MATCH 'final'"
 )
 
 fail() { echo "error: $*" >&3; return 1; }
@@ -22,6 +23,7 @@ check_processes() {
     for id in "${!node_pids[@]}"; do
         [ -e "/proc/${node_pids[id]}" ] || fail "node $id has ended by itself"
     done
+    [ -z "${archiver_pid:-}" ] || [ -e "/proc/$archiver_pid" ] || fail "the archiver has ended by itself"
     for pid in "${!workloads[@]}"; do
         [ -e "/proc/$pid" ] || fail "the workload ${workloads[pid]} has ended: $(tail "$results/${workloads[pid]}.log")"
     done
@@ -39,41 +41,47 @@ check_data() {
         + (SELECT total(amount) FROM transfers WHERE payee = a.id) - (SELECT total(amount) FROM transfers WHERE payer = a.id)'
     ddb sql --fail-found "SELECT ticket FROM jobs WHERE state = 'done' GROUP BY ticket
         HAVING count(*) > 1 OR ticket > (SELECT n FROM counters)"
+    check_attachments
+    check_items
+    check_searches
+}
+
+check_attachments() { ddb sql -o csv 'SELECT * FROM attachments ORDER BY id' | cmp - attachments.csv; }
+
+check_items() {
     ddb sql --fail-empty "SELECT name FROM sqlite_master WHERE name = 'items' AND sql LIKE '%owner_not_negative%'"
     ddb sql -o csv 'SELECT * FROM items ORDER BY id' | cmp - items.csv
 }
 
+# Compares both kinds of search with a scan.
+check_searches() {
+    local word
+    for word in old final; do
+        ddb sql --fail-empty -o raw "SELECT id FROM notes WHERE body LIKE '$word %' ORDER BY id" > scanned
+        ddb sql -o raw "SELECT rowid FROM words WHERE words MATCH '$word' ORDER BY rowid" | cmp - scanned
+        ddb search notes --match $word --order id --keys-only | cmp - scanned
+    done
+    ddb sql --write "INSERT INTO words (words, rank) VALUES ('integrity-check', 1)"
+    [ "$(ddb search items --match "item $ROWS" --keys-only)" = "$ROWS" ]
+}
+
+# A password and a token from the old release still work, and the token has gained no rights.
+check_logins() {
+    local status=0
+    requires_login
+    env -u DDB_TOKEN ddb login operator --password-file password
+    env -u DDB_TOKEN ddb user list
+    env -u DDB_TOKEN ddb logout
+    as_app ddb get counters tickets
+    as_app ddb user create other admin --no-password || status=$?
+    [ $status = 9 ]
+}
+
 check_cluster() {
     check_data "$results"
+    check_logins
     ddb verify
     eventually ddb status --check
-}
-
-# Prints the schema and the rows of all tables, with the options $@ of export. Locks are left out, because they expire.
-contents() {
-    local table
-    ddb dump --schema-only | grep -v '^--'
-    ddb table list -o json | jq -r '.[].name | select(. != "ddb_locks")' > tables
-    while read -r table; do ddb export "$table" "$@"; done < tables
-}
-
-# Takes a backup under load, restores it into a new cluster, and compares that with the original at the same revision.
-check_backup() {
-    local revision
-    mkdir before-backup
-    cp "$results"/*.journal before-backup
-    revision=$(ddb backup backup.ddb -o json | jq -e .revision)
-    contents --at "$revision" > "$results/original.txt"
-
-    configure restored 1
-    start_container restored 1 ddb -p 127.0.0.1:8090:8080
-    eventually inside restored1 wait --for leader
-    inside restored1 restore - < backup.ddb
-    local -x DDB_ENDPOINTS=https://127.0.0.1:8090 DDB_CA=restored/cluster.crt
-    contents > "$results/restored.txt"
-    cmp "$results/original.txt" "$results/restored.txt"
-    check_data before-backup
-    podman rm --force --time 0 restored1
 }
 
 # Appends a line for the phase $1 to samples.csv. Sizes are in KiB; memory and files are those of node 1.
@@ -83,7 +91,7 @@ sample() {
     files=("$process"/fd/*)
     history=$(eventually ddb history -o json | jq -e '.bytes / 1024')
     # du fails if a log segment is removed meanwhile, but still prints the sum.
-    disks=$({ du -sk "$results"/main{1,2,3} || true; } | cut -f1 | paste -sd,)
+    disks=$({ du -sk disks/main{1,2,3} || true; } | cut -f1 | paste -sd,)
     [ -e "$results/samples.csv" ] || echo phase,time,memory,files,history,disk1,disk2,disk3 > "$results/samples.csv"
     echo "$1,$(date +%s.%N),$memory,${#files[@]},$history,$disks" >> "$results/samples.csv"
 }

@@ -16,11 +16,28 @@ configure() {
     chown 65532 "$1"/*
 }
 
-# Starts node $2 of cluster $1 from image $3. The data is on a real disk, because a tmpfs would count as memory.
+# Mounts an empty file system on disks/$1. Its sparse file is on a real disk, because a tmpfs would count as memory.
+create_disk() {
+    truncate --size "${DISK_MB:-1024}M" "$results/$1.img" &&
+        mkfs.ext4 -q -m 0 -O ^has_journal -E root_owner=65532:0 "$results/$1.img" &&
+        mount --mkdir -o loop,nobarrier "$results/$1.img" "disks/$1" && rmdir "disks/$1/lost+found"
+}
+
+delete_disk() {
+    umount "disks/$1"
+    rm -d "disks/$1" "$results/$1.img"
+}
+
+# Starts container $1 with the memory limit $2, no swap, and the further arguments $3… for podman.
+run_limited() {
+    podman run -d --name "$1" --network test --read-only --cap-drop all --memory "$2" --memory-swap "$2" --no-healthcheck \
+        --log-opt "path=$results/$1.log" "${@:3}"
+}
+
+# Starts node $2 of cluster $1 from image $3, on a new disk if it has none.
 start_container() {
-    install -d -o 65532 "$results/$1$2"
-    podman run -d --name "$1$2" --network test --read-only --cap-drop all --memory 1g --no-healthcheck \
-        --log-opt "path=$results/$1$2.log" -v "./$1:/etc/ddb:ro" -v "$results/$1$2:/var/lib/ddb" \
+    [ -e "disks/$1$2" ] || create_disk "$1$2"
+    run_limited "$1$2" 256m -v "./$1:/etc/ddb:ro" -v "./disks/$1$2:/var/lib/ddb" \
         "${@:4}" "$3" serve --id "$2" --listen 0.0.0.0:8080
 }
 
@@ -38,9 +55,9 @@ stop_node() {
     unset "node_pids[$1]"
 }
 
-# Starts the proxy of compose.yaml, with a health check of the path $1 over TLS.
+# Starts the proxy of compose.yaml, with health checks over TLS.
 start_proxy() {
-    compose_config_with_tls | sed "s|GET /readyz.*|GET $1|" > haproxy.cfg
+    compose_config_with_tls > haproxy.cfg
     podman run -d --name proxy --network test -p 127.0.0.1:8080:8080 -v "$DDB_CA:/cluster.crt:ro" \
         -v ./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro proxy
     eventually requires_login
@@ -59,8 +76,9 @@ start_old_cluster() {
     configure main 1 2 3
     for id in 1 2 3; do start_node $id old; done
     pin_bridge_address test
-    start_proxy /readyz
-    inside main1 user create operator admin --no-password
+    start_proxy
+    echo 'correct horse battery' > password
+    inside main1 user create operator admin --password-file - < password
     DDB_TOKEN=$(inside main1 token create soak admin --user operator)
     wait_for_nodes
 }
@@ -70,8 +88,6 @@ upgrade_node() { restart_node "$1"; }
 finish_upgrade() {
     mv new-client bin/ddb
     ddb upgrade finish --yes
-    podman rm --force --time 0 proxy
-    start_proxy '/readyz?for=reads'
 }
 
 restart_node() {
@@ -87,9 +103,21 @@ kill_node() {
     wait_for_nodes
 }
 
+is_down() { ddb status --timeout 5s -o json | jq -e --argjson id "$1" '.quorum and any(.nodes[]; .id == $id and .up == false)'; }
+
+# Unlike a killed node, a frozen one keeps its connections open. The check makes sure that node 1 is the leader.
+freeze_node() {
+    eventually ddb status --check
+    kill -s STOP "${node_pids[$1]}"
+    eventually is_down "$1"
+    wait_for_progress
+    kill -s CONT "${node_pids[$1]}"
+    wait_for_nodes
+}
+
 replace_disk() {
     stop_node "$1" KILL
-    rm -r "$results/main$1"
+    delete_disk "main$1"
     wait_for_progress
     start_node "$1"
     ddb node replace "$1"

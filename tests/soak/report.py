@@ -11,7 +11,7 @@ from itertools import pairwise
 from pathlib import Path
 from statistics import median
 
-WORKLOADS = ("bank", "optuna", "payload", "queue")
+WORKLOADS = ("bank", "optuna", "payload", "queue", "search")
 MAX_STALL_SECONDS = 60
 # Generous, and applied to the lower quartile, because the machine may have other work.
 LATENCY_FACTOR = 4
@@ -66,7 +66,8 @@ def figures(results: Path, store_memory_mb: int) -> Iterator[Figure]:
     memory, files = early.mib("memory"), early.median("files")
     yield Figure("memory of node 1, MiB", memory, late.mib("memory"), memory + store_memory_mb)
     yield Figure("open files of node 1", files, late.median("files"), files + EXTRA_FILES)
-    growth = DISK_PER_HISTORY * (late.mib("history") - early.mib("history")) + EXTRA_DISK_MIB
+    # The history shrinks if a disk runs short of space, but the files need not.
+    growth = DISK_PER_HISTORY * max(0, late.mib("history") - early.mib("history")) + EXTRA_DISK_MIB
     for node in (1, 2, 3):
         disk = early.mib(f"disk{node}")
         yield Figure(f"disk of node {node}, MiB", disk, late.mib(f"disk{node}"), disk + growth)

@@ -16,10 +16,11 @@ load_data() {
     app_token=$(ddb token create soak schema --user app)
 }
 
-# setsid, because `ddb lock` of release 0.3 panics if its process group began outside of its PID namespace.
+as_app() { DDB_TOKEN=$app_token "$@"; }
+
 start_workload() {
     touch "$results/$1.journal"
-    DDB_TOKEN=$app_token DDB_TIMEOUT=20s setsid env --chdir "$results" "${@:2}" &>> "$results/$1.log" &
+    DDB_TOKEN=$app_token DDB_TIMEOUT=20s env --chdir "$results" "${@:2}" &>> "$results/$1.log" &
     workloads[$!]=$1
 }
 
@@ -30,15 +31,13 @@ start_scripts() {
 
 # One at a time, because each may be slow to start.
 start_applications() {
+    as_app ddb sql --write -f "$soak/search.sql"
+    start_workload search "$soak/search.sh"
     start_workload payload NODE_ENV=production node "$DRIVERS_WORK/node/soak/payload.mjs"
     wait_for_progress
     start_workload optuna "$python" "$soak/study.py"
     wait_for_progress
     start_workload bank node "$DRIVERS_WORK/node/soak/bank.mjs"
-}
-
-migrate() {
-    DDB_TOKEN=$app_token "$python" "$repository/tests/drivers/rebuild/with_alembic.py" "$DATABASE_URL"
 }
 
 has_progressed() { awk -v since="$2" '$2 > since { found = 1 } END { exit !found }' "$results/$1.journal"; }
