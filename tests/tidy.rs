@@ -275,14 +275,16 @@ fn only_the_model_looks_into_the_message_of_a_failure() {
     }
 }
 
-/// SQLite requires unsafe traits for virtual tables, and C functions for its allocator; nothing else here is unsafe.
+/// SQLite requires unsafe traits for virtual tables, and C functions for its allocator, files and FTS5; nothing else here is unsafe.
 #[test]
 fn only_the_interfaces_to_sqlite_are_unsafe() {
     let own = [
         "sql/vtab/vtab.rs",
         "sql/catalog/vtab.rs",
         "sql/vtab/cursor.rs",
+        "sql/full_text/checksum_vfs.rs",
         "sql/full_text/content.rs",
+        "sql/full_text/snippet.rs",
         "sql/limits/allocator.rs",
     ];
     let unsafe_word = |line: &&str| line.contains("unsafe ") || line.contains("unsafe_code");

@@ -20,6 +20,12 @@ impl Executor<'_> {
             if !used.contains(&table.name) {
                 continue;
             }
+            if before.may_see(&view.name) && used.iter().any(|name| *name != table.name && !before.may_see(name)) {
+                // SQLite's verdict would tell which tables and columns exist.
+                return Err(bad(&format!("view \"{}\" also uses a table that you may not read", view.name))
+                    .hint("drop the view first")
+                    .into());
+            }
             used.insert(view.name.clone());
             let mut statements: Vec<String> =
                 used.iter().filter_map(|name| before.schema_for_write(name)).map(|table| outline(table)).collect();

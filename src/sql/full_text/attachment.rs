@@ -58,6 +58,10 @@ impl Attachments {
         self.all.borrow().get(&table).cloned()
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.all.borrow().len()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.all.borrow().is_empty()
     }
@@ -144,7 +148,9 @@ impl Session {
             index.uri("rw"),
             index.layout.name
         );
+        let is_first = all.borrow().is_empty();
         let attach = || {
+            is_first.then(|| super::snippet::make_interruptible(sqlite)).transpose()?;
             sqlite
                 .set_limit(Limit::SQLITE_LIMIT_ATTACHED, MAX_ATTACHED as i32)
                 .and_then(|_| sqlite.execute_batch(&statements))

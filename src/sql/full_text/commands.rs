@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::declaration::{Arguments, check_content, command_statement, create_statement};
+use super::content::integer;
+use super::declaration::{Arguments, MAX_BYTES, check_content, command_statement, create_statement};
 use crate::SqlError;
 use crate::catalog::Scratch;
 use crate::ddl::alike;
@@ -12,7 +13,7 @@ use crate::files::quoted;
 use crate::parse::{Statement, cut};
 use crate::text::Tokens;
 use crate::transaction::Executor;
-use ddb_model::{Alteration, Constraint, ExactType, Failure, FullText, Need, RowKey, Table, TableRight, Value, Write};
+use ddb_model::{Alteration, Constraint, Failure, FullText, Need, RowKey, Table, TableRight, Value, Write};
 
 /// The condition under which the document `d` has the values of the content's row `c` in these columns.
 fn is_copy<'c>(key: &str, columns: impl Iterator<Item = &'c (String, bool)>) -> String {
@@ -74,6 +75,9 @@ impl Executor<'_> {
         // The right to insert must not tell which documents there are.
         self.draft.view().check(Need::Table(TableRight::Write, &table.name))?;
         match (command.as_str(), table.external_content()) {
+            ("rank", _) if argument.size() > MAX_BYTES => {
+                return Err(bad(&format!("a ranking has at most {} KiB", MAX_BYTES >> 10)).into());
+            }
             ("delete", Some(_)) => return self.delete_document(table, rowid),
             ("delete", None)
                 if declaration.content.is_some() && !Arguments::of(declaration)?.is_on("contentless_delete") =>
@@ -115,7 +119,7 @@ impl Executor<'_> {
     }
 
     fn delete_document(&mut self, table: &Table, rowid: &Value) -> Result<(), SqlError> {
-        let Ok(Value::Int(rowid)) = ExactType::Integer.store(rowid.clone()) else { return Ok(()) };
+        let Some(rowid) = integer(rowid.clone()) else { return Ok(()) };
         let (id, exists) = (rowid.to_string(), self.draft.view().row(table, &RowKey::int(rowid))?.is_some());
         self.note(table, &id, false);
         if exists { self.write_all(table, vec![delete(table, &id)]) } else { Ok(()) }

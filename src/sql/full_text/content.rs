@@ -171,7 +171,7 @@ unsafe impl VTab<'_> for ContentTable {
     }
 }
 
-fn integer(value: Value) -> Option<i64> {
+pub(super) fn integer(value: Value) -> Option<i64> {
     if let Ok(Value::Int(number)) = ExactType::Integer.store(value) { Some(number) } else { None }
 }
 

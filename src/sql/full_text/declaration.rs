@@ -15,7 +15,7 @@ use crate::text::{Tokens, lex, unquote};
 use ddb_model::{Failure, FullText, Table, Value, excerpt, normalize_name, sql_literal};
 
 /// Each statement that uses the table reads its arguments again.
-const MAX_BYTES: usize = 64 << 10;
+pub(super) const MAX_BYTES: usize = 64 << 10;
 
 /// The options in the order in which FTS5 tries them, as it takes any beginning for a name.
 const OPTIONS: [&str; 10] = [

@@ -3,13 +3,14 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::{Arc, Condvar, LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use rusqlite::{Connection, OpenFlags};
+use rusqlite::Connection;
 
+use super::checksum_vfs;
 use super::layout::Layout;
-use crate::limits::install;
+use crate::limits::{install, unsupervised};
 use ddb_model::{RowKey, Table, Thresholds, Value};
 use ddb_store::{FeedPosition, StoreError, View};
 
@@ -19,6 +20,10 @@ const STEP_TIME: Duration = Duration::from_millis(100);
 
 /// The file is deleted at the next start, so it needs no syncs.
 const SETTINGS: &str = "PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 4194304; PRAGMA temp_store = MEMORY";
+
+/// Each writer's connection has two file descriptors, and a clone of `OPEN_WRITERS`. So many stay open between their steps.
+const MAX_OPEN_WRITERS: usize = 8;
+static OPEN_WRITERS: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
 
 /// Why an index cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -47,7 +52,7 @@ pub(super) struct Index {
 
 #[derive(Default)]
 struct Writer {
-    connection: Option<Connection>,
+    connection: Option<(Connection, Arc<()>)>,
     /// The changes that the index has; `None` before the first step.
     position: Option<FeedPosition>,
     /// During the build, the last row that it has.
@@ -64,6 +69,9 @@ pub(super) struct IndexLock {
 
 impl Drop for IndexLock {
     fn drop(&mut self) {
+        if Arc::strong_count(&OPEN_WRITERS) - 1 > MAX_OPEN_WRITERS {
+            unsupervised(|| self.close());
+        }
         *self.index.writer.lock().unwrap_or_else(PoisonError::into_inner) = Some(std::mem::take(&mut self.writer));
         self.index.unlocked.notify_one();
     }
@@ -112,15 +120,14 @@ impl Index {
         Ok(Arc::new(index))
     }
 
-    /// With this VFS, connections share memory instead of a mapped file, whose truncation would end the process.
     pub(super) fn uri(&self, mode: &str) -> String {
         let path: String = self.path.as_os_str().as_encoded_bytes().iter().map(|byte| format!("%{byte:02x}")).collect();
-        format!("file:{path}?vfs=unix-excl&mode={mode}")
+        format!("file:{path}?vfs={}&mode={mode}", checksum_vfs::NAME.to_string_lossy())
     }
 
     fn open(&self, mode: &str) -> rusqlite::Result<Connection> {
         install();
-        let connection = Connection::open_with_flags(self.uri(mode), OpenFlags::default())?;
+        let connection = checksum_vfs::connect(&self.uri(mode))?;
         connection.execute_batch(SETTINGS).map(|()| connection)
     }
 
@@ -177,7 +184,7 @@ impl IndexLock {
         if writer.is_consistent && changes.peek().is_none() {
             return Ok(is_current);
         }
-        let sqlite = writer.connection.take().map_or_else(|| index.open("rw"), Ok)?;
+        let sqlite = writer.connection.take().map_or_else(|| index.open("rw"), |(sqlite, _)| Ok(sqlite))?;
         sqlite.prepare_cached("BEGIN IMMEDIATE")?.raw_execute()?;
         let mut write = index.layout.writer(&sqlite, "main")?;
         for change in changes {
@@ -204,7 +211,7 @@ impl IndexLock {
             .prepare_cached("UPDATE _ddb_state SET revision = ?")?
             .execute([writer.is_consistent.then_some(view.revision().cast_signed())])?;
         sqlite.prepare_cached("COMMIT")?.raw_execute()?;
-        writer.connection = Some(sqlite);
+        writer.connection = Some((sqlite, OPEN_WRITERS.clone()));
         index.is_built.store(is_built, Relaxed);
         index.bytes.store(index.files().iter().flat_map(std::fs::metadata).map(|file| file.len()).sum(), Relaxed);
         Ok(writer.is_consistent)

@@ -6,6 +6,7 @@
 //! `words` searches any table.
 
 mod attachment;
+mod checksum_vfs;
 mod commands;
 mod content;
 mod declaration;
@@ -13,6 +14,7 @@ mod index;
 mod layout;
 mod registry;
 mod search;
+mod snippet;
 mod usage;
 mod words;
 

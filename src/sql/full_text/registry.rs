@@ -13,7 +13,7 @@ use rusqlite::ErrorCode;
 use super::index::{Index, IndexError, IndexLock};
 use super::layout::Layout;
 use crate::SqlError;
-use crate::limits::unsupervised;
+use crate::limits::{unsupervised, with_background_limit};
 use crate::query::close_idle;
 use ddb_model::{Code, Failure, Table};
 use ddb_store::View;
@@ -26,6 +26,9 @@ const RECENT: Duration = Duration::from_secs(5);
 
 /// After this long a search tries again to build an index that did not fit, as its table may have shrunk.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The indexes of FTS5 tables may take this much together of the space that is reserved for writes, which gain little from it.
+const ALLOWANCE_BYTES: u64 = 8 << 20;
 
 /// Measures the free bytes of a disk, and how many of them indexes have to leave.
 type DiskGauge = Box<dyn Fn() -> (u64, u64) + Send + Sync>;
@@ -44,8 +47,15 @@ pub struct SearchIndexes {
 struct State {
     /// By table id, each with the time of its last search.
     indexes: BTreeMap<u32, (Arc<Index>, Option<Instant>)>,
-    /// For the indexes that did not fit: when, and the free bytes that they would have needed at least.
-    unfit: BTreeMap<u32, (Instant, u64)>,
+    /// For the indexes that did not fit: when, and why.
+    unfit: BTreeMap<u32, (Instant, Shortage)>,
+}
+
+#[derive(Clone, Copy)]
+enum Shortage {
+    /// With the free bytes that the index would have needed at least.
+    Disk(u64),
+    Memory,
 }
 
 pub(super) fn building(table: &Table) -> Failure {
@@ -62,6 +72,11 @@ fn no_room(table: &Table) -> Failure {
         format!("this node's disk has no room for the full-text index of table \"{}\"", table.name),
     )
     .hint("free some space, or ask another node")
+}
+
+fn no_memory(table: &Table) -> Failure {
+    Failure::new(Code::TooLarge, format!("this node lacks the memory to index a document of table \"{}\"", table.name))
+        .hint("split its longest documents, or declare fewer prefixes; a search tries again after a minute")
 }
 
 impl SearchIndexes {
@@ -96,6 +111,18 @@ impl SearchIndexes {
         self.node.as_ref().map_or((u64::MAX, 0), |(_, gauge)| gauge())
     }
 
+    /// Whether this index, and all others, are too small to give way to writes.
+    fn is_within_allowance(&self, table: &Table, bytes: u64, free: u64) -> bool {
+        let others: u64 = self
+            .state()
+            .indexes
+            .iter()
+            .filter(|(id, _)| **id != table.id)
+            .map(|(_, (index, _))| index.bytes.load(Relaxed))
+            .sum();
+        table.full_text().is_some() && bytes + others <= ALLOWANCE_BYTES && free >= 8 * ALLOWANCE_BYTES
+    }
+
     fn directory(&self) -> std::io::Result<PathBuf> {
         if let Some((directory, _)) = &self.node {
             return DirBuilder::new().recursive(true).mode(0o700).create(directory).map(|()| directory.clone());
@@ -111,7 +138,7 @@ impl SearchIndexes {
             Failure::internal(format!("cannot create the full-text index of table \"{}\": {why}", table.name))
         };
         let (layout, (free, reserved)) = (Layout::of(table)?, self.disk());
-        if free < reserved {
+        if free < reserved && !self.is_within_allowance(table, 0, free) {
             return Err(no_room(table));
         }
         let name = format!("{}-{}.db", table.id, self.files.fetch_add(1, Relaxed));
@@ -135,6 +162,7 @@ impl SearchIndexes {
                 *last_search = searched.or(*last_search);
                 return Ok(index.clone());
             } else if let Some(index) = created {
+                state.unfit.remove(&table.id);
                 let replaced = state.indexes.insert(table.id, (Arc::clone(&index), searched));
                 drop(state);
                 replaced.iter().for_each(|(index, _)| self.discard(index));
@@ -146,10 +174,11 @@ impl SearchIndexes {
                 .copied()
                 .filter(|(since, _)| searched.is_none() || since.elapsed() < RETRY_INTERVAL);
             drop(state);
-            if unfit.is_some_and(|(_, needed)| self.disk().0 < needed) {
-                return Err(no_room(table));
+            match unfit {
+                Some((_, Shortage::Disk(needed))) if self.disk().0 < needed => return Err(no_room(table)),
+                Some((_, Shortage::Memory)) => return Err(no_memory(table)),
+                _ => created = Some(self.create(latest, table)?),
             }
-            created = Some(self.create(latest, table)?);
         }
     }
 
@@ -167,6 +196,10 @@ impl SearchIndexes {
             IndexError::File(error) if error.sqlite_error_code() == Some(ErrorCode::DiskFull) => {
                 no_room(&index.table).into()
             }
+            IndexError::File(error) if error.sqlite_error_code() == Some(ErrorCode::OutOfMemory) => {
+                self.state().unfit.insert(index.table.id, (Instant::now(), Shortage::Memory));
+                no_memory(&index.table).into()
+            }
             error => building(&index.table).hint(format!("the previous one was discarded ({error}); try again")).into(),
         }
     }
@@ -174,7 +207,7 @@ impl SearchIndexes {
     /// As `IndexLock::step`, within the space of the disk.
     pub(super) fn step(&self, lock: &mut IndexLock, view: &View) -> Result<bool, SqlError> {
         let bytes = lock.index.bytes.load(Relaxed);
-        let has_arrived = unsupervised(|| lock.step(view)).map_err(|error| self.fail(&lock.index, error))?;
+        let has_arrived = with_background_limit(|| lock.step(view)).map_err(|error| self.fail(&lock.index, error))?;
         let fits = lock.index.bytes.load(Relaxed) <= bytes || self.make_room(Some(&lock.index));
         if fits { Ok(has_arrived) } else { Err(no_room(&lock.index.table).into()) }
     }
@@ -199,9 +232,12 @@ impl SearchIndexes {
                 break;
             }
             let bytes = index.bytes.load(Relaxed);
+            if self.is_within_allowance(&index.table, bytes, free) {
+                continue;
+            }
             (free, optional) = (free.saturating_add(bytes), optional.saturating_sub(bytes));
             let needed = (reserved + bytes + bytes / 4).max(if is_declared(index) { 0 } else { 5 * bytes });
-            self.state().unfit.insert(index.table.id, (Instant::now(), needed));
+            self.state().unfit.insert(index.table.id, (Instant::now(), Shortage::Disk(needed)));
             self.discard(index);
         }
         growing.is_none_or(|index| !index.is_discarded())

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use super::differential_tests::{CONTENT, TRIGGERS};
 use super::{SearchIndexes, find_words};
 use crate::QueryCancellation;
-use crate::query::{LONG, ask};
+use crate::query::{Collected, LONG, NOW_MS, ask, run};
 use crate::transaction::{Tables, shown};
-use ddb_model::{Code, RowKey, Thresholds};
+use ddb_model::{Code, RowKey, SqlQuery, Thresholds};
 
 const FOXES: &str = "SELECT rowid FROM f('fox')";
 
@@ -77,6 +77,7 @@ fn mistakes_name_their_cause() {
         ("CREATE VIRTUAL TABLE temp.g USING fts5(a)", "temporary"),
         ("CREATE TABLE k (id TEXT PRIMARY KEY, a); CREATE VIRTUAL TABLE g USING fts5(a, content=k)", "integer key"),
         ("ALTER TABLE f ADD COLUMN x", "FTS5"),
+        ("INSERT INTO f(f, rank) VALUES ('rank', 'bm25(' || repeat('1,', 40000) || '1)')", "at most 64 KiB"),
         ("CREATE INDEX x ON f (a)", "FTS5"),
         ("INSERT INTO f(rowid, a) VALUES (9, 'owl'); SELECT * FROM f('owl')", "'rebuild'"),
     ] {
@@ -141,6 +142,9 @@ fn index_recovers_from_writes_during_its_build_damage_and_a_full_disk() {
     files().for_each(|file| std::fs::write(file, "damaged").unwrap());
     tables.write("DELETE FROM c WHERE id = 9").unwrap();
     check();
+    free.store(100 << 20, Relaxed);
+    maintain();
+    check();
     free.store(0, Relaxed);
     maintain();
     tables.write("DELETE FROM c WHERE id = 10").unwrap();
@@ -150,6 +154,50 @@ fn index_recovers_from_writes_during_its_build_damage_and_a_full_disk() {
     );
     free.store(1 << 40, Relaxed);
     check();
+}
+
+#[test]
+fn damaged_word_in_an_index_file_is_detected() {
+    let (tables, directory) = (external(), tempfile::tempdir().unwrap());
+    let indexes = SearchIndexes::start(&tables.store.view(), directory.path().into(), || (1 << 40, 0));
+    let build = || while indexes.maintain(|| tables.store.view(), true) {};
+    build();
+    let file = std::fs::read_dir(directory.path()).unwrap().next().unwrap().unwrap().path();
+    let mut bytes = std::fs::read(&file).unwrap();
+    let word = bytes.windows(3).position(|window| window == b"fox").unwrap();
+    bytes[word + 2] = b'g';
+    std::fs::write(file, bytes).unwrap();
+    assert_eq!(ask(&tables.store.view(), FOXES).err().map(|failure| failure.code), Some(Code::IndexBuilding));
+    build();
+    assert_eq!(tables.line(FOXES), "1 2");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn idle_indexes_keep_few_files_open() {
+    let create = |n| format!("CREATE VIRTUAL TABLE f{n} USING fts5(a); INSERT INTO f{n} VALUES ('fox');");
+    let (tables, directory) = (Tables::with(&(0..40).map(create).collect::<String>()), tempfile::tempdir().unwrap());
+    let indexes = SearchIndexes::start(&tables.store.view(), directory.path().into(), || (1 << 40, 0));
+    while indexes.maintain(|| tables.store.view(), true) {}
+    for n in (0..40).chain(0..40) {
+        assert_eq!(tables.line(&format!("SELECT rowid FROM f{n}('fox')")), "1");
+    }
+    let files = std::fs::read_dir("/proc/self/fd").unwrap().flat_map(|entry| std::fs::read_link(entry?.path()));
+    assert!(files.filter(|file| file.starts_with(directory.path())).count() <= 48);
+}
+
+/// Uninterrupted, it would take about half an hour.
+#[test]
+fn snippet_of_many_matches_ends_at_its_timeout() {
+    let tables = Tables::with("CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES (repeat('a ', 400000))");
+    assert_eq!(tables.line("SELECT rowid FROM f('a')"), "1");
+    let query = SqlQuery {
+        text: "SELECT snippet(f, 0, '[', ']', '', 9) FROM f('a')".into(),
+        params: ddb_model::SqlParams::Listed(Vec::new()),
+    };
+    let gate = Arc::new(QueryCancellation::new(std::time::Duration::from_millis(500)));
+    let result = run(&tables.store.view(), &query, &gate, NOW_MS, &mut Collected::default());
+    assert!(matches!(result, Err(crate::SqlError::Refused(failure)) if failure.code == Code::Timeout));
 }
 
 #[test]

@@ -113,7 +113,7 @@ impl Session {
                     && tokens.previous(at) != TK_AS
             });
             let is_needed = searches(tokens, table, &Arguments::of(declaration)?)
-                || (is_query || is_bare) && declaration.content.is_some() && self.notes.remote.is_none();
+                || (is_query || is_bare) && declaration.content.is_some();
             if is_needed && self.notes.remote.is_some() {
                 let message =
                     format!("all tables of a statement that searches \"{}\" must be in one shard", table.name);

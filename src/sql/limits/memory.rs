@@ -92,9 +92,13 @@ impl HeapAllowance {
         HeapAllowance { start: THREAD_HEAP.get(), bytes: GUARANTEED_HEAP_BYTES }
     }
 
+    pub(super) fn used(&self) -> usize {
+        usize::try_from(THREAD_HEAP.get().wrapping_sub(self.start)).unwrap_or(0)
+    }
+
     /// Extends it, if necessary, to `more` than the request's present heap.
     pub(super) fn cover(&mut self, more: usize, budget: &Budget) -> Result<(), Failure> {
-        let used = usize::try_from(THREAD_HEAP.get().wrapping_sub(self.start)).unwrap_or(0);
+        let used = self.used();
         let wanted = (used + more + STEP_BYTES).max(GUARANTEED_HEAP_BYTES);
         if used + more > self.bytes {
             budget.ask_node(more + STEP_BYTES, used)?;

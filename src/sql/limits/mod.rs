@@ -21,4 +21,4 @@ pub(crate) use allocator::install;
 pub(crate) use cancellation::Ended;
 pub(crate) use heap_charge::HeapCharge;
 pub(crate) use memory::{Budget, set_idle_heap};
-pub(crate) use watchdog::{spare_next_allocation, supervise, unsupervised};
+pub(crate) use watchdog::{may_continue, spare_next_allocation, supervise, unsupervised, with_background_limit};

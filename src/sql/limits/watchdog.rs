@@ -30,8 +30,13 @@ const STACK_PER_TEXT_BYTE: usize = 512;
 /// The clock is read whenever this much was allocated.
 const BYTES_PER_CHECK: usize = 4 << 10;
 
+/// The heap that background work always gets, and the most that it gets if the node has memory to spare.
+const MIN_BACKGROUND_BYTES: usize = 8 << 20;
+const MAX_BACKGROUND_BYTES: usize = 96 << 20;
+
 thread_local! {
     static WATCH: RefCell<Option<Watch>> = const { RefCell::new(None) };
+    static BACKGROUND: RefCell<Option<(HeapAllowance, Budget)>> = const { RefCell::new(None) };
     static IS_SPARED: Cell<bool> = const { Cell::new(false) };
     /// After this many allocations, tests find the pool empty.
     #[cfg(test)]
@@ -57,9 +62,17 @@ fn stack_position() -> usize {
 /// Whether SQLite may allocate this much on this thread, for a block of `block_bytes`.
 pub(super) fn may_allocate(bytes: usize, block_bytes: usize) -> bool {
     let allows = |watch: &RefCell<Option<Watch>>| {
-        watch.borrow_mut().as_mut().is_none_or(|watch| watch.allows(bytes, block_bytes))
+        watch
+            .borrow_mut()
+            .as_mut()
+            .map_or_else(|| background_has_room(block_bytes), |watch| watch.allows(bytes, block_bytes))
     };
     IS_SPARED.take() || WATCH.try_with(allows).unwrap_or(true)
+}
+
+/// Whether a loop in SQLite that allocates nothing may go on. Every eighth call reads the clock.
+pub(crate) fn may_continue() -> bool {
+    may_allocate(BYTES_PER_CHECK / 8, 0)
 }
 
 /// Lets the next allocation of this thread succeed. rusqlite aborts the process if it cannot copy the description of a
@@ -73,6 +86,23 @@ pub(crate) fn unsupervised<T>(work: impl FnOnce() -> T) -> T {
     let (outer, result) = (WATCH.take(), work());
     WATCH.set(outer);
     result
+}
+
+/// As `unsupervised`, for work whose memory depends on the data. It gets `SQLITE_NOMEM` if it needs too much.
+pub(crate) fn with_background_limit<T>(work: impl FnOnce() -> T) -> T {
+    let outer = BACKGROUND.replace(Some((HeapAllowance::new(), Budget::default())));
+    let result = catch_unwind(AssertUnwindSafe(|| unsupervised(work)));
+    BACKGROUND.set(outer);
+    result.unwrap_or_else(|panic| resume_unwind(panic))
+}
+
+fn background_has_room(bytes: usize) -> bool {
+    let has_room = |(allowance, budget): &mut (HeapAllowance, Budget)| {
+        let needed = allowance.used() + bytes;
+        needed <= MIN_BACKGROUND_BYTES
+            || needed <= MAX_BACKGROUND_BYTES && heap_has_room(bytes) && allowance.cover(bytes, budget).is_ok()
+    };
+    BACKGROUND.try_with(|background| background.borrow_mut().as_mut().is_none_or(has_room)).unwrap_or(true)
 }
 
 impl Watch {

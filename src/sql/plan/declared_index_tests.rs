@@ -134,3 +134,11 @@ fn ascending_lookups_find_all_entries() {
         );
     }
 }
+
+#[test]
+fn large_integer_is_found_among_floats_as_without_an_index() {
+    let script = "CREATE TABLE t (id INTEGER PRIMARY KEY, a, b REAL); CREATE INDEX i ON t (max(a, b));
+        INSERT INTO t VALUES (1, 9007199254740993, 0), (2, 0, 9007199254740992.0)";
+    let tables = Tables::with(&format!("PRAGMA sqlite_types = EXACT; {script}"));
+    assert_eq!(tables.line("SELECT id FROM t WHERE max(a, b) IN (SELECT b FROM t) ORDER BY +id"), "1 2");
+}

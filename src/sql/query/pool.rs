@@ -18,7 +18,16 @@ use ddb_store::View;
 const MAX_BYTES: usize = 64 << 20;
 const PROBATION_BYTES: usize = 4 << 20;
 
-static IDLE: Mutex<Idle> = Mutex::new(Idle { by_key: BTreeMap::new(), by_age: BTreeMap::new(), clock: 0, bytes: 0 });
+/// The most full-text indexes that idle connections have attached, each with two file descriptors.
+const MAX_ATTACHMENTS: usize = 16;
+
+static IDLE: Mutex<Idle> = Mutex::new(Idle {
+    by_key: BTreeMap::new(),
+    by_age: BTreeMap::new(),
+    with_attachments: BTreeMap::new(),
+    clock: 0,
+    bytes: 0,
+});
 
 /// The hashes of recent texts. Statements with literal values rarely repeat, and must not fill the pool.
 static SEEN: [[AtomicU32; 2]; 8_192] = [const { [const { AtomicU32::new(0) }; 2] }; 8_192];
@@ -34,6 +43,8 @@ struct Idle {
     /// By the hash of the text, and the time of the last use.
     by_key: BTreeMap<(u64, u64), Entry>,
     by_age: BTreeMap<u64, u64>,
+    /// As `by_age`, for the connections that have attachments, and with their number.
+    with_attachments: BTreeMap<u64, (u64, usize)>,
     clock: u64,
     bytes: usize,
 }
@@ -45,6 +56,7 @@ impl Idle {
 
     fn remove(&mut self, (hash, time): (u64, u64)) -> Option<Entry> {
         self.by_age.remove(&time);
+        self.with_attachments.remove(&time);
         self.by_key.remove(&(hash, time)).inspect(|entry| self.resize(self.bytes - entry.bytes))
     }
 
@@ -118,6 +130,14 @@ pub(super) fn put(key: PoolKey, connection: SqlConnection) {
     }
     idle.clock += 1;
     idle.by_age.insert(idle.clock, key.hash);
+    if !connection.attachments.is_empty() {
+        idle.with_attachments.insert(idle.clock, (key.hash, connection.attachments.len()));
+        while idle.with_attachments.values().map(|(_, count)| count).sum::<usize>() > MAX_ATTACHMENTS
+            && let Some((&time, &(hash, _))) = idle.with_attachments.first_key_value()
+        {
+            evicted.extend(idle.remove((hash, time)));
+        }
+    }
     idle.by_key.insert((key.hash, idle.clock), Entry { key, connection, bytes });
     idle.resize(idle.bytes + bytes);
     while idle.bytes > max_bytes

@@ -189,15 +189,19 @@ impl RowCursor {
             },
         };
         if there && self.altered {
-            let (key, record) = self.pair();
-            let key = RowKey(key.to_vec());
-            let mut row = decode_row(self.snapshot.file(), &self.table, &key, record)?;
-            for term in &self.computed {
-                row.values.push(term.value(&self.table, &key, &row.values).unwrap_or(Value::Null));
-            }
-            self.whole = Some(Arc::new((key, row)));
+            self.whole = Some(Arc::new(self.row_with_terms()?));
         }
         Ok(there)
+    }
+
+    /// As `row`, with the values of the computed terms after those of the columns.
+    #[doc(hidden)]
+    pub fn row_with_terms(&self) -> Result<(RowKey, Row), StoreError> {
+        let (key, mut row) = self.row()?;
+        for term in &self.computed {
+            row.values.push(term.value(&self.table, &key, &row.values).unwrap_or(Value::Null));
+        }
+        Ok((key, row))
     }
 
     /// The row's key and record.

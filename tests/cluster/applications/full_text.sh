@@ -84,7 +84,17 @@ searches_need_one_shard() {
     ddb table move notes words --shards 1 --yes
     rows "$FOUND" "$SEARCH"
     exits 8 'one shard' ddb sql "SELECT 1 FROM words('fox'), other"
+    exits 8 'one shard' ddb sql 'SELECT words.body FROM words, other'
     ddb table move other --shards 0,1 --yes
     exits 2 '--shard' ddb search other --match fox
     prints 1 sh -c 'for shard in 0 1; do ddb search other --match fox --keys-only --shard $shard; done'
+}
+
+costly_document_fails_only_its_searches() {
+    ddb sql --write -q "CREATE VIRTUAL TABLE costly USING fts5(body, tokenize=trigram, prefix='$(printf '3 %.0s' $(seq 30))3');
+        WITH n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n LIMIT 60000)
+        INSERT INTO costly SELECT group_concat(char(256 + abs(random() % 1000)), '') FROM n"
+    exits 8 'lacks the memory' ddb sql --timeout 60s "SELECT rowid FROM costly('fox')"
+    create_notes
+    rows "$FOUND" "$SEARCH"
 }

@@ -76,14 +76,9 @@ pub(super) fn across(table: &str, parent: &str) -> Failure {
 }
 
 /// The names that have to be in the shard of a table: its parents, its external content, and what its triggers use.
-fn linked_names(table: &Table) -> impl Iterator<Item = &String> {
-    let content =
-        table.full_text().and_then(|declaration| declaration.content.as_ref()).filter(|name| !name.is_empty());
-    table
-        .foreign_keys()
-        .map(|key| &key.table)
-        .chain(content)
-        .chain(table.triggers().flat_map(|trigger| &trigger.tables))
+fn linked_names(table: &Table) -> impl Iterator<Item = &str> {
+    let used = table.triggers().flat_map(|trigger| &trigger.tables);
+    table.foreign_keys().map(|key| &key.table).chain(used).map(String::as_str).chain(table.external_content())
 }
 
 /// The shards of the restored tables that have an existing ancestor, by `placement_key`.
@@ -120,7 +115,7 @@ impl Session {
         let schemas: Vec<_> = schemas.iter().map(|table| options.schema(table)).collect();
         let restored: Vec<(&Arc<Table>, &str)> =
             schemas.iter().filter_map(|own| Some((own, options.name(&own.name)?))).collect();
-        let parents = restored.iter().flat_map(|(table, _)| linked_names(table).cloned());
+        let parents = restored.iter().flat_map(|(table, _)| linked_names(table).map(String::from));
         let mut names: Vec<String> = restored.iter().map(|(_, name)| name.to_string()).chain(parents).collect();
         let needs_empty = options.table.is_none() && !options.beside && !options.replace;
         names.extend(map.placements.values().filter(|_| needs_empty).map(|own| own.name.clone()));

@@ -166,7 +166,9 @@ impl Analyzer<'_, '_> {
         // `IS TRUE` compares nothing.
         let is_truth_test = token == TK_IS && self.tokens.is_any(self.at - 1, &["true", "false", "null"]);
         let (range, is_negated) = (left.range.start..self.at, is_negated || token == TK_NE);
-        if !matches!(token, TK_LIKE_KW | TK_MATCH) && !is_negated {
+        // To look in the values of a REAL column, SQLite rounds an expression's integer, but not a column's.
+        let may_round = token == TK_IN && right.iter().any(|other| other.ty.is_numeric_column);
+        if !matches!(token, TK_LIKE_KW | TK_MATCH) && !is_negated && !may_round {
             self.compare_by_index(left, &right)?;
             if let ([only], false) = (&right[..], token == TK_IN) {
                 self.compare_by_index(only, std::slice::from_ref(left))?;

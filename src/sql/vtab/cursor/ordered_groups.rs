@@ -73,10 +73,7 @@ impl Cursor {
             return Ok(false);
         }
         let positions = columns.iter().filter_map(|column| column.position());
-        let (key, Row { mut values, .. }) = self.rows.row().map_err(|error| self.noted(error))?;
-        for term in &plan.computed {
-            values.push(term.value(&self.source.stored, &key, &values).unwrap_or(Value::Null));
-        }
+        let (_, Row { values, .. }) = self.rows.row_with_terms().map_err(|error| self.noted(error))?;
         let values: Vec<Value> =
             positions.clone().take(fixed + depth + 1).map(|position| values[position].clone()).collect();
         let group = equality_range(&table, positions.clone().zip(&values));
