@@ -119,6 +119,12 @@ impl Group {
         self.core.disk_space.history_room()
     }
 
+    /// As `Store::last_undo_ms`.
+    #[doc(hidden)]
+    pub fn last_undo_ms(&self) -> u64 {
+        self.core.store.last_undo_ms()
+    }
+
     /// Whether little space is left on this node's disk before writes are refused.
     pub fn is_short_of_space(&self) -> bool {
         self.core.disk_space.is_short()
@@ -164,6 +170,13 @@ impl Group {
                 Err(ReadIndexError::Late) => return Err(self.not_in_time(until == deadline).await),
             }
             self.core.check_readable().await?;
+            if self.core.lacks_exact_default() {
+                let _ = Box::pin(timeout_at(
+                    until,
+                    self.core.applied.clone().wait_for(|_| !self.core.lacks_exact_default()),
+                ))
+                .await;
+            }
         } else if !self.core.has_data() {
             // Boxed, here and below, because few reads need it, and it would make the futures of all reads larger.
             Box::pin(self.core.await_applied(1, self.leader_until(deadline))).await.map_err(|_| self.core.no_data())?;
@@ -233,7 +246,7 @@ impl Group {
     /// Why nothing was read; `own` says that the request's own timeout was the limit.
     #[crate::boxed]
     async fn not_in_time(&self, own: bool) -> Failure {
-        if own && self.core.health.borrow().fresh {
+        if own && self.core.health.borrow().fresh && !self.core.has_no_room() {
             let message = format!("node {} could not prove in time that it is up to date", self.core.id);
             return Failure::new(Code::Timeout, message);
         }

@@ -15,7 +15,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::consistency::{Differences, ReplicaHashes};
-use super::directory::{Directory, DiskSpace, SpaceLeft, disk_stats, frees};
+use super::directory::{Directory, DiskSpace, SpaceLeft, disk_stats, space_needed};
 use super::health::monitor::Findings;
 use super::health::{Alarms, Clocks};
 use super::leadership::failure_detector::DeadLeader;
@@ -165,8 +165,9 @@ impl GroupState {
 
     /// Appends the items that only free space, if the reserve allows it, and refuses the rest of the batch.
     async fn append_freeing(&self, batch: &Batch, full: Failure) -> Result<Answers, Refusal> {
-        self.takes(SpaceLeft::Reserve).map_err(Refusal::Refused)?;
-        let items: Vec<Result<Bytes, Failure>> = batch.items().map(|item| freeing(item, &full)).collect();
+        self.takes(SpaceLeft::Drops).map_err(Refusal::Refused)?;
+        let items: Vec<Result<Bytes, Failure>> =
+            batch.items().map(|item| freeing(item, self.disk_space.left(), &full)).collect();
         let freeing: Vec<&[u8]> = items.iter().flatten().map(|item| &item[..]).collect();
         if freeing.is_empty() {
             return Err(Refusal::Refused(full));
@@ -344,7 +345,7 @@ impl GroupState {
             ("no majority of the nodes has room on its disks".into(), hint)
         };
         Failure::new(Code::DiskFull, format!("{whose}; nothing was written"))
-            .hint(format!("{hint}. To delete many rows meanwhile, use ddb delete --where"))
+            .hint(format!("{hint}. Or drop tables, or use ddb delete --where, and then restart the nodes one by one"))
     }
 
     fn is_full(&self) -> bool {
@@ -378,10 +379,10 @@ impl GroupState {
     }
 }
 
-/// The bytes of an item that only frees space; the error for any other.
-fn freeing(item: Result<Item, postcard::Error>, full: &Failure) -> Result<Bytes, Failure> {
+/// The bytes of an item for which enough space is `left`; the error for any other.
+fn freeing(item: Result<Item, postcard::Error>, left: SpaceLeft, full: &Failure) -> Result<Bytes, Failure> {
     match item {
-        Ok(item) if frees(&item) => item.encode().map_err(|_| full.clone()),
+        Ok(item) if space_needed(&item) <= left => item.encode().map_err(|_| full.clone()),
         // Release 0.1 may send a write again whose first outcome is unknown, and would take this refusal for its only
         // outcome.
         Ok(item) if item.proposal().is_some_and(|proposal| proposal.key.is_some()) => Err(full.clone().unknown()),

@@ -213,6 +213,9 @@ pub(super) fn open_files(directory: &Directory) -> Result<(Store, LogStore), Sta
     let open = || {
         if directory.lock().is_some() { Ok(Store::open(&directory.path().join(STORE))?) } else { open_store(disk) }
     };
+    if there && directory.lock().is_some() {
+        crate::directory::compact_if_full(&**disk, &directory.path().join(STORE));
+    }
     // This does not change the store yet, as the log may turn out to be from a newer release.
     let store = if there { Some(open()?) } else { None };
     let log = LogStore::open(segments, 0)?;

@@ -467,11 +467,13 @@ fn no_such_path(path: &str) -> Failure {
 
 /// Admits or refuses a request.
 fn admit(route: &Route, connection: ConnectionInfo) -> Result<(), Failure> {
-    let full = |what: &str| Err(Failure::new(Code::Overloaded, format!("this node has reached its limit of {what}")));
+    let full = |what: &str| Failure::new(Code::Overloaded, format!("this node has reached its limit of {what}"));
     match connection {
         _ if route.is_vital() => Ok(()),
-        ConnectionInfo { reserve: true, .. } => full("connections"),
-        ConnectionInfo { crowded: true, .. } => full("requests in flight"),
+        ConnectionInfo { reserve: true, .. } => Err(full("connections").hint(
+            "close idle clients and watches, or raise max_connections; ulimit -n and a memory limit also cap them",
+        )),
+        ConnectionInfo { crowded: true, .. } => Err(full("requests in flight")),
         _ => ddb_memory::check_exhausted(),
     }
 }

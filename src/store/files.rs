@@ -14,6 +14,14 @@ const NEW: &str = ".new";
 /// The suffix, before a number, of a file that receives a copy.
 pub(super) const RECEIVED: &str = ".received-";
 
+impl crate::Store {
+    /// Gives the free pages of a store that is not open back to its disk. It reads the whole file several times.
+    #[doc(hidden)]
+    pub fn compact_file(path: &Path) -> Result<(), StoreError> {
+        open_file(path)?.compact()
+    }
+}
+
 /// The file of that name with `suffix` after it, in the same directory.
 fn beside(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.file_name().unwrap_or_default().to_os_string();

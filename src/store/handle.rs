@@ -52,6 +52,8 @@ struct Inner {
     /// The steps of that commit. Removing them cancels its preparation.
     prepared_steps: Mutex<Option<Vec<Write>>>,
     published: AtomicU64,
+    /// The time in the last proposal of an undo since the start.
+    last_undo_ms: AtomicU64,
 }
 
 /// What all views of a store share.
@@ -122,6 +124,7 @@ impl Store {
             receivers: AtomicU64::new(0),
             last_revision: AtomicU64::new(u64::MAX),
             prepared: Mutex::default(),
+            last_undo_ms: AtomicU64::new(0),
             prepared_steps: Mutex::default(),
             published: AtomicU64::new(0),
         };
@@ -200,6 +203,10 @@ impl Store {
                     true => apply(&mut catalog, &mut batch, actor, proposal)?,
                     false => Err(Refusal::from(Reason::Postponed {}).into()),
                 });
+                let write = if let Write::Continue { write, .. } = &proposal.write { write } else { &proposal.write };
+                if matches!(write, Write::Revert { .. }) {
+                    self.inner.last_undo_ms.store(proposal.at_ms, Ordering::Relaxed);
+                }
                 catalog.meter.end_write();
                 checksums.push(catalog.checksum);
             }
@@ -242,6 +249,7 @@ impl Store {
                 break;
             }
         }
+        lock(&self.inner.prepared_steps).take_if(|_| prepared.is_none());
         prepared.is_some()
     }
 
@@ -267,7 +275,14 @@ impl Store {
             Err(std::sync::TryLockError::WouldBlock) => return true,
         };
         prepared.take_if(|prepared| !is_wanted || !prepared.may_suit(&self.view()));
+        lock(&self.inner.prepared_steps).take_if(|_| prepared.is_none());
         prepared.is_some()
+    }
+
+    /// When an undo has last written, or 0 if none has since the start.
+    #[doc(hidden)]
+    pub fn last_undo_ms(&self) -> u64 {
+        self.inner.last_undo_ms.load(Ordering::Relaxed)
     }
 
     /// How many commits have published their preparation.

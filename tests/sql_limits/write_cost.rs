@@ -175,3 +175,76 @@ async fn failing_checkpoint_raises_an_alarm_while_reads_go_on() {
     assert!(dropped.contains("will be purged") && !dropped.contains("ddb undo"), "{dropped}");
     assert_eq!(cluster.terminate(1), Some(143));
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn delete_warns_if_the_disk_cannot_keep_its_history() {
+    let mut cluster = prepare(1);
+    let Some(()) = mount_disk(&mut cluster, 1, 400) else { return };
+    cluster.spawn(1);
+    fill(&cluster, 600, 50_000).await;
+    cluster.terminate(1);
+    leave_free(&cluster, 1, 170);
+    cluster.spawn(1);
+    cluster.led_by(1).await;
+    for (rows, warns) in [("id < 30", false), ("id >= 30", true)] {
+        let answer = run(&cluster, &format!("DELETE FROM d WHERE {rows}")).await.expect(200);
+        assert_eq!(answer.text.contains("cannot be undone"), warns, "{}", answer.text);
+    }
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn undo_of_many_empty_columns_takes_small_steps() {
+    let Some((_cgroup, cluster)) = limited_node() else { return };
+    cluster.led_by(1).await;
+    let columns = repeat("how_satisfied_were_you_with_the_service_of_our_team_number_# INT", 990, ",");
+    run(&cluster, &format!("CREATE TABLE d (id INTEGER PRIMARY KEY, n INT, {columns})")).await.expect(200);
+    run(&cluster, &format!("INSERT INTO d (id, n) VALUES {}", repeat("(#, 1)", 500, ","))).await.expect(200);
+    let revision = run(&cluster, "DELETE FROM d").await.expect(200).json["revision"].take();
+    let undone = cluster.post(1, "/v1/undo?timeout=19s", json!({"revision": revision})).await.expect(200);
+    assert!(undone.json["transactions"].as_u64() >= Some(15), "30 MB of names in writes of 2 MiB: {}", undone.text);
+    assert_eq!(totals(&cluster, 1).await, json!([500, 500]));
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn restart_returns_deleted_space_to_a_full_disk() {
+    let mut cluster = prepare(1);
+    let Some(()) = mount_disk(&mut cluster, 1, 800) else { return };
+    cluster.spawn(1);
+    cluster.type_in("history --max-mb 1 --timeout 1m", 0);
+    fill(&cluster, 2_000, 50_000).await;
+    for command in ["status", "delete d --where id.lt=800 --yes --timeout 1m"] {
+        cluster.led_by(1).await;
+        cluster.type_in(command, 0);
+        cluster.terminate(1);
+        cluster.spawn(1);
+    }
+    cluster.terminate(1);
+    leave_free(&cluster, 1, 45);
+    cluster.spawn(1);
+    cluster.says(1, "the store was compacted").await;
+    cluster.led_by(1).await;
+    run(&cluster, "UPDATE d SET n = 1 WHERE id = 900").await.expect(200);
+    assert_eq!(
+        run(&cluster, "SELECT count(*), sum(n) FROM d WHERE id BETWEEN 800 AND 1999").await.expect(200).json["rows"],
+        json!([[1_200, 1]])
+    );
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn bulk_delete_fits_into_the_reserve_of_a_full_disk() {
+    let mut cluster = prepare(1);
+    let Some(()) = mount_disk(&mut cluster, 1, 800) else { return };
+    cluster.spawn(1);
+    fill(&cluster, 2_000, 50_000).await;
+    cluster.terminate(1);
+    cluster.spawn(1);
+    cluster.led_by(1).await;
+    leave_free(&cluster, 1, 50);
+    cluster.says(1, "the disk is nearly full").await;
+    cluster.type_in("delete d --where id.gt=100 --yes --timeout 1m", 0);
+    assert_eq!(totals(&cluster, 1).await, json!([100, 0]));
+}

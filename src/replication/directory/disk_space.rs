@@ -24,27 +24,47 @@ const LEAST_FREE_DIVISOR: u64 = 8;
 /// With less free space than this, or than a quarter of a small disk, there is an alarm.
 const LOW_SPACE: u64 = 4 << 30;
 
-/// Thresholds in eighths of the space that must stay free. With less, in this order: a leader accepts nothing at all;
+/// Thresholds in eighths of the space that must stay free. With less, in this order: a leader deletes no more rows;
 /// it hands over; another node cannot take over from it; the preferred leader does not get leadership back. They are
 /// far enough apart that leadership does not oscillate.
-const TAKES_NOTHING: u64 = 5;
+const DELETES_NO_ROWS: u64 = 5;
 const HANDS_OVER: u64 = 9;
 const TAKES_OVER: u64 = 12;
 const RETURNS: u64 = 16;
+
+/// The most of the reserve that one checkpoint may take. Deleted rows go into the history, and their pages are only free later.
+const RESERVE_STEP: u64 = 4 << 20;
 
 /// What a leader can append to its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum SpaceLeft {
     /// Nothing: the free space is for entries that were accepted before.
     Nothing,
+    /// Only writes that free space and add no rows to the history.
+    Drops,
     /// Only writes that free space.
     Reserve,
     /// Any write.
     Enough,
 }
 
+/// The space that must be left for an item.
+pub(crate) fn space_needed(item: &Item) -> SpaceLeft {
+    match item.proposal().map(|proposal| &proposal.write) {
+        Some(
+            Write::TrimHistory { .. }
+            | Write::DropTable { .. }
+            | Write::DropIndex { .. }
+            | Write::PurgeTable { .. }
+            | Write::PurgeRetained { .. },
+        ) => SpaceLeft::Drops,
+        _ if frees(item) => SpaceLeft::Reserve,
+        _ => SpaceLeft::Enough,
+    }
+}
+
 /// Whether an item only frees space, apart from its log entry.
-pub(crate) fn frees(item: &Item) -> bool {
+fn frees(item: &Item) -> bool {
     item.proposal().is_some_and(|proposal| write_frees(&proposal.write))
 }
 
@@ -189,7 +209,7 @@ impl DiskSpace {
 
     /// The current free space in bytes, if the disk reports it. Changes that do not fit claim all but the reserve.
     pub(crate) fn free(&self) -> Option<u64> {
-        let most = if self.is_checkpoint_failing() { self.eighths(TAKES_NOTHING) } else { u64::MAX };
+        let most = if self.is_checkpoint_failing() { self.eighths(DELETES_NO_ROWS) } else { u64::MAX };
         self.disk.free_space().ok().map(|free| free.min(most))
     }
 
@@ -206,7 +226,11 @@ impl DiskSpace {
     /// deletions, which get a part of whatever is left.
     pub(crate) fn checkpoint_room(&self, reusable: u64) -> u64 {
         let free = self.free.load(Ordering::Relaxed);
-        let room = free.saturating_sub(self.eighths(TAKES_NOTHING + 1)).max(free / 8 * (8 - TAKES_NOTHING));
+        let room = free
+            .saturating_sub(self.eighths(DELETES_NO_ROWS + 1))
+            .max((free / 8 * (8 - DELETES_NO_ROWS)).min(RESERVE_STEP));
+        // Free pages may be too scattered for a large record, which would then take the reserve.
+        let reusable = if self.is_full() { 0 } else { reusable };
         if self.is_checkpoint_failing() { 0 } else { room.saturating_add(reusable) }
     }
 
@@ -232,7 +256,8 @@ impl DiskSpace {
     pub(crate) fn left(&self) -> SpaceLeft {
         match self.free.load(Ordering::Relaxed).min(self.majority.load(Ordering::Relaxed)) {
             free if free >= self.least => SpaceLeft::Enough,
-            free if free >= self.eighths(TAKES_NOTHING) => SpaceLeft::Reserve,
+            free if free >= self.eighths(DELETES_NO_ROWS) => SpaceLeft::Reserve,
+            free if free >= self.least / 2 => SpaceLeft::Drops,
             _ => SpaceLeft::Nothing,
         }
     }
@@ -278,9 +303,9 @@ impl DiskSpace {
 
     /// How many bytes of compacted log to keep for followers that are behind, beside a store of `store` bytes. A
     /// follower that lacks more gets a snapshot, which is then hardly larger. Little is kept when the disk is getting
-    /// full, and nothing once it is full.
+    /// full, and nothing once deletions need the space.
     pub(crate) fn log_kept(&self, store: u64) -> u64 {
-        match (self.is_gone(), self.is_short()) {
+        match (self.free.load(Ordering::Relaxed) < self.eighths(DELETES_NO_ROWS + 1), self.is_short()) {
             (true, _) => 0,
             (_, true) => self.least / 4,
             _ => (self.least / 4).max(store / 2),
@@ -400,7 +425,8 @@ mod tests {
             (71, SpaceLeft::Enough, true),
             (63, SpaceLeft::Reserve, true),
             (40, SpaceLeft::Reserve, true),
-            (39, SpaceLeft::Nothing, true),
+            (39, SpaceLeft::Drops, true),
+            (31, SpaceLeft::Nothing, true),
         ] {
             disk.set_capacity(Some(free * MIB));
             space.check();
@@ -413,7 +439,7 @@ mod tests {
             (Some(63), Some(200), SpaceLeft::Enough),
             (Some(63), Some(50), SpaceLeft::Reserve),
             (Some(39), Some(63), SpaceLeft::Reserve),
-            (Some(39), Some(30), SpaceLeft::Nothing),
+            (Some(39), Some(30), SpaceLeft::Drops),
             // One disk is full, and the other node is down.
             (Some(63), None, SpaceLeft::Reserve),
             (Some(64), None, SpaceLeft::Enough),
@@ -456,7 +482,7 @@ mod tests {
         let nodes = [node(1, Some(8 << 20)), node(2, Some((8 << 20) - 1)), node(3, None)];
         let said: Vec<String> = space.problems(&nodes).collect();
         assert_eq!(said, ["the disk of node 2 is nearly full: 7 MiB are free, writes need 8"]);
-        disk.set_capacity(Some(5 << 20));
+        disk.set_capacity(Some(7 << 20));
         assert!(space.log_kept(0) > 0);
         space.check();
         assert!(space.is_full() && !space.is_gone());

@@ -1,6 +1,7 @@
 //! Disk statistics of a node: the latency of syncs, the size of its data, and the free space.
 
 use std::collections::VecDeque;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -32,12 +33,12 @@ impl FsyncLatency {
     }
 }
 
-/// The total size of the files in a directory.
+/// The total size of the files in a directory, without their holes.
 pub(crate) fn used(path: &Path) -> u64 {
     let Ok(entries) = std::fs::read_dir(path) else { return 0 };
     let size = |entry: std::fs::DirEntry| match entry.metadata() {
         Ok(about) if about.is_dir() => used(&entry.path()),
-        Ok(about) => about.len(),
+        Ok(about) => about.len().min(about.blocks() * 512),
         // The file was removed in the meantime.
         Err(_) => 0,
     };
@@ -64,6 +65,7 @@ mod tests {
         std::fs::create_dir(dir.path().join("a")).unwrap();
         std::fs::write(dir.path().join("a/b"), "123").unwrap();
         std::fs::write(dir.path().join("c"), "4567").unwrap();
-        assert_eq!(used(dir.path()), 7);
+        std::fs::File::create(dir.path().join("sparse")).unwrap().set_len(1 << 30).unwrap();
+        assert!((7..1 << 20).contains(&used(dir.path())));
     }
 }

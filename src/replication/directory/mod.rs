@@ -2,6 +2,7 @@
 
 pub(crate) mod checkpoint_timer;
 mod checksummed_json;
+mod compaction;
 mod directory;
 mod disk_space;
 pub(crate) mod disk_stats;
@@ -12,5 +13,6 @@ pub use disk_space::{LEAST_FREE, least_free};
 pub use scratch::Scratch;
 
 pub(crate) use checksummed_json::write_json;
+pub(crate) use compaction::compact_if_full;
 pub(crate) use directory::{Directory, PEERS, STAMP, read_json, sync_directory};
-pub(crate) use disk_space::{DiskSpace, SpaceLeft, frees};
+pub(crate) use disk_space::{DiskSpace, SpaceLeft, space_needed};

@@ -1,5 +1,6 @@
 //! Decides when to take a snapshot and purge the Raft log.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -8,6 +9,7 @@ use tokio::time::timeout;
 
 use crate::group_state::GroupState;
 use crate::raft::read_marks;
+use crate::start::STORE;
 
 /// The number of log entries kept after a snapshot, for followers that are slightly behind.
 const KEPT_ENTRIES: u64 = 1_000;
@@ -44,7 +46,9 @@ pub(crate) async fn purge_first_entry(core: &GroupState) {
 pub(crate) async fn compact_log(core: &GroupState, kept: u64) -> u64 {
     let (log, store) = (core.log.bytes(), core.store.disk_bytes());
     metrics::gauge!("ddb_log_bytes").set(log as f64);
-    metrics::gauge!("ddb_store_bytes").set(store as f64);
+    // The file is sparse.
+    let allocated = core.directory.lock().and_then(|_| core.directory.path().join(STORE).metadata().ok());
+    metrics::gauge!("ddb_store_bytes").set(allocated.map_or(store, |file| store.min(file.blocks() * 512)) as f64);
     if log <= kept.min(log) + core.disk_space.log_growth() {
         return kept.min(log);
     }

@@ -61,14 +61,19 @@ impl GroupState {
         due > self.entered.load(Ordering::Relaxed)
     }
 
+    /// Whether this is a new cluster that has yet to store the `default_sqlite_types` of its configuration.
+    pub(crate) fn lacks_exact_default(&self) -> bool {
+        let is_blank = |view: ddb_store::View| (view.edition(), view.revision()) == (FIRST_EDITION, 0);
+        self.config.default_sqlite_types == "exact"
+            && self.config.shard == ddb_model::MAIN
+            && is_blank(self.store.view())
+    }
+
     /// Makes the store of every node follow the edition of this leader's directory.
     pub(crate) async fn enter_edition(&self) -> Result<(), Refusal> {
         let (view, to) = (self.store.view(), self.directory.edition());
         // The first entry of a new cluster also stores its default.
-        let is_exact = self.config.default_sqlite_types == "exact"
-            && self.config.shard == ddb_model::MAIN
-            && to >= FIFTH_EDITION
-            && (view.edition(), view.revision()) == (FIRST_EDITION, 0);
+        let is_exact = to >= FIFTH_EDITION && self.lacks_exact_default();
         let default = is_exact.then(|| Definition::CreateView {
             name: EXACT_BY_DEFAULT.into(),
             view: ViewDefinition::of_user_version(1),

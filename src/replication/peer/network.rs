@@ -296,7 +296,6 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         };
         // A separate connection, so that heartbeats do not wait behind the pieces.
         let link = self.entries.separate(STALL_TIMEOUT);
-        tracing::info!("sending {} a snapshot at revision {}", link.address(), view.revision());
         tokio::select! {
             biased;
             closed = cancel => Err(StreamingError::Closed(closed)),

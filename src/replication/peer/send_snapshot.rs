@@ -56,6 +56,7 @@ pub(super) async fn send_snapshot(
     };
     let (link, soon) = (&link, || Instant::now() + PIECE_TIMEOUT);
     expect_received(link.call_watched(&Request::SnapshotBegin(vote), soon()).await.map_err(rpc_error)?)?;
+    tracing::info!("sending {} a snapshot at revision {}", link.address(), view.revision());
     let sent = pieces(view.export()).map(|piece| async move {
         let piece = piece?;
         let size = piece.len() as u64;

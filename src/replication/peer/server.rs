@@ -161,7 +161,15 @@ async fn receive_snapshot(
     incoming: &mut Option<Incoming>,
     request: Request,
 ) -> Result<Response, String> {
-    let said = |e: StoreError| e.to_string();
+    let said = |e: StoreError| {
+        if matches!(e, StoreError::NoSpace { .. }) {
+            tracing::error!(
+                "cannot catch up: the disk has no room for a second copy of the data; free some space, or stop this node, empty its directory, start it, and run: ddb node replace {}",
+                core.id
+            );
+        }
+        e.to_string()
+    };
     match request {
         _ if core.is_fenced() => Err(core.fence_reason()),
         Request::SnapshotBegin(vote) => {

@@ -156,12 +156,24 @@ impl Group {
 
     /// Under a memory limit, checkpoints large changes, so that a long-lived view does not keep them in memory.
     pub async fn flush_before_long_view(&self) {
-        if ddb_memory::budget().is_some()
-            && self.core.store.pending_bytes() as u64 > ENTRY_MEMORY
-            && let Err(error) = super::apply_memory::checkpoint(&self.core.store).await
-        {
+        if ddb_memory::budget().is_some() && self.core.store.pending_bytes() as u64 > ENTRY_MEMORY {
+            self.flush().await;
+        }
+    }
+
+    async fn flush(&self) {
+        if let Err(error) = super::apply_memory::checkpoint(&self.core.store).await {
             tracing::warn!("cannot checkpoint: {error}");
         }
+    }
+
+    /// Checkpoints if unwritten changes take much of the disk's room, and returns whether they did.
+    pub async fn flush_if_disk_tight(&self) -> bool {
+        let is_tight = self.core.is_disk_tight();
+        if is_tight {
+            self.flush().await;
+        }
+        is_tight
     }
 
     /// Sets the limits of this node.

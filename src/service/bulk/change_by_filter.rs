@@ -197,7 +197,22 @@ impl BulkChange {
                 Some(row_id) if !last => after = Some(RowKey::new(&self.table, &row_id)?),
                 _ => return Ok(()),
             }
+            Box::pin(self.reuse_disk_space()).await?;
         }
+    }
+
+    /// On a small disk, lets the next batches use the pages that earlier ones have freed. That takes a checkpoint and a newer view.
+    async fn reuse_disk_space(&mut self) -> Result<(), Failure> {
+        // A trigger could add matching rows without end.
+        if !self.dry_run && self.writer.session.group().flush_if_disk_tight().await && !self.table.has_triggers() {
+            let view = self.writer.session.read_latest(self.writer.deadline()).await?;
+            if self.writer.part.is_none()
+                && view.schema_for_write(&self.table.name).is_some_and(|table| Arc::ptr_eq(table, &self.table))
+            {
+                self.view = view;
+            }
+        }
+        Ok(())
     }
 
     /// The ids of the next matching rows, and whether these are the last.

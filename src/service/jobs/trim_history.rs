@@ -15,13 +15,19 @@ const TRIM_TIME: Duration = Duration::from_secs(10);
 /// The fraction of the limit that stays free, for changes until the next check and for pages that are not full.
 const SPARE_FRACTION: u64 = 16;
 
+/// For so long after a write of an undo, the history may be so many times as large. Otherwise an undo's own changes would
+/// push out those that it needs in order to continue after an interruption.
+const UNDO_GRACE_MS: u64 = 600_000;
+const UNDO_FACTOR: u64 = 3;
+
 /// How often it is logged that the history is cut for lack of space.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The times of the last check and of the last warning.
+/// The times of the last check, of the last one that halved the history, and of the last warning.
 #[derive(Default)]
 pub(super) struct HistoryTrimmer {
     checked: Option<Instant>,
+    halved: Option<Instant>,
     warned: Option<Instant>,
 }
 
@@ -30,18 +36,22 @@ impl HistoryTrimmer {
     pub(super) async fn run(&mut self, group: &Group) {
         let (view, room, is_short) = (group.local(), group.history_room(), group.is_short_of_space());
         // Writes can fill a small disk between two ordinary checks.
-        let is_small = !is_short && view.history().is_some_and(|history| room < history.limits.max_bytes);
+        let is_small = view.history().is_some_and(|history| room < history.limits.max_bytes);
         let interval = if is_small { CHECK_INTERVAL / 20 } else { CHECK_INTERVAL };
         if self.checked.is_some_and(|last| last.elapsed() < interval) {
             return;
         }
         self.checked = Some(Instant::now());
+        let halves = is_short && self.halved.is_none_or(|last| last.elapsed() >= CHECK_INTERVAL);
+        self.halved = if halves { self.checked } else { self.halved };
         // A move reads the changes since its last piece, and begins anew if they are gone.
         let is_moving = view.shard().is_some_and(|local| local.map.table_move().is_some());
         let now_ms = group.agreed_time_ms();
+        let factor =
+            if !is_short && group.now_ms().abs_diff(group.last_undo_ms()) < UNDO_GRACE_MS { UNDO_FACTOR } else { 1 };
         let find = move || {
-            let room = if is_short { room.min(view.history_size()?.bytes / 2) } else { room };
-            Ok((trim_point(&view, now_ms)?, trim_point_for_size(&view, room)?))
+            let room = if halves { room.min(view.history_size()?.bytes / 2) } else { room.saturating_mul(factor) };
+            Ok((trim_point(&view, now_ms, factor)?, trim_point_for_size(&view, room)?))
         };
         let (by_limits, by_space) = match ddb_world::spawn_blocking(find).await {
             Ok(Ok(found)) => found,
@@ -63,8 +73,8 @@ impl HistoryTrimmer {
     }
 }
 
-/// The last revision to drop by the limits. Without an agreed time, nothing is too old.
-fn trim_point(view: &View, now_ms: Option<u64>) -> Result<Option<u64>, StoreError> {
+/// The last revision to drop by the limits, with `factor` times their size. Without an agreed time, nothing is too old.
+fn trim_point(view: &View, now_ms: Option<u64>, factor: u64) -> Result<Option<u64>, StoreError> {
     let Some(History { limits, .. }) = view.history() else { return Ok(None) };
     let mut too_old = None;
     if let (Some(now_ms), Some(since_ms)) = (now_ms, view.history_size()?.since_ms) {
@@ -73,7 +83,8 @@ fn trim_point(view: &View, now_ms: Option<u64>) -> Result<Option<u64>, StoreErro
             too_old = view.revision_aged_by(until_ms, now_ms)?;
         }
     }
-    Ok(too_old.max(trim_point_for_size(view, limits.max_bytes - limits.max_bytes / SPARE_FRACTION)?))
+    Ok(too_old
+        .max(trim_point_for_size(view, (limits.max_bytes - limits.max_bytes / SPARE_FRACTION).saturating_mul(factor))?))
 }
 
 /// The last revision to drop so that at most `bytes` are left.
@@ -98,11 +109,11 @@ mod tests {
             let columns = vec![ddb_model::ColumnSpec::parse("v").unwrap()];
             apply(n * 1_000, Write::CreateTable { name: format!("t{n:03}"), columns });
         }
-        let go = |now_ms| trim_point(&store.view(), Some(now_ms)).unwrap();
+        let go = |now_ms| trim_point(&store.view(), Some(now_ms), 1).unwrap();
         let week = HistoryLimits::default().keep_ms;
         assert_eq!((go(100_000), go(week)), (None, None));
         assert_eq!(go(week + 30_500), Some(30));
-        assert_eq!(trim_point(&store.view(), None).unwrap(), None, "the clocks differ");
+        assert_eq!(trim_point(&store.view(), None, 1).unwrap(), None, "the clocks differ");
         let bytes = store.view().history_size().unwrap().bytes;
         assert!((45..55).contains(&trim_point_for_size(&store.view(), bytes / 2).unwrap().unwrap()));
         apply(0, Write::LimitHistory(HistoryLimits { keep_ms: week, max_bytes: bytes / 4 }));

@@ -10,16 +10,24 @@ use ddb_replication::ReadWant;
 /// The most that a change of one row adds to the history: the largest row, before and after.
 const MAX_CHANGE_BYTES: u64 = (2 << 20) + 1_024;
 
-/// The warning if the write of `revision`, which changed this many rows, was larger than the whole history may be.
+/// The warning if the write of `revision`, which changed this many rows, was larger than the whole history may be,
+/// by its limit or by the room on the disks.
 pub(crate) async fn history_lost(session: &Session, revision: u64, rows: u64, deadline: Instant) -> Option<String> {
     // A single row is mostly far smaller than the smallest limit, and must not wait for this node to apply it.
     let max_bytes = Some(rows).filter(|rows| *rows > 1).map(|_| session.group().local().max_change_bytes())?;
-    if rows.saturating_mul(MAX_CHANGE_BYTES) <= max_bytes {
+    // Storing the write takes so much of the free space that the room shrinks by about half of its size.
+    let room = session.group().history_room() / 2;
+    if rows.saturating_mul(MAX_CHANGE_BYTES) <= max_bytes.min(room) {
         return None;
     }
     let applied = ReadWant { level: Level::Stale, min_revision: Some(revision) };
-    let history = session.read(applied, deadline).await.ok()?.history()?;
-    (history.oldest == revision).then(|| {
+    let view = session.read(applied, deadline).await.ok()?;
+    let oldest = view.history()?.oldest;
+    if room < max_bytes {
+        let dropped = blocking(move || Ok(view.revision_before_last(room))).await.ok()?.ok()?;
+        return (dropped.unwrap_or(oldest) >= revision).then(|| format!("the disks have little room for the history: revision {revision} may leave it at once, and then cannot be undone"));
+    }
+    (oldest == revision).then(|| {
         let warning = format!(
             "revision {revision} changed more than the {} MiB that the history keeps: it cannot be undone, and the \
              history of all tables begins after it",

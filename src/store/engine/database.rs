@@ -140,6 +140,18 @@ impl Database {
         Ok(())
     }
 
+    /// Moves the pages in use to the beginning of the file, and truncates it. It must have no readers.
+    pub(crate) fn compact(mut self) -> Result<(), StoreError> {
+        // Moved pages get new checksums, which would hide damage.
+        self.base()?.scan(&[keys::META], &[keys::END])?.try_for_each(|pair| pair.map(drop))?;
+        self.opened.lease.begin().map_err(|error| StoreError::io(&self.file, error))?;
+        if let Some(db) = Arc::get_mut(&mut self.opened).and_then(|opened| opened.db.as_mut()) {
+            guarded(&self.file, || db.compact().map_err(|error| StoreError::redb(&self.file, error)))?;
+        }
+        // Unlike redb's own commits, this one spares the next opening a repair.
+        self.write(|_| Ok(()))
+    }
+
     /// A read transaction at the last commit.
     pub(crate) fn base(&self) -> Result<Arc<ReadTransaction>, StoreError> {
         let file = self.file.clone();

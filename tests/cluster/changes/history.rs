@@ -80,6 +80,18 @@ async fn imports_and_expiry_are_cut_by_the_size_of_the_old_rows() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
+async fn undo_does_not_push_its_source_out_of_the_history() {
+    let cluster = Cluster::start(1).await;
+    sql(&cluster, &format!("CREATE TABLE docs (id INT PRIMARY KEY, body TEXT); {}", fill("docs", 100, LONG))).await;
+    let deleted = run(&cluster, "delete docs --where id.ge=0 --yes");
+    cluster.type_in(&format!("undo {deleted} --yes --timeout 19s"), 0);
+    cluster.type_in("history --max-mb 2", 0);
+    eventually("the history is trimmed", async || (oldest(&cluster).await != 0).then_some(())).await;
+    assert!(oldest(&cluster).await.as_u64().unwrap() < deleted);
+}
+
+#[tokio::test]
 async fn a_write_that_is_larger_than_the_history_warns() {
     let cluster = Cluster::start(1).await;
     sql(&cluster, &format!("CREATE TABLE docs (id INT PRIMARY KEY, body TEXT); {}", fill("docs", 150, LONG))).await;

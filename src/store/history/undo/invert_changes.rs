@@ -79,6 +79,11 @@ impl Revert {
         (size(self.current.as_ref().map(|row| &row.values)), size(self.target.as_ref()))
     }
 
+    /// The columns that its write names. Each takes memory, even for a null.
+    pub(super) fn written_columns(&self) -> &[Column] {
+        if self.target.is_some() { &self.table.columns } else { &[] }
+    }
+
     /// About the size of the index entries that it may change.
     pub(super) fn index_bytes(&self) -> usize {
         let rows = self.current.iter().map(|row| &row.values).chain(&self.target);
@@ -277,7 +282,8 @@ impl Judge {
                     row.map(|row| Ok(with_generated(&table, &key, migration.values(&table, &row.values)?))).transpose()
                 };
                 let (before, after) = (migrate(images.before), migrate(images.after));
-                bytes += before.iter().chain(&after).flatten().flatten().map(Value::size).sum::<usize>();
+                let values = before.iter().chain(&after).flatten().flatten();
+                bytes += size_of::<Change>() + values.map(|value| size_of::<Value>() + value.size()).sum::<usize>();
                 let mut change = Change { revision, source, is_unmatched: false, table, key, found, before, after };
                 rebuilt_at.map_or(Ok(()), |rebuilt_at| self.cross_rebuild(&mut change, migration, rebuilt_at))?;
                 changes.push(change);

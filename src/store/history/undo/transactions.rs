@@ -36,6 +36,9 @@ const KEYED_BYTES: usize = 4 * MAX_TRANSACTION_BYTES;
 /// The size of index entries after which a transaction ends, where it can.
 const INDEX_BYTES: usize = 8 << 20;
 
+/// The cells after which a write ends, where it can. Each has about 100 bytes in memory.
+const MAX_CELLS: usize = 64_000;
+
 /// About the memory to apply a row, besides its values.
 const ROW_BYTES: usize = 512;
 
@@ -95,7 +98,7 @@ impl Reverts {
         // Revisions are only merged while they are a small part of what a write may cost.
         let limits = self.judge.view.write_limits();
         let merged_bytes = (limits.max_memory().min(limits.disk) / 16).min(KEYED_BYTES as u64 / 2) as usize;
-        let mut index_bytes = 0;
+        let (mut index_bytes, mut cells) = (0, 0);
         while let Some(group) = self.peek()? {
             index_bytes += group.iter().map(Revert::index_bytes).sum::<usize>();
             let (rows, so_far) =
@@ -103,18 +106,29 @@ impl Reverts {
             for (old, new) in group.iter().map(Revert::sizes) {
                 (old_bytes, new_bytes) = (old_bytes + old, new_bytes + new);
             }
+            for column in group.iter().flat_map(Revert::written_columns) {
+                (cells, new_bytes) = (cells + 1, new_bytes + column.name.len());
+            }
             let begins_segment = std::mem::replace(&mut self.segment, self.walk.segments_left()) != self.segment;
             let is_full = if self.has_constraints {
                 begins_segment
-                    && (rows > KEYED_ROWS || index_bytes > INDEX_BYTES || old_bytes + new_bytes > merged_bytes)
+                    && (rows > KEYED_ROWS
+                        || cells > MAX_CELLS
+                        || index_bytes > INDEX_BYTES
+                        || old_bytes + new_bytes > merged_bytes)
                     || !in_parts && new_bytes > KEYED_BYTES
             } else {
                 rows > MAX_OPERATIONS.min(Thresholds::current().batch_rows)
                     || index_bytes > INDEX_BYTES
+                    || cells > MAX_CELLS
                     || new_bytes > MAX_TRANSACTION_BYTES / 2
                     || old_bytes + new_bytes > MAX_TRANSACTION_BYTES
             };
-            if in_parts && !is_full && !checks.is_empty() && (checks.len() >= part_rows || new_bytes > part_end) {
+            if in_parts
+                && !is_full
+                && !checks.is_empty()
+                && (checks.len() >= part_rows || cells > MAX_CELLS || new_bytes > part_end)
+            {
                 self.earlier = so_far;
                 break;
             }
