@@ -1,10 +1,16 @@
-//! Pins the bytes of the calls for SQL that protocol 6 added, and of their replies.
+//! Pins the bytes of the calls between shards that protocols 6 and 7 added, and of their replies.
 
 use std::time::Duration;
 
-use ddb_model::{Actor, ColumnType, SqlColumn, SqlContext, SqlParams, SqlQuery, SqlResult, TypedResults, Value};
+use ddb_model::{
+    Actor, ArchiveStep, ColumnType, LogPosition, ShardPosition, SqlColumn, SqlContext, SqlParams, SqlQuery, SqlResult,
+    TypedResults, Value,
+};
+use ddb_replication::LogPage;
 use ddb_shards::Call;
 
+use crate::bulk::{ChangeArchives, OpenStore, ReadLog};
+use crate::history::ListAllCommands;
 use crate::request::Route;
 use crate::sql::ListSchemas;
 use crate::transactions::ExecuteSql;
@@ -17,6 +23,14 @@ fn line<C: Call>(call: &C, reply: &C::Reply) -> String {
     let decoded: C::Reply = postcard::from_bytes(&postcard::to_stdvec(reply).unwrap()).unwrap();
     assert_eq!(hex(&decoded), hex(reply));
     format!("{} {} {}\n", C::NAME, hex(call), hex(reply))
+}
+
+fn assert_pinned(name: &str, text: &str) {
+    let path = format!("{}/../../tests/data/formats/{name}", env!("CARGO_MANIFEST_DIR"));
+    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+        std::fs::write(&path, text).unwrap();
+    }
+    assert_eq!(text, std::fs::read_to_string(path).unwrap());
 }
 
 #[test]
@@ -35,9 +49,26 @@ fn calls_for_sql_keep_their_bytes() {
     let result = SqlResult { columns: vec![column], rows: vec![vec![Value::Int(7)]], changed: Some(1) };
     let text = line(&execute, &(300, TypedResults(vec![result]), vec!["w".into()]))
         + &line(&ListSchemas { actor: Actor::Trusted }, &(2, vec![(vec![1, 2].into(), 9)]));
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/data/formats/protocol-6-calls.txt");
-    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-        std::fs::write(path, &text).unwrap();
-    }
-    assert_eq!(text, std::fs::read_to_string(path).unwrap());
+    assert_pinned("protocol-6-calls.txt", &text);
+}
+
+#[test]
+fn calls_for_archives_and_history_keep_their_bytes() {
+    let actor = || Actor::Trusted;
+    let (after, last) = (
+        LogPosition { index: 3, entry_crc: Some(4), checksum: None },
+        LogPosition { index: 300, entry_crc: None, checksum: Some(5) },
+    );
+    let confirm = ArchiveStep::Confirm { id: 1, interval_ms: 2, current_ms: Some(3), index: 4 };
+    let lines = [
+        line(&OpenStore { token: 9, actor: actor() }, &ShardPosition { shard: 1, timeline: 2, position: after }),
+        line(
+            &ReadLog { actor: actor(), after: 3, to: 300, may_ask: true },
+            &LogPage { after, last, entries: vec![1, 2].into() },
+        ),
+        line(&ChangeArchives { actor: actor(), step: confirm }, &()),
+        line(&ChangeArchives { actor: actor(), step: ArchiveStep::Forget }, &()),
+        line(&ListAllCommands { actor: actor(), since: Some("1h".into()), limit: 20, cursor: Some(7) }, &"[]".into()),
+    ];
+    assert_pinned("protocol-7-calls.txt", &lines.concat());
 }

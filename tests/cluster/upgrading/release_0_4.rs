@@ -6,14 +6,7 @@ use crate::harness::Cluster;
 #[tokio::test]
 #[ignore = "slow"]
 async fn killed_nodes_of_edition_4_open_whole() {
-    let fixture = Fixture::new("0.4");
-    let mut cluster = fixture.prepare(0, 3);
-    cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
-    cluster.led_by(1).await;
-    fixture.assert_rows(&cluster).await;
-    fixture.assert_retry_gets_stored_answer(&cluster).await;
-    fixture.assert_rules(&cluster);
-    cluster.verify().await;
+    Fixture::new("0.4").assert_killed_nodes_open().await;
 }
 
 #[tokio::test]

@@ -65,6 +65,16 @@ impl Fixture {
         assert_eq!(answer.unwrap().json, self.json::<Value>("keyed.json"));
     }
 
+    pub(crate) async fn assert_killed_nodes_open(&self) {
+        let mut cluster = self.prepare(0, 3);
+        cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
+        cluster.led_by(1).await;
+        self.assert_rows(&cluster).await;
+        self.assert_retry_gets_stored_answer(&cluster).await;
+        self.assert_rules(&cluster);
+        cluster.verify().await;
+    }
+
     pub(crate) async fn assert_backup_restores(&self, cluster: &Cluster) {
         cluster.ddb(&["restore", "--timeout", "60s"]).arg(self.0.join("backup.ddb")).assert().success();
         self.assert_rows(cluster).await;
