@@ -24,6 +24,9 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(400);
 /// The pause that an overloaded node requests (`Retry-After`).
 const OVERLOADED_PAUSE: Duration = Duration::from_secs(1);
 
+/// How long a transaction that the disks refuse is repeated: long enough for a leader with a full disk to hand over.
+const DISK_FULL_PATIENCE: Duration = Duration::from_secs(3);
+
 /// After this time a call reports what it waits for, unless it is about to end.
 const REPORT_AFTER: Duration = Duration::from_secs(1);
 const MIN_REPORTED_TIMEOUT: Duration = Duration::from_secs(2);
@@ -37,6 +40,8 @@ pub(super) struct AttemptHistory {
     sent: bool,
     /// Why the outcome of the write is unknown, if it is.
     unknown: Option<Failure>,
+    /// Whether that is so of several attempts.
+    has_several_unknown: bool,
     /// The last error from a node.
     last: Option<Failure>,
     /// The answer of a node whose release does not know the request. Others may run a newer one.
@@ -50,7 +55,17 @@ impl Client {
         let continued = self.in_command(request);
         let request = continued.as_ref().unwrap_or(request);
         let answer =
-            self.each(request, async |endpoint, left| attempt(&self.http, request, endpoint, left).await).await?;
+            self.each(request, async |endpoint, left| attempt(&self.http, request, endpoint, left).await).await;
+        let answer = answer.map_err(|error| match error {
+            // That nothing was sent is only true of this part of the command.
+            ClientError::Unreachable(tried) if continued.is_some() => {
+                let failure =
+                    Failure::new(Code::Timeout, "no node was reached in time; only the earlier rows were written")
+                        .unknown();
+                ClientError::Failed { failure, write: true, tried }
+            }
+            error => error,
+        })?;
         // The warnings of SQL are a part of its result.
         if request.write && !request.path.starts_with("/v1/sql") {
             self.report_warnings(&answer.body);
@@ -117,6 +132,13 @@ impl Client {
                         }
                         // A node that was asked alone had all the time; another one would start over.
                         None if self.patience >= self.timeout && history.ended_with(Code::Timeout) => {
+                            return Err(history.verdict(write, self.timeout));
+                        }
+                        None if self.patience >= self.timeout
+                            && history.ended_with(Code::DiskFull)
+                            && turns.all_had_one()
+                            && began.elapsed() >= DISK_FULL_PATIENCE =>
+                        {
                             return Err(history.verdict(write, self.timeout));
                         }
                         // A node tries again after a conflict until its time is up.
@@ -218,7 +240,7 @@ impl AttemptHistory {
             AttemptResult::Refused(failure) => {
                 self.note(endpoint, failure.message.clone());
                 if write && failure.fate == WriteOutcome::Unknown {
-                    self.unknown = Some(failure.clone());
+                    self.has_several_unknown |= self.unknown.replace(failure.clone()).is_some();
                 }
                 self.last = Some(failure);
                 self.sent = true;
@@ -263,7 +285,7 @@ impl AttemptHistory {
         self.sent = true;
         if write {
             let message = format!("the connection to {endpoint} was lost before it answered: {reason}");
-            self.unknown = Some(Failure::new(Code::Timeout, message).unknown());
+            self.has_several_unknown |= self.unknown.replace(Failure::new(Code::Timeout, message).unknown()).is_some();
         }
         self.note(endpoint, reason);
     }
@@ -314,7 +336,13 @@ impl AttemptHistory {
         }
         let time = timeout.as_secs_f64();
         let failure = match (self.unknown.is_some(), &self.last) {
-            (true, Some(last)) if last.fate == WriteOutcome::Unknown => last.clone(),
+            // Another attempt may have come further than the line that this one names.
+            (true, Some(last)) if self.has_several_unknown && last.stopped_import() => {
+                last.clone().after_earlier_attempt()
+            }
+            (true, Some(last)) if last.fate == WriteOutcome::Unknown || last.code == Code::DiskFull => {
+                last.clone().after_unknown_outcome()
+            }
             (true, _) => {
                 let message = format!("no answer within {time} s; the write may have been applied, or may yet be");
                 Failure::new(Code::Timeout, message).unknown().hint("check before you send it again")

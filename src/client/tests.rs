@@ -330,3 +330,28 @@ async fn commit_is_repeated_until_its_outcome_is_known() {
     assert_eq!(failure(lost), (Code::TransactionLost, WriteOutcome::NotApplied));
     assert_eq!(failure(commit(&[Step::Silence], 1_000).await), (Code::Timeout, WriteOutcome::Unknown));
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn transaction_reports_a_full_disk_long_before_its_timeout() {
+    const FULL: &str = r#"{"error":{"code":"disk_full","message":"full","outcome":"not_applied","retryable":true}}"#;
+    let (endpoint, heads) = node(&[Step::Answer(507, FULL)]).await;
+    let result =
+        client(&[endpoint], 60_000).call_transaction(&request::Request::read(reqwest::Method::POST, "/v1/sql")).await;
+    assert_eq!(failure(result.map(|_| 0)).0, Code::DiskFull);
+    assert!(heads.lock().unwrap().len() < 20);
+}
+
+#[tokio::test]
+async fn import_names_no_line_after_a_lost_retry() {
+    const STOPPED: &str = r#"{"error":{"code":"disk_full","message":"full; lines from 9 on were not imported","outcome":"unknown","retryable":true}}"#;
+    let (endpoint, _) = node(&[Step::HangUp, Step::Answer(507, STOPPED)]).await;
+    let error = insert(&client(&[endpoint], 1_500)).await.unwrap_err();
+    assert_eq!(error.failure().unwrap().message, "full; an earlier attempt may have been applied");
+}
+
+#[tokio::test]
+async fn later_part_of_a_command_never_reports_that_nothing_was_sent() {
+    let client = client(&[nobody().await], 5_000).continuing(Some(7));
+    assert_eq!(failure(insert(&client).await), (Code::Timeout, WriteOutcome::Unknown));
+}

@@ -118,6 +118,12 @@ pub(super) fn spelled_as_declared<'a>(
             Err(hint) if has_thousands(word.trim()) && word.trim().parse::<f64>().is_ok() => return Err(hint),
             _ => None,
         },
+        // A date cell has no spelling of its own.
+        Some(DeclaredType::Timestamp | DeclaredType::Date)
+            if options.sheet && !quoted && stored_instant(ValueRef::Text(word)).is_some() =>
+        {
+            Some(word.into())
+        }
         // Without a format no time is changed, so that an export comes back as it was.
         _ if options.dates.is_none() || stored_instant(ValueRef::Text(word)).is_some() => None,
         Some(DeclaredType::Timestamp) => moment(word, options.dates.as_ref()).ok().flatten(),

@@ -119,6 +119,8 @@ class Connection(turso_serverless.Connection):
     def create_function(self, name: str, *args: object, **kwargs: object) -> None:
         raise NotSupportedError(f'cannot create function "{name}": ddb cannot call functions written in Python')
 
+    create_aggregate = create_window_function = create_collation = create_function
+
     def _end_transaction(self, sql: str) -> None:
         self._ensure_open()
         if self.autocommit is not True and not self._session.autocommit:

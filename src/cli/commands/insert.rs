@@ -181,7 +181,9 @@ fn check_meant(table: &TableInfo, column: &str, word: &str, values: &[String]) -
     let value = word.split_once('=').map_or("", |(_, value)| value);
     let hint = match column {
         "id" if !table.ordinary_id => format!("the row id stands alone: {}", form(&[value], values)),
-        _ if has_int_ids(table) => format!("write {}; an id is a number", form(&["ROW_ID", word], values)),
+        _ if has_int_ids(table) => {
+            format!("write {}, with a number or --generate-id for ROW_ID", form(&["ROW_ID", word], values))
+        }
         _ => {
             let form = form(&["ROW_ID", word], values);
             format!("write {form}, or --generate-id for ROW_ID; if \"{word}\" is the id, put -- before it")

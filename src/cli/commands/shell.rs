@@ -19,7 +19,7 @@ running statement, and help lists the commands of the shell itself: \\timing,
 
 At the prompt, BEGIN; opens a transaction until COMMIT; or ROLLBACK;. Leaving
 the shell rolls it back. A transaction in a script, or one that is pasted whole,
-is sent as one request.
+is sent as one request, unless it contains commands.
 
 If stdin is not a terminal, it is read as a script. A script stops at its first
 failure, with the exit code of the statement, and reports the line. It cannot

@@ -24,8 +24,8 @@ revision and changes nothing. Several, with ; between them, see the same one.
 
 With --write there may be INSERT, UPDATE, DELETE (with ON CONFLICT, RETURNING,
 FROM), CREATE, ALTER and DROP as well, several with ; between them: one
-transaction, up to 10,000 rows. Within ddb txn -- COMMAND they join its
-transaction, which also takes SAVEPOINT, RELEASE and ROLLBACK TO, each alone.
+transaction. Within ddb txn -- COMMAND they join its transaction, which also
+takes SAVEPOINT, RELEASE and ROLLBACK TO, each alone.
 
 Conditions on the row id or indexed columns
 (=, IN, <, BETWEEN, GLOB 'a*') read no more rows than they must; on columns

@@ -39,7 +39,8 @@ pub(super) fn excel_head(columns: &[String], style: Style) -> String {
 pub(super) fn excel(out: &mut String, rows: &[Vec<Value>], style: Style) {
     write(out, rows, if style.decimal_comma { b';' } else { b',' }, |_, value| {
         let text = excel_text(value, style.decimal_comma);
-        (if style.terminal { escape(&text).into_owned() } else { text }, false)
+        let is_empty_text = text.is_empty() && *value != Value::Null;
+        (if style.terminal { escape(&text).into_owned() } else { text }, is_empty_text)
     });
 }
 

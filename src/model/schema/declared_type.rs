@@ -3,7 +3,8 @@
 
 use super::column::ColumnSpec;
 use super::table::Table;
-use crate::value::{is_relative_time, with_affinity};
+use crate::value::shown;
+use crate::value::with_affinity;
 use crate::{Cell, ColumnType, TimeFormat, Value, ValueRef, excerpt, relative_time, spelling, stored_instant};
 
 /// What a `variant` column is meant to hold.
@@ -98,10 +99,28 @@ impl Table {
             .then_some(Value::Int(number as i64))
     }
 
-    /// Whether `convert_time` needs the format of the column's other rows.
+    /// Whether `convert_time` or `time_warning` needs the format of the column's other rows.
     pub fn needs_time_format(&self, place: usize, cell: &Cell) -> bool {
-        self.is_declared_time(place)
-            && cell.text().is_some_and(|text| is_relative_time(text) || !DeclaredType::Timestamp.accepts(text))
+        self.is_declared_time(place) && (cell.text().is_some() || matches!(cell, Cell::Exact(Value::Int(_))))
+    }
+
+    /// The warning for a time that would not load or sort like those of the other rows, which have `format`.
+    pub fn time_warning(&self, place: usize, cell: &Cell, format: Option<&TimeFormat>) -> Option<String> {
+        let (format, value) = match (format?, cell) {
+            (format, Cell::Exact(value)) => (format, value.clone()),
+            (format, cell) => (format, with_affinity(Value::Text(cell.text()?.into())).ok()?),
+        };
+        let is_alike = match (TimeFormat::of((&value).into())?, *format) {
+            (TimeFormat::Text { separator, zone, .. }, TimeFormat::Text { separator: usual, zone: usual_zone, .. }) => {
+                separator == usual && zone.is_empty() == usual_zone.is_empty()
+            }
+            (TimeFormat::Date, TimeFormat::Text { .. }) => true,
+            (own, usual) => own == usual,
+        };
+        (!is_alike).then(|| {
+            let (column, example) = (&self.columns[place].name, format.format("2030-01-31T12:00:00.000Z"));
+            format!("other times in column \"{column}\" look like {}; {} is stored as written, and an application may misread it", shown(&example), shown(&value))
+        })
     }
 
     /// Converts a time that is relative to now, or is not written as ISO.
@@ -115,9 +134,7 @@ impl Table {
         } else if !DeclaredType::Timestamp.accepts(text)
             && let Some(value) = spelling::parse(if is_date { ColumnType::Date } else { ColumnType::Timestamp }, text)
         {
-            *cell = format
-                .and_then(|format| format.convert(&crate::value::shown(&value)))
-                .map_or(Cell::Exact(value), Cell::Text);
+            *cell = format.and_then(|format| format.convert(&shown(&value))).map_or(Cell::Exact(value), Cell::Text);
         }
     }
 

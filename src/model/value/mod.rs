@@ -26,6 +26,6 @@ pub use value::{Cell, Misfit, Value, ValueRef};
 
 pub(crate) use compare::{Literal, Number, SortKey, TextOrder, shown};
 pub(crate) use stored_time::NANOS_PER_MS;
-pub(crate) use time::{is_relative_time, is_relative_word};
+pub(crate) use time::is_relative_word;
 pub(crate) use value::exact_float;
 pub(crate) use variant::with_affinity;

@@ -44,7 +44,8 @@ pub fn write_excel_row<'a>(out: &mut Vec<u8>, row: impl IntoIterator<Item = &'a 
         if at > 0 {
             out.push(b',');
         }
-        write_csv_field(out, &excel_text(value, false), b',', false);
+        let text = excel_text(value, false);
+        write_csv_field(out, &text, b',', text.is_empty() && *value != Value::Null);
     }
     out.push(b'\n');
 }

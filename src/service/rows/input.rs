@@ -26,16 +26,24 @@ impl Session {
         let now_ms = self.group().leaders_time_ms();
         let prepare = move |view: View, mut write: Write| {
             let warnings = view.prepare_input(&mut write, now_ms, &|| ddb_world::time_uuid(now_ms));
-            Ok((write, warnings.map_err(store_failure)??))
+            Ok((write, warnings.map_err(store_failure)?))
         };
-        if let Some(local) = Some(self.group().local()).filter(|local| !local.input_needs_reads(&mut write, now_ms)) {
-            return prepare(local, write);
+        let (write, outcome) =
+            match Some(self.group().local()).filter(|local| !local.input_needs_reads(&mut write, now_ms)) {
+                Some(local) => prepare(local, write)?,
+                None => {
+                    Box::pin(async {
+                        let view = self.read_latest(deadline).await?;
+                        blocking(move || prepare(view, write)).await
+                    })
+                    .await?
+                }
+            };
+        if !outcome.as_ref().is_ok_and(Vec::is_empty) {
+            // Refusals and warnings describe the table.
+            Box::pin(self.service.auth.check_write(&self.requester, &write)).await?;
         }
-        Box::pin(async {
-            let view = self.read_latest(deadline).await?;
-            blocking(move || prepare(view, write)).await
-        })
-        .await
+        Ok((write, outcome?))
     }
 
     /// Takes the warnings about the input of the operation, and adds another.

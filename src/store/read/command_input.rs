@@ -143,11 +143,15 @@ impl View {
                 if table.needs_time_format(place, cell) && !formats.contains_key(&column) {
                     formats.insert(column, self.time_format(table, place)?);
                 }
-                table.convert_time(place, cell, now_ms, formats.get(&column).and_then(Option::as_ref));
+                let format = formats.get(&column).and_then(Option::as_ref);
+                table.convert_time(place, cell, now_ms, format);
                 let ignored = table
                     .generated(place)
                     .map(|_| format!("column \"{name}\" is generated; the value for it is ignored"));
-                warnings.extend(ignored.or_else(|| table.convert_input(place, cell)).map(|warning| (column, warning)));
+                let warning = ignored
+                    .or_else(|| table.convert_input(place, cell))
+                    .or_else(|| table.time_warning(place, cell, format));
+                warnings.extend(warning.map(|warning| (column, warning)));
             }
         }
         Ok(warnings.into_values().collect())

@@ -211,3 +211,46 @@ sqlite_file_gets_the_real_key() {
     ok ddb import --all t.db --sqlite-types=exact
     rows '1,50,no blob 2,, 5,50,' 'SELECT rowid, id, b FROM t'
 }
+
+errors_do_not_describe_hidden_tables() {
+    ddb sql --write -q 'CREATE TABLE pairs (secret TEXT, b INT, PRIMARY KEY (secret, b))'
+    require_logins
+    token owner 'schema:app_%'
+    for table in pairs absent; do
+        exits 9 "$table" ddb insert $table --key x,1 secret=y --token-file owner
+        lacks secret
+        exits 2 'may not read' ddb sql --write --yes --sqlite-types=exact --token-file owner "CREATE TABLE app_t (a);
+            CREATE VIEW app_v AS SELECT a, secret FROM app_t, $table; ALTER TABLE app_t RENAME a TO c"
+    done
+}
+
+rows_return_from_a_spreadsheet() {
+    exact_sql "CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT NOT NULL, phone TEXT);
+        CREATE TABLE posts (user INTEGER REFERENCES users (id));
+        INSERT INTO users VALUES (5, '', ''), (9, 'b', NULL); INSERT INTO posts VALUES (9)"
+    all='SELECT id, quote(name), quote(phone) FROM users'
+    ddb export users -o excel >users.csv
+    ok ddb import users users.csv --on-conflict update
+    ok ddb import users users.csv --replace-table --yes
+    rows "5,'','' 9,'b',NULL" "$all"
+    printf "id,name,phone\n5,a,'+49\n9,,\n" >edited.csv
+    exits 0 'warning.*"name".*empty text' ddb import users edited.csv --on-conflict update
+    has 'warning.*"phone".*-o excel'
+    rows "9,'',NULL" "$all WHERE id = 9"
+}
+
+time_in_another_format_gets_a_warning() {
+    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, day DATE);
+        INSERT INTO t SELECT value, '2026-01-02 03:04:05.123456', '2026-01-02' FROM json_each('[1, 2, 3]')"
+    for cell in at=1700000000 at:=1700000000000 at=2027-01-01T01:00:00Z day=2020-03-03T00:00:00Z; do
+        exits 0 'warning.*look like 2030-01-31' ddb update t 1 $cell
+    done
+    for cell in at=now 'at=2027-01-01 01:00:00' at=2027-01-01 day=2027-01-01 day:=null; do ok ddb update t 1 "$cell"; done
+}
+
+date_cells_take_the_format_of_their_column() {
+    exact_sql "CREATE TABLE texts (id INTEGER PRIMARY KEY, day DATETIME); INSERT INTO texts VALUES (9, '2020-01-02 03:04:05');
+        CREATE TABLE numbers (id INTEGER PRIMARY KEY, day DATETIME); INSERT INTO numbers VALUES (9, 1600000000000)"
+    for table in texts numbers; do ddb import $table "$1" --sheet Hours --ignore-extra; done
+    rows '2024-03-05 00:00:00,1709596800000' 'SELECT texts.day, numbers.day FROM texts JOIN numbers USING (id) WHERE id = 1'
+}

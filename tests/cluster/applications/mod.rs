@@ -52,6 +52,9 @@ shell_tests!("exact":
     conflict_can_roll_back_its_transaction,
     views_follow_a_rename_by_command,
     finished_migrations_run,
+    rows_return_from_a_spreadsheet,
+ time_in_another_format_gets_a_warning,
+    errors_do_not_describe_hidden_tables,
     bytes_beside_text_are_refused_in_other_tables,
     new_cluster_can_start_exact
 );
@@ -157,4 +160,16 @@ async fn restarted_node_builds_its_indexes_without_a_search() {
     let is_new = || !directory.join("stale").exists() && directory.read_dir().is_ok_and(|files| files.count() > 0);
     crate::harness::eventually("the index is built", async || is_new().then_some(())).await;
     assert_eq!(cluster.type_in(&format!("search words --match owl --keys-only -e {}", cluster.url(3, "")), 0), "9\n");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn costly_document_fails_only_its_searches() {
+    run(&Cluster::start(1).await, "full_text", "costly_document_fails_only_its_searches");
+}
+
+#[tokio::test]
+async fn date_cells_take_the_format_of_their_column() {
+    let workbook = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/hours.xlsx");
+    run(&Cluster::start(1).await, "exact", &format!("date_cells_take_the_format_of_their_column '{workbook}'"));
 }

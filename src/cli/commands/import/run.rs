@@ -99,7 +99,8 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
                 && (!args.replace_table && info.has_separate_key() || info.exact && info.has_name_columns());
             ordinary_id = info.ordinary_id || info.exact && has_key;
             let mut columns = info.input_columns();
-            if has_key && (sender.import.on_conflict != OnConflict::Error || !args.numbers_rows()) {
+            if has_key && (sender.import.on_conflict != OnConflict::Error || args.replace_table || !args.numbers_rows())
+            {
                 sender.key = info.primary_key;
             }
             if args.add_columns {
@@ -132,8 +133,13 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         }
         Err(error) => return Err(error.into()),
     };
-    let formats =
-        time_formats(&sender.next_client(), table, columns.as_deref().filter(|_| args.reading.dates.is_some())).await?;
+    let may_have_sheet = inputs.iter().any(|input| input.source.as_ref().is_none_or(|source| source.sheet));
+    let formats = time_formats(
+        &sender.next_client(),
+        table,
+        columns.as_deref().filter(|_| args.reading.dates.is_some() || may_have_sheet),
+    )
+    .await?;
     let target = target(table, columns, sender.import.id.as_deref(), ordinary_id).with_time_formats(formats);
     let replacement = sender.import.replacement.clone();
     let sent = sender.send(&mut inputs, &target).await;

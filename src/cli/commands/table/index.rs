@@ -13,8 +13,8 @@ pub(crate) const EXAMPLES: &str = "\
 An index finds rows by columns other than the row id: by equality, in, ranges
 and prefixes, and in ascending or descending order. An index on several columns
 also serves filters on its first columns. It is built while writes continue. A
-table has at most 32 indexes of 8 columns; json cannot be indexed. ddb sql
-makes indexes with expressions and WHERE.
+table has at most 256 indexes of 8 columns (32 in an exact table); json cannot
+be indexed. ddb sql makes indexes with expressions and WHERE.
 
 Examples:
   ddb table index students add name

@@ -15,6 +15,7 @@ use super::import_batches::Batches;
 use super::import_by_key::{KeyedBatch, needs_matching};
 use super::import_lines::Lines;
 use super::replace_table::hidden_copy;
+use super::spreadsheet::check_cell;
 use crate::bulk::batch_writer::{BatchWriter, BulkError};
 use crate::bulk::upload::{Upload, UploadLimits};
 use crate::request::blocking;
@@ -239,7 +240,7 @@ impl Importer<'_> {
                 self.reject_line(failure).map_err(|failure| self.stopped_at(line, failure))?;
             }
             let Some(mut write) = next.map_err(|failure| self.stopped_at(line, failure))? else { return Ok(()) };
-            self.convert_input(&mut write);
+            self.convert_input(&mut write, batches.lines.format == LineFormat::Csv);
             // One at a time, or a change of leader could reorder two of them.
             let numbered = batches.take_numbered_lines();
             let mut applying = Box::pin(self.apply(write));
@@ -262,13 +263,16 @@ impl Importer<'_> {
     }
 
     /// Reads the cells of a batch by the types that an application has declared.
-    fn convert_input(&mut self, write: &mut Write) {
+    fn convert_input(&mut self, write: &mut Write, is_csv: bool) {
         let Write::PutRows { rows, .. } = write else { return };
-        for PutRow { cells, .. } in rows.iter_mut().filter(|_| self.table.has_sqlite_types()) {
-            for (place, cell) in cells.iter_mut().filter(|(place, _)| self.table.generated(*place as usize).is_none()) {
-                if let Some(warning) = self.table.convert_input(*place as usize, cell) {
-                    self.warnings.entry(*place).or_insert(warning);
-                }
+        let (table, has_sqlite_types) = (&self.table, self.table.has_sqlite_types());
+        for (place, cell) in rows.iter_mut().flat_map(|row| &mut row.cells) {
+            if has_sqlite_types && table.generated(*place as usize).is_some() {
+                continue;
+            }
+            let misfit = has_sqlite_types.then(|| table.convert_input(*place as usize, cell)).flatten();
+            if let Some(warning) = misfit.or_else(|| is_csv.then(|| check_cell(table, *place as usize, cell))?) {
+                self.warnings.entry(*place).or_insert(warning);
             }
         }
     }
