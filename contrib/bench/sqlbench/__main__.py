@@ -1,4 +1,4 @@
-"""Compares the CPU time of SQL queries on one ddb node with SQLite's, by turns. Needs Linux.
+"""Compares the CPU time of SQL queries on one ddb node with SQLite's, by turns. Needs Linux and Python 3.10.
 
 parts:
   app    queries of ORMs and reports, on a generated forum
@@ -8,6 +8,9 @@ parts:
 The ratio of app and tpch is ddb / (SQLite + empty), where empty is ddb's time for SELECT 1.
 SQLite is Python's library with default settings, on a file with the same indexes, after ANALYZE.
 Exits with 1 if a query fails or its rows differ. Timeouts and missed targets are only reported.
+A query that times out counts with the CPU time it has used.
+
+Add queries to app.sql. Delete any --data-dir after you change the schema or a generator.
 """
 
 import argparse
