@@ -209,6 +209,7 @@ impl Rows {
             }
             let word = &rest[..length];
             let good = match (column.kind, word) {
+                (_, [] | [b'\r']) if column.keeps_empty => false,
                 (_, []) => true,
                 _ if nth == 0 && self.header_names.iter().any(|name| name.as_bytes() == word) => false,
                 (_, [.., b' '] | [.., b' ', b'\r']) if self.text_id == Some(nth) => false,
@@ -319,6 +320,7 @@ impl Rows {
             }
             spelled_as_declared(word, field.quoted, column.types(), &mut column.decimal, &self.options)
                 == Ok(Word::Same)
+                && !(column.keeps_empty && word.is_empty())
         })
     }
 
@@ -358,7 +360,7 @@ impl Rows {
             let decimal = if typed && !field.quoted { &mut point } else { &mut column.decimal };
             let spelled = spelled_as_declared(word, is_text, types, decimal, &self.options);
             let word = match &spelled {
-                Ok(Word::Same) if word.is_empty() && !field.quoted => None,
+                Ok(Word::Same) if word.is_empty() && !field.quoted && !column.keeps_empty => None,
                 Ok(Word::Same) => Some(word),
                 Ok(Word::Null) => None,
                 Ok(Word::Made(made)) => Some(made.as_ref()),

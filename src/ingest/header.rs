@@ -34,6 +34,8 @@ pub(super) struct Column {
     pub(super) kind: ColumnType,
     pub(super) declared: Option<DeclaredType>,
     pub(super) time_format: Option<TimeFormat>,
+    /// Whether an empty field is empty text.
+    pub(super) keeps_empty: bool,
     pub(super) decimal: Decimal,
 }
 
@@ -307,6 +309,9 @@ impl Names {
             };
             let (declared, time_format) =
                 (lookup(&self.target.declared, to.as_ref()), lookup(&self.target.time_formats, to.as_ref()));
+            let keeps_empty = (options.sheet || !options.typed)
+                && !options.pad
+                && to.as_ref().is_some_and(|to| self.target.required_texts.contains(to));
             let place = match to {
                 None => ColumnPlace::Nameless(None),
                 Some(to) if to.is_empty() => {
@@ -328,7 +333,7 @@ impl Names {
                 }
             };
             plan.whole &= matches!(place, ColumnPlace::Kept(_));
-            plan.columns.push(Column { declared, time_format, place, kind, decimal });
+            plan.columns.push(Column { declared, time_format, keeps_empty, place, kind, decimal });
         }
         if !unknown.is_empty() && !options.ignore_extra {
             return Err(self.unknown(&unknown));

@@ -182,6 +182,8 @@ pub struct Target {
     pub(super) declared: Vec<(String, DeclaredType)>,
     /// How those that are declared as times store them.
     pub(super) time_formats: Vec<(String, TimeFormat)>,
+    /// The columns in which an empty field is empty text, as spreadsheets drop the quotes of that.
+    pub(super) required_texts: Vec<String>,
 }
 
 impl Target {
@@ -201,6 +203,7 @@ impl Target {
             extends: false,
             declared: Vec::new(),
             time_formats: Vec::new(),
+            required_texts: Vec::new(),
         }
     }
 
@@ -230,6 +233,12 @@ impl Target {
         Target { time_formats, ..self }
     }
 
+    /// The table with the columns in which an empty field is empty text.
+    #[doc(hidden)]
+    pub fn with_required_texts(self, required_texts: Vec<String>) -> Target {
+        Target { required_texts, ..self }
+    }
+
     /// A table that will be created from the file.
     pub fn open(table: &str, id: Option<&str>) -> Target {
         Target {
@@ -240,6 +249,7 @@ impl Target {
             extends: false,
             declared: Vec::new(),
             time_formats: Vec::new(),
+            required_texts: Vec::new(),
         }
     }
 

@@ -313,6 +313,16 @@ impl TableInfo {
         self.columns.iter().map(input).collect()
     }
 
+    /// The text columns of an exact table that refuse null, other than its key. Applications leave them empty instead.
+    #[doc(hidden)]
+    pub fn required_texts(&self) -> Vec<String> {
+        let texts = self
+            .columns
+            .iter()
+            .filter(|column| self.exact && column.not_null && column.kind.for_commands() == ColumnType::Text);
+        texts.map(|column| column.name.clone()).filter(|name| !self.primary_key.contains(name)).collect()
+    }
+
     /// The column that is the row id.
     pub fn id_column(&self) -> Option<&ColumnSpec> {
         self.columns.iter().find(|column| {

@@ -216,7 +216,7 @@ pub(super) fn open_files(directory: &Directory) -> Result<(Store, LogStore), Sta
     if there && directory.lock().is_some() {
         crate::directory::compact_if_full(&**disk, &directory.path().join(STORE));
     }
-    // This does not change the store yet, as the log may turn out to be from a newer release.
+    // Neither changes the store's contents, as the log may turn out to be from a newer release.
     let store = if there { Some(open()?) } else { None };
     let log = LogStore::open(segments, 0)?;
     if log.is_purged() && !there {

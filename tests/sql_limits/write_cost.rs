@@ -248,3 +248,20 @@ async fn bulk_delete_fits_into_the_reserve_of_a_full_disk() {
     cluster.type_in("delete d --where id.gt=100 --yes --timeout 1m", 0);
     assert_eq!(totals(&cluster, 1).await, json!([100, 0]));
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn bulk_delete_on_a_tight_disk_spares_later_rows() {
+    let mut cluster = prepare(1);
+    let Some(()) = mount_disk(&mut cluster, 1, 400) else { return };
+    cluster.spawn(1);
+    fill(&cluster, 1_000, 50_000).await;
+    let insert = async {
+        eventually("it has begun", async || (totals(&cluster, 1).await[0] != 1_000).then_some(())).await;
+        run(&cluster, "INSERT INTO d VALUES (5000, 7, '')").await.expect(200);
+    };
+    let (deleted, ()) =
+        tokio::join!(cluster.request(1, "DELETE", "/v1/tables/d/rows?all=true&timeout=19s", None), insert);
+    deleted.expect(200);
+    assert_eq!(totals(&cluster, 1).await, json!([1, 7]));
+}

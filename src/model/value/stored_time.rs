@@ -84,7 +84,13 @@ impl TimeFormat {
         let nanos = stored_instant(ValueRef::Text(time))?;
         let fraction = nanos.rem_euclid(1_000 * NANOS_PER_MS);
         let whole = crate::utc(nanos - fraction)?;
-        match self.format(&format!("{}.{:03}Z", whole.get(..19)?, fraction / NANOS_PER_MS)) {
+        let mut format = *self;
+        if let TimeFormat::Text { fraction_digits, .. } = &mut format
+            && fraction != 0
+        {
+            *fraction_digits = (*fraction_digits).max(3);
+        }
+        match format.format(&format!("{}.{:03}Z", whole.get(..19)?, fraction / NANOS_PER_MS)) {
             Value::Text(text) => (stored_instant(ValueRef::Text(&text)) == Some(nanos)).then_some(text),
             number => Some(super::shown(&number).into_owned()),
         }

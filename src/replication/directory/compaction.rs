@@ -1,7 +1,11 @@
 //! Compacts the store of a node that starts on a full disk. Deletions only free pages within its file, and a running node shrinks
 //! that by a copy, for which there is no room then.
 
+use std::fs::File;
+use std::io;
 use std::path::Path;
+
+use rustix::fs::{FallocateFlags, fallocate};
 
 use super::disk_space::least_free;
 use ddb_disk::Disk;
@@ -10,13 +14,15 @@ use ddb_store::Store;
 /// redb needs about a sixteenth of the file's size in memory, up to this much.
 const MAX_MEMORY: u64 = 256 << 20;
 
+/// The least disk space for its commits.
+const WORKING_BYTES: u64 = 2 << 20;
+
 /// Failures are only logged, as the store keeps its contents.
 pub(crate) fn compact_if_full(disk: &dyn Disk, store: &Path) {
     let (Ok(free), Ok(least), Ok(file)) = (disk.free_space(), disk.size().map(least_free), store.metadata()) else {
         return;
     };
-    // Its commits need some space too.
-    if !(least / 8..least + least / 2).contains(&free) {
+    if !(WORKING_BYTES..least + least / 8).contains(&free) {
         return;
     }
     if ddb_memory::budget().is_some_and(|budget| (file.len() / 16).min(MAX_MEMORY) > budget.limit() as u64 / 2) {
@@ -25,8 +31,19 @@ pub(crate) fn compact_if_full(disk: &dyn Disk, store: &Path) {
         );
     }
     tracing::warn!("the disk is nearly full: compacting the store");
-    match Store::compact_file(store) {
+    // Pages may move into holes of the file, which stay allocated if the disk runs out. That must not take the reserve.
+    let reserve = reserve_space(store, (free - WORKING_BYTES).min(least / 4 * 3)).map_err(|error| error.to_string());
+    match reserve.and_then(|_reserve| Store::compact_file(store).map_err(|error| error.to_string())) {
         Ok(()) => tracing::info!("the store was compacted; {} MiB are free", disk.free_space().unwrap_or(free) >> 20),
         Err(error) => tracing::warn!("cannot compact the store: {error}"),
     }
+}
+
+/// A file without a name, which takes this much space beside the store until it is closed.
+fn reserve_space(store: &Path, bytes: u64) -> io::Result<File> {
+    let path = store.with_file_name("reserve");
+    let file = File::create(&path)?;
+    std::fs::remove_file(path)?;
+    fallocate(&file, FallocateFlags::empty(), 0, bytes.max(1))?;
+    Ok(file)
 }

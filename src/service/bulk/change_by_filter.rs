@@ -79,6 +79,7 @@ impl Session {
             writer,
             view,
             path,
+            is_listed: None,
             table,
             conditions,
             template,
@@ -108,12 +109,17 @@ impl Session {
     }
 }
 
+/// With the longest row ids, so many take about 50 MiB.
+const MAX_LISTED_ROWS: usize = 50_000;
+
 /// A change in progress.
 struct BulkChange {
     writer: BatchWriter,
     /// The view in which rows are found.
     view: View,
     path: AccessPath,
+    /// Whether that has become a list of the remaining rows; `None` until that is tried.
+    is_listed: Option<bool>,
     table: Arc<Table>,
     conditions: Vec<Condition>,
     /// The write for each batch, without its rows, and its digest.
@@ -179,7 +185,8 @@ impl BulkChange {
     async fn run(&mut self) -> Result<(), Failure> {
         let mut after: Option<RowKey> = None;
         loop {
-            let (found, is_last) = self.find_batch(after.as_ref()).await?;
+            let (found, is_last) =
+                self.find_ids(after.as_ref(), MAX_OPERATIONS.min(Thresholds::current().batch_rows)).await?;
             if found.is_empty() && (self.dry_run || !self.has_key) {
                 return Ok(());
             }
@@ -197,30 +204,38 @@ impl BulkChange {
                 Some(row_id) if !last => after = Some(RowKey::new(&self.table, &row_id)?),
                 _ => return Ok(()),
             }
-            Box::pin(self.reuse_disk_space()).await?;
+            Box::pin(self.reuse_disk_space(after.as_ref())).await?;
         }
     }
 
-    /// On a small disk, lets the next batches use the pages that earlier ones have freed. That takes a checkpoint and a newer view.
-    async fn reuse_disk_space(&mut self) -> Result<(), Failure> {
-        // A trigger could add matching rows without end.
-        if !self.dry_run && self.writer.session.group().flush_if_disk_tight().await && !self.table.has_triggers() {
-            let view = self.writer.session.read_latest(self.writer.deadline()).await?;
-            if self.writer.part.is_none()
-                && view.schema_for_write(&self.table.name).is_some_and(|table| Arc::ptr_eq(table, &self.table))
-            {
-                self.view = view;
+    /// On a small disk, lets the next batches use the pages that earlier ones have freed. That takes a checkpoint and a newer
+    /// view. The remaining rows are listed in the first view, so that no later row is changed.
+    async fn reuse_disk_space(&mut self, after: Option<&RowKey>) -> Result<(), Failure> {
+        if self.dry_run || !self.writer.session.group().flush_if_disk_tight().await || self.writer.part.is_some() {
+            return Ok(());
+        }
+        if self.is_listed.is_none() {
+            let listed = self.find_ids(after, MAX_LISTED_ROWS).await.ok().filter(|(_, is_last)| *is_last);
+            self.is_listed = Some(listed.is_some());
+            if let Some((ids, _)) = listed {
+                let keys = ids.into_iter().map(|id| RowKey::new(&self.table, &id)).collect::<Result<_, _>>()?;
+                self.path = AccessPath::Keys { index: None, keys };
             }
+        }
+        let view = self.writer.session.read_latest(self.writer.deadline()).await?;
+        if self.is_listed == Some(true)
+            && view.schema_for_write(&self.table.name).is_some_and(|table| Arc::ptr_eq(table, &self.table))
+        {
+            self.view = view;
         }
         Ok(())
     }
 
     /// The ids of the next matching rows, and whether these are the last.
-    async fn find_batch(&self, after: Option<&RowKey>) -> Result<(Vec<String>, bool), Failure> {
+    async fn find_ids(&self, after: Option<&RowKey>, size: usize) -> Result<(Vec<String>, bool), Failure> {
         let (session, deadline) = (&self.writer.session, self.writer.deadline());
         let rows = self.path.rows(session.group(), &self.view, &self.table, after, &self.conditions);
-        let (rows, size) =
-            (MatchingRows::new(rows, self.conditions.clone()), MAX_OPERATIONS.min(Thresholds::current().batch_rows));
+        let rows = MatchingRows::new(rows, self.conditions.clone());
         let (mut found, examined) = rows.first_ids(&session.service, &self.table, size + 1, deadline).await?;
         session.trace.add_rows(examined, 0);
         let is_last = found.len() <= size;

@@ -76,7 +76,7 @@ fn no_room(table: &Table) -> Failure {
 
 fn no_memory(table: &Table) -> Failure {
     Failure::new(Code::TooLarge, format!("this node lacks the memory to index a document of table \"{}\"", table.name))
-        .hint("split its longest documents, or declare fewer prefixes; a search tries again after a minute")
+        .hint("split its longest documents, or declare fewer prefixes; the node tries again after a minute")
 }
 
 impl SearchIndexes {
@@ -168,11 +168,9 @@ impl SearchIndexes {
                 replaced.iter().for_each(|(index, _)| self.discard(index));
                 return Ok(index);
             }
-            let unfit = state
-                .unfit
-                .get(&table.id)
-                .copied()
-                .filter(|(since, _)| searched.is_none() || since.elapsed() < RETRY_INTERVAL);
+            let unfit = state.unfit.get(&table.id).copied().filter(|(since, shortage)| {
+                searched.is_none() && matches!(shortage, Shortage::Disk(_)) || since.elapsed() < RETRY_INTERVAL
+            });
             drop(state);
             match unfit {
                 Some((_, Shortage::Disk(needed))) if self.disk().0 < needed => return Err(no_room(table)),

@@ -234,8 +234,9 @@ rows_return_from_a_spreadsheet() {
     ok ddb import users users.csv --replace-table --yes
     rows "5,'','' 9,'b',NULL" "$all"
     printf "id,name,phone\n5,a,'+49\n9,,\n" >edited.csv
-    exits 0 'warning.*"name".*empty text' ddb import users edited.csv --on-conflict update
-    has 'warning.*"phone".*-o excel'
+    exits 0 'warning.*"phone".*-o excel' ddb import users edited.csv --on-conflict update
+    printf 'id,name\n5,NULL\n' >null.csv
+    exits 8 'cannot be null' ddb import users null.csv --null NULL --on-conflict update
     rows "9,'',NULL" "$all WHERE id = 9"
 }
 

@@ -128,7 +128,8 @@ async fn an_altered_or_cut_store_is_never_read_as_if_it_were_whole() {
     let length = fs::metadata(patient.copy.join(name)).expect("its length").len();
     for kept in [0, 100, 4096, 5000, length / 2] {
         let fate = patient.fate(name, &format!("cut to {kept}"), |path| cut(path, kept)).await;
-        assert_eq!(fate, WriteOutcome::Refused, "cut to {kept}");
+        // The second half may have only free pages; `fate` has then compared the rows.
+        assert!(fate == WriteOutcome::Refused || kept == length / 2, "cut to {kept}");
     }
 }
 

@@ -87,7 +87,7 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
     let mut inputs = inputs(args, table, files)?;
     let client = context.client_for(PIECE_TIME)?;
     let mut sender = Sender::new(client.clone(), request(args, table), args, context);
-    let (mut ordinary_id, mut old_rows) = (false, 0);
+    let (mut ordinary_id, mut old_rows, mut required_texts) = (false, 0, Vec::new());
     let columns = match client.schema(table).await {
         Ok(info) => {
             replace::confirm(args, &info, files, context)?;
@@ -98,6 +98,7 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
             let has_key = args.id.is_none()
                 && (!args.replace_table && info.has_separate_key() || info.exact && info.has_name_columns());
             ordinary_id = info.ordinary_id || info.exact && has_key;
+            required_texts = info.required_texts();
             let mut columns = info.input_columns();
             if has_key && (sender.import.on_conflict != OnConflict::Error || args.replace_table || !args.numbers_rows())
             {
@@ -140,7 +141,9 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         columns.as_deref().filter(|_| args.reading.dates.is_some() || may_have_sheet),
     )
     .await?;
-    let target = target(table, columns, sender.import.id.as_deref(), ordinary_id).with_time_formats(formats);
+    let target = target(table, columns, sender.import.id.as_deref(), ordinary_id)
+        .with_time_formats(formats)
+        .with_required_texts(required_texts);
     let replacement = sender.import.replacement.clone();
     let sent = sender.send(&mut inputs, &target).await;
     let imported = match &replacement {

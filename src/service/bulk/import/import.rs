@@ -15,7 +15,6 @@ use super::import_batches::Batches;
 use super::import_by_key::{KeyedBatch, needs_matching};
 use super::import_lines::Lines;
 use super::replace_table::hidden_copy;
-use super::spreadsheet::check_cell;
 use crate::bulk::batch_writer::{BatchWriter, BulkError};
 use crate::bulk::upload::{Upload, UploadLimits};
 use crate::request::blocking;
@@ -23,8 +22,8 @@ use crate::request::{RequestOptions, store_failure};
 use crate::session::Session;
 use ddb_ingest::{Options, Reader, Target};
 use ddb_model::{
-    Answer, Applied, Code, Counts, Distribution, Effect, Failure, OnConflict, PutRow, ShardId, Table, TimeFormat,
-    Write, WriteOutcome,
+    Answer, Applied, Cell, Code, Column, Counts, Distribution, Effect, Failure, OnConflict, PutRow, ShardId, Table,
+    TimeFormat, Value, Write, WriteOutcome,
 };
 use ddb_protocol::{APPEND_HINT, BadLine, Imported, LineFormat, RowReader, TableInfo, idempotency_key};
 use ddb_shards::DryRun;
@@ -187,21 +186,31 @@ impl Import<'_> {
 
     /// The reader that detects the format.
     fn reader(&self, table: &Table, reading: &Options, time_formats: Vec<(String, TimeFormat)>) -> Reader {
-        let columns = TableInfo::new(table, 0).input_columns();
+        let info = TableInfo::new(table, 0);
         let (numbered, longest) =
             (self.generate_ids.is_some() || self.append || self.takes_keys(table), self.limits.row_bytes);
         let options = Options { numbered, longest, ..reading.clone() };
         Reader::new(
             Target::of_table(
                 &table.name,
-                &columns,
+                &info.input_columns(),
                 self.id_column.or(table.is_exact().then(|| table.id_name())),
                 !table.is_id_column("id"),
             )
-            .with_time_formats(time_formats),
+            .with_time_formats(time_formats)
+            .with_required_texts(info.required_texts()),
             options,
         )
     }
+}
+
+/// The warning for a text with the apostrophe by which `-o excel` keeps it from being a formula.
+fn formula_guard_warning(column: &Column, cell: &Cell) -> Option<String> {
+    let (Cell::Text(text) | Cell::Exact(Value::Text(text))) = cell else { return None };
+    matches!(text.as_bytes(), [b'\'', b'=' | b'+' | b'-' | b'@', ..]).then(|| {
+        let advice = "to edit and import rows, export them with -o csv";
+        format!("texts of column \"{}\" begin with the ' that -o excel adds, and keep it; {advice}", column.name)
+    })
 }
 
 /// An import in progress.
@@ -271,7 +280,9 @@ impl Importer<'_> {
                 continue;
             }
             let misfit = has_sqlite_types.then(|| table.convert_input(*place as usize, cell)).flatten();
-            if let Some(warning) = misfit.or_else(|| is_csv.then(|| check_cell(table, *place as usize, cell))?) {
+            if let Some(warning) =
+                misfit.or_else(|| formula_guard_warning(table.columns.get(*place as usize).filter(|_| is_csv)?, cell))
+            {
                 self.warnings.entry(*place).or_insert(warning);
             }
         }

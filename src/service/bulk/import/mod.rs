@@ -7,6 +7,5 @@ mod import_batches;
 mod import_by_key;
 mod import_lines;
 mod replace_table;
-mod spreadsheet;
 
 pub use import::{Import, ImportFormat};
