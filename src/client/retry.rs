@@ -24,7 +24,7 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(400);
 /// The pause that an overloaded node requests (`Retry-After`).
 const OVERLOADED_PAUSE: Duration = Duration::from_secs(1);
 
-/// How long a transaction that the disks refuse is repeated: long enough for a leader with a full disk to hand over.
+/// How long SQL that the disks refuse is repeated: long enough for a leader with a full disk to hand over.
 const DISK_FULL_PATIENCE: Duration = Duration::from_secs(3);
 
 /// After this time a call reports what it waits for, unless it is about to end.
@@ -103,7 +103,7 @@ impl Client {
     /// Tries one endpoint after the other until the result is final or the deadline passes.
     async fn each<T>(
         &self,
-        &Request { write, is_dry_run, .. }: &Request,
+        &Request { write, is_dry_run, ref path, .. }: &Request,
         attempt: impl AsyncFn(&Endpoint, Duration) -> AttemptResult<T>,
     ) -> Result<T, ClientError> {
         let (endpoints, began) = (self.endpoints.all(), Instant::now());
@@ -134,7 +134,8 @@ impl Client {
                         None if self.patience >= self.timeout && history.ended_with(Code::Timeout) => {
                             return Err(history.verdict(write, self.timeout));
                         }
-                        None if self.patience >= self.timeout
+                        None if path.starts_with("/v1/sql")
+                            && running.is_empty()
                             && history.ended_with(Code::DiskFull)
                             && turns.all_had_one()
                             && began.elapsed() >= DISK_FULL_PATIENCE =>

@@ -171,11 +171,9 @@ impl Group {
             }
             self.core.check_readable().await?;
             if self.core.lacks_exact_default() {
-                let _ = Box::pin(timeout_at(
-                    until,
-                    self.core.applied.clone().wait_for(|_| !self.core.lacks_exact_default()),
-                ))
-                .await;
+                // A new cluster has a leader a moment before it has that setting.
+                let mut applied = self.core.applied.clone();
+                let _ = Box::pin(timeout_at(until, applied.wait_for(|_| !self.core.lacks_exact_default()))).await;
             }
         } else if !self.core.has_data() {
             // Boxed, here and below, because few reads need it, and it would make the futures of all reads larger.

@@ -345,7 +345,7 @@ impl GroupState {
             ("no majority of the nodes has room on its disks".into(), hint)
         };
         Failure::new(Code::DiskFull, format!("{whose}; nothing was written"))
-            .hint(format!("{hint}. Or drop tables, or use ddb delete --where, and then restart the nodes one by one"))
+            .hint(format!("{hint}. To free it in ddb, use ddb delete --where, then restart the nodes one by one"))
     }
 
     fn is_full(&self) -> bool {

@@ -119,7 +119,11 @@ impl Table {
         };
         (!is_alike).then(|| {
             let (column, example) = (&self.columns[place].name, format.format("2030-01-31T12:00:00.000Z"));
-            format!("other times in column \"{column}\" look like {}; {} is stored as written, and an application may misread it", shown(&example), shown(&value))
+            let (example, value) = (shown(&example), shown(&value));
+            format!(
+                "other times in column \"{column}\" look like {example}; {value} is stored as written, and an \
+                 application may misread it"
+            )
         })
     }
 

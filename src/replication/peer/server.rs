@@ -164,7 +164,8 @@ async fn receive_snapshot(
     let said = |e: StoreError| {
         if matches!(e, StoreError::NoSpace { .. }) {
             tracing::error!(
-                "cannot catch up: the disk has no room for a second copy of the data; free some space, or stop this node, empty its directory, start it, and run: ddb node replace {}",
+                "cannot catch up: the disk has no room for a second copy of the data; free some space, or stop \
+                 this node, empty its directory, start it, and run: ddb node replace {}",
                 core.id
             );
         }

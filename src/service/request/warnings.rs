@@ -25,7 +25,9 @@ pub(crate) async fn history_lost(session: &Session, revision: u64, rows: u64, de
     let oldest = view.history()?.oldest;
     if room < max_bytes {
         let dropped = blocking(move || Ok(view.revision_before_last(room))).await.ok()?.ok()?;
-        return (dropped.unwrap_or(oldest) >= revision).then(|| format!("the disks have little room for the history: revision {revision} may leave it at once, and then cannot be undone"));
+        let risk = format!("revision {revision} may leave it at once, and then cannot be undone");
+        return (dropped.unwrap_or(oldest) >= revision)
+            .then(|| format!("the disks have little room for the history: {risk}"));
     }
     (oldest == revision).then(|| {
         let warning = format!(

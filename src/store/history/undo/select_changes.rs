@@ -39,7 +39,8 @@ impl Selector {
         }
         if first <= oldest {
             let message = format!("revision {first} is not in the history, which begins at revision {}", oldest + 1);
-            return Err(Failure::new(Code::Compacted, message).hint("its limits or a lack of disk space have dropped it; ddb restore --table gets the rows from a backup or an archive").into());
+            let hint = "it was dropped by its limits or for disk space; ddb restore --table gets rows from a backup";
+            return Err(Failure::new(Code::Compacted, message).hint(hint).into());
         }
         let (by, before) = (scope.by.clone(), |revision: u64| (revision - 1).min(view.revision()));
         if let Some(to) = scope.to {
