@@ -51,10 +51,17 @@ fn taken(store: &Store, bytes: &[u8]) -> bool {
     true
 }
 
-/// No altered stream becomes a store.
+/// The length and the checksum of each frame.
+fn heads(mut bytes: &[u8]) -> Vec<&[u8]> {
+    std::iter::from_fn(|| bytes.split_off(..parse(bytes).ok()??.1)?.get(..2 * size_of::<u32>())).collect()
+}
+
+/// No altered stream becomes a store, unless it has a new checksum. libFuzzer learns those from comparisons.
 pub fn stream(bytes: &[u8]) {
     if taken(&Store::in_memory().unwrap(), bytes) {
-        assert!(streams()[0] == bytes, "another stream than the one that was sent");
+        let sent = streams().swap_remove(0);
+        let is_forged = heads(bytes).iter().any(|head| !heads(&sent).contains(head));
+        assert!(is_forged || sent == bytes, "another stream than the one that was sent");
     }
 }
 

@@ -134,13 +134,8 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         }
         Err(error) => return Err(error.into()),
     };
-    let may_have_sheet = inputs.iter().any(|input| input.source.as_ref().is_none_or(|source| source.sheet));
-    let formats = time_formats(
-        &sender.next_client(),
-        table,
-        columns.as_deref().filter(|_| args.reading.dates.is_some() || may_have_sheet),
-    )
-    .await?;
+    let times = columns.as_deref().filter(|_| converts_dates(args, &inputs));
+    let formats = time_formats(&sender.next_client(), table, times).await?;
     let target = target(table, columns, sender.import.id.as_deref(), ordinary_id)
         .with_time_formats(formats)
         .with_required_texts(required_texts);
@@ -156,6 +151,11 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         replace::warn_if_cut(&imported, old_rows, files, &client, context).await;
     }
     reported
+}
+
+/// Whether dates may take the format of their column: those read with `--dates`, and those of a workbook.
+fn converts_dates(args: &Args, inputs: &[Input<'_>]) -> bool {
+    args.reading.dates.is_some() || inputs.iter().any(|input| input.source.as_ref().is_none_or(|source| source.sheet))
 }
 
 /// How those of the columns that are declared as times store them.
