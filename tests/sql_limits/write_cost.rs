@@ -35,6 +35,13 @@ fn prepare(nodes: u64) -> Cluster {
     cluster
 }
 
+fn node_on_disk(mib: u64) -> Option<Cluster> {
+    let mut cluster = prepare(1);
+    mount_disk(&mut cluster, 1, mib)?;
+    cluster.spawn(1);
+    Some(cluster)
+}
+
 fn limited_node() -> Option<(Cgroup, Cluster)> {
     let mut cluster = prepare(1);
     let cgroup = Cgroup::around(&mut cluster)?;
@@ -146,9 +153,7 @@ async fn update_beyond_the_disks_of_a_majority_is_refused() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn failing_checkpoint_raises_an_alarm_while_reads_go_on() {
-    let mut cluster = prepare(1);
-    let Some(()) = mount_disk(&mut cluster, 1, 400) else { return };
-    cluster.spawn(1);
+    let Some(mut cluster) = node_on_disk(400) else { return };
     fill(&cluster, 20_000, 1_000).await;
     run(&cluster, "CREATE TABLE other AS SELECT 1 AS a").await.expect(200);
     cluster.terminate(1);
@@ -179,9 +184,7 @@ async fn failing_checkpoint_raises_an_alarm_while_reads_go_on() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn delete_warns_if_the_disk_cannot_keep_its_history() {
-    let mut cluster = prepare(1);
-    let Some(()) = mount_disk(&mut cluster, 1, 400) else { return };
-    cluster.spawn(1);
+    let Some(mut cluster) = node_on_disk(400) else { return };
     fill(&cluster, 600, 50_000).await;
     cluster.terminate(1);
     leave_free(&cluster, 1, 170);
@@ -210,9 +213,7 @@ async fn undo_of_many_empty_columns_takes_small_steps() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn restart_returns_deleted_space_to_a_full_disk() {
-    let mut cluster = prepare(1);
-    let Some(()) = mount_disk(&mut cluster, 1, 800) else { return };
-    cluster.spawn(1);
+    let Some(mut cluster) = node_on_disk(800) else { return };
     cluster.type_in("history --max-mb 1 --timeout 1m", 0);
     fill(&cluster, 2_000, 50_000).await;
     for command in ["status", "delete d --where id.lt=800 --yes --timeout 1m"] {
@@ -236,9 +237,7 @@ async fn restart_returns_deleted_space_to_a_full_disk() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn bulk_delete_fits_into_the_reserve_of_a_full_disk() {
-    let mut cluster = prepare(1);
-    let Some(()) = mount_disk(&mut cluster, 1, 800) else { return };
-    cluster.spawn(1);
+    let Some(mut cluster) = node_on_disk(800) else { return };
     fill(&cluster, 2_000, 50_000).await;
     cluster.terminate(1);
     cluster.spawn(1);
@@ -252,9 +251,7 @@ async fn bulk_delete_fits_into_the_reserve_of_a_full_disk() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn bulk_delete_on_a_tight_disk_spares_later_rows() {
-    let mut cluster = prepare(1);
-    let Some(()) = mount_disk(&mut cluster, 1, 400) else { return };
-    cluster.spawn(1);
+    let Some(cluster) = node_on_disk(400) else { return };
     fill(&cluster, 1_000, 50_000).await;
     let insert = async {
         eventually("it has begun", async || (totals(&cluster, 1).await[0] != 1_000).then_some(())).await;

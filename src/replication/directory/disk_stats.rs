@@ -33,12 +33,17 @@ impl FsyncLatency {
     }
 }
 
+/// The size of a file without its holes.
+pub(crate) fn allocated(file: &std::fs::Metadata) -> u64 {
+    file.len().min(file.blocks() * 512)
+}
+
 /// The total size of the files in a directory, without their holes.
 pub(crate) fn used(path: &Path) -> u64 {
     let Ok(entries) = std::fs::read_dir(path) else { return 0 };
     let size = |entry: std::fs::DirEntry| match entry.metadata() {
         Ok(about) if about.is_dir() => used(&entry.path()),
-        Ok(about) => about.len().min(about.blocks() * 512),
+        Ok(about) => allocated(&about),
         // The file was removed in the meantime.
         Err(_) => 0,
     };

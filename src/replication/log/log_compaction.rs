@@ -1,12 +1,12 @@
 //! Decides when to take a snapshot and purge the Raft log.
 
-use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use tokio::time::timeout;
 
+use crate::directory::disk_stats;
 use crate::group_state::GroupState;
 use crate::raft::read_marks;
 use crate::start::STORE;
@@ -47,8 +47,8 @@ pub(crate) async fn compact_log(core: &GroupState, kept: u64) -> u64 {
     let (log, store) = (core.log.bytes(), core.store.disk_bytes());
     metrics::gauge!("ddb_log_bytes").set(log as f64);
     // The file is sparse.
-    let allocated = core.directory.lock().and_then(|_| core.directory.path().join(STORE).metadata().ok());
-    metrics::gauge!("ddb_store_bytes").set(allocated.map_or(store, |file| store.min(file.blocks() * 512)) as f64);
+    let file = core.directory.lock().and_then(|_| core.directory.path().join(STORE).metadata().ok());
+    metrics::gauge!("ddb_store_bytes").set(file.as_ref().map_or(store, disk_stats::allocated) as f64);
     if log <= kept.min(log) + core.disk_space.log_growth() {
         return kept.min(log);
     }

@@ -222,10 +222,11 @@ impl BulkChange {
                 self.path = AccessPath::Keys { index: None, keys };
             }
         }
+        if self.is_listed == Some(false) {
+            return Ok(());
+        }
         let view = self.writer.session.read_latest(self.writer.deadline()).await?;
-        if self.is_listed == Some(true)
-            && view.schema_for_write(&self.table.name).is_some_and(|table| Arc::ptr_eq(table, &self.table))
-        {
+        if view.schema_for_write(&self.table.name).is_some_and(|table| Arc::ptr_eq(table, &self.table)) {
             self.view = view;
         }
         Ok(())
