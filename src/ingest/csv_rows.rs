@@ -11,6 +11,7 @@ use super::detect_format::{Begin, line_length, without_line_end};
 use super::header::{Column, ColumnPlace, Plan};
 use super::options::{Options, Target};
 use super::output::Output;
+use super::time_check::TimeCheck;
 use super::unnamed_columns::check_unnamed;
 use ddb_model::{Cell, Code, ColumnType, DeclaredType, Failure, Value};
 use ddb_protocol::write_csv_text;
@@ -44,6 +45,7 @@ pub(super) struct Rows {
     pub(super) stray_quote: Option<String>,
     /// The columns of a sheet that lost the leading zeros which it shows.
     pub(super) lost_zeros: BTreeSet<String>,
+    pub(super) times: TimeCheck,
 }
 
 /// The part of the text that was processed.
@@ -79,6 +81,7 @@ impl Rows {
             column.kind != ColumnType::Int && matches!(&column.place, ColumnPlace::Kept(name) if *name == target.id)
         });
         Rows {
+            times: TimeCheck::new(&target),
             target,
             options,
             dialect,
@@ -286,7 +289,14 @@ impl Rows {
             self.padded_id = (!field.quoted && id.trim_matches(' ') != id).then(|| id.into());
         }
         let same = strict && self.plan.whole && fields.len() == many && !self.options.typed;
+        let is_sampled = self.times.next_row();
         if same && self.is_clean(text, fields) {
+            for (column, field) in self.plan.columns.iter().zip(fields).take_while(|_| is_sampled) {
+                if let ColumnPlace::Kept(name) = &column.place {
+                    self.times.check(name.as_bytes(), &record[field.start..field.end]);
+                }
+            }
+
             return Ok(Row::Same);
         }
         let mut made = Vec::with_capacity(record.len() + 16);
@@ -375,6 +385,7 @@ impl Rows {
                     Some(word)
                 }
             };
+            self.times.check(name.as_bytes(), word.unwrap_or_default().as_bytes());
             if !std::mem::take(&mut first) {
                 out.push(b',');
             } else if typed {

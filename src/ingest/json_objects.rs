@@ -11,6 +11,7 @@ use super::json_names::{Meaning, ObjectNames};
 use super::json_pages::{Pages, Skipped};
 use super::options::{Options, Target};
 use super::output::Output;
+use super::time_check::TimeCheck;
 use ddb_model::{Code, ColumnType, Failure, excerpt};
 
 /// The layout of the objects in a file.
@@ -72,6 +73,7 @@ impl Frame {
 /// Reads the objects of a file.
 pub(super) struct Objects {
     pub(super) names: ObjectNames,
+    pub(super) times: TimeCheck,
     /// The row id's column if its type is a number: some programs write large numbers as strings.
     number_id: Option<String>,
     longest: usize,
@@ -128,6 +130,7 @@ impl Objects {
         };
         let number_id = target.columns.iter().find(|(name, kind)| *name == target.id && *kind == ColumnType::Int);
         Objects {
+            times: TimeCheck::new(target),
             names: ObjectNames::new(names, target, options),
             number_id: number_id.map(|(name, _)| name.clone()),
             longest: options.longest,
@@ -264,7 +267,7 @@ impl Objects {
     /// The object with mapped names, or `None` if nothing changes. Invalid objects are passed on for the node to
     /// refuse.
     fn mapped(&mut self, object: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
-        if self.frame.fits(object) {
+        if !self.times.next_row() && self.frame.fits(object) {
             return Ok(None);
         }
         self.frame.clear();
@@ -296,6 +299,7 @@ impl Objects {
                 }
             };
             let key = name.as_deref().map_or(key, str::as_bytes);
+            self.times.check(key, value);
             let is_id = self.number_id.as_ref().is_some_and(|id| id.as_bytes() == key);
             let plain = if is_id { number(value) } else { value };
             if (name.is_some() || plain.len() < value.len()) && made.is_none() {

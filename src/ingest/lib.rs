@@ -9,7 +9,7 @@
 //! JSON, `header` and `unnamed_columns` map column names, `csv_fields` splits CSV records into fields, `convert_cell`,
 //! `decimal`, `timestamps` and `date_form` convert values, the files `json_*` parse JSON, and `reader` runs them all
 //! with constant memory. `detect_schema` and `column_types` derive a new table from a file. What may have been misread
-//! gets a warning (`csv_warnings`, `column_warnings`).
+//! gets a warning (`csv_warnings`, `column_warnings`, `time_check`).
 //!
 //! This module opens no files and no sockets. Workbooks come through `workbook` and SQLite tables through `sql`, both
 //! as CSV in which texts are quoted and numbers are not (`Options::typed`).
@@ -38,6 +38,7 @@ mod output;
 mod reader;
 #[cfg(test)]
 mod tests;
+mod time_check;
 mod timestamps;
 mod unnamed_columns;
 #[cfg(feature = "workbooks")]

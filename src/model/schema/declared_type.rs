@@ -65,6 +65,32 @@ pub fn uuid_for(declared: Option<&str>, uuid: String) -> String {
 }
 
 #[doc(hidden)]
+impl TimeFormat {
+    /// The warning for a time that would not load or sort like those of the other rows of its column, which have this format.
+    pub fn mismatch_warning(&self, column: &str, cell: &Cell) -> Option<String> {
+        let value = match cell {
+            Cell::Exact(value) => value.clone(),
+            cell => with_affinity(Value::Text(cell.text()?.into())).ok()?,
+        };
+        let is_alike = match (TimeFormat::of((&value).into())?, *self) {
+            (TimeFormat::Text { separator, zone, .. }, TimeFormat::Text { separator: usual, zone: usual_zone, .. }) => {
+                separator == usual && zone.is_empty() == usual_zone.is_empty()
+            }
+            (TimeFormat::Date, TimeFormat::Text { .. }) => true,
+            (own, usual) => own == usual,
+        };
+        (!is_alike).then(|| {
+            let example = self.format("2030-01-31T12:00:00.000Z");
+            let (example, value) = (shown(&example), shown(&value));
+            format!(
+                "other times in column \"{column}\" look like {example}; {value} is stored as written, and an \
+                 application may misread it"
+            )
+        })
+    }
+}
+
+#[doc(hidden)]
 impl Table {
     fn meant_type(&self, place: usize) -> Option<DeclaredType> {
         DeclaredType::new(self.columns[place].kind, self.declared_type(place))
@@ -99,32 +125,9 @@ impl Table {
             .then_some(Value::Int(number as i64))
     }
 
-    /// Whether `convert_time` or `time_warning` needs the format of the column's other rows.
+    /// Whether `convert_time` or `TimeFormat::mismatch_warning` needs the format of the column's other rows.
     pub fn needs_time_format(&self, place: usize, cell: &Cell) -> bool {
         self.is_declared_time(place) && (cell.text().is_some() || matches!(cell, Cell::Exact(Value::Int(_))))
-    }
-
-    /// The warning for a time that would not load or sort like those of the other rows, which have `format`.
-    pub fn time_warning(&self, place: usize, cell: &Cell, format: Option<&TimeFormat>) -> Option<String> {
-        let (format, value) = match (format?, cell) {
-            (format, Cell::Exact(value)) => (format, value.clone()),
-            (format, cell) => (format, with_affinity(Value::Text(cell.text()?.into())).ok()?),
-        };
-        let is_alike = match (TimeFormat::of((&value).into())?, *format) {
-            (TimeFormat::Text { separator, zone, .. }, TimeFormat::Text { separator: usual, zone: usual_zone, .. }) => {
-                separator == usual && zone.is_empty() == usual_zone.is_empty()
-            }
-            (TimeFormat::Date, TimeFormat::Text { .. }) => true,
-            (own, usual) => own == usual,
-        };
-        (!is_alike).then(|| {
-            let (column, example) = (&self.columns[place].name, format.format("2030-01-31T12:00:00.000Z"));
-            let (example, value) = (shown(&example), shown(&value));
-            format!(
-                "other times in column \"{column}\" look like {example}; {value} is stored as written, and an \
-                 application may misread it"
-            )
-        })
     }
 
     /// Converts a time that is relative to now, or is not written as ISO.

@@ -150,7 +150,7 @@ impl View {
                     .map(|_| format!("column \"{name}\" is generated; the value for it is ignored"));
                 let warning = ignored
                     .or_else(|| table.convert_input(place, cell))
-                    .or_else(|| table.time_warning(place, cell, format));
+                    .or_else(|| format?.mismatch_warning(&table.columns[place].name, cell));
                 warnings.extend(warning.map(|warning| (column, warning)));
             }
         }

@@ -247,6 +247,12 @@ time_in_another_format_gets_a_warning() {
         exits 0 'warning.*look like 2030-01-31' ddb update t 1 $cell
     done
     for cell in at=now 'at=2027-01-01 01:00:00' at=2027-01-01 day=2027-01-01 day:=null; do ok ddb update t 1 "$cell"; done
+    for rows in 'id,at\n1,\n4,%s\n' 'id;AT\n4;%s\n' '{"id":1,"at":null}\n{"id":4,"at":"%s"}\n'; do
+        printf "$rows" 2027-01-01T01:00:00Z >times
+        exits 0 'warning.*"at" look like 2030-01-31 12' ddb import t times --on-conflict update
+        printf "$rows" '2027-01-01 01:00:00' >times
+        ok ddb import t times --on-conflict update
+    done
 }
 
 date_cells_take_the_format_of_their_column() {

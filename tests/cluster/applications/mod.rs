@@ -53,7 +53,7 @@ shell_tests!("exact":
     views_follow_a_rename_by_command,
     finished_migrations_run,
     rows_return_from_a_spreadsheet,
- time_in_another_format_gets_a_warning,
+    time_in_another_format_gets_a_warning,
     errors_do_not_describe_hidden_tables,
     bytes_beside_text_are_refused_in_other_tables,
     new_cluster_can_start_exact

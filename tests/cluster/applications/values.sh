@@ -35,7 +35,7 @@ input_follows_the_declared_type() {
     ok ddb insert t 1 at=now
     rows 1 'SELECT at = datetime(at) FROM t'
     printf '%s\n' 'id;at;price' '2;31.01.2026;1.200' '3;2026-01-31T10:00:00Z;4,5' >german.csv
-    ok ddb import t german.csv --decimal , --dates %d.%m.%Y
+    exits 0 '^warning.*10:00:00Z is stored as written' ddb import t german.csv --decimal , --dates %d.%m.%Y
     rows '2026-01-31 00:00:00,1200 2026-01-31T10:00:00Z,4.5' 'SELECT at, price FROM t WHERE id > 1'
     exits 0 '^warning.*4,50.*DECIMAL' ddb update t 1 price=4,50
     exits 0 '^warning.*soon' ddb update t --where id=1 at=soon --yes

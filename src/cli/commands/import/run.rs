@@ -134,8 +134,7 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         }
         Err(error) => return Err(error.into()),
     };
-    let times = columns.as_deref().filter(|_| converts_dates(args, &inputs));
-    let formats = time_formats(&sender.next_client(), table, times).await?;
+    let formats = time_formats(&sender.next_client(), table, columns.as_deref(), converts_dates(args, &inputs)).await?;
     let target = target(table, columns, sender.import.id.as_deref(), ordinary_id)
         .with_time_formats(formats)
         .with_required_texts(required_texts);
@@ -158,17 +157,20 @@ fn converts_dates(args: &Args, inputs: &[Input<'_>]) -> bool {
     args.reading.dates.is_some() || inputs.iter().any(|input| input.source.as_ref().is_none_or(|source| source.sheet))
 }
 
-/// How those of the columns that are declared as times store them.
+/// How those of the columns that are declared as times store them. Only for a conversion is it worth looking past the
+/// first rows, which can read the whole table.
 async fn time_formats(
     client: &Client,
     table: &str,
     columns: Option<&[ColumnSpec]>,
+    converts: bool,
 ) -> Result<Vec<(String, TimeFormat)>, CliError> {
     let is_time =
         |column: &&ColumnSpec| matches!(DeclaredType::of(column), Some(DeclaredType::Timestamp | DeclaredType::Date));
     let mut formats = Vec::new();
     for ColumnSpec { name, .. } in columns.into_iter().flatten().filter(is_time) {
-        let filters = vec![Filter { column: name.clone(), op: Op::Null, text: "false".into() }];
+        let filters =
+            Vec::from_iter(converts.then(|| Filter { column: name.clone(), op: Op::Null, text: "false".into() }));
         let search =
             Search { table: table.into(), filters, columns: vec![name.clone()], limit: Some(100), ..Search::default() };
         let rows = client.search(&search).next().await?.map(|page| page.rows).unwrap_or_default();
