@@ -203,8 +203,7 @@ impl Store {
                     true => apply(&mut catalog, &mut batch, actor, proposal)?,
                     false => Err(Refusal::from(Reason::Postponed {}).into()),
                 });
-                let write = if let Write::Continue { write, .. } = &proposal.write { write } else { &proposal.write };
-                if matches!(write, Write::Revert { .. }) {
+                if std::mem::take(&mut catalog.log.has_recorded_undo) {
                     self.inner.last_undo_ms.store(proposal.at_ms, Ordering::Relaxed);
                 }
                 catalog.meter.end_write();

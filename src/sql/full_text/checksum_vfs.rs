@@ -29,8 +29,6 @@ struct Methods {
 /// Opens a database whose URI names this VFS.
 pub(super) fn connect(uri: &str) -> rusqlite::Result<Connection> {
     static REGISTRATION: OnceLock<c_int> = OnceLock::new();
-    let check =
-        |code: c_int| if code == SQLITE_OK { Ok(()) } else { Err(Error::SqliteFailure(ffi::Error::new(code), None)) };
     check(*REGISTRATION.get_or_init(register))?;
     let (connection, mut reserved) = (Connection::open(uri)?, (PAGE_BYTES - DATA_BYTES) as c_int);
     connection.pragma_update(None, "page_size", PAGE_BYTES as c_int)?;
@@ -55,6 +53,11 @@ fn register() -> c_int {
             0,
         )
     }
+}
+
+/// Converts a result code of SQLite.
+pub(super) fn check(code: c_int) -> rusqlite::Result<()> {
+    if code == SQLITE_OK { Ok(()) } else { Err(Error::SqliteFailure(ffi::Error::new(code), None)) }
 }
 
 fn checksum(data: &[u8], offset: i64) -> [u8; 8] {

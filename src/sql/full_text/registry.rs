@@ -53,8 +53,11 @@ struct State {
 
 #[derive(Clone, Copy)]
 enum Shortage {
-    /// With the free bytes that the index would have needed at least.
-    Disk(u64),
+    /// The size that the index had reached, and the free bytes that it would have needed at least.
+    Disk {
+        bytes: u64,
+        needed: u64,
+    },
     Memory,
 }
 
@@ -169,11 +172,16 @@ impl SearchIndexes {
                 return Ok(index);
             }
             let unfit = state.unfit.get(&table.id).copied().filter(|(since, shortage)| {
-                searched.is_none() && matches!(shortage, Shortage::Disk(_)) || since.elapsed() < RETRY_INTERVAL
+                searched.is_none() && matches!(shortage, Shortage::Disk { .. }) || since.elapsed() < RETRY_INTERVAL
             });
             drop(state);
+            let (free, _) = self.disk();
             match unfit {
-                Some((_, Shortage::Disk(needed))) if self.disk().0 < needed => return Err(no_room(table)),
+                Some((_, Shortage::Disk { bytes, needed }))
+                    if free < needed && !self.is_within_allowance(table, bytes, free.saturating_sub(bytes)) =>
+                {
+                    return Err(no_room(table));
+                }
                 Some((_, Shortage::Memory)) => return Err(no_memory(table)),
                 _ => created = Some(self.create(latest, table)?),
             }
@@ -235,7 +243,7 @@ impl SearchIndexes {
             }
             (free, optional) = (free.saturating_add(bytes), optional.saturating_sub(bytes));
             let needed = (reserved + bytes + bytes / 4).max(if is_declared(index) { 0 } else { 5 * bytes });
-            self.state().unfit.insert(index.table.id, (Instant::now(), Shortage::Disk(needed)));
+            self.state().unfit.insert(index.table.id, (Instant::now(), Shortage::Disk { bytes, needed }));
             self.discard(index);
         }
         growing.is_none_or(|index| !index.is_discarded())

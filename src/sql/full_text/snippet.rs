@@ -9,9 +9,10 @@ use std::ffi::{CStr, c_char, c_int, c_void};
 use std::ptr::null_mut;
 use std::sync::OnceLock;
 
+use rusqlite::Connection;
 use rusqlite::ffi::{self, Fts5Context, Fts5ExtensionApi, fts5_extension_function};
-use rusqlite::{Connection, Error};
 
+use super::checksum_vfs::check;
 use crate::limits::may_continue;
 
 const NAME: &CStr = c"snippet";
@@ -60,7 +61,7 @@ pub(super) fn make_interruptible(sqlite: &Connection) -> rusqlite::Result<()> {
         }
         code
     };
-    if code == ffi::SQLITE_OK { Ok(()) } else { Err(Error::SqliteFailure(ffi::Error::new(code), None)) }
+    check(code)
 }
 
 unsafe extern "C" fn snippet(

@@ -152,7 +152,7 @@ fn index_recovers_from_writes_during_its_build_damage_and_a_full_disk() {
         (files().count(), ask(&tables.store.view(), FOXES).err().map(|failure| failure.code)),
         (0, Some(Code::DiskFull))
     );
-    free.store(1 << 40, Relaxed);
+    free.store(100 << 20, Relaxed);
     check();
 }
 

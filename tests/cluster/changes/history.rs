@@ -82,13 +82,20 @@ async fn imports_and_expiry_are_cut_by_the_size_of_the_old_rows() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn undo_does_not_push_its_source_out_of_the_history() {
-    let cluster = Cluster::start(1).await;
-    sql(&cluster, &format!("CREATE TABLE docs (id INT PRIMARY KEY, body TEXT); {}", fill("docs", 100, LONG))).await;
-    let deleted = run(&cluster, "delete docs --where id.ge=0 --yes");
-    cluster.type_in(&format!("undo {deleted} --yes --timeout 19s"), 0);
-    cluster.type_in("history --max-mb 2", 0);
-    eventually("the history is trimmed", async || (oldest(&cluster).await != 0).then_some(())).await;
-    assert!(oldest(&cluster).await.as_u64().unwrap() < deleted);
+    // The foreign key makes the undo one large script.
+    for (megabytes, key) in [(2, ""), (6, "REFERENCES docs")] {
+        let cluster = Cluster::start(1).await;
+        sql(
+            &cluster,
+            &format!("CREATE TABLE docs (id INT PRIMARY KEY {key}, body TEXT); {}", fill("docs", 50 * megabytes, LONG)),
+        )
+        .await;
+        let deleted = sql(&cluster, "DELETE FROM docs").await;
+        cluster.type_in(&format!("undo {deleted} --yes --timeout 19s"), 0);
+        cluster.type_in(&format!("history --max-mb {megabytes}"), 0);
+        eventually("the history is trimmed", async || (oldest(&cluster).await != 0).then_some(())).await;
+        assert!(oldest(&cluster).await.as_u64().unwrap() < deleted);
+    }
 }
 
 #[tokio::test]

@@ -37,6 +37,8 @@ pub(crate) struct Recorder {
     now: Option<Now>,
     /// The ids of the tables whose rows the batch may have changed.
     pub(crate) changed_tables: BTreeSet<u32>,
+    /// Set when the record of an undo is completed.
+    pub(crate) has_recorded_undo: bool,
 }
 
 /// The current record.
@@ -158,7 +160,8 @@ impl Recorder {
     /// Completes the current record and adds it to `checksum`; returns false if it is too long and was dropped.
     #[must_use]
     pub(crate) fn end(&mut self, checksum: &mut Option<u64>, edition: u32, limits: HistoryLimits) -> bool {
-        let Some(Now { revision, start: Some(start), changes, .. }) = self.now.take() else { return true };
+        let Some(Now { revision, start: Some(start), changes, is_undo, .. }) = self.now.take() else { return true };
+        self.has_recorded_undo |= is_undo;
         finish(&mut self.records, start);
         // Beyond that size, its length field is wrong.
         if changes > 1 && u32::try_from(self.records.len() - start).is_ok() {
