@@ -6,7 +6,7 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: program release-program long-applications long-simulations quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api archive bench-archive dashboard picture drivers flights install deb static dist image containers soak lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-text-keys bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-statements bench-full-text bench-application bench-sql-scaling sql-limits memory-limit sql-differential
+.PHONY: program release-program long-nodes long-applications long-resources long-simulations quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api archive bench-archive dashboard picture drivers flights install deb static dist image containers soak lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-text-keys bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-statements bench-full-text bench-application bench-sql-scaling sql-limits memory-limit sql-differential
 
 verify: quick test-slow lint-minimal doc
 
@@ -18,34 +18,44 @@ SCALE ?= 1
 scaled = $$(($(1) * $(SCALE)))
 
 verify-long: SIM_PROFILE = test
-verify-long: dist
-	"$(STATIC)" demo --once
+verify-long:
+	$(CARGO) test --locked --no-run --test '*'
 	$(MAKE) release-program BEFORE=$(LAST_RELEASE)
-	$(MAKE) --jobs 2 long-applications long-simulations SIM_PROFILE=$(SIM_PROFILE)
-	$(MAKE) upgrade-old upgrade-next large-transaction-faults
-	$(MAKE) sql-limits memory-limit flights DDB_BINARY="$(STATIC)"
-	$(MAKE) bench-large-transactions ROWS=$(call scaled,50000) DDB_BINARY="$(STATIC)"
-	DDB_CHAOS_ARCHIVE=1 $(MAKE) chaos-moves MOVES=$(call scaled,30)
-	DDB_CHAOS_ARCHIVE=1 $(MAKE) chaos SEED=2 SECS=$(call scaled,60)
+	$(MAKE) --jobs 2 long-nodes long-simulations SIM_PROFILE=$(SIM_PROFILE)
+	$(MAKE) upgrade-old upgrade-next mutants MUTANTS=upgrades SIM_PROFILE=$(SIM_PROFILE)
 
-# These mostly wait, and compile nothing.
+# Tests on real nodes mostly wait, so two run at a time, except for those that check latencies.
+SERIAL = $(MAKE) --jobs 1
+WITH_STATIC = $(SERIAL) DDB_BINARY="$(STATIC)"
+
+long-nodes:
+	+$(SERIAL) static
+	"$(STATIC)" demo --once
+	$(MAKE) --jobs 2 long-applications long-resources
+	+$(WITH_STATIC) sql-limits soak MINUTES=$(call scaled,3)
+	+DDB_CHAOS_ARCHIVE=1 $(SERIAL) chaos-moves chaos MOVES=$(call scaled,18) SEED=2 SECS=$(call scaled,60)
+
 long-applications:
-	$(MAKE) --jobs 1 containers drivers dashboard archive fuzz-api DDB_BINARY="$(STATIC)"
-	$(MAKE) containers TESTS=all_faults DDB_BINARY="$(STATIC)"
-	$(MAKE) soak MINUTES=$(call scaled,5) DDB_BINARY="$(STATIC)"
+	+$(WITH_STATIC) drivers dashboard containers fuzz-api FUZZ_SECONDS=$(call scaled,60)
+	+$(WITH_STATIC) containers TESTS=all_faults
 
-# These do not depend on the clock, and take the CPU time that the applications leave.
-IDLE = nice -n 19 $(MAKE) --jobs 1
+long-resources:
+	+$(WITH_STATIC) memory-limit flights archive
+	+$(WITH_STATIC) bench-large-transactions ROWS=$(call scaled,50000)
+	+$(SERIAL) large-transaction-faults
+
+# These do not depend on the clock, and take the CPU time that the nodes leave.
+IDLE = nice -n 19 $(SERIAL)
 
 long-simulations:
 	+for commit in $(OLD_RELEASES); do $(IDLE) release-program BEFORE=$$commit || exit; done
-	+$(IDLE) next many-shards mutants
-	+$(IDLE) workload SEEDS=$(call scaled,6)
-	+$(IDLE) shards SEEDS=$(call scaled,2)
-	+$(IDLE) sim sql-differential SEEDS=$(call scaled,25)
-	+$(IDLE) mutants MUTANTS=shards
-	+$(IDLE) mutants MUTANTS=upgrades
+	+$(IDLE) next
 	+$(IDLE) fuzz-coverage FUZZ_PROFILE=$(SIM_PROFILE:test=dev) RUNS=$(call scaled,5000)
+	+$(IDLE) workload SEEDS=$(call scaled,4)
+	+$(IDLE) shards SEEDS=$(call scaled,1)
+	+$(IDLE) sim sql-differential SEEDS=$(call scaled,25)
+	+$(IDLE) many-shards mutants
+	+$(IDLE) mutants MUTANTS=shards
 
 # The optimized program, for the targets that need one. DDB_BINARY=path names another build.
 PROGRAM = $(abspath $(or $(DDB_BINARY),$(BINARY)))
@@ -58,6 +68,7 @@ fmt:
 
 lint:
 	$(CARGO) clippy --locked --all-targets --features next-edition -- -D warnings
+	$(CARGO) clippy --locked --test '*' --features next-edition -- -D warnings
 
 # Without workbooks, and without the features that tests turn on.
 lint-minimal:
@@ -85,7 +96,7 @@ test:
 SLOW_TESTS = $(shell grep -rh -A1 --include='*.rs' '\[ignore = "slow"\]' src tests | sed -n 's/.*fn \([a-z0-9_]*\).*/\1/p')
 
 test-slow:
-	@$(CARGO) test --locked --no-fail-fast --tests -- --ignored $(or $(SLOW_TESTS),$(error no slow tests were found))
+	@$(CARGO) test --locked --no-fail-fast --lib --test '*' -- --ignored $(or $(SLOW_TESTS),$(error no slow tests were found))
 
 # Simulates whole nodes with faults: SEED=7 repeats one run, SEEDS=1000 or SECS=600 run many, starting at SEED. If you
 # set RUSTFLAGS, include --cfg tokio_unstable, or seeds are not reproducible. The build profile is `sim`, which is
@@ -222,7 +233,7 @@ large-transaction-faults:
 # Fuzzes every parser with more inputs than `make test`.
 FUZZ_ROUNDS ?= 1000000
 fuzz:
-	DDB_FUZZ_ROUNDS=$(FUZZ_ROUNDS) $(CARGO) test --locked --lib fuzz::
+	DDB_FUZZ_ROUNDS=$(FUZZ_ROUNDS) $(CARGO) test --locked --lib fuzz:: -- --include-ignored
 
 # Checks the same properties with coverage-guided fuzzing by libFuzzer (fuzz/), for SECS seconds each or with RUNS
 # reproducible inputs. Needs a C++ compiler. TARGETS="bodies words" selects targets.

@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use ddb::model::{RestoreStep, ShardStep, Write};
 use serde_json::json;
@@ -241,20 +241,23 @@ async fn cost_test_sends_every_costly_kind_of_write() {
     assert_eq!(kinds.len(), COSTLY_KINDS, "{kinds:?}");
 }
 
-async fn check(shape: &Shape, disk_mib: u64) -> Option<Duration> {
+#[tokio::main(flavor = "current_thread")]
+async fn check(shape: &Shape, disk_mib: u64) {
     let began = Instant::now();
-    Run::start(Some(disk_mib)).await?.all_kinds(shape).await;
-    Some(began.elapsed())
+    let Some(mut run) = Run::start(Some(disk_mib)).await else { return };
+    run.all_kinds(shape).await;
+    remark(&format!("{} on a disk of {disk_mib} MiB: {:.0?}", shape.name, began.elapsed()));
 }
 
-#[tokio::test]
+#[test]
 #[ignore = "make memory-limit"]
-async fn no_write_ends_a_node() {
-    let only = std::env::var("SHAPES").ok();
-    for shape in shapes().iter().filter(|shape| only.as_ref().is_none_or(|only| only.contains(shape.name))) {
-        for disk_mib in [8_192, 400] {
-            let Some(time) = check(shape, disk_mib).await else { return };
-            remark(&format!("{} on a disk of {disk_mib} MiB: {time:.0?}", shape.name));
+fn no_write_ends_a_node() {
+    let (only, shapes) = (std::env::var("SHAPES").ok(), shapes());
+    std::thread::scope(|scope| {
+        for shape in shapes.iter().filter(|shape| only.as_ref().is_none_or(|only| only.contains(shape.name))) {
+            // Commands on a full disk mostly wait for their timeouts.
+            scope.spawn(|| check(shape, 400));
+            check(shape, 8_192);
         }
-    }
+    });
 }

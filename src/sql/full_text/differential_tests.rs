@@ -130,6 +130,7 @@ fn compare(declaration: &str, seed: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn searches_equal_sqlite_in_transactions_and_old_snapshots() {
     Thresholds { record_bytes: 400, ..Thresholds::NONE }.install();
     for round in 0..std::env::var("SEEDS").map_or(1, |seeds| seeds.parse().unwrap()) {

@@ -18,6 +18,7 @@ fn argument() -> impl Strategy<Value = String> {
 
 proptest! {
     #[test]
+    #[ignore = "slow"]
     fn text_functions_equal_sqlites(rows in proptest::collection::vec([argument(), argument(), argument()], 12)) {
         let values: Vec<String> = rows.iter().map(|row| format!("({})", row.join(", "))).collect();
         let query = format!(

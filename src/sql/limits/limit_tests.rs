@@ -61,6 +61,7 @@ fn many_parameters_keep_their_values_and_names() {
 
 /// rusqlite aborts the process at some failed allocations, so each one in turn is made to fail.
 #[test]
+#[ignore = "slow"]
 fn any_failed_allocation_is_an_error() {
     let tables = tables(
         "CREATE TABLE e (id TEXT PRIMARY KEY, at TIMESTAMP, doc JSON); INSERT INTO e VALUES ('00', 'now', 'true')",

@@ -96,6 +96,7 @@ fn selects(statement: &Statement) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     #[test]
+    #[ignore = "slow"]
     fn any_text_is_cut_as_sqlite_reads_it() {
         ddb_testing::fuzz::altered(&super::scripts(), super::script);
     }

@@ -163,11 +163,13 @@ fn every_word((view, plain): &(View, Connection)) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn columns_of_all_kinds_are_joined_alike() {
     joined_alike(&mixed());
 }
 
 #[test]
+#[ignore = "slow"]
 fn columns_without_indexes_are_joined_alike() {
     joined_alike(&tables_of(&MIXED, &[]));
 }
@@ -244,6 +246,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(40))]
 
     #[test]
+    #[ignore = "slow"]
     fn any_conditions_in_any_order_find_the_same(
         all in proptest::collection::vec((proptest::collection::vec(condition(), 1..4), 0..NAMES.len(), any::<bool>()), 20)
     ) {

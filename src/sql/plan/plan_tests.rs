@@ -134,6 +134,7 @@ fn a_search_chooses_its_index_by_the_data() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_index_of_a_search_has_all_its_rows_in_its_order() {
     let mut partial_indexes = 0;
     for seed in seeds(22) {
@@ -333,6 +334,7 @@ fn seeds(usual: u64) -> std::ops::Range<u64> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn queries_give_the_rows_of_sqlite_with_and_without_indexes() {
     for seed in seeds(6) {
         let mut generator = Generator { rng: StdRng::seed_from_u64(seed), has_long_texts: false };
@@ -370,6 +372,7 @@ fn a_kept_plan_sorts_texts_that_have_become_too_long_for_its_index() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_transaction_commits_only_if_its_query_would_still_give_the_same() {
     let mut commits = 0;
     for seed in seeds(6) {

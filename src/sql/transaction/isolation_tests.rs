@@ -84,6 +84,7 @@ fn a_read_that_cannot_be_checked_is_a_conflict() {
 
 /// Whatever commits after another write must be what would have run after it.
 #[test]
+#[ignore = "slow"]
 fn a_transaction_that_commits_has_read_what_a_later_run_reads() {
     const READS: [&str; 14] = [
         "SELECT id FROM t WHERE a = ?",

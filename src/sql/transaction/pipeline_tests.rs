@@ -122,6 +122,7 @@ fn hashes_in_guards_are_frozen() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lost_reordered_and_overtaken_scripts_stay_serializable() {
     const TEXTS: [&str; 12] = [
         "UPDATE t SET n = (n + 1) % 3 WHERE id = ? RETURNING n",

@@ -88,6 +88,7 @@ fn preparation_is_discarded_if_revisions_get_longer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn change_of_what_was_read_gives_the_ordinary_result() {
     for (text, shares_batch) in SCRIPTS.into_iter().flat_map(|text| [(text, false), (text, true)]) {
         for change in

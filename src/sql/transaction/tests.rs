@@ -408,6 +408,7 @@ fn parameters_mean_the_same_in_all_statements() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn deep_and_long_statements_do_no_harm() {
     let tables = school();
     let sum = |terms: usize| format!("UPDATE students SET grade = {} WHERE id = 1", vec!["1"; terms].join("+"));

@@ -135,6 +135,7 @@ fn names(result: &Value) -> Value {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn connection_answers_as_sqlite_does() {
     let (cluster, mut stream, sqlite) =
         (Cluster::start(3).await, Stream::default(), Connection::open_in_memory().unwrap());

@@ -76,6 +76,7 @@ const TAKEN: [Case; 26] = [
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn an_ordinary_file_gives_the_rows_of_a_clean_one() {
     let cluster = Cluster::start(1).await;
     for (columns, file, options, wanted) in TAKEN {

@@ -264,6 +264,7 @@ async fn a_restore_that_ends_in_the_middle_leaves_nothing() {
 
 /// B1: what a schema says beyond its columns still holds after a restore, and no row id is given twice.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn restored_tables_expire_their_rows_and_give_no_row_id_twice() {
     let (cluster, other) = (Cluster::start(3).await, Cluster::start(1).await);
     cluster.type_in("table create sessions id:int until:timestamp --ttl until", 0);

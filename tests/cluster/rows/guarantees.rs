@@ -19,6 +19,7 @@ async fn keyed(cluster: &Cluster, node: u64, key: &str, body: &Value) -> harness
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_repeated_key_gets_the_first_answer_from_any_node_also_after_failover_and_restart() {
     let mut cluster = Cluster::start_with(3, json!({"snapshot_entries": 20})).await;
     counters(&cluster).await;
@@ -113,6 +114,7 @@ async fn min_revision_waits_for_ones_own_write_on_any_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_follower_that_fell_behind_gets_a_snapshot_and_the_same_data() {
     let mut cluster = Cluster::start_with(3, json!({"snapshot_entries": 50})).await;
     counters(&cluster).await;

@@ -25,6 +25,7 @@ const SCRIPT: &str = r#"
 "#;
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn literal_values_from_bash_name_no_file() {
     let (cluster, mut rng) = (Cluster::start(1).await, StdRng::seed_from_u64(1));
     cluster.type_in("table create t id:int a:text b:text c:text d:text photo:bytes", 0);

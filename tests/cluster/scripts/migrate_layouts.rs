@@ -100,6 +100,7 @@ fn write_layout(cluster: &Cluster, (files, _): Layout) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn directories_of_other_tools_run_forward_only() {
     let cluster = Cluster::start(1).await;
     for layout in [FLYWAY, GOOSE, DBMATE, DIESEL, PRISMA, DRIZZLE, SQLX, GOLANG_MIGRATE, BY_HAND] {

@@ -229,6 +229,7 @@ async fn a_token_may_do_what_its_rights_say_and_learns_of_nothing_else() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_revocation_holds_through_every_node_at_once() {
     let cluster = closed(3).await;
     say(&cluster, "table create t id n:int", 0);

@@ -68,6 +68,7 @@ async fn a_cluster_with_a_key_is_closed_from_the_beginning() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_key_is_brought_to_a_running_cluster_node_by_node() {
     let mut cluster = Cluster::start(3).await;
     cluster.type_in("table create t id n:int", 0);

@@ -281,6 +281,7 @@ const NO_AGGREGATES: [&str; 13] = [
 ];
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn shards_send_groups_with_the_values_of_a_whole_table() {
     let mut pair = Pair::start(1).await;
     let columns =
@@ -328,6 +329,7 @@ async fn shards_send_groups_with_the_values_of_a_whole_table() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn shards_send_only_the_first_rows_of_a_page_by_id() {
     let mut pair = Pair::start(2).await;
     let _others = pair.shards.split_off(1);

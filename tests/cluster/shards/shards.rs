@@ -13,6 +13,7 @@ fn run(script: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn linked_tables_move_together_and_keep_their_rules() {
     run(r#"
         ddb table create users id:int mail:text:unique --shards 1
@@ -62,6 +63,7 @@ fn a_backup_puts_tables_back_into_their_shards() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shard_limits_reads_and_bulk_changes_to_its_rows() {
     run(r#"
         ddb table create t id:int n:int --shards 1
@@ -113,6 +115,7 @@ fn a_transaction_in_hashed_tables_keeps_to_one_shard_key() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_hashed_table_changes_in_all_shards_and_comes_back_from_a_backup() {
     run(r#"
         fails 8 ddb table create t id:int mail:unique --shards 1,2

@@ -64,6 +64,7 @@ async fn a_table_is_rebuilt_without_loss_while_all_nodes_keep_inserting() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn generated_ids_are_serializable() {
     let cluster = Cluster::start(3).await;
     ledger::check(&Http { client: cluster.http.clone(), urls: cluster.urls() }, 1, 25).await.unwrap();

@@ -112,6 +112,7 @@ async fn no_transaction_is_lost_or_done_twice() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn fifty_workers_at_once_get_different_rows_of_a_queue() {
     let cluster = Cluster::start(3).await;
     write(&cluster, 1, "CREATE TABLE jobs (id INTEGER PRIMARY KEY, state TEXT, created INT, worker INT)")

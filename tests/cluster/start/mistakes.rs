@@ -31,6 +31,7 @@ fn mistake(cluster: &Cluster, lonely: &Cluster, line: &str) -> (String, i32) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_mistake_is_told_with_the_facts_and_what_to_do() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(CATALOGUE);
     let golden = std::fs::read_to_string(&path).expect("the catalogue");

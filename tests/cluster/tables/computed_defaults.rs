@@ -87,6 +87,7 @@ async fn followers_use_the_latest_default_and_retries_get_the_first_answer() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn defaults_and_declarations_follow_a_table_through_shards() {
     let shards = three_shards().await;
     let script = r#"sql "PRAGMA sqlite_types = ON; CREATE TABLE t (id INTEGER PRIMARY KEY, code TEXT $random, at DateTime);

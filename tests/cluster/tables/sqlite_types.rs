@@ -141,6 +141,7 @@ fn a_demo_loads_an_application() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn edition_3_imports_only_ordinary_tables() {
     let mut cluster = Cluster::prepare(3, serde_json::json!({"cluster": "bar"}));
     for id in cluster.ids() {

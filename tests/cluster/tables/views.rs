@@ -20,6 +20,7 @@ async fn with_views() -> Cluster {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_view_of_a_whole_table_reads_like_the_table() {
     let cluster = with_views().await;
     let searches = "id.lt=3 id.gt=1.5 id.in=1,10 s=it's% s='OR(1)-- s=7 s.lt=1 s= s!=007 s.contains=% s.prefix=I n=bc n.gt=B \

@@ -116,6 +116,7 @@ fn has_extra_digits(literal: &str) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_expressions_have_the_values_that_sqlite_gives_them() {
     let (mut differences, mut compared) = (Vec::new(), 0);
     for seed in seeds(20) {

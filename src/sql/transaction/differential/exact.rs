@@ -309,6 +309,7 @@ fn run_seed(seed: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn exact_tables_behave_as_in_sqlite() {
     (0..8).for_each(run_seed);
 }

@@ -154,6 +154,7 @@ fn compare(seed: u64) -> Result<usize, String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_constraints_hold_as_in_sqlite() {
     let (refused, differences): (Vec<_>, Vec<_>) = seeds(10).map(compare).partition(Result::is_ok);
     let differences: Vec<String> = differences.into_iter().filter_map(Result::err).collect();

@@ -65,6 +65,7 @@ fn assert_same(view: &View, sqlite: &Connection, log: &[String]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_savepoints_and_rebases_match_sqlite() {
     for seed in seeds(2) {
         let (mut random, tables, sqlite) = (Generator::new(seed), Tables::with(SCHEMA), oracle());

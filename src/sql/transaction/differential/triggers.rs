@@ -167,6 +167,7 @@ fn compare(seed: u64) -> Result<usize, String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_triggers_and_generated_columns_match_sqlite() {
     let (fired, differences): (Vec<_>, Vec<_>) = seeds(6).map(compare).partition(Result::is_ok);
     let differences: Vec<String> = differences.into_iter().filter_map(Result::err).collect();

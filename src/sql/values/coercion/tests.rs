@@ -279,6 +279,7 @@ fn a_random_key_is_evaluated_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn deep_views_are_refused_on_a_small_stack() {
     let view = |depth: usize| format!("CREATE VIEW v{} AS SELECT a{} AS a FROM v{depth};", depth + 1, "+1".repeat(900));
     let tables = Tables::with(&format!(
