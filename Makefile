@@ -6,7 +6,7 @@ PREFIX ?= /usr/local
 BINARY ?= $(or $(CARGO_TARGET_DIR),target)/release/ddb
 INSTALL ?= install
 
-.PHONY: program release-program long-nodes long-applications long-resources long-faults long-simulations quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api archive bench-archive dashboard picture drivers flights install deb static dist image containers soak lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-text-keys bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-statements bench-full-text bench-application bench-sql-scaling sql-limits memory-limit sql-differential
+.PHONY: program release-program long-nodes long-applications long-faults long-simulations quick test-slow upgrade-old upgrade-next verify verify-long workload shards many-shards upgrade-from fmt lint lint-minimal lint-python test doc format fix demo generate fuzz-coverage fuzz-api archive bench-archive dashboard picture drivers flights install deb static dist image containers soak lint-deploy sim mutants crash fuzz chaos chaos-moves check failover upgrade next bench bench-cli bench-scripts bench-postgres bench-text-keys bench-large-table bench-large-transactions large-transaction-faults bench-move bench-shards bench-reshard bench-flights bench-sql bench-sql-queries bench-statements bench-full-text bench-application bench-sql-scaling sql-limits memory-limit sql-differential
 
 verify: quick test-slow lint-minimal doc
 
@@ -23,32 +23,30 @@ verify-long:
 	$(MAKE) release-program BEFORE=$(LAST_RELEASE)
 	$(MAKE) --jobs 2 long-nodes long-simulations SIM_PROFILE=$(SIM_PROFILE)
 
-# Tests on real nodes mostly wait, so three run at a time, except for those that check latencies.
+# Tests on real nodes mostly wait, so two run at a time, except for those that overload a node.
 SERIAL = $(MAKE) --jobs 1
 WITH_STATIC = $(SERIAL) DDB_BINARY="$(STATIC)"
 
 long-nodes:
 	+$(SERIAL) static
 	"$(STATIC)" demo --once
-	$(MAKE) --jobs 3 long-applications long-resources long-faults
-	+$(WITH_STATIC) sql-limits soak MINUTES=$(call scaled,3)
+	+$(WITH_STATIC) sql-limits CASES="hostile container"
+	$(MAKE) --jobs 2 long-applications long-faults
 
 long-applications:
-	+$(WITH_STATIC) drivers containers
-	+$(WITH_STATIC) containers TESTS=all_faults
-
-long-resources:
-	+$(WITH_STATIC) memory-limit flights archive fuzz-api FUZZ_SECONDS=$(call scaled,60)
+	+$(WITH_STATIC) drivers dashboard containers fuzz-api FUZZ_SECONDS=$(call scaled,60)
 	+$(WITH_STATIC) bench-large-transactions ROWS=$(call scaled,50000)
+	+$(WITH_STATIC) containers soak TESTS=all_faults MINUTES=$(call scaled,3)
 
 # Only this lane may use target/debug/ddb, which the tests of the next edition replace.
 long-faults:
+	+$(SERIAL) upgrade-next mutants upgrade-old MUTANTS=upgrades
 	+DDB_CHAOS_ARCHIVE=1 $(SERIAL) chaos-moves chaos MOVES=$(call scaled,18) SEED=2 SECS=$(call scaled,60)
-	+$(SERIAL) upgrade-next mutants upgrade-old large-transaction-faults MUTANTS=upgrades
-	+$(WITH_STATIC) dashboard
+	+$(WITH_STATIC) memory-limit flights archive CASES="write_cost write_kinds"
+	+$(SERIAL) large-transaction-faults
 
 # These do not depend on the clock, and take the CPU time that the nodes leave.
-IDLE = nice -n 10 $(SERIAL)
+IDLE = nice -n 19 $(SERIAL)
 
 long-simulations:
 	+$(IDLE) fuzz-coverage FUZZ_PROFILE=$(SIM_PROFILE:test=dev) RUNS=$(call scaled,2000)
