@@ -58,9 +58,10 @@ async fn a_cluster_goes_over_to_the_next_edition_and_back_until_the_upgrade_is_f
     upgrade(&cluster, &["finish", "--yes"], 0);
     truncate(&cluster, 3).await.expect(200);
     for id in cluster.ids() {
-        assert_eq!(edition(&cluster, id).await, NEWEST_EDITION + 1, "node {id}");
         let rows = ask(&cluster, id, "GET", "/v1/tables/people/rows", None).await.expect(200).json;
         assert_eq!(rows["rows"], json!([]), "node {id}");
+        // A node reports the edition that it has applied, and the read has made it catch up.
+        assert_eq!(edition(&cluster, id).await, NEWEST_EDITION + 1, "node {id}");
     }
     goes_on(&cluster, 2).await;
     refusals.repeat(&cluster).await;
