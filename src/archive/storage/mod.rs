@@ -11,4 +11,4 @@ pub use objects::Archive;
 
 pub(crate) use coverage::{CopyState, Coverage};
 pub(crate) use name::{Content, CopyId, FULL, LOG, OWNER, Object, POINTS, Point, Timeline};
-pub(crate) use objects::OBJECT_BYTES;
+pub(crate) use objects::{OBJECT_BYTES, Retention};

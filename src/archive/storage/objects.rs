@@ -27,7 +27,19 @@ pub(crate) struct Manifest {
     format: u32,
     /// The public keys to which data is encrypted.
     pub(crate) recipients: Vec<String>,
+    /// Release 0.5 records none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) retention: Option<Retention>,
     pub(crate) point: RestorePoint,
+}
+
+/// A recorded `--keep`. Of two, the greater is the newer.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Retention {
+    /// When a run last named it; 0 for the default of a new archive.
+    pub(crate) set_ms: u64,
+    /// `u64::MAX` means forever.
+    pub(crate) keep_ms: u64,
 }
 
 /// The destination of an archive; clones share it.
@@ -87,7 +99,12 @@ impl Archive {
     }
 
     /// Writes a restore point that continues the one with the time `previous_ms`.
-    pub(crate) async fn put_point(&self, point: RestorePoint, previous_ms: u64) -> Result<Object> {
+    pub(crate) async fn put_point(
+        &self,
+        point: RestorePoint,
+        previous_ms: u64,
+        retention: Option<Retention>,
+    ) -> Result<Object> {
         let positions = point.shards.iter().map(|shard| (shard.timeline, shard.position.index)).collect();
         let name = Point {
             positions,
@@ -96,7 +113,7 @@ impl Archive {
             previous_ms,
             is_sharded: point.sharded,
         };
-        let manifest = Manifest { format: FORMAT, recipients: self.keys.recipients.clone(), point };
+        let manifest = Manifest { format: FORMAT, recipients: self.keys.recipients.clone(), retention, point };
         self.put(Content::Point(name), &serde_json::to_vec(&manifest).map_err(std::io::Error::from)?).await
     }
 
@@ -140,6 +157,14 @@ impl Archive {
         manifest.ok_or_else(|| {
             ArchiveError::Unusable("a newer release of ddb wrote the archive".into(), "upgrade this program")
         })
+    }
+
+    /// As `get_manifest`, but `None` if the point is damaged.
+    pub(crate) async fn find_manifest(&self, object: &Object) -> Result<Option<Manifest>> {
+        match self.get_manifest(object).await {
+            Err(ArchiveError::Damaged(..)) => Ok(None),
+            result => result.map(Some),
+        }
     }
 
     /// Visits the objects in a folder, in no particular order.

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::full_copy::FullCopy;
 use super::history::{check_continues, claim};
 use super::log_cursor::{Advance, LogCursor, TIMEOUT};
+use super::policy::Policy;
 use super::survey::Survey;
 use crate::error::{ArchiveError, Result};
 use crate::storage::{Archive, CopyState, Object, Timeline};
@@ -26,6 +27,8 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 const EARLY_COPY_BYTES: u64 = 256 << 20;
 /// The least time between two attempts at a periodic copy, unless they are due more often.
 const COPY_PAUSE: Duration = Duration::from_secs(300);
+/// An archiver resumes after the newest of this many points that is not damaged.
+const RESUME_POINTS: usize = 16;
 
 /// The options of `ddb archive run`.
 pub struct Settings {
@@ -33,8 +36,8 @@ pub struct Settings {
     pub interval: Duration,
     /// The time between two full copies.
     pub full_every: Duration,
-    /// How far back moments stay restorable.
-    pub keep: Duration,
+    /// How far back moments stay restorable; by default, what the archive records.
+    pub keep: Option<Duration>,
     /// Whether it ends after one upload, without the cluster expecting it.
     pub once: bool,
 }
@@ -70,6 +73,7 @@ pub(super) struct Archiver<'a> {
     pub(super) client: &'a Client,
     pub(super) settings: &'a Settings,
     pub(super) report: &'a dyn Fn(Event),
+    pub(super) policy: Policy,
     pub(super) state: State,
     /// The newest point of the cluster or the archive.
     pub(super) seen: Option<RestorePoint>,
@@ -87,9 +91,10 @@ impl Archiver<'_> {
     /// Continues after the newest point of the destination.
     pub(super) async fn resume(&mut self) -> Result<()> {
         let survey = Survey::take(self.archive).await?;
+        self.policy.refresh(self.archive, &survey).await?;
         self.state = State::default();
         let mut damage = None;
-        for object in survey.newest_points.iter().rev() {
+        for object in survey.newest_points.iter().rev().take(RESUME_POINTS) {
             let manifest = match self.archive.get_manifest(object).await {
                 Err(error @ ArchiveError::Damaged(..)) => {
                     self.warn(damage.insert(error).to_string());
@@ -272,7 +277,7 @@ impl Archiver<'_> {
         let state = &mut self.state;
         while let Some(point) = state.pending.front().filter(|_| state.required_copies.is_empty()) {
             let previous_ms = state.last.as_ref().map_or(0, |(_, last)| last.time_ms);
-            let object = self.archive.put_point(point.clone(), previous_ms).await?;
+            let object = self.archive.put_point(point.clone(), previous_ms, self.policy.record(point.time_ms)).await?;
             state.last = Some(object).zip(state.pending.pop_front());
         }
         Ok(())

@@ -4,6 +4,8 @@ mod archiver;
 mod full_copy;
 mod history;
 mod log_cursor;
+mod maintenance;
+mod policy;
 mod retention;
 mod run;
 mod survey;

@@ -2,13 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::archiver::Event;
 use crate::error::Result;
 use crate::storage::{Archive, Content, Coverage, FULL, LOG, Object, POINTS, Timeline};
+use ddb_model::utc_ms;
 
 /// The most objects that are deleted after one listing.
 const BATCH_OBJECTS: usize = 50_000;
 
-pub(super) async fn prune(archive: &Archive, coverage: &Coverage, cutoff_ms: u64) -> Result<()> {
+pub(super) async fn prune(
+    archive: &Archive,
+    coverage: &Coverage,
+    cutoff_ms: u64,
+    events: &mut Vec<Event>,
+) -> Result<()> {
     let (mut last_expired, mut first_kept, mut last_uses) = (None, None::<Object>, BTreeMap::new());
     let visit = |object: Object| {
         let Some(point) = object.point() else { return };
@@ -45,23 +52,38 @@ pub(super) async fn prune(archive: &Archive, coverage: &Coverage, cutoff_ms: u64
         Content::Owner { .. } => false,
     };
     for folder in [POINTS, FULL, LOG] {
-        while delete_oldest(archive, folder, &is_expired).await? == BATCH_OBJECTS {}
+        if let Some(first_ms) = delete_expired(archive, folder, &is_expired).await? {
+            events.push(Event::Note(format!("deleted the expired moments before {}", utc_ms(first_ms))));
+        }
     }
     Ok(())
 }
 
-async fn delete_oldest(
+/// Deletes the oldest first. If those were points, returns the time of the first that remains.
+async fn delete_expired(
     archive: &Archive,
     folder: &str,
     is_expired: &(dyn Fn(&Object) -> bool + Sync),
-) -> Result<usize> {
-    let mut oldest = BTreeSet::new();
-    let visit = |object: Object| {
-        if is_expired(&object) && oldest.insert(object) && oldest.len() > BATCH_OBJECTS {
-            oldest.pop_last();
+) -> Result<Option<u64>> {
+    let mut has_deleted = false;
+    loop {
+        let mut oldest = BTreeSet::new();
+        let mut first_ms = None;
+        let visit = |object: Object| {
+            if is_expired(&object) {
+                if oldest.insert(object) && oldest.len() > BATCH_OBJECTS {
+                    oldest.pop_last();
+                }
+            } else if let Some(point) = object.point() {
+                first_ms = Some(point.time_ms.min(first_ms.unwrap_or(u64::MAX)));
+            }
+        };
+        archive.list(folder, visit).await?;
+        let count = oldest.len();
+        archive.delete(oldest.into_iter().collect()).await?;
+        has_deleted |= count > 0;
+        if count < BATCH_OBJECTS {
+            return Ok(first_ms.filter(|_| has_deleted));
         }
-    };
-    archive.list(folder, visit).await?;
-    let count = oldest.len();
-    archive.delete(oldest.into_iter().collect()).await.map(|()| count)
+    }
 }

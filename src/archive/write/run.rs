@@ -8,9 +8,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 
 use super::archiver::{Archiver, Event, IDLE_INTERVAL, Settings, State};
-use super::retention::prune;
-use super::survey::Survey;
-use crate::clock::since_epoch;
+use super::maintenance::Maintenance;
+use super::policy::Policy;
 use crate::error::{ArchiveError, Result};
 use crate::storage::Archive;
 use ddb_client::{Client, ClientError};
@@ -35,9 +34,20 @@ impl Archive {
         stop: impl Future<Output = ()>,
     ) -> Result<RestorePoint> {
         let next_copy = Instant::now();
+        let policy = Policy::new(settings.keep, settings.once);
         let (state, seen, confirmed, copied_bytes) = Default::default();
-        let mut archiver =
-            Archiver { archive: self, client, settings, report, state, seen, confirmed, next_copy, copied_bytes };
+        let mut archiver = Archiver {
+            archive: self,
+            client,
+            settings,
+            report,
+            policy,
+            state,
+            seen,
+            confirmed,
+            next_copy,
+            copied_bytes,
+        };
         archiver.start().await.map_err(|error| match error {
             ArchiveError::Destination(cause) => {
                 ArchiveError::Unusable(cause, "check the destination and the rights to list, read and write it; SSL_CERT_FILE names a private authority")
@@ -54,8 +64,8 @@ impl Archive {
             (archiver.state.periodic_copy, archiver.next_copy) = (JoinSet::new(), Instant::now() + IDLE_INTERVAL);
             archiver.step(true).await?;
             archiver.finish_copies().await?;
-        } else if let Err(error) = archiver.maintenance().await {
-            archiver.warn(error.to_string());
+        } else {
+            archiver.end_maintenance(archiver.maintenance().await);
         }
         archiver.state.last.map(|(_, point)| point).ok_or_else(|| ArchiveError::NotFound(self.location.clone()))
     }
@@ -89,7 +99,8 @@ impl Archiver<'_> {
         }
         match self.step(true).await {
             // The destination may be full of objects that have expired.
-            Err(ArchiveError::Destination(_)) if self.state.last.is_some() && self.maintenance().await.is_ok() => {
+            Err(ArchiveError::Destination(_)) if self.state.last.is_some() => {
+                self.end_maintenance(self.maintenance().await);
                 self.step(true).await?
             }
             result => result?,
@@ -169,33 +180,18 @@ impl Archiver<'_> {
         }
     }
 
-    /// Deletes what has expired. Returns false instead if the last point can no longer be restored.
-    fn maintenance(&self) -> impl Future<Output = Result<bool>> + use<> {
-        let (archive, last, keep) = (self.archive.clone(), self.state.last.clone(), self.settings.keep);
+    fn maintenance(&self) -> impl Future<Output = Maintenance> + use<> {
+        let last = self.state.last.as_ref().map(|(object, _)| object.clone());
         let now_ms = self.seen.as_ref().map_or(0, |seen| seen.time_ms);
-        async move {
-            let Some((object, _)) = last else { return Ok(true) };
-            let survey = Survey::take(&archive).await?;
-            if survey.base_of(&object).is_err() {
-                return Ok(false);
-            }
-            // One clock that is ahead must not expire anything.
-            let now = Duration::from_millis(now_ms).min(since_epoch());
-            if let Some(cutoff) = now.checked_sub(keep) {
-                prune(&archive, &survey.coverage, cutoff.as_millis() as u64).await?;
-            }
-            Ok(true)
-        }
+        Maintenance::run(self.archive.clone(), last, self.policy, now_ms)
     }
 
-    fn end_maintenance(&mut self, result: Result<bool>) {
-        match result {
-            Ok(true) => {}
-            Ok(false) => {
-                self.warn("objects have vanished from the archive".into());
-                self.state = State::default();
-            }
-            Err(error) => self.warn(error.to_string()),
+    fn end_maintenance(&mut self, maintenance: Maintenance) {
+        self.policy.merge(maintenance.policy);
+        maintenance.events.into_iter().for_each(self.report);
+        if maintenance.has_lost_objects {
+            self.warn("objects have vanished from the archive".into());
+            self.state = State::default();
         }
     }
 }

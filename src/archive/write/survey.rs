@@ -6,8 +6,8 @@ use crate::error::Result;
 use crate::storage::{Archive, Content, CopyState, Coverage, FULL, LOG, Object, POINTS, Timeline};
 use ddb_model::{LogPosition, RestorePoint};
 
-/// An archiver resumes after the newest of this many points that is not damaged.
-const NEWEST_POINTS: usize = 16;
+/// More than the points between two hourly surveys, at an interval of one second.
+const NEWEST_POINTS: usize = 4_096;
 
 #[derive(Default)]
 pub(super) struct Survey {

@@ -1,13 +1,16 @@
 //! Continuous archives in directories. `make archive` has the tests with S3, and those that take long.
 
+mod clock;
+
 use serde_json::json;
 
 use crate::applications::run_scripts;
 use crate::archiver::Archiver;
 use crate::harness::Cluster;
+use crate::upgrading::release_fixture::Fixture;
 use crate::workload::{Background, Release};
 
-const SCRIPTS: &[&str] = &["../archive/helpers", "../archive/scenarios"];
+const SCRIPTS: &[&str] = &["../archive/helpers", "../archive/scenarios", "../archive/retention"];
 
 macro_rules! scenarios {
     ($($function:ident),*) => {$(
@@ -30,6 +33,33 @@ scenarios!(
 async fn archive_of_format_1_is_read() {
     let data = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/formats/0.5/archive");
     run_scripts(&Cluster::start(1).await, SCRIPTS, &format!("archive_of_format_1_is_read '{data}'"));
+}
+
+async fn run_with_clock(function: &str) {
+    if let Some((cluster, variables)) = clock::start_with_clock().await {
+        run_scripts(&cluster, SCRIPTS, &format!("export '{}'; {function}", variables.join("' '")));
+    }
+}
+
+#[tokio::test]
+async fn run_without_keep_follows_the_recorded_retention() {
+    run_with_clock("run_without_keep_follows_the_recorded_retention").await;
+}
+
+#[tokio::test]
+async fn retention_set_beside_a_running_archiver_holds() {
+    run_with_clock("retention_set_beside_a_running_archiver_holds").await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn archive_without_a_recorded_retention_is_kept() {
+    let fixture = Fixture::new("0.5");
+    let mut cluster = fixture.prepare(0, 3);
+    cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
+    cluster.leader().await;
+    let archive = fixture.0.join("cluster-archive");
+    run_scripts(&cluster, SCRIPTS, &format!("archive_without_a_recorded_retention_is_kept '{}'", archive.display()));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -36,9 +36,9 @@ pub(crate) struct RunArgs {
     /// How often a full copy is taken
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = timeout)]
     full_every: Duration,
-    /// How far back moments can be restored, or forever
-    #[arg(long, value_name = "DURATION", default_value = "14d", value_parser = parse_keep)]
-    keep: Duration,
+    /// How far back moments can be restored, or forever [default: as last set for this archive, but at least 14d]
+    #[arg(long, value_name = "DURATION", value_parser = parse_keep)]
+    keep: Option<Duration>,
     /// Encrypt with the program age, to this public key; can be repeated
     #[arg(long, value_name = "RECIPIENT")]
     encrypt_to: Vec<String>,
