@@ -116,7 +116,7 @@ impl Group {
 
     /// The most bytes of history that leave room for writes on every disk.
     pub fn history_room(&self) -> u64 {
-        self.core.disk_space.history_room()
+        self.core.disk_space.history_room(self.local().write_limits().disk)
     }
 
     /// As `Store::last_undo_ms`.
@@ -466,7 +466,7 @@ impl Group {
             *id != self.core.disk() && super::leadership::elect_and_hand_back::is_well(&self.core, &metrics, *id)
         };
         let mut fit: Vec<u64> = voters.filter(fit).collect();
-        fit.sort_by_key(|id| (!self.core.disk_space.may_take_over(*id), node_of(*id)));
+        fit.sort_by_key(|id| self.core.disk_space.successor_rank(*id));
         let target = if ready {
             super::leadership::elect_and_hand_back::first_ready(&self.core, fit).await
         } else {

@@ -30,7 +30,7 @@ use super::write::{Capacities, InFlightPermit};
 use ddb_config::Config;
 use ddb_disk::fail_point;
 use ddb_model::{Code, Configured, Failure, NodeStatus, Role, editions_up_to};
-use ddb_store::{Store, StoreError};
+use ddb_store::{Store, StoreError, View};
 use ddb_world::World;
 
 /// The most bytes of log that may wait for the disk; above this, writes are refused.
@@ -163,11 +163,11 @@ impl GroupState {
         }
     }
 
-    /// Appends the items that only free space, if the reserve allows it, and refuses the rest of the batch.
+    /// Appends the items that may use the reserve, and refuses the rest of the batch.
     async fn append_freeing(&self, batch: &Batch, full: Failure) -> Result<Answers, Refusal> {
-        self.takes(SpaceLeft::Drops).map_err(Refusal::Refused)?;
+        self.takes(SpaceLeft::Maintenance).map_err(Refusal::Refused)?;
         let items: Vec<Result<Bytes, Failure>> =
-            batch.items().map(|item| freeing(item, self.disk_space.left(), &full)).collect();
+            batch.items().map(|item| freeing(item, &self.store.view(), self.disk_space.left(), &full)).collect();
         let freeing: Vec<&[u8]> = items.iter().flatten().map(|item| &item[..]).collect();
         if freeing.is_empty() {
             return Err(Refusal::Refused(full));
@@ -344,8 +344,13 @@ impl GroupState {
             let hint = "free some space on the disks that ddb status names; writes resume by themselves";
             ("no majority of the nodes has room on its disks".into(), hint)
         };
+        let way_out = match self.disk_space.left() {
+            SpaceLeft::Nothing => "",
+            SpaceLeft::Maintenance => "use ddb table drop, or ",
+            SpaceLeft::Deletions | SpaceLeft::Enough => "use ddb delete --where, then ",
+        };
         Failure::new(Code::DiskFull, format!("{whose}; nothing was written"))
-            .hint(format!("{hint}. To free it in ddb, use ddb delete --where, then restart the nodes one by one"))
+            .hint(format!("{hint}. To free it in ddb, {way_out}restart the nodes one by one"))
     }
 
     fn is_full(&self) -> bool {
@@ -380,9 +385,14 @@ impl GroupState {
 }
 
 /// The bytes of an item for which enough space is `left`; the error for any other.
-fn freeing(item: Result<Item, postcard::Error>, left: SpaceLeft, full: &Failure) -> Result<Bytes, Failure> {
+fn freeing(
+    item: Result<Item, postcard::Error>,
+    view: &View,
+    left: SpaceLeft,
+    full: &Failure,
+) -> Result<Bytes, Failure> {
     match item {
-        Ok(item) if space_needed(&item) <= left => item.encode().map_err(|_| full.clone()),
+        Ok(item) if space_needed(&item, view) <= left => item.encode().map_err(|_| full.clone()),
         // Release 0.1 may send a write again whose first outcome is unknown, and would take this refusal for its only
         // outcome.
         Ok(item) if item.proposal().is_some_and(|proposal| proposal.key.is_some()) => Err(full.clone().unknown()),

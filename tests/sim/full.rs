@@ -55,6 +55,23 @@ fn a_leader_whose_disk_gets_full_makes_way_until_it_has_room_again() {
 
 #[test]
 #[ignore = "slow"]
+fn a_full_leader_makes_way_for_followers_with_little_more_room() {
+    for (own, others, written) in [(FULL, 80 * MIB, 201), (20 * MIB, FULL, 507)] {
+        play(3, |scene| {
+            scene.begin();
+            assert_eq!(put(scene, 1, "old").0, 201);
+            scene.pass(Duration::from_secs(4));
+            [2, 3].iter().for_each(|node| scene.leave(*node, others));
+            scene.pass(Duration::from_secs(2));
+            scene.leave(1, own);
+            scene.pass(Duration::from_secs(3));
+            assert_eq!((put(scene, 2, "new").0, answer(scene, 2, "DELETE", "old", None).0), (written, 200));
+        });
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn full_disks_take_deletions_and_nothing_else() {
     // All three; or two of them, without which there is no majority.
     for full in [[1, 2, 3].as_slice(), &[2, 3]] {

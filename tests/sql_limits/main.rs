@@ -1,5 +1,5 @@
 //! SQL at its limits, against a real node with a cap of 1 GiB. It needs an optimized build: `make sql-limits`.
-//! `container`, `write_cost` and `write_kinds` put it under a cgroup's limit instead: `make memory-limit`.
+//! `container`, `small_disks`, `write_cost` and `write_kinds` use a cgroup's limit or small disks: `make memory-limit`.
 
 mod container;
 #[path = "../harness/mod.rs"]
@@ -9,6 +9,7 @@ mod hostile;
 mod raw;
 mod resources;
 mod scaling;
+mod small_disks;
 mod write_cost;
 mod write_kinds;
 

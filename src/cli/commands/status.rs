@@ -105,7 +105,7 @@ fn fitting(text: &str, height: Option<usize>) -> String {
 }
 
 /// The alarms that the list of problems includes already.
-const TOLD: [&str; 2] = ["node_silent", "disk_full"];
+const TOLD: [&str; 1] = ["node_silent"];
 
 /// The columns to omit on a narrow terminal; the term is in the title.
 const SPARE: [&str; 8] = ["free", "version", "term", "disk", "applied", "fsync p99", "lag", "address"];

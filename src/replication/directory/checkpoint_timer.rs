@@ -18,6 +18,7 @@ const QUICK_TICK: Duration = Duration::from_millis(50);
 const QUICK_TICK_PRESSURE: f64 = 0.25;
 /// The time after which any write is checkpointed, and garbage collected.
 const CHECKPOINT_TIME: Duration = Duration::from_secs(15);
+const FULL_DISK_CHECKPOINT_TIME: Duration = Duration::from_secs(1);
 
 /// The pause after a checkpoint has found no space, and for readers to finish after the file was reopened.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -29,12 +30,14 @@ pub(crate) async fn run(core: Arc<GroupState>) {
     let mut kept = 0;
     // Whether the last checkpoint failed.
     let mut failed = false;
+    let mut applied = core.applied.clone();
     while !core.stopping.load(Ordering::Relaxed) {
         core.update_budget();
         let (wanted, pressure) =
             (core.store.pending_bytes() > 0 || core.store.is_untidy(), core.store.checkpoint_pressure());
         let is_tight = core.is_disk_tight();
-        let is_due = pressure >= 1.0 || is_tight || (wanted && checkpointed.elapsed() >= CHECKPOINT_TIME);
+        let interval = if core.disk_space.is_full() { FULL_DISK_CHECKPOINT_TIME } else { CHECKPOINT_TIME };
+        let is_due = pressure >= 1.0 || is_tight || (wanted && checkpointed.elapsed() >= interval);
         if if failed { checkpointed.elapsed() >= RETRY_PAUSE } else { is_due } {
             let store = core.store.clone();
             let work = move || if store.reopen_after_full_disk()? { Ok(None) } else { store.checkpoint().map(Some) };
@@ -69,6 +72,11 @@ pub(crate) async fn run(core: Arc<GroupState>) {
         purge_first_entry(&core).await;
         kept = compact_log(&core, kept).await;
         let soon = !failed && core.store.checkpoint_pressure() > QUICK_TICK_PRESSURE;
-        tokio::time::sleep(if soon { QUICK_TICK } else { TICK }).await;
+        // Within one tick, deletions could rewrite more pages than a full disk has room for.
+        tokio::select! {
+            biased;
+            Ok(()) = applied.changed(), if !failed && core.disk_space.is_full() => {}
+            () = tokio::time::sleep(if soon { QUICK_TICK } else { TICK }) => {}
+        }
     }
 }

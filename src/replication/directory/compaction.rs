@@ -1,13 +1,20 @@
 //! Compacts the store of a node that starts on a full disk. Deletions only free pages within its file, and a running node shrinks
-//! that by a copy, for which there is no room then.
+//! that by a copy, for which there is no room then. So a running node only measures what a restart would gain.
 
 use std::fs::File;
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use rustix::fs::{FallocateFlags, fallocate};
+use tokio::time::{Instant, sleep};
 
 use super::disk_space::least_free;
+use super::disk_stats::allocated;
+use crate::group_state::GroupState;
+use crate::start::STORE;
 use ddb_disk::Disk;
 use ddb_store::Store;
 
@@ -16,6 +23,28 @@ const MAX_MEMORY: u64 = 256 << 20;
 
 /// The least disk space for its commits.
 const WORKING_BYTES: u64 = 2 << 20;
+
+/// The least pause between two measurements, and the pause as a multiple of the time that one takes.
+const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
+const MEASURE_PAUSE_FACTOR: u32 = 20;
+
+/// While the disk is full, measures how much space a compaction would return. It runs until the node stops.
+pub(crate) async fn measure_reclaimable(core: Arc<GroupState>) {
+    // A simulated store is never compacted.
+    while core.directory.lock().is_some() && !core.stopping.load(Relaxed) {
+        let began = Instant::now();
+        let bytes = if core.disk_space.is_full() { reclaimable_bytes(&core).await } else { None };
+        core.findings.reclaimable_bytes.store(bytes.unwrap_or(0), Relaxed);
+        sleep(MEASURE_INTERVAL.max(began.elapsed() * MEASURE_PAUSE_FACTOR)).await;
+    }
+}
+
+async fn reclaimable_bytes(core: &GroupState) -> Option<u64> {
+    let file = core.directory.path().join(STORE).metadata().ok()?;
+    let view = core.store.view();
+    let in_use = ddb_world::spawn_blocking(move || view.page_bytes()).await.ok()??;
+    Some(allocated(&file).saturating_sub(in_use))
+}
 
 /// Failures are only logged, as the store keeps its contents.
 pub(crate) fn compact_if_full(disk: &dyn Disk, store: &Path) {
@@ -32,7 +61,7 @@ pub(crate) fn compact_if_full(disk: &dyn Disk, store: &Path) {
     }
     tracing::warn!("the disk is nearly full: compacting the store");
     // Pages may move into holes of the file, which stay allocated if the disk runs out. That must not take the reserve.
-    let reserve = reserve_space(store, (free - WORKING_BYTES).min(least / 4 * 3)).map_err(|error| error.to_string());
+    let reserve = reserve_space(store, (free - WORKING_BYTES).min(least / 2)).map_err(|error| error.to_string());
     match reserve.and_then(|_reserve| Store::compact_file(store).map_err(|error| error.to_string())) {
         Ok(()) => tracing::info!("the store was compacted; {} MiB are free", disk.free_space().unwrap_or(free) >> 20),
         Err(error) => tracing::warn!("cannot compact the store: {error}"),

@@ -1,21 +1,20 @@
 //! The disk space of a node: how much must stay free, and for which writes the rest is reserved.
 //!
-//! As a disk fills up, first the writes of clients are refused, then writes that only free space, and finally the
+//! As a disk fills up, first the writes of clients are refused, then those that may use the `reserve`, and finally the
 //! leader's entries. So a full cluster can still be repaired by deleting, and a follower with a full disk can still
 //! catch up. Only the leader refuses writes. It checks its own disk, and whether a majority has space, which an
 //! acknowledged write needs. Before its own disk is full it hands over to a node with clearly more space, so that one
 //! full disk stops nobody.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::group::Group;
 use crate::members::node_of;
-use crate::raft::Item;
 use crate::write::reached_by_majority;
 use ddb_disk::Disk;
-use ddb_model::{Change, NodeStatus, Operation, RestoreStep, ShardStep, Write};
 
 /// The space that must stay free on a disk, unless it is small.
 pub const LEAST_FREE: u64 = 64 << 20;
@@ -24,10 +23,17 @@ const LEAST_FREE_DIVISOR: u64 = 8;
 /// With less free space than this, or than a quarter of a small disk, there is an alarm.
 const LOW_SPACE: u64 = 4 << 30;
 
-/// Thresholds in eighths of the space that must stay free. With less, in this order: a leader deletes no more rows;
-/// it hands over; another node cannot take over from it; the preferred leader does not get leadership back. They are
-/// far enough apart that leadership does not oscillate.
-const DELETES_NO_ROWS: u64 = 5;
+/// Thresholds in eighths of the space that must stay free. With less, in this order: a node takes no log entries; a
+/// leader deletes no more rows; checkpoints only get a `RESERVE_STEP`.
+const TAKES_NO_ENTRIES: u64 = 2;
+const DELETES_NO_ROWS: u64 = 3;
+const LEFT_BY_WRITES: u64 = 6;
+
+/// The most eighths that count as free while checkpoints fail.
+const FAILING_CHECKPOINT: u64 = 5;
+
+/// With fewer eighths, in this order: a leader hands over; another node cannot take over from one that still accepts
+/// writes; the preferred leader does not get leadership back. They are far enough apart that leadership does not oscillate.
 const HANDS_OVER: u64 = 9;
 const TAKES_OVER: u64 = 12;
 const RETURNS: u64 = 16;
@@ -40,79 +46,12 @@ const RESERVE_STEP: u64 = 4 << 20;
 pub(crate) enum SpaceLeft {
     /// Nothing: the free space is for entries that were accepted before.
     Nothing,
-    /// Only writes that free space and add no rows to the history.
-    Drops,
-    /// Only writes that free space.
-    Reserve,
+    /// Only small writes that an operator needs, such as logins and drops.
+    Maintenance,
+    /// Also deletions, which first add their rows to the history.
+    Deletions,
     /// Any write.
     Enough,
-}
-
-/// The space that must be left for an item.
-pub(crate) fn space_needed(item: &Item) -> SpaceLeft {
-    match item.proposal().map(|proposal| &proposal.write) {
-        Some(
-            Write::TrimHistory { .. }
-            | Write::DropTable { .. }
-            | Write::DropIndex { .. }
-            | Write::PurgeTable { .. }
-            | Write::PurgeRetained { .. },
-        ) => SpaceLeft::Drops,
-        _ if frees(item) => SpaceLeft::Reserve,
-        _ => SpaceLeft::Enough,
-    }
-}
-
-/// Whether an item only frees space, apart from its log entry.
-fn frees(item: &Item) -> bool {
-    item.proposal().is_some_and(|proposal| write_frees(&proposal.write))
-}
-
-fn write_frees(write: &Write) -> bool {
-    match write {
-        Write::Delete { .. }
-        | Write::DropTable { .. }
-        | Write::DropIndex { .. }
-        | Write::PurgeTable { .. }
-        | Write::PurgeRetained { .. }
-        | Write::Archive(_)
-        | Write::TrimHistory { .. }
-        | Write::Expire { .. } => true,
-        #[cfg(feature = "next-edition")]
-        Write::Truncate { .. } => true,
-        // A shard with a full disk still follows the catalog, so that its tables can move away.
-        Write::Shard(step) => !matches!(step, ShardStep::Copy(_)),
-        Write::Step(step) => step.table().is_none() || matches!(step, ddb_model::ScriptStep::ExpireRow { .. }),
-        Write::Restore(step) => matches!(step, RestoreStep::Abandon { .. }),
-        Write::ChangeRows { change, .. } | Write::TakeRows { change, .. } => *change == Change::Delete,
-        Write::Continue { write, .. } => write_frees(write),
-        Write::Script(script) | Write::TakeNext { script, .. } | Write::CheckedScript { script, .. } => {
-            let mut steps = script.writes().peekable();
-            steps.peek().is_some() && steps.all(write_frees)
-        }
-        Write::Transaction { operations, .. }
-        | Write::Revert { operations, .. }
-        | Write::KeyedTransaction { operations, .. } => !operations.iter().any(|o| matches!(o, Operation::Put { .. })),
-        Write::CreateTable { .. }
-        | Write::Put { .. }
-        | Write::PutRows { .. }
-        | Write::AppendRows { .. }
-        | Write::AlterTable { .. }
-        | Write::CreateIndex { .. }
-        | Write::Define(_)
-        | Write::Undrop(_)
-        | Write::StagePiece { .. }
-        | Write::BuildIndex { .. }
-        | Write::RaiseEdition { .. }
-        | Write::FitRows { .. }
-        | Write::SetMembers { .. }
-        | Write::LimitHistory(_)
-        | Write::Access(_)
-        | Write::CreateExpiring { .. }
-        | Write::CreateKeyless { .. }
-        | Write::InsertNew { .. }
-        | Write::ReserveIds { .. } => false,
-    }
 }
 
 /// The space that must stay free on a disk of `size` bytes; with less, writes are refused.
@@ -129,6 +68,14 @@ impl Group {
     #[doc(hidden)]
     pub fn retention_room(&self) -> Option<u64> {
         self.core.disk_space.retention_room()
+    }
+
+    /// The disk space that deletions may still take; `None` unless the disks are full or nearly so.
+    #[doc(hidden)]
+    pub fn deletion_room(&self) -> Option<u64> {
+        let space = &self.core.disk_space;
+        let free = space.free_for_writes();
+        (free / 2 < space.least).then(|| free.saturating_sub(space.eighths(DELETES_NO_ROWS)))
     }
 }
 
@@ -209,7 +156,7 @@ impl DiskSpace {
 
     /// The current free space in bytes, if the disk reports it. Changes that do not fit claim all but the reserve.
     pub(crate) fn free(&self) -> Option<u64> {
-        let most = if self.is_checkpoint_failing() { self.eighths(DELETES_NO_ROWS) } else { u64::MAX };
+        let most = if self.is_checkpoint_failing() { self.eighths(FAILING_CHECKPOINT) } else { u64::MAX };
         self.disk.free_space().ok().map(|free| free.min(most))
     }
 
@@ -226,9 +173,7 @@ impl DiskSpace {
     /// deletions, which get a part of whatever is left.
     pub(crate) fn checkpoint_room(&self, reusable: u64) -> u64 {
         let free = self.free.load(Ordering::Relaxed);
-        let room = free
-            .saturating_sub(self.eighths(DELETES_NO_ROWS + 1))
-            .max((free / 8 * (8 - DELETES_NO_ROWS)).min(RESERVE_STEP));
+        let room = free.saturating_sub(self.eighths(LEFT_BY_WRITES)).max((free / 8 * 3).min(RESERVE_STEP));
         // Free pages may be too scattered for a large record, which would then take the reserve.
         let reusable = if self.is_full() { 0 } else { reusable };
         if self.is_checkpoint_failing() { 0 } else { room.saturating_add(reusable) }
@@ -254,12 +199,31 @@ impl DiskSpace {
 
     /// What this node can accept as the leader.
     pub(crate) fn left(&self) -> SpaceLeft {
-        match self.free.load(Ordering::Relaxed).min(self.majority.load(Ordering::Relaxed)) {
+        self.left_with(self.free_for_writes())
+    }
+
+    /// The space that is free both here and on the disks of a majority.
+    fn free_for_writes(&self) -> u64 {
+        self.free.load(Ordering::Relaxed).min(self.majority.load(Ordering::Relaxed))
+    }
+
+    fn left_with(&self, free: u64) -> SpaceLeft {
+        match free {
             free if free >= self.least => SpaceLeft::Enough,
-            free if free >= self.eighths(DELETES_NO_ROWS) => SpaceLeft::Reserve,
-            free if free >= self.least / 2 => SpaceLeft::Drops,
+            free if free >= self.eighths(DELETES_NO_ROWS) => SpaceLeft::Deletions,
+            free if free >= self.floor() => SpaceLeft::Maintenance,
             _ => SpaceLeft::Nothing,
         }
+    }
+
+    /// What the disk of a peer has space for, by its last report.
+    pub(crate) fn left_on(&self, peer: u64) -> SpaceLeft {
+        self.reported_by(peer).map_or(SpaceLeft::Nothing, |free| self.left_with(self.scaled(peer, free)))
+    }
+
+    /// The space that neither log entries nor snapshots may take.
+    pub(crate) fn floor(&self) -> u64 {
+        self.eighths(TAKES_NO_ENTRIES)
     }
 
     fn eighths(&self, eighths: u64) -> u64 {
@@ -271,9 +235,14 @@ impl DiskSpace {
         self.free.load(Ordering::Relaxed) < self.eighths(HANDS_OVER)
     }
 
-    /// Whether a peer has enough space to take over from this leader.
+    /// Whether a peer has clearly more space than this leader, or space for writes that this leader refuses.
     pub(crate) fn may_take_over(&self, peer: u64) -> bool {
-        self.has(peer, TAKES_OVER)
+        self.has(peer, TAKES_OVER) || self.left_on(peer) > self.left_with(self.free.load(Ordering::Relaxed))
+    }
+
+    /// Orders the peers that could lead next: by what their disks have space for, and then by id.
+    pub(crate) fn successor_rank(&self, peer: u64) -> impl Ord + use<> {
+        (!self.has(peer, TAKES_OVER), Reverse(self.left_on(peer)), node_of(peer))
     }
 
     /// Whether the preferred leader has enough space to lead again.
@@ -305,7 +274,7 @@ impl DiskSpace {
     /// follower that lacks more gets a snapshot, which is then hardly larger. Little is kept when the disk is getting
     /// full, and nothing once deletions need the space.
     pub(crate) fn log_kept(&self, store: u64) -> u64 {
-        match (self.free.load(Ordering::Relaxed) < self.eighths(DELETES_NO_ROWS + 1), self.is_short()) {
+        match (self.free.load(Ordering::Relaxed) < self.eighths(LEFT_BY_WRITES), self.is_short()) {
             (true, _) => 0,
             (_, true) => self.least / 4,
             _ => (self.least / 4).max(store / 2),
@@ -323,10 +292,11 @@ impl DiskSpace {
     }
 
     /// The most bytes of history that leave room for writes on the fullest disk that answers. The store reuses the space
-    /// of dropped changes, but needs some for those that it has not removed yet.
-    pub(crate) fn history_room(&self) -> u64 {
+    /// of dropped changes, but needs some for those that it has not removed yet. Once one write may only take
+    /// `write_limit` bytes, little is kept, or the history of deletions would use up the reserve.
+    pub(crate) fn history_room(&self, write_limit: u64) -> u64 {
         let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
-        let room = |free: u64, least: u64| (free.saturating_sub(least) / 3).max(least / 4);
+        let room = |free: u64, least: u64| (free.saturating_sub(least) / 3).max((least / 4).min(write_limit / 16));
         let others = peers.iter().filter_map(|(id, free)| Some(room((*free)?, self.least_of(node_of(*id)))));
         others.fold(room(self.free.load(Ordering::Relaxed), self.least), u64::min)
     }
@@ -342,15 +312,7 @@ impl DiskSpace {
 
     /// Whether there is not even space for entries from the leader.
     pub(crate) fn is_gone(&self) -> bool {
-        self.free.load(Ordering::Relaxed) < self.least / 2
-    }
-
-    /// The problems of nodes with full disks.
-    pub(crate) fn problems(&self, nodes: &[NodeStatus]) -> impl Iterator<Item = String> {
-        let disks = nodes.iter().filter_map(|node| Some((node.id, node.disk_free?, self.least_of(node.id))));
-        disks.filter(|(_, free, least)| free < least).map(|(id, free, least)| {
-            format!("the disk of node {id} is nearly full: {} MiB are free, writes need {}", free >> 20, least >> 20)
-        })
+        self.free.load(Ordering::Relaxed) < self.floor()
     }
 }
 
@@ -358,60 +320,12 @@ impl DiskSpace {
 mod tests {
     use super::*;
     use ddb_disk::SimDisk;
-    use ddb_model::{Configured, Script};
 
     #[test]
     fn a_small_disk_keeps_an_eighth_free() {
         assert_eq!(least_free(64 << 20), 8 << 20);
         assert_eq!(least_free(512 << 20), 64 << 20);
         assert_eq!(least_free(u64::MAX), 64 << 20);
-    }
-
-    #[test]
-    fn only_what_frees_space_is_taken_on_the_reserve() {
-        let operation = |puts| match puts {
-            true => Operation::Put {
-                table: "t".into(),
-                row_id: "1".into(),
-                cells: vec![],
-                mode: ddb_model::PutMode::Replace,
-            },
-            false => Operation::Delete { table: "t".into(), row_id: "1".into(), if_exists: true },
-        };
-        let transaction = |puts: &[bool]| Write::Transaction {
-            checks: vec![],
-            operations: puts.iter().map(|puts| operation(*puts)).collect(),
-        };
-        let change = |change| Write::ChangeRows {
-            table: "t".into(),
-            row_ids: vec!["1".into()],
-            filters: vec![],
-            change,
-            last: true,
-        };
-        let delete = Write::Delete { table: "t".into(), row_id: "1".into(), when: ddb_model::Precondition::Always };
-        let script = |steps: &[&Write]| {
-            let steps = steps.iter().copied().cloned().collect();
-            Write::Script(Box::new(Script { revision: 1, seen: vec![], steps, choices: vec![], answer: None }))
-        };
-        let create = Write::CreateTable { name: "t".into(), columns: vec![] };
-        for (write, freeing) in [
-            (script(&[&delete]), true),
-            (script(&[&delete, &create]), false),
-            (script(&[]), false),
-            (Write::Continue { command: 1, write: Box::new(change(Change::Delete)) }, true),
-            (delete, true),
-            (Write::DropTable { name: "t".into() }, true),
-            (Write::DropIndex { table: "t".into(), index: "i".into() }, true),
-            (create, false),
-            (transaction(&[false, false]), true),
-            (transaction(&[false, true]), false),
-            (change(Change::Delete), true),
-            (change(Change::Update(vec![])), false),
-        ] {
-            let item = Item::Write(ddb_model::Proposal { write, key: None, at_ms: 0 });
-            assert_eq!(frees(&item), freeing, "{item:?}");
-        }
     }
 
     #[test]
@@ -423,10 +337,10 @@ mod tests {
             (200, SpaceLeft::Enough, false),
             (72, SpaceLeft::Enough, false),
             (71, SpaceLeft::Enough, true),
-            (63, SpaceLeft::Reserve, true),
-            (40, SpaceLeft::Reserve, true),
-            (39, SpaceLeft::Drops, true),
-            (31, SpaceLeft::Nothing, true),
+            (63, SpaceLeft::Deletions, true),
+            (24, SpaceLeft::Deletions, true),
+            (23, SpaceLeft::Maintenance, true),
+            (15, SpaceLeft::Nothing, true),
         ] {
             disk.set_capacity(Some(free * MIB));
             space.check();
@@ -437,11 +351,11 @@ mod tests {
         let three = [BTreeSet::from([1, 2, 3])];
         for (second, third, left) in [
             (Some(63), Some(200), SpaceLeft::Enough),
-            (Some(63), Some(50), SpaceLeft::Reserve),
-            (Some(39), Some(63), SpaceLeft::Reserve),
-            (Some(39), Some(30), SpaceLeft::Drops),
+            (Some(63), Some(50), SpaceLeft::Deletions),
+            (Some(23), Some(63), SpaceLeft::Deletions),
+            (Some(23), Some(10), SpaceLeft::Maintenance),
             // One disk is full, and the other node is down.
-            (Some(63), None, SpaceLeft::Reserve),
+            (Some(63), None, SpaceLeft::Deletions),
             (Some(64), None, SpaceLeft::Enough),
             // Others report that.
             (None, None, SpaceLeft::Enough),
@@ -464,30 +378,23 @@ mod tests {
         let (space, voters) = (DiskSpace::new(Arc::new(disk)), [BTreeSet::from([1, 2])]);
         for (size, low, left) in [(Some(64 << 20), 16 << 20, SpaceLeft::Enough), (None, 4 << 30, SpaceLeft::Nothing)] {
             space.set_peer_size(2, size);
-            space.heard(2, Some(20 << 20), &voters);
+            space.heard(2, Some(15 << 20), &voters);
             assert_eq!((space.low_of(2), space.left(), space.may_take_over(2)), (low, left, size.is_some()));
         }
     }
 
     #[test]
-    fn a_full_disk_is_named() {
+    fn a_full_disk_gives_up_its_log_and_then_takes_no_entries() {
         let disk = SimDisk::new();
         disk.set_capacity(Some(64 << 20));
         let space = DiskSpace::new(Arc::new(disk.clone()));
         assert!(!space.is_full(), "an empty disk of 64 MiB has room");
-        let node = |id, free| NodeStatus {
-            disk_free: free,
-            ..NodeStatus::silent(id, format!("http://node{id}"), Configured::Slave, None)
-        };
-        let nodes = [node(1, Some(8 << 20)), node(2, Some((8 << 20) - 1)), node(3, None)];
-        let said: Vec<String> = space.problems(&nodes).collect();
-        assert_eq!(said, ["the disk of node 2 is nearly full: 7 MiB are free, writes need 8"]);
         disk.set_capacity(Some(7 << 20));
         assert!(space.log_kept(0) > 0);
         space.check();
         assert!(space.is_full() && !space.is_gone());
         assert_eq!(space.log_kept(1 << 30), 2 << 20, "most of what is kept for others is given up");
-        disk.set_capacity(Some(3 << 20));
+        disk.set_capacity(Some(1 << 20));
         space.check();
         assert!(space.is_gone());
     }

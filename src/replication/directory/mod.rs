@@ -6,6 +6,7 @@ mod compaction;
 mod directory;
 mod disk_space;
 pub(crate) mod disk_stats;
+mod reserve;
 mod scratch;
 
 pub use directory::{DirectoryError, Inspected, inspect};
@@ -13,6 +14,7 @@ pub use disk_space::{LEAST_FREE, least_free};
 pub use scratch::Scratch;
 
 pub(crate) use checksummed_json::write_json;
-pub(crate) use compaction::compact_if_full;
+pub(crate) use compaction::{compact_if_full, measure_reclaimable};
 pub(crate) use directory::{Directory, PEERS, STAMP, read_json, sync_directory};
-pub(crate) use disk_space::{DiskSpace, SpaceLeft, space_needed};
+pub(crate) use disk_space::{DiskSpace, SpaceLeft};
+pub(crate) use reserve::space_needed;

@@ -131,12 +131,6 @@ impl GroupState {
         let mut causes: Vec<Cause> = silent.iter().map(|id| self.silence(*id)).collect();
         causes.extend(self.replica_alarms(&said));
         causes.extend(self.health_alarms(&said, &silent));
-        let mut free: BTreeMap<u64, u64> =
-            said.iter().filter_map(|(id, status)| Some((*id, status.disk_free?))).collect();
-        free.extend(self.disk_space.free().map(|own| (self.id, own)));
-        free.into_iter()
-            .filter_map(|(id, free)| disk(id, free, self.disk_space.least_of(id), self.disk_space.low_of(id)))
-            .for_each(|cause| push_new(&mut causes, cause));
         causes.extend(self.clock_skew());
         let mut settings: BTreeMap<u64, BTreeMap<String, String>> =
             said.iter().filter_map(|(id, status)| Some((*id, status.settings.clone()?))).collect();
@@ -167,11 +161,14 @@ impl GroupState {
         let mut nodes = vec![self.own_status()];
         nodes.extend(said.values().map(|status| (*status).clone()));
         mark_stalled(&mut nodes);
-        let mut causes: Vec<Cause> = nodes.iter().filter_map(stall_alarm).collect();
-        for cause in nodes.iter().flat_map(|node| &node.alarms).filter_map(Cause::reported) {
+        let mut causes: Vec<Cause> =
+            nodes.iter().filter_map(|node| stall_alarm(node, self.has_full_disk(node))).collect();
+        let reported = nodes.iter().flat_map(|node| &node.alarms).filter_map(Cause::reported);
+        for cause in reported.chain(nodes.iter().filter_map(|node| self.free_space_alarm(node.id, node.disk_free?))) {
             push_new(&mut causes, cause);
         }
-        let impaired: BTreeSet<u64> = nodes.iter().filter(|node| !node.is_healthy()).map(|node| node.id).collect();
+        let impaired: BTreeSet<u64> =
+            nodes.iter().filter(|node| !self.can_store_writes(node)).map(|node| node.id).collect();
         // A node without data does not know the voters, and those that refuse it are not down.
         let intolerant = no_tolerance(&(silent | &impaired), &self.voting_nodes()).filter(|_| self.has_data());
         causes.extend(intolerant.map(|cause| match cause.node {
@@ -282,18 +279,6 @@ fn no_tolerance(silent: &BTreeSet<u64>, voters: &[BTreeSet<u64>]) -> Option<Caus
     Some(Cause::new("no_tolerance", missing, message, format!("bring node {missing} back")))
 }
 
-/// The alarm that a disk with this much free space is full or getting full.
-fn disk(id: u64, free: u64, least: u64, low: u64) -> Option<Cause> {
-    let hint = "make room on it, or give it more; ddb table list --sizes says which tables are large";
-    let (code, state, then) = match free {
-        free if free < least => (DISK_FULL, "full", "writes need"),
-        free if free < low => ("disk_low", "getting full", "writes end at"),
-        _ => return None,
-    };
-    let message = format!("the disk of node {id} is {state}: {} MiB are free, {then} {}", free >> 20, least >> 20);
-    Some(Cause::new(code, id, message, hint))
-}
-
 /// The nodes whose shared settings differ from most others'; if two values are equally frequent, that of the lowest id
 /// counts.
 fn differing(settings: &BTreeMap<u64, BTreeMap<String, String>>) -> Vec<Cause> {
@@ -342,12 +327,6 @@ mod tests {
             };
             assert!(fits, "{silent:?}: {found:?}");
         }
-    }
-
-    #[test]
-    fn a_disk_is_low_before_it_is_full() {
-        let code = |free: u64| disk(2, free << 20, 64 << 20, 4 << 30).map(|cause| cause.code);
-        assert_eq!([5_000, 4_095, 64, 63].map(code), [None, Some("disk_low"), Some("disk_low"), Some("disk_full")]);
     }
 
     #[test]

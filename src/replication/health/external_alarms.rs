@@ -40,6 +40,8 @@ pub enum AlarmCode {
     PoolFull,
     /// A continuous archive was not confirmed as current for long.
     BackupLate,
+    /// A node has turned clients away at its limit of connections.
+    ConnectionsFull,
     /// An alarm of a later release.
     #[serde(other)]
     Other,
@@ -60,6 +62,7 @@ impl AlarmCode {
             AlarmCode::TransactionBlocking => "transaction_blocking",
             AlarmCode::PoolFull => "pool_full",
             AlarmCode::BackupLate => "backup_late",
+            AlarmCode::ConnectionsFull => "connections_full",
             AlarmCode::Other => "other",
         }
     }

@@ -7,6 +7,7 @@
 mod alarms;
 pub(crate) mod catch_up;
 mod clock_skew;
+mod disk_alarms;
 mod external_alarms;
 mod fence;
 mod lost_files;

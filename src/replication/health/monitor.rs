@@ -1,6 +1,6 @@
 //! Checks this node's own health, and keeps what it finds for its status.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use super::catch_up::CatchUp;
 use super::progress::{Progress, STALL_TIMEOUT};
 use crate::group::Group;
 use crate::group_state::GroupState;
-use crate::health::alarms::{Cause, DISK_FULL, KEY_UNUSABLE};
+use crate::health::alarms::{Cause, KEY_UNUSABLE};
+use crate::peer::SnapshotSpace;
 use ddb_model::{Code, EXPIRY_OVERDUE, Failure, Impairment, MAIN};
 
 /// The pause between two checks.
@@ -27,6 +28,9 @@ pub(crate) struct Findings {
     pub(super) has_rival: AtomicBool,
     /// Whether the process is so near its memory limit that it takes no writes.
     pub(crate) lacks_memory: AtomicBool,
+    /// While the disk is full, the space that compacting the store would return.
+    pub(crate) reclaimable_bytes: AtomicU64,
+    pub(crate) snapshot_space: SnapshotSpace,
     /// Why the files for TLS cannot be loaded.
     key_error: Mutex<Option<String>>,
     /// The cluster keys in use.
@@ -97,11 +101,7 @@ impl GroupState {
         causes.extend(
             self.network.dialer().copy_alarms(self.config.shard != MAIN || self.store.view().shard().is_some()),
         );
-        if self.disk_space.is_checkpoint_failing() {
-            let unwritten = self.store.pending_bytes().div_ceil(1 << 20);
-            let message = format!("the disk of node {} has no room for a checkpoint of {unwritten} MiB", self.id);
-            causes.push(Cause::new(DISK_FULL, self.id, message, "free twice as much on it, or give it more"));
-        }
+        causes.extend(self.own_disk_alarm());
         causes.extend(self.findings.key_error.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|error| {
             let message = format!("node {} cannot load its keys, and would not start again: {error}", self.id);
             Cause::new(KEY_UNUSABLE, self.id, message, "put the file back before any restart")

@@ -54,9 +54,13 @@ pub(crate) fn mark_stalled(nodes: &mut [NodeStatus]) {
 }
 
 /// The alarm for a node that `mark_stalled` has marked.
-pub(crate) fn stall_alarm(node: &NodeStatus) -> Option<Cause> {
+pub(crate) fn stall_alarm(node: &NodeStatus, has_full_disk: bool) -> Option<Cause> {
     let message = node.problem().filter(|_| node.impairment == Some(Impairment::Stalled))?;
-    let hint = "wait if it is receiving a snapshot; else its log and the leader's name the cause, such as its disk, its \
-                cluster key or the network";
+    let hint = if has_full_disk {
+        "it needs more disk space"
+    } else {
+        "wait if it is receiving a snapshot; else its log and the leader's name the cause, such as its cluster key or \
+         the network"
+    };
     Some(Cause::new("replication_stalled", node.id, message, hint))
 }

@@ -115,6 +115,7 @@ impl Group {
         }
         mark_stalled(&mut nodes);
         let (up, voters) = (up(&nodes), core.voting_nodes());
+        let writable = nodes.iter().filter(|node| core.can_store_writes(node)).map(|node| node.id).collect();
         let leading = if core.is_fenced() {
             // It hears from no leader, so it goes by what the others report.
             let leaders = nodes.iter().filter(|node| node.role == Some(Role::Leader) && missing(&up, &voters) == 0);
@@ -138,9 +139,8 @@ impl Group {
         };
         let mut problems = problems(&nodes, leader.is_none().then_some(no_leader), silent);
         problems.extend(leader.and_then(|leader| core.deputy_problem(leader)));
-        problems.extend(core.disk_space.problems(&nodes));
         let alarms = core.alarms();
-        let is_problem = |code: &str| [REPLICAS_DIFFER, AlarmCode::ShardRolledBack.as_str()].contains(&code);
+        let is_problem = |code: &str| [DISK_FULL, REPLICAS_DIFFER, AlarmCode::ShardRolledBack.as_str()].contains(&code);
         problems.extend(alarms.iter().filter(|alarm| is_problem(&alarm.code)).map(|alarm| alarm.message.clone()));
         ClusterStatus {
             archives: self.archives(),
@@ -163,7 +163,7 @@ impl Group {
                 .collect(),
             election_timeout_ms: Some(core.config.election_timeout_ms),
             nodes,
-            tolerates: Some(leader.map_or(0, |_| tolerates(&up, &voters))),
+            tolerates: Some(leader.map_or(0, |_| tolerates(&writable, &voters))),
             alarms,
             history: history(&core.store.view()),
             open: false,

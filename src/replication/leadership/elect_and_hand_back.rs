@@ -15,6 +15,7 @@ use openraft::Instant as _;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use crate::directory::SpaceLeft;
 use crate::group_state::{GroupState, Health};
 use crate::members::node_of;
 use crate::raft::RaftMetrics;
@@ -302,7 +303,7 @@ impl LeadershipManager {
         };
         let fit = |id: &u64| *id != core.disk() && is_better(*id) && is_well(core, metrics, *id);
         let mut fit: Vec<u64> = metrics.membership_config.membership().voter_ids().filter(fit).collect();
-        fit.sort_by_key(|id| node_of(*id));
+        fit.sort_by_key(|id| core.disk_space.successor_rank(*id));
         let why = if is_full { "the disk is nearly full" } else { "the clock is wrong" };
         self.transfer(fit, &format!("{why}: handing leadership over")).await;
     }
@@ -314,7 +315,12 @@ impl LeadershipManager {
         if fit.is_empty() || self.hand_back.not_before.is_some_and(|then| now < then) {
             return;
         }
-        let Some(target) = first_ready(&self.core, fit).await else {
+        let target = match self.core.disk_space.left_on(fit[0]) {
+            SpaceLeft::Enough => first_ready(&self.core, fit).await,
+            // A node with a full disk is never ready, but may accept deletions that this one refuses.
+            _ => still_has_more_space(&self.core, fit[0]).await.then_some(fit[0]),
+        };
+        let Some(target) = target else {
             self.hand_back.not_before = Some(now + NOT_READY_PAUSE);
             return;
         };
@@ -323,6 +329,12 @@ impl LeadershipManager {
         tracing::info!("{why} to node {}", node_of(target));
         let _ = self.core.raft().trigger().transfer_leader(target).await;
     }
+}
+
+/// Whether a new report shows that `peer` is healthy, and has the disk space to take over.
+async fn still_has_more_space(core: &GroupState, peer: u64) -> bool {
+    let (status, _) = core.node_status(peer, core.lease() / 2).await;
+    status.is_healthy() && core.disk_space.may_take_over(peer)
 }
 
 /// Whether a leader that last heard from a majority, and from any node, this long ago should be silent now.

@@ -19,6 +19,13 @@ pub(super) struct Sizes {
 impl Sizes {
     /// For simulations: small segments, so that there are many.
     pub(super) const SIMULATED: Sizes = Sizes { segment: 32 << 10, chunk: 4 << 10 };
+
+    /// The sizes for a disk of `size` bytes. Only whole segments are freed, so one must be small beside the reserve.
+    pub(super) fn for_disk(size: u64) -> Sizes {
+        let usual = Sizes::default();
+        let chunk = u64::from(usual.chunk);
+        Sizes { segment: (size / 128).next_multiple_of(chunk).clamp(chunk, usual.segment), ..usual }
+    }
 }
 
 impl Default for Sizes {

@@ -41,7 +41,8 @@ impl LogStore {
     /// # Errors
     /// The files cannot be read or written, or are damaged.
     pub(crate) fn open(disk: Arc<dyn Disk>, group: u64) -> io::Result<LogStore> {
-        LogStore::open_sized(disk, group, if simulated() { Sizes::SIMULATED } else { Sizes::default() })
+        let sizes = if simulated() { Sizes::SIMULATED } else { Sizes::for_disk(disk.size().unwrap_or(u64::MAX)) };
+        LogStore::open_sized(disk, group, sizes)
     }
 
     pub(super) fn open_sized(disk: Arc<dyn Disk>, group: u64, sizes: Sizes) -> io::Result<LogStore> {

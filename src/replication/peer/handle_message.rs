@@ -18,7 +18,7 @@ impl GroupState {
         if self.is_fenced() {
             return Err(Refusal::NotLeader(None));
         }
-        let check_accepts_writes = self.check_accepts_writes().and_then(|()| self.takes(SpaceLeft::Drops));
+        let check_accepts_writes = self.check_accepts_writes().and_then(|()| self.takes(SpaceLeft::Maintenance));
         match (check_accepts_writes, self.forwarded.try_acquire()) {
             (Ok(()), Ok(_under_way)) => local.submit(items, count).await,
             (Err(failure), _) if failure.code != Code::ShuttingDown => Err(Refusal::Refused(failure)),

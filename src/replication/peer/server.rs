@@ -12,6 +12,7 @@ use tokio::time::timeout;
 use super::client::drain_frames;
 use super::dial::Greeted;
 use super::send_snapshot::PIECES_IN_FLIGHT;
+use super::snapshot_space::Transfer;
 use super::wire::{FrameReader, Request, Response, encode};
 use crate::consistency::monitor::compare_checksums;
 use crate::group_state::GroupState;
@@ -140,6 +141,7 @@ fn send(answers: &mpsc::UnboundedSender<Bytes>, id: u64, response: &Response) {
 struct Incoming {
     vote: Vote,
     receiver: Receiver,
+    transfer: Transfer,
 }
 
 /// Handles the snapshots of a connection, in order, one message at a time. Other requests are answered in the meantime,
@@ -161,36 +163,35 @@ async fn receive_snapshot(
     incoming: &mut Option<Incoming>,
     request: Request,
 ) -> Result<Response, String> {
-    let said = |e: StoreError| {
-        if matches!(e, StoreError::NoSpace { .. }) {
-            tracing::error!(
-                "cannot catch up: the disk has no room for a second copy of the data; free some space, or stop \
-                 this node, empty its directory, start it, and run: ddb node replace {}",
-                core.id
-            );
-        }
-        e.to_string()
+    let said = |error: StoreError, transfer: &Transfer| match error {
+        StoreError::NoSpace { .. } => core.abandon_transfer(transfer),
+        error => error.to_string(),
     };
     match request {
         _ if core.is_fenced() => Err(core.fence_reason()),
         Request::SnapshotBegin(vote) => {
             // The snapshot would replace what may be the only copy of acknowledged writes.
             compare_checksums(core).await;
-            let receiver = core.store.receive().map_err(said)?;
-            *incoming = Some(Incoming { vote, receiver });
+            let transfer = core.admit_snapshot(vote.leader_id.voted_for).await?;
+            let receiver = core.store.receive().map_err(|e| said(e, &transfer))?;
+            *incoming = Some(Incoming { vote, receiver, transfer });
             Ok(Response::Received)
         }
         Request::SnapshotChunk(chunk) => {
-            let Incoming { vote, mut receiver } = incoming.take().ok_or("a chunk without a beginning")?;
+            let Incoming { vote, mut receiver, mut transfer } = incoming.take().ok_or("a chunk without a beginning")?;
+            if !core.has_room_for_piece(&mut transfer, chunk.len()) {
+                drop(receiver);
+                return Err(core.abandon_transfer(&transfer));
+            }
             let written = ddb_world::spawn_blocking(move || receiver.write(&chunk).map(|()| receiver));
-            let receiver = written.await.map_err(|e| e.to_string())?.map_err(said)?;
-            *incoming = Some(Incoming { vote, receiver });
+            let receiver = written.await.map_err(|e| e.to_string())?.map_err(|e| said(e, &transfer))?;
+            *incoming = Some(Incoming { vote, receiver, transfer });
             Ok(Response::Received)
         }
         _ => {
-            let Incoming { vote, receiver } = incoming.take().ok_or("an end without a beginning")?;
+            let Incoming { vote, receiver, transfer } = incoming.take().ok_or("an end without a beginning")?;
             let received = ddb_world::spawn_blocking(move || receiver.finish());
-            let received = received.await.map_err(|e| e.to_string())?.map_err(said)?;
+            let received = received.await.map_err(|e| e.to_string())?.map_err(|e| said(e, &transfer))?;
             core.prepare_for_edition(received.edition())?;
             let snapshot = received_snapshot(received).map_err(|e| e.to_string())?;
             core.check_history(vote, snapshot.meta.last_log_id.into_iter())?;

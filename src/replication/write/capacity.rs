@@ -35,6 +35,8 @@ pub(crate) struct Capacity {
     disk_room: Option<u64>,
     /// The disk cost of all writes up to its last checkpoint, plus the room for the next one.
     disk_window: Option<u64>,
+    /// The size of its keys and values, which a snapshot takes at least.
+    pub(crate) data_bytes: Option<u64>,
 }
 
 /// The last known capacity of each node, and the budget for them.
@@ -77,10 +79,11 @@ impl GroupState {
         (self.directory.edition() >= FIFTH_EDITION && !self.lags_behind_edition()).then(|| self.capacities().budget)?
     }
 
-    /// Whether unwritten changes take so much of this disk's room, or of the window, that a checkpoint is due.
+    /// Whether unwritten changes take so much of this disk's room, or of the window, that a checkpoint is due. On a
+    /// full disk any change does, because its cost leaves out the pages that it rewrites.
     pub(crate) fn is_disk_tight(&self) -> bool {
         let room = self.capacity_of(self.id).disk_room.unwrap_or(u64::MAX).min(self.store.view().write_limits().disk);
-        self.store.disk_cost().1 > room / UNWRITTEN_SHARE
+        self.store.disk_cost().1 > if self.disk_space.is_full() { 0 } else { room / UNWRITTEN_SHARE }
     }
 
     /// Measures this node's disk, and computes the budget again.
@@ -95,6 +98,7 @@ impl GroupState {
         let leader = self.health.borrow().leader.filter(|_| !is_leader).map_or(self.id, node_of);
         let mut all = self.capacities();
         let own = all.nodes.entry(self.id).or_default();
+        own.data_bytes = Some(self.store.view().data_bytes());
         (own.disk_room, own.disk_window) =
             (Some(room - room / UNWRITTEN_SHARE), Some(durable_cost.saturating_add(room)));
         // A member that is down counts too, as it will apply the write later. Release 0.4 survives half more than it reports.
@@ -172,6 +176,7 @@ impl Group {
         let is_tight = self.core.is_disk_tight();
         if is_tight {
             self.flush().await;
+            self.core.update_budget();
         }
         is_tight
     }

@@ -174,7 +174,7 @@ impl Group {
         deadline: Instant,
     ) -> Result<Answer, Refusal> {
         let way = if leader == self.core.disk() {
-            self.core.takes(SpaceLeft::Drops).map_err(Refusal::Refused)?;
+            self.core.takes(SpaceLeft::Maintenance).map_err(Refusal::Refused)?;
             &self.local
         } else {
             &self.remote

@@ -4,8 +4,11 @@
 //! next batch continues. So if a request is sent again with the same idempotency key, even to another node, it follows
 //! the batches that took effect and adds the missing ones.
 
+mod page_reuse;
+
 use std::sync::Arc;
 
+use self::page_reuse::Selection;
 use super::batch_writer::{BatchWriter, BulkError};
 use crate::request::{RequestOptions, blocking, store_failure};
 use crate::rows::add_side_effects;
@@ -13,10 +16,7 @@ use crate::search::{
     AccessPath, IdBounds, MatchingRows, bind_filters, misordered_refusal, sample_bounds, text_date_refusal,
 };
 use crate::session::Session;
-use ddb_model::{
-    Answer, Applied, Change, Condition, Effect, Failure, Filter, MAX_OPERATIONS, RowKey, Table, TableRight, Thresholds,
-    Write,
-};
+use ddb_model::{Answer, Applied, Change, Condition, Effect, Failure, Filter, RowKey, Table, TableRight, Write};
 use ddb_protocol::{Changed, idempotency_key};
 use ddb_store::{SideEffects, View};
 
@@ -79,7 +79,7 @@ impl Session {
             writer,
             view,
             path,
-            is_listed: None,
+            selection: Selection::FirstView,
             table,
             conditions,
             template,
@@ -87,6 +87,7 @@ impl Session {
             dry_run,
             has_key,
             changed,
+            own_revisions: Vec::new(),
             effects: SideEffects::default(),
         };
         if let Err(refusal) = Box::pin(bulk.check_bounds(filters)).await {
@@ -97,7 +98,7 @@ impl Session {
             None => None,
         };
         let Err(mut failure) = bulk.run().await else {
-            self.trace.warnings().extend(bulk.effects.warning());
+            self.trace.warnings().extend(bulk.effects.warning().into_iter().chain(bulk.selection.warning()));
             let BatchWriter { command, part, last_revision, .. } = bulk.writer;
             return Ok(BulkChanged { changed: bulk.changed, command: part.and(last_revision).and(command), warning });
         };
@@ -109,17 +110,13 @@ impl Session {
     }
 }
 
-/// With the longest row ids, so many take about 50 MiB.
-const MAX_LISTED_ROWS: usize = 50_000;
-
 /// A change in progress.
 struct BulkChange {
     writer: BatchWriter,
     /// The view in which rows are found.
     view: View,
     path: AccessPath,
-    /// Whether that has become a list of the remaining rows; `None` until that is tried.
-    is_listed: Option<bool>,
+    selection: Selection,
     table: Arc<Table>,
     conditions: Vec<Condition>,
     /// The write for each batch, without its rows, and its digest.
@@ -129,11 +126,17 @@ struct BulkChange {
     /// Whether the request has an idempotency key, so that its batches may have been applied before.
     has_key: bool,
     changed: Changed,
+    /// The revisions of its batches, in ascending order.
+    own_revisions: Vec<u64>,
     /// What a dry run has found besides its own rows.
     effects: SideEffects,
 }
 
 impl BulkChange {
+    fn is_deletion(&self) -> bool {
+        matches!(self.template, Write::ChangeRows { change: Change::Delete, .. })
+    }
+
     /// Refuses filters that compare unlike values.
     async fn check_bounds(&self, filters: &[Filter]) -> Result<(), Failure> {
         let (BulkChange { view, table, conditions, .. }, session, deadline) =
@@ -185,8 +188,7 @@ impl BulkChange {
     async fn run(&mut self) -> Result<(), Failure> {
         let mut after: Option<RowKey> = None;
         loop {
-            let (found, is_last) =
-                self.find_ids(after.as_ref(), MAX_OPERATIONS.min(Thresholds::current().batch_rows)).await?;
+            let (found, is_last) = self.find_ids(after.as_ref(), self.batch_rows()).await?;
             if found.is_empty() && (self.dry_run || !self.has_key) {
                 return Ok(());
             }
@@ -199,6 +201,7 @@ impl BulkChange {
             self.changed.transactions += 1;
             if !self.dry_run {
                 self.changed.revision = revision;
+                self.own_revisions.extend((rows > 0).then_some(revision));
             }
             match through {
                 Some(row_id) if !last => after = Some(RowKey::new(&self.table, &row_id)?),
@@ -208,35 +211,11 @@ impl BulkChange {
         }
     }
 
-    /// On a small disk, lets the next batches use the pages that earlier ones have freed. That takes a checkpoint and a newer
-    /// view. The remaining rows are listed in the first view, so that no later row is changed.
-    async fn reuse_disk_space(&mut self, after: Option<&RowKey>) -> Result<(), Failure> {
-        if self.dry_run || !self.writer.session.group().flush_if_disk_tight().await || self.writer.part.is_some() {
-            return Ok(());
-        }
-        if self.is_listed.is_none() {
-            let listed = self.find_ids(after, MAX_LISTED_ROWS).await.ok().filter(|(_, is_last)| *is_last);
-            self.is_listed = Some(listed.is_some());
-            if let Some((ids, _)) = listed {
-                let keys = ids.into_iter().map(|id| RowKey::new(&self.table, &id)).collect::<Result<_, _>>()?;
-                self.path = AccessPath::Keys { index: None, keys };
-            }
-        }
-        if self.is_listed == Some(false) {
-            return Ok(());
-        }
-        let view = self.writer.session.read_latest(self.writer.deadline()).await?;
-        if view.schema_for_write(&self.table.name).is_some_and(|table| Arc::ptr_eq(table, &self.table)) {
-            self.view = view;
-        }
-        Ok(())
-    }
-
     /// The ids of the next matching rows, and whether these are the last.
     async fn find_ids(&self, after: Option<&RowKey>, size: usize) -> Result<(Vec<String>, bool), Failure> {
         let (session, deadline) = (&self.writer.session, self.writer.deadline());
         let rows = self.path.rows(session.group(), &self.view, &self.table, after, &self.conditions);
-        let rows = MatchingRows::new(rows, self.conditions.clone());
+        let rows = MatchingRows::new(self.without_later_rows(rows), self.conditions.clone());
         let (mut found, examined) = rows.first_ids(&session.service, &self.table, size + 1, deadline).await?;
         session.trace.add_rows(examined, 0);
         let is_last = found.len() <= size;
@@ -249,7 +228,7 @@ impl BulkChange {
         if let Write::ChangeRows { row_ids, last, .. } = &mut write {
             (*row_ids, *last) = (found, is_last);
         }
-        let is_deletion = matches!(write, Write::ChangeRows { change: Change::Delete, .. });
+        let is_deletion = self.is_deletion();
         let has_actions = self.view.has_actions(&self.table, is_deletion).map_err(store_failure)?;
         if has_actions || self.writer.session.group().local().has_costly_batches(&self.table) {
             write = Box::pin(self.writer.truncate_batch(write)).await?;

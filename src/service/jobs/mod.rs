@@ -7,3 +7,4 @@ mod scheduler;
 mod trim_history;
 
 pub(crate) use scheduler::run_jobs;
+pub(crate) use trim_history::trim_to_room;

@@ -64,12 +64,26 @@ impl HistoryTrimmer {
             self.warned = Some(Instant::now());
             tracing::warn!("a disk is short of space: dropping the oldest history, through revision {through}");
         }
-        if let Err(failure) =
-            group.propose(&Actor::Trusted, Write::TrimHistory { through }, None, Instant::now() + TRIM_TIME).await
-        {
-            // The next check tries again.
-            tracing::debug!("the history was not trimmed: {failure}");
-        }
+        trim(group, through).await;
+    }
+}
+
+/// Drops at once what the disks have no room for. Until the next check, a bulk deletion could use up their reserve.
+pub(crate) async fn trim_to_room(group: &Group) {
+    let view = group.local();
+    let room = group.history_room();
+    // Half of the room is left for the next batches.
+    let find = move || if view.history_size()?.bytes > room { view.revision_before_last(room / 2) } else { Ok(None) };
+    if let Ok(Some(through)) = group.read_blocking(find).await {
+        trim(group, through).await;
+    }
+}
+
+async fn trim(group: &Group, through: u64) {
+    let write = Write::TrimHistory { through };
+    if let Err(failure) = group.propose(&Actor::Trusted, write, None, Instant::now() + TRIM_TIME).await {
+        // The next check tries again.
+        tracing::debug!("the history was not trimmed: {failure}");
     }
 }
 

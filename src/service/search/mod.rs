@@ -22,7 +22,7 @@ pub use take_rows::Take;
 pub(crate) use access_path::{AccessPath, bind_filters};
 pub(crate) use indexer::start_indexing;
 pub(crate) use loose_bounds::{misordered_refusal, sample_bounds};
-pub(crate) use matching_rows::MatchingRows;
+pub(crate) use matching_rows::{MatchingRows, Rows};
 pub(crate) use merged_rows::{MergedRows, RowChunk, SentRow};
 pub(crate) use numeric_ids::IdBounds;
 pub(crate) use scan::Plan;

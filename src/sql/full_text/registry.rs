@@ -29,6 +29,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The indexes of FTS5 tables may take this much together of the space that is reserved for writes, which gain little from it.
 const ALLOWANCE_BYTES: u64 = 8 << 20;
+/// The most of the free space that the allowance may be, as a divisor.
+const ALLOWANCE_DIVISOR: u64 = 8;
 
 /// Measures the free bytes of a disk, and how many of them indexes have to leave.
 type DiskGauge = Box<dyn Fn() -> (u64, u64) + Send + Sync>;
@@ -66,7 +68,7 @@ pub(super) fn building(table: &Table) -> Failure {
         Code::IndexBuilding,
         format!("this node is still building the full-text index of table \"{}\"", table.name),
     )
-    .hint("the build goes on; try again, or give the search more time: --timeout 60s")
+    .hint("the build goes on; try again, or give the search more time with --timeout; one attempt gets at most 60 s")
 }
 
 fn no_room(table: &Table) -> Failure {
@@ -123,7 +125,7 @@ impl SearchIndexes {
             .filter(|(id, _)| **id != table.id)
             .map(|(_, (index, _))| index.bytes.load(Relaxed))
             .sum();
-        table.full_text().is_some() && bytes + others <= ALLOWANCE_BYTES && free >= 8 * ALLOWANCE_BYTES
+        table.full_text().is_some() && bytes + others < ALLOWANCE_BYTES.min(free / ALLOWANCE_DIVISOR)
     }
 
     fn directory(&self) -> std::io::Result<PathBuf> {
@@ -175,10 +177,11 @@ impl SearchIndexes {
                 searched.is_none() && matches!(shortage, Shortage::Disk { .. }) || since.elapsed() < RETRY_INTERVAL
             });
             drop(state);
-            let (free, _) = self.disk();
             match unfit {
                 Some((_, Shortage::Disk { bytes, needed }))
-                    if free < needed && !self.is_within_allowance(table, bytes, free.saturating_sub(bytes)) =>
+                    if let (free, _) = self.disk()
+                        && free < needed
+                        && !self.is_within_allowance(table, bytes, free.saturating_sub(bytes)) =>
                 {
                     return Err(no_room(table));
                 }

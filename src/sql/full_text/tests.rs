@@ -142,18 +142,20 @@ fn index_recovers_from_writes_during_its_build_damage_and_a_full_disk() {
     files().for_each(|file| std::fs::write(file, "damaged").unwrap());
     tables.write("DELETE FROM c WHERE id = 9").unwrap();
     check();
-    free.store(100 << 20, Relaxed);
-    maintain();
-    check();
-    free.store(0, Relaxed);
-    maintain();
-    tables.write("DELETE FROM c WHERE id = 10").unwrap();
-    assert_eq!(
-        (files().count(), ask(&tables.store.view(), FOXES).err().map(|failure| failure.code)),
-        (0, Some(Code::DiskFull))
-    );
-    free.store(100 << 20, Relaxed);
-    check();
+    // The index returns on a roomy disk, and on a full one because it is small.
+    for (id, room) in [(10, 1 << 40), (11, 6 << 20)] {
+        free.store(0, Relaxed);
+        maintain();
+        tables.write(&format!("DELETE FROM c WHERE id = {id}")).unwrap();
+        assert_eq!(
+            (files().count(), ask(&tables.store.view(), FOXES).err().map(|failure| failure.code)),
+            (0, Some(Code::DiskFull))
+        );
+        free.store(room, Relaxed);
+        check();
+        maintain();
+        check();
+    }
 }
 
 #[test]

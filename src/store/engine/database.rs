@@ -468,7 +468,7 @@ impl ReadTransaction {
     }
 
     /// `None` if only redb can read the pairs: after a failed write it still has its cache.
-    fn current_tree(&self) -> Option<&PageTree> {
+    pub(super) fn current_tree(&self) -> Option<&PageTree> {
         self.tree.as_ref().filter(|tree| tree.is_current())
     }
 }

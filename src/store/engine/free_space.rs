@@ -1,12 +1,26 @@
-//! Checks for disk space before a write to the file, because one that fails leaves the disk completely full.
+//! Measures the space in the file, and checks the disk before a write: one that fails leaves the disk completely full.
 
 use std::os::unix::fs::MetadataExt as _;
 
 use super::storage_engine::Engine;
+use crate::View;
 use crate::error::StoreError;
 
 /// The space that must be free on the disk, in addition to the bytes in memory, before a checkpoint is tried.
 const SPARE_BYTES: u64 = 1 << 20;
+
+#[doc(hidden)]
+impl View {
+    /// About the size of all keys and values at the last checkpoint.
+    pub fn data_bytes(&self) -> u64 {
+        self.snapshot().base.used()
+    }
+
+    /// The size of the pages that hold them; `None` if these cannot be read. It blocks.
+    pub fn page_bytes(&self) -> Option<u64> {
+        self.snapshot().base.current_tree()?.page_bytes().ok()
+    }
+}
 
 impl Engine {
     /// A low estimate of the free space within the file. Its pages may be only two fifths full.

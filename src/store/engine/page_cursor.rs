@@ -103,6 +103,26 @@ impl PageTree {
         range.filter(|range| page.get(range.clone()).is_some()).map(|range| Some(page.slice(range))).ok_or_else(invalid)
     }
 
+    /// The size of all its pages. It reads only one leaf of each branch, as a page's number tells its size.
+    pub(crate) fn page_bytes(&self) -> io::Result<u64> {
+        let size = |page| self.extent(page).end - self.extent(page).start;
+        let mut total = size(self.root);
+        let mut pending = vec![vec![self.root]];
+        while let Some(siblings) = pending.pop() {
+            for number in siblings {
+                let page = self.read(self.extent(number), BytesMut::new())?;
+                // The siblings of a leaf are leaves.
+                if page.first() != Some(&BRANCH) {
+                    break;
+                }
+                let children: Vec<u64> = (0..).map_while(|place| child(&page, place)).collect();
+                total += children.iter().copied().map(size).sum::<u64>();
+                pending.push(children);
+            }
+        }
+        Ok(total)
+    }
+
     /// A page, through the cache.
     fn page(&self, number: u64) -> io::Result<Bytes> {
         self.cache.get_or_read(number, || self.read(self.extent(number), BytesMut::new()))

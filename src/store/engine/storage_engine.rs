@@ -270,7 +270,6 @@ impl Engine {
         if own.has_garbage || !self.is_too_large(own) || own.tried.is_some_and(|tried| tried.elapsed() < AGAIN) {
             return Ok(());
         }
-        own.tried = Some(Instant::now());
         let base = self.snapshot().base.clone();
         // A copy that is large for the disk leaves the space that the log and other writes need. A small one may be
         // what frees a full disk.
@@ -283,6 +282,7 @@ impl Engine {
             has_room && bytes < self.budget().write_buffer() / 2 && self.waiting.load(Ordering::Relaxed) == 0
         };
         let copied = self.check_space(own.disk.file(), used + leaves).and_then(|()| {
+            own.tried = Some(Instant::now());
             let (new, temporary) = new_file_for(path)?;
             Ok((copy(&base, &new, goes_on)?, new, temporary))
         });

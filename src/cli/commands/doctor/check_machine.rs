@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::net::TcpListener;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -143,9 +144,18 @@ fn free_space(place: &Path) -> Finding {
     let (free, all) = (space.f_bavail.saturating_mul(space.f_frsize), space.f_blocks.saturating_mul(space.f_frsize));
     let facts = format!("{} of {} free in {shown}", bytes(free), bytes(all));
     let least = least_free(all);
+    // The file is sparse.
+    let data = place.join("store.redb").metadata().map_or(0, |file| file.blocks() * 512);
     if free < least {
         let hint = format!("free some space: below {} writes are refused", bytes(least));
         Finding::fail(name, facts, hint)
+    } else if free < data + least {
+        let hint = format!(
+            "a disk needs twice the data, here {}, to receive a snapshot or a restore: add {}",
+            bytes(data),
+            bytes(data + least - free)
+        );
+        Finding::warn(name, facts, hint)
     } else if free < WARN_FREE_BYTES {
         Finding::warn(
             name,

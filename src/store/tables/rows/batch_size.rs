@@ -17,9 +17,9 @@ use ddb_model::{
 /// The memory at which a batch ends.
 const BATCH_MEMORY: u64 = 12 << 20;
 
-/// Whether a batch of this cost should take no more rows.
+/// Whether a batch of this cost should take no more rows. The pages of a batch are only free several checkpoints later.
 pub(crate) fn fills_batch(cost: WriteCost, limits: WriteLimits) -> bool {
-    cost.memory() > BATCH_MEMORY || cost.disk() > limits.disk / 2
+    cost.memory() > BATCH_MEMORY || cost.disk() > limits.disk / 8
 }
 
 /// The progress of a batch that is being tried.
