@@ -121,6 +121,11 @@ async fn a_flood_of_connections_stops_neither_those_inside_nor_health_checks() {
     let write = raw::exchange(address, &raw::request("POST", "/insert", &[], insert)).await.expect(429);
     assert_eq!(write.json["error"]["outcome"], "not_applied");
     raw::ask(&mut inside, &rows).await.expect(200);
+    eventually("the alarm is raised", async || {
+        let status = raw::ask(&mut inside, &raw::request("GET", "/v1/status", &[], b"")).await.json;
+        status["alarms"].as_array()?.iter().any(|alarm| alarm["code"] == "connections_full").then_some(())
+    })
+    .await;
     drop(flood);
     eventually("newcomers are served again", async || {
         let reply = raw::exchange(address, &rows).await;

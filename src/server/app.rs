@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hyper::header::HeaderValue;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 
 use super::handlers::activity;
 use super::http_metrics::HttpMetrics;
@@ -38,6 +38,8 @@ pub(super) struct App {
     pub(super) node_header: HeaderValue,
     /// Limits concurrent requests with large bodies.
     pub(super) large: Arc<Semaphore>,
+    /// Notified when a client is turned away at the limit of connections.
+    pub(super) refused_connections: Arc<Notify>,
 }
 
 impl App {
@@ -54,6 +56,7 @@ impl App {
             ending,
             meter: HttpMetrics::new(),
             large: Arc::new(Semaphore::new(limits.large_bodies)),
+            refused_connections: Arc::default(),
         }
     }
 

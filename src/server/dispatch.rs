@@ -30,7 +30,7 @@ use super::params::Params;
 use super::request::{PREFER, RequestContext, check_headers, host, is_encoded};
 use super::routes::{BodyKind, Endpoint, Route};
 use super::shard_dispatch::route_upload;
-use super::{Limits, assets, openapi, reply};
+use super::{Limits, assets, connection_alarm, openapi, reply};
 use ddb_model::{Code, Failure, PutMode, check_row_id, check_table_name, excerpt, normalize_name};
 use ddb_protocol::{decode_segment, parse_create_table_v0, parse_delete, parse_insert, parse_update};
 use ddb_service::{Destination, Disconnected, Outcome, SHARD_HEADER, Session};
@@ -135,7 +135,7 @@ impl App {
         B: Buf,
     {
         self.check_page(Some(route), request)?;
-        let admitted = admit(route, request.connection);
+        let admitted = admit(route, request.connection, &self.refused_connections);
         // A driver gets this refusal for its statements, so that its transaction goes on.
         if !route.is_hrana() || matches!(route.body, BodyKind::Nothing) {
             admitted.clone()?;
@@ -466,13 +466,14 @@ fn no_such_path(path: &str) -> Failure {
 }
 
 /// Admits or refuses a request.
-fn admit(route: &Route, connection: ConnectionInfo) -> Result<(), Failure> {
+fn admit(route: &Route, connection: ConnectionInfo, refusals: &tokio::sync::Notify) -> Result<(), Failure> {
     let full = |what: &str| Failure::new(Code::Overloaded, format!("this node has reached its limit of {what}"));
     match connection {
         _ if route.is_vital() => Ok(()),
-        ConnectionInfo { reserve: true, .. } => Err(full("connections").hint(
-            "close idle clients and watches, or raise max_connections; ulimit -n and a memory limit also cap them",
-        )),
+        ConnectionInfo { reserve: true, .. } => {
+            refusals.notify_one();
+            Err(full("connections").hint(connection_alarm::HINT))
+        }
         ConnectionInfo { crowded: true, .. } => Err(full("requests in flight")),
         _ => ddb_memory::check_exhausted(),
     }

@@ -16,6 +16,7 @@ mod authorization_header;
 mod body;
 mod cluster_id;
 mod connection;
+mod connection_alarm;
 mod dispatch;
 mod etags;
 mod find_route;

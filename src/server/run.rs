@@ -51,9 +51,9 @@ pub(super) async fn run_by(
 ) {
     let (end, ending) = watch::channel(false);
     let connections = live.connections.clone();
-    let clock = group.clone();
-    let app = Arc::new(App::new(group, limits, live, ending));
+    let app = Arc::new(App::new(group.clone(), limits, live, ending));
     let load = app.load.clone();
+    let refusals = app.refused_connections.clone();
     let inner = TowerToHyperService::new(warp::service(filter(app)));
     let service = service_fn(move |request| inner.call(with_path(request)));
     let (stop, stopping) = watch::channel(false);
@@ -77,7 +77,8 @@ pub(super) async fn run_by(
             shutdown,
         ) => {}
         () = http_metrics::upkeep() => {}
-        () = load.record(|| clock.now_ms()) => {}
+        () = load.record(|| group.now_ms()) => {}
+        () = super::connection_alarm::run(&group, &refusals) => {}
     }
     drop(service);
     end.send_replace(true);
