@@ -15,7 +15,7 @@ use ddb_protocol::{decode_failure, format_duration};
 const ANSWER_MARGIN: Duration = Duration::from_millis(100);
 
 /// The longest timeout that a node accepts.
-const MAX_NODE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const MAX_NODE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The longest path and query that every node accepts. HTTP/1.1 sets no limit, but hyper answers 414 without a body
 /// slightly below 64 KiB.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use reqwest::Method;
 
 use super::Client;
+use super::attempt::MAX_NODE_TIMEOUT;
 use super::error::ClientError;
 use super::export::Export;
 use super::request::Request;
@@ -13,6 +14,7 @@ use ddb_protocol::{SqlLine, SqlResults, decode_sql_line, decode_sql_results, enc
 
 /// The hint for a query that takes too long.
 const MORE_TIME: &str = "ask for less, or give it more time: --timeout 60s";
+const NO_MORE_TIME: &str = "ask for less: a query gets at most 60 s, even with a longer --timeout";
 
 /// A streamed answer to a query.
 pub struct SqlAnswer {
@@ -76,8 +78,9 @@ fn late(error: ClientError, time: Duration) -> ClientError {
     match error {
         ClientError::Failed { failure, write, mut tried } if failure.code == Code::Timeout => {
             tried.retain(|tried| tried.reason != failure.message);
-            let message = format!("the query did not finish within {} s", time.as_secs_f64());
-            ClientError::Failed { failure: Failure { message, ..failure }.hint(MORE_TIME), write, tried }
+            let message = format!("the query did not finish within {} s", time.min(MAX_NODE_TIMEOUT).as_secs_f64());
+            let hint = if time < MAX_NODE_TIMEOUT { MORE_TIME } else { NO_MORE_TIME };
+            ClientError::Failed { failure: Failure { message, ..failure }.hint(hint), write, tried }
         }
         other => other,
     }
@@ -124,5 +127,20 @@ impl SqlAnswer {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn timeout_beyond_the_limit_of_nodes_names_that_limit() {
+        let error = ClientError::Failed { failure: Failure::new(Code::Timeout, ""), write: false, tried: Vec::new() };
+        let ClientError::Failed { failure, .. } = late(error, Duration::from_secs(300)) else {
+            panic!("another error")
+        };
+        assert_eq!(failure.message, "the query did not finish within 60 s");
+        assert!(failure.hint.unwrap().contains("at most 60 s"));
     }
 }

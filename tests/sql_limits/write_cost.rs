@@ -262,3 +262,20 @@ async fn bulk_delete_on_a_tight_disk_spares_later_rows() {
     deleted.expect(200);
     assert_eq!(totals(&cluster, 1).await, json!([1, 7]));
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn oversized_statements_say_what_to_do_instead() {
+    let Some((_cgroup, cluster)) = limited_node() else { return };
+    fill(&cluster, 2_500, 20_000).await;
+    let statements = ["BEGIN", "UPDATE d SET n = 1", "UPDATE d SET n = 1 WHERE id <= 1000", "COMMIT"];
+    let requests = statements.map(|sql| json!({"type": "execute", "stmt": {"sql": sql}}));
+    let answer = cluster.post(1, "/v2/pipeline", json!({"requests": requests})).await.expect(200);
+    assert_eq!(answer.json["results"][1]["error"]["code"], "SQLITE_TOOBIG", "{}", answer.text);
+    assert_eq!(totals(&cluster, 1).await, json!([2_500, 1_000]), "{}", answer.text);
+
+    run(&cluster, "CREATE VIRTUAL TABLE f USING fts5(b, content=d, content_rowid=id)").await.expect(200);
+    let refused = run(&cluster, "INSERT INTO f(f) VALUES ('rebuild')").await.expect(413);
+    let advice = refused.json["error"]["hint"].as_str().and_then(|hint| hint.split_once("again: "));
+    run(&cluster, advice.expect(&refused.text).1).await.expect(200);
+}

@@ -36,4 +36,5 @@ pub(crate) fn check_deadline(deadline: Instant) -> Result<(), Failure> {
 
 pub(crate) fn timed_out() -> Failure {
     Failure::new(Code::Timeout, "the search found no answer in time")
+        .hint("ask for less, or give it more time with --timeout; a search gets at most 60 s")
 }

@@ -21,10 +21,12 @@ use ddb_sql::{LargeLimits, Statements, TableReferences};
 impl Session {
     /// Whether statements that have failed so can run again as a large transaction.
     pub(crate) fn may_become_large(&self, failure: &Failure) -> bool {
-        failure.needs_large_transaction()
-            && !failure.settled
-            && self.group().local().edition() >= FOURTH_EDITION
-            && self.may_write_any()
+        failure.needs_large_transaction() && !failure.settled && self.allows_large()
+    }
+
+    /// Whether the edition and the sender's rights allow a large transaction.
+    pub(crate) fn allows_large(&self) -> bool {
+        self.group().local().edition() >= FOURTH_EDITION && self.may_write_any()
     }
 
     /// The limits of a transaction that has the write lock; `secret` is that of an open one. An earlier large one has

@@ -248,7 +248,7 @@ pub fn late(gate: &QueryCancellation) -> Failure {
         .unwrap_or_default();
     Failure::new(Code::Timeout, format!("the query did not finish within {time} s"))
         .with_detail(Detail::Sql(SqlErrorKind::Interrupted))
-        .hint(format!("{index}ask for less, or give it more time: --timeout 60s, or timeout=60s in the URL"))
+        .hint(format!("{index}ask for less, or give it more time with --timeout, or timeout= in the URL; a query gets at most 60 s"))
 }
 
 /// The error by which a callback stops SQLite.

@@ -13,7 +13,7 @@ use crate::files::quoted;
 use crate::parse::{Statement, cut};
 use crate::text::Tokens;
 use crate::transaction::Executor;
-use ddb_model::{Alteration, Constraint, Failure, FullText, Need, RowKey, Table, TableRight, Value, Write};
+use ddb_model::{Alteration, Code, Constraint, Failure, FullText, Need, RowKey, Table, TableRight, Value, Write};
 
 /// The condition under which the document `d` has the values of the content's row `c` in these columns.
 fn is_copy<'c>(key: &str, columns: impl Iterator<Item = &'c (String, bool)>) -> String {
@@ -165,8 +165,26 @@ impl Executor<'_> {
         );
         if let Statement::Insert(insert) = cut(&Tokens::new(&copy, &self.notes.budget)?, 1)? {
             let restore_last = self.last.checkpoint();
-            self.insert(&insert).map(|_| restore_last())?;
+            self.insert(&insert)
+                .map(|_| restore_last())
+                .map_err(|error| advise_ranges(error, table, &content, arguments))?;
         }
         Ok(())
+    }
+}
+
+/// Tells how to do a `'rebuild'` that is too large for one write. Other errors stay as they are.
+fn advise_ranges(error: SqlError, table: &Table, content: &str, arguments: &Arguments) -> SqlError {
+    match error {
+        SqlError::Refused(failure) if matches!(failure.code, Code::TooLarge | Code::DiskFull) => {
+            let name = quoted(&table.name);
+            let key = arguments.content_key();
+            let columns = arguments.column_list("");
+            SqlError::Refused(failure.hint(format!(
+                "insert ranges of rowids first, then run 'rebuild' again: INSERT INTO {name}(rowid, {columns}) \
+                 SELECT {key}, {columns} FROM {content} AS c WHERE {key} BETWEEN 1 AND 1000"
+            )))
+        }
+        error => error,
     }
 }

@@ -153,12 +153,15 @@ impl Turn<'_> {
     }
 
     async fn run(&mut self, query: &SqlQuery, statements: &Arc<Statements>) -> Result<Executed, Failure> {
-        let (results, warnings) = match self.run_inline(query, statements) {
-            Some(output) => output,
-            None => Box::pin(self.run_at_any_size(query, statements)).await?,
+        let output = match self.run_inline(query, statements) {
+            Some(output) => Ok(output),
+            None => Box::pin(self.run_at_any_size(query, statements)).await,
         };
         // The draft does not shrink when a statement is undone.
-        self.account().map_err(|failure| lost(&failure.message))?;
+        if let Err(failure) = self.account() {
+            Box::pin(self.leave_pool(failure)).await?;
+        }
+        let (results, warnings) = output?;
         let open = &mut *self.open;
         open.draft.iter_mut().for_each(|draft| draft.keep_statement());
         for action in statements.actions() {
@@ -205,9 +208,30 @@ impl Turn<'_> {
             return result;
         }
         self.deadline = self.session.large_deadline(self.deadline)?;
+        self.make_large().await;
+        self.run_on_thread(query, statements.clone()).await
+    }
+
+    async fn make_large(&mut self) {
         let limits = self.session.large_limits(Some(self.id.secret), self.deadline).await;
         self.open.draft.iter_mut().for_each(|draft| draft.make_large(limits));
-        self.run_on_thread(query, statements.clone()).await
+    }
+
+    /// Makes a transaction large that `account` has refused for its own size, or else ends it.
+    async fn leave_pool(&mut self, refusal: Failure) -> Result<(), Failure> {
+        if refusal.code != Code::TooLarge {
+            return Err(lost(&refusal.message));
+        }
+        let is_small = self.open.draft.as_ref().is_some_and(|draft| !draft.is_large());
+        if is_small && self.open.lock.is_some() && self.session.allows_large() {
+            self.make_large().await;
+            if self.account().is_ok() {
+                return Ok(());
+            }
+        }
+        self.session.service.transactions.abort(self.id.secret, lost(&refusal.message));
+        // Unlike a lost transaction, this one would fail again.
+        Err(refusal.hint("it was rolled back; divide it into smaller transactions"))
     }
 
     async fn run_on_thread(
@@ -231,7 +255,6 @@ impl Turn<'_> {
         if let Some(text) = TextHash::of(query).filter(|text| behaviors.get(*text) == Some(Behavior::Slow)) {
             behaviors.set(text, Behavior::of(cpu_time));
         }
-        self.account().map_err(|failure| lost(&failure.message))?;
         result.map_err(|error| sql_failure(error, session.group()))
     }
 
