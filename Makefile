@@ -42,7 +42,7 @@ long-applications:
 long-faults:
 	+$(SERIAL) upgrade-next mutants upgrade-old MUTANTS=upgrades
 	+DDB_CHAOS_ARCHIVE=1 $(SERIAL) chaos-moves chaos MOVES=$(call scaled,18) SEED=2 SECS=$(call scaled,60)
-	+$(WITH_STATIC) memory-limit flights archive CASES="write_cost write_kinds"
+	+$(WITH_STATIC) memory-limit flights archive CASES="small_disks write_cost write_kinds"
 	+$(SERIAL) large-transaction-faults
 
 # These do not depend on the clock, and take the CPU time that the nodes leave.
@@ -169,19 +169,19 @@ check:
 # Upgrades clusters of the last release to this program node by node, and downgrades them again. The program of a
 # release is built once from its commit.
 TARGET = $(abspath $(or $(CARGO_TARGET_DIR),target))
-LAST_RELEASE = b7486d8
-OLD_RELEASES = 331d424 47c2dad 029299f
+LAST_RELEASE = a217745
 OLDER = $(TARGET)/before/$(BEFORE)
 NEXT = $(TARGET)/next
 
 upgrade:
 	$(MAKE) --no-print-directory upgrade-from BEFORE=$(LAST_RELEASE) SKIP="--skip lost_writes::"
 
-# The same from releases 0.1 to 0.3.
+# The same from releases 0.1 to 0.4.
 upgrade-old:
 	$(MAKE) --no-print-directory upgrade-from BEFORE=331d424 SKIP="--skip lost_writes::"
 	$(MAKE) --no-print-directory upgrade-from BEFORE=47c2dad
 	$(MAKE) --no-print-directory upgrade-from BEFORE=029299f SKIP="--skip lost_writes::"
+	$(MAKE) --no-print-directory upgrade-from BEFORE=b7486d8 SKIP="--skip lost_writes::"
 
 # The same from this program to one with the feature next-edition, which adds an edition with `Write::Truncate`.
 upgrade-next: next
@@ -199,8 +199,11 @@ upgrade-from:
 
 release-program: $(OLDER)/debug/ddb
 
-# The same flags, features and profiles as for the tests, so that compiled dependencies are shared.
+# The same flags, features and profiles as for the tests, so that compiled dependencies are shared. Cargo tells the crates
+# of both releases apart by their version.
 $(OLDER)/debug/ddb:
+	@test "$$(git show $(BEFORE):Cargo.toml | grep -m1 '^version =')" != "$$(grep -m1 '^version =' Cargo.toml)" || \
+		{ echo "raise the version in Cargo.toml: it is still that of $(BEFORE)" >&2; exit 2; }
 	rm -rf "$(OLDER)" && mkdir -p "$(OLDER)/source"
 	git archive --output "$(OLDER)/source.tar" $(BEFORE) && tar -xf "$(OLDER)/source.tar" -C "$(OLDER)/source"
 	{ git show $(BEFORE):Cargo.toml | sed '/^\[profile/,$$d'; sed '/^\[profile/,$$!d; /^ddb-/d' Cargo.toml; \
@@ -287,7 +290,7 @@ sql-differential:
 sql-limits: CASES = hostile
 bench-sql-scaling: CASES = scaling
 # Loads a node in a cgroup of 256 MiB, and sends it every kind of costly write; needs root. SHAPES=indexes runs fewer.
-memory-limit: CASES = container write_cost write_kinds
+memory-limit: CASES = container small_disks write_cost write_kinds
 sql-limits bench-sql-scaling memory-limit: program
 	DDB_BINARY="$(PROGRAM)" $(CARGO) test --locked --test sql_limits -- --ignored --test-threads=1 $(addsuffix ::,$(CASES))
 

@@ -8,8 +8,8 @@ use std::process::Output;
 use ddb::model::NEWEST_EDITION;
 use serde_json::json;
 
-use super::harness::{Cluster, ddb, eventually};
-use super::mixture::{ask, before, cluster_of, old_cluster, start, stop, verify, wait_for_all};
+use super::harness::{Cluster, ddb, eventually, remark};
+use super::mixture::{ask, before, cluster_of, has_older_edition, old_cluster, start, stop, verify, wait_for_all};
 use super::refusals::Refusals;
 
 /// Runs `ddb upgrade …`; returns stdout and stderr together.
@@ -61,6 +61,9 @@ pub(crate) async fn goes_on(cluster: &Cluster, id: u64) {
 #[tokio::test]
 #[ignore = "needs the program of an earlier release: make upgrade"]
 async fn the_edition_is_raised_once_every_node_knows_it() {
+    if !has_older_edition() {
+        return remark("not run: finishing an upgrade (the earlier release has the newest edition)");
+    }
     let (old, new) = (before(), ddb());
     let mut cluster = old_cluster(1, json!({"snapshot_entries": 50})).await;
     let mut refusals = Refusals::prepare(&cluster).await;
@@ -117,6 +120,9 @@ async fn the_edition_is_raised_once_every_node_knows_it() {
 #[tokio::test]
 #[ignore = "needs the program of an earlier release: make upgrade"]
 async fn a_silent_node_is_named_and_refused_until_it_has_the_new_program() {
+    if !has_older_edition() {
+        return remark("not run: finishing an upgrade (the earlier release has the newest edition)");
+    }
     let (old, new) = (before(), ddb());
     let mut cluster = cluster_of([&new, &new, &old], 1, json!({"snapshot_entries": 20})).await;
     let mut refusals = Refusals::prepare(&cluster).await;

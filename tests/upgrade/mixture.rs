@@ -17,6 +17,12 @@ pub(crate) fn before() -> PathBuf {
     path
 }
 
+/// Whether the earlier release lacks the newest edition, so that an upgrade from it has to be finished.
+pub(crate) fn has_older_edition() -> bool {
+    // Releases 0.1 to 0.5 have editions 1 to 5.
+    release(&before()) as u32 + 1 < ddb::model::NEWEST_EDITION
+}
+
 /// A program with one more edition: this tree, built with the feature `next-edition`.
 pub(crate) fn after() -> PathBuf {
     let path = std::env::var_os("DDB_AFTER").map(PathBuf::from);
@@ -81,6 +87,7 @@ pub(crate) fn release(program: &Path) -> Release {
         Some("0.2.0") => Release::V0_2,
         Some("0.3.0") => Release::V0_3,
         Some("0.4.0") => Release::V0_4,
+        Some("0.5.0") => Release::V0_5,
         _ => Release::Current,
     }
 }

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::feed::Lines;
 use super::harness::{Cluster, ddb, remark};
-use super::mixture::{before, release};
+use super::mixture::{before, has_older_edition, release};
 use super::workload::Release;
 
 /// Writes through each shard, and requires that a watcher at each one sees it.
@@ -43,7 +43,7 @@ async fn shards_upgrade_one_by_one_and_serve_the_old_client() {
             shard.spawn(id);
             shard.leader().await;
             assert_watchers_see_writes(&shards, id).await;
-            if index == 0 && order[0] == 0 {
+            if index == 0 && order[0] == 0 && has_older_edition() {
                 assert!(shards[0].type_in("upgrade finish --yes", 5).contains("node 101"));
             }
         }

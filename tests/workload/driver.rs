@@ -162,7 +162,7 @@ impl<T: Transport> Workload<T> {
     }
 
     fn can_match(&self) -> bool {
-        self.options.release == Release::Current && !self.options.is_hashed
+        self.options.release >= Release::V0_5 && !self.options.is_hashed
     }
 
     fn kinds(&self) -> impl Iterator<Item = Kind> + use<T> {

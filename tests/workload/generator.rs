@@ -22,6 +22,7 @@ pub(crate) enum Release {
     V0_2,
     V0_3,
     V0_4,
+    V0_5,
     Current,
 }
 
@@ -102,8 +103,8 @@ pub(super) const KINDS: [Kind; 49] = [
     ("CREATE TABLE AS", Release::V0_4, Scope::Schema, |g| sql(g.update_from_copy(false).join("; "))),
     ("key with ON CONFLICT", Release::V0_4, Scope::Schema, |g| g.update_by_declared_conflict()),
     ("user version", Release::V0_4, Scope::Cluster, |g| sql(format!("PRAGMA user_version = {}", g.below(3)))),
-    ("transaction by key", Release::Current, Scope::Rows, |g| g.transaction_by_key()),
-    ("reset ids", Release::Current, Scope::Schema, |g| g.alter(json!({"reset_ids": true}), "")),
+    ("transaction by key", Release::V0_5, Scope::Rows, |g| g.transaction_by_key()),
+    ("reset ids", Release::V0_5, Scope::Schema, |g| g.alter(json!({"reset_ids": true}), "")),
 ];
 
 pub(crate) fn kind_names() -> impl Iterator<Item = &'static str> {
