@@ -12,6 +12,7 @@
 //! This module has no HTTP and no files. Restoring is a series of writes (`model::RestoreStep`).
 
 mod error;
+mod extra_objects;
 mod offline;
 mod read;
 #[cfg(test)]
@@ -19,6 +20,7 @@ mod tests;
 mod write;
 
 pub use error::BadBackup;
+pub use extra_objects::ExtraObjects;
 pub use offline::{OpenError, open_backup};
 pub use read::Reader;
 pub use write::Packer;

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::context::Context;
+use crate::context::{Context, warn};
 use crate::error::{CliError, unreadable, usage};
 use crate::print::{Layout, View, number, plural, text};
 use crate::progress::Progress;
 use crate::signals::Scratch;
-use ddb_backup::Reader;
-use ddb_client::Restore;
-use ddb_model::{BackupHeader, Failure, Restored};
+use ddb_backup::{ExtraObjects, Held, Reader};
+use ddb_client::{Client, Restore};
+use ddb_model::{BackupHeader, Failure, Restored, Table};
 
 /// How long the node may accept no data, or not respond, unless a timeout is given.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -27,8 +27,9 @@ const EXAMPLES: &str = "\
 The whole file is checked before anything changes. The tables appear at one
 revision; a failed restore leaves nothing behind. Without --table the cluster
 must have no tables; with --replace, the tables in the backup are replaced, and
-others are not changed. Restored rows have new revisions. --timeout limits how
-long the transfer may make no progress; here it is 30s unless you set it.
+others stay, with a warning that says how to drop them. Restored rows have new
+revisions. --timeout limits how long the transfer may make no progress; here it
+is 30s unless you set it.
 
 Examples:
   ddb restore students.ddb
@@ -102,12 +103,19 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     // A pipe can be read only once.
     let is_file = std::fs::metadata(&file).is_ok_and(|about| about.is_file());
-    let header = is_file.then(|| check_header(&file, table.as_deref())).transpose()?;
+    let (header, schemas) = is_file.then(|| read_head(&file, table.as_deref())).transpose()?.unzip();
+    let is_whole = table.is_none() && header.as_ref().is_none_or(|header| !header.partial);
+    // With JSON, an early warning would join a later error object.
+    let has_announced = match schemas {
+        Some(schemas) if is_whole && replace && !context.format.is_json() => {
+            announce_extra_objects(&schemas, context).await?
+        }
+        _ => false,
+    };
     if replace && !dry_run {
         let whom = table.as_ref().map_or("all tables that the backup has".into(), |table| {
             format!("table {}", name.as_ref().unwrap_or(table))
         });
-        let is_whole = table.is_none() && header.as_ref().is_none_or(|header| !header.partial);
         let history = if is_whole { ", and erase the history of all tables" } else { "" };
         context.confirm(&format!("replace {whom} by what was backed up{history}"), yes)?;
     }
@@ -116,13 +124,32 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         announce_left_out(in_backup, yes, context).await?;
     }
     let restore = Restore { table, name, replace, dry_run, no_ttl, users, beside: false, shards };
-    let restored = send(&restore, &file, context).await?;
+    let mut client = context.client_for(STALL_TIMEOUT)?;
+    if has_announced {
+        client = client.warning(|text| {
+            if !ExtraObjects::is_warning(text) {
+                warn(text);
+            }
+        });
+    }
+    let restored = send_with(&client, &restore, &file, context).await?;
     context.done(&result_view(&restored, dry_run))?;
     if restored.users_left_out > 0 {
         let (users, verb) = (plural(restored.users_left_out, "user"), if dry_run { "would leave" } else { "left" });
         context.note(&format!("{verb} out {users} and their tokens: the cluster has users already"));
     }
     Ok(())
+}
+
+/// Warns of the tables and views that the backup lacks, which the node would do only at the end. Returns whether it did.
+async fn announce_extra_objects(schemas: &[Arc<Table>], context: &Context) -> Result<bool, CliError> {
+    // Errors are reported by the restore itself.
+    let Ok(list) = context.client()?.tables().await else { return Ok(false) };
+    let tables = list.tables.into_iter().map(|table| (table.name, table.shards));
+    let views = list.views.into_iter().map(|view| view.name);
+    let Some(warning) = ExtraObjects::new(schemas, tables, views).warning() else { return Ok(false) };
+    context.warn(&warning);
+    Ok(true)
 }
 
 /// Asks or warns if the backup's users will be left out.
@@ -143,7 +170,10 @@ async fn announce_left_out(users: u64, yes: bool, context: &Context) -> Result<(
 
 /// Sends the backup and waits until it is restored, with a progress bar on a terminal.
 pub(super) async fn send(restore: &Restore, file: &str, context: &Context) -> Result<Restored, CliError> {
-    let client = context.client_for(STALL_TIMEOUT)?;
+    send_with(&context.client_for(STALL_TIMEOUT)?, restore, file, context).await
+}
+
+async fn send_with(client: &Client, restore: &Restore, file: &str, context: &Context) -> Result<Restored, CliError> {
     let size = std::fs::metadata(file).ok().filter(std::fs::Metadata::is_file).map(|about| about.len());
     let mut progress = Progress::new(context, size);
     let sent = Arc::new(AtomicU64::new(0));
@@ -164,21 +194,32 @@ pub(super) async fn send(restore: &Restore, file: &str, context: &Context) -> Re
     Ok(restored.map_err(|error| unreadable(file, &error))??)
 }
 
-/// Refuses a file that does not begin like a backup, or does not have `table`, before any of it is sent.
-fn check_header(file: &str, table: Option<&str>) -> Result<BackupHeader, CliError> {
+/// The header and the schemas. Refuses a file that does not begin like a backup, or lacks `table`, before it is sent.
+fn read_head(file: &str, table: Option<&str>) -> Result<(BackupHeader, Vec<Arc<Table>>), CliError> {
     let failed = |error| unreadable(file, &error);
     let mut source = File::open(file).map_err(failed)?;
     let (mut reader, mut piece) = (Reader::default(), vec![0; 64 << 10]);
+    let mut schemas = Vec::new();
     loop {
-        if let Some(header) = reader.header() {
+        if let Some(header) = reader.header()
+            && schemas.len() as u64 >= header.views.saturating_add(header.tables.len() as u64)
+        {
             table.iter().flat_map(|tables| tables.split(',')).try_for_each(|table| header.check_table(table))?;
-            return Ok(header.clone());
+            return Ok((header.clone(), schemas));
         }
         let length = source.read(&mut piece).map_err(failed)?;
         if length == 0 {
-            return reader.finish().map_err(|bad| Failure::from(bad).into());
+            return Ok((reader.finish().map_err(Failure::from)?, schemas));
         }
-        reader.check(&piece[..length]).map_err(Failure::from)?;
+        let mut parts = reader.take_some(&piece[..length]).map_err(Failure::from)?;
+        while !parts.is_empty() {
+            for part in parts {
+                if let Held::Table(schema) = part {
+                    schemas.push(schema);
+                }
+            }
+            parts = reader.take_some(&[]).map_err(Failure::from)?;
+        }
     }
 }
 

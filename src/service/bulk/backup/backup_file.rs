@@ -1,6 +1,7 @@
 //! A backup that was sent to this node: it is kept in a temporary file, checked, and then read again.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use bytes::BytesMut;
 use futures::StreamExt as _;
 use tokio::time::timeout;
 
+use super::restore_space::{TableSizes, mib};
 use crate::bulk::upload::{Upload, stalled, truncated};
 use crate::request::blocking;
 use ddb_backup::{BadBackup, Held, Reader};
@@ -27,8 +29,9 @@ pub(super) async fn receive(
     upload: &mut Upload<'_>,
     idle_timeout: Duration,
 ) -> Result<(BackupFile, BackupHeader), Failure> {
-    let file = group.scratch().map_err(|error| unwritable(group.id(), &error))?;
-    let mut state = (file, Reader::default());
+    let node = group.id();
+    let mut receiver =
+        Receiver { file: group.scratch(), reader: Reader::default(), sizes: TableSizes::default(), bytes: 0 };
     let mut ended = false;
     while !ended {
         let mut buffer = BytesMut::new();
@@ -39,25 +42,56 @@ pub(super) async fn receive(
                 None => ended = true,
             }
         }
-        let node = group.id();
-        state = blocking(move || {
-            let (mut file, mut reader) = state;
-            reader.check(&buffer)?;
-            file.append(&buffer).map_err(|error| unwritable(node, &error))?;
-            Ok((file, reader))
-        })
-        .await?;
+        receiver = blocking(move || receiver.take(&buffer).map(|()| receiver)).await?;
     }
-    let (file, reader) = state;
-    Ok((BackupFile { file, at: 0, reader: Reader::default() }, reader.finish()?))
+    let Receiver { file, reader, sizes, bytes } = receiver;
+    let header = reader.finish()?;
+    match file {
+        Ok(file) => Ok((BackupFile { file, at: 0, reader: Reader::default(), sizes }, header)),
+        Err(error) if error.kind() == io::ErrorKind::StorageFull => Err(no_room(group, bytes, &sizes)),
+        Err(error) => Err(Failure::new(
+            Code::Internal,
+            format!("node {node} cannot keep the backup: {error}; nothing was restored"),
+        )),
+    }
 }
 
-fn unwritable(node: u64, error: &std::io::Error) -> Failure {
-    if error.kind() == std::io::ErrorKind::StorageFull {
-        let message = format!("the disk of node {node} has no room for the backup; nothing was restored");
-        return Failure::new(Code::DiskFull, message).hint("free some space on it, or send it to another node");
+/// A backup that is arriving.
+struct Receiver {
+    /// After an error, the rest is only measured, so that the answer can name the missing space.
+    file: io::Result<Scratch>,
+    reader: Reader,
+    sizes: TableSizes,
+    bytes: u64,
+}
+
+impl Receiver {
+    fn take(&mut self, bytes: &[u8]) -> Result<(), Failure> {
+        let mut parts = self.reader.take_some(bytes)?;
+        while !parts.is_empty() {
+            parts.into_iter().for_each(|part| self.sizes.add(&part));
+            parts = self.reader.take_some(&[])?;
+        }
+        self.bytes += bytes.len() as u64;
+        if let Ok(file) = &mut self.file
+            && let Err(error) = file.append(bytes)
+        {
+            self.file = Err(error);
+        }
+        Ok(())
     }
-    Failure::new(Code::Internal, format!("node {node} cannot keep the backup: {error}; nothing was restored"))
+}
+
+fn no_room(group: &Group, file_bytes: u64, sizes: &TableSizes) -> Failure {
+    let (free, reserved) = group.disk_gauge()();
+    let message = format!(
+        "the disk of node {} has no room for the backup: {} MiB are missing for the file, and its tables need at least {} MiB more; nothing was restored",
+        group.id(),
+        mib((file_bytes + reserved).saturating_sub(free)).max(1),
+        mib(sizes.total())
+    );
+    Failure::new(Code::DiskFull, message)
+        .hint("enlarge the disk or free space on it, or send the backup to another node")
 }
 
 /// The result of a restore.
@@ -74,6 +108,7 @@ pub(super) struct BackupFile {
     file: Scratch,
     at: u64,
     reader: Reader,
+    pub(super) sizes: TableSizes,
 }
 
 impl BackupFile {
@@ -94,9 +129,24 @@ impl BackupFile {
                     break;
                 }
             }
-            Ok((BackupFile { file: self.file, at: 0, reader: Reader::default() }, schemas.into_values().collect()))
+            self.rewind();
+            Ok((self, schemas.into_values().collect()))
         })
         .await
+    }
+
+    /// Reads the whole file, and blocks meanwhile.
+    pub(super) fn for_each_part(&mut self, mut visit: impl FnMut(Held) -> Result<(), Failure>) -> Result<(), Failure> {
+        self.rewind();
+        while let Some(parts) = self.read()? {
+            parts.into_iter().try_for_each(&mut visit)?;
+        }
+        Ok(())
+    }
+
+    fn rewind(&mut self) {
+        self.at = 0;
+        self.reader = Reader::default();
     }
 
     fn read(&mut self) -> Result<Option<Vec<Held>>, Failure> {

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::backup_file::{BackupFile, Loaded, STEP_TIMEOUT, receive};
 use super::restore_options::RestoreOptions;
 use super::restore_plan::Plan;
+use super::restore_preview::with_restore_hint;
 use super::restore_staging::Staging;
 use crate::bulk::upload::Upload;
 use crate::request::{RequestOptions, already_expired, read_error};
@@ -63,7 +64,7 @@ impl Session {
         Ok((restored, warnings))
     }
 
-    /// Restores `tables` from a file that was received and checked. Also returns the warnings about triggers.
+    /// Restores `tables` from a file that was received and checked. Also returns the warnings.
     async fn restore_file(
         &self,
         file: BackupFile,
@@ -90,25 +91,36 @@ impl Session {
             _ => Plan::default(),
         };
         let existing = Box::pin(self.tables_with_triggers(plan.shards(), request.step_deadline())).await?;
-        let warnings = options.trigger_warnings(&schemas, &existing);
+        let mut warnings = options.trigger_warnings(&schemas, &existing);
+        let is_whole = options.is_whole(header);
+        if is_whole {
+            warnings.extend(Box::pin(self.whole_restore_warnings(&schemas, request.step_deadline())).await?);
+        }
+        let is_repeated = match &key {
+            Some(key) => latest().await?.revision_under(&key.key).map_err(read_error(self.group()))?.is_some(),
+            None => false,
+        };
+        if !is_repeated {
+            if key.is_some() && header.partial {
+                // Apply only requires an empty cluster for a backup of all tables.
+                options.check(&latest().await?)?;
+            }
+            warnings.extend(Box::pin(self.check_restore_space(&file.sizes, &plan, options, request)).await?);
+        }
         if request.dry_run {
+            let commit = self.dry_run_commit(file, &schemas, &plan, options, is_whole, request.step_deadline());
+            let unchecked = Box::pin(commit).await.map_err(|failure| with_restore_hint(failure, &warnings))?;
+            warnings.extend(unchecked);
             let view = latest().await?;
-            options.check(&view)?;
             let with_users = options.users || options.table.is_none() && view.access().users.is_empty();
             return Ok((Loaded { revision: view.revision(), with_users, expired: 0 }, warnings));
-        }
-        if let Some(key) = key.as_ref().filter(|_| header.partial) {
-            // Apply only requires an empty cluster for a backup of all tables.
-            let view = latest().await?;
-            if view.revision_under(&key.key).map_err(read_error(self.group()))?.is_none() {
-                options.check(&view)?;
-            }
         }
         let count = tables.len() as u64 + if options.table.is_none() { header.views } else { 0 };
         if !plan.targets.is_empty() {
             Box::pin(self.claim_names(&plan)).await?;
         }
-        Ok((self.load(file, (&plan, options, header), count, key).await?, warnings))
+        let loaded = self.load(file, (&plan, options, header), count, key).await;
+        Ok((loaded.map_err(|failure| with_restore_hint(failure, &warnings))?, warnings))
     }
 
     /// Writes this many tables and views into their shards, and makes them visible.

@@ -65,13 +65,18 @@ impl Plan {
         Ok(())
     }
 
+    /// Whether its tables appear by the commit of a move, and not by a step in one shard.
+    pub(super) fn needs_move(&self, is_whole: bool) -> bool {
+        !self.is_local() && (is_whole || self.shards().len() > 1)
+    }
+
     /// Whether all of it goes to main.
     pub(super) fn is_local(&self) -> bool {
         self.targets.values().all(|shards| *shards == Distribution::default())
     }
 }
 
-pub(super) fn across(table: &str, parent: &str) -> Failure {
+fn across(table: &str, parent: &str) -> Failure {
     Refusal::from(Reason::KeyAcrossShards { table: table.into(), parent: parent.into() }).into()
 }
 
@@ -154,6 +159,22 @@ impl Session {
         }
         plan.add_links(&restored, owner)?;
         Ok(plan)
+    }
+
+    /// Refuses links to tables that are not restored. No shard can refuse the commit of a move, so that can check no key.
+    pub(super) async fn check_unlinked(&self, plan: &Plan, deadline: Instant) -> Result<(), Failure> {
+        let shards = &self.service.shards;
+        let names: Vec<String> = plan.targets.keys().chain(plan.vacant.keys()).cloned().collect();
+        let linked = shards.describe(&shards.required()?.map, &names, true, deadline).await.map(drop);
+        let linked = plan.outside_key.as_ref().map_or(linked, |(table, parent)| Err(across(table, parent)));
+        linked.map_err(|failure| match failure.code {
+            Code::CrossShard => {
+                let message =
+                    format!("this restore must include all tables that are linked to its own: {}", failure.message);
+                Failure { message, ..failure }.hint("restore one shard at a time with --table")
+            }
+            _ => failure,
+        })
     }
 
     /// The answer to an earlier attempt that has taken effect. It is in main, or has followed the tables: after a

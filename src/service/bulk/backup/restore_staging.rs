@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::backup_file::STEP_TIMEOUT;
-use super::restore_plan::{Plan, across};
+use super::restore_plan::Plan;
 use crate::session::Session;
 use ddb_model::{
     Actor, Answer, Code, Distribution, Failure, IdempotencyKey, MAIN, MapChange, MoveKind, Requester, RestoreStep,
@@ -44,30 +44,18 @@ impl Staging {
             restore: id.clone(),
             keys: (id, 0),
         };
-        if staging.is_local || staging.targets.len() == 1 && !is_whole {
+        if !plan.needs_move(is_whole) {
             return Ok(staging);
         }
-        let names: Vec<String> = plan.targets.keys().cloned().collect();
         let begin = MapChange::Begin {
             kind: MoveKind::Restore { is_whole },
-            names: names.clone(),
+            names: plan.targets.keys().cloned().collect(),
             first_ids: BTreeMap::new(),
             target: Distribution::default(),
         };
         let job = shards.change_map(&Actor::Trusted, begin, deadline).await?;
         (staging.job, staging.restore) = (Some(job), move_restore(job));
-        // No shard can refuse the commit, so there must be no key to check then.
-        let names: Vec<String> = names.into_iter().chain(plan.vacant.keys().cloned()).collect();
-        let linked = shards.describe(&shards.required()?.map, &names, true, deadline).await.map(drop);
-        let linked = plan.outside_key.as_ref().map_or(linked, |(table, parent)| Err(across(table, parent)));
-        linked.map(|()| staging).map_err(|failure| match failure.code {
-            Code::CrossShard => {
-                let message =
-                    format!("this restore must include all tables that are linked to its own: {}", failure.message);
-                Failure { message, ..failure }.hint("restore one shard at a time with --table")
-            }
-            _ => failure,
-        })
+        session.check_unlinked(plan, deadline).await.map(|()| staging)
     }
 
     fn key(&mut self) -> IdempotencyKey {
