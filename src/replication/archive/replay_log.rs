@@ -42,7 +42,8 @@ impl LogReplayer {
     /// Begins after the last entry that the store has applied.
     pub fn new(store: Store) -> io::Result<LogReplayer> {
         let index = read_marks(&store.marks())?.0.map_or(0, |applied| applied.index);
-        let applier = Applier::new(0, store.clone(), watch::Sender::new(0), ReplicaHashes::default());
+        let mut applier = Applier::new(0, store.clone(), watch::Sender::new(0), ReplicaHashes::default());
+        applier.is_offline = true;
         Ok(LogReplayer { store, applier, checkpoint: None, index, time_ms: None })
     }
 

@@ -56,6 +56,8 @@ pub(crate) struct Applier {
     pub(crate) plays: Option<u32>,
     /// All answers so far, if a `Replay` collects them.
     pub(crate) answers: Option<Vec<Answer>>,
+    /// Whether it replays an archive. Unlike a node, it then fails if it lacks memory or disk space.
+    pub(crate) is_offline: bool,
     /// Notified when the log may be purged further.
     pub(crate) snapshot_built: Arc<Notify>,
 }
@@ -122,6 +124,7 @@ impl Applier {
             blocking_batches: 0,
             plays: None,
             answers: None,
+            is_offline: false,
             snapshot_built: Arc::default(),
         }
     }
@@ -247,6 +250,10 @@ impl Applier {
         if self.store.has_large_backlog() {
             apply_memory::checkpoint(&self.store).await?;
         }
+        if self.is_offline {
+            let memory = apply_memory::reclaim(&self.store).await?;
+            return attempt(memory).await?.ok_or_else(|| apply_memory::shortage(memory, entry.budget));
+        }
         if let Some(outcomes) = attempt(apply_memory::available()).await? {
             return Ok(outcomes);
         }
@@ -262,7 +269,7 @@ impl Applier {
         let mut count = entries.len();
         while let Some(first) = entries.first() {
             self.keep_pace().await;
-            apply_memory::drain_backlog(&self.store).await?;
+            apply_memory::drain_backlog(&self.store, self.is_offline).await?;
             fail_point("apply")?;
             let (bytes_before, is_large) = (self.store.backlog(), first.is_large(&self.store).await?);
             count = if is_large { 1 } else { count.min(entries.len()) };

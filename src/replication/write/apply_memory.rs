@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::log::io_error;
 use ddb_memory::{Reservation, release_free_memory};
-use ddb_model::Thresholds;
+use ddb_model::{Thresholds, WriteBudget};
 use ddb_store::{BatchMemory, Store, StoreError};
 use ddb_world::spawn_blocking;
 
@@ -51,7 +51,7 @@ pub(crate) async fn checkpoint(store: &Store) -> io::Result<bool> {
 
 /// Waits for a checkpoint if unwritten changes leave no memory for another batch. A few bytes of log can cause any
 /// amount of them, and no other task writes checkpoints while the node starts.
-pub(crate) async fn drain_backlog(store: &Store) -> io::Result<()> {
+pub(crate) async fn drain_backlog(store: &Store, is_offline: bool) -> io::Result<()> {
     // A view keeps the backlog of its time in memory, and the largest write must still fit beside that.
     if ddb_memory::budget().is_some_and(|budget| store.backlog() > budget.limit() / 3) {
         checkpoint(store).await?;
@@ -62,12 +62,33 @@ pub(crate) async fn drain_backlog(store: &Store) -> io::Result<()> {
     };
     let mut has_warned = false;
     while is_short() && !checkpoint(store).await? {
+        if is_offline {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         if !std::mem::replace(&mut has_warned, true) {
             tracing::error!("the disk and the memory are full: this node applies no writes until there is disk space");
         }
         sleep(FULL_DISK_PAUSE).await;
     }
     Ok(())
+}
+
+/// Frees all that a replay can, and returns the memory for one entry, which a larger node may have accepted.
+pub(crate) async fn reclaim(store: &Store) -> io::Result<BatchMemory> {
+    let Some(budget) = ddb_memory::budget() else { return Ok(BatchMemory::default()) };
+    checkpoint(store).await?;
+    release_free_memory();
+    // A change record that outgrew its address space would be copied.
+    Ok(BatchMemory { expected: budget.limit() as u64, ..available() })
+}
+
+/// The error for a replayed entry that did not fit into the `free` memory.
+pub(crate) fn shortage(free: BatchMemory, budget: Option<WriteBudget>) -> io::Error {
+    let free_mib = free.max.unwrap_or(0) >> 20;
+    let allowed = budget.map(|budget| budget.limits.max_memory()).filter(|bytes| *bytes < u64::MAX);
+    let needed = allowed.map_or("more".into(), |bytes| format!("up to {} MiB", bytes >> 20));
+    let message = format!("{free_mib} MiB are free under the memory limit, and a transaction needs {needed}");
+    io::Error::new(io::ErrorKind::OutOfMemory, message)
 }
 
 /// Keeps new requests from `bytes` of memory, and waits a while for running ones to return it.
