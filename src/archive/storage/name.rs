@@ -20,7 +20,7 @@ pub(crate) struct CopyId {
     pub(crate) timeline: Timeline,
     /// The last log entry in it.
     pub(crate) index: u64,
-    /// Tells it from other copies of that entry.
+    /// Tells it from other copies of that entry. Since release 0.6, a later copy has a higher one.
     pub(crate) attempt: u64,
 }
 

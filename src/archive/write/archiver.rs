@@ -111,7 +111,9 @@ impl Archiver<'_> {
             (self.seen, damage) = (Some(survey.advanced(manifest.point.clone(), false)), None);
             match survey.base_of(object) {
                 Ok(mut newest_copy) => {
-                    if manifest.recipients != self.archive.keys.recipients {
+                    if manifest.recipients != self.archive.keys.recipients
+                        || !survey.has_copies_for_keys(self.archive, &manifest.point).await?
+                    {
                         self.warn(
                             "--encrypt-to has changed; it applies to the moments from the next full copy on".into(),
                         );
@@ -231,8 +233,9 @@ impl Archiver<'_> {
 
     fn is_copy_due(&self, point: &RestorePoint) -> bool {
         let State { newest_copy, required_copies, periodic_copy, log_bytes, .. } = &self.state;
-        let is_old =
-            newest_copy.revision != point.revision && elapsed(newest_copy.time_ms, point) >= self.settings.full_every;
+        // A single run also copies an idle cluster, which is how a damaged copy is replaced.
+        let is_wanted = newest_copy.revision != point.revision || self.settings.once;
+        let is_old = is_wanted && elapsed(newest_copy.time_ms, point) >= self.settings.full_every;
         (is_old || *log_bytes > newest_copy.bytes.max(EARLY_COPY_BYTES))
             && required_copies.is_empty()
             && periodic_copy.is_empty()
@@ -265,7 +268,7 @@ impl Archiver<'_> {
         Ok(())
     }
 
-    async fn await_required_copies(&mut self) -> Result<()> {
+    pub(super) async fn await_required_copies(&mut self) -> Result<()> {
         while let Some(result) = self.state.required_copies.join_next().await {
             self.end_copy(result.unwrap_or_else(|error| Err(error.into())), true)?;
         }

@@ -35,8 +35,8 @@ impl FullCopy {
         let (RestorePoint { time_ms, revision, mut shards, .. }, mut ends) = (self.point.clone(), Vec::new());
         shards.retain(|shard| self.shards.contains(&shard.shard));
         for shard in shards {
-            let copy =
-                CopyId { timeline: shard.timeline, index: shard.position.index, attempt: rand::random::<u32>().into() };
+            let attempt = (time_ms << 20) | rand::random_range(0..1 << 20);
+            let copy = CopyId { timeline: shard.timeline, index: shard.position.index, attempt };
             ends.push(Content::CopyEnd { copy, parts: self.upload_parts(copy, parts).await?, time_ms, revision });
         }
         // An end may be stored although its request fails, and others may then rely on the copy.

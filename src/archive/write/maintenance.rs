@@ -45,7 +45,7 @@ impl Maintenance {
         // One clock that is ahead must not expire anything.
         let now = Duration::from_millis(now_ms).min(since_epoch());
         match now.checked_sub(keep) {
-            Some(cutoff) => prune(archive, &survey.coverage, cutoff.as_millis() as u64, &mut self.events).await,
+            Some(cutoff) => prune(archive, survey.coverage, cutoff.as_millis() as u64, &mut self.events).await,
             None => Ok(()),
         }
     }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::archiver::Event;
-use crate::error::Result;
-use crate::storage::{Archive, Content, Coverage, FULL, LOG, Object, POINTS, Timeline};
+use crate::error::{ArchiveError, Result};
+use crate::storage::{Archive, Content, CopyId, Coverage, FULL, LOG, Object, POINTS, Timeline};
 use ddb_model::utc_ms;
 
 /// The most objects that are deleted after one listing.
@@ -12,7 +12,7 @@ const BATCH_OBJECTS: usize = 50_000;
 
 pub(super) async fn prune(
     archive: &Archive,
-    coverage: &Coverage,
+    mut coverage: Coverage,
     cutoff_ms: u64,
     events: &mut Vec<Event>,
 ) -> Result<()> {
@@ -35,8 +35,19 @@ pub(super) async fn prune(
     let Some(anchor) = anchor.as_ref().and_then(Object::point) else { return Ok(()) };
     let last_uses: BTreeMap<Timeline, u64> =
         last_uses.into_iter().filter(|(_, last)| *last < anchor.positions[0].1).collect();
-    let floor = |timeline: Timeline| match anchor.index(timeline) {
-        Some(index) => coverage.base(timeline, index).map_or(0, |copy| copy.index),
+    let mut bases = BTreeMap::new();
+    for &(timeline, index) in &anchor.positions {
+        if let Some(base) = intact_base(archive, &mut coverage, timeline, index, events).await? {
+            bases.insert(timeline, base);
+        }
+    }
+    // An idle cluster has several copies of one entry. An unfinished one may be another archiver's.
+    let is_replaced = |copy: &CopyId| {
+        bases.get(&copy.timeline).is_some_and(|base| copy < base)
+            && coverage.copies.get(copy).is_some_and(|state| state.parts.is_some())
+    };
+    let floor = |timeline: Timeline| match bases.get(&timeline) {
+        Some(base) => base.index,
         // Its shard was removed.
         None if last_uses.contains_key(&timeline) => u64::MAX,
         None => 0,
@@ -47,7 +58,9 @@ pub(super) async fn prune(
                 || anchor.positions.iter().any(|(timeline, _)| point < anchor && point.index(*timeline).is_none())
                 || Some(&point.positions[0].1) <= last_uses.values().max()
         }
-        Content::CopyEnd { copy, .. } | Content::CopyPart { copy, .. } => copy.index < floor(copy.timeline),
+        Content::CopyEnd { copy, .. } | Content::CopyPart { copy, .. } => {
+            copy.index < floor(copy.timeline) || is_replaced(copy)
+        }
         Content::Log { timeline, last, .. } => *last <= floor(*timeline),
         Content::Owner { .. } => false,
     };
@@ -55,6 +68,44 @@ pub(super) async fn prune(
         if let Some(first_ms) = delete_expired(archive, folder, &is_expired).await? {
             events.push(Event::Note(format!("deleted the expired moments before {}", utc_ms(first_ms))));
         }
+    }
+    Ok(())
+}
+
+/// The newest copy up to an entry that can replace the older ones. Damaged copies are removed from `coverage`.
+async fn intact_base(
+    archive: &Archive,
+    coverage: &mut Coverage,
+    timeline: Timeline,
+    index: u64,
+    events: &mut Vec<Event>,
+) -> Result<Option<CopyId>> {
+    while let Some(base) = coverage.base(timeline, index) {
+        let mut older = coverage.copies.range(CopyId { timeline, index: 0, attempt: 0 }..base);
+        if !older.any(|(_, state)| state.parts.is_some()) {
+            return Ok(Some(base));
+        }
+        match verify_copy(archive, base).await {
+            Err(error @ ArchiveError::Damaged(..)) => {
+                events.push(Event::Warning(format!("{error}; the copy before it is kept, see ddb archive check")));
+                coverage.copies.remove(&base);
+            }
+            result => return result.map(|()| Some(base)),
+        }
+    }
+    Ok(None)
+}
+
+async fn verify_copy(archive: &Archive, wanted: CopyId) -> Result<()> {
+    let mut objects = Vec::new();
+    let visit = |object: Object| {
+        if matches!(object.content, Content::CopyEnd { copy, .. } | Content::CopyPart { copy, .. } if copy == wanted) {
+            objects.push(object);
+        }
+    };
+    archive.list(FULL, visit).await?;
+    for object in &objects {
+        archive.get_stored(object).await?;
     }
     Ok(())
 }

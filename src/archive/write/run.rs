@@ -10,6 +10,7 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use super::archiver::{Archiver, Event, IDLE_INTERVAL, Settings, State};
 use super::maintenance::Maintenance;
 use super::policy::Policy;
+use super::survey::Survey;
 use crate::error::{ArchiveError, Result};
 use crate::storage::Archive;
 use ddb_client::{Client, ClientError};
@@ -61,12 +62,9 @@ impl Archive {
                 self.location
             )));
             archiver.follow_until(stop).await?;
-            (archiver.state.periodic_copy, archiver.next_copy) = (JoinSet::new(), Instant::now() + IDLE_INTERVAL);
-            archiver.step(true).await?;
-            archiver.finish_copies().await?;
-        } else {
-            archiver.end_maintenance(archiver.maintenance().await);
+            archiver.upload_rest().await?;
         }
+        archiver.verify_end().await?;
         archiver.state.last.map(|(_, point)| point).ok_or_else(|| ArchiveError::NotFound(self.location.clone()))
     }
 }
@@ -106,6 +104,33 @@ impl Archiver<'_> {
             result => result?,
         }
         if self.settings.once { self.finish_copies().await } else { Ok(()) }
+    }
+
+    /// The last upload. It begins as a start does, because objects may have vanished since the last survey.
+    async fn upload_rest(&mut self) -> Result<()> {
+        self.state.periodic_copy = JoinSet::new();
+        self.next_copy = Instant::now() + IDLE_INTERVAL;
+        if let Err(error) = self.await_required_copies().await {
+            self.warn(format!("{}; trying again", cause_of(&error)));
+        }
+        self.state.is_loaded = false;
+        self.step(true).await?;
+        self.finish_copies().await
+    }
+
+    /// Sees that the last point has all its objects. A single run also deletes what has expired.
+    async fn verify_end(&mut self) -> Result<()> {
+        if self.settings.once {
+            self.end_maintenance(self.maintenance().await);
+            if self.state.last.is_some() {
+                return Ok(());
+            }
+            self.upload_rest().await?;
+        }
+        let Some((last, _)) = &self.state.last else { return Ok(()) };
+        let survey = Survey::take(self.archive).await?;
+        let lost = |missing| ArchiveError::Destination(format!("the last upload cannot be restored: {missing}"));
+        survey.base_of(last).map(drop).map_err(lost)
     }
 
     fn is_copying(&self) -> bool {

@@ -59,6 +59,38 @@ impl Survey {
         point
     }
 
+    /// Whether the newest complete copy of each shard is known to be encrypted to the archiver's recipients.
+    pub(super) async fn has_copies_for_keys(&self, archive: &Archive, point: &RestorePoint) -> Result<bool> {
+        if !archive.encrypts() {
+            return Ok(true);
+        }
+        let copies = point.shards.iter().filter_map(|shard| self.coverage.base(shard.timeline, u64::MAX));
+        let times: BTreeSet<u64> = copies.map(|copy| self.coverage.copies[&copy].time_ms).collect();
+        for time_ms in times {
+            // The recipients of a copy are in the point at which it was taken.
+            let Some(object) = self.point_at(archive, time_ms).await? else { return Ok(false) };
+            let manifest = archive.find_manifest(&object).await?;
+            if manifest.is_none_or(|manifest| manifest.recipients != archive.keys.recipients) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn point_at(&self, archive: &Archive, time_ms: u64) -> Result<Option<Object>> {
+        let is_wanted = |object: &Object| object.point().is_some_and(|point| point.time_ms == time_ms);
+        let mut found = self.newest_points.iter().find(|object| is_wanted(object)).cloned();
+        if found.is_none() {
+            let visit = |object| {
+                if is_wanted(&object) {
+                    found = Some(object);
+                }
+            };
+            archive.list(POINTS, visit).await?;
+        }
+        Ok(found)
+    }
+
     /// The copies that a point is restored from, with the time and revision of the oldest; or what it lacks.
     pub(super) fn base_of(&self, object: &Object) -> std::result::Result<CopyState, String> {
         let point = object.point().filter(|_| self.newest_points.last() >= Some(object));
