@@ -30,6 +30,9 @@ pub enum ArchiveError {
     /// The temporary store fails, or cannot read the data.
     #[error("cannot replay the archive: {0}")]
     Store(#[from] StoreError),
+    /// A replay does not fit under the cgroup's memory limit.
+    #[error("not enough memory to replay the archive: {0}")]
+    OutOfMemory(String),
     /// Any other local failure.
     #[error(transparent)]
     Io(#[from] std::io::Error),

@@ -13,7 +13,8 @@ mod read;
 mod storage;
 mod write;
 
+pub use ddb_memory::set_limit as set_memory_limit;
 pub use error::ArchiveError;
 pub use read::{Catalog, Extracted, Period, ReadProgress};
-pub use storage::{Archive, Keys};
+pub use storage::{Access, Archive, Keys};
 pub use write::{Event, Settings};

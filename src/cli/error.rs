@@ -66,6 +66,9 @@ pub(crate) enum CliError {
     /// The command ran, but its result counts as a failure.
     #[error("{message}")]
     Result { exit: u8, message: String },
+    /// The command failed on this machine, and there is a remedy.
+    #[error("{message}")]
+    Failed { message: String, hint: String },
     /// A script stopped, or had failures, which were already reported.
     #[error("{place} failed with exit code {exit}; {left}")]
     Stopped { place: String, exit: u8, left: String },
@@ -91,6 +94,11 @@ impl From<ArchiveError> for CliError {
                 .into(),
             ArchiveError::Unavailable(_, hint) => Failure::new(Code::BadBackup, message).hint(hint).into(),
             ArchiveError::Damaged(..) => Failure::new(Code::BadBackup, message).into(),
+            ArchiveError::OutOfMemory(_) => {
+                let hint =
+                    "raise the limit, or use ddb archive extract on another machine; a TMPDIR in memory counts too";
+                CliError::Failed { message, hint: hint.into() }
+            }
             ArchiveError::Destination(_) | ArchiveError::Store(_) | ArchiveError::Io(_) => {
                 CliError::Result { exit: exit::ERROR, message }
             }
@@ -215,7 +223,7 @@ impl CliError {
             CliError::Client(ClientError::Unreachable(_)) => exit::UNREACHABLE,
             CliError::Client(ClientError::Failed { failure, write, .. }) => exit_code(failure, *write),
             CliError::Serve(error) if error.is_config() => exit::USAGE,
-            CliError::Serve(_) | CliError::Output(_) | CliError::Runtime(_) => exit::ERROR,
+            CliError::Serve(_) | CliError::Output(_) | CliError::Runtime(_) | CliError::Failed { .. } => exit::ERROR,
             CliError::ReaderGone => exit::DONE,
             CliError::Result { exit, .. } | CliError::Stopped { exit, .. } | CliError::Said(exit) => *exit,
         }
@@ -255,6 +263,7 @@ impl CliError {
     fn hint(&self) -> Option<String> {
         match self {
             CliError::Usage { hint, .. } => hint.clone(),
+            CliError::Failed { hint, .. } => Some(hint.clone()),
             CliError::Refused(failure) => failure.hint.clone(),
             CliError::Client(ClientError::Unreachable(tried)) => {
                 Some(tried.iter().find_map(tls_hint).unwrap_or_else(|| WHERE.into()))

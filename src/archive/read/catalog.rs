@@ -79,15 +79,17 @@ impl Catalog {
         self.objects.iter().map_while(|object| Some(object).zip(object.point()))
     }
 
-    /// Plans without an object from now on. Returns false if it did so already.
-    pub(super) fn mark_damaged(&mut self, name: &str) -> bool {
-        let is_new = self
-            .objects
-            .iter()
-            .find(|object| object.name() == name)
-            .is_some_and(|object| self.damaged.insert(object.clone()));
+    /// Plans without these objects from now on. Returns false if it did so already.
+    pub(super) fn mark_damaged(&mut self, is_damaged: impl Fn(&Object) -> bool) -> bool {
+        let known = self.damaged.len();
+        self.damaged.extend(self.objects.iter().filter(|object| is_damaged(object)).cloned());
         self.update_coverage();
-        is_new
+        self.damaged.len() > known
+    }
+
+    /// Whether the last moment can be restored, as far as damage is known.
+    pub fn has_last_moment(&self) -> bool {
+        self.plan(None, None).is_ok()
     }
 
     fn update_coverage(&mut self) {

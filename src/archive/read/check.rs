@@ -6,7 +6,8 @@ use std::path::Path;
 use futures::{StreamExt as _, stream};
 
 use super::catalog::Catalog;
-use super::replay::{PARALLEL_READS, ReadProgress, Reader};
+use super::memory::parallel_reads;
+use super::replay::{ReadProgress, Reader};
 use crate::error::{ArchiveError, Result};
 use crate::storage::{Archive, Content, CopyId};
 
@@ -16,10 +17,10 @@ impl Archive {
     /// # Errors
     /// The destination or the directory fails, or a key is missing.
     pub async fn check(&self, directory: Option<&Path>, progress: ReadProgress<'_>) -> Result<(Catalog, Vec<String>)> {
-        let catalog = self.catalog().await?;
+        let mut catalog = self.catalog().await?;
         let (mut damage, mut done, total) = (Vec::new(), 0, catalog.bytes());
         let read = async |object| (self.get_stored(object).await.map(drop), object);
-        let mut results = stream::iter(&catalog.objects).map(read).buffered(PARALLEL_READS);
+        let mut results = stream::iter(&catalog.objects).map(read).buffered(parallel_reads(&catalog.objects));
         while let Some((result, object)) = results.next().await {
             done += object.bytes;
             progress("reading the objects", done, total);
@@ -35,6 +36,11 @@ impl Archive {
             let now = self.catalog().await?;
             let names: BTreeSet<String> = now.objects.iter().map(|object| object.name()).collect();
             problems = &problems & &now.missing();
+            let damage: BTreeMap<String, String> = damage.into_iter().collect();
+            // A restore needs only the name of a copy's end.
+            catalog.mark_damaged(|object| {
+                !matches!(object.content, Content::CopyEnd { .. }) && damage.contains_key(&object.name())
+            });
             problems.extend(damage.into_iter().filter(|(name, _)| names.contains(name)).map(|(_, text)| text));
         }
         Ok((catalog, problems.into_iter().collect()))

@@ -43,7 +43,9 @@ impl Archive {
             let reader = Reader { archive: self, catalog: &catalog, directory, progress };
             match reader.extract(catalog.plan(moment, warnings.last().cloned())?, moment).await {
                 // An older copy, or the log of another archiver, may lead there too.
-                Err(ref error @ ArchiveError::Damaged(ref name, _)) if catalog.mark_damaged(name) => {
+                Err(ref error @ ArchiveError::Damaged(ref name, _))
+                    if catalog.mark_damaged(|object| object.name() == *name) =>
+                {
                     warnings.push(error.to_string())
                 }
                 result => return result.map(|own| Extracted { warnings: [warnings, own.warnings].concat(), ..own }),

@@ -3,6 +3,7 @@
 mod catalog;
 mod check;
 mod extract;
+mod memory;
 mod replay;
 
 pub use catalog::{Catalog, Period};

@@ -1,21 +1,18 @@
 //! Rebuilds the store of one shard in a temporary directory, from a full copy and the log.
 
+use std::io::ErrorKind;
 use std::path::Path;
 
 use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use tempfile::TempDir;
 
 use super::catalog::Catalog;
+use super::memory;
 use crate::error::{ArchiveError, Result};
 use crate::storage::{Archive, CopyId, Object, Timeline};
 use ddb_model::ShardPosition;
 use ddb_replication::{LogReplayer, ReplayTarget};
 use ddb_store::Store;
-
-/// How many objects are fetched at once.
-pub(super) const PARALLEL_READS: usize = 8;
-/// The memory of the temporary store.
-const STORE_BYTES: usize = 128 << 20;
 
 /// Gets the name of a long step, and how many of its bytes are done.
 pub type ReadProgress<'a> = &'a dyn Fn(&str, u64, u64);
@@ -36,27 +33,38 @@ pub(super) struct Replica {
 }
 
 impl Reader<'_> {
-    fn fetch(&self, step: &'static str, objects: Vec<Object>) -> impl Stream<Item = Result<Vec<u8>>> + Unpin {
+    async fn fetch(
+        &self,
+        step: &'static str,
+        objects: Vec<Object>,
+    ) -> Result<impl Stream<Item = Result<Vec<u8>>> + Unpin> {
+        if objects.iter().any(|object| object.is_encrypted) {
+            // After a wrong passphrase, each parallel read would ask again.
+            self.archive.keys.identity().await?;
+        }
         let (mut done, total) = (0, objects.iter().map(|object| object.bytes).sum());
+        let parallel_reads = memory::parallel_reads(&objects);
         let get = |object: Object| {
             let archive = self.archive.clone();
-            tokio::spawn(async move { (archive.get(&object).await, object.bytes) })
+            let directory = self.directory.to_owned();
+            tokio::spawn(async move { archive.get(object, &directory).await })
         };
-        stream::iter(objects).map(get).buffered(PARALLEL_READS).map(move |result| {
-            let (data, bytes) = result?;
+        Ok(stream::iter(objects).map(get).buffered(parallel_reads).map(move |result| {
+            let data = result??;
             (self.progress)(step, done, total);
-            done += bytes;
-            data
-        })
+            done += data.object.bytes;
+            data.unpack()
+        }))
     }
 
     pub(super) async fn load(&self, copy: CopyId) -> Result<Replica> {
         let directory = TempDir::new_in(self.directory)?;
         let store = Store::open(&directory.path().join("store"))?;
-        store.set_memory(STORE_BYTES);
+        store.set_memory(memory::store_bytes());
         let (mut receiver, mut parts) =
-            (store.receive()?, self.fetch("loading the full copy", self.catalog.parts(copy)));
+            (store.receive()?, self.fetch("loading the full copy", self.catalog.parts(copy)).await?);
         while let Some(part) = parts.try_next().await? {
+            memory::check_room()?;
             receiver.write(&part)?;
         }
         store.install(receiver.finish()?)?;
@@ -71,10 +79,19 @@ impl Reader<'_> {
     /// Applies the log up to an index, or to `stop` if that comes first.
     pub(super) async fn replay(&self, replica: &mut Replica, to: u64, stop: Option<ReplayTarget>) -> Result<()> {
         let mut log =
-            self.fetch("replaying the changes", self.catalog.log(replica.timeline, replica.replayer.index, to));
+            self.fetch("replaying the changes", self.catalog.log(replica.timeline, replica.replayer.index, to)).await?;
         while let Some(entries) = log.try_next().await? {
-            if replica.replayer.apply(&entries, to, stop).await? {
-                return Ok(());
+            if !memory::has_room() {
+                replica.store.checkpoint()?;
+                memory::check_room()?;
+            }
+            match replica.replayer.apply(&entries, to, stop).await {
+                Ok(true) => return Ok(()),
+                Ok(false) => {}
+                Err(error) if error.kind() == ErrorKind::OutOfMemory => {
+                    return Err(ArchiveError::OutOfMemory(error.to_string()));
+                }
+                Err(error) => return Err(error.into()),
             }
         }
         match replica.replayer.index {

@@ -1,24 +1,30 @@
-//! Passes data through the program `age`.
+//! Encrypts and decrypts objects.
 
-use std::io::ErrorKind;
-use std::path::PathBuf;
-use std::process::Stdio;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
 
-use tokio::io::AsyncWriteExt as _;
+use bytes::Bytes;
+use tempfile::NamedTempFile;
 use tokio::process::Command;
+use tokio::sync::OnceCell;
 
+use super::age::pipe;
+use super::identity;
 use crate::error::{ArchiveError, Result};
 
 /// The keys of an encrypted archive.
-#[derive(Default)]
 pub struct Keys {
-    /// The public keys to which new objects are encrypted.
-    pub recipients: Vec<String>,
-    /// The file with a secret key.
-    pub identity: Option<PathBuf>,
+    pub(crate) recipients: Vec<String>,
+    identity_file: Option<PathBuf>,
+    identity: OnceCell<Vec<u8>>,
 }
 
 impl Keys {
+    /// The public keys to which new objects are encrypted, and the file with the secret keys.
+    pub fn new(recipients: Vec<String>, identity_file: Option<PathBuf>) -> Keys {
+        Keys { recipients, identity_file, identity: OnceCell::new() }
+    }
+
     pub(crate) async fn encrypt(&self, data: &[u8]) -> Result<Vec<u8>> {
         let mut age = Command::new("age");
         // Ctrl-C is for the archiver, which then needs age for its last upload.
@@ -32,23 +38,24 @@ impl Keys {
         if self.recipients.iter().any(|recipient| recipient.contains("SECRET-KEY")) {
             return Err(refused("this is a secret key".into()));
         }
-        pipe(age, data, refused).await
+        pipe(&mut age, data, refused).await
     }
 
-    pub(super) async fn decrypt(&self, data: &[u8]) -> Result<Vec<u8>> {
-        let hint = "name the file with its secret key: --identity FILE";
-        let identity =
-            self.identity.as_ref().ok_or_else(|| ArchiveError::Unusable("the archive is encrypted".into(), hint))?;
-        // It is read for each object.
-        if !identity.is_file() {
-            return Err(ArchiveError::Unusable(
-                format!("\"{}\" does not exist, or is not a regular file", identity.display()),
-                hint,
-            ));
-        }
+    /// The secret keys. The first call reads them, and may ask for a passphrase.
+    pub(crate) async fn identity(&self) -> Result<&[u8]> {
+        let missing = || ArchiveError::Unusable("the archive is encrypted".into(), identity::HINT);
+        let path = self.identity_file.as_ref().ok_or_else(missing)?;
+        Ok(self.identity.get_or_try_init(|| identity::load(path)).await?)
+    }
+
+    /// The secret keys take age's stdin, so the encrypted data passes through a file in `directory`.
+    pub(super) async fn decrypt(&self, data: Bytes, directory: &Path) -> Result<Vec<u8>> {
+        let mut file = NamedTempFile::new_in(directory)?;
+        file.write_all(&data)?;
+        drop(data);
         let mut age = Command::new("age");
-        age.args(["--decrypt", "--identity"]).arg(identity);
-        pipe(age, data, |reason| {
+        age.args(["--decrypt", "--identity", "-"]).arg(file.path());
+        pipe(&mut age, self.identity().await?, |reason| {
             ArchiveError::Unavailable(
                 format!("cannot decrypt the archive: {reason}"),
                 "--identity needs the secret key for --encrypt-to; if that has changed, put all keys into one file"
@@ -57,30 +64,4 @@ impl Keys {
         })
         .await
     }
-}
-
-async fn pipe(mut age: Command, input: &[u8], refused: impl Fn(String) -> ArchiveError) -> Result<Vec<u8>> {
-    let mut child =
-        match age.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true).spawn() {
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                return Err(ArchiveError::Unusable(
-                    "encryption needs the program age".into(),
-                    "install it: apt install age",
-                ));
-            }
-            child => child?,
-        };
-    let stdin = child.stdin.take();
-    let write = async move { stdin.ok_or(ErrorKind::BrokenPipe)?.write_all(input).await };
-    let (written, output) = tokio::join!(write, child.wait_with_output());
-    let output = output?;
-    if !output.status.success() {
-        let text = String::from_utf8_lossy(&output.stderr);
-        return Err(refused(
-            text.lines()
-                .next()
-                .map_or(output.status.to_string(), |line| line.trim_start_matches("age: error: ").into()),
-        ));
-    }
-    Ok(written.map(|()| output.stdout)?)
 }

@@ -1,11 +1,15 @@
 //! The objects of an archive: where they are, their names and bytes, and what they cover.
 
+mod age;
 mod coverage;
 mod destination;
 mod encryption;
+mod identity;
 mod name;
 mod objects;
+mod transport;
 
+pub use destination::Access;
 pub use encryption::Keys;
 pub use objects::Archive;
 

@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::io::Read as _;
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -9,9 +10,10 @@ use futures::{StreamExt as _, stream};
 use object_store::{GetResultPayload, ObjectStore, ObjectStoreExt as _};
 use serde::{Deserialize, Serialize};
 
-use super::destination::{self, CREDENTIALS};
+use super::destination::{self, Access, Bucket, CREDENTIALS, Destination};
 use super::encryption::Keys;
 use super::name::{Content, Object, Point};
+use super::transport::root_cause;
 use crate::error::{ArchiveError, Result};
 use ddb_model::RestorePoint;
 
@@ -46,8 +48,22 @@ pub(crate) struct Retention {
 #[derive(Clone)]
 pub struct Archive {
     store: Arc<dyn ObjectStore>,
+    bucket: Option<Arc<Bucket>>,
     pub(crate) location: String,
     pub(crate) keys: Arc<Keys>,
+}
+
+/// The data of an object, which takes less memory while it waits for its turn.
+pub(crate) struct Compressed {
+    pub(crate) object: Object,
+    bytes: Bytes,
+}
+
+impl Compressed {
+    pub(crate) fn unpack(self) -> Result<Vec<u8>> {
+        lz4_flex::decompress_size_prepended(&self.bytes)
+            .map_err(|_| ArchiveError::Damaged(self.object.name(), "it is not LZ4"))
+    }
 }
 
 /// Buffers are freed by other threads, and the allocator would keep a hundred of them.
@@ -58,13 +74,13 @@ fn reclaim_before(bytes: u64) {
 }
 
 impl Archive {
-    /// Opens a directory or a bucket, without any request.
+    /// Opens a directory or a bucket, without any request. `note` gets a line now and then while requests are retried.
     ///
     /// # Errors
     /// The destination is invalid or missing, or lacks credentials.
-    pub fn open(destination: &str, may_create: bool, keys: Keys) -> Result<Archive> {
-        let (store, location) = destination::open(destination, may_create)?;
-        Ok(Archive { store, location, keys: Arc::new(keys) })
+    pub fn open(destination: &str, access: Access, keys: Keys, note: fn(&str)) -> Result<Archive> {
+        let Destination { store, bucket, location } = destination::open(destination, access, note)?;
+        Ok(Archive { store, bucket: bucket.map(Arc::new), location, keys: Arc::new(keys) })
     }
 
     pub(crate) fn encrypts(&self) -> bool {
@@ -72,7 +88,7 @@ impl Archive {
     }
 
     fn failed(&self, verb: &str, error: &(dyn Error + 'static)) -> ArchiveError {
-        let text = std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error).to_string();
+        let text = root_cause(error);
         // The rest of an answer of S3 may repeat the request, with its credentials.
         let element = |name: &str| Some(text.split_once(&format!("<{name}>"))?.1.split_once('<')?.0);
         let reason =
@@ -83,7 +99,7 @@ impl Archive {
     }
 
     pub(crate) fn is_directory(&self) -> bool {
-        self.location.starts_with('/')
+        self.bucket.is_none()
     }
 
     pub(crate) async fn put(&self, content: Content, data: &[u8]) -> Result<Object> {
@@ -94,7 +110,11 @@ impl Archive {
             bytes = self.keys.encrypt(&bytes).await?;
         }
         let object = Object::new(content, is_encrypted, &bytes);
-        self.store.put(&object.name().into(), bytes.into()).await.map_err(|error| self.failed("write to", &error))?;
+        let store = match &self.bucket {
+            Some(bucket) => bucket.with_checksum(&bytes)?,
+            None => self.store.clone(),
+        };
+        store.put(&object.name().into(), bytes.into()).await.map_err(|error| self.failed("write to", &error))?;
         Ok(object)
     }
 
@@ -141,13 +161,13 @@ impl Archive {
         }
     }
 
-    /// The data of a part of a copy, or of a log object.
-    pub(crate) async fn get(&self, object: &Object) -> Result<Vec<u8>> {
-        let mut bytes = self.get_stored(object).await?;
+    /// The data of a part of a copy, or of a log object. Decrypting it needs a file in `directory`.
+    pub(crate) async fn get(&self, object: Object, directory: &Path) -> Result<Compressed> {
+        let mut bytes = self.get_stored(&object).await?;
         if object.is_encrypted {
-            bytes = self.keys.decrypt(&bytes).await?.into();
+            bytes = self.keys.decrypt(bytes, directory).await?.into();
         }
-        lz4_flex::decompress_size_prepended(&bytes).map_err(|_| ArchiveError::Damaged(object.name(), "it is not LZ4"))
+        Ok(Compressed { object, bytes })
     }
 
     pub(crate) async fn get_manifest(&self, object: &Object) -> Result<Manifest> {
@@ -181,8 +201,15 @@ impl Archive {
 
     /// Deletes objects, about in this order, up to the first error.
     pub(crate) async fn delete(&self, objects: Vec<Object>) -> Result<()> {
-        let mut results =
-            self.store.delete_stream(stream::iter(objects).map(|object| Ok(object.name().into())).boxed());
+        match (self.delete_from(&*self.store, objects.clone()).await, &self.bucket) {
+            // Servers differ in how they say that they lack `DeleteObjects`.
+            (Err(_), Some(bucket)) => self.delete_from(&*bucket.with_single_deletes()?, objects).await,
+            (result, _) => result,
+        }
+    }
+
+    async fn delete_from(&self, store: &dyn ObjectStore, objects: Vec<Object>) -> Result<()> {
+        let mut results = store.delete_stream(stream::iter(objects).map(|object| Ok(object.name().into())).boxed());
         while let Some(result) = results.next().await {
             match result {
                 Ok(_) | Err(object_store::Error::NotFound { .. }) => {}

@@ -12,8 +12,9 @@ use crate::print::{Layout, View};
 const EXAMPLES: &str = "\
 DEST is a directory, or s3://BUCKET/PATH, optionally with
 ?endpoint=https://HOST&region=REGION. The credentials for S3 are read from
-AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN. Unlike a backup,
-an archive holds the history and deleted data.
+AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, and the default
+region from AWS_REGION. Unlike a backup, an archive holds the history and
+deleted data.
 
 Examples:
   ddb archive run archive --once
@@ -29,6 +30,8 @@ Examples:
 
 const CHECK_EXAMPLES: &str = "\
 This needs no cluster. The exit code is 1 if an object is damaged or missing.
+The hint then says whether the last moment can be restored. If it cannot, take
+a new full copy with ddb archive run DEST --once --full-every 1ms.
 
 Examples:
   ddb archive check archive

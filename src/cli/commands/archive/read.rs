@@ -7,17 +7,33 @@ use serde_json::json;
 
 use crate::commands::backup::Target;
 use crate::context::Context;
-use crate::error::{CliError, exit};
+use crate::error::CliError;
 use crate::local_time::moment;
-use crate::print::{Layout, View, bytes, number, plural, text};
+use crate::output::remark;
+use crate::print::{Layout, View, bytes, escape, number, plural, text};
 use crate::progress::Progress;
 use crate::signals::Scratch;
-use ddb_archive::{Archive, Catalog, Keys, Period};
+use ddb_archive::{Access, Archive, Catalog, Keys, Period};
+use ddb_config::Config;
 use ddb_model::BackupHeader;
 use ddb_protocol::Moment;
 
-fn open(dest: &str, identity: Option<PathBuf>) -> Result<Archive, CliError> {
-    Ok(Archive::open(dest, false, Keys { identity, ..Keys::default() })?)
+const REPAIR: &str = "to take a new full copy, run: ddb archive run DEST --once --full-every 1ms";
+
+/// Prints the notes about retried requests. With JSON, a note would join a later error object.
+pub(super) fn retry_notes(context: &Context) -> fn(&str) {
+    if context.quiet || context.format.is_json() {
+        return |_| {};
+    }
+    |text| remark(&format!("{}\n", escape(text)))
+}
+
+/// Opens an archive for reading, within the cgroup's memory limit.
+fn open(dest: &str, identity: Option<PathBuf>, context: &Context) -> Result<Archive, CliError> {
+    if let Some((bytes, cgroup)) = Config::cgroup_limit() {
+        ddb_archive::set_memory_limit(usize::try_from(bytes).unwrap_or(usize::MAX), cgroup);
+    }
+    Ok(Archive::open(dest, Access::Read, Keys::new(Vec::new(), identity), retry_notes(context))?)
 }
 
 /// Shows the current step until it is dropped.
@@ -50,7 +66,7 @@ fn periods_view(catalog: &Catalog) -> View {
 }
 
 pub(super) async fn list(dest: &str, context: &Context) -> Result<(), CliError> {
-    let catalog = open(dest, None)?.catalog().await?;
+    let catalog = open(dest, None, context)?.catalog().await?;
     catalog.missing().first().iter().for_each(|missing| context.warn(&format!("{missing}; see ddb archive check")));
     context.show(&periods_view(&catalog))
 }
@@ -61,16 +77,21 @@ pub(super) async fn check(
     identity: Option<PathBuf>,
     context: &Context,
 ) -> Result<(), CliError> {
-    let (archive, scratch, steps) = (open(dest, identity)?, full.then(Scratch::new).transpose()?, Steps::new(context));
+    let (archive, scratch, steps) =
+        (open(dest, identity, context)?, full.then(Scratch::new).transpose()?, Steps::new(context));
     let (catalog, problems) =
         archive.check(scratch.as_ref().map(Scratch::path), &|step, done, total| steps.show(step, done, total)).await?;
     drop(steps);
     let periods = catalog.periods();
     let Some(Period { to, to_revision, .. }) = periods.last().filter(|_| problems.is_empty()) else {
-        return Err(CliError::Result {
-            exit: exit::ERROR,
-            message: format!("the archive is not complete: {}", problems.join("; ")),
-        });
+        let hint = match periods.last().filter(|_| catalog.has_last_moment()) {
+            Some(Period { from, to, to_revision, .. }) => format!(
+                "the last moment can be restored, in the period from {from} to {to} (revision {to_revision}); {REPAIR}"
+            ),
+            None => format!("the last moment cannot be restored; {REPAIR}"),
+        };
+        let message = format!("the archive is not complete: {}", problems.join("; "));
+        return Err(CliError::Failed { message, hint });
     };
     let (count, size) = (plural(periods.len() as u64, "period"), bytes(catalog.bytes()));
     let sentence = format!("the archive is complete: {count} in {size}, up to {to} (revision {to_revision})");
@@ -85,7 +106,7 @@ pub(crate) async fn extract(
     file: &str,
     context: &Context,
 ) -> Result<BackupHeader, CliError> {
-    let (moment, archive) = (at.map(|at| Moment::parse(&moment(at))).transpose()?, open(dest, identity)?);
+    let (moment, archive) = (at.map(|at| Moment::parse(&moment(at))).transpose()?, open(dest, identity, context)?);
     let (scratch, steps, mut extracted, mut written) = (Scratch::new()?, Steps::new(context), None, 0);
     // The file is opened first, so that a wrong name costs no replay.
     let next = async || {

@@ -5,12 +5,13 @@ use std::time::Duration;
 use rustix::fs::Mode;
 use tokio::sync::Notify;
 
+use super::read::retry_notes;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::global::{duration, timeout};
 use crate::print::{Layout, View, number, text};
 use crate::signals::Signals;
-use ddb_archive::{Archive, Event, Keys, Settings};
+use ddb_archive::{Access, Archive, Event, Keys, Settings};
 use ddb_model::utc_ms;
 
 const MAX_INTERVAL: Duration = Duration::from_secs(7 * 86_400);
@@ -66,7 +67,7 @@ pub(crate) async fn run_archiver(args: RunArgs, context: &Context) -> Result<(),
     let RunArgs { dest, interval, full_every, keep, encrypt_to, once } = args;
     let (mut signals, stop) = (Signals::listen().map_err(CliError::Runtime)?, Notify::new());
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
-    let archive = Archive::open(&dest, true, Keys { recipients: encrypt_to, identity: None })?;
+    let archive = Archive::open(&dest, Access::Write, Keys::new(encrypt_to, None), retry_notes(context))?;
     let (client, settings) = (context.lasting_client()?, Settings { interval, full_every, keep, once });
     let report = |event| match event {
         Event::Note(text) => context.note(&text),
