@@ -44,6 +44,7 @@ long-faults:
 	+DDB_CHAOS_ARCHIVE=1 $(SERIAL) chaos-moves chaos MOVES=$(call scaled,18) SEED=2 SECS=$(call scaled,60)
 	+$(WITH_STATIC) memory-limit flights archive CASES="small_disks write_cost write_kinds"
 	+$(SERIAL) large-transaction-faults
+	+$(WITH_STATIC) archive-law memory-limit SEEDS=$(call scaled,10) CASES=archive_replay
 
 # These do not depend on the clock, and take the CPU time that the nodes leave.
 IDLE = nice -n 19 $(SERIAL)
@@ -270,6 +271,11 @@ drivers: program
 archive: program
 	tests/archive/run "$(PROGRAM)" "$(TARGET)/archive-tools" $(TESTS)
 
+# Seeded runs of archivers with changing options, kills, broken objects and passing days; needs libfaketime.
+.PHONY: archive-law
+archive-law:
+	SEED=$(or $(SEED),1) SEEDS=$(or $(SEEDS),20) $(CARGO) test --locked --test cluster archive::law -- --ignored
+
 # What an archiver costs, and how long a restore takes. ROWS=10000000 uses a larger table.
 bench-archive: program
 	contrib/bench/archive "$(PROGRAM)"
@@ -290,7 +296,7 @@ sql-differential:
 sql-limits: CASES = hostile
 bench-sql-scaling: CASES = scaling
 # Loads a node in a cgroup of 256 MiB, and sends it every kind of costly write; needs root. SHAPES=indexes runs fewer.
-memory-limit: CASES = container small_disks write_cost write_kinds
+memory-limit: CASES = archive_replay container small_disks write_cost write_kinds
 sql-limits bench-sql-scaling memory-limit: program
 	DDB_BINARY="$(PROGRAM)" $(CARGO) test --locked --test sql_limits -- --ignored --test-threads=1 $(addsuffix ::,$(CASES))
 

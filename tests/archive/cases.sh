@@ -271,9 +271,7 @@ full_destination() {
 # The log of these writes is larger than the disk.
 held_log_on_a_small_disk() {
     small_disk data/node-1 200m
-    start_group 0 1
-    cp group1.json config.json
-    ddb wait -q --for leader
+    start_one_node
     write_rows 1 1
     start_archiving
     kill_archiver
@@ -296,4 +294,54 @@ lost_shard() {
     exits 0 'table "h" was lost' ddb archive extract archive x.ddb
     has '1 table with 1 row'
     ok ddb restore --archive archive --at "$before" --table h --shards 0
+}
+
+later_tables_in_shards() {
+    start_cluster
+    add_shard 1 >/dev/null
+    app_sql 'CREATE TABLE users (id INTEGER PRIMARY KEY)'
+    ddb backup all.ddb -q
+    ddb table create h id:int --shards 0,1 -q
+    ddb table create t id:int -q
+    app_sql 'CREATE TABLE profiles (user_id INTEGER REFERENCES users)'
+    app_sql 'CREATE VIEW v AS SELECT * FROM profiles'
+    ddb table move users profiles --shards 1 --yes -q
+    exits 0 'has not checked' ddb restore all.ddb --table users --replace --dry-run
+    for mode in --yes --dry-run; do exits 8 linked ddb restore all.ddb --replace "$mode"; done
+    has 'table "h", table "profiles", table "t", view "v"'
+    follow_warning
+    for mode in --dry-run --yes; do ok ddb restore all.ddb --replace "$mode"; done
+}
+
+start_one_node() {
+    start_group 0 1
+    cp group1.json config.json
+    ddb wait -q --for leader
+}
+
+# wide_rows COUNT: fills table d with rows of 60 KB.
+wide_rows() {
+    app_sql 'CREATE TABLE d (id INTEGER PRIMARY KEY, body BLOB)'
+    for _ in $(seq $(($1 / 40))); do
+        app_sql 'WITH c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 40) INSERT INTO d (body) SELECT randomblob(60000) FROM c'
+    done
+}
+
+restore_on_a_small_disk() {
+    start_one_node
+    wide_rows 560
+    ddb backup all.ddb -q
+    stop_nodes
+    rm -r data
+    small_disk data/node-1 40m
+    start_node 1
+    ddb wait -q --for leader
+    for size in 40m 64m; do
+        mount -o "remount,size=$size" data/node-1
+        for mode in --dry-run --yes; do
+            exits 1 'MiB are missing' ddb restore all.ddb "$mode" && has 'enlarge the disk'
+        done
+    done
+    mount -o remount,size=128m data/node-1
+    for mode in --dry-run --yes; do ok ddb restore all.ddb "$mode"; done
 }

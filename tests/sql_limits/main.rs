@@ -1,6 +1,7 @@
 //! SQL at its limits, against a real node with a cap of 1 GiB. It needs an optimized build: `make sql-limits`.
 //! `container`, `small_disks`, `write_cost` and `write_kinds` use a cgroup's limit or small disks: `make memory-limit`.
 
+mod archive_replay;
 mod container;
 #[path = "../harness/mod.rs"]
 mod harness;

@@ -24,6 +24,12 @@ impl Cgroup {
         Some(cgroup)
     }
 
+    pub(crate) fn set_limit(&self, mib: usize) {
+        let files = ["memory.limit_in_bytes", "memory.max"].map(|file| self.0.join(file));
+        let file = files.iter().find(|file| file.exists()).expect("a limit");
+        fs::write(file, (mib << 20).to_string()).expect("a new limit");
+    }
+
     fn create() -> Option<Cgroup> {
         let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
         let own = |marker| groups.lines().find_map(|line| Some(line.split_once(marker)?.1));

@@ -1,6 +1,9 @@
 //! Continuous archives in directories. `make archive` has the tests with S3, and those that take long.
 
 mod clock;
+mod keys;
+mod law;
+mod s3;
 
 use serde_json::json;
 
@@ -10,7 +13,13 @@ use crate::harness::Cluster;
 use crate::upgrading::release_fixture::Fixture;
 use crate::workload::{Background, Release};
 
-const SCRIPTS: &[&str] = &["../archive/helpers", "../archive/scenarios", "../archive/retention"];
+const SCRIPTS: &[&str] = &[
+    "../archive/helpers",
+    "../archive/scenarios",
+    "../archive/retention",
+    "../archive/repair",
+    "../archive/going_back",
+];
 
 macro_rules! scenarios {
     ($($function:ident),*) => {$(
@@ -26,7 +35,13 @@ scenarios!(
     damage_is_named_with_the_nearest_moment,
     retention_keeps_the_newest_copy_and_foreign_files,
     archiver_needs_its_own_right,
-    encrypted_archive_needs_its_key
+    encrypted_archive_needs_its_key,
+    last_upload_makes_up_for_a_lost_object,
+    single_run_replaces_a_damaged_copy_of_an_idle_cluster,
+    retention_keeps_the_copy_before_a_damaged_one,
+    bad_migration_is_taken_back,
+    dry_run_finds_missing_parents_and_taken_names,
+    restore_warns_that_it_resets_the_default_types
 );
 
 #[tokio::test]

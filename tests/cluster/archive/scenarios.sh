@@ -111,6 +111,7 @@ encrypted_archive_needs_its_key() {
     exits 2 identity ddb restore --archive "$DEST"
     exits 8 decrypt ddb archive extract "$DEST" x.ddb --identity other
     equals 3.ddb --identity key
+    cat other key | equals 3.ddb --identity /dev/stdin
 }
 
 archive_of_format_1_is_read() {

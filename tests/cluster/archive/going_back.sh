@@ -1,0 +1,52 @@
+# shellcheck shell=sh
+# Restores into a cluster whose schema has changed since the backup.
+
+# Runs the command at the end of the last warning.
+follow_warning() { ok sh -c "$(sed -n 's/^warning: .*, run: //p' err)"; }
+
+bad_migration_is_taken_back() {
+    app_sql "CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO users VALUES (1, 'a');
+        CREATE VIEW ids AS SELECT id FROM users"
+    once
+    app_sql 'CREATE TABLE profiles (id INTEGER PRIMARY KEY, user_id INTEGER REFERENCES users);
+        CREATE TABLE tags (profile_id INTEGER REFERENCES profiles); CREATE VIEW later AS SELECT * FROM profiles;
+        ALTER TABLE users DROP COLUMN name; INSERT INTO profiles VALUES (1, 1), (2, NULL); INSERT INTO tags VALUES (1)'
+    set -- ddb restore --archive archive --replace
+    lacking='^warning: the backup lacks table "profiles", table "tags", view "later", which'
+    exits 2 "$lacking" "$@"
+    exits 0 "$lacking" "$@" --dry-run -o json
+    exits 0 "$lacking" "$@" --dry-run
+    [ "$(grep -c ^warning err)" = 1 ] || fail 'a repeated warning'
+    app_sql 'INSERT INTO users VALUES (2); INSERT INTO profiles VALUES (3, 2)'
+    exits 5 'DROP TABLE' "$@" --dry-run -o json && lacks ^warning
+    exits 5 'still referenced' "$@" --yes && mv err real
+    exits 5 'still referenced' "$@" --dry-run
+    cmp -s err real || fail "the real run said: $(cat real)"
+    follow_warning
+    ok "$@" --yes
+    rows 1,a 'SELECT * FROM users'
+}
+
+dry_run_finds_missing_parents_and_taken_names() {
+    app_sql "CREATE TABLE p (code TEXT UNIQUE COLLATE NOCASE); CREATE TABLE c (code TEXT REFERENCES p (code));
+        CREATE VIEW v AS SELECT 1; INSERT INTO p VALUES ('a'); INSERT INTO c VALUES ('A')"
+    ddb backup all.ddb -q
+    ok ddb restore all.ddb --table c --as d --dry-run
+    app_sql 'DELETE FROM c; DELETE FROM p'
+    for mode in --dry-run --yes; do exits 5 'table "p"' ddb restore all.ddb --table c --replace "$mode"; done
+    ok ddb restore all.ddb --table c,p --replace --dry-run
+    app_sql 'DROP TABLE c; DROP TABLE p'
+    for mode in --dry-run --yes; do
+        exits 5 'already has' ddb restore all.ddb "$mode"
+        exits 5 '"v"' ddb restore all.ddb --table p --as v "$mode"
+    done
+}
+
+restore_warns_that_it_resets_the_default_types() {
+    ddb backup before.ddb -q
+    app_sql 'PRAGMA default_sqlite_types = EXACT'
+    ddb backup after.ddb -q
+    ok ddb restore after.ddb
+    for mode in --dry-run --yes; do exits 0 '^warning: .*default_sqlite_types' ddb restore before.ddb "$mode"; done
+    follow_warning
+}
