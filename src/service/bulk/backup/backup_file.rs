@@ -9,7 +9,7 @@ use bytes::BytesMut;
 use futures::StreamExt as _;
 use tokio::time::timeout;
 
-use super::restore_space::{TableSizes, mib};
+use super::table_sizes::{TableSizes, mib};
 use crate::bulk::upload::{Upload, stalled, truncated};
 use crate::request::blocking;
 use ddb_backup::{BadBackup, Held, Reader};
