@@ -11,6 +11,8 @@ use ddb_world::{random_u64, spawn_blocking, spawn_low_priority};
 const KEPT_CHECKSUMS: usize = 1 << 16;
 /// How many digests are kept for late requests.
 const KEPT_DIGESTS: usize = 16;
+/// Under a memory limit, one digest is computed at a time for each such part of it. Each reads whole records of the history.
+const DIGEST_SHARE_BYTES: usize = 96 << 20;
 /// The random bits of a token; those above them are its `Priority`.
 const TOKEN_BITS: u32 = 40;
 
@@ -59,6 +61,8 @@ struct State {
     last_index: u64,
     /// The oldest first.
     digests: VecDeque<DigestJob>,
+    /// How many digests are being computed.
+    running: usize,
 }
 
 impl ReplicaHashes {
@@ -103,12 +107,20 @@ impl ReplicaHashes {
         if state.digests.len() == KEPT_DIGESTS {
             state.digests.pop_front();
         }
-        state.digests.push_back(DigestJob { token, index, edition: view.edition(), result: None });
+        let is_busy = ddb_memory::budget().is_some_and(|budget| state.running * DIGEST_SHARE_BYTES >= budget.limit());
+        let result = is_busy.then(|| NodeDigest::failed(node, format!("node {node} is still computing other hashes")));
+        state.digests.push_back(DigestJob { token, index, edition: view.edition(), result });
+        if is_busy {
+            return;
+        }
+        state.running += 1;
         drop(state);
         let hashes = self.clone();
         let work = move || {
             let result = Some(node_digest(node, &view));
-            if let Some(job) = hashes.lock().digests.iter_mut().rfind(|job| (job.token, job.index) == (token, index)) {
+            let mut state = hashes.lock();
+            state.running -= 1;
+            if let Some(job) = state.digests.iter_mut().rfind(|job| (job.token, job.index) == (token, index)) {
                 job.result = result;
             }
         };
