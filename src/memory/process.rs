@@ -1,4 +1,5 @@
-//! The budget of this process. Only `ddb serve` sets one, so simulations do not depend on the machine.
+//! The budget of this process. Only `ddb serve` and the readers of archives set one, so simulations do not depend on the
+//! machine.
 
 use std::path::PathBuf;
 use std::sync::OnceLock;

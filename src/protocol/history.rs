@@ -177,7 +177,8 @@ pub struct Undo {
     /// Only changes by this user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
-    /// `error`, or `skip` to leave rows as they are that have changed since.
+    /// For rows that have changed since: `error`, `skip` to leave them as they are, `update` to revert only the changed
+    /// columns, or `update,skip`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_conflict: Option<String>,
     /// Whether to change nothing and only count.
@@ -199,9 +200,21 @@ impl Undo {
             _ => return bad("give \"revision\", or \"from\" and a \"to\" that is not smaller"),
         }
         match undo.on_conflict.as_deref() {
-            None | Some("error" | "skip") => Ok(undo),
-            Some(_) => bad("\"on_conflict\" must be error or skip"),
+            None | Some("error" | "skip" | "update" | "update,skip") => Ok(undo),
+            Some(_) => bad("\"on_conflict\" must be \"error\", \"skip\", \"update\" or \"update,skip\""),
         }
+    }
+
+    /// Whether rows with a conflict are left as they are.
+    #[doc(hidden)]
+    pub fn skips_conflicts(&self) -> bool {
+        matches!(self.on_conflict.as_deref(), Some("skip" | "update,skip"))
+    }
+
+    /// Whether only the changed columns of updated rows are reverted.
+    #[doc(hidden)]
+    pub fn merges_columns(&self) -> bool {
+        matches!(self.on_conflict.as_deref(), Some("update" | "update,skip"))
     }
 }
 

@@ -12,7 +12,7 @@ use super::access::Authenticator;
 use super::driver::OpenStreams;
 use super::jobs::run_jobs;
 use super::observe::{AuditLevel, SlowLog};
-use super::request::{AnswerLimits, blocking, read_error};
+use super::request::{AnswerLimits, blocking_trial, read_error};
 use super::sql::Behaviors;
 use super::tables::SizeCache;
 use super::transactions::{Contention, OpenTransactions, TableLocks};
@@ -223,6 +223,6 @@ impl Service {
     /// The result that a write would have on the tables in `view`.
     pub(super) async fn dry_run(&self, view: View, write: Write) -> Answer {
         let (group, now_ms) = (self.group.clone(), self.group.leaders_time_ms());
-        blocking(move || crate::rows::dry_run_write(&view, &write, now_ms).map_err(read_error(&group))).await?
+        blocking_trial(move || crate::rows::dry_run_write(&view, &write, now_ms).map_err(read_error(&group))).await?
     }
 }

@@ -34,8 +34,9 @@ pub use drafts::{Draft, DraftMark, Pipeline, RowState, SideEffects, Ticket};
 pub use error::StoreError;
 pub use handle::{BatchMemory, Store};
 pub use history::{
-    Changes, FeedPage, FeedPosition, LogSize, OversizedRevision, PastScope, Reverts, RowImages, SelectedCommand,
-    UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan, Version, VersionCursor, Versions,
+    Changes, FeedPage, FeedPosition, LogSize, OversizedRevision, PastScope, PlanMemory, Reverts, RowHistory, RowImages,
+    SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan, Version, VersionCursor, VersionQuery,
+    Versions,
 };
 pub use read::{
     AllSchemas, Build, Digest, Examined, FilteredScan, IndexScan, RowCursor, RowReader, Scan, TableSize, View,

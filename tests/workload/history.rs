@@ -92,6 +92,16 @@ fn follow(from: &TableState, lines: &[Value], to: &TableState) -> Checked<Rows> 
     Ok(rows)
 }
 
+/// A current row with the columns that an update has changed as they were before; `None` if others have overwritten them.
+fn merge([before, written, current]: [Option<&Cells>; 3]) -> Option<Cells> {
+    let (before, written) = before.zip(written)?;
+    let mut cells = current?.clone();
+    let changed: Vec<&String> = before.keys().filter(|name| before[*name] != written[*name]).collect();
+    [written, before].iter().find(|image| changed.iter().all(|name| cells[*name] == image[*name]))?;
+    cells.extend(changed.into_iter().map(|name| (name.clone(), before[name].clone())));
+    Some(cells)
+}
+
 fn restore(file: Bytes, parameters: &str) -> Request {
     Request::new("POST", format!("/v1/restore?replace=true&yes=true{parameters}"))
         .body("application/octet-stream", file)
@@ -184,13 +194,20 @@ impl<T: Transport> Workload<T> {
         // The states of another table are forgotten.
         let is_same_table = slot.states.first().is_some_and(|first| first.revision < command.revision);
         let is_last = slot.states.iter().rev().nth(1).is_some_and(|state| state.revision < command.revision);
-        let request = Request::new("POST", "/v1/undo").json(json!({"revision": command.revision}));
+        let merges_columns = self.options.release == Release::Current && self.steps.is_multiple_of(2);
+        let on_conflict = if merges_columns { "update" } else { "error" };
+        let request =
+            Request::new("POST", "/v1/undo").json(json!({"revision": command.revision, "on_conflict": on_conflict}));
         let Some(response) = self.send(request).await? else { return Ok(()) };
         let after = self.observe(response.revision()).await?.ok_or("L6: the table is gone")?;
         if response.is_ok() && is_same_table {
             let (mut expected, current) = (now.project(&now.rows), now.project(&now.rows));
             let (before, written) = (now.project(&command.before.rows), now.project(&command.after));
             for (id, revision) in &command.written {
+                if merges_columns && let Some(cells) = merge([&before, &written, &current].map(|rows| rows.get(id))) {
+                    expected.insert(id.clone(), cells);
+                    continue;
+                }
                 let is_unchanged = now.row_revisions.get(id) == revision.as_ref();
                 if !is_unchanged && ![written.get(id), before.get(id)].contains(&current.get(id)) {
                     return Err(format!("L6: row {id} was reverted although it has changed since"));

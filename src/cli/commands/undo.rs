@@ -18,6 +18,9 @@ Rows get back the values that they had before the command. If one has changed
 since, nothing is done. An undo is an ordinary change and can itself be undone.
 One that was interrupted continues when it is run again.
 
+On a table that is in use, --on-conflict update reverts only the columns that
+the command changed, and keeps later writes to the others.
+
 The revision of a drop, or of an import with --replace-table, brings back the
 table with its rows, indexes and keys.
 
@@ -25,6 +28,7 @@ Examples:
   ddb history --all                        shows the revisions
   ddb undo 42 --dry-run
   ddb undo 42
+  ddb undo 42 --on-conflict update
   ddb undo 42..57 --table students --on-conflict skip --yes";
 
 /// Revert a whole command, by any revision that it wrote, or a range of revisions.
@@ -40,8 +44,9 @@ pub(crate) struct Args {
     /// Revert only what this user wrote
     #[arg(long, value_name = "USER")]
     by: Option<String>,
-    /// What to do with rows that have changed since: error stops, skip leaves them as they are
-    #[arg(long, value_name = "WAY", default_value = "error", value_parser = ["error", "skip"], hide_possible_values = true)]
+    /// What to do with rows that have changed since: error stops, skip leaves them as they are, update reverts only the
+    /// changed columns, and update,skip leaves the rows where that fails
+    #[arg(long, value_name = "WAY", default_value = "error", value_parser = ["error", "skip", "update", "update,skip"], hide_possible_values = true)]
     on_conflict: String,
     /// Only show what would be reverted
     #[arg(long)]

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::earlier_attempt::first_batches;
-use crate::request::{RequestOptions, blocking, store_failure};
+use crate::request::{RequestOptions, blocking_trial, store_failure};
 use crate::session::Session;
 use ddb_model::{Answer, Code, Effect, Failure, IdempotencyKey, SECOND_EDITION, ShardId, Write};
 use ddb_mutants::{Mutant, on};
@@ -109,7 +109,7 @@ impl BatchWriter {
         let view = self.session.read_latest(self.deadline()).await?;
         let mut write = self.session.with_defaults(&view, write, self.deadline()).await?;
         let now_ms = self.session.group().leaders_time_ms();
-        blocking(move || {
+        blocking_trial(move || {
             let (Write::ChangeRows { table, .. } | Write::PutRows { table, .. } | Write::AppendRows { table, .. }) =
                 &write
             else {

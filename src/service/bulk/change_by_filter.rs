@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use self::page_reuse::Selection;
 use super::batch_writer::{BatchWriter, BulkError};
-use crate::request::{RequestOptions, blocking, store_failure};
+use crate::request::{RequestOptions, blocking_trial, store_failure};
 use crate::rows::add_side_effects;
 use crate::search::{
     AccessPath, IdBounds, MatchingRows, bind_filters, misordered_refusal, sample_bounds, text_date_refusal,
@@ -155,7 +155,7 @@ impl BulkChange {
     async fn count_side_effects(&mut self, write: Write) -> Result<(), Failure> {
         let (mut effects, view, now_ms) =
             (std::mem::take(&mut self.effects), self.view.clone(), self.writer.session.group().leaders_time_ms());
-        self.effects = blocking(move || {
+        self.effects = blocking_trial(move || {
             add_side_effects(&mut effects, &view, &write, now_ms).map(|()| effects).map_err(store_failure)
         })
         .await?;

@@ -1,19 +1,17 @@
 //! The history: the commands that changed a table, the versions of a row, and how much of it is kept.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::time::{Duration, Instant, timeout};
 
-use crate::request::{Destination, RequestOptions, Revisioned, blocking, check_deadline, read_error, store_failure};
+use super::memory::read_history;
+use crate::request::{Destination, RequestOptions, Revisioned, check_deadline, read_error};
 use crate::session::Session;
-use ddb_model::{
-    Changed, Code, Failure, HistoryLimits, RowChange, RowKey, RowLocator, SchemaChange, Table, Write, utc_ms,
-};
+use ddb_model::{Changed, Code, Failure, HistoryLimits, RowChange, SchemaChange, Table, Write, utc_ms};
 use ddb_protocol::{Command, CommandList, HistoryInfo, write_version};
 use ddb_store::Version;
-use ddb_store::{StoreError, VersionCursor, View};
+use ddb_store::{StoreError, VersionCursor, VersionQuery, View};
 
 /// A page of versions ends after this many bytes.
 const PAGE_BYTES: usize = 4 << 20;
@@ -67,39 +65,28 @@ impl Session {
         since: Option<u64>,
         (limit, cursor): (u64, Option<u64>),
     ) -> Result<CommandList, Failure> {
-        let hidden = view
-            .unreadable_through(0, |name| table.map_or_else(|| view.may_see(name), |table| name == table))
-            .map_err(read_error(self.group()))?;
-        // The table that a revision restored has replaced the one that it dropped.
-        let oldest =
-            hidden.map_or(view.oldest(), |dropped| dropped - 1).max(table.map_or(0, |table| view.moved_at(table)));
-        let (group, name, revision) = (self.group().clone(), table.map(String::from), view.revision());
-        let (from, before) = (since.unwrap_or(oldest).max(oldest), cursor.unwrap_or(u64::MAX));
+        let (group, name) = (self.group().clone(), table.map(String::from));
         let permit = self.scan_permit().await?;
-        let find = move || {
+        read_history(move || {
             let _permit = permit;
-            last_commands(&view, name.as_deref(), (oldest, from), before, limit + 1).map_err(read_error(&group))
-        };
-        let (commands, is_exhausted) = blocking(find).await?;
-        Ok(CommandList { commands, cursor: None, complete: is_exhausted && oldest == 0, revision })
+            let table = name.as_deref();
+            let hidden = view
+                .unreadable_through(0, |name| table.map_or_else(|| view.may_see(name), |table| name == table))
+                .map_err(read_error(&group))?;
+            // The table that a revision restored has replaced the one that it dropped.
+            let oldest =
+                hidden.map_or(view.oldest(), |dropped| dropped - 1).max(table.map_or(0, |table| view.moved_at(table)));
+            let (from, before) = (since.unwrap_or(oldest).max(oldest), cursor.unwrap_or(u64::MAX));
+            let (commands, is_exhausted) =
+                last_commands(&view, table, (oldest, from), before, limit + 1).map_err(read_error(&group))?;
+            Ok(CommandList { commands, cursor: None, complete: is_exhausted && oldest == 0, revision: view.revision() })
+        })
+        .await
     }
 
     async fn scan_permit(&self) -> Result<impl Send + use<>, Failure> {
         let busy = |_| Failure::new(Code::Overloaded, "other requests are still searching the history on this node");
         timeout(MAX_SCAN_WAIT, self.service.history_scans.clone().acquire_owned()).await.map_err(busy)
-    }
-
-    /// The row that has a primary key, or was the last to have it.
-    async fn row_with_key(&self, view: &View, table: &Arc<Table>, key: &str) -> Result<RowKey, Failure> {
-        let (view, table, key, permit) = (view.clone(), table.clone(), key.to_string(), self.scan_permit().await?);
-        blocking(move || {
-            let _permit = permit;
-            let missing =
-                || Failure::new(Code::RowNotFound, format!("the history has no row with {}", table.describe_key(&key)));
-            let row_id = view.last_row_with_key(&table, &key).map_err(store_failure)??.ok_or_else(missing)?;
-            Ok(RowKey::new(&table, &row_id)?)
-        })
-        .await
     }
 
     /// The versions of a row, as JSON.
@@ -115,49 +102,43 @@ impl Session {
         self.require_history(deadline).await?;
         let view = self.read(self.consistency, deadline).await?;
         let (revision, table) = (view.revision(), view.table(table)?);
-        let subject = match table.has_named_rows() {
-            true => Subject::Name(table.parse_row_name(row_id)?),
-            false if by_key => Subject::Row(Box::pin(self.row_with_key(&view, &table, row_id)).await?),
-            false => Subject::Row(RowKey::new(&table, row_id)?),
-        };
         let since = since.map(|since| self.revision_of(&view, since)).transpose()?;
         let (group, is_part) = (self.group().clone(), since.is_some() || before.is_some());
         self.service.answers.check()?;
-        let permit = if table.has_named_rows() { Some(self.scan_permit().await?) } else { None };
-        let body = blocking(move || {
-            let mut out = b"{\"versions\":[".to_vec();
+        let permit = if table.has_named_rows() || by_key { Some(self.scan_permit().await?) } else { None };
+        let row_id = row_id.to_string();
+        let body = read_history(move || {
             let (_permit, failed) = (permit, read_error(&group));
-            let mut write = |versions: &mut dyn Iterator<Item = Result<Version, StoreError>>| {
-                write_versions(&mut out, versions.map(|version| version.map_err(&failed)), (since, limit), deadline)
-            };
-            let (last, deleted, is_cut) = match subject {
-                Subject::Row(key) => {
-                    let mut versions = view.versions(&table, &key, before).map_err(&failed)?;
-                    (write(&mut versions)?.filter(|_| versions.has_more()), versions.last_deletion(), versions.is_cut)
+            let goes_on = &|| Instant::now() < deadline;
+            let query = VersionQuery { row_id: &row_id, by_key, cursor: before, limit: limit as usize, goes_on };
+            let mut history = view.row_history(&table, query).map_err(&failed)??;
+            check_deadline(deadline)?;
+            if !history.has_more() {
+                let holder = || view.resolve_key(&table, &table.normalize_key(&row_id)).map_err(&failed);
+                if by_key && before.is_none() && holder()??.is_none() {
+                    let message = format!("the history has no row with {}", table.describe_key(&row_id));
+                    return Err(Failure::new(Code::RowNotFound, message));
+                } else if !is_part {
+                    let message = format!("the history has no version of row \"{}\"", row_id.escape_debug());
+                    return Err(Failure::new(Code::RowNotFound, message));
                 }
-                Subject::Name(name) => {
-                    let page = (before.map_or(u64::MAX, |cursor| cursor.revision), limit as usize + 1);
-                    let mut versions =
-                        view.name_versions(&table, &name, page, || Instant::now() < deadline).map_err(&failed)?;
-                    check_deadline(deadline)?;
-                    (write(&mut versions)?.filter(|_| versions.has_more()), 0, versions.is_cut)
-                }
+            }
+            let mut out = b"{\"versions\":[".to_vec();
+            let versions = std::iter::from_fn(|| history.next_version().map_err(&failed).transpose());
+            let cursor = match write_versions(&mut out, versions, (since, limit), deadline)?
+                .filter(|_| history.has_more())
+            {
+                None => "null".into(),
+                Some(VersionCursor { revision, deleted: Some(deleted @ 1..) }) => format!("\"{revision}.{deleted}\""),
+                Some(VersionCursor { revision, .. }) => format!("\"{revision}\""),
             };
-            let has_versions = !out.ends_with(b"[");
-            let cursor = match (last, deleted) {
-                (None, _) => "null".into(),
-                (Some(last), 0) => format!("\"{last}\""),
-                (Some(last), deleted) => format!("\"{last}.{deleted}\""),
-            };
-            let complete = !is_cut;
+            let complete = !history.is_cut();
             out.extend_from_slice(
                 format!("],\"cursor\":{cursor},\"complete\":{complete},\"revision\":{revision}}}").as_bytes(),
             );
-            Ok((has_versions || is_part).then_some(out))
+            Ok(out)
         })
         .await?;
-        let missing = || format!("the history has no version of row \"{}\"", row_id.escape_debug());
-        let body = body.ok_or_else(|| Failure::new(Code::RowNotFound, missing()))?;
         Ok(Revisioned { value: self.hold(body)?, revision })
     }
 
@@ -168,7 +149,7 @@ impl Session {
         let view = self.read(self.consistency, options.deadline).await?;
         let revision = options.as_of.map_or(Ok(view.revision()), |moment| self.revision_of(&view, moment))?;
         let (group, limits) = (self.group().clone(), view.history().map(|history| history.limits).unwrap_or_default());
-        let info = blocking(move || {
+        let info = read_history(move || {
             let oldest = view.history().map_or(view.revision(), |history| history.oldest);
             let size = view.history_size().map_err(read_error(&group))?;
             let at_ms = view.time_of(revision).map_err(read_error(&group))?;
@@ -194,24 +175,17 @@ impl Session {
     }
 }
 
-/// Whose versions are listed.
-enum Subject {
-    Row(RowKey),
-    /// All rows that have had this name.
-    Name(RowLocator),
-}
-
-/// Appends a page of versions. Returns the revision of the last one, unless `since` has ended the list.
+/// Appends a page of versions. Returns the cursor after the last one, unless `since` has ended the list.
 fn write_versions(
     out: &mut Vec<u8>,
-    mut versions: impl Iterator<Item = Result<Version, Failure>>,
+    mut versions: impl Iterator<Item = Result<(Version, VersionCursor), Failure>>,
     (since, limit): (Option<u64>, u64),
     deadline: Instant,
-) -> Result<Option<u64>, Failure> {
+) -> Result<Option<VersionCursor>, Failure> {
     let (mut count, mut last) = (0, None);
     while count < limit
         && out.len() < PAGE_BYTES
-        && let Some(version) = versions.next().transpose()?
+        && let Some((version, cursor)) = versions.next().transpose()?
     {
         check_deadline(deadline)?;
         if since.is_some_and(|since| version.revision <= since) {
@@ -226,7 +200,7 @@ fn write_versions(
             _ => "update",
         };
         write_version(out, version.revision, &utc_ms(version.at_ms), op, &version.table, version.row.as_ref());
-        (count, last) = (count + 1, Some(version.revision));
+        (count, last) = (count + 1, Some(cursor));
     }
     Ok(last)
 }
@@ -242,13 +216,28 @@ fn last_commands(
 ) -> Result<(Vec<Command>, bool), StoreError> {
     let (mut search_bytes, is_first_shard) =
         (FIRST_SEARCH_BYTES, table.is_none_or(|table| view.distribution(table).first() == view.shard_id()));
+    let current = table.and_then(|name| view.table(name).ok());
+    let former_names = current.as_ref().map(|table| view.former_names(table)).transpose()?.unwrap_or_default();
+    let end = current.map_or(u64::MAX, |table| view.last_change(&table));
+    let is_listed = |own: &Table| {
+        table.is_none_or(|name| name == own.name)
+            || former_names.iter().any(|(id, name)| *id == own.id && *name == own.name)
+    };
     loop {
         let start = view.revision_before_last(search_bytes)?.unwrap_or(from).max(from);
         let mut found: BTreeMap<(u64, Option<String>), Command> = BTreeMap::new();
-        let (name, reader) = (table.map(String::from), view.clone());
-        let is_wanted = move |table: &str| name.as_ref().map_or_else(|| reader.may_see(table), |name| table == name);
+        let names: Vec<String> =
+            former_names.iter().map(|(_, name)| name.clone()).chain(table.map(String::from)).collect();
+        let reader = view.clone();
+        let is_wanted = move |table: &str| {
+            if names.is_empty() { reader.may_see(table) } else { names.iter().any(|name| name == table) }
+        };
         for revision in view.changes(start, is_wanted)?.without_values() {
-            let revision = revision?;
+            let mut revision = revision?;
+            if revision.revision > end {
+                break;
+            }
+            revision.changes.retain(|change| is_listed(table_of(change)));
             // A command that began earlier may have changed rows there, unless that is no longer in the history.
             let is_earlier = revision.command <= start && start > oldest;
             // Each shard of a hashed table has changed its schema, and the first one tells that.
@@ -270,17 +259,24 @@ fn last_commands(
             let command = found.entry(key).or_insert_with(new);
             for change in &revision.changes {
                 add_changes(command, operation(change), u64::from(matches!(change, Changed::Row(_))));
-                let (Changed::Row(RowChange { table: own, .. }) | Changed::Schema(own, _)) = change;
                 if table.is_none() {
-                    add_table(command, &own.name);
+                    add_table(command, &table_of(change).name);
                 }
+            }
+            if found.len() as u64 > limit {
+                found.pop_first();
             }
         }
         if found.len() as u64 >= limit || start == from {
-            return Ok((found.into_values().rev().take(limit as usize).collect(), start == from));
+            return Ok((found.into_values().rev().collect(), start == from));
         }
         search_bytes *= 4;
     }
+}
+
+fn table_of(change: &Changed) -> &Table {
+    let (Changed::Row(RowChange { table, .. }) | Changed::Schema(table, _)) = change;
+    table
 }
 
 /// Cuts a list to a page, and gives it a cursor if there is more.

@@ -3,10 +3,12 @@
 mod all_commands;
 mod change_feed;
 mod history;
+mod memory;
 mod time_travel;
 
 pub use history::PageRequest;
 
 pub(crate) use all_commands::ListAllCommands;
 pub(crate) use history::merge_commands;
+pub(crate) use memory::{admit_undo, plan_memory};
 pub(crate) use time_travel::Scope;

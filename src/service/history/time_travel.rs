@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use tokio::time::Instant;
 
-use crate::request::{RequestOptions, blocking, read_error};
+use super::memory::read_history;
+use crate::request::{RequestOptions, read_error};
 use crate::session::Session;
-use ddb_model::{Code, Failure, RowKey, SECOND_EDITION};
+use ddb_model::{Code, Failure, SECOND_EDITION};
 use ddb_protocol::Moment;
 use ddb_store::{PastScope, View};
 
@@ -81,9 +82,17 @@ impl Session {
         }
         let revision = self.revision_of(&view, moment)?;
         self.route.tables.iter().try_for_each(|table| view.check_not_moved(table, revision))?;
+        let row = if let Scope::Row(table, row_id) = scope { Some([table, row_id].map(String::from)) } else { None };
         let (group, scope, reserve) = (self.group().clone(), past_scope(&view, scope), self.service.answers.reserver());
         let current = view.clone();
-        let past = blocking(move || view.at(revision, &scope, reserve).map_err(read_error(&group))?).await?;
+        let past = read_history(move || {
+            let past = match row {
+                Some([table, row_id]) => view.row_at(revision, &table, &row_id),
+                None => view.at(revision, &scope, reserve),
+            };
+            past.map_err(read_error(&group))?
+        })
+        .await?;
         if let Some(name) = table.filter(|name| past.table(name).is_err()) {
             let message = format!("table \"{name}\" does not exist as of revision {revision}");
             let hint = "a table that was purged since is not available; a backup may have it: ddb restore --table";
@@ -115,15 +124,6 @@ fn past_scope(view: &View, scope: Scope<'_>) -> PastScope {
             }
             PastScope::Named(words)
         }
-        Scope::Table(name) => PastScope::Table(name.into()),
-        Scope::Row(name, row_id) => match view
-            .table(name)
-            .ok()
-            .filter(|table| !table.has_named_rows())
-            .and_then(|table| RowKey::new(&table, row_id).ok())
-        {
-            Some(key) => PastScope::Row(name.into(), key),
-            None => PastScope::Table(name.into()),
-        },
+        Scope::Table(name) | Scope::Row(name, _) => PastScope::Table(name.into()),
     }
 }

@@ -1,10 +1,9 @@
 //! Reading the store on threads that may block, and the errors of such reads.
 
-use std::sync::OnceLock;
-
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+use super::slots::Slots;
+use ddb_memory::{Priority, reserve};
 use ddb_model::{Code, Failure};
 pub(crate) use ddb_replication::blocking::{read_error, store_failure};
 
@@ -15,19 +14,36 @@ const THREAD_BYTES: usize = 16 << 20;
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
-    static THREADS: OnceLock<Semaphore> = OnceLock::new();
-    let permit = match ddb_memory::budget() {
-        // The semaphore is never closed.
-        Some(budget) => {
-            THREADS.get_or_init(|| Semaphore::new(budget.limit().div_ceil(THREAD_BYTES))).acquire().await.ok()
-        }
-        None => None,
-    };
+    static THREADS: Slots = Slots::one_per(THREAD_BYTES);
+    let permit = THREADS.acquire().await;
     ddb_replication::blocking::blocking(move || {
         let _permit = permit;
         work()
     })
     .await
+}
+
+/// As `blocking`, for work that waits for one of these slots, and then needs `bytes` of memory.
+pub(crate) async fn blocking_in<T: Send + 'static>(
+    slots: &'static Slots,
+    bytes: usize,
+    work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
+) -> Result<T, Failure> {
+    let permit = slots.acquire().await;
+    blocking(move || {
+        let _permit = permit;
+        let _reservation = reserve(Priority::High, bytes)?;
+        work()
+    })
+    .await
+}
+
+/// As `blocking`, for a write that is tried on a view. It takes as much memory as applying it would.
+pub(crate) async fn blocking_trial<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
+) -> Result<T, Failure> {
+    static TRIALS: Slots = Slots::one_per(128 << 20);
+    blocking_in(&TRIALS, THREAD_BYTES, work).await
 }
 
 pub(crate) fn check_deadline(deadline: Instant) -> Result<(), Failure> {

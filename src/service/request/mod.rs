@@ -5,6 +5,7 @@ mod blocking;
 mod output;
 mod request_options;
 mod route;
+mod slots;
 mod time_slice;
 mod transacted;
 mod warnings;
@@ -14,9 +15,12 @@ pub use request_options::RequestOptions;
 pub use route::Destination;
 
 pub(crate) use answer_limits::{AnswerLimits, ReservedMemory};
-pub(crate) use blocking::{blocking, check_deadline, read_error, store_failure, timed_out};
+pub(crate) use blocking::{
+    blocking, blocking_in, blocking_trial, check_deadline, read_error, store_failure, timed_out,
+};
 pub(crate) use output::CHUNK_BYTES;
 pub(crate) use route::{Route, redirect_to};
+pub(crate) use slots::Slots;
 pub(crate) use time_slice::{TimeSlice, run_slice};
 pub(crate) use transacted::{targets, transacted};
 pub(crate) use warnings::{already_expired, expires_at_once, history_lost};

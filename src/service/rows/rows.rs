@@ -132,9 +132,7 @@ impl Session {
 
     /// Reads a row on this thread, unless that has to wait for the disk, or to scan a table of the past.
     async fn read_row(&self, view: &View, table: &Arc<Table>, row_id: &str) -> Result<Option<Row>, Failure> {
-        if (!table.has_named_rows() || table.primary_key().is_some())
-            && let Some(row) = try_nonblocking(|| view.named_row(table, row_id))
-        {
+        if let Some(row) = try_nonblocking(|| view.named_row(table, row_id)) {
             return Ok(row.map_err(read_error(self.group()))??);
         }
         let (view, table, group, row_id) = (view.clone(), table.clone(), self.group().clone(), row_id.to_string());

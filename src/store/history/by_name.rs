@@ -1,10 +1,11 @@
 //! The history of rows that are named by their key. The change log has rowids, so names come from the recorded rows.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use super::changes::Records;
 use super::versions::Version;
-use crate::tables::{Logged, RowRecord};
+use crate::tables::{Logged, LoggedRow, RowRecord};
 use crate::{StoreError, View};
 use ddb_model::{Changed, Row, RowChange, RowKey, RowLocator, Table, Value};
 
@@ -48,6 +49,19 @@ pub(super) fn with_names(changes: Vec<Changed>) -> Vec<Changed> {
     ranked.into_iter().map(|(_, change)| change).collect()
 }
 
+/// The key of a changed row, if one of its images belongs to `table` and has the name.
+pub(super) fn name_holder(
+    file: &str,
+    table: &Table,
+    name: &RowLocator,
+    row: LoggedRow<'_>,
+    image: Option<&[u8]>,
+) -> Result<Option<RowKey>, StoreError> {
+    let Some(image) = image.filter(|_| row.table == table.id) else { return Ok(None) };
+    let key = RowKey(row.key.to_vec());
+    Ok(table.is_named(&key, &RowRecord::read(file, table, image)?.values, name).then_some(key))
+}
+
 /// What a revision has done to a name.
 struct NameChange {
     revision: u64,
@@ -57,35 +71,31 @@ struct NameChange {
 }
 
 /// The last versions of a name, newest first.
-pub struct NameVersions<'v> {
+pub(super) struct NameVersions<'v> {
     view: &'v View,
-    table: &'v Table,
+    table: Arc<Table>,
     changes: VecDeque<NameChange>,
     /// Whether the name is older than the history.
-    pub is_cut: bool,
+    pub(super) is_cut: bool,
 }
 
 impl View {
     /// Searches the history for the last `most` versions of a name before a revision, for as long as `goes_on`.
-    #[doc(hidden)]
-    pub fn name_versions<'v>(
-        &'v self,
-        table: &'v Table,
+    pub(super) fn name_versions(
+        &self,
+        table: &Arc<Table>,
         name: &RowLocator,
         (before, most): (u64, usize),
         goes_on: impl Fn() -> bool,
-    ) -> Result<NameVersions<'v>, StoreError> {
-        let created = table.columns.iter().map(|column| column.since.saturating_sub(1)).min().unwrap_or(0);
-        let (mut records, file) = (Records::new(self.snapshot(), self.oldest().max(created))?, self.snapshot().file());
+    ) -> Result<NameVersions<'_>, StoreError> {
+        let revisions = self.active_revisions(table)?;
+        let before = before.min(revisions.end + 1);
+        let (mut records, file) = (Records::new(self.snapshot(), revisions.start)?, self.snapshot().file());
         let (mut changes, mut is_cut) = (VecDeque::<NameChange>::new(), None);
         while let Some(record) = records.next()?.filter(|record| record.head.revision < before && goes_on()) {
             record.for_each(file, |change| {
                 let Logged::Row(row) = change else { return Ok(()) };
-                let holder = |image: Option<&[u8]>| -> Result<Option<RowKey>, StoreError> {
-                    let Some(image) = image.filter(|_| row.table == table.id) else { return Ok(None) };
-                    let (key, values) = (RowKey(row.key.to_vec()), RowRecord::read(file, table, image)?.values);
-                    Ok(table.is_named(&key, &values, name).then_some(key))
-                };
+                let holder = |image| name_holder(file, table, name, row, image);
                 let (revision, before, after) = (record.head.revision, holder(row.before)?, holder(row.after)?);
                 match changes.back_mut().filter(|last| last.revision == revision) {
                     Some(last) => {
@@ -103,14 +113,7 @@ impl View {
             }
         }
         let is_cut = is_cut.unwrap_or(changes.front().is_some_and(|first| first.before.is_some()));
-        Ok(NameVersions { view: self, table, changes, is_cut })
-    }
-}
-
-impl NameVersions<'_> {
-    /// Whether there is another version.
-    pub fn has_more(&self) -> bool {
-        !self.changes.is_empty()
+        Ok(NameVersions { view: self, table: table.clone(), changes, is_cut })
     }
 }
 
@@ -120,7 +123,7 @@ impl Iterator for NameVersions<'_> {
     fn next(&mut self) -> Option<Self::Item> {
         let NameChange { revision, before, after } = self.changes.pop_back()?;
         let version =
-            self.view.versions_from(self.table, after.as_ref().or(before.as_ref())?, Some(revision), 0).next()?;
+            self.view.versions_from(&self.table, after.as_ref().or(before.as_ref())?, Some(revision), 0).next()?;
         Some(version.map(|version| Version { had_before: before.is_some(), row: after.and(version.row), ..version }))
     }
 }

@@ -19,6 +19,9 @@ const MAX_DEFAULT_BYTES: usize = 32 << 20;
 /// A record up to this size is read without estimating its memory.
 const SMALL_RECORD_BYTES: usize = 32 << 10;
 
+/// The most changes in one item of `Changes::without_values`.
+const MAX_KEY_CHANGES: usize = 4_096;
+
 /// A revision whose changes exceed the memory limit of their reader.
 #[derive(Clone, Copy, Debug)]
 pub struct OversizedRevision {
@@ -50,6 +53,7 @@ impl View {
             schemas: Schemas::new(self.snapshot()),
             wanted: Box::new(wanted),
             has_values: true,
+            resume_at: 0,
             memory_limit: None,
             oversized: None,
         })
@@ -156,6 +160,8 @@ pub struct Changes {
     schemas: Schemas,
     wanted: Box<dyn Fn(&str) -> bool + Send>,
     has_values: bool,
+    /// The offset of the next change in the current record, if an item has ended within it.
+    resume_at: usize,
     memory_limit: Option<usize>,
     oversized: Option<OversizedRevision>,
 }
@@ -181,13 +187,16 @@ impl Changes {
 
     /// The parts of the next revision's record. Of several, those with nothing but unwanted rows are left out.
     fn next_parts(&mut self) -> Result<Vec<Bytes>, StoreError> {
-        let Changes { records, schemas, wanted, has_values, memory_limit, oversized } = self;
+        let Changes { records, schemas, wanted, has_values, resume_at, memory_limit, oversized } = self;
+        if *resume_at > 0 {
+            return Ok(vec![records.record.clone()]);
+        }
         let file = records.file.clone();
         let Some(first) = records.next()?.filter(|_| oversized.is_none()) else { return Ok(Vec::new()) };
         let revision = first.head.revision;
         // Zero if nothing in the part is wanted.
         let mut memory_of = |part: Record<'_>| -> Result<usize, StoreError> {
-            let of_change = |change: &Logged<'_>| match change {
+            let mut of_change = |change: &Logged<'_>| match change {
                 Logged::Row(row) => match schemas.at(row.table, revision - 1) {
                     Ok(table) if !wanted(&table.name) => 0,
                     // A table that this revision creates has no earlier schema.
@@ -195,7 +204,7 @@ impl Changes {
                 },
                 Logged::Table { schema, .. } => size_of::<Table>() + schema.len(),
             };
-            let bytes: usize = part.changes(&file)?.iter().map(of_change).sum();
+            let bytes = part.iter(&file).map(|change| Ok(of_change(&change?))).sum::<Result<usize, StoreError>>()?;
             Ok(if bytes > 0 { bytes + part.bytes.len() } else { 0 })
         };
         let is_estimated = memory_limit.is_some() && first.bytes.len() > SMALL_RECORD_BYTES;
@@ -217,11 +226,18 @@ impl Changes {
 
     fn read(&mut self) -> Result<Option<RevisionChanges>, StoreError> {
         let parts = self.next_parts()?;
-        let Changes { records, schemas, wanted, has_values, .. } = self;
+        let Changes { records, schemas, wanted, has_values, resume_at, .. } = self;
         let (file, mut head, mut logged) = (records.file.as_str(), None, Vec::new());
         for part in &parts {
             let Some(record) = take(file, &mut &**part)? else { continue };
-            logged.extend(record.changes(file)?);
+            let mut offset = std::mem::take(resume_at);
+            while let Some(change) = record.change_at(file, &mut offset)? {
+                logged.push(change);
+                if !*has_values && logged.len() == MAX_KEY_CHANGES {
+                    *resume_at = offset;
+                    break;
+                }
+            }
             head = Some(record.head);
         }
         let Some(Head { revision, at_ms, command, by, .. }) = head else { return Ok(None) };

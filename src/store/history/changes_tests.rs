@@ -312,3 +312,26 @@ fn an_undo_writes_nothing_into_a_table_that_changed_after_its_plan() {
     let answer = store.apply(&[Proposal { write, key: None, at_ms: 0 }], applied(9)).unwrap().remove(0);
     assert_eq!(answer.unwrap_err().code, Code::Conflict);
 }
+
+#[test]
+fn undo_plan_is_charged_for_rewritten_rows_only() {
+    let store = written_at(&[0]);
+    let from = store.view().revision() + 1;
+    let refuse = |_, _| Err(Failure::new(Code::Overloaded, ""));
+    let plan = || {
+        apply(&store, (10..2_000).map(|id| put("t", id, &[])));
+        let scope = UndoScope { from, to: Some(u64::MAX), table: None, by: None, skips_conflicts: false, part: None };
+        store.view().plan_undo_within(&scope, false, 0, &mut crate::PlanMemory::new(&refuse)).map(|plan| plan.rows)
+    };
+    assert_eq!(plan().unwrap(), 1_990);
+    assert!(matches!(plan(), Err(crate::UndoError::Refused(failure)) if failure.code == Code::Overloaded));
+}
+
+#[test]
+fn search_of_a_quiet_table_ends_at_its_last_change() {
+    let store = written_at(&[0, 0]);
+    let last_change = store.view().revision();
+    apply(&store, [create("busy", &["v"]), put("busy", 1, &[])]);
+    let view = store.view();
+    assert_eq!(view.active_revisions(&view.table("t").unwrap()).unwrap().end, last_change);
+}

@@ -3,9 +3,13 @@
 
 mod by_name;
 mod changes;
+mod last_change;
+mod lineage;
 mod past;
+mod past_row;
 mod past_schemas;
 mod retained;
+mod row_history;
 mod table_feed;
 mod timeline;
 mod undo;
@@ -18,8 +22,9 @@ mod retained_tests;
 
 pub use changes::{Changes, LogSize, OversizedRevision};
 pub use past::PastScope;
+pub use row_history::{RowHistory, VersionQuery};
 pub use table_feed::{FeedPage, FeedPosition, RowImages};
-pub use undo::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan};
+pub use undo::{PlanMemory, Reverts, SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan};
 pub use versions::{Version, VersionCursor, Versions};
 
 pub(crate) use changes::Records;

@@ -12,7 +12,7 @@ use super::retained::retained_tables;
 use crate::StoreError;
 use crate::engine::{Hashed, MemTable};
 use crate::read::View;
-use crate::tables::{CommitState, Logged, TableChange, encode, keys, read_count};
+use crate::tables::{CommitState, Logged, LoggedRow, TableChange, encode, keys, read_count};
 
 /// The most bytes of rows changed since then that a view of the past may hold.
 const MOST_BYTES: usize = 128 << 20;
@@ -64,71 +64,98 @@ impl View {
         scope: &PastScope,
         reserve: impl Fn(usize) -> Result<(), Failure> + Send + Sync + 'static,
     ) -> Result<Result<View, Failure>, StoreError> {
+        // How many rows each table has gained since.
+        let mut growth = BTreeMap::<u32, i64>::new();
+        let snapshot = self.snapshot();
+        let past = snapshot.active.sibling();
+        let mut rows = 0;
+        let mut bytes = 0;
+        let tables = self.tables_at(revision, scope, |table, _, row| {
+            // The key of a row is made for the table that has the name now.
+            if !scope.has_row(row.key) && self.is_current(table) {
+                return Ok(Ok(()));
+            }
+            *growth.entry(row.table).or_default() += i64::from(row.after.is_some()) - i64::from(row.before.is_some());
+            let key = [keys::rows(row.table).as_slice(), row.key].concat();
+            let hash = past.hash(&key);
+            // The first change has the row as it was.
+            if past.look(hash, &key, 0, |_| ()).is_none() {
+                (rows, bytes) = (rows + 1, bytes + key.len() + row.before.map_or(0, <[u8]>::len));
+                past.insert(0, [Hashed { hash, key, value: row.before.map(<[u8]>::to_vec) }]);
+            }
+            if bytes > MOST_BYTES {
+                let message = format!("more than {MOST_BYTES} bytes of rows have changed since revision {revision}");
+                return Ok(Err(Failure::new(Code::TooLarge, message).hint("ask for a later moment")));
+            }
+            Ok(reserve(bytes + rows * BYTES_PER_ROW))
+        })?;
+        let tables = match tables {
+            Ok(tables) => tables,
+            Err(failure) => return Ok(Err(failure)),
+        };
+        for (id, growth) in growth {
+            let (key, count) = (keys::count(id), read_count(snapshot, id)?.saturating_add_signed(-growth));
+            past.insert(0, [Hashed { hash: past.hash(&key), key, value: Some(encode(snapshot.file(), &count)?) }]);
+        }
+        let without_indexes = tables.into_values().map(|mut table| {
+            Arc::make_mut(&mut table).indexes.clear();
+            table
+        });
+        Ok(Ok(self.with(revision, without_indexes, past, Arc::new(reserve))))
+    }
+
+    fn is_current(&self, table: &Table) -> bool {
+        self.snapshot().schemas.get(&table.name).is_some_and(|now| now.id == table.id)
+    }
+
+    /// Finds the tables of a scope that existed at a revision, and that the reader may see. `visit` gets each later
+    /// change of their rows, with its revision.
+    pub(super) fn tables_at(
+        &self,
+        revision: u64,
+        scope: &PastScope,
+        mut visit: impl FnMut(&Table, u64, LoggedRow<'_>) -> Result<Result<(), Failure>, StoreError>,
+    ) -> Result<Result<BTreeMap<u32, Arc<Table>>, Failure>, StoreError> {
         let oldest = self.oldest();
         if revision < oldest {
             let message = format!("the history begins after revision {oldest}, and revision {revision} is older");
             return Ok(Err(Failure::new(Code::Compacted, message).hint("a backup may have it: ddb restore --table")));
         }
-        let snapshot = self.snapshot();
         let mut tables = self.schemas_at(revision, scope)?;
-        let read = tables.values().filter(|table| scope.has_rows(&table.name));
-        // How many rows each table has gained since.
-        let mut growth: BTreeMap<u32, i64> = read.map(|table| (table.id, 0)).collect();
-        let (past, mut rows, mut bytes) = (snapshot.active.sibling(), 0, 0);
-        let (mut records, file) = (Records::new(snapshot, revision)?, snapshot.file());
-        // The revision at which each table lost its name.
-        let mut dropped = BTreeMap::new();
-        // The key of a row is made for the table that has the name now.
-        let is_current = |table: &Arc<Table>| snapshot.schemas.get(&table.name).is_some_and(|now| now.id == table.id);
-        let needs_all_rows = !tables.values().all(is_current);
-        while let Some(record) = records.next()? {
-            record.for_each(file, |change| {
-                match change {
-                    Logged::Row(row) if needs_all_rows || scope.has_row(row.key) => {
-                        let Some(growth) = growth.get_mut(&row.table) else { return Ok(()) };
-                        *growth += i64::from(row.after.is_some()) - i64::from(row.before.is_some());
-                        let key = [keys::rows(row.table).as_slice(), row.key].concat();
-                        let hash = past.hash(&key);
-                        // The first change has the row as it was.
-                        if past.look(hash, &key, 0, |_| ()).is_none() {
-                            (rows, bytes) = (rows + 1, bytes + key.len() + row.before.map_or(0, <[u8]>::len));
-                            past.insert(0, [Hashed { hash, key, value: row.before.map(<[u8]>::to_vec) }]);
+        let read: BTreeSet<u32> = tables.values().filter(|own| scope.has_rows(&own.name)).map(|own| own.id).collect();
+        let last_change = |table: &Arc<Table>| if self.is_current(table) { self.last_change(table) } else { u64::MAX };
+        let end = tables.values().map(last_change).max().unwrap_or(0);
+        let mut records = Records::new(self.snapshot(), revision)?;
+        let mut dropped = BTreeSet::new();
+        while let Some(record) = records.next()?.filter(|record| record.head.revision <= end) {
+            for change in record.iter(self.snapshot().file()) {
+                match change? {
+                    Logged::Row(row) => {
+                        if let Some(table) = tables.get(&row.table).filter(|_| read.contains(&row.table))
+                            && let Err(failure) = visit(table, record.head.revision, row)?
+                        {
+                            return Ok(Err(failure));
                         }
                     }
-                    Logged::Table { table, change: TableChange::Dropped, .. } => {
-                        _ = dropped.entry(table).or_insert(record.head.revision)
-                    }
+                    Logged::Table { table, change: TableChange::Dropped, .. } => _ = dropped.insert(table),
                     // It has been renamed, or has come back as it was dropped.
-                    Logged::Table { table, .. } if dropped.contains_key(&table) => {}
+                    Logged::Table { table, .. } if dropped.contains(&table) => {}
                     Logged::Table { table, change: TableChange::Created | TableChange::Replaced, .. } => {
                         tables.remove(&table);
-                        growth.remove(&table);
                     }
-                    _ => {}
+                    Logged::Table { .. } => {}
                 }
-                Ok(())
-            })?;
-            if bytes > MOST_BYTES {
-                let message = format!("more than {MOST_BYTES} bytes of rows have changed since revision {revision}");
-                return Ok(Err(Failure::new(Code::TooLarge, message).hint("ask for a later moment")));
-            }
-            if let Err(failure) = reserve(bytes + rows * BYTES_PER_ROW) {
-                return Ok(Err(failure));
             }
         }
-        for (id, dropped_at) in dropped {
+        for id in dropped {
             if let Some(table) = tables.get(&id)
-                && !is_current(table)
-                && !self.may_read_dropped(table, dropped_at)?
+                && !self.is_current(table)
+                && !self.may_read_past(table)?
             {
                 tables.remove(&id);
             }
         }
-        for (id, growth) in growth {
-            let (key, count) = (keys::count(id), read_count(snapshot, id)?.saturating_add_signed(-growth));
-            past.insert(0, [Hashed { hash: past.hash(&key), key, value: Some(encode(file, &count)?) }]);
-        }
-        Ok(Ok(self.with(revision, &tables, past, Arc::new(reserve))))
+        Ok(Ok(tables))
     }
 
     /// The live and the retained tables in a scope, with their schemas at a revision, or their first ones after it.
@@ -146,22 +173,18 @@ impl View {
     }
 
     /// The same view with only these tables, overlaid with the earlier state of their rows.
-    fn with(
+    pub(super) fn with(
         &self,
         revision: u64,
-        tables: &BTreeMap<u32, Arc<Table>>,
+        tables: impl Iterator<Item = Arc<Table>>,
         past: MemTable,
         reservation: Arc<dyn Send + Sync>,
     ) -> View {
-        let (snapshot, mut schemas) = (self.snapshot(), BTreeMap::new());
-        for then in tables.values() {
-            let mut table = Table::clone(then);
-            table.indexes.clear();
-            schemas.insert(table.name.clone(), Arc::new(table));
-        }
+        let snapshot = self.snapshot();
+        let schemas = tables.map(|table| (table.name.clone(), table));
         let tip = Arc::new(CommitState { revision, ..CommitState::clone(&snapshot.tip) });
         let mut snapshot = crate::engine::Snapshot::clone(snapshot);
-        (snapshot.past, snapshot.tip, snapshot.schemas) = (Some(Arc::new(past)), tip, schemas.into_iter().collect());
+        (snapshot.past, snapshot.tip, snapshot.schemas) = (Some(Arc::new(past)), tip, schemas.collect());
         snapshot._past_reservation = Some(reservation);
         View::new(Arc::new(snapshot)).read_like(self)
     }

@@ -1,15 +1,14 @@
-//! The schemas that tables had at earlier revisions, and who may read the changes of tables that are gone.
+//! The schemas that tables had at earlier revisions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ddb_model::{Need, Principal, RowMigration, SchemaChange, Table, is_hidden};
+use ddb_model::{RowMigration, SchemaChange, Table, is_hidden};
 
-use super::changes::Records;
 use crate::StoreError;
 use crate::engine::Snapshot;
 use crate::read::View;
-use crate::tables::{Logged, TableChange, decode, decode_table, keys};
+use crate::tables::{TableChange, decode_table, keys};
 
 /// The schemas of tables, collected while the log is read.
 pub(super) struct Schemas {
@@ -78,11 +77,16 @@ pub(super) fn schema_at(snapshot: &Snapshot, id: u32, revision: u64) -> Result<A
     if let Some(now) = now.filter(|table| table.revision <= revision) {
         return Ok(now.clone());
     }
-    match schemas_after(snapshot, id, revision)?.next() {
-        Some(table) => Ok(Arc::new(table?)),
-        None => now.cloned().ok_or_else(|| {
-            StoreError::damaged(snapshot.file(), format!("the history has rows of table {id}, and not its columns"))
-        }),
+    match (schemas_after(snapshot, id, revision)?.next(), now) {
+        (Some(table), _) => Ok(Arc::new(table?)),
+        (None, Some(now)) => Ok(now.clone()),
+        // That revision has dropped the table.
+        (None, None) => {
+            let last = snapshot.look(&keys::schema(id, revision), |record| decode_table(snapshot.file(), record))?;
+            last.map(Arc::new).ok_or_else(|| {
+                StoreError::damaged(snapshot.file(), format!("the history has rows of table {id}, and not its columns"))
+            })
+        }
     }
 }
 
@@ -114,85 +118,5 @@ impl View {
             }
         }
         Ok(RowMigration::through(from, between.iter().chain([to])))
-    }
-
-    /// The last revision after `after` that dropped a table whose name is `wanted`, and which this view's reader could
-    /// not read then. The reader's history begins there.
-    ///
-    /// # Errors
-    /// The store's file cannot be read, or is damaged.
-    pub fn unreadable_through(&self, after: u64, wanted: impl Fn(&str) -> bool) -> Result<Option<u64>, StoreError> {
-        let who = self.viewer.as_ref().and_then(|viewer| viewer.principal());
-        let Some(user) = who.as_ref().and_then(Principal::user).filter(|_| after < self.revision()) else {
-            return Ok(None);
-        };
-        if self.access().allows(&Principal::User(user.into()), Need::Admin) {
-            return Ok(None);
-        }
-        let snapshot = self.snapshot();
-        // A table that was renamed counts as dropped under its old name.
-        let is_gone = |id: u32, name: &str| snapshot.schemas.get(name).is_none_or(|table| table.id != id);
-        let mut drops = BTreeMap::new();
-        for pair in snapshot.range(vec![keys::SCHEMA], keys::end(&[keys::SCHEMA]))? {
-            let (key, schema) = pair?;
-            if let (Some(id), Some(until)) = (keys::table_id(&key), keys::schema_end(&key))
-                && until > after.max(self.oldest())
-                && let name = decode_table(snapshot.file(), &schema)?.name
-                && is_gone(id, &name)
-                && wanted(&name)
-            {
-                drops.insert(id, until);
-            }
-        }
-        let mut through = None;
-        for (id, revision) in drops {
-            if !self.could_read(user, self.readers(id, revision)?.as_deref(), revision)? {
-                through = through.max(Some(revision));
-            }
-        }
-        Ok(through)
-    }
-
-    /// Whether this view's reader may read tables of that name, and could when `revision` dropped this one.
-    pub(crate) fn may_read_dropped(&self, table: &Table, revision: u64) -> Result<bool, StoreError> {
-        let who = self.viewer.as_ref().and_then(|viewer| viewer.principal());
-        let Some(user) = who.as_ref().and_then(Principal::user) else { return Ok(true) };
-        Ok(self.may_see(&table.name)
-            && self.could_read(user, self.readers(table.id, revision)?.as_deref(), revision)?)
-    }
-
-    /// The users who may read tables of that name, and could not when `revision` dropped this one.
-    pub(crate) fn new_readers(&self, table: &Table, revision: u64) -> Result<Vec<String>, StoreError> {
-        let (access, readers, mut users) = (self.access(), self.readers(table.id, revision)?, Vec::new());
-        for user in access.users.keys().filter(|user| access.may_see(&Principal::User(user.to_string()), &table.name)) {
-            if !self.could_read(user, readers.as_deref(), revision)? {
-                users.push(user.clone());
-            }
-        }
-        Ok(users)
-    }
-
-    /// Whether `user` is an admin, or was among the `readers` at that revision.
-    fn could_read(&self, user: &str, readers: Option<&[u8]>, revision: u64) -> Result<bool, StoreError> {
-        let snapshot = self.snapshot();
-        // Readers are recorded by name, which an earlier user may have had.
-        let created = snapshot.look(&keys::user_created(user), |record| decode::<u64>(snapshot.file(), record))?;
-        let is_listed = readers.is_none_or(|all| all.split(|byte| *byte == b'\n').any(|own| own == user.as_bytes()));
-        Ok(is_listed && created <= Some(revision) || self.access().allows(&Principal::User(user.into()), Need::Admin))
-    }
-
-    /// Who could read the table with this id when `revision` dropped it, one per line. Edition 2 did not record that.
-    fn readers(&self, id: u32, revision: u64) -> Result<Option<Vec<u8>>, StoreError> {
-        let mut records = Records::new(self.snapshot(), revision - 1)?;
-        while let Some(record) = records.next()?.filter(|record| record.head.revision == revision) {
-            for change in record.changes(self.snapshot().file())? {
-                if let Logged::Table { table, change: TableChange::Readers, schema: readers } = change
-                    && table == id
-                {
-                    return Ok(Some(readers.to_vec()));
-                }
-            }
-        }
-        Ok(None)
     }
 }

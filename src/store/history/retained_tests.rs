@@ -17,7 +17,9 @@ fn filled(edition: u32) -> Store {
 fn undrop(store: &Store) -> Write {
     let from = store.view().revision();
     let scope = UndoScope { from, to: None, table: None, by: None, skips_conflicts: false, part: None };
-    Write::Undrop(store.view().plan_undrop(&scope).unwrap().unwrap().undrop)
+    Write::Undrop(
+        store.view().plan_undrop(&scope, &mut crate::PlanMemory::new(&|_, _| Ok(()))).unwrap().unwrap().undrop,
+    )
 }
 
 fn refusal(store: &Store, writes: impl IntoIterator<Item = Write>) -> Code {

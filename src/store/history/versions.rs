@@ -59,9 +59,10 @@ impl View {
         let key = &table.normalize_key(key);
         let live = self.resolve_key(table, key)?;
         let (Ok(None), Ok(entries)) = (&live, table.key_entries(key)) else { return Ok(live) };
+        let revisions = self.active_revisions(table)?;
         let (mut records, file, mut last) =
-            (Records::new(self.snapshot(), self.oldest())?, self.snapshot().file(), None);
-        while let Some(record) = records.next()? {
+            (Records::new(self.snapshot(), revisions.start)?, self.snapshot().file(), None);
+        while let Some(record) = records.next()?.filter(|record| record.head.revision <= revisions.end) {
             record.for_each(file, |change| {
                 // A row may not fit a type that its table got later.
                 if let Logged::Row(LoggedRow { table: id, key, before: Some(before), .. }) = change
@@ -134,11 +135,11 @@ impl Versions {
         let snapshot = self.view.snapshot().clone();
         let (file, mut records) = (snapshot.file(), Records::new(&snapshot, revision - 1)?);
         while let Some(record) = records.next()?.filter(|record| record.head.revision == revision) {
-            let own = record.changes(file)?.into_iter().find_map(|change| match change {
-                Logged::Row(row) if row.table == self.table && row.key == self.key.0 => Some(row),
-                Logged::Row(_) | Logged::Table { .. } => None,
+            let own = record.iter(file).find_map(|change| match change {
+                Ok(Logged::Row(row)) if row.table == self.table && row.key == self.key.0 => Some(Ok(row)),
+                other => other.err().map(Err),
             });
-            let Some(LoggedRow { before, after, tombstone, .. }) = own else { continue };
+            let Some(LoggedRow { before, after, tombstone, .. }) = own.transpose()? else { continue };
             let table = schema_at(&snapshot, self.table, revision)?;
             let read = |record| RowRecord::read(file, &table, record).map(|row| row.into_row(&table, &self.key));
             let (row, before) = (after.map(read).transpose()?, before.map(|old| row_revision(file, old)).transpose()?);

@@ -38,7 +38,7 @@ pub(crate) use catalog_summary::CatalogSummary;
 pub(crate) use cells::{CellPosition, find};
 pub(crate) use change_log::{Head, Logged, LoggedRow, PART_BYTES, Record, TableChange, max_record_bytes, take};
 pub(crate) use existing_keys::ExistingKeyCache;
-pub(crate) use indexes::{CoveringScan, ReverseIndexScan, row_of};
+pub(crate) use indexes::{CoveringScan, ReverseIndexScan, holder_value, row_of};
 pub(crate) use records::{
     CommitState, Progress, RowRecord, decode, decode_table, digest_if_later, encode, encode_table, row_revision,
 };

@@ -74,6 +74,30 @@ shell_tests!("history":
     undrop_names_keys_that_stay_with_the_successor,
     dry_runs_show_cascades_and_rows
 );
+shell_tests!("migrations":
+    limited_user_follows_a_rename_and_a_rebuild,
+    versions_under_a_hidden_name_are_left_out,
+    undo_follows_a_column_that_is_renamed_after_the_rebuild,
+    undo_names_both_tables_after_a_rotation,
+    undo_of_a_migration_removes_its_record,
+    undo_that_renumbers_rows_names_the_rebuild,
+    row_of_the_past_is_found_by_its_name,
+    update_is_reverted_by_its_columns
+);
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn limited_user_follows_every_migration() {
+    for kind in ["exact_sql INTEGER", "exact_sql TEXT", "app_sql TEXT"] {
+        run(&Cluster::start(1).await, "migrations", &format!("limited_user_follows_every_migration {kind}"));
+    }
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn undo_in_shards_follows_renames_and_merges_columns() {
+    run(&three_shards().await[0], "migrations", "undo_in_shards_follows_renames_and_merges_columns");
+}
 
 #[tokio::test]
 #[ignore = "slow"]

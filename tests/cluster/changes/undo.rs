@@ -224,3 +224,62 @@ async fn ttl_undo_and_restore_warn_of_rows_that_have_expired() {
     await_rows("gone", 1).await;
     assert_eq!(cluster.type_in("search kept --count", 0), "2\n");
 }
+
+/// Reverts one column of all rows while another node counts up a second column in some of them.
+async fn merge_beside_a_writer(rows: u64, trigger: &str) {
+    let cluster = Cluster::start(3).await;
+    let table = "CREATE TABLE t (id INTEGER PRIMARY KEY, price INT UNIQUE, seen INT, parent INT REFERENCES t)";
+    sql(&cluster, &format!("{table}; {}; {trigger}", fill("t", rows, "n, n, 0, 1"))).await;
+    let mistake = sql(&cluster, "UPDATE t SET price = iif(id < 500, price - 1, -price) WHERE id > 0").await;
+    let mut command = cluster.ddb(&["undo", &mistake.to_string(), "--on-conflict=update", "--yes", "--timeout=1m"]);
+    let undo = tokio::task::spawn_blocking(move || command.assert().success());
+    let write = async |id: u64| {
+        let query = json!({"query": "UPDATE t SET seen = seen + 1 WHERE id = ?", "params": [id], "write": true});
+        let mut writes = 0;
+        while !undo.is_finished() {
+            cluster.post(2, "/v1/sql?timeout=19s", query.clone()).await.expect(200);
+            writes += 1;
+        }
+        writes
+    };
+    let writes: u64 = futures::future::join_all([1, 400, rows / 2, rows].map(write)).await.into_iter().sum();
+    undo.await.expect("the undo succeeds").stdout(predicates::str::contains(format!("reverted {rows} rows")));
+    let totals =
+        cluster.post(3, "/v1/sql?timeout=19s", json!({"query": "SELECT sum(price = id), sum(seen) FROM t"})).await;
+    assert_eq!(totals.json["rows"], json!([[rows, writes]]));
+    cluster.verify().await;
+}
+
+#[tokio::test]
+async fn merged_undo_loses_no_concurrent_write() {
+    merge_beside_a_writer(2_500, "").await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn merged_undo_of_one_large_transaction_loses_no_concurrent_write() {
+    merge_beside_a_writer(17_000, "CREATE TRIGGER keeps BEFORE DELETE ON t BEGIN SELECT RAISE(ABORT, 'no'); END").await;
+}
+
+#[tokio::test]
+async fn pages_of_versions_continue_across_a_rebuild() {
+    let cluster = Cluster::start(1).await;
+    let columns = "id INTEGER PRIMARY KEY, n INT";
+    let rebuild = format!(
+        "UPDATE t SET n = 3 WHERE id = 1; CREATE TABLE c ({columns}); INSERT INTO c SELECT * FROM t; DROP TABLE t;
+        ALTER TABLE c RENAME TO t"
+    );
+    sql(&cluster, &format!("CREATE TABLE t ({columns}); INSERT INTO t VALUES (1, 1)")).await;
+    let delete = "DELETE FROM t WHERE id = 1";
+    for query in [delete, "INSERT INTO t VALUES (1, 2)", &rebuild, delete, "INSERT INTO t VALUES (1, 4)"] {
+        sql(&cluster, query).await;
+    }
+    let mut versions = Vec::new();
+    let mut cursor = Some(String::new());
+    while let Some(parameter) = cursor {
+        let page = cluster.get(1, &format!("/v1/tables/t/rows/1/history?limit=1{parameter}")).await.expect(200).json;
+        versions.push(format!("{} {}", page["versions"][0]["op"].as_str().unwrap(), page["versions"][0]["data"]["n"]));
+        cursor = page["cursor"].as_str().map(|cursor| format!("&cursor={cursor}"));
+    }
+    assert_eq!(versions, ["insert 4", "delete null", "update 3", "insert 2", "delete null", "insert 1"]);
+}

@@ -12,7 +12,7 @@ use futures::{StreamExt as _, stream};
 use tokio::time::Instant;
 
 use super::table_snapshot::{local_chunks, remote_chunks};
-use crate::request::{ByteStream, read_error};
+use crate::request::{ByteStream, Slots, read_error};
 use crate::session::Session;
 use ddb_model::{
     Actor, ArchiveConfirmation, ArchiveStep, Code, FIFTH_EDITION, Failure, MAX_ARCHIVES, Need, RestorePoint, ShardId,
@@ -26,6 +26,9 @@ use ddb_store::View;
 /// How long other members, which may be restarting, are asked for entries that this node has purged.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(8);
 const MEMBER_PAUSE: Duration = Duration::from_millis(250);
+
+/// Unlike a backup, a full copy reads the records of the history, which can be large.
+static COPIES: Slots = Slots::one_per(96 << 20);
 
 calls! {
     /// Begins to read the whole store in a snapshot. Since protocol 7, like the others.
@@ -50,7 +53,9 @@ impl Session {
     pub async fn archive_snapshot(&self, wanted: &BTreeSet<ShardId>, deadline: Instant) -> Result<ByteStream, Failure> {
         let (memory, group) = (self.service.answers.stream_tables()?, self.group());
         group.await_edition(FIFTH_EDITION, deadline).await?;
+        let mut slot = None;
         if !wanted.is_empty() {
+            slot = COPIES.acquire_by(deadline, "full copies").await?;
             group.flush_before_long_view().await;
         }
         let view = self.read_latest(deadline).await?.whole(Need::Archive)?;
@@ -79,7 +84,12 @@ impl Session {
         for (_, chunks) in parts.into_iter().filter(|(position, _)| wanted.contains(&position.shard)) {
             frames = frames.chain(chunks.map(|chunk| Ok(frame(&chunk?)))).chain(stream::iter([Ok(frame(&[]))])).boxed();
         }
-        Ok(frames.map(move |frame| memory.next(frame?)).boxed())
+        Ok(frames
+            .map(move |frame| {
+                let _slot = &slot;
+                memory.next(frame?)
+            })
+            .boxed())
     }
 
     async fn export_store(&self, view: View) -> Result<(ShardPosition, Chunks), Failure> {

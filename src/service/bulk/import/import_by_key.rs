@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::bulk::batch_writer::BatchWriter;
-use crate::request::{blocking, store_failure};
+use crate::request::{blocking, blocking_trial, store_failure};
 use ddb_model::{
     Answer, Applied, Cell, Check, Code, ColumnType, Condition, Counts, Effect, FIFTH_EDITION, Failure, Filter, Ids,
     Index, KeyRange, MAX_TRANSACTION_BYTES, OnConflict, Op, Operation, OperationEffect, Part, PutMode, PutRow, Row,
@@ -69,7 +69,7 @@ impl KeyedBatch {
         let (planned_on, now_ms) = (view.clone(), writer.session.group().leaders_time_ms());
         let stored_key = key.as_ref().map(|(name, _)| writer.key_of(name));
         let batch = self.with_defaults(writer, &view, count).await;
-        let write = blocking(move || {
+        let write = blocking_trial(move || {
             let is_answered = planned_on.stored_digests(stored_key).map_err(store_failure)?.iter().any(Option::is_some);
             // Any write under a known key gets the stored answer.
             if is_answered { Ok(answer_only(Ok(Vec::new()))) } else { batch?.plan(&planned_on, count, now_ms) }

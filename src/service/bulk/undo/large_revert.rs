@@ -8,7 +8,8 @@ use ddb_store::{PieceWriter, Reverts};
 
 /// The advice for a revision that does not fit into one write.
 pub(super) const TOO_LARGE_HINT: &str = "foreign keys or triggers make this undo one write; give the nodes more room, or \
-    copy deleted rows back: ddb export TABLE --at REVISION_BEFORE | ddb import TABLE - --on-conflict skip";
+    copy deleted rows back: ddb export TABLE --at REVISION_BEFORE | ddb import TABLE - --on-conflict skip; \
+    without triggers, --on-conflict update reverts updates in batches";
 
 pub(super) enum Revert {
     Small(Write),
@@ -19,11 +20,17 @@ pub(super) enum Revert {
 pub(super) async fn next_revert(
     session: &Session,
     mut reverts: Reverts,
-) -> Result<Option<(Revert, u64, Reverts)>, Failure> {
-    let (first, mut reverts) = blocking(move || Ok((reverts.next_part().map_err(store_failure)?, reverts))).await?;
-    let Some((write, mut rows)) = first else { return Ok(None) };
+) -> Result<(Option<(Revert, u64)>, Reverts), Failure> {
+    let (first, mut reverts) = blocking(move || {
+        // Other threads free the records and the writes that this one reads.
+        ddb_memory::reclaim_remote_frees();
+        ddb_memory::charge(MAX_TRANSACTION_BYTES)?;
+        Ok((reverts.next_part().map_err(store_failure)?, reverts))
+    })
+    .await?;
+    let Some((write, mut rows)) = first else { return Ok((None, reverts)) };
     if reverts.unfinished_bytes().is_none() {
-        return Ok(Some((Revert::Small(write), rows, reverts)));
+        return Ok((Some((Revert::Small(write), rows)), reverts));
     }
     let (limit, mut pieces) = (session.group().transaction_limit().await, PieceWriter::new(ddb_world::random_u64()));
     blocking(move || {
@@ -37,7 +44,7 @@ pub(super) async fn next_revert(
             pieces.push(&part).map_err(store_failure)?;
             rows += more;
         }
-        Ok(Some((Revert::Large(pieces), rows, reverts)))
+        Ok((Some((Revert::Large(pieces), rows)), reverts))
     })
     .await
 }

@@ -1,6 +1,7 @@
 //! Writes the transactions of an undo, which the store plans.
 
 mod large_revert;
+mod merge_batches;
 mod undo;
 mod undo_in_shards;
 mod undrop;

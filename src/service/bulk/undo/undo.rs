@@ -4,6 +4,7 @@
 //! rest anew, as does one whose tables change meanwhile.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -11,14 +12,15 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::large_revert::{Revert, TOO_LARGE_HINT, next_revert};
 use crate::bulk::batch_writer::BatchWriter;
+use crate::history::{admit_undo, plan_memory};
 use crate::request::{RequestOptions, already_expired, blocking, store_failure};
 use crate::session::Session;
 use ddb_model::{
-    Applied, Code, Effect, Failure, LARGE_TIMEOUT, Reason, Refusal, SECOND_EDITION, Script, ScriptHeader, ShardId,
-    Write, utc_ms,
+    Applied, Code, Effect, FOURTH_EDITION, Failure, LARGE_TIMEOUT, Reason, Refusal, SECOND_EDITION, Script,
+    ScriptHeader, ShardId, Table, Write, quote_if_needed, utc_ms,
 };
 use ddb_protocol::{Undo, UndoAnswer, UndoPreview, UndoProgress, Undone, idempotency_key};
-use ddb_store::{SelectedCommand, UndoError, UndoPlan, UndoScope, View};
+use ddb_store::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, View};
 
 /// How often a request plans at most.
 const MAX_PLANS: u32 = 5;
@@ -39,6 +41,9 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<(impl Future<Output = UndoOutcome> + use<>, watch::Receiver<UndoProgress>), Failure> {
         self.require_history(options.deadline).await?;
+        if undo.merges_columns() {
+            self.group().await_edition(FOURTH_EDITION, options.deadline).await?;
+        }
         if self.is_sharded() {
             // It may be one of another shard.
             self.service.shards.catch_up(undo.revision.or(undo.from).unwrap_or(0), options.deadline).await?;
@@ -155,27 +160,32 @@ impl UndoTask {
     /// Plans what is left, and writes it.
     async fn attempt(&mut self) -> Result<Findings, Stop> {
         self.writer.session.group().flush_before_long_view().await;
+        let admission = Arc::new(admit_undo(self.writer.deadline()).await?);
         let view = self.writer.session.read_latest(self.writer.deadline()).await?;
         if !self.undo.dry_run && self.recall(&view)? {
             return Ok(Findings::default());
         }
-        let Undo { revision, from, to, table, by, on_conflict, dry_run } = self.undo.clone();
-        let (skips_conflicts, part) = (on_conflict.as_deref() == Some("skip"), self.part.clone());
+        let Undo { revision, from, to, table, by, dry_run, .. } = self.undo.clone();
+        let merges_columns = self.undo.merges_columns();
+        let (skips_conflicts, part) = (self.undo.skips_conflicts(), self.part.clone());
         let scope = UndoScope { from: revision.or(from).unwrap_or(0), to, table, by, skips_conflicts, part };
         if Box::pin(self.undrop(&view, &scope)).await? {
             return Ok(Findings::default());
         }
-        let (now_ms, mut done) =
-            (self.writer.session.group().leaders_time_ms(), Undone { revision: view.revision(), ..self.done });
-        let indexed: Vec<_> = view
-            .shown()
-            .filter(|table| table.external_content().is_some() && view.may_see(&table.name))
-            .cloned()
-            .collect();
-        let plan = blocking(move || Ok(view.plan_undo(&scope, now_ms))).await?;
+        let now_ms = self.writer.session.group().leaders_time_ms();
+        let planned_at = view.revision();
+        let indexed: Vec<_> = view.shown().filter(|table| table.full_text().is_some()).cloned().collect();
+        // The planner goes on if the client leaves.
+        let planner = admission.clone();
+        let plan = blocking(move || {
+            let _admission = planner;
+            Ok(view.plan_undo_within(&scope, merges_columns, now_ms, &mut plan_memory()))
+        })
+        .await?;
         let UndoPlan { rows, expired, conflicts, cut, refusal, shards, reverts, triggers, sample } = plan?;
-        self.warnings = sample.warnings;
-        self.warnings.extend(indexed.iter().filter_map(|table| outdated_documents(table, &sample.tables)));
+        let tables = sample.tables.keys().map(|name| name.to_lowercase()).collect();
+        self.warnings.clone_from(&sample.warnings);
+        self.warnings.extend(indexed.iter().filter_map(|table| outdated_documents(table, &sample)));
         self.preview = sample.first_write.filter(|_| dry_run).map(|(at_ms, by)| UndoPreview {
             time: utc_ms(at_ms),
             by: Some(by).filter(|by| !by.is_empty()),
@@ -186,33 +196,63 @@ impl UndoTask {
         let unfired = (!triggers.is_empty())
             .then(|| format!("undo does not fire triggers: {}", Vec::from_iter(triggers).join(", ")));
         let cut = cut.into_iter().chain(unfired).reduce(|cut, unfired| format!("{cut}; {unfired}"));
-        let findings = Findings { expired, conflicts, cut, refusal, shards, rows };
+        let mut findings = Findings { expired, conflicts, cut, refusal, shards, rows };
         if self.only_plans {
             return Ok(findings);
         }
-        let total = done.rows + rows;
-        self.progress.send_replace(UndoProgress { reverted: done.rows, total: Some(total) });
-        let session = self.writer.session.clone();
-        let next_write = |reverts| next_revert(&session, reverts);
-        let mut next = next_write(reverts).await?;
-        while let Some((write, rows, reverts)) = next {
-            (done.rows, done.transactions) = (done.rows + rows, done.transactions + 1);
-            if dry_run {
-                next = next_write(reverts).await?;
-                continue;
-            }
-            // The next transaction is read while this one is written, unless applying it needs the memory.
-            let is_large = matches!(write, Revert::Large(_));
-            let (proposal, next_read) = (self.propose_revert(write, rows, done.rows == total), next_write(reverts));
-            let (written, read) =
-                if is_large { (Ok(proposal.await?), next_read.await) } else { futures::join!(proposal, next_read) };
-            done.revision = written?;
-            self.done = done;
-            self.progress.send_replace(UndoProgress { reverted: done.rows, total: Some(total) });
-            next = read?;
+        let total = self.done.rows + rows;
+        self.done.revision = planned_at;
+        self.progress.send_replace(UndoProgress { reverted: self.done.rows, total: Some(total) });
+        if dry_run {
+            self.count_batches(reverts).await?;
+        } else if merges_columns {
+            findings.conflicts += Box::pin(self.merge_batches(reverts, tables, total)).await?;
+        } else {
+            self.write_batches(reverts, total).await?;
+        }
+        Ok(findings)
+    }
+
+    /// Builds the transactions of a dry run, to find those that are too large.
+    async fn count_batches(&mut self, mut reverts: Reverts) -> Result<(), Failure> {
+        let mut done = self.done;
+        while let (Some((_, rows)), rest) = next_revert(&self.writer.session, reverts).await? {
+            done.rows += rows;
+            done.transactions += 1;
+            reverts = rest;
         }
         self.done = done;
-        Ok(findings)
+        Ok(())
+    }
+
+    /// Writes the transactions as they were planned.
+    async fn write_batches(&mut self, reverts: Reverts, total: u64) -> Result<(), Stop> {
+        let session = self.writer.session.clone();
+        let mut next = next_revert(&session, reverts).await?;
+        while let (Some((write, rows)), reverts) = next {
+            // The next transaction is read while this one is written, unless applying it needs the memory.
+            let is_large = matches!(write, Revert::Large(_));
+            let proposal = self.write_revert(write, rows, total);
+            let next_read = next_revert(&session, reverts);
+            next = if is_large {
+                proposal.await?;
+                next_read.await?
+            } else {
+                let (written, read) = futures::join!(proposal, next_read);
+                written?;
+                read?
+            };
+        }
+        Ok(())
+    }
+
+    /// Proposes a transaction with some of `total` rows, and reports the progress.
+    pub(super) async fn write_revert(&mut self, revert: Revert, rows: u64, total: u64) -> Result<(), Stop> {
+        let reverted = self.done.rows + rows;
+        let revision = self.propose_revert(revert, rows, reverted == total).await?;
+        self.done = Undone { rows: reverted, transactions: self.done.transactions + 1, revision };
+        self.progress.send_replace(UndoProgress { reverted, total: Some(total) });
+        Ok(())
     }
 
     /// Counts the transactions that took effect under the request's key. Returns whether those were all.
@@ -268,18 +308,20 @@ impl UndoTask {
             Revert::Small(write) => return self.propose(write, is_last).await,
             Revert::Large(pieces) => pieces,
         };
-        let (staged, answer) = (pieces.seal(), Some(Ok(Effect::Changed { rows, through: None, last: true })));
-        let mut header = ScriptHeader { command: self.writer.command, answer, ..ScriptHeader::default() };
-        staged.iter().for_each(|step| header.rights.add_write(step));
+        let staged = Vec::from_iter(pieces.seal());
         self.writer.timeout = self.writer.timeout.max(self.writer.session.large_timeout.unwrap_or(LARGE_TIMEOUT));
         let _staging = self.writer.session.stage(pieces, self.writer.deadline()).await?;
         ddb_replication::enter_large_stage("committing").await;
-        let steps = [header.into_step()].into_iter().chain(staged).collect();
-        self.propose(
-            Script::of_steps(self.writer.session.group().local().revision(), steps).into_write(Vec::new()),
-            is_last,
-        )
-        .await
+        self.propose(self.script(staged, Effect::Changed { rows, through: None, last: true }), is_last).await
+    }
+
+    /// One write of this undo's command with all of these steps, which is answered with `effect`.
+    pub(super) fn script(&self, mut steps: Vec<Write>, effect: Effect) -> Write {
+        let mut header =
+            ScriptHeader { command: self.writer.command, answer: Some(Ok(effect)), ..ScriptHeader::default() };
+        steps.iter().for_each(|step| header.rights.add_write(step));
+        steps.insert(0, header.into_step());
+        Script::of_steps(self.writer.session.group().local().revision(), steps).into_write(Vec::new())
     }
 }
 
@@ -308,10 +350,21 @@ impl From<UndoError> for Stop {
     }
 }
 
-/// The warning for an FTS5 table whose content is reverted without it.
-fn outdated_documents(table: &ddb_model::Table, reverted: &std::collections::BTreeMap<String, u64>) -> Option<String> {
-    let (name, content) = (&table.name, table.external_content()?);
-    (reverted.keys().any(|own| own.eq_ignore_ascii_case(content)) && !reverted.contains_key(name)).then(|| {
-        format!("FTS5 table \"{name}\" is not reverted with \"{content}\"; if texts change, run its command 'rebuild'")
-    })
+/// The warning for an FTS5 table whose documents may not match their rows after the undo.
+fn outdated_documents(table: &Table, sample: &UndoSample) -> Option<String> {
+    let name = &table.name;
+    let is_reverted = sample.tables.contains_key(name);
+    let is_content = |own: &&String| table.external_content().is_some_and(|content| own.eq_ignore_ascii_case(content));
+    let repair = match table.external_content() {
+        Some(_) => format!("run: INSERT INTO {0}({0}) VALUES ('rebuild')", quote_if_needed(name)),
+        None => "fill it again if it uses their rowids".into(),
+    };
+    if let Some(content) = sample.renumbered.iter().find(|own| is_reverted || is_content(own)) {
+        return Some(format!(
+            "rows of the rebuilt table \"{content}\" have new rowids, so FTS5 table \"{name}\" may find the wrong \
+             rows; {repair}"
+        ));
+    }
+    let content = sample.tables.keys().find(is_content).filter(|_| !is_reverted)?;
+    Some(format!("FTS5 table \"{name}\" is not reverted with \"{content}\"; if texts change, {repair}"))
 }

@@ -2,8 +2,9 @@
 
 use super::undo::{Stop, UndoTask};
 use crate::bulk::backup::{local_tables_with_triggers, trigger_warnings};
+use crate::history::plan_memory;
 use crate::request::blocking;
-use ddb_model::{Code, Detail, Distribution, Failure, Reason, Write, WriteOutcome};
+use ddb_model::{Code, Detail, Distribution, Effect, Failure, Reason, Write, WriteOutcome};
 use ddb_protocol::Undone;
 use ddb_store::{UndoScope, UndropPlan, View};
 
@@ -11,8 +12,8 @@ impl UndoTask {
     /// Brings back the tables that the selected revision has dropped; returns false if it has dropped none.
     pub(super) async fn undrop(&mut self, view: &View, scope: &UndoScope) -> Result<bool, Stop> {
         let (planned, selected) = (view.clone(), scope.clone());
-        let Some(UndropPlan { undrop, rows, warnings, schemas }) =
-            blocking(move || Ok(planned.plan_undrop(&selected))).await??
+        let Some(UndropPlan { undrop, record, rows, warnings, schemas }) =
+            blocking(move || Ok(planned.plan_undrop(&selected, &mut plan_memory()))).await??
         else {
             return Ok(check_shard(view, scope).map(|()| false)?);
         };
@@ -36,6 +37,10 @@ impl UndoTask {
             self.claim_names(elsewhere, here).await.map_err(explain)?;
         }
         if !self.undo.dry_run {
+            let write = match record {
+                Some(record) => self.script(vec![write, record], Effect::Undropped { tables: names.clone(), rows }),
+                None => write,
+            };
             revision = self.propose(write, true).await?;
         }
         (self.done, self.tables, self.warnings) = (Undone { rows, transactions: 1, revision }, names, warnings);

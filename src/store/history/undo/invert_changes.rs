@@ -1,101 +1,21 @@
 //! Reads the selected changes, and decides for each row what an undo does to it.
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
-use std::ops::Range;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::rebuilds::locate;
-use super::rebuilds::{NewRowids, primary_key};
+use super::merge_columns::{Update, find_undone_rows};
+use super::plan_memory::PlanMemory;
+use super::precheck::UndoError;
+use super::rebuilds::{NewRowids, locate};
+use super::revert::{Revert, with_generated};
 use super::select_changes::{RowHash, Survey, row_hash};
+use super::walk::{Position, Walk};
 use crate::history::changes::{Records, row_change};
-use crate::tables::{Logged, decode, encode, keys};
+use crate::tables::{decode, encode, keys};
 use crate::{StoreError, View};
-use ddb_model::{
-    Code, Column, Failure, MigrationError, Row, RowKey, RowMigration, THIRD_EDITION, Table, Unfit, Value, excerpt,
-    sql_literal,
-};
-
-/// A row that goes back to an earlier state.
-pub(super) struct Revert {
-    pub(super) table: Arc<Table>,
-    pub(super) key: RowKey,
-    pub(super) current: Option<Row>,
-    /// The earlier values, in today's columns; `None` if the row did not exist.
-    pub(super) target: Option<Vec<Value>>,
-}
-
-impl Revert {
-    pub(super) fn hash(&self) -> RowHash {
-        row_hash(self.table.id, &self.key.0)
-    }
-
-    /// The row, for messages.
-    pub(super) fn name(&self) -> String {
-        format!("row \"{}\" of table \"{}\"", excerpt(&self.key_text(), 80), self.table.name)
-    }
-
-    /// Its primary key with the names of the columns, or else its row id.
-    pub(super) fn key_text(&self) -> String {
-        let values = self.current.as_ref().map(|row| &row.values).or(self.target.as_ref());
-        let pair = |place: usize| Some(format!("{}={}", self.table.columns[place].name, brief(&values?[place])));
-        let pairs = primary_key(&self.table).into_iter().filter_map(pair);
-        pairs.reduce(|list, pair| format!("{list} {pair}")).unwrap_or_else(|| self.key.text(&self.table))
-    }
-
-    /// What happens to the row, as a line for people.
-    pub(super) fn describe(&self) -> String {
-        const MAX_COLUMNS: usize = 6;
-        let (table, current) = (&self.table, self.current.as_ref().map(|row| &row.values));
-        let key = [primary_key(table), Vec::from_iter(table.id_column())].concat();
-        let column = |(place, column): (usize, &Column)| match (
-            current.map(|row| &row[place]),
-            self.target.as_ref().map(|row| &row[place]),
-        ) {
-            (Some(now), Some(then)) => {
-                (now != then).then(|| format!("  {}: {} → {}", column.name, brief(now), brief(then)))
-            }
-            (now, then) => now
-                .or(then)
-                .filter(|value| **value != Value::Null && !key.contains(&place))
-                .map(|value| format!("  {}={}", column.name, brief(value))),
-        };
-        let verb = match (current, &self.target) {
-            (None, _) => "restore",
-            (_, None) => "delete",
-            _ => "update",
-        };
-        let mut columns = table.columns.iter().enumerate().filter_map(column);
-        let shown: String = columns.by_ref().take(MAX_COLUMNS).collect();
-        format!("{verb} {} {}{shown}{}", table.name, self.key_text(), if columns.next().is_some() { "  …" } else { "" })
-    }
-
-    /// The approximate bytes of the row as it is, and as it will be.
-    pub(super) fn sizes(&self) -> (usize, usize) {
-        let size = |values: Option<&Vec<Value>>| values.into_iter().flatten().map(Value::size).sum();
-        (size(self.current.as_ref().map(|row| &row.values)), size(self.target.as_ref()))
-    }
-
-    /// The columns that its write names. Each takes memory, even for a null.
-    pub(super) fn written_columns(&self) -> &[Column] {
-        if self.target.is_some() { &self.table.columns } else { &[] }
-    }
-
-    /// About the size of the index entries that it may change.
-    pub(super) fn index_bytes(&self) -> usize {
-        let rows = self.current.iter().map(|row| &row.values).chain(&self.target);
-        rows.map(|values| self.table.index_bytes(Some(values))).sum()
-    }
-}
-
-/// The beginning of a value.
-fn brief(value: &Value) -> String {
-    let text = if let Value::Text(text) = value { Cow::Borrowed(text) } else { Cow::Owned(sql_literal(value)) };
-    text.char_indices().nth(40).map_or_else(|| text.to_string(), |(end, _)| format!("{}…", &text[..end]))
-}
+use ddb_model::{Code, Failure, MigrationError, Row, RowKey, RowMigration, THIRD_EDITION, Table, Unfit, Value};
 
 /// What an undo does to a row.
 pub(super) enum Verdict {
@@ -106,17 +26,9 @@ pub(super) enum Verdict {
     Conflict(Failure),
 }
 
-impl Verdict {
-    pub(super) fn into_revert(self) -> Option<Revert> {
-        if let Verdict::Revert(revert) = self { Some(revert) } else { None }
-    }
-}
-
 /// A selected change, in today's columns.
 struct Change {
-    revision: u64,
-    /// The row as it was logged. Across a rebuild, several may have become one.
-    source: RowHash,
+    position: Position,
     /// Whether its primary key has not survived a rebuild.
     is_unmatched: bool,
     table: Arc<Table>,
@@ -128,100 +40,133 @@ struct Change {
 }
 
 /// All selected changes of a row.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 struct Span {
-    first: (u64, RowHash),
+    first: Position,
     last: u64,
     /// Whether the last one left a row, and a hash of its values unless they do not fit today's columns.
     exists: bool,
     values: Option<u64>,
     /// Whether a change that is not selected lies between two of them.
     is_interrupted: bool,
+    /// Set if columns are merged, and all of them are updates.
+    update: Option<Update>,
 }
 
 fn values_hash(values: &[Value]) -> Result<u64, StoreError> {
     Ok(xxh3_64(&encode("", &values)?))
 }
 
-/// An old image with the generated columns that were added since. If one fails, `Judge::judge` reports that.
-fn with_generated(table: &Table, key: &RowKey, values: Vec<Value>) -> Vec<Value> {
-    match table.with_generated(key, &values) {
-        Ok(Cow::Owned(computed)) => computed,
-        _ => values,
-    }
-}
-
 impl Change {
     /// The span that ends with this change.
-    fn after(&self, earlier: Option<Span>) -> Result<Span, StoreError> {
+    fn after(&self, earlier: Option<Span>, merges_columns: bool) -> Result<Span, StoreError> {
         let values = self.after.as_ref().ok().and_then(Option::as_deref).map(values_hash).transpose()?;
-        let follows = |span: Span| self.found == span.exists.then_some(span.last);
+        let follows = |span: &Span| self.found == span.exists.then_some(span.last);
+        let update = match (&self.before, &self.after) {
+            (Ok(Some(before)), Ok(Some(after))) if merges_columns => {
+                Update::new(&self.table, self.position.revision, before, after)
+            }
+            _ => None,
+        };
         Ok(Span {
-            first: earlier.map_or((self.revision, self.source), |span| span.first),
-            last: self.revision,
+            first: earlier.as_ref().map_or(self.position, |span| span.first),
+            last: self.position.revision,
             exists: self.after != Ok(None),
             values,
-            is_interrupted: earlier.is_some_and(|span| span.is_interrupted || !follows(span)),
+            is_interrupted: earlier.as_ref().is_some_and(|span| span.is_interrupted || !follows(span)),
+            update: match earlier {
+                Some(span) => span.update.zip(update).and_then(|(earlier, later)| earlier.then(later)),
+                None => update,
+            },
         })
     }
-}
 
-/// The size of decoded rows after which a record is interrupted. With their defaults they may be far larger than it.
-const MAX_DECODED_BYTES: usize = 16 << 20;
-
-/// A position in the selected records.
-pub(super) struct Walk {
-    /// The segments that were not begun; the last one is next.
-    segments: Vec<Range<u64>>,
-    /// The records of the current segment, and its last revision.
-    current: Option<(Records, u64)>,
-    /// How many changes of an interrupted record were read.
-    resume_at: usize,
-}
-
-impl Walk {
-    /// The number of segments that were not begun.
-    pub(super) fn segments_left(&self) -> usize {
-        self.segments.len()
+    fn hash(&self) -> RowHash {
+        row_hash(self.table.id, &self.key.0)
     }
+}
+
+impl Span {
+    fn memory(&self) -> usize {
+        2 * size_of::<(RowHash, Span)>() + self.update.as_ref().map_or(0, Update::memory)
+    }
+}
+
+/// The schema that a write found, and its migration to today's.
+#[derive(Clone)]
+struct PastSchema {
+    /// The revision of the last write for which it was looked up.
+    revision: u64,
+    table: Arc<Table>,
+    migration: Arc<RowMigration>,
 }
 
 /// The source of verdicts, which gives the same ones each time that it is walked.
 pub(super) struct Judge {
     pub(super) view: View,
-    survey: Survey,
+    pub(super) survey: Survey,
+    merges_columns: bool,
     spans: BTreeMap<RowHash, Span>,
-    /// The last schema of each table that was read, and its migration to today's.
-    migrations: BTreeMap<u32, (Arc<Table>, Arc<RowMigration>)>,
+    /// The last schema of each table that was read.
+    schemas: BTreeMap<u32, PastSchema>,
     /// The last revision that was looked up, and whether an undo wrote it.
     last_writer: Option<(u64, bool)>,
+    /// If columns are merged: the rows that undos have written, with the last revision.
+    undone: BTreeMap<RowHash, u64>,
     new_rowids: NewRowids,
+    /// The rebuilt tables in which a selected row has another row id than it had.
+    pub(super) renumbered: BTreeSet<String>,
 }
 
 impl Judge {
-    pub(super) fn new(view: View, mut survey: Survey) -> Result<Judge, StoreError> {
-        let (rewritten, has_rebuilds) = (std::mem::take(&mut survey.rewritten), !survey.rebuilds.is_empty());
+    pub(super) fn new(
+        view: View,
+        survey: Survey,
+        merges_columns: bool,
+        memory: &mut PlanMemory<'_>,
+    ) -> Result<Judge, UndoError> {
         let mut judge = Judge {
+            undone: if merges_columns { find_undone_rows(&view, &survey, memory)? } else { BTreeMap::new() },
             view,
             survey,
+            merges_columns,
             spans: BTreeMap::new(),
-            migrations: BTreeMap::new(),
+            schemas: BTreeMap::new(),
             last_writer: None,
             new_rowids: NewRowids::default(),
+            renumbered: BTreeSet::new(),
         };
-        let mut oldest_first = judge.walk();
-        oldest_first.segments.reverse();
-        while (has_rebuilds || !rewritten.is_empty())
-            && let Some(changes) = judge.next_changes(&mut oldest_first)?
+        let mut rewritten = std::mem::take(&mut judge.survey.rewritten);
+        if !judge.survey.rebuilds.is_empty() {
+            rewritten = judge.rewritten_across_rebuilds(memory)?;
+        }
+        let mut walk = judge.walk_oldest_first();
+        while !rewritten.is_empty()
+            && let Some(change) = judge.next_change(&mut walk)?
         {
-            for change in changes {
-                let row = row_hash(change.table.id, &change.key.0);
-                if has_rebuilds || rewritten.contains(&row) {
-                    judge.spans.insert(row, change.after(judge.spans.get(&row).copied())?);
-                }
+            if rewritten.contains(&change.hash()) {
+                let earlier = judge.spans.remove(&change.hash());
+                let charged = earlier.as_ref().map_or(0, Span::memory);
+                let span = change.after(earlier, merges_columns)?;
+                memory.charge(span.memory().saturating_sub(charged))?;
+                judge.spans.insert(change.hash(), span);
             }
         }
         Ok(judge)
+    }
+
+    /// The current rows with more than one selected change. Across a rebuild, several logged rows may have become one.
+    fn rewritten_across_rebuilds(&mut self, memory: &mut PlanMemory<'_>) -> Result<BTreeSet<RowHash>, UndoError> {
+        let mut seen = BTreeSet::new();
+        let mut rewritten = BTreeSet::new();
+        let mut walk = self.walk_oldest_first();
+        while let Some(change) = self.next_change(&mut walk)? {
+            if seen.insert(change.hash()) || rewritten.insert(change.hash()) {
+                // It may also have got an entry in `new_rowids`.
+                memory.charge_items::<[RowHash; 3]>(1)?;
+            }
+        }
+        Ok(rewritten)
     }
 
     /// Whether foreign keys connect selected rows, or may.
@@ -236,82 +181,95 @@ impl Judge {
 
     /// A walk from the newest segment to the oldest.
     pub(super) fn walk(&self) -> Walk {
-        Walk { segments: self.survey.segments.clone(), current: None, resume_at: 0 }
+        Walk::new(self.view.snapshot(), self.survey.segments.clone())
     }
 
-    /// The verdicts on the rows whose first selected change is in the next record; `None` at the end.
-    pub(super) fn next(&mut self, walk: &mut Walk) -> Result<Option<Vec<Verdict>>, StoreError> {
-        let Some(changes) = self.next_changes(walk)? else { return Ok(None) };
-        changes.into_iter().filter_map(|change| self.judge(change).transpose()).collect::<Result<_, _>>().map(Some)
+    fn walk_oldest_first(&self) -> Walk {
+        Walk::new(self.view.snapshot(), self.survey.segments.iter().rev().cloned().collect())
     }
 
-    fn next_changes(&mut self, walk: &mut Walk) -> Result<Option<Vec<Change>>, StoreError> {
-        let snapshot = self.view.snapshot().clone();
-        loop {
-            let Some((records, end)) = &mut walk.current else {
-                let Some(segment) = walk.segments.pop() else { return Ok(None) };
-                walk.current = Some((Records::new(&snapshot, segment.start)?, segment.end));
-                continue;
-            };
-            let record = if walk.resume_at > 0 { records.current() } else { records.next() };
-            let Some(record) = record?.filter(|record| record.head.revision <= *end) else {
-                walk.current = None;
-                continue;
-            };
-            if !self.survey.selector.selects(record.head) {
-                continue;
+    /// The verdict on the next row; `None` at the end.
+    pub(super) fn next(&mut self, walk: &mut Walk) -> Result<Option<Verdict>, StoreError> {
+        while let Some(change) = self.next_change(walk)? {
+            if let Some(verdict) = self.judge(change)? {
+                return Ok(Some(verdict));
             }
-            let (revision, mut changes, mut schemas) = (record.head.revision, Vec::new(), BTreeMap::new());
-            let (start, mut bytes) = (std::mem::take(&mut walk.resume_at), 0);
-            for (index, change) in record.changes(snapshot.file())?.into_iter().enumerate().skip(start) {
-                if bytes >= MAX_DECODED_BYTES {
-                    walk.resume_at = index;
-                    break;
-                }
-                let Logged::Row(row) = change else { continue };
-                let Some(table) = self.survey.tables.get(&row.table).cloned() else { continue };
-                let (then, migration) = match schemas.entry(row.table) {
-                    Entry::Occupied(known) => known.into_mut(),
-                    Entry::Vacant(new) => new.insert(self.migration(row.table, &table, revision)?),
-                };
-                let (key, source) = (RowKey(row.key.to_vec()), row_hash(row.table, row.key));
-                let rebuilt_at = self.survey.rebuilds.get(&row.table).map(|rebuilds| rebuilds.revision);
-                let images = row_change(snapshot.file(), then.clone(), row)?;
-                let found = images.before.as_ref().map(|row| row.revision);
-                let migrate = |row: Option<Row>| {
-                    row.map(|row| Ok(with_generated(&table, &key, migration.values(&table, &row.values)?))).transpose()
-                };
-                let (before, after) = (migrate(images.before), migrate(images.after));
-                let values = before.iter().chain(&after).flatten().flatten();
-                bytes += size_of::<Change>() + values.map(|value| size_of::<Value>() + value.size()).sum::<usize>();
-                let mut change = Change { revision, source, is_unmatched: false, table, key, found, before, after };
-                rebuilt_at.map_or(Ok(()), |rebuilt_at| self.cross_rebuild(&mut change, migration, rebuilt_at))?;
-                changes.push(change);
-            }
-            return Ok(Some(changes));
         }
+        Ok(None)
+    }
+
+    /// The next row that has no conflict of its own.
+    pub(super) fn next_revert(&mut self, walk: &mut Walk) -> Result<Option<Revert>, StoreError> {
+        while let Some(verdict) = self.next(walk)? {
+            if let Verdict::Revert(revert) = verdict {
+                return Ok(Some(revert));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Reads rows again that a walk has returned, in the order of `positions`.
+    pub(super) fn reverts_at(&mut self, positions: impl Iterator<Item = Position>) -> Result<Vec<Revert>, StoreError> {
+        let in_log_order: BTreeMap<Position, usize> = positions.zip(0..).collect();
+        let mut walk = Walk::new(self.view.snapshot(), Vec::new());
+        let mut reverts = BTreeMap::new();
+        for (position, index) in in_log_order {
+            walk.seek(position)?;
+            let change = self.decode(&walk, position)?;
+            let Some(Verdict::Revert(revert)) = self.judge(change)? else {
+                return Err(StoreError::damaged(self.view.snapshot().file(), "a row has changed within one view"));
+            };
+            reverts.insert(index, revert);
+        }
+        Ok(reverts.into_values().collect())
+    }
+
+    fn next_change(&mut self, walk: &mut Walk) -> Result<Option<Change>, StoreError> {
+        let Survey { selector, tables, .. } = &self.survey;
+        let position = walk.advance(|head, table| selector.selects(head) && tables.contains_key(&table))?;
+        position.map(|position| self.decode(walk, position)).transpose()
+    }
+
+    fn decode(&mut self, walk: &Walk, position: Position) -> Result<Change, StoreError> {
+        let row = walk.row_at(position)?;
+        let table = self.survey.tables[&row.table].clone();
+        let then = self.past_schema(row.table, &table, position.revision)?;
+        let key = RowKey(row.key.to_vec());
+        let images = row_change(self.view.snapshot().file(), then.table, row)?;
+        let found = images.before.as_ref().map(|row| row.revision);
+        let migrate = |row: Option<Row>| {
+            row.map(|row| Ok(with_generated(&table, &key, then.migration.values(&table, &row.values)?))).transpose()
+        };
+        let before = migrate(images.before);
+        let after = migrate(images.after);
+        let mut change = Change { position, is_unmatched: false, table, key, found, before, after };
+        if let Some(rebuilds) = self.survey.rebuilds.get(&row.table) {
+            self.cross_rebuild(&mut change, &then.migration, rebuilds.revision)?;
+        }
+        Ok(change)
     }
 
     /// The schema of table `id` that the write of `revision` found, and its migration to `table`.
-    fn migration(
-        &mut self,
-        id: u32,
-        table: &Arc<Table>,
-        revision: u64,
-    ) -> Result<(Arc<Table>, Arc<RowMigration>), StoreError> {
+    fn past_schema(&mut self, id: u32, table: &Arc<Table>, revision: u64) -> Result<PastSchema, StoreError> {
+        let known = self.schemas.get(&id);
+        if let Some(known) = known.filter(|known| known.revision == revision) {
+            return Ok(known.clone());
+        }
         let then = if table.id == id && table.revision < revision {
             table.clone()
         } else {
             self.view.schema_at(id, revision - 1)?
         };
-        if self.migrations.get(&id).is_none_or(|(known, _)| known.revision != then.revision) {
-            let migration = match self.survey.rebuilds.get(&id) {
-                Some(rebuilds) => self.view.migration(&then, &rebuilds.original)?.then(rebuilds.migration.clone()),
-                None => self.view.migration(&then, table)?,
-            };
-            self.migrations.insert(id, (then, Arc::new(migration)));
-        }
-        Ok(self.migrations[&id].clone())
+        let migration = match (known, self.survey.rebuilds.get(&id)) {
+            (Some(known), _) if known.table.revision == then.revision => known.migration.clone(),
+            (_, Some(rebuilds)) => {
+                self.view.migration(&then, &rebuilds.original)?.then(rebuilds.migration.clone()).into()
+            }
+            (_, None) => self.view.migration(&then, table)?.into(),
+        };
+        let schema = PastSchema { revision, table: then, migration };
+        self.schemas.insert(id, schema.clone());
+        Ok(schema)
     }
 
     /// Gives a change its row in the rebuilt table, with the values that the migration has put into new columns.
@@ -330,7 +288,11 @@ impl Judge {
             change.is_unmatched = true;
             return Ok(());
         };
-        let row = Revert { current: self.view.row(table, &key)?, table: table.clone(), key, target: None };
+        if key != change.key {
+            self.renumbered.insert(table.name.clone());
+        }
+        let current = self.view.row(table, &key)?;
+        let row = Revert { position: change.position, current, table: table.clone(), key, target: None, update: None };
         let is_untouched = row.current.as_ref().is_none_or(|current| current.revision <= rebuilt_at)
             || self.is_written_by_undo(&row)?;
         for values in before.iter_mut().chain(after).flatten() {
@@ -349,12 +311,12 @@ impl Judge {
 
     /// `None` for a change that is not the row's first, and for a row that neither existed before nor exists now.
     fn judge(&mut self, change: Change) -> Result<Option<Verdict>, StoreError> {
-        let span = match self.spans.get(&row_hash(change.table.id, &change.key.0)) {
-            Some(span) if span.first != (change.revision, change.source) => return Ok(None),
-            Some(span) => *span,
-            None => change.after(None)?,
+        let span = match self.spans.get(&change.hash()) {
+            Some(span) if span.first != change.position => return Ok(None),
+            Some(span) => span.clone(),
+            None => change.after(None, self.merges_columns)?,
         };
-        let Change { table, key, before, is_unmatched, .. } = change;
+        let Change { position, table, key, before, is_unmatched, .. } = change;
         let current = self.view.row(&table, &key)?;
         let is_as_written = match &current {
             Some(row) => span.exists && (row.revision == span.last || Some(values_hash(&row.values)?) == span.values),
@@ -362,14 +324,27 @@ impl Judge {
         };
         // Messages name a deleted row by the key that it had.
         let target = before.as_ref().ok().filter(|_| current.is_none() && !is_as_written).cloned().flatten();
-        let mut revert = Revert { table, key, current, target };
+        let mut revert = Revert { position, table, key, current, target, update: None };
+        let is_update = span.exists && revert.current.is_some() && matches!(before, Ok(Some(_)));
+        let hint = if is_update && !self.merges_columns { UPDATE_OR_SKIP } else { SKIP };
         let changed = |revert: &Revert, when: &str| {
             let message = format!("{} has changed {when}; nothing was written", revert.name());
-            Failure::new(Code::ConditionFailed, message).hint(SKIP)
+            Failure::new(Code::ConditionFailed, message).hint(hint)
         };
         if is_unmatched {
-            return Ok(Some(Verdict::Conflict(changed(&revert, "its identity in a rebuild"))));
-        } else if span.is_interrupted {
+            return Ok(Some(Verdict::Conflict(changed(&revert, "its identity in a rebuild").hint(SKIP))));
+        } else if span.update.as_ref().is_some_and(Update::is_empty) {
+            return Ok(None);
+        } else if let Some((update, Row { values, .. })) = span.update.zip(revert.current.as_ref()) {
+            if let Some(target) = update.merge(&self.view, &revert.table, &revert.key, values)? {
+                return Ok(Some(check_target(Revert { target: Some(target), update: Some(update), ..revert })));
+            } else if let Some(place) = update.overwritten_in(values) {
+                let failure = changed(&revert, &format!("since, in column \"{}\"", revert.table.columns[place].name));
+                let is_undone = update.is_reverted_in(values) && self.undone.get(&revert.hash()) > Some(&span.last);
+                return Ok(Some(if is_undone { Verdict::Reverted(failure) } else { Verdict::Conflict(failure) }));
+            }
+        }
+        if span.is_interrupted {
             return Ok(Some(Verdict::Conflict(changed(&revert, "between the selected changes"))));
         }
         if !is_as_written {
@@ -384,15 +359,7 @@ impl Judge {
             Ok(target) => target,
             Err(error) => return Ok(Some(Verdict::Conflict(unfit(&revert, error)))),
         };
-        Ok(Some(
-            match revert.target.as_ref().map(|values| {
-                let values = &revert.table.with_generated(&revert.key, values)?;
-                revert.table.check_nulls(values).and_then(|()| revert.table.check_row(&revert.key, values))
-            }) {
-                Some(Err(refusal)) => Verdict::Conflict(Failure::from(refusal).hint(SKIP)),
-                _ => Verdict::Revert(revert),
-            },
-        ))
+        Ok(Some(check_target(revert)))
     }
 
     /// Whether an undo was the last to write the row. Edition 2 does not record that, so there it may have been.
@@ -415,6 +382,23 @@ impl Judge {
 
 /// The hint for a conflict.
 pub(super) const SKIP: &str = "--on-conflict skip leaves such rows as they are";
+
+/// The hint for an updated row that has changed since.
+const UPDATE_OR_SKIP: &str =
+    "--on-conflict update reverts only the changed columns; --on-conflict skip leaves such rows as they are";
+
+/// Checks the values that a row gets against today's constraints.
+fn check_target(revert: Revert) -> Verdict {
+    let Revert { table, key, target, .. } = &revert;
+    let check = |values: &Vec<Value>| {
+        let values = &table.with_generated(key, values)?;
+        table.check_nulls(values).and_then(|()| table.check_row(key, values))
+    };
+    match target.as_ref().map(check) {
+        Some(Err(refusal)) => Verdict::Conflict(Failure::from(refusal).hint(SKIP)),
+        _ => Verdict::Revert(revert),
+    }
+}
 
 fn unfit(revert: &Revert, error: MigrationError) -> Failure {
     let why = match error {

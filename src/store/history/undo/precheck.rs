@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::invert_changes::{Judge, Revert, SKIP, Verdict};
-use super::key_conflicts::{KeyConflict, find_key_conflicts};
-use super::select_changes::Survey;
+use super::invert_changes::{Judge, SKIP, Verdict};
+use super::key_conflicts::{KeyConflict, check_foreign_keys};
+use super::plan_memory::PlanMemory;
+use super::revert::Revert;
+use super::select_changes::{RowHash, Survey};
 use super::transactions::Reverts;
-use super::unique_order::{Claim, Ordered, UniqueValues, taken};
+use super::unique_order::{Claim, Ordered, UniqueValues, Waiter, taken};
 use crate::{StoreError, View};
 use ddb_model::{Code, Failure, MAX_TRANSACTION_BYTES, Need, ShardId, Table};
 
@@ -88,6 +90,8 @@ pub struct UndoSample {
     pub rows: Vec<String>,
     /// The warnings about rebuilt tables.
     pub warnings: Vec<String>,
+    /// The rebuilt tables in which a row has another row id than it had.
+    pub renumbered: BTreeSet<String>,
 }
 
 /// Counts the rows to revert.
@@ -98,16 +102,10 @@ struct Tally {
     sample: UndoSample,
 }
 
-/// A row as the tally needs it.
-struct Counted {
-    table: Arc<Table>,
-    is_expired: bool,
-    description: Option<String>,
-}
-
 impl Tally {
     fn new(survey: &Survey, now_ms: u64) -> Tally {
-        let warnings = survey.rebuilds.values().flat_map(|rebuilds| rebuilds.warnings.clone()).collect();
+        let of_rebuilds = survey.rebuilds.values().flat_map(|rebuilds| &rebuilds.warnings);
+        let warnings = survey.warnings.iter().chain(of_rebuilds).cloned().collect();
         Tally {
             now_ms,
             rows: 0,
@@ -116,21 +114,115 @@ impl Tally {
         }
     }
 
-    fn inspect(&self, revert: &Revert) -> Counted {
-        Counted {
-            table: revert.table.clone(),
-            is_expired: revert.target.as_ref().is_some_and(|values| revert.table.is_expired(values, self.now_ms)),
-            description: (self.sample.rows.len() < SAMPLE_ROWS).then(|| revert.describe()),
-        }
-    }
-
-    fn add(&mut self, Counted { table, is_expired, description }: Counted) {
+    fn add(&mut self, revert: &Revert) {
+        let table = &revert.table;
         self.rows += 1;
-        self.sample.rows.extend(description);
+        if self.sample.rows.len() < SAMPLE_ROWS {
+            self.sample.rows.push(revert.describe());
+        }
         *self.sample.tables.entry(table.name.clone()).or_default() += 1;
-        if is_expired {
+        if revert.target.as_ref().is_some_and(|values| table.is_expired(values, self.now_ms)) {
             self.expired.get_or_insert_with(|| (0, table.name.clone())).0 += 1;
         }
+    }
+}
+
+/// The check of all rows.
+struct Precheck {
+    judge: Judge,
+    tally: Tally,
+    skips_conflicts: bool,
+    /// The hint for a conflict, in place of its own.
+    hint: Option<String>,
+    conflicts: u64,
+    /// The rows that a walk returns, and that are not written in their turn.
+    skipped: BTreeSet<RowHash>,
+    /// The failure of a row that an earlier undo has reverted.
+    reverted_before: Option<Failure>,
+}
+
+impl Precheck {
+    fn conflict(&mut self, failure: Failure) -> Result<(), Failure> {
+        self.conflicts += 1;
+        if self.skips_conflicts { Ok(()) } else { Err(self.hint.iter().fold(failure, Failure::hint)) }
+    }
+
+    /// Checks and counts all rows but those that wait for a unique value.
+    fn check_rows(
+        &mut self,
+        held: &BTreeMap<RowHash, KeyConflict>,
+        memory: &mut PlanMemory<'_>,
+    ) -> Result<UniqueValues, UndoError> {
+        let mut unique = UniqueValues::default();
+        let mut walk = self.judge.walk();
+        while let Some(verdict) = self.judge.next(&mut walk)? {
+            match verdict {
+                Verdict::Conflict(failure) => self.conflict(failure)?,
+                Verdict::Reverted(failure) => self.reverted_before = Some(failure),
+                Verdict::Revert(revert) => {
+                    let claim = match held.get(&revert.hash()) {
+                        Some(key) => Claim::Conflict(held_by(key, &revert)),
+                        None => unique.claim(&self.judge.view, &revert, memory)?,
+                    };
+                    match claim {
+                        Claim::Free => self.tally.add(&revert),
+                        Claim::Waits => {}
+                        Claim::Conflict(failure) => {
+                            self.conflict(failure)?;
+                            memory.charge_items::<RowHash>(1)?;
+                            self.skipped.insert(revert.hash());
+                        }
+                    }
+                }
+            }
+        }
+        Ok(unique)
+    }
+
+    /// Checks and counts the waiting rows, and returns the groups in which they are written.
+    fn check_waiters(
+        &mut self,
+        mut unique: UniqueValues,
+        memory: &mut PlanMemory<'_>,
+    ) -> Result<Vec<Vec<Waiter>>, UndoError> {
+        if !unique.has_waiters() {
+            return Ok(Vec::new());
+        }
+        let mut walk = self.judge.walk();
+        while let Some(revert) = self.judge.next_revert(&mut walk)? {
+            if !self.skipped.contains(&revert.hash()) {
+                unique.release(&revert);
+            }
+        }
+        let Ordered { groups, conflicts } = unique.order(memory)?;
+        if let Some(first) = conflicts.first() {
+            let failure = taken(&self.read(first)?);
+            self.conflict(failure)?;
+            self.conflicts += conflicts.len() as u64 - 1;
+        }
+        let is_too_large = |group: &&Vec<Waiter>| {
+            group.iter().map(|waiter| waiter.target_bytes).sum::<usize>() > MAX_TRANSACTION_BYTES
+        };
+        if let Some(group) = groups.iter().find(is_too_large) {
+            return Err(cycle_too_large(&self.read(&group[0])?, group.len() - 1).into());
+        }
+        let largest = groups.iter().map(|group| group.iter().map(|waiter| waiter.memory).sum::<usize>()).max();
+        // A group is read whole, and its write takes about twice as much again.
+        memory.charge(3 * largest.unwrap_or(0))?;
+        let mut waiting: BTreeSet<RowHash> = groups.iter().flatten().map(|waiter| waiter.row).collect();
+        walk = self.judge.walk();
+        while let Some(revert) = self.judge.next_revert(&mut walk)? {
+            if waiting.contains(&revert.hash()) {
+                self.tally.add(&revert);
+            }
+        }
+        self.skipped.append(&mut waiting);
+        self.skipped.extend(conflicts.iter().map(|waiter| waiter.row));
+        Ok(groups)
+    }
+
+    fn read(&mut self, waiter: &Waiter) -> Result<Revert, StoreError> {
+        Ok(self.judge.reverts_at([waiter.position].into_iter())?.remove(0))
     }
 }
 
@@ -141,68 +233,56 @@ impl View {
     /// # Errors
     /// The first conflict, or why the changes cannot be reverted at all.
     pub fn plan_undo(&self, scope: &UndoScope, now_ms: u64) -> Result<UndoPlan, UndoError> {
-        let survey = Survey::new(self, scope)?;
+        self.plan_undo_within(scope, false, now_ms, &mut PlanMemory::new(&|_, _| Ok(())))
+    }
+
+    /// As `plan_undo`, within a budget. With `merges_columns`, only the changed columns of updated rows are reverted.
+    #[doc(hidden)]
+    pub fn plan_undo_within(
+        &self,
+        scope: &UndoScope,
+        merges_columns: bool,
+        now_ms: u64,
+        memory: &mut PlanMemory<'_>,
+    ) -> Result<UndoPlan, UndoError> {
+        let survey = Survey::new(self, scope, memory)?;
         let cut = survey.cut_warning(self);
         let shards = survey.tables.values().flat_map(|table| self.distribution(&table.name).shards()).collect();
         let tables: Vec<Arc<Table>> = survey.tables.values().cloned().collect();
         let is_empty = !survey.has_changes && scope.to.is_none() && scope.by.is_none();
-        let (mut unique, mut tally) = (UniqueValues::default(), Tally::new(&survey, now_ms));
-        let (mut judge, mut left_out) = (Judge::new(self.clone(), survey)?, 0);
-        let mut conflict = |failure: Failure| {
-            left_out += 1;
-            if scope.skips_conflicts { Ok(()) } else { Err(cut.iter().fold(failure, Failure::hint)) }
+        let mut check = Precheck {
+            tally: Tally::new(&survey, now_ms),
+            judge: Judge::new(self.clone(), survey, merges_columns, memory)?,
+            skips_conflicts: scope.skips_conflicts,
+            hint: cut
+                .clone()
+                .or(merges_columns.then(|| "--on-conflict update,skip leaves such rows as they are".into())),
+            conflicts: 0,
+            skipped: BTreeSet::new(),
+            reverted_before: None,
         };
-        let held = find_key_conflicts(&mut judge)?;
-        let (mut skipped, mut reverted_before, mut walk) =
-            (held.keys().copied().collect::<BTreeSet<_>>(), None, judge.walk());
-        while let Some(verdicts) = judge.next(&mut walk)? {
-            for verdict in verdicts {
-                match verdict {
-                    Verdict::Conflict(failure) => conflict(failure)?,
-                    Verdict::Reverted(failure) => reverted_before = Some(failure),
-                    Verdict::Revert(revert) if let Some(key) = held.get(&revert.hash()) => {
-                        conflict(held_by(key, &revert))?
-                    }
-                    Verdict::Revert(revert) => {
-                        let (row, counted) = (revert.hash(), tally.inspect(&revert));
-                        match unique.claim(self, revert)? {
-                            Claim::Free => tally.add(counted),
-                            Claim::Waits => {}
-                            Claim::Conflict(failure) => {
-                                conflict(failure)?;
-                                skipped.insert(row);
-                            }
-                        }
-                    }
-                }
-            }
-        }
-        let mut walk = judge.walk();
-        while unique.has_waiters()
-            && let Some(verdicts) = judge.next(&mut walk)?
-        {
-            let reverts = verdicts.into_iter().filter_map(Verdict::into_revert);
-            reverts.filter(|revert| !skipped.contains(&revert.hash())).for_each(|revert| unique.release(&revert));
-        }
-        let Ordered { groups, conflicts } = unique.order();
-        conflicts.iter().try_for_each(|revert| conflict(taken(revert)))?;
-        groups.iter().try_for_each(|group| check_size(group))?;
-        groups.iter().flatten().for_each(|revert| tally.add(tally.inspect(revert)));
+        let keys = check_foreign_keys(&mut check.judge, memory)?;
+        let unique = check.check_rows(&keys.conflicts, memory)?;
+        let groups = check.check_waiters(unique, memory)?;
+        let Precheck { judge, tally, conflicts: left_out, skipped, reverted_before, .. } = check;
         let refusal = reverted_before.filter(|_| tally.rows == 0 && !scope.skips_conflicts);
         let refusal = refusal.or(is_empty.then(|| nothing_to_revert(scope.from)));
         refusal.clone().filter(|_| scope.part.is_none()).map_or(Ok(()), Err)?;
-        skipped.extend(conflicts.iter().chain(groups.iter().flatten()).map(Revert::hash));
         let triggers = self.unfired_triggers(&tables, scope.table.is_some(), left_out > 0 || cut.is_some())?;
+        // Beside other writers, transactions are only as large as they have to be.
+        let has_constraints =
+            judge.has_triggers() || if merges_columns { keys.has_dependencies } else { judge.has_keys()? };
+        let skips_late_conflicts = scope.skips_conflicts && (!judge.has_triggers() || self.allows(Need::ALL_SCHEMAS));
         Ok(UndoPlan {
             rows: tally.rows,
             expired: tally.expired,
-            sample: tally.sample,
+            sample: UndoSample { renumbered: judge.renumbered.clone(), ..tally.sample },
             conflicts: left_out,
             cut,
             refusal,
             shards,
             triggers,
-            reverts: Reverts::new(judge, skipped, groups)?,
+            reverts: Reverts::new(judge, skipped, groups, has_constraints, skips_late_conflicts),
         })
     }
 
@@ -230,13 +310,10 @@ fn held_by((link, is_parent): &KeyConflict, revert: &Revert) -> Failure {
     Failure::new(Code::ForeignKeyViolation, format!("{} cannot be reverted: {why}", revert.name())).hint(SKIP)
 }
 
-/// Refuses rows that have to be written together, and do not fit into one transaction.
-fn check_size(group: &[Revert]) -> Result<(), Failure> {
-    if group.iter().map(|revert| revert.sizes().1).sum::<usize>() <= MAX_TRANSACTION_BYTES {
-        return Ok(());
-    }
-    let (first, others) = (group[0].name(), group.len() - 1);
-    let message = format!("{first} exchanged unique values with {others} others, too large for one transaction");
-    Err(Failure::new(Code::TooLarge, format!("{message}; nothing was written"))
-        .hint("drop the unique index, undo, and add the index again"))
+/// The failure of rows that have to be written together, and do not fit into one transaction.
+fn cycle_too_large(first: &Revert, others: usize) -> Failure {
+    let message =
+        format!("{} exchanged unique values with {others} others, too large for one transaction", first.name());
+    Failure::new(Code::TooLarge, format!("{message}; nothing was written"))
+        .hint("drop the unique index, undo, and add the index again")
 }

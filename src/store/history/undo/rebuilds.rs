@@ -1,4 +1,4 @@
-//! Follows a table through the rebuilds of migrations, which copy its rows into a new table and give that its name.
+//! Follows rows through the rebuilds of migrations, which copy them into a new table and give that the old name.
 //! Rows are followed by their primary key, and columns by their names, or else by their values.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,9 +7,10 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::history::changes::{Records, row_change};
-use crate::tables::{Logged, TableChange, decode_table};
+use crate::history::lineage::{Succession, identity, primary_key};
+use crate::tables::Logged;
 use crate::{StoreError, View};
-use ddb_model::{Ids, RowKey, RowMigration, SHARED_TABLE_IDS, Table, Value};
+use ddb_model::{Ids, RowKey, RowMigration, Table, Value};
 
 /// How many rows of a rebuilt table are compared with their originals.
 const COMPARED_ROWS: usize = 100_000;
@@ -24,57 +25,6 @@ pub(super) struct Rebuilds {
     pub(super) revision: u64,
     /// What may differ in a row that is brought back.
     pub(super) warnings: Vec<String>,
-}
-
-/// One table that takes the name of another.
-struct Succession {
-    old: Table,
-    dropped_at: u64,
-    new_id: u32,
-    named_at: u64,
-}
-
-/// The successions of a name after a revision, if all are rebuilds: both tables existed in one revision, and the new
-/// one was neither restored nor imported.
-fn successions(view: &View, name: &str, after: u64) -> Result<Option<Vec<Succession>>, StoreError> {
-    let (mut records, file) = (Records::new(view.snapshot(), after)?, view.snapshot().file());
-    let (mut found, mut vacated, mut are_rebuilds) = (Vec::<Succession>::new(), None, true);
-    // A rename is logged as a drop and a replacement with the same id.
-    let (mut gone, mut created) = (BTreeSet::new(), BTreeMap::new());
-    while let Some(record) = records.next()? {
-        let revision = record.head.revision;
-        record.for_each(file, |change| {
-            let Logged::Table {
-                table: id,
-                change: change @ (TableChange::Dropped | TableChange::Created | TableChange::Replaced),
-                schema,
-            } = change
-            else {
-                return Ok(());
-            };
-            let table = decode_table(file, schema)?;
-            if change == TableChange::Dropped {
-                gone.insert(id);
-                vacated = (table.name == name).then_some((table, revision)).or(vacated.take());
-                return Ok(());
-            } else if !gone.remove(&id) {
-                created.insert(id, (revision, change));
-            }
-            let Some((old, dropped_at)) = vacated.take_if(|_| table.name == name).filter(|(old, _)| old.id != id)
-            else {
-                return Ok(());
-            };
-            if let Some(undone) = found.iter().position(|earlier| earlier.old.id == id) {
-                found.truncate(undone);
-                return Ok(());
-            }
-            let (created_at, how) = created.get(&id).copied().unwrap_or((0, TableChange::Created));
-            are_rebuilds &= how == TableChange::Created && (created_at <= dropped_at || !gone.contains(&old.id));
-            found.push(Succession { old, dropped_at, new_id: id, named_at: revision });
-            Ok(())
-        })?;
-    }
-    Ok(are_rebuilds.then_some(found))
 }
 
 /// What the write that filled a new table has put into one of its columns.
@@ -130,6 +80,22 @@ fn fillings(view: &View, old: &Table, new: &Arc<Table>, after: u64) -> Result<Ve
     Ok(columns.unwrap_or_default())
 }
 
+/// The old table with the names that its columns have in `new`, if the migration has renamed them in the `copy`.
+fn with_later_names(old: &Table, copy: &Table, new: &Table) -> Table {
+    let mut renamed = old.clone();
+    // The schema refers to its key by name, and the rows must still be found by it.
+    let key = identity(old);
+    for (_, column) in renamed.columns.iter_mut().enumerate().filter(|(place, _)| !key.contains(place)) {
+        let place = copy.column(&column.name).ok().and_then(|place| new.place_of(copy.columns[place].id));
+        if let Some(later) = place.map(|place| &new.columns[place].name) {
+            column.name.clone_from(later);
+        }
+    }
+    // A column may have taken the name of one that is gone.
+    let names: BTreeSet<&String> = renamed.columns.iter().map(|column| &column.name).collect();
+    if names.len() == old.columns.len() { renamed } else { old.clone() }
+}
+
 /// How a row of the old table becomes one of the new. Adds a warning wherever that may differ from the migration.
 fn infer_migration(old: &Table, new: &Table, fillings: Vec<Filling>, warnings: &mut Vec<String>) -> RowMigration {
     let (by_name, mut renamed, mut added) =
@@ -157,11 +123,6 @@ fn infer_migration(old: &Table, new: &Table, fillings: Vec<Filling>, warnings: &
         });
     }
     RowMigration::by_name(&renamed, new, |place| added[place].clone())
-}
-
-/// The columns of a primary key that is not the stored row id.
-pub(super) fn primary_key(table: &Table) -> Vec<usize> {
-    table.name_columns().chain(table.key_columns()).collect()
 }
 
 /// The rowids for deleted rows that return to a rebuilt exact table, where their old ones may be taken.
@@ -195,31 +156,32 @@ impl NewRowids {
     }
 }
 
-/// The columns that name a row in every version of its table.
-fn identity(table: &Table) -> Vec<usize> {
-    Some(primary_key(table)).filter(|key| !key.is_empty()).unwrap_or_else(|| Vec::from_iter(table.id_column()))
-}
-
 impl Rebuilds {
-    /// How the table `then` has become `now` after a revision. `None` if not by rebuilds, or if the reader could not
-    /// read one of the old tables.
-    pub(super) fn find(view: &View, then: &Table, now: &Table, after: u64) -> Result<Option<Rebuilds>, StoreError> {
-        let steps = successions(view, &then.name, after)?
-            .filter(|_| then.id.max(now.id) < SHARED_TABLE_IDS)
-            .unwrap_or_default();
-        let Some((first, last)) =
-            steps.first().zip(steps.last()).filter(|(first, last)| (first.old.id, last.new_id) == (then.id, now.id))
-        else {
-            return Ok(None);
-        };
-        let (mut migration, mut warnings) = (RowMigration::through(&first.old, []), Vec::new());
-        for (index, Succession { old, dropped_at, new_id, named_at }) in steps.iter().enumerate() {
-            if !view.may_read_dropped(old, *dropped_at)? {
+    /// How the table `then` has become `now` by these steps after a revision. `None` without any, or if the reader could
+    /// not read one of the old tables.
+    pub(super) fn infer(
+        view: &View,
+        then: &Table,
+        steps: &[Succession],
+        now: &Table,
+        after: u64,
+    ) -> Result<Option<Rebuilds>, StoreError> {
+        let schemas = steps.iter().map(|step| step.old_schema(view)).collect::<Result<Vec<_>, _>>()?;
+        let Some((original, last)) = schemas.first().zip(steps.last()) else { return Ok(None) };
+        let (mut migration, mut warnings) = (RowMigration::through(original, []), Vec::new());
+        for (index, (succession, old)) in steps.iter().zip(&schemas).enumerate() {
+            if let Some(committed) = succession.committed_schema(view)?
+                && !view.may_read_past(&committed)?
+            {
                 return Ok(None);
             }
-            let later = steps.get(index + 1).map_or(now, |next| &next.old);
-            let new =
-                if later.revision <= *named_at { Arc::new(later.clone()) } else { view.schema_at(*new_id, *named_at)? };
+            let named_at = succession.named_at();
+            let later = schemas.get(index + 1).unwrap_or(now);
+            let new = match later.revision <= named_at {
+                true => Arc::new(later.clone()),
+                false => view.schema_at(succession.new_id, named_at)?,
+            };
+            let old = &with_later_names(old, &succession.new_schema(view)?, &new);
             let step = infer_migration(old, &new, fillings(view, old, &new, after)?, &mut warnings);
             let kept: BTreeSet<usize> = (0..new.columns.len()).filter_map(|place| step.source(place)).collect();
             let lost =
@@ -227,13 +189,13 @@ impl Rebuilds {
             warnings.extend(lost.map(|name| {
                 format!(
                     "column \"{name}\" is gone since revision {named_at}; ddb search {} --at {} shows its values",
-                    old.name,
+                    then.name,
                     after - 1
                 )
             }));
             migration = migration.then(step).then(view.migration(&new, later)?);
         }
-        Ok(Some(Rebuilds { original: first.old.clone(), migration, revision: last.named_at, warnings }))
+        Ok(Some(Rebuilds { original: original.clone(), migration, revision: last.named_at(), warnings }))
     }
 
     /// Whether the table has had the same primary key before and after.

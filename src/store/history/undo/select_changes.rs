@@ -1,19 +1,20 @@
 //! Finds the changes that an undo selects, and refuses those that cannot be reverted.
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
+use super::plan_memory::PlanMemory;
 use super::precheck::{SelectedCommand, UndoError, UndoScope};
 use super::rebuilds::Rebuilds;
+use super::targets::Targets;
 use crate::history::changes::Records;
 use crate::history::past_schemas::Schemas;
 use crate::tables::{Head, Logged, LoggedRow, decode, keys, row_revision};
 use crate::{StoreError, View};
-use ddb_model::{Code, Distribution, Failure, MAX_OPERATIONS, SchemaChange, ShardId, Table, TableRight, Thresholds};
+use ddb_model::{Code, Distribution, Failure, MAX_OPERATIONS, SchemaChange, ShardId, Table, Thresholds};
 
 /// Identifies a row of any table in a fixed size.
 pub(super) type RowHash = u128;
@@ -86,6 +87,11 @@ impl Selector {
         }
     }
 
+    /// As `selects`, for a record of any revision.
+    pub(super) fn has(&self, head: Head<'_>) -> bool {
+        self.revisions.start < head.revision && head.revision <= self.revisions.end && self.selects(head)
+    }
+
     pub(super) fn selects(&self, head: Head<'_>) -> bool {
         let is_by = |user: &Option<String>| user.as_ref().is_none_or(|user| user == head.by);
         // Clients name the command that they continue, and may not add to that of another user.
@@ -101,6 +107,8 @@ pub(super) struct Survey {
     pub(super) tables: BTreeMap<u32, Arc<Table>>,
     /// Those that were rebuilt since.
     pub(super) rebuilds: BTreeMap<u32, Rebuilds>,
+    /// The name of each table at its last selected change, even if the undo is limited to another.
+    names: BTreeMap<u32, String>,
     /// The time and the user of the first selected change.
     pub(super) first_write: Option<(u64, String)>,
     /// The revisions with selected rows, in ranges of some hundred rows: after `start`, up to `end`.
@@ -111,10 +119,14 @@ pub(super) struct Survey {
     whole_range: Option<(u64, u64)>,
     /// Whether any change is selected, of whatever table.
     pub(super) has_changes: bool,
+    /// The number of selected changes of rows.
+    pub(super) changes: usize,
+    /// The warnings about renamed tables.
+    pub(super) warnings: Vec<String>,
 }
 
 impl Survey {
-    pub(super) fn new(view: &View, scope: &UndoScope) -> Result<Survey, UndoError> {
+    pub(super) fn new(view: &View, scope: &UndoScope, memory: &mut PlanMemory<'_>) -> Result<Survey, UndoError> {
         scope.table.iter().try_for_each(|table| view.table(table).map(drop))?;
         let selector = Selector::new(view, scope)?;
         scope.table.iter().try_for_each(|table| selector.check_not_moved(view, table))?;
@@ -124,43 +136,40 @@ impl Survey {
             selector,
             tables: BTreeMap::new(),
             rebuilds: BTreeMap::new(),
+            names: BTreeMap::new(),
             first_write: None,
             segments: Vec::new(),
             rewritten: BTreeSet::new(),
             whole_range: None,
             has_changes: false,
+            changes: 0,
+            warnings: Vec::new(),
         };
         let (mut records, mut schemas) = (Records::new(snapshot, revisions.start)?, Schemas::new(snapshot));
-        let wanted = |table: &Table| scope.table.as_ref().is_none_or(|name| *name == table.name);
+        let mut targets = Targets::new(view, scope.table.as_deref());
         let (mut with_deletions, mut segment_rows) = (BTreeSet::new(), 0);
         while let Some(record) = records.next()?.filter(|record| record.head.revision <= revisions.end) {
             let (revision, is_selected) = (record.head.revision, survey.selector.selects(record.head));
-            for change in record.changes(snapshot.file())? {
+            for change in record.iter(snapshot.file()) {
                 survey.has_changes |= is_selected;
-                let row = match change {
+                let row = match change? {
                     Logged::Row(row) => row,
                     Logged::Table { table, change, schema } => match schemas.change(table, revision, change, schema)? {
-                        Some((table, change)) if is_selected && wanted(&table) => {
+                        Some((table, change)) if is_selected && targets.includes(&table, revision)? => {
                             return Err(schema_changed(view, &table, change, revision)?.into());
                         }
                         _ => continue,
                     },
                 };
-                if is_selected
-                    && let table = schemas.at(row.table, revision - 1)?
-                    && wanted(&table)
-                {
-                    if let Entry::Vacant(new) = survey.tables.entry(row.table) {
-                        survey.selector.check_not_moved(view, &table.name)?;
-                        let (now, rebuilds) = current_table(view, &table, revision)?;
-                        new.insert(now);
-                        survey.rebuilds.extend(rebuilds.map(|rebuilds| (row.table, rebuilds)));
-                        survey.first_write.get_or_insert_with(|| (record.head.at_ms, record.head.by.into()));
-                        survey.selector.check_whole(view, scope, [table.name.as_str()])?;
-                    }
+                if is_selected {
+                    survey.add_table(view, scope, &mut targets, &*schemas.at(row.table, revision - 1)?, record.head)?;
+                }
+                if is_selected && survey.tables.contains_key(&row.table) {
                     survey.extend_segments(revision, &mut segment_rows);
-                    if was_written_after(view, &row, revisions.start, with_deletions.contains(&row.table))? {
-                        survey.rewritten.insert(row_hash(row.table, row.key));
+                    if was_written_after(view, &row, revisions.start, with_deletions.contains(&row.table))?
+                        && survey.rewritten.insert(row_hash(row.table, row.key))
+                    {
+                        memory.charge_items::<RowHash>(1)?;
                     }
                 }
                 with_deletions.extend(row.tombstone.map(|_| row.table));
@@ -172,7 +181,40 @@ impl Survey {
         if !survey.has_changes && scope.table.is_none() {
             survey.selector.check_whole(view, scope, view.shown().map(|table| table.name.as_str()))?;
         }
+        survey.warnings = targets.warnings;
         Ok(survey)
+    }
+
+    /// Adds the table of a selected change, unless it is known under that name.
+    fn add_table(
+        &mut self,
+        view: &View,
+        scope: &UndoScope,
+        targets: &mut Targets<'_>,
+        then: &Table,
+        Head { revision, at_ms, by, .. }: Head<'_>,
+    ) -> Result<(), UndoError> {
+        if self.names.get(&then.id) == Some(&then.name) {
+            return Ok(());
+        }
+        let mut target = None;
+        if targets.includes(then, revision)? {
+            self.selector.check_not_moved(view, &then.name)?;
+            target = Some(targets.resolve(then, revision)?);
+        }
+        let is_renamed = self.names.insert(then.id, then.name.clone()).is_some();
+        if is_renamed && self.tables.get(&then.id).map(|now| now.id) != target.as_ref().map(|(now, _)| now.id) {
+            let message = "a table was renamed between the selected changes; nothing was written";
+            let hint = format!("undo the changes from revision {revision} on first");
+            return Err(Failure::new(Code::BadRequest, message).hint(hint).into());
+        }
+        let Some((now, rebuilds)) = target.filter(|_| !is_renamed) else { return Ok(()) };
+        self.selector.check_not_moved(view, &now.name)?;
+        self.selector.check_whole(view, scope, [now.name.as_str()])?;
+        self.tables.insert(then.id, now);
+        self.rebuilds.extend(rebuilds.map(|rebuilds| (then.id, rebuilds)));
+        self.first_write.get_or_insert_with(|| (at_ms, by.into()));
+        Ok(())
     }
 
     /// The warning if a range has only a part of some command.
@@ -193,10 +235,7 @@ impl Survey {
             let is_cut = if revision <= end { command <= start } else { (range.0..=end).contains(&command) };
             let is_selected =
                 |change: &Logged<'_>| matches!(change, Logged::Row(row) if self.tables.contains_key(&row.table));
-            if is_cut
-                && self.selector.selects(record.head)
-                && record.changes(view.snapshot().file())?.iter().any(is_selected)
-            {
+            if is_cut && self.selector.selects(record.head) && record.spans().any(|(_, change)| is_selected(&change)) {
                 range = (range.0.min(command), range.1.max(revision));
             }
         }
@@ -205,6 +244,7 @@ impl Survey {
 
     /// Counts a row of `revision`; `rows` is the number in the last segment.
     fn extend_segments(&mut self, revision: u64, rows: &mut usize) {
+        self.changes += 1;
         let is_full = *rows >= (MAX_OPERATIONS / 4).min(Thresholds::current().batch_rows);
         match self.segments.last_mut().filter(|last| last.end == revision || !is_full) {
             Some(last) => (last.end, *rows) = (revision, *rows + 1),
@@ -238,36 +278,4 @@ fn schema_changed(view: &View, table: &Table, change: SchemaChange, revision: u6
         hint = format!("ddb export TABLE --at {} shows it as it was; {hint}", revision - 1);
     }
     Ok(Failure::new(Code::BadRequest, message).hint(hint))
-}
-
-/// The table that `revision` changed, or its rebuilt successor, if the reader may write it.
-fn current_table(view: &View, then: &Table, revision: u64) -> Result<(Arc<Table>, Option<Rebuilds>), UndoError> {
-    let now = match view.table(&then.name) {
-        Err(failure) if failure.code == Code::Forbidden => {
-            let message = format!("revision {revision} changed a table that this login may not read");
-            return Err(Failure::new(Code::Forbidden, message).into());
-        }
-        now => now.ok(),
-    };
-    let name = &then.name;
-    match now {
-        Some(now) if now.id == then.id => return Ok((view.table_to(TableRight::Write, name)?, None)),
-        Some(now) if let Some(rebuilds) = Rebuilds::find(view, then, &now, revision)? => {
-            if rebuilds.keep_key(&now) {
-                return Ok((view.table_to(TableRight::Write, name)?, Some(rebuilds)));
-            }
-            let message = format!(
-                "table \"{name}\" was rebuilt, and no primary key tells which rows are the same; nothing was written"
-            );
-            let hint = format!("ddb export {name} --at {} has the rows as they were", revision - 1);
-            return Err(Failure::new(Code::TableNotFound, message).hint(hint).into());
-        }
-        _ => {}
-    }
-    let message = format!("table \"{name}\" was dropped or replaced after revision {revision}; nothing was written");
-    let hint = match view.retained_drops(name)?.into_iter().find(|dropped_at| *dropped_at > revision) {
-        Some(dropped_at) => format!("bring it back first: ddb undo {dropped_at}"),
-        None => "a backup may have it: ddb restore --table".into(),
-    };
-    Err(Failure::new(Code::TableNotFound, message).hint(hint).into())
 }

@@ -2,9 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::invert_changes::{Judge, Revert, Verdict, Walk};
+use super::invert_changes::Judge;
+use super::revert::Revert;
 use super::select_changes::RowHash;
-use crate::StoreError;
+use super::unique_order::Waiter;
+use super::walk::{Walk, WalkMark};
+use crate::{StoreError, View};
 use ddb_model::{
     Cell, Check, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation, PutMode, SchemaVersion, THIRD_EDITION, Thresholds,
     Write,
@@ -16,18 +19,36 @@ pub struct Reverts {
     walk: Walk,
     /// The rows that the walk leaves out: conflicts, and those in `last`.
     skipped: BTreeSet<RowHash>,
-    /// The groups that have been read; each goes into one transaction.
-    ready: VecDeque<Vec<Revert>>,
     /// The groups that follow all others.
-    last: Vec<Vec<Revert>>,
-    /// Whether the tables have foreign keys or triggers. Those hold between revisions, so transactions are large, and
+    last: Vec<Vec<Waiter>>,
+    /// Whether foreign keys or triggers connect the rows. Those hold between revisions, so transactions are large, and
     /// end with a segment.
     has_constraints: bool,
+    /// Whether a row that has a conflict in the `latest` view is left out. Otherwise apply refuses its transaction.
+    skips_late_conflicts: bool,
+    /// The view in which the rows of the current transaction are read again.
+    latest: Option<View>,
+    state: State,
+    /// The state at the beginning of the current transaction.
+    saved: Option<(WalkMark, State)>,
+}
+
+/// How far the rows have been read, besides the walk.
+#[derive(Clone, Default)]
+struct State {
+    /// The groups that have been read; each goes into one transaction.
+    ready: VecDeque<Vec<Revert>>,
+    /// How many groups of `last` have been read.
+    last_read: usize,
     /// The rows, and their old and new bytes, in the earlier parts of the current transaction.
     earlier: (usize, usize, usize),
     /// The segments that were left at the last row.
     segment: usize,
+    late_conflicts: u64,
 }
+
+/// The memory of the waiting rows that are read at a time.
+const WAITERS_BYTES: usize = 4 << 20;
 
 /// With foreign keys: the rows after which a transaction ends with its segment, and the most bytes in any case.
 const KEYED_ROWS: usize = 20_000;
@@ -43,30 +64,78 @@ const MAX_CELLS: usize = 64_000;
 const ROW_BYTES: usize = 512;
 
 impl Reverts {
-    pub(super) fn new(judge: Judge, skipped: BTreeSet<RowHash>, last: Vec<Vec<Revert>>) -> Result<Reverts, StoreError> {
-        Ok(Reverts {
-            walk: judge.walk(),
-            has_constraints: judge.has_triggers() || judge.has_keys()?,
-            judge,
-            skipped,
-            ready: VecDeque::new(),
-            last,
-            earlier: (0, 0, 0),
-            segment: 0,
-        })
+    pub(super) fn new(
+        judge: Judge,
+        skipped: BTreeSet<RowHash>,
+        last: Vec<Vec<Waiter>>,
+        has_constraints: bool,
+        skips_late_conflicts: bool,
+    ) -> Reverts {
+        let walk = judge.walk();
+        let state = State::default();
+        Reverts { judge, walk, skipped, last, has_constraints, skips_late_conflicts, latest: None, state, saved: None }
+    }
+
+    /// Makes the next transaction read its rows again in this view, and merge the reverted columns into them.
+    #[doc(hidden)]
+    pub fn refresh_from(&mut self, latest: View) {
+        self.latest = Some(latest);
+        self.saved = Some((self.walk.mark(), self.state.clone()));
+    }
+
+    /// Goes back to the last `refresh_from`, for another attempt at that transaction.
+    #[doc(hidden)]
+    pub fn rewind(&mut self) -> Result<(), StoreError> {
+        let Some((mark, state)) = self.saved.take() else { return Ok(()) };
+        self.state = state;
+        self.walk.reset(mark)
+    }
+
+    /// The number of planned rows that were left out, because they had a conflict when they were read again.
+    #[doc(hidden)]
+    pub fn late_conflicts(&self) -> u64 {
+        self.state.late_conflicts
     }
 
     fn peek(&mut self) -> Result<Option<&[Revert]>, StoreError> {
-        while self.ready.is_empty() {
-            let Some(verdicts) = self.judge.next(&mut self.walk)? else {
-                self.ready = std::mem::take(&mut self.last).into();
+        loop {
+            self.read_ahead()?;
+            let Some((group, latest)) = self.state.ready.front_mut().zip(self.latest.as_ref()) else { break };
+            let mut has_conflict = false;
+            for revert in group.iter_mut() {
+                has_conflict |= !revert.refresh(latest)?;
+            }
+            if !(has_conflict && self.skips_late_conflicts) {
                 break;
-            };
-            let reverts = verdicts.into_iter().filter_map(Verdict::into_revert);
-            self.ready
-                .extend(reverts.filter(|revert| !self.skipped.contains(&revert.hash())).map(|revert| vec![revert]));
+            }
+            self.state.late_conflicts += group.len() as u64;
+            self.state.ready.pop_front();
         }
-        Ok(self.ready.front().map(Vec::as_slice))
+        Ok(self.state.ready.front().map(Vec::as_slice))
+    }
+
+    /// Reads at least one group, unless one is ready or none is left.
+    fn read_ahead(&mut self) -> Result<(), StoreError> {
+        while self.state.ready.is_empty() {
+            let Some(revert) = self.judge.next_revert(&mut self.walk)? else { return self.read_waiters() };
+            if !self.skipped.contains(&revert.hash()) {
+                self.state.ready.push_back(vec![revert]);
+            }
+        }
+        Ok(())
+    }
+
+    fn read_waiters(&mut self) -> Result<(), StoreError> {
+        let first = self.state.last_read;
+        let mut bytes = 0;
+        while let Some(group) = self.last.get(self.state.last_read).filter(|_| bytes < WAITERS_BYTES) {
+            bytes += group.iter().map(|waiter| waiter.memory).sum::<usize>();
+            self.state.last_read += 1;
+        }
+        let groups = &self.last[first..self.state.last_read];
+        let mut reverts = self.judge.reverts_at(groups.iter().flatten().map(|waiter| waiter.position))?.into_iter();
+        self.state.ready.extend(groups.iter().map(|group| reverts.by_ref().take(group.len()).collect()));
+        Ok(())
     }
 
     /// The next transaction, and the number of its rows; `None` after the last one.
@@ -86,13 +155,13 @@ impl Reverts {
     /// If another part of the same transaction follows: about the memory to apply those so far.
     #[doc(hidden)]
     pub fn unfinished_bytes(&self) -> Option<usize> {
-        let (rows, old, new) = self.earlier;
+        let (rows, old, new) = self.state.earlier;
         (rows > 0).then_some(2 * (old + new) + rows * ROW_BYTES)
     }
 
     fn read(&mut self, in_parts: bool) -> Result<Option<(Write, u64)>, StoreError> {
         let (mut schemas, mut checks, mut operations) = (BTreeMap::new(), Vec::new(), Vec::new());
-        let (earlier_rows, mut old_bytes, mut new_bytes) = std::mem::take(&mut self.earlier);
+        let (earlier_rows, mut old_bytes, mut new_bytes) = std::mem::take(&mut self.state.earlier);
         let (part_rows, part_end) =
             (KEYED_ROWS.min(Thresholds::current().script_rows), new_bytes + MAX_TRANSACTION_BYTES);
         // Revisions are only merged while they are a small part of what a write may cost.
@@ -109,7 +178,8 @@ impl Reverts {
             for column in group.iter().flat_map(Revert::written_columns) {
                 (cells, new_bytes) = (cells + 1, new_bytes + column.name.len());
             }
-            let begins_segment = std::mem::replace(&mut self.segment, self.walk.segments_left()) != self.segment;
+            let segment = self.walk.mark().segments_left;
+            let begins_segment = std::mem::replace(&mut self.state.segment, segment) != segment;
             let is_full = if self.has_constraints {
                 begins_segment
                     && (rows > KEYED_ROWS
@@ -129,10 +199,10 @@ impl Reverts {
                 && !checks.is_empty()
                 && (checks.len() >= part_rows || cells > MAX_CELLS || new_bytes > part_end)
             {
-                self.earlier = so_far;
+                self.state.earlier = so_far;
                 break;
             }
-            let Some(group) = self.ready.pop_front_if(|_| checks.is_empty() || !is_full) else { break };
+            let Some(group) = self.state.ready.pop_front_if(|_| checks.is_empty() || !is_full) else { break };
             if group.len() > 1 {
                 // All rows of a cycle give up their unique values first. The history shows one change for each.
                 operations.extend(group.iter().filter(|revert| revert.current.is_some()).map(delete));

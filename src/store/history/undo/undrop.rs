@@ -3,22 +3,28 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::plan_memory::PlanMemory;
 use super::precheck::{UndoError, UndoScope};
-use super::select_changes::row_hash;
+use super::select_changes::{RowHash, row_hash};
 use crate::history::changes::Records;
 use crate::tables::{Logged, TableChange, decode_table, digest_if_later, keys};
 use crate::{StoreError, View};
 use ddb_model::{
     Code, Distribution, FOURTH_EDITION, Failure, Need, Placement, SHARED_TABLE_IDS, Table, TableRight, Undrop,
-    UndropTable,
+    UndropTable, Write,
 };
 
 const BACKUP_HINT: &str = "a backup may have it: ddb restore --table";
+
+/// The table in which `ddb migrate` records a file, in the same transaction that applies it.
+const MIGRATIONS: &str = "ddb_migrations";
 
 /// The tables that an undo brings back. Their foreign keys have not been checked.
 pub struct UndropPlan {
     /// The write.
     pub undrop: Undrop,
+    /// The write that reverts the record of the migration, which belongs into the same transaction.
+    pub record: Option<Write>,
     /// Their schemas.
     pub schemas: Vec<Table>,
     /// The number of their rows.
@@ -77,10 +83,10 @@ impl TableChanges {
         }
     }
 
-    /// Whether bringing back the dropped tables reverts all of it.
-    fn has_only_drops(&self) -> bool {
+    /// Whether bringing back the dropped tables reverts all of it, apart from the rows of the table `except`.
+    fn has_only_drops(&self, except: Option<u32>) -> bool {
         let names: BTreeSet<&String> = self.dropped.values().map(|table| &table.name).collect();
-        self.changed.is_empty() && self.created.values().all(|name| names.contains(name))
+        self.changed.iter().all(|id| Some(*id) == except) && self.created.values().all(|name| names.contains(name))
     }
 }
 
@@ -96,7 +102,7 @@ fn hashed_refusal(revision: u64) -> UndoError {
 impl View {
     /// Plans the undo of a drop or a replacement; `None` if the scope is not the revision of one.
     #[doc(hidden)]
-    pub fn plan_undrop(&self, scope: &UndoScope) -> Result<Option<UndropPlan>, UndoError> {
+    pub fn plan_undrop(&self, scope: &UndoScope, memory: &mut PlanMemory<'_>) -> Result<Option<UndropPlan>, UndoError> {
         let revision = scope.from;
         let is_known = (self.oldest() + 1..=self.revision()).contains(&revision);
         if self.edition() < FOURTH_EDITION || !is_known || scope.to.is_some() || scope.part.is_some() {
@@ -113,7 +119,9 @@ impl View {
             return if is_drop { Err(hashed_refusal(revision)) } else { Ok(None) };
         };
         selected.iter().try_for_each(|table| self.check_undrop_rights(table, revision))?;
-        let is_whole = changes.has_only_drops() && !is_placed_elsewhere;
+        let migrations = self.snapshot().schemas.get(MIGRATIONS).map(|table| table.id);
+        let migrations = migrations.filter(|id| changes.changed.contains(id) && self.may_see(MIGRATIONS));
+        let is_whole = changes.has_only_drops(migrations) && !is_placed_elsewhere;
         if selected.iter().any(|table| table.id >= SHARED_TABLE_IDS) {
             return Err(hashed_refusal(revision));
         } else if !is_whole && scope.table.is_none() {
@@ -125,7 +133,7 @@ impl View {
         let live: BTreeSet<u32> = self.snapshot().schemas.values().map(|table| table.id).collect();
         for table in selected.iter().filter(|table| !live.contains(&table.id)) {
             let name = &table.name;
-            tables.push(self.plan_table(table, revision, &changes)?);
+            tables.push(self.plan_table(table, revision, &changes, memory)?);
             rows += self.rows(table)?;
             if changes.changed.contains(&table.id) {
                 warnings.push(format!(
@@ -139,12 +147,35 @@ impl View {
             let why = format!("table \"{}\" has already been brought back", first.name);
             return Err(refused(Code::TableExists, why, "ddb table list shows the tables"));
         }
+        let mut record = None;
+        if migrations.is_some() && scope.table.is_none() {
+            record = self.plan_record(scope, memory)?;
+        } else if migrations.is_some() {
+            warnings.push(format!(
+                "the migration stays recorded as applied; ddb undo {revision} --table {MIGRATIONS} removes its record"
+            ));
+        }
         Ok(Some(UndropPlan {
+            record,
             schemas: selected.into_iter().filter(|table| !live.contains(&table.id)).cloned().collect(),
             undrop: Undrop { dropped_at: revision, planned_at: self.revision(), tables },
             rows,
             warnings,
         }))
+    }
+
+    /// The write that reverts what a revision did to the records of migrations; `None` if somebody has seen to that.
+    fn plan_record(&self, scope: &UndoScope, memory: &mut PlanMemory<'_>) -> Result<Option<Write>, UndoError> {
+        let table = Some(MIGRATIONS.into());
+        let scope = UndoScope { to: Some(scope.from), table, skips_conflicts: true, ..scope.clone() };
+        let mut plan = self.plan_undo_within(&scope, false, 0, memory)?;
+        match plan.reverts.next_write()? {
+            Some((_, rows)) if rows < plan.rows => {
+                let why = format!("revision {} changed too many rows of {MIGRATIONS}", scope.from);
+                Err(refused(Code::BadRequest, why, "--table NAME reverts one table at a time"))
+            }
+            write => Ok(write.map(|(write, _)| write)),
+        }
     }
 
     /// A warning for each foreign key that has followed the replacement of a table to another name.
@@ -199,7 +230,13 @@ impl View {
         Err(refused(Code::ConditionFailed, why, hint))
     }
 
-    fn plan_table(&self, table: &Table, revision: u64, changes: &TableChanges) -> Result<UndropTable, UndoError> {
+    fn plan_table(
+        &self,
+        table: &Table,
+        revision: u64,
+        changes: &TableChanges,
+        memory: &mut PlanMemory<'_>,
+    ) -> Result<UndropTable, UndoError> {
         let Table { name, id, .. } = table;
         if self.snapshot().look(&keys::retained(revision, *id), |_| Ok(()))?.is_none() {
             let why = format!("table \"{name}\" of revision {revision} was purged, or brought back and dropped again");
@@ -209,7 +246,7 @@ impl View {
         if let Some(current) = replacement {
             if changes.created.get(&current) != Some(name) {
                 return Err(UndropPlan::name_in_use(name).into());
-            } else if self.has_writes(current, revision)? {
+            } else if self.has_writes(current, revision, memory)? {
                 let why = format!("table \"{name}\" has changed since it was replaced");
                 let hint = format!(
                     "ddb export {name} --at {} has its old rows; to bring it back, undo the later commands in ddb history \
@@ -223,16 +260,19 @@ impl View {
     }
 
     /// Whether a table has changed after a revision. Expiry does not count, nor do changes that were undone.
-    fn has_writes(&self, id: u32, after: u64) -> Result<bool, StoreError> {
+    fn has_writes(&self, id: u32, after: u64, memory: &mut PlanMemory<'_>) -> Result<bool, UndoError> {
         let (mut records, file) = (Records::new(self.snapshot(), after)?, self.snapshot().file());
         let digest = |record: Option<&[u8]>| record.map_or(Ok(None), |record| digest_if_later(file, record, 0));
         // The original values of the changed rows.
         let (mut rows, mut is_altered) = (BTreeMap::new(), false);
         while let Some(record) = records.next()? {
-            record.for_each(file, |change| {
-                match change {
+            for change in record.iter(file) {
+                match change? {
                     Logged::Row(row) if row.table == id && !row.expired => {
                         let hash = row_hash(id, row.key);
+                        if !rows.contains_key(&hash) {
+                            memory.charge_items::<[RowHash; 3]>(1)?;
+                        }
                         let original = *rows.entry(hash).or_insert(digest(row.before)?);
                         if record.head.is_undo && digest(row.after)? == original {
                             rows.remove(&hash);
@@ -243,8 +283,7 @@ impl View {
                     }
                     _ => {}
                 }
-                Ok(())
-            })?;
+            }
         }
         Ok(is_altered || !rows.is_empty())
     }

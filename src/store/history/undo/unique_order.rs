@@ -7,19 +7,31 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::invert_changes::{Revert, SKIP};
+use super::invert_changes::SKIP;
+use super::plan_memory::PlanMemory;
+use super::precheck::UndoError;
+use super::revert::Revert;
 use super::select_changes::RowHash;
+use super::walk::Position;
+use crate::View;
 use crate::tables::keys;
-use crate::{StoreError, View};
 use ddb_model::{Code, Failure, Index, Refusal, THIRD_EDITION, Value};
 
 /// Identifies an entry of any unique index in a fixed size.
 type EntryHash = u128;
 
-/// A row that needs unique values which other rows hold.
-struct Waiter {
-    revert: Revert,
-    entries: Vec<EntryHash>,
+/// The memory that `UniqueValues::order` needs for each value that a row waits for.
+const ORDER_BYTES: usize = 300;
+
+/// A row that needs unique values which other rows hold. It is read again when its turn comes.
+#[derive(Clone, Copy)]
+pub(super) struct Waiter {
+    pub(super) row: RowHash,
+    pub(super) position: Position,
+    /// The size of the values that it gets.
+    pub(super) target_bytes: usize,
+    /// The memory that it takes once it is read.
+    pub(super) memory: usize,
 }
 
 /// The unique values that an undo moves.
@@ -28,6 +40,8 @@ pub(super) struct UniqueValues {
     /// The entries that rows get.
     claimed: BTreeSet<EntryHash>,
     waiters: Vec<Waiter>,
+    /// The index of a waiter, with each entry that it waits for.
+    waits: Vec<(usize, EntryHash)>,
     /// The entries that are waited for, and the row that gives each up, if one does.
     released_by: BTreeMap<EntryHash, Option<RowHash>>,
 }
@@ -43,16 +57,16 @@ pub(super) enum Claim {
 /// The waiting rows, sorted out.
 pub(super) struct Ordered {
     /// Those that can be written after all other rows, in this order; each group in one transaction.
-    pub(super) groups: Vec<Vec<Revert>>,
+    pub(super) groups: Vec<Vec<Waiter>>,
     /// Those whose value stays taken.
-    pub(super) conflicts: Vec<Revert>,
+    pub(super) conflicts: Vec<Waiter>,
 }
 
 /// The store's keys of the entries that a row gives up and gets, for each unique index in which they differ.
 type Moves = Vec<(Option<Vec<u8>>, Option<Vec<u8>>)>;
 
 fn moves(revert: &Revert, edition: u32) -> Result<Moves, Refusal> {
-    let Revert { table, key, current, target } = revert;
+    let Revert { table, key, current, target, .. } = revert;
     let entry = |index: &Index, values: Option<&Vec<Value>>| -> Result<_, Refusal> {
         values.iter().filter(|_| edition < THIRD_EDITION).try_for_each(|values| index.check_lengths(table, values))?;
         let entry = values.map(|values| index.entry(table, key, values)).transpose()?.flatten();
@@ -73,15 +87,21 @@ pub(super) fn taken(revert: &Revert) -> Failure {
 }
 
 impl UniqueValues {
-    /// Claims the unique values of a row, and keeps the row if it has to wait.
-    pub(super) fn claim(&mut self, view: &View, revert: Revert) -> Result<Claim, StoreError> {
-        let entries: Vec<Vec<u8>> = match moves(&revert, view.edition()) {
+    /// Claims the unique values of a row, and notes the row if it has to wait.
+    pub(super) fn claim(
+        &mut self,
+        view: &View,
+        revert: &Revert,
+        memory: &mut PlanMemory<'_>,
+    ) -> Result<Claim, UndoError> {
+        let entries: Vec<Vec<u8>> = match moves(revert, view.edition()) {
             Ok(moves) => moves.into_iter().filter_map(|(_, new)| new).collect(),
             Err(refusal) => return Ok(Claim::Conflict(Failure::from(refusal).hint(SKIP))),
         };
         if entries.iter().any(|entry| self.claimed.contains(&xxh3_128(entry))) {
-            return Ok(Claim::Conflict(taken(&revert)));
+            return Ok(Claim::Conflict(taken(revert)));
         }
+        memory.charge_items::<EntryHash>(entries.len())?;
         let mut held = Vec::new();
         for entry in entries {
             self.claimed.insert(xxh3_128(&entry));
@@ -90,8 +110,15 @@ impl UniqueValues {
         if held.is_empty() {
             return Ok(Claim::Free);
         }
+        memory.charge_items::<(Waiter, [EntryHash; 5])>(held.len())?;
         self.released_by.extend(held.iter().map(|entry| (*entry, None)));
-        self.waiters.push(Waiter { revert, entries: held });
+        self.waits.extend(held.into_iter().map(|entry| (self.waiters.len(), entry)));
+        self.waiters.push(Waiter {
+            row: revert.hash(),
+            position: revert.position,
+            target_bytes: revert.sizes().1,
+            memory: revert.memory(),
+        });
         Ok(Claim::Waits)
     }
 
@@ -107,32 +134,31 @@ impl UniqueValues {
     }
 
     /// Sorts the waiting rows topologically.
-    pub(super) fn order(self) -> Ordered {
-        let UniqueValues { waiters, released_by, .. } = self;
-        let positions: BTreeMap<RowHash, usize> =
-            (0..).zip(&waiters).map(|(at, own)| (own.revert.hash(), at)).collect();
+    pub(super) fn order(self, memory: &mut PlanMemory<'_>) -> Result<Ordered, Failure> {
+        let UniqueValues { waiters, waits, released_by, .. } = self;
+        memory.charge(waits.len() * ORDER_BYTES)?;
+        let positions: BTreeMap<RowHash, usize> = (0..).zip(&waiters).map(|(at, own)| (own.row, at)).collect();
         // For each waiter: the waiters that it waits for, and those that wait for it.
         let (mut awaits, mut awaited_by) = (vec![Vec::new(); waiters.len()], vec![Vec::new(); waiters.len()]);
         let mut stuck = Vec::new();
-        for (at, waiter) in waiters.iter().enumerate() {
-            for entry in &waiter.entries {
-                let Some(holder) = released_by[entry] else {
-                    stuck.push(at);
-                    continue;
-                };
-                if let Some(&holder) = positions.get(&holder) {
-                    awaits[at].push(holder);
-                    awaited_by[holder].push(at);
-                }
+        for (at, entry) in waits {
+            let Some(holder) = released_by[&entry] else {
+                stuck.push(at);
+                continue;
+            };
+            if let Some(&holder) = positions.get(&holder) {
+                awaits[at].push(holder);
+                awaited_by[holder].push(at);
             }
         }
-        let mut left: Vec<Option<Revert>> = waiters.into_iter().map(|waiter| Some(waiter.revert)).collect();
+        drop((positions, released_by));
+        let mut left: Vec<Option<Waiter>> = waiters.into_iter().map(Some).collect();
         let conflicts = take_reachable(&mut left, stuck, &[&awaited_by]);
         let mut pending: Vec<usize> = awaits.iter().map(Vec::len).collect();
         let mut ready: Vec<usize> = (0..left.len()).filter(|at| pending[*at] == 0).collect();
         let mut groups = Vec::new();
         while let Some(at) = ready.pop() {
-            groups.extend(left[at].take().map(|revert| vec![revert]));
+            groups.extend(left[at].take().map(|waiter| vec![waiter]));
             for &next in &awaited_by[at] {
                 pending[next] -= 1;
                 ready.extend((pending[next] == 0).then_some(next));
@@ -140,16 +166,16 @@ impl UniqueValues {
         }
         let cycles = (0..pending.len()).map(|at| take_reachable(&mut left, vec![at], &[&awaits, &awaited_by]));
         groups.extend(cycles.filter(|group| !group.is_empty()));
-        Ordered { groups, conflicts }
+        Ok(Ordered { groups, conflicts })
     }
 }
 
 /// Takes the rows at `positions`, and all that are left and can be reached from them along these edges.
-fn take_reachable(left: &mut [Option<Revert>], mut positions: Vec<usize>, edges: &[&[Vec<usize>]]) -> Vec<Revert> {
+fn take_reachable(left: &mut [Option<Waiter>], mut positions: Vec<usize>, edges: &[&[Vec<usize>]]) -> Vec<Waiter> {
     let mut taken = Vec::new();
     while let Some(at) = positions.pop() {
-        if let Some(revert) = left[at].take() {
-            taken.push(revert);
+        if let Some(waiter) = left[at].take() {
+            taken.push(waiter);
             positions.extend(edges.iter().flat_map(|edges| &edges[at]));
         }
     }

@@ -200,12 +200,21 @@ fn take_record<'r>(bytes: &mut &'r [u8]) -> Option<Record<'r>> {
 impl<'r> Record<'r> {
     /// Its changes, in order.
     pub(crate) fn changes(&self, file: &str) -> Result<Vec<Logged<'r>>, StoreError> {
-        let mut changes = Vec::new();
-        self.for_each(file, |change| {
-            changes.push(change);
-            Ok(())
-        })?;
-        Ok(changes)
+        self.iter(file).collect()
+    }
+
+    /// Decodes its changes one by one. A list of them can be several times as large as the record.
+    pub(crate) fn iter(self, file: &str) -> impl Iterator<Item = Result<Logged<'r>, StoreError>> {
+        let mut offset = 0;
+        std::iter::from_fn(move || self.change_at(file, &mut offset).transpose())
+    }
+
+    /// Decodes the change at an offset, which is 0 for the first, and advances the offset to the next one.
+    pub(crate) fn change_at(&self, file: &str, offset: &mut usize) -> Result<Option<Logged<'r>>, StoreError> {
+        let Some(mut rest) = self.changes.get(*offset..).filter(|rest| !rest.is_empty()) else { return Ok(None) };
+        let change = take_change(&mut rest).ok_or_else(|| bad(file))?;
+        *offset = self.changes.len() - rest.len();
+        Ok(Some(change))
     }
 
     /// Its changes with their positions in `bytes`, up to the first invalid one.

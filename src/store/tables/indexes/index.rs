@@ -293,7 +293,7 @@ pub(crate) fn described(table: Table) -> Effect {
 }
 
 /// The value of a unique entry, whose key has only the values.
-fn holder_value(key: &RowKey) -> Vec<u8> {
+pub(crate) fn holder_value(key: &RowKey) -> Vec<u8> {
     // Longer than the two bytes of a length, whatever the key is.
     [&[0, 0], key.0.as_slice()].concat()
 }

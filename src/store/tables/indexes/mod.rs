@@ -5,5 +5,5 @@ mod index;
 mod reverse_index_scan;
 
 pub(crate) use covering_scan::CoveringScan;
-pub(crate) use index::{STEP_BYTES, described, row_of};
+pub(crate) use index::{STEP_BYTES, described, holder_value, row_of};
 pub(crate) use reverse_index_scan::ReverseIndexScan;
