@@ -42,7 +42,7 @@ long-applications:
 long-faults:
 	+$(SERIAL) upgrade-next mutants upgrade-old MUTANTS=upgrades
 	+DDB_CHAOS_ARCHIVE=1 $(SERIAL) chaos-moves chaos MOVES=$(call scaled,18) SEED=2 SECS=$(call scaled,60)
-	+$(WITH_STATIC) memory-limit flights archive CASES="small_disks write_cost write_kinds"
+	+$(WITH_STATIC) memory-limit flights archive CASES="read_routes small_disks write_cost write_kinds"
 	+$(SERIAL) large-transaction-faults
 	+$(WITH_STATIC) archive-law memory-limit SEEDS=$(call scaled,10) CASES=archive_replay
 
@@ -296,7 +296,7 @@ sql-differential:
 sql-limits: CASES = hostile
 bench-sql-scaling: CASES = scaling
 # Loads a node in a cgroup of 256 MiB, and sends it every kind of costly write; needs root. SHAPES=indexes runs fewer.
-memory-limit: CASES = archive_replay container small_disks write_cost write_kinds
+memory-limit: CASES = archive_replay container read_routes small_disks write_cost write_kinds
 sql-limits bench-sql-scaling memory-limit: program
 	DDB_BINARY="$(PROGRAM)" $(CARGO) test --locked --test sql_limits -- --ignored --test-threads=1 $(addsuffix ::,$(CASES))
 

@@ -1,5 +1,5 @@
 //! SQL at its limits, against a real node with a cap of 1 GiB. It needs an optimized build: `make sql-limits`.
-//! `container`, `small_disks`, `write_cost` and `write_kinds` use a cgroup's limit or small disks: `make memory-limit`.
+//! All modules but `hostile` and `scaling` use a cgroup's limit or small disks: `make memory-limit`.
 
 mod archive_replay;
 mod container;
@@ -8,6 +8,7 @@ mod harness;
 mod hostile;
 #[path = "../harness/raw.rs"]
 mod raw;
+mod read_routes;
 mod resources;
 mod scaling;
 mod small_disks;
