@@ -116,6 +116,12 @@ impl Group {
 
     /// The most bytes of history that leave room for writes on every disk.
     pub fn history_room(&self) -> u64 {
+        self.core.disk_space.history_room(u64::MAX)
+    }
+
+    /// As `history_room`, during a bulk deletion. On a full disk it is much smaller.
+    #[doc(hidden)]
+    pub fn history_room_for_deletion(&self) -> u64 {
         self.core.disk_space.history_room(self.local().write_limits().disk)
     }
 

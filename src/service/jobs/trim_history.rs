@@ -71,7 +71,7 @@ impl HistoryTrimmer {
 /// Drops at once what the disks have no room for. Until the next check, a bulk deletion could use up their reserve.
 pub(crate) async fn trim_to_room(group: &Group) {
     let view = group.local();
-    let room = group.history_room();
+    let room = group.history_room_for_deletion();
     // Half of the room is left for the next batches.
     let find = move || if view.history_size()?.bytes > room { view.revision_before_last(room / 2) } else { Ok(None) };
     if let Ok(Some(through)) = group.read_blocking(find).await {
