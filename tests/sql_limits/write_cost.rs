@@ -279,3 +279,18 @@ async fn oversized_statements_say_what_to_do_instead() {
     let advice = refused.json["error"]["hint"].as_str().and_then(|hint| hint.split_once("again: "));
     run(&cluster, advice.expect(&refused.text).1).await.expect(200);
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn suddenly_full_disk_keeps_the_recent_history() {
+    let Some(mut cluster) = node_on_disk(512) else { return };
+    fill(&cluster, 2_000, 10_000).await;
+    // A restart leaves no changes that a checkpoint would still have to write.
+    cluster.terminate(1);
+    cluster.spawn(1);
+    cluster.leader().await;
+    leave_free(&cluster, 1, 56);
+    let history = async || cluster.get(1, "/v1/history?timeout=19s").await.expect(200).json;
+    let trimmed = eventually("the history is trimmed", async || Some(history().await).filter(|own| own["oldest"] != 0));
+    assert!(trimmed.await["bytes"].as_u64() > Some(4 << 20));
+}
