@@ -87,3 +87,13 @@ dry_runs_show_cascades_and_rows() {
     lacks orders
     exits 0 "^$deletion\$" tab undo ''
 }
+
+dry_run_accepts_a_restored_copy_with_orphans() {
+    create_tables
+    ddb backup saved
+    ddb delete users 1
+    exits 5 'refers to no row' ddb restore saved --table orders --replace --dry-run
+    exits 0 . ddb restore saved --table orders --as copy --dry-run
+    exits 0 . ddb restore saved --table orders --as copy
+    rows 3 'SELECT count(*) FROM copy'
+}

@@ -72,6 +72,7 @@ shell_tests!("history":
     undo_follows_renamed_columns_and_warns_of_computed_ones,
     replaced_table_is_hidden_from_later_readers,
     undrop_names_keys_that_stay_with_the_successor,
+    dry_run_accepts_a_restored_copy_with_orphans,
     dry_runs_show_cascades_and_rows
 );
 shell_tests!("migrations":

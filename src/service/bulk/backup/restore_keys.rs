@@ -45,6 +45,10 @@ pub(super) fn crossing_keys(view: &View, schemas: &[Arc<Table>], options: &Resto
     let is_restored = |source: &Source| matches!(source, Source::Backup(_));
     let mut keys = Vec::new();
     for (child, source) in tables.values() {
+        // The keys of a copy under another name are not enforced.
+        if matches!(source, Source::Backup(original) if *original != child.name) {
+            continue;
+        }
         for key in child.foreign_keys().filter(|key| key.is_enforced) {
             let in_any_case = || tables.values().find(|(table, _)| table.name.eq_ignore_ascii_case(&key.table));
             let (schema, parent) = tables.get(key.table.as_str()).or_else(in_any_case).cloned().unzip();
