@@ -334,17 +334,12 @@ fn a_seed_of_the_simulation_repeats() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-/// Only test builds include the code that breaks guarantees on purpose.
+/// Only debug builds include the code that breaks guarantees on purpose.
 #[test]
 fn no_release_breaks_promises_on_purpose() {
-    let manifests = crates().into_iter().map(|(name, _)| format!("src/{name}/Cargo.toml")).chain(["Cargo.toml".into()]);
-    let manifests: String = manifests.map(|path| read(&path)).collect();
-    let named: Vec<&str> =
-        manifests.lines().filter(|line| line.contains("enabled\"") || line.contains("\"mutants\"")).collect();
-    assert_eq!(named, ["mutants = [\"ddb-mutants/enabled\"]"], "nothing else turns it on");
     assert!(!manifest_keys("Cargo.toml", "dependencies").contains("ddb-testing"));
     assert!(read("src/lib.rs").contains("#[cfg(all(feature = \"mutants\", not(debug_assertions)))]\ncompile_error!"));
-    assert!(read("src/mutants/lib.rs").contains("#[cfg(all(feature = \"enabled\", debug_assertions))]\npub fn on("));
+    assert!(read("src/mutants/lib.rs").contains("#[cfg(debug_assertions)]\npub fn on("));
     assert!(ddb::mutants::Mutant::ALL.iter().all(|(_, mutant)| !ddb::mutants::on(*mutant)));
 }
 
