@@ -6,16 +6,14 @@
 
 #![cfg(any(debug_assertions, feature = "failpoints"))]
 
-mod harness;
-mod workload;
-
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::time::Instant;
 
-use harness::{Cluster, PATIENCE, eventually};
 use serde_json::json;
-use workload::{Background, Release};
+
+use crate::harness::{Cluster, PATIENCE, eventually};
+use crate::workload::{Background, Release};
 
 /// The number of entries between snapshots, with a checkpoint and a purge.
 const ENTRIES: u64 = 20;

@@ -3,12 +3,11 @@
 
 #![allow(clippy::print_stdout, reason = "prints the results")]
 
-mod harness;
-
 use std::time::{Duration, Instant};
 
-use harness::{Cluster, eventually};
 use serde_json::json;
+
+use crate::harness::{Cluster, eventually};
 
 /// The timeout of a single write.
 const ATTEMPT: Duration = Duration::from_millis(50);

@@ -4,14 +4,10 @@
 
 #![allow(clippy::print_stdout, reason = "reports what is skipped")]
 
-mod harness;
-#[expect(dead_code, reason = "the chaos run uses the rest")]
-#[path = "chaos/sandbox.rs"]
-mod sandbox;
-
-use harness::{Answer, Cluster, eventually};
-use sandbox::Sandbox;
 use serde_json::json;
+
+use crate::chaos::sandbox::{self, Sandbox};
+use crate::harness::{Answer, Cluster, eventually};
 
 async fn put(cluster: &Cluster, node: u64, id: u64) -> Answer {
     cluster

@@ -31,6 +31,7 @@ mod feeds;
 mod full;
 mod growth;
 mod hints;
+mod history;
 mod http;
 mod judge;
 mod ledger;

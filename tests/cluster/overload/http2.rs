@@ -1,20 +1,18 @@
 //! Clients that misuse HTTP/2: many requests per connection that are not finished, not read or malformed.
 
-mod harness;
-#[path = "harness/raw.rs"]
-mod raw;
-
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
 use h2::Reason;
 use h2::client::{Builder, SendRequest};
-use harness::{Cluster, PATIENCE};
 use http::Request;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::JoinHandle;
+
+use crate::harness::{Cluster, PATIENCE};
+use crate::raw;
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 

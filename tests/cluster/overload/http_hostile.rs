@@ -1,16 +1,15 @@
 //! Clients that are slow, silent, numerous, broken or foreign: the node refuses them, serves the others, and keeps no
 //! state for them.
 
-mod harness;
-#[path = "harness/raw.rs"]
-mod raw;
-
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use harness::{Cluster, eventually};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
+
+use crate::harness::{self, Cluster, eventually};
+use crate::raw;
 
 /// A node with an empty table.
 async fn node(more: serde_json::Value) -> Cluster {
@@ -106,6 +105,9 @@ async fn a_flood_of_connections_stops_neither_those_inside_nor_health_checks() {
     let mut inside = raw::connect(address).await;
     let rows = raw::request("GET", "/v1/tables/t/rows", &[], b"");
     raw::ask(&mut inside, &rows).await.expect(200);
+    // The other tests of this process need descriptors too.
+    let limit = getrlimit(Resource::Nofile);
+    setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }).expect("a higher limit");
     // Many more silent connections than the node accepts.
     let flood = join_all((0..500).map(|_| raw::connect(address))).await;
     let insert = br#"{"table_name":"t","row_id":"1","data":{}}"#;

@@ -1,17 +1,16 @@
 //! Overload: the cluster refuses some requests immediately and with a correct outcome, and serves the rest. Its memory
 //! stays limited, and it recovers as soon as the load ends.
 
-mod harness;
-
 use std::io::{PipeReader, PipeWriter, Write as _};
 use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use futures::future::join_all;
-use harness::{Answer, Cluster, eventually};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use rustix::process::Signal;
 use serde_json::json;
+
+use crate::harness::{self, Answer, Cluster, eventually};
 
 async fn cluster() -> Cluster {
     let cluster = Cluster::start(3).await;

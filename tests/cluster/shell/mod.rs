@@ -2,6 +2,7 @@
 
 mod choose_cluster;
 mod cli_commands;
+mod cli_usage;
 mod completion;
 mod contexts;
 mod escaping;

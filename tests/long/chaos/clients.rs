@@ -8,7 +8,7 @@ use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
 
-use super::check::{Entry, Found, Op, Outcome};
+use crate::check::{Entry, Found, Op, Outcome};
 
 /// The number of rows in use; the last two are only counters.
 const LIVE: u64 = 10;

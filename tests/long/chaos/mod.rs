@@ -6,28 +6,18 @@
 
 #![allow(clippy::print_stdout, clippy::unwrap_used, reason = "the run reports its progress")]
 
-#[path = "../harness/archiver.rs"]
-mod archiver;
-#[path = "../history/mod.rs"]
-mod check;
-mod clients;
-#[path = "../harness/mod.rs"]
-mod harness;
+pub(crate) mod clients;
 mod moves;
 mod nemesis;
 mod requirements;
-mod sandbox;
+pub(crate) mod sandbox;
 mod watchers;
-#[path = "../workload/mod.rs"]
-mod workload;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use archiver::Archiver;
 use clients::{Client, Load};
-use harness::Cluster;
 use nemesis::{Nemesis, Victim};
 use rand::seq::SliceRandom as _;
 use rand::{Rng as _, SeedableRng as _};
@@ -36,7 +26,10 @@ use sandbox::Sandbox;
 use serde_json::json;
 use tokio::task::JoinHandle;
 use watchers::{WATCHERS, Watcher};
-use workload::{Background, Release};
+
+use crate::archiver::Archiver;
+use crate::harness::Cluster;
+use crate::workload::{Background, Release};
 
 /// Without faults, to measure the rate.
 const WARM_UP: Duration = Duration::from_secs(4);

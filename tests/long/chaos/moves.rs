@@ -10,12 +10,12 @@ use rustix::process::Signal;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::check::{self, BUDGET, Op, Outcome};
 use super::clients::{Client, Load};
-use super::harness::{Cluster, eventually};
 use super::sandbox::{self, Sandbox};
 use super::watchers::{Watcher, judge_moved};
 use super::{setting, start_clients};
+use crate::check::{self, BUDGET, Op, Outcome};
+use crate::harness::{Cluster, eventually};
 
 const SHARDS: u64 = 3;
 const NODES: u64 = 3 * SHARDS;

@@ -13,8 +13,8 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::clients::Load;
-use super::harness::{Cluster, eventually};
 use super::sandbox::{Sandbox, run};
+use crate::harness::{Cluster, eventually};
 
 macro_rules! nemeses {
     ($($(#[$doc:meta])* $name:ident = $text:literal,)*) => {

@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use super::check::{self, BUDGET, Op, Outcome};
 use super::clients::{Client, Load};
-use super::harness::{Cluster, eventually};
 use super::nemesis::{Nemesis, installs};
+use crate::check::{self, BUDGET, Op, Outcome};
+use crate::harness::{Cluster, eventually};
 
 /// The time after the last fault within which there must be a leader.
 const RECOVERY: Duration = Duration::from_secs(5);

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use super::harness::{Cluster, free_addresses};
+use crate::harness::{Cluster, free_addresses};
 
 /// Set in the process inside the namespaces.
 const INSIDE: &str = "DDB_CHAOS_INSIDE";
@@ -46,8 +46,8 @@ pub(crate) fn run(words: &str) -> Result<String, String> {
     Err(format!("{words}: {}", String::from_utf8_lossy(&output.stderr).trim()))
 }
 
-/// Restarts this program inside new namespaces if possible; `Some` says whether it succeeded. `None`: this process has
-/// to do the work, inside or without namespaces.
+/// Runs the calling test again inside new namespaces if possible; `Some` says whether it succeeded. `None`: this process
+/// has to do the work, inside or without namespaces.
 pub(crate) fn enter() -> Option<bool> {
     if std::env::var_os(INSIDE).is_some() {
         return None;
@@ -58,11 +58,14 @@ pub(crate) fn enter() -> Option<bool> {
         return None;
     }
     let own = std::env::current_exe().expect("this program has a path");
+    // libtest names each thread after its test. Any other name would select no test, and pass.
+    let thread = std::thread::current();
+    let test = thread.name().filter(|name| name.contains("::")).expect("the thread of a test");
     let mut words = apart.split_whitespace();
     let status = Command::new(words.next().expect("a word"))
         .args(words)
         .arg(own)
-        .args(std::env::args_os().skip(1))
+        .args(["--include-ignored", "--nocapture", "--exact", test])
         .env(INSIDE, "1")
         .status();
     Some(status.expect("runs again in namespaces").success())

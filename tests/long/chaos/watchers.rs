@@ -12,9 +12,9 @@ use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::check::Outcome;
 use super::clients::Load;
-use super::harness::Cluster;
+use crate::check::Outcome;
+use crate::harness::Cluster;
 
 /// How many watchers there are; the first one is slow.
 pub(crate) const WATCHERS: u64 = 6;

@@ -3,7 +3,7 @@
 use ddb::bench::{Via, Workload};
 use ddb::model::Level;
 
-use crate::etcd::SHARED;
+use super::etcd::SHARED;
 
 pub(crate) struct Cell {
     pub(crate) name: &'static str,

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use ddb::bench::Outcome;
 
-use crate::cells::{CELLS, Cell};
+use super::cells::{CELLS, Cell};
 
 /// The CPU seconds of processes so far, user and system.
 pub(crate) fn cpu_of(pids: &[u32]) -> f64 {

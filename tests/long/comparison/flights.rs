@@ -10,8 +10,8 @@ use ddb::bench::{Nodes, Plan, Spread, Stop, Via, Workload, fill, run};
 use ddb::model::{ClusterStatus, Level};
 use serde_json::{Value, json};
 
-use crate::etcd::Etcd;
-use crate::figures::cpu_of;
+use super::etcd::Etcd;
+use super::figures::cpu_of;
 use crate::harness::Cluster;
 
 const COLUMNS: &str = "year:int month:int day:int dep_time:int sched_dep_time:int dep_delay:int arr_time:int \

@@ -5,9 +5,6 @@
 
 #![expect(clippy::print_stdout, reason = "it prints its results")]
 
-#[path = "../harness/mod.rs"]
-mod harness;
-
 mod cells;
 mod etcd;
 mod figures;
@@ -21,8 +18,9 @@ use ddb::bench::{Nodes, Outcome, Plan, Spread, Stop, Target, fill, run};
 use ddb::model::ClusterStatus;
 use etcd::Etcd;
 use figures::{Figures, cpu_of};
-use harness::Cluster;
 use serde_json::json;
+
+use crate::harness::Cluster;
 
 /// An integer from the environment.
 fn setting(name: &str, otherwise: u64) -> u64 {

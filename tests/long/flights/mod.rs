@@ -6,8 +6,6 @@
 
 #![expect(clippy::print_stdout, reason = "the run prints its results")]
 
-#[path = "../harness/mod.rs"]
-mod harness;
 mod updates;
 
 use std::fmt::Write as _;
@@ -15,8 +13,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
-use harness::Cluster;
 use serde_json::{Value, json};
+
+use crate::harness::Cluster;
 
 /// Each file, the option for its row ids, and its columns.
 const TABLES: [(&str, &str, &str); 5] = [

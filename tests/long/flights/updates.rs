@@ -77,7 +77,7 @@ async fn await_statements(load: &Load) {
 
 /// The CSV that SQLite makes of `csv` by these statements, each of which must change as many rows as it did in ddb.
 fn replay(csv: &str, statements: &[Acknowledged]) -> rusqlite::Result<Vec<String>> {
-    let (sqlite, columns) = (Connection::open_in_memory()?, crate::TABLES[4].2);
+    let (sqlite, columns) = (Connection::open_in_memory()?, super::TABLES[4].2);
     let declared = columns.replace(' ', ", ").replace(':', " ");
     sqlite.execute_batch(&format!("BEGIN; CREATE TABLE flights (row_id TEXT, {declared})"))?;
     let (header, lines) = csv.split_once('\n').expect("a header");

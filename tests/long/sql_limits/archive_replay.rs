@@ -4,9 +4,9 @@ use std::process::{Command, Output};
 
 use serde_json::json;
 
+use super::resources::Cgroup;
+use super::sql;
 use crate::harness::{Cluster, ddb};
-use crate::resources::Cgroup;
-use crate::sql;
 
 /// Runs the program in the cgroup of the node.
 fn run_limited(cluster: &Cluster, words: &str) -> Output {

@@ -13,10 +13,11 @@ use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
+use super::hostile::large_requests;
+use super::resources::Cgroup;
+use super::sql;
 use crate::harness::{Cluster, eventually, remark};
-use crate::hostile::large_requests;
-use crate::resources::Cgroup;
-use crate::{raw, sql};
+use crate::raw;
 
 /// Of 1 KB each, so the import is larger than the limit.
 const ROWS: usize = 400_000;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use serde_json::json;
 
+use super::{capped_node, cpu_seconds, proc_file, repeat, sql};
 use crate::harness::{Cluster, eventually, remark};
-use crate::{capped_node, cpu_seconds, proc_file, repeat, sql};
 
 /// The pool of 256 MiB, and what the node needs besides: the request's body, its stack, and the store's cache.
 const MAX_GROWTH_MIB: u64 = 256 + 96;

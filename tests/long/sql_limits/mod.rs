@@ -3,11 +3,7 @@
 
 mod archive_replay;
 mod container;
-#[path = "../harness/mod.rs"]
-mod harness;
 mod hostile;
-#[path = "../harness/raw.rs"]
-mod raw;
 mod read_routes;
 mod resources;
 mod scaling;
@@ -15,8 +11,9 @@ mod small_disks;
 mod write_cost;
 mod write_kinds;
 
-use harness::{Answer, Cluster};
 use serde_json::{Value, json};
+
+use crate::harness::{Answer, Cluster};
 
 async fn capped_node() -> Cluster {
     let mut cluster = Cluster::prepare(1, json!({}));

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use futures::future::join_all;
 use serde_json::{Value, json};
 
+use super::repeat;
+use super::resources::Cgroup;
 use crate::harness::{Cluster, eventually};
-use crate::repeat;
-use crate::resources::Cgroup;
 
 const CLIENTS: usize = 12;
 
@@ -64,7 +64,7 @@ const OTHERS: &str = "
 
 /// The method and the path of each operation, after its name.
 fn routes() -> Vec<(String, String)> {
-    let description: Value = serde_json::from_str(include_str!("../../src/server/openapi.json")).unwrap();
+    let description: Value = serde_json::from_str(include_str!("../../../src/server/openapi.json")).unwrap();
     let operations = description["operations"].as_object().unwrap();
     operations.iter().map(|(route, own)| (own["operationId"].as_str().unwrap().into(), route.clone())).collect()
 }

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
+use super::{capped_node, cpu_seconds, repeat, sql};
 use crate::harness::remark;
-use crate::{capped_node, cpu_seconds, repeat, sql};
 
 /// Linear time gives 10, and quadratic time 100.
 const MAX_RATIO: f64 = 30.0;

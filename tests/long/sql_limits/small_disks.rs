@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
+use super::resources::{leave_free, mount_disk};
 use crate::harness::{Cluster, eventually};
-use crate::resources::{leave_free, mount_disk};
 
 /// Such a disk is full with less than 7 MiB.
 const FULL_MIB: u64 = 5;

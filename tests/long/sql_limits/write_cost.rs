@@ -3,12 +3,12 @@
 use futures::future::join_all;
 use serde_json::{Value, json};
 
+use super::repeat;
+use super::resources::{Cgroup, leave_free, mount_disk};
 use crate::harness::{Answer, Cluster, eventually};
-use crate::repeat;
-use crate::resources::{Cgroup, leave_free, mount_disk};
 
 async fn run(cluster: &Cluster, query: &str) -> Answer {
-    crate::sql(cluster, query, json!([]), "19s").await
+    super::sql(cluster, query, json!([]), "19s").await
 }
 
 async fn totals(cluster: &Cluster, node: u64) -> Value {

@@ -8,9 +8,9 @@ use std::time::Instant;
 use ddb::model::{RestoreStep, ShardStep, Write};
 use serde_json::json;
 
+use super::repeat;
+use super::resources::{Cgroup, mount_disk};
 use crate::harness::{Cluster, eventually, remark};
-use crate::repeat;
-use crate::resources::{Cgroup, mount_disk};
 
 /// A table `t` whose rows together cost more than one write may under a limit of 256 MiB.
 struct Shape {
@@ -168,7 +168,7 @@ impl Run {
     async fn all_kinds(&mut self, Shape { name, columns, statements, rows, text_bytes }: &Shape) {
         let table =
             format!("CREATE TABLE t (id INTEGER PRIMARY KEY, n INT, due TIMESTAMP, s TEXT{columns}); {statements}");
-        crate::sql(&self.shards[0], &table, json!([]), "19s").await.expect(200);
+        super::sql(&self.shards[0], &table, json!([]), "19s").await.expect(200);
         let line = format!("1,2001-01-01T00:00:00Z,{}\n", "x".repeat(*text_bytes));
         self.save("rows.csv", &format!("n,due,s\n{}", line.repeat(*rows)));
         self.save("ids.csv", &format!("id\n{}", repeat("#\n", *rows, "")));

@@ -8,12 +8,12 @@ use std::time::Instant;
 use serde_json::json;
 use tokio::task::JoinHandle;
 
-use super::check::{self, BUDGET, Op};
-use super::clients::{Client, Load};
-use super::harness::{Cluster, ddb};
 use super::mixture::{before, cluster_of, old_cluster, release, start, stop, verify, wait_for_all};
 use super::refusals::Refusals;
-use super::workload::Background;
+use crate::chaos::clients::{Client, Load};
+use crate::check::{self, BUDGET, Op};
+use crate::harness::{Cluster, ddb};
+use crate::workload::Background;
 
 /// The clients that always use the same node; there is one more that changes nodes.
 const CLIENTS: u64 = 4;

@@ -5,9 +5,9 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use super::harness::{Cluster, ddb};
 use super::mixture::{before, cluster_of, release};
-use super::workload::Release;
+use crate::harness::{Cluster, ddb};
+use crate::workload::Release;
 
 const ROWS: &str = "id,name,grade\n10,Mona,A\n11,Omar,B\n12,Lina,B\n";
 const TRANSACTION: &str = r#"{"if":{"table":"students","row_id":1,"filter":["grade=C"]}}

@@ -8,9 +8,9 @@ use std::process::Output;
 use ddb::model::NEWEST_EDITION;
 use serde_json::json;
 
-use super::harness::{Cluster, ddb, eventually, remark};
 use super::mixture::{ask, before, cluster_of, has_older_edition, old_cluster, start, stop, verify, wait_for_all};
 use super::refusals::Refusals;
+use crate::harness::{Cluster, ddb, eventually, remark};
 
 /// Runs `ddb upgrade …`; returns stdout and stderr together.
 #[track_caller]

@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::finish::upgrade;
-use super::harness::{Cluster, ddb, eventually};
 use super::mixture::{self, ask, old_cluster, start, stop, verify, wait_for_all};
+use crate::harness::{Cluster, ddb, eventually};
 
 async fn row_counts(cluster: &Cluster) -> Vec<u64> {
     let mut row_counts = Vec::new();

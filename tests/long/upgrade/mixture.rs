@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::harness::{Answer, Cluster, eventually};
-use super::workload::Release;
+use crate::harness::{Answer, Cluster, eventually};
+use crate::workload::Release;
 
 /// The program of an earlier release.
 pub(crate) fn before() -> PathBuf {

@@ -7,22 +7,12 @@
 #![allow(clippy::print_stdout, reason = "the run reports its progress")]
 
 mod changeover;
-#[path = "../history/mod.rs"]
-mod check;
-#[path = "../chaos/clients.rs"]
-mod clients;
 mod commands;
-#[path = "../harness/feed.rs"]
-mod feed;
 mod finish;
-#[path = "../harness/mod.rs"]
-mod harness;
 mod lost_writes;
 mod mixture;
 mod next;
 mod refusals;
 mod shards;
 mod snapshots;
-#[path = "../workload/mod.rs"]
-mod workload;
 mod write_cost;

@@ -6,9 +6,9 @@ use ddb::model::NEWEST_EDITION;
 use serde_json::{Value, json};
 
 use super::finish::{changed, files, goes_on, upgrade};
-use super::harness::{Answer, Cluster, ddb, eventually};
 use super::mixture::{after, ask, cluster_of, start, stop, verify, wait_for_all};
 use super::refusals::Refusals;
+use crate::harness::{Answer, Cluster, ddb, eventually};
 
 /// Requests the write that only the next edition has.
 async fn truncate(cluster: &Cluster, node: u64) -> Answer {

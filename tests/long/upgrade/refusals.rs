@@ -4,7 +4,7 @@
 use futures::future::join_all;
 use serde_json::{Value, json};
 
-use super::harness::{Answer, Cluster, eventually};
+use crate::harness::{Answer, Cluster, eventually};
 
 /// A write, and the expected error code.
 type Refused = (&'static str, &'static str, Value, &'static str);

@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use super::feed::Lines;
-use super::harness::{Cluster, ddb, remark};
 use super::mixture::{before, has_older_edition, release};
-use super::workload::Release;
+use crate::feed::Lines;
+use crate::harness::{Cluster, ddb, remark};
+use crate::workload::Release;
 
 /// Writes through each shard, and requires that a watcher at each one sees it.
 async fn assert_watchers_see_writes(shards: &[Cluster], first_id: u64) {

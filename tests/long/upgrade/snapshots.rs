@@ -4,9 +4,9 @@ use std::path::Path;
 
 use serde_json::json;
 
-use super::harness::{Cluster, ddb, eventually};
 use super::mixture::{before, old_cluster, start, stop, verify, wait_for_all};
 use super::refusals::Refusals;
+use crate::harness::{Cluster, ddb, eventually};
 
 /// The number of entries in the leader's log.
 async fn log_entries(cluster: &Cluster) -> u64 {

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::harness::ddb;
 use super::mixture::{old_cluster, start, stop, verify, wait_for_all};
+use crate::harness::ddb;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the program of an earlier release: make upgrade"]

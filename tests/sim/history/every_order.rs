@@ -3,8 +3,8 @@
 
 use proptest::prelude::*;
 
-use super::check::{Entry, Found, Op, Outcome, Verdict};
 use super::{absent, did, judge, saw, wrote};
+use crate::check::{Entry, Found, Op, Outcome, Verdict};
 
 /// The state of the row: value and revision, and the newest revision of all.
 #[derive(Clone, Copy, Debug)]
@@ -106,7 +106,7 @@ fn spoilt(outcome: Outcome, spoil: u8) -> Outcome {
 #[test]
 fn unknown_insert_and_delete_may_precede_a_read_of_no_row() {
     let history = history(&[(16, 0, 2), (186, 0, 0), (109, 0, 2), (22, 20, 0), (6, 0, 5)]);
-    assert_eq!(super::check::linear_verdict(&history), Verdict::Holds);
+    assert_eq!(crate::check::linear_verdict(&history), Verdict::Holds);
 }
 
 proptest! {
@@ -119,7 +119,7 @@ proptest! {
         let history = history(&draws);
         let newest = 9;
         let holds = explains(&history, 0, Now { row: None, revision: 0 }, newest);
-        let linear = super::check::linear_verdict(&history);
+        let linear = crate::check::linear_verdict(&history);
         // If an unknown revision may have met a condition, the checker assumes that it did.
         let doubt = history.iter().any(|entry| matches!((&entry.op, &entry.outcome), (Op::Swap { .. }, Outcome::Refused { .. })))
             && history.iter().any(|entry| entry.outcome == Outcome::Unknown);

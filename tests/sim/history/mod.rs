@@ -3,13 +3,9 @@
 //!
 //! `make check HISTORY=file` checks a saved history.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr, reason = "a test that cannot continue has failed")]
-
-#[path = "mod.rs"]
-mod check;
 mod every_order;
 
-use check::{BUDGET, Entry, Found, Op, Outcome, Report};
+use crate::check::{self, BUDGET, Entry, Found, Op, Outcome, Report};
 
 /// Operation `id` of client `id` on row `r`, from `call` to `end`.
 fn did(id: u64, (call, end): (u64, u64), op: Op, outcome: Outcome) -> Entry {
