@@ -5,4 +5,3 @@ mod dropped_tables;
 mod history;
 mod past;
 mod undo;
-mod watchers;

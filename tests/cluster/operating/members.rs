@@ -1,13 +1,10 @@
 //! Tests of membership changes: a lost disk is replaced, nodes are added and removed, and mistakes change nothing.
 
-use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::harness::{Cluster, ddb, eventually, free_addresses, remark};
+use crate::harness::{Cluster, ddb, eventually, free_addresses};
 use crate::security::{closed, say};
 use predicates::prelude::*;
 use predicates::str::contains;
@@ -399,48 +396,4 @@ async fn nodes_join_and_recover_where_logins_are_required() {
     say(&cluster, "node add 2 3", 0);
     assert!(say(&cluster, "get t 1", 0).contains('1'));
     cluster.type_in("get t 1", 9);
-}
-
-/// Updates a row again and again until it is told to stop; how long each took, in order.
-async fn writes(http: reqwest::Client, url: String, stop: Arc<AtomicBool>) -> Vec<Duration> {
-    let mut took = Vec::new();
-    while !stop.load(Ordering::Relaxed) {
-        let began = Instant::now();
-        let body = json!({"data": {"v": took.len()}}).to_string();
-        let answer = http.patch(&url).header("content-type", "application/json").body(body).send().await;
-        assert_eq!(answer.expect("an answer").status(), 200);
-        took.push(began.elapsed());
-    }
-    took.sort();
-    took
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "it measures how long a replacement takes, and what a writer feels of it; ROWS says of how many rows"]
-async fn measures_the_replacement_of_a_node() {
-    let rows: u64 = std::env::var("ROWS").map_or(1_000_000, |rows| rows.parse().expect("a number"));
-    let mut cluster = Cluster::as_shipped(3).await;
-    cluster.type_in("table create t id:int v:int name:text", 0);
-    let mut text = String::from("id,v,name\n");
-    (0..rows).for_each(|id| writeln!(text, "{id},{id},name {id}").expect("written"));
-    fs::write(cluster.path().join("rows.csv"), text).expect("written");
-    tokio::task::block_in_place(|| cluster.type_in("import t rows.csv --timeout 20m", 0));
-    for what in ["all is well", "a disk is replaced"] {
-        let stop = Arc::new(AtomicBool::new(false));
-        if what != "all is well" {
-            lose_disk(&mut cluster, 3);
-        }
-        let writer = tokio::spawn(writes(cluster.http.clone(), cluster.url(1, ROW), stop.clone()));
-        let began = Instant::now();
-        if what == "all is well" {
-            tokio::time::sleep(Duration::from_secs(10)).await;
-        } else {
-            tokio::task::block_in_place(|| cluster.type_in("node replace 3", 0));
-        }
-        let took = began.elapsed();
-        stop.store(true, Ordering::Relaxed);
-        let writes = writer.await.expect("the writer");
-        let (p99, longest) = (writes[writes.len() * 99 / 100], writes[writes.len() - 1]);
-        remark(&format!("{what}: {took:.1?}, {} writes, p99 {p99:.1?}, longest {longest:.1?}", writes.len()));
-    }
 }
