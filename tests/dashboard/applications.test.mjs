@@ -12,7 +12,7 @@ const write = (query) => cluster.send('POST', '/v1/sql', { query, write: true })
 const stored = async () => (await cluster.get(`/v1/sql?query=${encodeURIComponent('SELECT quote(v) FROM files WHERE id = 7')}`)).rows[0]?.[0];
 
 before(async () => {
-  [cluster, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY), launch()]);
+  [cluster, browser] = await Promise.all([Cluster.start(), launch()]);
   await write(`PRAGMA sqlite_types = ON;
     CREATE TABLE files (id INT UNIQUE, "size.kb (" NUMERIC, v JSON);
     CREATE TABLE notes (id INTEGER PRIMARY KEY, file INT REFERENCES files (id));

@@ -40,7 +40,7 @@ async function runCopied(area) {
 }
 
 before(async () => {
-  [cluster, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY, 1), launch()]);
+  [cluster, browser] = await Promise.all([Cluster.start({ size: 1 }), launch()]);
   await write(`CREATE TABLE teams (at DATETIME, price DECIMAL, team_id INTEGER PRIMARY KEY, active INTEGER);
     CREATE TABLE members (role TEXT, name TEXT, team INT REFERENCES teams ON DELETE CASCADE, PRIMARY KEY (team, name));
     CREATE TABLE places (nr INTEGER PRIMARY KEY, ${NAMES.map((name) => `${quote(name)} TEXT`)}, other TEXT);

@@ -11,14 +11,14 @@ let cluster;
 let browser;
 
 before(async () => {
-  [cluster, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY), launch()]);
+  [cluster, browser] = await Promise.all([Cluster.start(), launch()]);
   await cluster.send('POST', '/v1/tables', { name: 't', columns: ['id:int', 'name'] });
   await cluster.send('PUT', '/v1/tables/t/rows/1', { data: { name: 'old' } });
   await cluster.send('PUT', '/v1/users/ann', { rights: ['read'] });
 });
 
 // The previous test may have restarted nodes.
-beforeEach(() => cluster.leads());
+beforeEach(() => cluster.ready());
 
 after(async () => {
   await browser?.close();
@@ -37,7 +37,7 @@ test('a node that dies under an edit: the edit stays, and is saved when the node
   await accessible(page, 'a node that is gone');
   const field = page.getByRole('textbox', { name: 'name' });
   assert.equal(await field.inputValue(), 'unsaved');
-  cluster.begin(3);
+  cluster.serve(3);
   await page.getByText('This page goes on').waitFor({ state: 'hidden' });
   assert.equal(await field.inputValue(), 'unsaved');
   await until('the node takes writes', async () => (await cluster.get('/v1/status', 3)).quorum);
@@ -57,7 +57,7 @@ test('ddb dashboard goes on to another node, names an endpoint in commands, and 
     await until('the endpoint is known', async () => (await command()) === `ddb -e ${cluster.address(3)} status`);
     for (const id of [3, 2, 1]) await cluster.kill(id);
     await page.getByText('No node answers, or ddb dashboard has ended').waitFor({ timeout: 5_000 * PATIENCE });
-    for (const id of [1, 2, 3]) cluster.begin(id);
+    for (const id of [1, 2, 3]) cluster.serve(id);
     await page.getByText('No node answers').waitFor({ state: 'hidden' });
     assert.deepEqual(page.faults, []);
     await page.context().close();
@@ -108,7 +108,7 @@ test('without a quorum the page tells who is missing and shows the rows that thi
   await page.getByText('May be stale.').waitFor();
   await page.getByRole('link', { name: 'Logs' }).click();
   await page.getByText('This node is MASTER').waitFor();
-  cluster.begin(2);
+  cluster.serve(2);
   await page.getByRole('link', { name: 'Tables' }).click();
   await page.getByRole('link', { name: 't', exact: true }).click();
   await page.getByText('May be stale.').waitFor({ state: 'hidden' });

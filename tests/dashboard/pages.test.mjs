@@ -11,7 +11,7 @@ let cluster;
 let browser;
 
 before(async () => {
-  [cluster, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY), launch()]);
+  [cluster, browser] = await Promise.all([Cluster.start(), launch()]);
   await cluster.send('POST', '/v1/tables', { name: 'students', columns: ['id:int', 'name:text:not-null', 'seen:timestamp', 'tags:json', 'note'] });
   await cluster.send('PUT', '/v1/tables/students/rows/1', { data: { name: 'Ahmed', seen: '2026-03-01T09:30:00Z', tags: { a: 1 } } });
   await cluster.send('PUT', '/v1/tables/students/rows/2', { data: { name: '', note: 'two\nlines' } });

@@ -9,7 +9,7 @@ let cluster;
 let browser;
 
 before(async () => {
-  [cluster, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY), launch()]);
+  [cluster, browser] = await Promise.all([Cluster.start(), launch()]);
   await cluster.send('POST', '/v1/tables', { name: 'orders', columns: ['id:int', 'state', 'n:int'] });
   await cluster.send('PUT', '/v1/tables/orders/rows/1', { data: { state: 'new', n: 1 } });
 });

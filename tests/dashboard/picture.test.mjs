@@ -30,7 +30,7 @@ async function load(cluster, signal) {
 test('the cluster page shows healthy nodes and their load', async (context) => {
   const browser = await launch();
   context.after(() => browser.close());
-  const cluster = await Cluster.start(process.env.DDB_BINARY);
+  const cluster = await Cluster.start();
   context.after(() => cluster.stop());
   await load(cluster, AbortSignal.timeout(LOAD_MS));
 
@@ -43,7 +43,7 @@ test('the cluster page shows healthy nodes and their load', async (context) => {
 });
 
 test('the grid shows the tables, the declared types and an editor', async (context) => {
-  const [cluster, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY, 1), launch()]);
+  const [cluster, browser] = await Promise.all([Cluster.start({ size: 1 }), launch()]);
   context.after(() => Promise.all([browser.close(), cluster.stop()]));
   const query = `PRAGMA sqlite_types = ON; CREATE TABLE customers (name TEXT); CREATE TABLE products (name TEXT);
     CREATE TABLE orders (id INTEGER PRIMARY KEY, item varchar(40), price DECIMAL, placed_at DATETIME, paid BOOLEAN);

@@ -15,7 +15,7 @@ let browser;
 let page;
 
 before(async () => {
-  [cluster, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY), launch()]);
+  [cluster, browser] = await Promise.all([Cluster.start(), launch()]);
 });
 
 beforeEach(async () => {

@@ -28,7 +28,7 @@ const cell = (row, column) => page.locator(`tbody tr:nth-child(${row}) td:nth-ch
 const button = (name) => page.getByRole('button', { name, exact: true });
 
 before(async () => {
-  [cluster, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY, 1), launch()]);
+  [cluster, browser] = await Promise.all([Cluster.start({ size: 1 }), launch()]);
   await sql(SCHEMA);
   await sql('PRAGMA foreign_keys = OFF; CREATE TABLE notes (id INTEGER PRIMARY KEY REFERENCES products); INSERT INTO notes VALUES (2)');
   page = await open(browser, cluster.address(1));
@@ -76,7 +76,7 @@ test('violations are shown as refusals, and undo restores the rows of a cascade'
   await button('Undo').waitFor();
   assert.equal((await cluster.get(`/v1/${DETAILS}`)).rows, 2);
   await button('Undo').click();
-  await until('the child row', async () => (await cluster.get(`/v1/${DETAILS}`)).rows === 3, 10);
+  await until('the child row', async () => (await cluster.get(`/v1/${DETAILS}`)).rows === 3);
 });
 
 test('messages name the key and the rows of a cascade, and a success clears a refusal', async () => {

@@ -6,7 +6,7 @@ import { accessible, fits, launch, open } from './browser.mjs';
 import { Cluster } from './cluster.mjs';
 
 test('the pages show the shards, where each table is, and a move that waits', async (t) => {
-  const [main, other, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY, 1), Cluster.start(process.env.DDB_BINARY, 1, 1), launch()]);
+  const [main, other, browser] = await Promise.all([Cluster.start({ size: 1 }), Cluster.start({ size: 1, shard: 1 }), launch()]);
   t.after(() => Promise.all([browser.close(), main.stop(), other.stop()]));
   await main.send('POST', '/v1/shards', { id: 1, address: other.address(101) });
   await main.send('POST', '/v1/tables', { name: 'events', columns: ['id:int'], shards: [1] });
@@ -30,7 +30,7 @@ test('the pages show the shards, where each table is, and a move that waits', as
 });
 
 test('the worst shard decides the headline', async (t) => {
-  const [main, other, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY, 1), Cluster.start(process.env.DDB_BINARY, 3, 1), launch()]);
+  const [main, other, browser] = await Promise.all([Cluster.start({ size: 1 }), Cluster.start({ size: 3, shard: 1 }), launch()]);
   t.after(() => Promise.all([browser.close(), main.stop(), other.stop()]));
   await main.send('POST', '/v1/shards', { id: 1, address: other.address(101) });
   await main.send('POST', '/v1/tables', { name: 'events', columns: ['id:int'], shards: [1] });

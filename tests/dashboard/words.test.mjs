@@ -34,7 +34,7 @@ async function runCopied(part) {
 }
 
 before(async () => {
-  [cluster, browser] = await Promise.all([Cluster.start(process.env.DDB_BINARY, 1), launch()]);
+  [cluster, browser] = await Promise.all([Cluster.start({ size: 1 }), launch()]);
   await sql(`CREATE TABLE notes (id INTEGER PRIMARY KEY, body TEXT, state TEXT);
     INSERT INTO notes VALUES (1, '${'far '.repeat(100)}quite a cafe\u0301', 'done'), (2, '<b>QUICK</b> café, no cafés', 'open');
     WITH RECURSIVE n(i) AS (SELECT 101 UNION ALL SELECT i + 1 FROM n WHERE i < 300) INSERT INTO notes SELECT i, 'fox', 'open' FROM n`);
@@ -116,7 +116,7 @@ test('an FTS5 table is searched, and its schema offers no changes', async () => 
 });
 
 test('a hashed table is searched one shard at a time', async (t) => {
-  const other = await Cluster.start(process.env.DDB_BINARY, 1, 1);
+  const other = await Cluster.start({ size: 1, shard: 1 });
   t.after(() => other.stop());
   await cluster.send('POST', '/v1/shards', { id: 1, address: other.address(101) });
   await cluster.send('POST', '/v1/tables', { name: 'events', columns: ['id:int', 'body:text'], shards: [0, 1] });

@@ -57,30 +57,35 @@ export class Cluster {
   processes = [];
   #onExit = () => this.stop();
 
-  /** @param {{ scheme?: 'http' | 'https', exact?: boolean, drain_ms?: number, size?: number }} options Unless `exact`, drivers create the tables of release 0.4. */
-  static async start({ scheme = 'http', exact = true, drain_ms = 0, size = 3 } = {}) {
-    const cluster = new Cluster();
+  /** @param {{ scheme?: 'http' | 'https', exact?: boolean, drain_ms?: number, size?: number, shard?: number, name?: string, master?: boolean }} options Unless `exact`, drivers create the tables of release 0.4. */
+  static async start({ scheme = 'http', exact = true, drain_ms = 0, size = 3, shard = 0, name, master } = {}) {
+    const cluster = new this();
     process.on('exit', cluster.#onExit);
     cluster.urls = (await freeAddresses(size)).map((address) => `${scheme}://${address}`);
-    const nodes = cluster.urls.map((address, index) => ({ id: index + 1, address }));
-    const config = { data_dir: join(cluster.directory, 'data'), nodes, drain_ms, ...(exact && { default_sqlite_types: 'exact' }) };
+    const nodes = cluster.urls.map((address, index) => ({ id: 100 * shard + index + 1, address, ...(master && { role: index ? 'slave' : 'master' }) }));
+    const config = { cluster: name, data_dir: join(cluster.directory, 'data'), nodes, drain_ms, ...(shard && { shard }), ...(exact && { default_sqlite_types: 'exact' }) };
     writeFileSync(cluster.env.DDB_CONFIG, JSON.stringify(config));
     if (scheme === 'https') await cluster.run(BINARY, ['cert', 'create']);
     for (const { id } of nodes) cluster.serve(id);
-    await cluster.ddb('wait', '--for', 'leader', '--for', `nodes=${size}`);
+    await cluster.ready();
     return cluster;
+  }
+
+  async ready() {
+    await this.ddb('wait', '--for', 'leader', '--for', `nodes=${this.urls.length}`);
   }
 
   /** @param {number} id */
   serve(id) {
     this.spawn(BINARY, ['serve', '--id', String(id), '--until-stdin-closes']);
+    // A node that starts again takes its former place.
+    this.processes.splice(id % 100 - 1, 1, ...this.processes.splice(-1));
   }
 
   /** @param {number} id */
   async restart(id) {
     await new Promise((resolve) => this.processes[id - 1].once('close', resolve).kill('SIGTERM'));
     this.serve(id);
-    this.processes.splice(id - 1, 1, ...this.processes.splice(-1));
     await this.run(BINARY, ['wait', '--for', 'nodes=all', '--timeout', '60s']);
   }
 
