@@ -8,7 +8,8 @@ use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::Value;
 
-use crate::http::{Http, Reply};
+use crate::http::Http;
+use crate::workload::Request;
 use crate::world::Shared;
 
 /// The result of a request.
@@ -23,22 +24,18 @@ pub(crate) enum Told {
 
 /// A request.
 pub(crate) struct Sent {
-    pub(crate) method: &'static str,
-    pub(crate) path: String,
-    /// Its content type and body.
-    pub(crate) body: Option<(&'static str, Bytes)>,
+    pub(crate) request: Request,
     /// The error codes that are allowed for it.
     pub(crate) may: &'static [&'static str],
 }
 
 impl Sent {
     pub(crate) fn new(method: &'static str, path: impl Into<String>, may: &'static [&'static str]) -> Sent {
-        Sent { method, path: path.into(), body: None, may }
+        Sent { request: Request::new(method, path), may }
     }
 
-    pub(crate) fn json(mut self, body: &Value) -> Sent {
-        self.body = Some(("application/json", Bytes::from(body.to_string())));
-        self
+    pub(crate) fn json(self, body: &Value) -> Sent {
+        Sent { request: self.request.json(body.clone()), ..self }
     }
 }
 
@@ -107,27 +104,24 @@ impl Asker {
         if open { Told::Unknown } else { Told::NotApplied }
     }
 
-    async fn send(&mut self, node: u64, sent: &Sent, headers: &[(&str, String)]) -> Told {
+    async fn send(&mut self, node: u64, sent: &Sent, headers: &[(&'static str, String)]) -> Told {
         let time = Duration::from_millis(self.dice.random_range(self.waits.clone()));
-        let login = self.login.iter().map(|token| ("authorization", format!("Bearer {token}")));
-        let headers: Vec<(&str, String)> = headers.iter().cloned().chain(login).collect();
-        let reply = self.http.send(node, time, (sent.method, &sent.path), &headers, sent.body.clone()).await;
-        let (status, body) = match reply {
-            Reply::NotSent => return Told::NotApplied,
-            Reply::Lost => return Told::Unknown,
-            Reply::Answer(status, _, body) => (status.as_u16(), body),
+        let mut request = sent.request.clone();
+        request.headers.extend_from_slice(headers);
+        request.headers.extend(self.login.iter().map(|token| ("authorization", format!("Bearer {token}"))));
+        let response = match self.http.send(node, time, &request).await {
+            Ok(response) => response,
+            Err(may_have_arrived) => return if may_have_arrived { Told::Unknown } else { Told::NotApplied },
         };
-        let code = body["error"]["code"].as_str().unwrap_or_default();
-        match status {
-            200..=202 => Told::Done(body),
+        match response.status {
+            200..=202 => Told::Done(response.json),
             // Of an attempt before this one nothing is said.
-            409 if code == "conflict" => Told::NotApplied,
-            429 | 500 | 503 | 504 | 507 if body["error"]["outcome"] == "not_applied" => Told::NotApplied,
+            409 if response.code() == "conflict" => Told::NotApplied,
+            429 | 500 | 503 | 504 | 507 if response.is_not_applied() => Told::NotApplied,
             429 | 500 | 503 | 504 | 507 => Told::Unknown,
             _ => {
-                if !sent.may.contains(&code) {
-                    let (method, path) = (sent.method, &sent.path);
-                    self.shared.problem(format!("{}: {method} {path} was answered with {status}: {body}", self.name));
+                if !sent.may.contains(&response.code()) {
+                    self.shared.problem(format!("{}: {request} was answered with {response}", self.name));
                 }
                 Told::Refused
             }

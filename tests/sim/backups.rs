@@ -41,7 +41,7 @@ pub(crate) async fn work(asker: &mut Asker, record: &Record, last: u64) {
 
 fn restore(query: &str, file: &Bytes, may: &'static [&'static str]) -> Sent {
     let mut sent = Sent::new("POST", format!("/v1/restore?{query}"), may);
-    sent.body = Some(("application/octet-stream", file.clone()));
+    sent.request.body = Some(("application/octet-stream", file.clone()));
     sent
 }
 

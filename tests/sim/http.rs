@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
+use hyper::StatusCode;
 use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use tokio::time::timeout;
 
+use crate::workload::{Request, Response};
 use crate::world::{name, port};
 
 thread_local! {
@@ -55,19 +56,7 @@ impl Http {
         body: Option<Value>,
     ) -> Reply {
         let body = body.map(|body| ("application/json", Bytes::from(body.to_string())));
-        self.send(node, time, request, headers, body).await
-    }
-
-    /// As `ask`, with any kind of body.
-    pub(crate) async fn send(
-        &mut self,
-        node: u64,
-        time: Duration,
-        (method, path): (&str, &str),
-        headers: &[(&str, String)],
-        body: Option<(&str, Bytes)>,
-    ) -> Reply {
-        match self.fetch(node, time, (method, path), headers, body).await {
+        match self.fetch(node, time, request, headers, body).await {
             Ok((status, revision, body)) => {
                 Reply::Answer(status, revision, serde_json::from_slice(&body).unwrap_or(Value::Null))
             }
@@ -75,7 +64,16 @@ impl Http {
         }
     }
 
-    /// As `send`, returning the status, the `ddb-revision` and the bytes of the answer.
+    /// One attempt; the error says whether the request may have arrived.
+    pub(crate) async fn send(&mut self, node: u64, time: Duration, request: &Request) -> Result<Response, bool> {
+        let Request { method, path, headers, body } = request;
+        match self.fetch(node, time, (method, path), headers, body.clone()).await {
+            Ok((status, _, body)) => Ok(Response::new(status.as_u16(), body)),
+            Err(reply) => Err(!matches!(reply, Reply::NotSent)),
+        }
+    }
+
+    /// As `ask`, returning the status, the `ddb-revision` and the bytes of the answer.
     pub(crate) async fn fetch(
         &mut self,
         node: u64,
@@ -93,7 +91,7 @@ impl Http {
             },
         };
         let mut request =
-            Request::builder().method(method).uri(path).header("host", format!("{}:{}", name(node), port(node)));
+            hyper::Request::builder().method(method).uri(path).header("host", format!("{}:{}", name(node), port(node)));
         for (name, value) in headers {
             request = request.header(*name, value);
         }

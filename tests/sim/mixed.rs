@@ -15,7 +15,7 @@ use serde_json::json;
 use tokio::time::{Instant, timeout};
 use turmoil::Sim;
 
-use crate::http::{Http, Reply};
+use crate::http::Http;
 use crate::judge::{SERVES_AGAIN, compare};
 use crate::lost_answers::LostAnswers;
 use crate::mistakes::{DiskCopies, Fault, Mistake};
@@ -46,11 +46,7 @@ impl Transport for Network {
 
 /// One attempt; the error says whether the request may have arrived.
 pub(crate) async fn send_within(time: Duration, node: u64, request: &Request) -> Result<Response, bool> {
-    let Request { method, path, headers, body } = request;
-    match Http::default().fetch(node, time, (method, path), headers, body.clone()).await {
-        Ok((status, _, body)) => Ok(Response::new(status.as_u16(), body)),
-        Err(reply) => Err(!matches!(reply, Reply::NotSent)),
-    }
+    Http::default().send(node, time, request).await
 }
 
 /// The thresholds of a seed: odd ones have tiny batches and read sets. In half of those, a few rows make a
