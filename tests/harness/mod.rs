@@ -7,6 +7,8 @@
 #![allow(dead_code, unreachable_pub, reason = "every test file uses a part of it")]
 #![allow(clippy::print_stderr, reason = "a failed test shows the nodes' logs")]
 
+mod shortcuts;
+
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -352,10 +354,7 @@ impl Cluster {
     #[track_caller]
     pub fn type_in(&self, words: &str, code: i32) -> String {
         let args: Vec<&str> = words.split(' ').collect();
-        let output = self.ddb(&args).output().expect("ddb runs");
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let (out, err) = (text(&output.stdout), text(&output.stderr));
-        assert_eq!(output.status.code(), Some(code), "ddb {words}\n{out}\n{err}");
+        let (out, err) = self.run(&args, code);
         out + &err
     }
 

@@ -25,10 +25,6 @@ async fn table(columns: Value) -> Cluster {
     cluster
 }
 
-async fn put(cluster: &Cluster, id: &str, data: Value) -> Answer {
-    cluster.request(1, "PUT", &format!("/v1/tables/t/rows/{id}"), Some(json!({ "data": data }))).await
-}
-
 /// The ids of the rows that pass `filter`, which is URL-encoded.
 async fn found(cluster: &Cluster, filter: &str) -> Vec<String> {
     let answer = cluster.get(1, &format!("/v1/tables/t/rows?filter={filter}")).await.expect(200);
@@ -183,7 +179,7 @@ async fn a_row_is_written_under_conditions_and_read_under_its_tag() {
 async fn a_walk_by_cursor_neither_skips_nor_repeats_while_rows_come_and_go() {
     let cluster = table(json!(["id:int", "n:int", "keep:bool"])).await;
     let write =
-        async |n: i64, keep: bool| put(&cluster, &n.to_string(), json!({"n": n, "keep": keep})).await.expect(201);
+        async |n: i64, keep: bool| cluster.put(1, "t", &n.to_string(), json!({"n": n, "keep": keep})).await.expect(201);
     // Even ids exist during the whole listing; odd ones come and go.
     stream::iter(0..2_500).for_each_concurrent(64, async |n| drop(write((n - 1_250) * 2, true).await)).await;
     let mut seen: Vec<i64> = Vec::new();
@@ -200,7 +196,7 @@ async fn a_walk_by_cursor_neither_skips_nor_repeats_while_rows_come_and_go() {
         let last = *seen.last().expect("a row");
         // Deletes and inserts around the current position, including the last row read.
         for odd in [last + 1, last - 1, 2_499 - page] {
-            put(&cluster, &odd.to_string(), json!({"n": odd, "keep": false})).await;
+            cluster.put(1, "t", &odd.to_string(), json!({"n": odd, "keep": false})).await;
         }
         cluster.request(1, "DELETE", &format!("/v1/tables/t/rows/{last}"), None).await.expect(200);
         page += 2;
@@ -255,7 +251,7 @@ async fn equality_is_by_the_columns_type() {
         ("4", json!({"a": true, "j": null})),
         ("5", json!({"a": "true", "x": "", "t": "2024-01-01T00:00:01Z"})),
     ] {
-        put(&cluster, id, data).await.expect(201);
+        cluster.put(1, "t", id, data).await.expect(201);
     }
     for (filter, wanted) in [
         ("a=1", &["1", "2", "3"][..]),
@@ -320,8 +316,8 @@ async fn a_row_id_is_any_text_encoded_once_and_integers_sort_as_such() {
         assert_eq!(found(&cluster, &format!("row_id={}", word.replace('+', "%2B"))).await, [id]);
     }
     assert_eq!(cluster.get(1, "/v1/tables/t").await.json["rows"], 8);
-    put(&cluster, &"x".repeat(512), json!({})).await.expect(201);
-    assert_eq!(put(&cluster, &"x".repeat(513), json!({})).await.expect(400).code(), "bad_name");
+    cluster.put(1, "t", &"x".repeat(512), json!({})).await.expect(201);
+    assert_eq!(cluster.put(1, "t", &"x".repeat(513), json!({})).await.expect(400).code(), "bad_name");
 
     cluster.post(1, "/v1/tables", json!({"name": "n", "columns": ["id:int", "v"]})).await.expect(201);
     for id in [json!(10), json!(-10), json!("9"), json!(i64::MIN), json!(i64::MAX), json!(0), json!(-9)] {

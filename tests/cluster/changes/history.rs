@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::undo::{fill, run, sql};
+use super::undo::{fill, run};
 use crate::harness::{Cluster, eventually};
 use crate::security::{ask, closed, saved_token, say};
 
@@ -17,7 +17,7 @@ async fn oldest(cluster: &Cluster) -> Value {
 /// 700 rows of 20 KB.
 async fn fill_docs(cluster: &Cluster) {
     for part in 0..7 {
-        sql(cluster, &fill("docs (id, body)", 100, &format!("{} + {LONG}", part * 100))).await;
+        cluster.commit(1, &fill("docs (id, body)", 100, &format!("{} + {LONG}", part * 100))).await;
     }
 }
 
@@ -33,14 +33,14 @@ async fn record_sizes(cluster: &Cluster, node: u64, since: u64) -> Vec<usize> {
 #[ignore = "slow"]
 async fn large_writes_are_recorded_and_reach_a_node_by_its_snapshot() {
     let mut cluster = Cluster::start_with(3, json!({"snapshot_entries": 16})).await;
-    sql(&cluster, "CREATE TABLE docs (id INT PRIMARY KEY, body TEXT)").await;
+    cluster.commit(1, "CREATE TABLE docs (id INT PRIMARY KEY, body TEXT)").await;
     cluster.kill(3);
     fill_docs(&cluster).await;
-    let deleted = sql(&cluster, "DELETE FROM docs WHERE id > 0").await;
+    let deleted = cluster.commit(1, "DELETE FROM docs WHERE id > 0").await;
     assert!(cluster.type_in(&format!("undo {deleted} --yes --timeout 19s"), 0).contains("reverted 700 rows"));
     let mut writes = 0;
     eventually("the leader's log has only later writes", async || {
-        sql(&cluster, "UPDATE docs SET body = body WHERE id = 1").await;
+        cluster.commit(1, "UPDATE docs SET body = body WHERE id = 1").await;
         writes += 1;
         let metrics = cluster.get(1, "/metrics").await.expect(200).text;
         let entries = metrics.lines().find_map(|line| line.strip_prefix("ddb_log_entries ")?.parse::<u64>().ok());
@@ -63,7 +63,7 @@ async fn large_writes_are_recorded_and_reach_a_node_by_its_snapshot() {
 #[ignore = "slow"]
 async fn imports_and_expiry_are_cut_by_the_size_of_the_old_rows() {
     let cluster = Cluster::start(1).await;
-    sql(&cluster, "CREATE TABLE docs (id INT PRIMARY KEY, body TEXT, until DATETIME DEFAULT '2020-01-01')").await;
+    cluster.commit(1, "CREATE TABLE docs (id INT PRIMARY KEY, body TEXT, until DATETIME DEFAULT '2020-01-01')").await;
     fill_docs(&cluster).await;
     let file: String = (1..=700).map(|id| format!("{id},short\n")).collect();
     fs::write(cluster.path().join("docs.csv"), format!("id,body\n{file}")).unwrap();
@@ -85,12 +85,16 @@ async fn undo_does_not_push_its_source_out_of_the_history() {
     // The foreign key makes the undo one large script.
     for (megabytes, key) in [(2, ""), (6, "REFERENCES docs")] {
         let cluster = Cluster::start(1).await;
-        sql(
-            &cluster,
-            &format!("CREATE TABLE docs (id INT PRIMARY KEY {key}, body TEXT); {}", fill("docs", 50 * megabytes, LONG)),
-        )
-        .await;
-        let deleted = sql(&cluster, "DELETE FROM docs").await;
+        cluster
+            .commit(
+                1,
+                &format!(
+                    "CREATE TABLE docs (id INT PRIMARY KEY {key}, body TEXT); {}",
+                    fill("docs", 50 * megabytes, LONG)
+                ),
+            )
+            .await;
+        let deleted = cluster.commit(1, "DELETE FROM docs").await;
         cluster.type_in(&format!("undo {deleted} --yes --timeout 19s"), 0);
         cluster.type_in(&format!("history --max-mb {megabytes}"), 0);
         eventually("the history is trimmed", async || (oldest(&cluster).await != 0).then_some(())).await;
@@ -101,7 +105,7 @@ async fn undo_does_not_push_its_source_out_of_the_history() {
 #[tokio::test]
 async fn a_write_that_is_larger_than_the_history_warns() {
     let cluster = Cluster::start(1).await;
-    sql(&cluster, &format!("CREATE TABLE docs (id INT PRIMARY KEY, body TEXT); {}", fill("docs", 150, LONG))).await;
+    cluster.commit(1, &format!("CREATE TABLE docs (id INT PRIMARY KEY, body TEXT); {}", fill("docs", 150, LONG))).await;
     cluster.type_in("history --max-mb 2", 0);
     let answer = cluster.request(1, "DELETE", "/v1/tables/docs/rows?all=true&limit=150", None).await.expect(200).json;
     assert!(answer["warnings"][0].as_str().unwrap().contains("it cannot be undone"), "{}", answer["warnings"]);
@@ -111,7 +115,9 @@ async fn a_write_that_is_larger_than_the_history_warns() {
 #[tokio::test]
 async fn restoring_a_backup_of_one_table_keeps_the_history_and_the_keys_of_others() {
     let cluster = Cluster::start(1).await;
-    sql(&cluster, "CREATE TABLE s (v); CREATE TABLE n (id INT PRIMARY KEY, c INT); INSERT INTO n VALUES (1, 0)").await;
+    cluster
+        .commit(1, "CREATE TABLE s (v); CREATE TABLE n (id INT PRIMARY KEY, c INT); INSERT INTO n VALUES (1, 0)")
+        .await;
     cluster.type_in("backup s.ddb --table s", 0);
     let increment = async || {
         let body = json!({"query": "UPDATE n SET c = c + 1 WHERE id = 1", "write": true});
@@ -182,12 +188,12 @@ async fn a_cursor_of_another_history_is_refused() {
 #[tokio::test]
 async fn pages_of_versions_are_whole_for_a_row_that_comes_and_goes() {
     let cluster = Cluster::start(1).await;
-    sql(&cluster, "CREATE TABLE locks (id TEXT PRIMARY KEY, v TEXT)").await;
+    cluster.commit(1, "CREATE TABLE locks (id TEXT PRIMARY KEY, v TEXT)").await;
     let (insert, delete) =
         ("INSERT INTO locks VALUES ('a', hex(zeroblob(400000)))", "DELETE FROM locks WHERE id = 'a'");
     let turn = [insert, "UPDATE locks SET v = v WHERE id = 'a'", &format!("{delete}; {insert}"), delete];
     for query in turn.iter().cycle().take(11) {
-        sql(&cluster, query).await;
+        cluster.commit(1, query).await;
     }
     for (limit, pages) in [(1, 11), (3, 4), (1_000, 2)] {
         let (mut revisions, mut cursor, mut count) = (Vec::new(), String::new(), 0);

@@ -6,12 +6,6 @@ use serde_json::{Value, json};
 
 use crate::harness::{Cluster, eventually};
 
-/// Runs SQL, and returns its revision.
-pub(crate) async fn sql(cluster: &Cluster, query: &str) -> u64 {
-    let answer = cluster.post(1, "/v1/sql?timeout=19s", json!({"query": query, "write": true})).await.expect(200);
-    answer.json["revision"].as_u64().expect("a revision")
-}
-
 /// Runs a command, and returns the revision in its last line.
 pub(crate) fn run(cluster: &Cluster, words: &str) -> u64 {
     let output = cluster.type_in(&format!("{words} -o jsonl"), 0);
@@ -21,7 +15,7 @@ pub(crate) fn run(cluster: &Cluster, words: &str) -> u64 {
 }
 
 fn rows(cluster: &Cluster, table: &str) -> String {
-    cluster.type_in(&format!("export {table} -o csv"), 0).lines().collect::<Vec<_>>().join(" ")
+    cluster.csv(table).lines().collect::<Vec<_>>().join(" ")
 }
 
 fn undo(cluster: &Cluster, what: impl std::fmt::Display, code: i32) -> String {
@@ -38,7 +32,8 @@ pub(crate) fn fill(table: &str, count: u64, values: &str) -> String {
 #[tokio::test]
 async fn old_values_are_converted_to_todays_columns_or_refused() {
     let cluster = Cluster::start(1).await;
-    sql(&cluster, "CREATE TABLE t (id INT PRIMARY KEY, name TEXT, points INT); INSERT INTO t VALUES (1, 'Ann', 70)")
+    cluster
+        .commit(1, "CREATE TABLE t (id INT PRIMARY KEY, name TEXT, points INT); INSERT INTO t VALUES (1, 'Ann', 70)")
         .await;
     let renamed = run(&cluster, "update t 1 name=5");
     cluster.type_in("table alter t type points float rename points to score add tag:text:default=x", 0);
@@ -106,10 +101,10 @@ async fn a_command_of_several_requests_is_undone_as_one() {
 #[tokio::test]
 async fn a_change_between_selected_ones_is_a_conflict() {
     let cluster = Cluster::start(1).await;
-    sql(&cluster, "CREATE TABLE t (id INT PRIMARY KEY, price INT, address TEXT)").await;
-    sql(&cluster, "INSERT INTO t VALUES (1, 10, 'old'), (2, 10, 'old'), (3, 10, 'old')").await;
-    let first = sql(&cluster, "UPDATE t SET price = 0 WHERE id > 0").await;
-    sql(&cluster, "UPDATE t SET address = 'new' WHERE id = 1; DELETE FROM t WHERE id = 3").await;
+    cluster.commit(1, "CREATE TABLE t (id INT PRIMARY KEY, price INT, address TEXT)").await;
+    cluster.commit(1, "INSERT INTO t VALUES (1, 10, 'old'), (2, 10, 'old'), (3, 10, 'old')").await;
+    let first = cluster.commit(1, "UPDATE t SET price = 0 WHERE id > 0").await;
+    cluster.commit(1, "UPDATE t SET address = 'new' WHERE id = 1; DELETE FROM t WHERE id = 3").await;
     let command = first.to_string();
     for id in [1, 2, 3] {
         let row = json!({"data": {"price": 1, "address": "new"}});
@@ -126,7 +121,9 @@ async fn a_change_between_selected_ones_is_a_conflict() {
 #[ignore = "slow"]
 async fn unique_values_are_checked_on_the_final_state() {
     let cluster = Cluster::start(1).await;
-    sql(&cluster, &format!("CREATE TABLE u (id INT PRIMARY KEY, pos INT UNIQUE); {}", fill("u", 2_500, "n, n"))).await;
+    cluster
+        .commit(1, &format!("CREATE TABLE u (id INT PRIMARY KEY, pos INT UNIQUE); {}", fill("u", 2_500, "n, n")))
+        .await;
     let before = rows(&cluster, "u");
     for change in [
         "UPDATE u SET pos = pos - 1 WHERE id > 0",
@@ -134,7 +131,7 @@ async fn unique_values_are_checked_on_the_final_state() {
         "REPLACE INTO u VALUES (9000, 1)",
         "UPDATE u SET id = 9000 WHERE id = 1",
     ] {
-        undo(&cluster, sql(&cluster, change).await, 0);
+        undo(&cluster, cluster.commit(1, change).await, 0);
         assert!(rows(&cluster, "u") == before, "{change}");
     }
     let deleted = run(&cluster, "delete u --where id.gt=0 --yes");
@@ -156,8 +153,8 @@ async fn unique_values_are_checked_on_the_final_state() {
 #[tokio::test]
 async fn commands_are_undone_one_after_the_other_and_once_under_a_key() {
     let cluster = Cluster::start(1).await;
-    let inserted = sql(&cluster, "CREATE TABLE t (id INT PRIMARY KEY, n INT)").await + 1;
-    sql(&cluster, "INSERT INTO t VALUES (1, 0), (2, 0)").await;
+    let inserted = cluster.commit(1, "CREATE TABLE t (id INT PRIMARY KEY, n INT)").await + 1;
+    cluster.commit(1, "INSERT INTO t VALUES (1, 0), (2, 0)").await;
     let [first, second] = ["n=1", "n=2"].map(|value| run(&cluster, &format!("update t 1 {value}")));
     let send = async |revision: u64| {
         let body = Some(json!({"revision": revision}));
@@ -200,7 +197,8 @@ async fn a_long_undo_reports_progress_and_outlives_its_node() {
 #[ignore = "slow"]
 async fn ttl_undo_and_restore_warn_of_rows_that_have_expired() {
     let cluster = Cluster::start(1).await;
-    sql(&cluster, &format!("CREATE TABLE e (id INT PRIMARY KEY, at DATETIME); {}", fill("e", 5, "n, '2020-01-01'")))
+    cluster
+        .commit(1, &format!("CREATE TABLE e (id INT PRIMARY KEY, at DATETIME); {}", fill("e", 5, "n, '2020-01-01'")))
         .await;
     cluster.type_in("insert e 6 at=+1h", 0);
     let await_rows = async |table: &str, rows: u64| {
@@ -214,7 +212,7 @@ async fn ttl_undo_and_restore_warn_of_rows_that_have_expired() {
     cluster.type_in("table alter e no-ttl", 0);
     assert!(!undo(&cluster, expiry, 0).contains("warning"));
 
-    sql(&cluster, "DELETE FROM e WHERE id < 6").await;
+    cluster.commit(1, "DELETE FROM e WHERE id < 6").await;
     cluster.type_in("table alter e ttl at", 0);
     cluster.type_in("insert e 7 at=+5s", 0);
     cluster.type_in("backup e.ddb", 0);
@@ -229,8 +227,8 @@ async fn ttl_undo_and_restore_warn_of_rows_that_have_expired() {
 async fn merge_beside_a_writer(rows: u64, trigger: &str) {
     let cluster = Cluster::start(3).await;
     let table = "CREATE TABLE t (id INTEGER PRIMARY KEY, price INT UNIQUE, seen INT, parent INT REFERENCES t)";
-    sql(&cluster, &format!("{table}; {}; {trigger}", fill("t", rows, "n, n, 0, 1"))).await;
-    let mistake = sql(&cluster, "UPDATE t SET price = iif(id < 500, price - 1, -price) WHERE id > 0").await;
+    cluster.commit(1, &format!("{table}; {}; {trigger}", fill("t", rows, "n, n, 0, 1"))).await;
+    let mistake = cluster.commit(1, "UPDATE t SET price = iif(id < 500, price - 1, -price) WHERE id > 0").await;
     let mut command = cluster.ddb(&["undo", &mistake.to_string(), "--on-conflict=update", "--yes", "--timeout=1m"]);
     let undo = tokio::task::spawn_blocking(move || command.assert().success());
     let write = async |id: u64| {
@@ -269,10 +267,10 @@ async fn pages_of_versions_continue_across_a_rebuild() {
         "UPDATE t SET n = 3 WHERE id = 1; CREATE TABLE c ({columns}); INSERT INTO c SELECT * FROM t; DROP TABLE t;
         ALTER TABLE c RENAME TO t"
     );
-    sql(&cluster, &format!("CREATE TABLE t ({columns}); INSERT INTO t VALUES (1, 1)")).await;
+    cluster.commit(1, &format!("CREATE TABLE t ({columns}); INSERT INTO t VALUES (1, 1)")).await;
     let delete = "DELETE FROM t WHERE id = 1";
     for query in [delete, "INSERT INTO t VALUES (1, 2)", &rebuild, delete, "INSERT INTO t VALUES (1, 4)"] {
-        sql(&cluster, query).await;
+        cluster.commit(1, query).await;
     }
     let mut versions = Vec::new();
     let mut cursor = Some(String::new());

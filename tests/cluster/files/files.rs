@@ -4,15 +4,9 @@ use crate::harness::Cluster;
 use predicates::prelude::*;
 use serde_json::json;
 
-/// Runs `ddb` with arguments separated by single spaces.
-fn ddb(cluster: &Cluster, line: &str, stdin: impl Into<Vec<u8>>) -> assert_cmd::assert::Assert {
-    let words: Vec<&str> = line.split(' ').collect();
-    cluster.ddb(&words).write_stdin(stdin).assert()
-}
-
 /// The rows of a table as lines of JSON.
 fn rows(cluster: &Cluster, table: &str) -> Vec<String> {
-    let done = ddb(cluster, &format!("export {table}"), "").success();
+    let done = cluster.pipe(&format!("export {table}"), "").success();
     String::from_utf8_lossy(&done.get_output().stdout).lines().map(String::from).collect()
 }
 
@@ -80,10 +74,10 @@ const TAKEN: [Case; 26] = [
 async fn an_ordinary_file_gives_the_rows_of_a_clean_one() {
     let cluster = Cluster::start(1).await;
     for (columns, file, options, wanted) in TAKEN {
-        ddb(&cluster, &format!("table create t {columns}"), "").success();
-        let done = ddb(&cluster, &format!("import t -{options}"), file).success();
+        cluster.pipe(&format!("table create t {columns}"), "").success();
+        let done = cluster.pipe(&format!("import t -{options}"), file).success();
         assert_eq!(rows(&cluster, "t"), wanted, "{:?}{options}\n{done}", String::from_utf8_lossy(file));
-        ddb(&cluster, "table drop t --yes", "").success();
+        cluster.pipe("table drop t --yes", "").success();
     }
 }
 
@@ -142,51 +136,52 @@ const REFUSED: [Case; 22] = [
 async fn what_cannot_be_told_is_refused_with_the_cause_and_what_helps() {
     let cluster = Cluster::start(1).await;
     for (columns, file, options, said) in REFUSED {
-        ddb(&cluster, &format!("table create t {columns}"), "").success();
-        let refused = ddb(&cluster, &format!("import t -{options}"), file).code(8);
+        cluster.pipe(&format!("table create t {columns}"), "").success();
+        let refused = cluster.pipe(&format!("import t -{options}"), file).code(8);
         let told = String::from_utf8_lossy(&refused.get_output().stderr).into_owned();
         for part in said {
             assert!(told.contains(part), "{:?}: {told}", String::from_utf8_lossy(file));
         }
-        ddb(&cluster, "table drop t --yes", "").success();
+        cluster.pipe("table drop t --yes", "").success();
     }
-    ddb(&cluster, "import people -", "id\n1\n").code(4).stderr(predicate::str::contains("--create makes it"));
+    cluster.pipe("import people -", "id\n1\n").code(4).stderr(predicate::str::contains("--create makes it"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lost_quote_costs_its_own_line_and_guesses_are_told() {
     let cluster = Cluster::start(1).await;
-    ddb(&cluster, "table create t id name", "").success();
+    cluster.pipe("table create t id name", "").success();
     let lost = "ID;Name\n1;Ann\n2;\"Bob\n3;Cy\n4;Dee\n";
-    ddb(&cluster, "import t - --max-errors 5", lost).success().stderr(
+    cluster.pipe("import t - --max-errors 5", lost).success().stderr(
         predicate::str::contains("read as: CSV, separated by \";\"; column \"ID\" as id, \"Name\" as name\n")
             .and(predicate::str::contains("line 3 left out: the quote that opens field 2 is not closed")),
     );
     assert_eq!(rows(&cluster, "t").len(), 3);
-    ddb(&cluster, "import t - --max-errors 5 --resume --fail-rejected", lost)
+    cluster
+        .pipe("import t - --max-errors 5 --resume --fail-rejected", lost)
         .code(8)
         .stderr(predicate::str::contains("1 line of \"-\" left out"));
     // A clean file causes no messages, and a row that equals the header survives an export.
-    ddb(&cluster, "insert t id name=name", "").success();
-    let exported = ddb(&cluster, "export t -o csv", "").success();
-    ddb(&cluster, "table create u id name", "").success();
-    ddb(&cluster, "import u -", exported.get_output().stdout.clone()).success().stderr("");
+    cluster.pipe("insert t id name=name", "").success();
+    let exported = cluster.pipe("export t -o csv", "").success();
+    cluster.pipe("table create u id name", "").success();
+    cluster.pipe("import u -", exported.get_output().stdout.clone()).success().stderr("");
     assert_eq!(rows(&cluster, "u"), rows(&cluster, "t"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn long_numbers_and_texts_of_json_stay_exact() {
     let cluster = Cluster::start(1).await;
-    ddb(&cluster, "table create t id n:float v:json", "").success();
+    cluster.pipe("table create t id n:float v:json", "").success();
     for write in ["insert t 1 n=9007199254740993", "update t --all --yes n=9007199254740993"] {
-        ddb(&cluster, write, "").code(8).stderr(predicate::str::contains("a float would keep it as 9007199254740992"));
+        cluster.pipe(write, "").code(8).stderr(predicate::str::contains("a float would keep it as 9007199254740992"));
     }
-    ddb(&cluster, "insert t 1 n=0.1 v:=\"5\"", "").success();
-    ddb(&cluster, "insert t 2 n=2 v:=5", "").success();
-    let shown = ddb(&cluster, "search t -o csv", "").success().stdout("id,n,v\n1,0.1,\"\"\"5\"\"\"\n2,2.0,5\n");
-    ddb(&cluster, "get t 1 -o csv", "").success().stdout("id,n,v\n1,0.1,\"\"\"5\"\"\"\n");
-    ddb(&cluster, "table create u id n:float v:json", "").success();
-    ddb(&cluster, "import u -", shown.get_output().stdout.clone()).success();
+    cluster.pipe("insert t 1 n=0.1 v:=\"5\"", "").success();
+    cluster.pipe("insert t 2 n=2 v:=5", "").success();
+    let shown = cluster.pipe("search t -o csv", "").success().stdout("id,n,v\n1,0.1,\"\"\"5\"\"\"\n2,2.0,5\n");
+    cluster.pipe("get t 1 -o csv", "").success().stdout("id,n,v\n1,0.1,\"\"\"5\"\"\"\n");
+    cluster.pipe("table create u id n:float v:json", "").success();
+    cluster.pipe("import u -", shown.get_output().stdout.clone()).success();
     assert_eq!(rows(&cluster, "u"), rows(&cluster, "t"));
 }
 
@@ -195,19 +190,19 @@ async fn a_table_is_made_from_a_file_packed_or_not() {
     let cluster = Cluster::start(1).await;
     let text = "First Name,zip,price,born,since\nAnn,00501,9.50,2001-02-03,2024-03-05 09:30\nBob,10001,3,,2024-03-06\n";
     let made = "id:int First_Name:text zip:text price:float born:date since:timestamp";
-    ddb(&cluster, "import people - --create --dry-run", text).success().stdout(
+    cluster.pipe("import people - --create --dry-run", text).success().stdout(
         predicate::str::contains(format!("would create table people: {made}")).and(predicate::str::contains("00501")),
     );
     let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     std::io::Write::write_all(&mut packed, text.as_bytes()).expect("packed");
     std::fs::write(cluster.path().join("people.csv.gz"), packed.finish().expect("packed")).expect("a file");
-    ddb(&cluster, "import people people.csv.gz --create", "").success().stderr(
+    cluster.pipe("import people people.csv.gz --create", "").success().stderr(
         predicate::str::contains(format!("created table people: {made}")).and(predicate::str::contains("gzip")),
     );
     let first =
         r#"{"id":2,"First_Name":"Ann","zip":"00501","price":9.5,"born":"2001-02-03","since":"2024-03-05T09:30:00Z"}"#;
     assert_eq!(rows(&cluster, "people")[0], first);
-    ddb(&cluster, "import codes - --create --type code:text", "id,code\n1,7\n").success();
+    cluster.pipe("import codes - --create --type code:text", "id,code\n1,7\n").success();
     assert_eq!(rows(&cluster, "codes"), [r#"{"id":1,"code":"7"}"#]);
 }
 
@@ -230,9 +225,9 @@ const MADE: [(&str, &str); 8] = [
 async fn a_new_table_has_the_columns_that_the_file_has() {
     let cluster = Cluster::start(1).await;
     for (file, wanted) in MADE {
-        let done = ddb(&cluster, "import t - --create", file).success();
+        let done = cluster.pipe("import t - --create", file).success();
         assert_eq!(rows(&cluster, "t").first().map(String::as_str), Some(wanted), "{file}\n{done}");
-        ddb(&cluster, "table drop t --yes", "").success();
+        cluster.pipe("table drop t --yes", "").success();
     }
     let long = "id,name\n".to_string() + &"1,Ann,x\n".repeat(1_500);
     for (file, said) in [
@@ -246,31 +241,31 @@ async fn a_new_table_has_the_columns_that_the_file_has() {
         ("id,row_id\n1,2\n", "--map 'row_id=' leaves it out"),
         ("id,diet,pulse\n1,1,85\n1,1,88\n2,1,90\n", "--map 'id=NAME' gives column \"id\" another name"),
     ] {
-        ddb(&cluster, "import t - --create", file).code(predicate::ne(0)).stderr(predicate::str::contains(said));
-        ddb(&cluster, "table show t", "").code(4);
+        cluster.pipe("import t - --create", file).code(predicate::ne(0)).stderr(predicate::str::contains(said));
+        cluster.pipe("table show t", "").code(4);
     }
-    ddb(&cluster, "import t - --create --map id=person", "id,pulse\n1,85\n1,88\n").success();
+    cluster.pipe("import t - --create --map id=person", "id,pulse\n1,85\n1,88\n").success();
     assert_eq!(rows(&cluster, "t")[1], r#"{"id":3,"person":1,"pulse":88}"#);
-    ddb(&cluster, "import u - --create --id Country-Code", "Country-Code,n\nAW,1\n").success();
+    cluster.pipe("import u - --create --id Country-Code", "Country-Code,n\nAW,1\n").success();
     assert_eq!(rows(&cluster, "u"), [r#"{"row_id":"AW","Country_Code":"AW","n":1}"#]);
     for option in ["--id Kode", "--map Kode=x", "--type Kode:text"] {
-        let refused = ddb(&cluster, &format!("import v - --create {option}"), "code,n\nAW,1\n").code(8);
+        let refused = cluster.pipe(&format!("import v - --create {option}"), "code,n\nAW,1\n").code(8);
         refused.stderr(predicate::str::contains("the file has no column \"Kode\""));
-        ddb(&cluster, "table show v", "").code(4);
+        cluster.pipe("table show v", "").code(4);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_empty_file_replaces_nothing() {
     let cluster = Cluster::start(1).await;
-    ddb(&cluster, "import t - --create", "id,n\n1,2\n").success();
+    cluster.pipe("import t - --create", "id,n\n1,2\n").success();
     for file in ["", "\n\n", "\u{feff}"] {
-        let refused = ddb(&cluster, "import t - --replace-table --yes", file).code(8);
+        let refused = cluster.pipe("import t - --replace-table --yes", file).code(8);
         refused
             .stderr(predicate::str::contains("\"-\" is empty").and(predicate::str::contains("the rows that it had")));
     }
     assert_eq!(rows(&cluster, "t").len(), 1);
-    ddb(&cluster, "import t - --replace-table --yes", "id,n\n").success();
+    cluster.pipe("import t - --replace-table --yes", "id,n\n").success();
     assert_eq!(rows(&cluster, "t").len(), 0);
 }
 
@@ -287,18 +282,18 @@ async fn tables_of_sqlite_come_with_their_types() {
          CREATE TABLE exams (id INTEGER PRIMARY KEY, day DATE);",
     )
     .expect("tables");
-    ddb(&cluster, "import --all school.db", "").success();
+    cluster.pipe("import --all school.db", "").success();
     assert_eq!(
         rows(&cluster, "pupils"),
         [r#"{"id":1,"name":"Ann","grade":1.5}"#, r#"{"id":2,"name":"007","grade":null}"#]
     );
     assert_eq!(rows(&cluster, "old_rooms"), [r#"{"id":"a","seats":3}"#]);
     assert!(rows(&cluster, "exams").is_empty() && rows(&cluster, "old_rooms_2").is_empty());
-    ddb(&cluster, "table show exams", "").success().stdout(predicate::str::contains("date"));
-    ddb(&cluster, "table create loose id any", "").success();
+    cluster.pipe("table show exams", "").success().stdout(predicate::str::contains("date"));
+    cluster.pipe("table create loose id any", "").success();
     cluster.ddb(&["import", "loose", "school.db", "--from", "old rooms", "--map", "seats=any"]).assert().success();
     assert_eq!(rows(&cluster, "loose"), [r#"{"id":"a","any":3}"#]);
-    ddb(&cluster, "import nothing school.db --create", "").code(8).stderr(predicate::str::contains("has no table"));
+    cluster.pipe("import nothing school.db --create", "").code(8).stderr(predicate::str::contains("has no table"));
 }
 
 /// A workbook as openpyxl writes it: a cover, dates, durations, and formulas that were never calculated.
@@ -307,19 +302,19 @@ async fn a_sheet_of_a_workbook_comes_as_it_shows() {
     let cluster = Cluster::start(1).await;
     let file = std::fs::canonicalize("tests/data/hours.xlsx").expect("the fixture");
     let file = file.to_str().expect("a path");
-    ddb(&cluster, "table create hours id:int name:text day:date hours:text rate:float pay:float", "").success();
+    cluster.pipe("table create hours id:int name:text day:date hours:text rate:float pay:float", "").success();
     let others = "this is sheet \"Cover\"; --sheet NAME reads another: Hours";
-    ddb(&cluster, &format!("import hours {file}"), "").code(8).stderr(predicate::str::contains(others));
-    ddb(&cluster, &format!("import new {file} --create"), "").code(8).stderr(predicate::str::contains(others));
+    cluster.pipe(&format!("import hours {file}"), "").code(8).stderr(predicate::str::contains(others));
+    cluster.pipe(&format!("import new {file} --create"), "").code(8).stderr(predicate::str::contains(others));
     let told = "sheet \"Hours\" of a workbook with 2; null for formulas without a result in Pay";
-    ddb(&cluster, &format!("import hours {file} --sheet Hours"), "").success().stderr(predicate::str::contains(told));
+    cluster.pipe(&format!("import hours {file} --sheet Hours"), "").success().stderr(predicate::str::contains(told));
     let wanted = [
         r#"{"id":1,"name":"Ann","day":"2024-03-05","hours":"36:00:00","rate":20.5,"pay":null}"#,
         r#"{"id":2,"name":"Bob \"B\"","day":"2024-03-06","hours":"09:30:00","rate":18.0,"pay":null}"#,
         r#"{"id":3,"name":"007","day":null,"hours":"24:00:00","rate":18.0,"pay":null}"#,
     ];
     assert_eq!(rows(&cluster, "hours"), wanted);
-    ddb(&cluster, &format!("import new {file} --sheet Hours --create"), "").success();
+    cluster.pipe(&format!("import new {file} --sheet Hours --create"), "").success();
     assert!(rows(&cluster, "new")[0].starts_with(r#"{"id":1,"Name":"Ann","Day":"2024-03-05","Hours":"36:00:00""#));
 }
 
@@ -359,17 +354,17 @@ async fn a_node_reads_ordinary_files_where_it_is_asked_to() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_word_that_is_typed_is_read_as_that_of_a_file() {
     let cluster = Cluster::start(1).await;
-    ddb(&cluster, "table create t id ok:bool n:int born:date", "").success();
-    ddb(&cluster, "insert t 1 ok=yes n=007 born=2001-02-03", "").success();
-    ddb(&cluster, "update t 1 ok=FALSE --if n=7", "").success();
-    ddb(&cluster, "update t --all --yes n=3.0", "").success();
+    cluster.pipe("table create t id ok:bool n:int born:date", "").success();
+    cluster.pipe("insert t 1 ok=yes n=007 born=2001-02-03", "").success();
+    cluster.pipe("update t 1 ok=FALSE --if n=7", "").success();
+    cluster.pipe("update t --all --yes n=3.0", "").success();
     assert_eq!(rows(&cluster, "t"), [r#"{"id":"1","ok":false,"n":3,"born":"2001-02-03"}"#]);
     let hint =
         predicate::str::contains("does not fit").and(predicate::str::contains("\"born\" holds a date, as in 2001"));
     let asked = predicate::str::contains("hint: day or month first? column");
-    ddb(&cluster, "insert t 2 born=03/02/2001", "").code(8).stderr(hint.and(asked));
-    ddb(&cluster, "insert t 2 n=1,999", "").code(8).stderr(predicate::str::contains("hint: is it 1999 or 1.999?"));
-    ddb(&cluster, "search t ok=eh", "").code(8).stderr(predicate::str::contains("column \"ok\" holds true or false"));
+    cluster.pipe("insert t 2 born=03/02/2001", "").code(8).stderr(hint.and(asked));
+    cluster.pipe("insert t 2 n=1,999", "").code(8).stderr(predicate::str::contains("hint: is it 1999 or 1.999?"));
+    cluster.pipe("search t ok=eh", "").code(8).stderr(predicate::str::contains("column \"ok\" holds true or false"));
 }
 
 /// A script, its exit code and messages, and the row in the table afterwards.
@@ -389,34 +384,34 @@ const SCRIPTS: [Script; 8] = [
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn scripts_are_read_as_editors_save_them_and_pages_show_them() {
     let cluster = Cluster::start(1).await;
-    ddb(&cluster, "table create t id a", "").success();
+    cluster.pipe("table create t id a", "").success();
     for (script, code, said, wanted) in SCRIPTS {
         std::fs::write(cluster.path().join("script"), script).expect("a file");
-        let done = ddb(&cluster, "shell -f script", "").code(code).stderr(predicate::str::contains(said));
-        let shown = ddb(&cluster, "search t -o jsonl", "").success();
+        let done = cluster.pipe("shell -f script", "").code(code).stderr(predicate::str::contains(said));
+        let shown = cluster.pipe("search t -o jsonl", "").success();
         let shown = String::from_utf8_lossy(&shown.get_output().stdout).into_owned();
         let row = if wanted.is_empty() { String::new() } else { format!("{{\"id\":\"1\",\"a\":\"{wanted}\"}}\n") };
         assert_eq!(shown, row, "{}\n{done}", String::from_utf8_lossy(script));
-        ddb(&cluster, "delete t --all --yes", "").success();
+        cluster.pipe("delete t --all --yes", "").success();
     }
     // Statements from a pipe run as they arrive.
-    ddb(&cluster, "shell -f -", SCRIPTS[6].0).code(2).stderr(predicate::str::contains("stdin: line 2, column 17"));
+    cluster.pipe("shell -f -", SCRIPTS[6].0).code(2).stderr(predicate::str::contains("stdin: line 2, column 17"));
     assert_eq!(rows(&cluster, "t").len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn other_files_have_their_marks_and_line_ends() {
     let cluster = Cluster::start(1).await;
-    ddb(&cluster, "table create t id a", "").success();
+    cluster.pipe("table create t id a", "").success();
     let write = |name: &str, text: &[u8]| std::fs::write(cluster.path().join(name), text).expect("a file");
     write("txn", b"\xef\xbb\xbf{\"insert\":{\"table\":\"t\",\"row_id\":\"1\",\"data\":{}}}\r\n\r\n");
-    ddb(&cluster, "txn -f txn", "").success();
+    cluster.pipe("txn -f txn", "").success();
     write("text", b"\xff\xfea\0\r\0\n\0");
-    ddb(&cluster, "update t 1 a=@text", "").success();
+    cluster.pipe("update t 1 a=@text", "").success();
     write("query", "\u{feff}SELECT\u{a0}a FROM t -- all\rWHERE a > ''\r".as_bytes());
-    ddb(&cluster, "sql -f query -o json", "").success().stdout("[\n  {\"a\":\"a\\r\\n\"}\n]\n");
+    cluster.pipe("sql -f query -o json", "").success().stdout("[\n  {\"a\":\"a\\r\\n\"}\n]\n");
     write("text", b"Jos\xe9");
-    ddb(&cluster, "update t 1 a=@text", "").code(2).stderr(predicate::str::contains("line 1, column 4: byte 0xe9"));
+    cluster.pipe("update t 1 a=@text", "").code(2).stderr(predicate::str::contains("line 1, column 4: byte 0xe9"));
 }
 
 const TYPES: &str = "id:int text:text n:int x:float ok:bool j:json at:timestamp born:date";
@@ -432,8 +427,8 @@ const AWKWARD: &str = r#"{"id":1,"text":"a,\"b\";\t\nc\\n","n":-7,"x":1.0,"ok":t
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_goes_out_comes_back_as_it_was() {
     let cluster = Cluster::start(1).await;
-    ddb(&cluster, &format!("table create t {TYPES}"), "").success();
-    ddb(&cluster, "import t -", AWKWARD).success();
+    cluster.pipe(&format!("table create t {TYPES}"), "").success();
+    cluster.pipe("import t -", AWKWARD).success();
     let before = rows(&cluster, "t");
     assert_eq!(before.len(), 5);
     for (out, back) in [
@@ -443,24 +438,25 @@ async fn what_goes_out_comes_back_as_it_was() {
         ("search t -o jsonl", "import u -"),
         ("export t --into school.db", "import u school.db --from t"),
     ] {
-        let gone = ddb(&cluster, out, "").success().get_output().stdout.clone();
-        ddb(&cluster, &format!("table create u {TYPES}"), "").success();
-        ddb(&cluster, back, gone).success();
+        let gone = cluster.pipe(out, "").success().get_output().stdout.clone();
+        cluster.pipe(&format!("table create u {TYPES}"), "").success();
+        cluster.pipe(back, gone).success();
         assert_eq!(rows(&cluster, "u"), before, "{out}");
-        ddb(&cluster, "table drop u --yes", "").success();
+        cluster.pipe("table drop u --yes", "").success();
     }
     // These two have no types, and a JSON column cannot distinguish 5 from "5" there.
     let columns = "id,text,n,x,ok,at,born";
     let plain =
-        ddb(&cluster, &format!("search t --columns {columns} -o jsonl"), "").success().get_output().stdout.clone();
+        cluster.pipe(&format!("search t --columns {columns} -o jsonl"), "").success().get_output().stdout.clone();
     for (format, option) in [("csv", ""), ("tsv", " --escape \\")] {
-        let gone = ddb(&cluster, &format!("search t --columns {columns} -o {format}"), "").success();
-        ddb(&cluster, &format!("table create u {}", TYPES.replace(" j:json", "")), "").success();
-        ddb(&cluster, &format!("import u -{option}"), gone.get_output().stdout.clone()).success();
+        let gone = cluster.pipe(&format!("search t --columns {columns} -o {format}"), "").success();
+        cluster.pipe(&format!("table create u {}", TYPES.replace(" j:json", "")), "").success();
+        cluster.pipe(&format!("import u -{option}"), gone.get_output().stdout.clone()).success();
         assert_eq!(rows(&cluster, "u").join("\n") + "\n", String::from_utf8_lossy(&plain), "{format}");
-        ddb(&cluster, "table drop u --yes", "").success();
+        cluster.pipe("table drop u --yes", "").success();
     }
-    ddb(&cluster, "search t --columns text -o tsv", "")
+    cluster
+        .pipe("search t --columns text -o tsv", "")
         .success()
         .stdout(predicate::str::contains("\n\"\"\"Best\"\" of\"\n"));
 }
@@ -469,32 +465,34 @@ async fn what_goes_out_comes_back_as_it_was() {
 async fn rows_that_look_like_a_header_or_its_mark_come_back() {
     let cluster = Cluster::start(1).await;
     let before = [r#"{"id":"id","name":"name"}"#, "{\"id\":\"\u{feff}a\",\"name\":\"b\"}"];
-    ddb(&cluster, "table create t id name", "").success();
-    ddb(&cluster, "import t -", before.join("\n")).success();
+    cluster.pipe("table create t id name", "").success();
+    cluster.pipe("import t -", before.join("\n")).success();
     for (out, back) in [("export t -o csv", "import u -"), ("export t --into t.db", "import u t.db --from t")] {
-        let gone = ddb(&cluster, out, "").success().get_output().stdout.clone();
-        ddb(&cluster, "table create u id name", "").success();
-        ddb(&cluster, back, gone).success();
+        let gone = cluster.pipe(out, "").success().get_output().stdout.clone();
+        cluster.pipe("table create u id name", "").success();
+        cluster.pipe(back, gone).success();
         assert_eq!(rows(&cluster, "u"), before, "{out}");
-        ddb(&cluster, "table drop u --yes", "").success();
+        cluster.pipe("table drop u --yes", "").success();
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_table_is_taken_away_as_one_of_sqlite_or_for_a_spreadsheet() {
     let cluster = Cluster::start(1).await;
-    ddb(&cluster, &format!("table create t {TYPES}"), "").success();
-    ddb(&cluster, "import t -", AWKWARD).success();
-    ddb(&cluster, "export t id.le=2 --into school.db", "").success().stdout("wrote 2 rows of t into school.db\n");
-    ddb(&cluster, "export t --into school.db", "")
+    cluster.pipe(&format!("table create t {TYPES}"), "").success();
+    cluster.pipe("import t -", AWKWARD).success();
+    cluster.pipe("export t id.le=2 --into school.db", "").success().stdout("wrote 2 rows of t into school.db\n");
+    cluster
+        .pipe("export t --into school.db", "")
         .code(2)
         .stderr(predicate::str::contains("replace table t of school.db"));
-    ddb(&cluster, "export t --into school.db --yes", "").success();
-    ddb(&cluster, "import --all school.db", "").code(5);
-    ddb(&cluster, "table drop t --yes", "").success();
-    ddb(&cluster, "import --all school.db", "").success().stderr(predicate::str::contains(format!("table t: {TYPES}")));
+    cluster.pipe("export t --into school.db --yes", "").success();
+    cluster.pipe("import --all school.db", "").code(5);
+    cluster.pipe("table drop t --yes", "").success();
+    cluster.pipe("import --all school.db", "").success().stderr(predicate::str::contains(format!("table t: {TYPES}")));
     assert_eq!(rows(&cluster, "t").join("\n") + "\n", AWKWARD);
-    ddb(&cluster, "export t id=4 -o excel --decimal ,", "")
+    cluster
+        .pipe("export t id=4 -o excel --decimal ,", "")
         .success()
         .stdout("\u{feff}id;text;n;x;ok;j;at;born\n4;\" 007 \";0;-0,5;;;;\n");
 }

@@ -9,10 +9,6 @@ use predicates::str::contains;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-async fn table(cluster: &Cluster, name: &str, columns: &[&str]) {
-    cluster.post(1, "/v1/tables", json!({"name": name, "columns": columns})).await.expect(201);
-}
-
 /// Posts a body to the import route.
 async fn import(cluster: &Cluster, node: u64, query: &str, kind: &str, body: impl Into<reqwest::Body>) -> Answer {
     let url = cluster.url(node, &format!("/v1/tables/{query}"));
@@ -56,8 +52,8 @@ fn normalised() -> String {
 async fn the_airports_come_out_as_they_went_in() {
     let cluster = Cluster::start(3).await;
     let columns = ["iata", "name", "city", "state", "country", "latitude:float", "longitude:float"];
-    table(&cluster, "airports", &columns).await;
-    table(&cluster, "copy", &columns).await;
+    cluster.create_table("airports", &columns).await;
+    cluster.create_table("copy", &columns).await;
     let file = std::fs::canonicalize("tests/data/airports.csv").expect("the fixture");
     let file = file.to_str().expect("a path");
 
@@ -86,7 +82,7 @@ async fn the_airports_come_out_as_they_went_in() {
 #[ignore = "slow"]
 async fn conflicts_and_bad_lines_are_told_and_a_batch_is_whole_or_absent() {
     let cluster = Cluster::start(3).await;
-    table(&cluster, "t", &["id:int", "name", "note:text"]).await;
+    cluster.create_table("t", &["id:int", "name", "note:text"]).await;
     const JSONL: &str = "application/x-ndjson";
     let two = "{\"id\":1,\"name\":\"a\",\"note\":\"x\"}\n\n{\"id\":2}\n";
     let done = import(&cluster, 2, "t/import", JSONL, two).await.expect(200);
@@ -160,7 +156,7 @@ async fn conflicts_and_bad_lines_are_told_and_a_batch_is_whole_or_absent() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_same_import_under_its_key_takes_effect_once_on_any_node() {
     let cluster = Cluster::start(3).await;
-    table(&cluster, "t", &["n"]).await;
+    cluster.create_table("t", &["n"]).await;
     let body: String = (0..2500).map(|n| format!("{{\"row_id\":{n},\"n\":{n}}}\n")).collect();
     let mut answers = Vec::new();
     for node in [1, 2, 3] {
@@ -179,7 +175,7 @@ async fn the_same_import_under_its_key_takes_effect_once_on_any_node() {
 async fn an_import_survives_the_death_of_the_leader_and_puts_nothing_twice() {
     let mut cluster = Cluster::start(3).await;
     cluster.led_by(1).await;
-    table(&cluster, "t", &["id:int", "pad"]).await;
+    cluster.create_table("t", &["id:int", "pad"]).await;
     const ROWS: u64 = 60_000;
     let path = cluster.path().join("rows.jsonl");
     let lines: String = (0..ROWS).map(|n| format!("{{\"id\":{n},\"pad\":\"{:0200}\"}}\n", n)).collect();
@@ -213,7 +209,7 @@ async fn an_import_survives_the_death_of_the_leader_and_puts_nothing_twice() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_body_that_breaks_off_puts_in_no_part_of_its_last_batch() {
     let cluster = Cluster::start(1).await;
-    table(&cluster, "t", &["id:int"]).await;
+    cluster.create_table("t", &["id:int"]).await;
     let address = cluster.node(1).address.trim_start_matches("http://").to_string();
     let mut stream = tokio::net::TcpStream::connect(address).await.expect("a connection");
     // If the body had ended there, the last line would be a complete row.
@@ -238,7 +234,7 @@ fn peak(pid: i32) -> u64 {
 #[ignore = "slow"]
 async fn a_hundred_megabytes_go_through_a_node_in_flat_memory() {
     let cluster = Cluster::start(1).await;
-    table(&cluster, "t", &["id:int", "pad"]).await;
+    cluster.create_table("t", &["id:int", "pad"]).await;
     // The same rows repeatedly, so that the stream is large but not the table.
     let block: bytes::Bytes =
         (0..1000).map(|n| format!("{{\"id\":{n},\"pad\":\"{:01000}\"}}\n", n)).collect::<String>().into();
@@ -257,7 +253,7 @@ async fn a_hundred_megabytes_go_through_a_node_in_flat_memory() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn bad_lines_are_left_out_and_told_up_to_the_number_that_may_be() {
     let cluster = Cluster::start(3).await;
-    table(&cluster, "t", &["id:int", "n:int"]).await;
+    cluster.create_table("t", &["id:int", "n:int"]).await;
     // Invalid JSON, an unknown column, a wrong type, an existing row: each in its own batch and together.
     let bad = |n: u64| match n {
         7 => Some("{".to_string()),
@@ -277,7 +273,7 @@ async fn bad_lines_are_left_out_and_told_up_to_the_number_that_may_be() {
     assert!(hint.ends_with("5 bad lines before it were left out: 7, 8, 9, 120, 300"), "{hint}");
     assert_eq!(refused.json["rows"], rows(&cluster, "t").await);
     cluster.request(1, "DELETE", "/v1/tables/t", None).await.expect(200);
-    table(&cluster, "t", &["id:int", "n:int"]).await;
+    cluster.create_table("t", &["id:int", "n:int"]).await;
 
     // The same request with the same key, through another node, gets the same answer.
     let mut answers = Vec::new();
@@ -302,7 +298,7 @@ async fn bad_lines_are_left_out_and_told_up_to_the_number_that_may_be() {
     let wanted: Vec<_> = wanted.map(|(line, code)| (json!(line), json!(code))).to_vec();
     assert_eq!(told, wanted.iter().map(|(line, code)| (line, code)).collect::<Vec<_>>());
 
-    table(&cluster, "u", &["id:int", "n:int"]).await;
+    cluster.create_table("u", &["id:int", "n:int"]).await;
     let done = ddb(&cluster, &["import", "u", "-", "--max-errors", "6", "-o", "json"], lines.clone()).success();
     let done =
         done.stderr(predicate::str::contains("line 120 left out: ").and(predicate::str::contains("line 7 left")));
@@ -325,7 +321,7 @@ async fn bad_lines_are_left_out_and_told_up_to_the_number_that_may_be() {
 #[ignore = "slow"]
 async fn an_interrupted_import_goes_on_and_finds_what_differs() {
     let cluster = Cluster::start(3).await;
-    table(&cluster, "t", &["n", "pad:text"]).await;
+    cluster.create_table("t", &["n", "pad:text"]).await;
     const ROWS: u64 = 40_000;
     let path = cluster.path().join("rows.csv");
     let lines: String = (1..=ROWS).map(|n| format!("{n},{:0200}\n", n)).collect();

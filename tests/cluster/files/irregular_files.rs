@@ -13,10 +13,6 @@ fn import(cluster: &Cluster, text: &str, arguments: &str, code: i32) -> String {
     cluster.type_in(&format!("import {arguments} file"), code)
 }
 
-fn rows(cluster: &Cluster, table: &str) -> String {
-    cluster.type_in(&format!("export {table} -o csv"), 0)
-}
-
 #[tokio::test]
 async fn short_lines_are_padded_on_request() {
     let cluster = Cluster::start(1).await;
@@ -27,9 +23,9 @@ async fn short_lines_are_padded_on_request() {
     import(&cluster, "7,8\n", "t --pad --columns id,b,c", 0);
     let request = cluster.http.post(cluster.url(1, "/v1/tables/t/import?format=auto&pad=true"));
     assert_eq!(request.header("content-type", "text/csv").body("id,b\n9\n").send().await.unwrap().status(), 200);
-    assert_eq!(rows(&cluster, "t"), "id,b,c\n1,2,3\n4,5,\n6,,\n7,8,\n9,,\n");
+    assert_eq!(cluster.csv("t"), "id,b,c\n1,2,3\n4,5,\n6,,\n7,8,\n9,,\n");
     import(&cluster, "id, b, c\n1, 2\n", "u --create --pad", 0);
-    assert_eq!(rows(&cluster, "u"), "id,b,c\n1,2,\n");
+    assert_eq!(cluster.csv("u"), "id,b,c\n1,2,\n");
 }
 
 #[tokio::test]
@@ -48,7 +44,7 @@ async fn repeated_and_missing_names_are_numbered() {
         // The file also fits the table that was created from it.
         for _ in 0..2 {
             import(&cluster, text, &format!("t{index} --create --on-conflict replace{options}"), 0);
-            assert_eq!(rows(&cluster, &format!("t{index}")), wanted);
+            assert_eq!(cluster.csv(&format!("t{index}")), wanted);
         }
     }
     import(&cluster, ",Report,,\nid,a,b,c\n1,2,3,4\n", "title --create", 8);
@@ -68,7 +64,7 @@ async fn an_unfit_document_id_is_an_ordinary_column() {
         ("_id,n\nx,1\n", "d", "id,n\nx,1\n"),
     ] {
         import(&cluster, text, &format!("{arguments} --create"), 0);
-        assert_eq!(rows(&cluster, &arguments[..1]), wanted);
+        assert_eq!(cluster.csv(&arguments[..1]), wanted);
     }
 }
 
@@ -82,12 +78,12 @@ async fn missing_columns_are_added_on_request() {
     assert!(import(&cluster, &format!("Title,,,\n{text}"), "t --add-columns", 8).contains("--skip-lines 1"));
     import(&cluster, "id,other\nx,1\n", "t --add-columns", 8);
     import(&cluster, r#"{"error":"denied"}"#, "t --add-columns --append", 8);
-    assert_eq!(rows(&cluster, "t"), "id,first_name\n1,Ann\n");
+    assert_eq!(cluster.csv("t"), "id,first_name\n1,Ann\n");
     assert!(import(&cluster, text, "t --add-columns --type zip:text", 0).contains("Unit_Price:float zip:text"));
     import(&cluster, "{\"id\":3}\n{\"id\":4,\"x\":true}\n", "t --add-columns --map x=ok", 0);
-    assert_eq!(rows(&cluster, "t"), "id,first_name,Unit_Price,zip,ok\n1,Ann,,,\n2,Bob,1.5,123,\n3,,,,\n4,,,,true\n");
+    assert_eq!(cluster.csv("t"), "id,first_name,Unit_Price,zip,ok\n1,Ann,,,\n2,Bob,1.5,123,\n3,,,,\n4,,,,true\n");
     import(&cluster, "id,zip,zip\n5,a,b\n", "t --add-columns --replace-table --yes", 0);
-    assert_eq!(rows(&cluster, "t"), "id,first_name,Unit_Price,zip,ok,zip_2\n5,,,a,,b\n");
+    assert_eq!(cluster.csv("t"), "id,first_name,Unit_Price,zip,ok,zip_2\n5,,,a,,b\n");
 }
 
 #[tokio::test]
@@ -114,5 +110,5 @@ async fn follow_sends_whole_records_while_the_pipe_is_open() {
         }
         assert!(child.wait().unwrap().success());
     }
-    assert_eq!(rows(&cluster, "t"), "id,a\n1,x\n2,\"y\nz\"\n3,\n4,\n");
+    assert_eq!(cluster.csv("t"), "id,a\n1,x\n2,\"y\nz\"\n3,\n4,\n");
 }

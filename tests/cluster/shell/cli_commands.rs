@@ -7,42 +7,27 @@ use predicates::prelude::*;
 use predicates::str::{contains, is_empty};
 use serde_json::{Value, json};
 
-/// Runs `ddb` and checks the exit code; returns stdout and stderr.
-#[track_caller]
-fn run(cluster: &Cluster, args: &[&str], code: i32) -> (String, String) {
-    let output = cluster.ddb(args).output().expect("ddb runs");
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let (out, err) = (text(&output.stdout), text(&output.stderr));
-    assert_eq!(output.status.code(), Some(code), "ddb {}\n{out}\n{err}", args.join(" "));
-    (out, err)
-}
-
-#[track_caller]
-fn ok(cluster: &Cluster, args: &[&str]) -> String {
-    run(cluster, args, 0).0
-}
-
 #[track_caller]
 fn json_of(cluster: &Cluster, args: &[&str]) -> Value {
     let args = [args, &["-o", "json"]].concat();
-    serde_json::from_str(&ok(cluster, &args)).expect("JSON")
+    serde_json::from_str(&cluster.ok(&args)).expect("JSON")
 }
 
 #[track_caller]
 fn failure(cluster: &Cluster, args: &[&str], code: i32, message: &str) {
-    let (out, err) = run(cluster, args, code);
+    let (out, err) = cluster.run(args, code);
     assert!(err.starts_with("error: ") && err.contains(message), "ddb {}\n{out}\n{err}", args.join(" "));
     assert_eq!(out, "", "an error prints nothing to stdout");
 }
 
 fn with_students(cluster: &Cluster) {
-    ok(cluster, &["table", "create", "students", "id", "name", "grade"]);
+    cluster.ok(&["table", "create", "students", "id", "name", "grade"]);
     with_rows(cluster);
 }
 
 fn with_rows(cluster: &Cluster) {
-    ok(cluster, &["insert", "students", "1", "name=Ahmed", "grade=A"]);
-    ok(cluster, &["insert", "students", "2", "name=Sara", "grade=B"]);
+    cluster.ok(&["insert", "students", "1", "name=Ahmed", "grade=A"]);
+    cluster.ok(&["insert", "students", "2", "name=Sara", "grade=B"]);
 }
 
 #[tokio::test]
@@ -52,18 +37,18 @@ async fn tables_are_created_listed_shown_and_dropped() {
     assert_eq!(created["table"], "people");
     assert_eq!(created["columns"][0], json!({"name": "id", "type": "int"}));
     failure(&cluster, &["table", "create", "people", "id"], 5, "table \"people\" already exists");
-    ok(&cluster, &["table", "create", "people", "id", "--if-not-exists"]);
+    cluster.ok(&["table", "create", "people", "id", "--if-not-exists"]);
     failure(&cluster, &["table", "create", "9lives", "id"], 2, "9lives");
-    ok(&cluster, &["table", "create", "cats", "name"]);
-    assert!(contains("people").and(contains("cats")).eval(&ok(&cluster, &["table", "list"])));
-    assert!(contains("born").and(contains("timestamp")).eval(&ok(&cluster, &["table", "show", "people"])));
+    cluster.ok(&["table", "create", "cats", "name"]);
+    assert!(contains("people").and(contains("cats")).eval(&cluster.ok(&["table", "list"])));
+    assert!(contains("born").and(contains("timestamp")).eval(&cluster.ok(&["table", "show", "people"])));
     failure(&cluster, &["table", "show", "poeple"], 4, "table \"poeple\" does not exist");
-    assert!(run(&cluster, &["table", "show", "poeple"], 4).1.contains("hint: did you mean \"people\"?"));
+    assert!(cluster.run(&["table", "show", "poeple"], 4).1.contains("hint: did you mean \"people\"?"));
     // Without a terminal nothing is dropped unless --yes is given.
     failure(&cluster, &["table", "drop", "cats"], 2, "--yes");
-    ok(&cluster, &["table", "drop", "cats", "--yes"]);
+    cluster.ok(&["table", "drop", "cats", "--yes"]);
     failure(&cluster, &["table", "drop", "cats", "--yes"], 4, "table \"cats\" does not exist");
-    ok(&cluster, &["table", "drop", "cats", "--yes", "--if-exists"]);
+    cluster.ok(&["table", "drop", "cats", "--yes", "--if-exists"]);
 }
 
 #[tokio::test]
@@ -73,35 +58,35 @@ async fn rows_are_inserted_read_updated_and_deleted() {
     let found = json_of(&cluster, &["search", "students", "name=Ahmed"]);
     assert_eq!(found, json!([{"id": "1", "name": "Ahmed", "grade": "A"}]));
     failure(&cluster, &["insert", "students", "1", "name=Omar"], 5, "row \"1\" already exists");
-    ok(&cluster, &["insert", "students", "1", "name=Omar", "--if-not-exists"]);
+    cluster.ok(&["insert", "students", "1", "name=Omar", "--if-not-exists"]);
     assert_eq!(json_of(&cluster, &["get", "students", "1"])["name"], "Ahmed");
     let written = json_of(&cluster, &["insert", "students", "1", "name=Omar", "--upsert"]);
     assert_eq!((&written["table"], &written["row_id"]), (&json!("students"), &json!("1")));
     let row = json_of(&cluster, &["get", "students", "1"]);
     assert_eq!(row, json!({"id": "1", "name": "Omar", "grade": null}));
     let revision = written["revision"].as_u64().expect("a revision").to_string();
-    ok(&cluster, &["update", "students", "1", "grade=B", "--if-revision", &revision]);
+    cluster.ok(&["update", "students", "1", "grade=B", "--if-revision", &revision]);
     failure(&cluster, &["update", "students", "1", "grade=C", "--if-revision", &revision], 5, "revision");
     failure(&cluster, &["update", "students", "77", "grade=C"], 4, "row \"77\"");
     failure(&cluster, &["get", "students", "77"], 4, "row \"77\"");
-    ok(&cluster, &["delete", "students", "1"]);
+    cluster.ok(&["delete", "students", "1"]);
     failure(&cluster, &["delete", "students", "1"], 4, "row \"1\"");
-    ok(&cluster, &["delete", "students", "1", "--if-exists"]);
-    ok(&cluster, &["insert", "students", "-5", "name=Minus"]);
+    cluster.ok(&["delete", "students", "1", "--if-exists"]);
+    cluster.ok(&["insert", "students", "-5", "name=Minus"]);
     assert_eq!(json_of(&cluster, &["get", "students", "-5"])["name"], "Minus");
-    assert_eq!(ok(&cluster, &["search", "students", "--count", "-q"]).trim(), "2");
-    assert_eq!(ok(&cluster, &["search", "students", "--keys-only"]), "-5\n2\n");
+    assert_eq!(cluster.ok(&["search", "students", "--count", "-q"]).trim(), "2");
+    assert_eq!(cluster.ok(&["search", "students", "--keys-only"]), "-5\n2\n");
     cluster.ddb(&["delete", "students", "-", "--yes"]).write_stdin("-5\n2\n").assert().success();
-    assert_eq!(ok(&cluster, &["search", "students", "--count"]).trim(), "0");
-    run(&cluster, &["search", "students", "--fail-empty"], 4);
-    run(&cluster, &["search", "students"], 0);
+    assert_eq!(cluster.ok(&["search", "students", "--count"]).trim(), "0");
+    cluster.run(&["search", "students", "--fail-empty"], 4);
+    cluster.run(&["search", "students"], 0);
 }
 
 #[tokio::test]
 async fn a_value_in_the_place_of_the_row_id_writes_nothing_and_an_id_can_be_made() {
     let cluster = Cluster::start(1).await;
     with_students(&cluster);
-    ok(&cluster, &["table", "create", "people", "id:int", "name"]);
+    cluster.ok(&["table", "create", "people", "id:int", "name"]);
     for words in [
         &["insert", "students", "name=Zed", "grade=A"][..],
         &["insert", "students", "name:=1", "--upsert"],
@@ -113,23 +98,23 @@ async fn a_value_in_the_place_of_the_row_id_writes_nothing_and_an_id_can_be_made
     ] {
         failure(&cluster, words, 2, "the row id is missing");
     }
-    let said = run(&cluster, &["insert", "students", "name=Zed A", "grade=A"], 2).1;
+    let said = cluster.run(&["insert", "students", "name=Zed A", "grade=A"], 2).1;
     assert!(said.contains("write ddb insert students ROW_ID name=Zed\\ A grade=A, or --generate-id"), "{said}");
-    let said = run(&cluster, &["insert", "students", "id=7", "name=Zed"], 2).1;
+    let said = cluster.run(&["insert", "students", "id=7", "name=Zed"], 2).1;
     assert!(said.contains("ddb insert students 7 name=Zed"), "{said}");
-    assert_eq!(ok(&cluster, &["search", "students", "--keys-only"]), "1\n2\n");
+    assert_eq!(cluster.ok(&["search", "students", "--keys-only"]), "1\n2\n");
     // After `--` it is an id; without a column of that name it can only be an id.
-    ok(&cluster, &["insert", "students", "--", "name=Zed", "grade=A"]);
-    ok(&cluster, &["insert", "students", "lang=de", "grade=A"]);
-    assert_eq!(ok(&cluster, &["search", "students", "--keys-only"]), "1\n2\nlang=de\nname=Zed\n");
+    cluster.ok(&["insert", "students", "--", "name=Zed", "grade=A"]);
+    cluster.ok(&["insert", "students", "lang=de", "grade=A"]);
+    assert_eq!(cluster.ok(&["search", "students", "--keys-only"]), "1\n2\nlang=de\nname=Zed\n");
 
-    let id = ok(&cluster, &["insert", "students", "--generate-id", "name=Noor", "-q"]);
-    let next = ok(&cluster, &["insert", "students", "--generate-id", "name=Noor"]);
+    let id = cluster.ok(&["insert", "students", "--generate-id", "name=Noor", "-q"]);
+    let next = cluster.ok(&["insert", "students", "--generate-id", "name=Noor"]);
     assert!(id.trim().len() == 36 && id < next, "{id}{next}");
     assert_eq!(json_of(&cluster, &["get", "students", id.trim()])["name"], "Noor");
     assert_eq!(json_of(&cluster, &["insert", "students", "--generate-id"])["table"], "students");
     failure(&cluster, &["insert", "students", "7", "--generate-id"], 2, "cannot be used together");
-    assert_eq!(ok(&cluster, &["insert", "people", "--generate-id", "name=Zed"]), "1\n", "integers are counted");
+    assert_eq!(cluster.ok(&["insert", "people", "--generate-id", "name=Zed"]), "1\n", "integers are counted");
 }
 
 #[tokio::test]
@@ -142,20 +127,20 @@ async fn of_some_rows_that_are_missing_it_is_said_what_became_of_the_others() {
         4,
         "row \"8\" does not exist in table \"students\"; nothing",
     );
-    let said = run(&cluster, &["delete", "students", "1", "2", "9", "-q"], 4).1;
+    let said = cluster.run(&["delete", "students", "1", "2", "9", "-q"], 4).1;
     assert!(
         said.starts_with("error: row \"9\" does not exist in table \"students\"; deleted 2 other rows\n"),
         "{said}"
     );
     with_rows(&cluster);
-    let said = run(&cluster, &["delete", "students", "9", "1", "-o", "json"], 4).1;
+    let said = cluster.run(&["delete", "students", "9", "1", "-o", "json"], 4).1;
     let said: Value = serde_json::from_str(&said).expect("JSON");
     // The write concerned only row 9, so its outcome is known.
     assert_eq!(said["error"]["outcome"], "not_applied", "{said}");
     let none = cluster.ddb(&["delete", "students", "-", "--yes"]).write_stdin("8\n").assert().code(4);
     none.stderr(contains("nothing was deleted"));
     // A row id that looks like a filter gets a hint.
-    let said = run(&cluster, &["get", "students", "name=Sara"], 4).1;
+    let said = cluster.run(&["get", "students", "name=Sara"], 4).1;
     assert!(said.ends_with(": ddb search students name=Sara\n"), "{said}");
 }
 
@@ -163,38 +148,38 @@ async fn of_some_rows_that_are_missing_it_is_said_what_became_of_the_others() {
 async fn what_a_script_reads_is_bare_and_no_variable_changes_it() {
     let cluster = Cluster::start(1).await;
     with_students(&cluster);
-    ok(&cluster, &["update", "students", "2", "name=two\nlines"]);
-    assert_eq!(ok(&cluster, &["get", "students", "2", "--columns", "name"]), "two\nlines\n");
-    let revision = ok(&cluster, &["get", "students", "1", "--columns", "_revision"]);
-    ok(&cluster, &["update", "students", "1", "grade=B", "--if-revision", revision.trim()]);
+    cluster.ok(&["update", "students", "2", "name=two\nlines"]);
+    assert_eq!(cluster.ok(&["get", "students", "2", "--columns", "name"]), "two\nlines\n");
+    let revision = cluster.ok(&["get", "students", "1", "--columns", "_revision"]);
+    cluster.ok(&["update", "students", "1", "grade=B", "--if-revision", revision.trim()]);
     let lost = ["update", "students", "1", "grade=C", "--if-revision", revision.trim()];
     failure(&cluster, &lost, 5, "revision");
     // With --quiet only the exit code reports the conflict; usage errors are still printed.
-    assert_eq!(run(&cluster, &[&lost[..], &["-q"]].concat(), 5).1, "");
-    assert_eq!(run(&cluster, &["delete", "students", "1", "--if", "grade=C", "-q"], 5).1, "");
-    assert_eq!(run(&cluster, &["delete", "students", "9", "--if", "grade=C", "-q"], 5).1, "");
+    assert_eq!(cluster.run(&[&lost[..], &["-q"]].concat(), 5).1, "");
+    assert_eq!(cluster.run(&["delete", "students", "1", "--if", "grade=C", "-q"], 5).1, "");
+    assert_eq!(cluster.run(&["delete", "students", "9", "--if", "grade=C", "-q"], 5).1, "");
     failure(&cluster, &["delete", "students", "1", "--if", "grad=C", "-q"], 8, "has no column \"grad\"");
     let row = json_of(&cluster, &["get", "students", "1", "--columns", "grade,id"]);
     assert_eq!(row, json!({"grade": "B", "id": "1"}));
     failure(&cluster, &["get", "students", "1", "--columns", "grad"], 8, "has no column \"grad\"");
-    let lines = ok(&cluster, &["export", "students"]);
+    let lines = cluster.ok(&["export", "students"]);
     for format in ["json", "line", "tsv", "markdown"] {
         let export = ["export", "students"];
         cluster.ddb(&export).env("DDB_OUTPUT", format).assert().success().stdout(lines.clone());
         let shell = ["shell", "-c", "export students"];
         cluster.ddb(&shell).env("DDB_OUTPUT", format).assert().success().stdout(lines.clone());
-        let said = run(&cluster, &["export", "students", "-o", format], 2).1;
+        let said = cluster.run(&["export", "students", "-o", format], 2).1;
         assert!(said.contains("export writes JSON Lines or CSV"), "{said}");
     }
-    assert_eq!(ok(&cluster, &["export", "students", "--where", "id=1"]).lines().count(), 1);
-    assert_eq!(ok(&cluster, &["search", "students", "--where", "id=1", "--keys-only"]), "1\n");
+    assert_eq!(cluster.ok(&["export", "students", "--where", "id=1"]).lines().count(), 1);
+    assert_eq!(cluster.ok(&["search", "students", "--where", "id=1", "--keys-only"]), "1\n");
 }
 
 #[tokio::test]
 async fn many_rows_are_changed_after_a_yes_and_a_file_is_one_transaction() {
     let cluster = Cluster::start(1).await;
     with_students(&cluster);
-    ok(&cluster, &["update", "students", "1", "grade=C", "--if", "grade=A", "--if", "name.prefix=Ah"]);
+    cluster.ok(&["update", "students", "1", "grade=C", "--if", "grade=A", "--if", "name.prefix=Ah"]);
     failure(&cluster, &["update", "students", "1", "grade=D", "--if", "grade=A"], 5, "its grade is \"C\"");
     failure(&cluster, &["delete", "students", "1", "--if", "grade=A"], 5, "fails grade=A");
     failure(&cluster, &["delete", "students", "1", "--if-revision", "1"], 5, "revision");
@@ -238,7 +223,7 @@ async fn many_rows_are_changed_after_a_yes_and_a_file_is_one_transaction() {
 #[tokio::test]
 async fn values_are_text_json_or_files_and_integers_keep_every_digit() {
     let cluster = Cluster::start(1).await;
-    ok(&cluster, &["table", "create", "t", "id:int", "n:int", "x:float", "ok:bool", "doc:json", "any", "at:timestamp"]);
+    cluster.ok(&["table", "create", "t", "id:int", "n:int", "x:float", "ok:bool", "doc:json", "any", "at:timestamp"]);
     std::fs::write(cluster.path().join("bio.txt"), "two\nlines").expect("a file");
     let max = i64::MAX.to_string();
     let set = [
@@ -252,8 +237,8 @@ async fn values_are_text_json_or_files_and_integers_keep_every_digit() {
         "any=@bio.txt",
         "at=2024-02-29T12:00:00Z",
     ];
-    ok(&cluster, &set);
-    let out = ok(&cluster, &["get", "t", "-3", "-o", "json"]);
+    cluster.ok(&set);
+    let out = cluster.ok(&["get", "t", "-3", "-o", "json"]);
     assert!(out.contains(&max), "{out}");
     let row: Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!(row["id"], -3);
@@ -273,19 +258,19 @@ async fn values_are_text_json_or_files_and_integers_keep_every_digit() {
 async fn formats_are_stable_and_controls_are_escaped_for_people() {
     let cluster = Cluster::start(1).await;
     with_students(&cluster);
-    assert_eq!(ok(&cluster, &["search", "students", "-o", "csv"]), "id,name,grade\n1,Ahmed,A\n2,Sara,B\n");
+    assert_eq!(cluster.ok(&["search", "students", "-o", "csv"]), "id,name,grade\n1,Ahmed,A\n2,Sara,B\n");
     assert_eq!(
-        ok(&cluster, &["search", "students", "-o", "jsonl", "--columns", "name,grade", "--limit", "1"]),
+        cluster.ok(&["search", "students", "-o", "jsonl", "--columns", "name,grade", "--limit", "1"]),
         "{\"name\":\"Ahmed\",\"grade\":\"A\"}\n"
     );
-    ok(&cluster, &["insert", "students", "3", "name=\u{1b}[31mred"]);
-    let table = ok(&cluster, &["search", "students"]);
+    cluster.ok(&["insert", "students", "3", "name=\u{1b}[31mred"]);
+    let table = cluster.ok(&["search", "students"]);
     assert!(!table.contains('\u{1b}') && table.contains("red"), "{table}");
     let colour = cluster.ddb(&["search", "students", "--color", "always"]).env("NO_COLOR", "").output().expect("runs");
     assert!(colour.status.success());
     cluster.ddb(&["search", "students"]).env("NO_COLOR", "1").assert().success().stdout(contains("\u{1b}").not());
     // Errors are JSON if JSON output was requested.
-    let (_, err) = run(&cluster, &["get", "students", "77", "-o", "json"], 4);
+    let (_, err) = cluster.run(&["get", "students", "77", "-o", "json"], 4);
     let err: Value = serde_json::from_str(&err).expect("JSON");
     assert_eq!(err["error"]["code"], "row_not_found");
     cluster.ddb(&["insert", "students", "4", "name=Quiet", "-q"]).assert().success().stdout(is_empty());
@@ -297,20 +282,20 @@ async fn status_wait_and_verify_tell_how_the_cluster_is() {
     let mut cluster = Cluster::start(3).await;
     cluster.led_by(1).await;
     with_students(&cluster);
-    assert!(contains("leader").and(contains("follower")).eval(&ok(&cluster, &["status"])));
+    assert!(contains("leader").and(contains("follower")).eval(&cluster.ok(&["status"])));
     assert_eq!(json_of(&cluster, &["status"])["leader"]["id"], 1);
-    ok(&cluster, &["status", "--check"]);
-    ok(&cluster, &["wait", "--for", "leader", "--for", "nodes=3", "--for", "nodes=all", "--for", "table=students"]);
-    let (_, err) = run(&cluster, &["wait", "--for", "table=nowhere", "--timeout", "300ms"], 7);
+    cluster.ok(&["status", "--check"]);
+    cluster.ok(&["wait", "--for", "leader", "--for", "nodes=3", "--for", "nodes=all", "--for", "table=students"]);
+    let (_, err) = cluster.run(&["wait", "--for", "table=nowhere", "--timeout", "300ms"], 7);
     assert!(err.contains("nowhere"), "{err}");
-    ok(&cluster, &["verify"]);
+    cluster.ok(&["verify"]);
     cluster.kill(3);
     eventually("status sees the loss", async || {
         cluster.ddb(&["status", "--check"]).output().is_ok_and(|o| o.status.code() == Some(6)).then_some(())
     })
     .await;
     // With a replica down the comparison is incomplete, which is not a success.
-    run(&cluster, &["verify", "--timeout", "3s"], 1);
+    cluster.run(&["verify", "--timeout", "3s"], 1);
     cluster.kill(2);
     eventually("node 1 knows that it is alone", async || {
         (cluster.get(1, "/v1/status").await.json["quorum"] == false).then_some(())
@@ -318,10 +303,10 @@ async fn status_wait_and_verify_tell_how_the_cluster_is() {
     .await;
     failure(&cluster, &["insert", "students", "9", "name=Nobody", "--timeout", "3s"], 6, "no leader");
     failure(&cluster, &["get", "students", "1", "--timeout", "3s"], 6, "no leader");
-    ok(&cluster, &["get", "students", "1", "--level", "stale"]);
+    cluster.ok(&["get", "students", "1", "--level", "stale"]);
     cluster.kill(1);
     failure(&cluster, &["get", "students", "1"], 3, &cluster.node(1).address);
-    run(&cluster, &["status"], 3);
+    cluster.run(&["status"], 3);
 }
 
 #[tokio::test]
@@ -331,16 +316,16 @@ async fn a_command_goes_to_the_next_endpoint_and_writes_once() {
     with_students(&cluster);
     cluster.kill(1);
     // Immediately, while there is no leader: the command waits for one.
-    ok(&cluster, &["insert", "students", "7", "name=Noor", "--timeout", "20s"]);
-    assert_eq!(ok(&cluster, &["search", "students", "name=Noor", "--count"]).trim(), "1");
+    cluster.ok(&["insert", "students", "7", "name=Noor", "--timeout", "20s"]);
+    assert_eq!(cluster.ok(&["search", "students", "name=Noor", "--count"]).trim(), "1");
     let only_dead = ["-e", &cluster.node(1).address];
-    run(&cluster, &[&only_dead[..], &["get", "students", "1"]].concat(), 3);
+    cluster.run(&[&only_dead[..], &["get", "students", "1"]].concat(), 3);
 }
 
 #[tokio::test]
 async fn a_closed_pipe_ends_the_program_quietly() {
     let cluster = Cluster::start(1).await;
-    ok(&cluster, &["table", "create", "t", "id", "v"]);
+    cluster.ok(&["table", "create", "t", "id", "v"]);
     for n in 0..300 {
         let body = json!({"data": {"v": "x".repeat(2_000)}});
         cluster.request(1, "PUT", &format!("/v1/tables/t/rows/{n}"), Some(body)).await.expect(201);

@@ -5,20 +5,16 @@
 use std::cell::Cell;
 
 use futures::future::join_all;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::harness::{Cluster, eventually};
 use crate::workload::{Http, ledger};
-
-async fn sql(cluster: &Cluster, node: u64, query: &str) -> Value {
-    cluster.post(node, "/v1/sql?timeout=15s", json!({"query": query, "write": true})).await.expect(200).json
-}
 
 async fn cluster_with_rows() -> Cluster {
     let cluster = Cluster::start(3).await;
     let fill = "CREATE TABLE t (id TEXT PRIMARY KEY, room INT);
         WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 1100) INSERT INTO t SELECT x, -x FROM c";
-    sql(&cluster, 1, fill).await;
+    cluster.commit(1, fill).await;
     cluster
 }
 
@@ -27,17 +23,17 @@ async fn a_room_is_booked_once_in_a_large_table() {
     let cluster = cluster_with_rows().await;
     for room in 0..10 {
         let book = format!("INSERT INTO t (room) SELECT {room} WHERE NOT EXISTS (SELECT 1 FROM t WHERE room = {room})");
-        join_all((1..=3).map(|node| sql(&cluster, node, &book))).await;
+        join_all((1..=3).map(async |node| cluster.write(node, &book).await.expect(200))).await;
     }
-    let counts = sql(&cluster, 1, "SELECT count(*), count(DISTINCT room) FROM t WHERE room >= 0").await;
-    assert_eq!(counts["rows"], json!([[10, 10]]));
+    let counts = cluster.rows(1, "SELECT count(*), count(DISTINCT room) FROM t WHERE room >= 0").await;
+    assert_eq!(counts, json!([[10, 10]]));
 }
 
 #[tokio::test]
 async fn an_index_that_is_rolled_back_or_tried_is_not_waited_for() {
     let cluster = Cluster::start(1).await;
-    sql(&cluster, 1, "CREATE TABLE t (a INT); INSERT INTO t VALUES (1), (1)").await;
-    sql(&cluster, 1, "BEGIN; CREATE INDEX i ON t (a); ROLLBACK").await;
+    cluster.commit(1, "CREATE TABLE t (a INT); INSERT INTO t VALUES (1), (1)").await;
+    cluster.write(1, "BEGIN; CREATE INDEX i ON t (a); ROLLBACK").await.expect(200);
     let said = crate::scripts::stderr_of(&cluster, "ddb sql --write --dry-run 'CREATE UNIQUE INDEX i ON t (a)'", 0);
     assert!(said.contains("its rows are not checked"), "{said}");
 }
@@ -56,11 +52,11 @@ async fn a_table_is_rebuilt_without_loss_while_all_nodes_keep_inserting() {
         eventually("rows are inserted", async || (inserted.get() > 10).then_some(())).await;
         let statements = "CREATE TABLE o (id TEXT PRIMARY KEY, room INT); INSERT INTO o SELECT * FROM t; DROP TABLE t;
             CREATE TABLE t (id TEXT PRIMARY KEY, room INT); INSERT INTO t SELECT * FROM o; DROP TABLE o";
-        sql(&cluster, 2, statements).await;
+        cluster.commit(2, statements).await;
         is_done.set(true);
     };
     tokio::join!(join_all((1..=3).map(insert)), rebuild);
-    assert_eq!(sql(&cluster, 3, "SELECT count(*) FROM t WHERE room > 0").await["rows"], json!([[inserted.get()]]));
+    assert_eq!(cluster.rows(3, "SELECT count(*) FROM t WHERE room > 0").await, json!([[inserted.get()]]));
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@
 use futures::future::join_all;
 use serde_json::json;
 
-use super::large_transactions::{REBUILD, SUM, UPDATE, fill, insert, row, write, writing};
+use super::large_transactions::{REBUILD, SUM, UPDATE, fill, insert, row, writing};
 use crate::drivers::Stream;
 use crate::harness::{Cluster, eventually};
 use crate::scripts::{Script, stderr_of};
@@ -38,7 +38,7 @@ fn through_follower(cluster: &Cluster, query: &str) -> Script {
 
 async fn requests_wait_for_the_apply() {
     let cluster = filled("applying", 6).await;
-    write(&cluster, "CREATE TABLE other (id INTEGER PRIMARY KEY)").await;
+    cluster.commit(1, "CREATE TABLE other (id INTEGER PRIMARY KEY)").await;
     let term = cluster.get(1, "/v1/status").await.json["term"].take();
     let mut client = through_follower(&cluster, UPDATE);
     let check = async |id| {
@@ -91,7 +91,7 @@ async fn restarted_node_is_not_ready_before_it_has_applied_a_large_transaction()
     let mut cluster = Cluster::start(3).await;
     fill(&cluster).await;
     cluster.terminate(3);
-    write(&cluster, UPDATE).await;
+    cluster.commit(1, UPDATE).await;
     cluster.launch(3, "FAILPOINTS", "large-applying=return");
     cluster.says(3, "large transaction: applying").await;
     for probe in ["/readyz", "/readyz?for=reads"] {

@@ -28,27 +28,22 @@ pub(crate) fn writing(query: &str) -> Value {
     json!({"query": query, "write": true})
 }
 
-/// Returns the revision.
-pub(crate) async fn write(cluster: &Cluster, query: &str) -> u64 {
-    cluster.post(1, "/v1/sql?timeout=19s", writing(query)).await.expect(200).json["revision"].as_u64().unwrap()
-}
-
 /// The first row of a query.
 pub(crate) async fn row(cluster: &Cluster, node: u64, query: &str) -> Value {
-    cluster.post(node, "/v1/sql?timeout=19s", json!({"query": query})).await.expect(200).json["rows"][0].take()
+    cluster.rows(node, query).await[0].take()
 }
 
 /// Creates `t` with 500 rows of 10 kB, by small transactions.
 pub(crate) async fn fill(cluster: &Cluster) {
-    write(cluster, &format!("{CREATE}; {}", insert(250, 10_000))).await;
-    write(cluster, &insert(250, 10_000)).await;
+    cluster.commit(1, &format!("{CREATE}; {}", insert(250, 10_000))).await;
+    cluster.commit(1, &insert(250, 10_000)).await;
 }
 
 #[tokio::test]
 #[ignore = "slow"]
 async fn migrations_rebuild_backfill_and_index_10_001_rows() {
     let cluster = Cluster::start(1).await;
-    write(&cluster, &format!("{CREATE}; {}", insert(10_001, 2))).await;
+    cluster.commit(1, &format!("{CREATE}; {}", insert(10_001, 2))).await;
     let script = format!(
         "mkdir m; echo '{REBUILD}' > m/1.sql
         echo 'ALTER TABLE t ADD low TEXT; UPDATE t SET low = lower(body)' > m/2.sql
@@ -74,7 +69,7 @@ async fn a_cascade_is_undone_with_its_parent() {
     let refusal = cluster.type_in("delete p 1", 8);
     assert!(refusal.to_lowercase().contains("sql"), "{refusal}");
     let (revision, counts) =
-        (write(&cluster, "DELETE FROM p WHERE id = 1").await, "SELECT count(*), (SELECT count(*) FROM p) FROM t");
+        (cluster.commit(1, "DELETE FROM p WHERE id = 1").await, "SELECT count(*), (SELECT count(*) FROM p) FROM t");
     assert_eq!(row(&cluster, 1, counts).await, json!([0, 0]));
     let undone = cluster.type_in(&format!("undo {revision} --yes -o csv --no-header"), 0);
     assert!(undone.starts_with("1801,1,"), "{undone}");

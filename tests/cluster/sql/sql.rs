@@ -25,10 +25,6 @@ async fn school(size: u64) -> Cluster {
     cluster
 }
 
-async fn sql(cluster: &Cluster, id: u64, query: &str) -> Answer {
-    cluster.post(id, "/v1/sql", json!({"query": query})).await
-}
-
 #[tokio::test]
 async fn every_node_answers_the_same_query_alike() {
     let cluster = school(3).await;
@@ -36,7 +32,7 @@ async fn every_node_answers_the_same_query_alike() {
                  WHERE s.id >= 10 GROUP BY 1 ORDER BY 1";
     let rows = json!([["T0", 663, 499.5], ["T1", 664, 499.75], ["T2", 663, 499.25]]);
     for id in cluster.ids() {
-        let answer = sql(&cluster, id, query).await.expect(200);
+        let answer = cluster.sql(id, query).await.expect(200);
         assert_eq!(answer.json["rows"], rows, "node {id}: {}", answer.text);
         assert_eq!(answer.json["count"], 3);
         assert_eq!(answer.header("ddb-revision"), Some(answer.json["revision"].to_string().as_str()));
@@ -53,8 +49,7 @@ async fn every_node_answers_the_same_query_alike() {
     for n in 0..20 {
         let row = json!({"table_name": "teachers", "row_id": format!("new{n}"), "data": {"name": "New"}});
         let written = cluster.post(n % 3 + 1, "/insert", row).await.expect(201);
-        let answer =
-            sql(&cluster, (n + 1) % 3 + 1, "SELECT count(*) FROM teachers WHERE name = 'New'").await.expect(200);
+        let answer = cluster.sql((n + 1) % 3 + 1, "SELECT count(*) FROM teachers WHERE name = 'New'").await.expect(200);
         assert_eq!(answer.json["rows"], json!([[n + 1]]));
         assert!(answer.json["revision"].as_u64() >= written.json["revision"].as_u64());
     }
@@ -64,7 +59,7 @@ async fn every_node_answers_the_same_query_alike() {
 async fn a_large_answer_streams_whole_in_both_formats() {
     let cluster = school(1).await;
     let query = "SELECT a.id, b.id, a.name FROM students a JOIN students b WHERE b.id < 20";
-    let answer = sql(&cluster, 1, query).await.expect(200);
+    let answer = cluster.sql(1, query).await.expect(200);
     assert!(answer.header("content-length").is_none() && answer.text.len() > 1 << 20);
     assert_eq!(answer.json["count"], 40_000);
     assert_eq!(answer.json["rows"].as_array().map(Vec::len), Some(40_000));
@@ -94,7 +89,7 @@ async fn what_is_wrong_is_refused_with_its_code() {
     }
     let wrong = cluster.request(1, "PUT", "/v1/sql", None).await.expect(405);
     assert_eq!(wrong.header("allow"), Some("POST, GET, HEAD"));
-    assert_eq!(sql(&cluster, 1, "SELECT count(*) FROM students").await.expect(200).json["rows"], json!([[2_000]]));
+    assert_eq!(cluster.sql(1, "SELECT count(*) FROM students").await.expect(200).json["rows"], json!([[2_000]]));
 }
 
 #[tokio::test]
@@ -139,7 +134,7 @@ async fn queries_that_nobody_waits_for_end_and_too_many_are_refused() {
     let count = std::cell::Cell::new(0);
     let new_text = || format!("SELECT {}", count.replace(count.get() + 1));
     let refused = eventually("the places are taken", async || {
-        let answer = sql(&cluster, 1, &new_text()).await;
+        let answer = cluster.sql(1, &new_text()).await;
         (answer.status == 429).then_some(answer)
     })
     .await;
@@ -149,7 +144,7 @@ async fn queries_that_nobody_waits_for_end_and_too_many_are_refused() {
     for gone in waiting.drain(..) {
         gone.abort();
     }
-    eventually("the places are free", async || (sql(&cluster, 1, &new_text()).await.status == 200).then_some(())).await;
+    eventually("the places are free", async || (cluster.sql(1, &new_text()).await.status == 200).then_some(())).await;
 }
 
 #[tokio::test]
@@ -159,7 +154,7 @@ async fn a_query_that_takes_too_much_memory_fails_alone() {
         format!("{} SELECT x FROM c ORDER BY randomblob(100000)", ENDLESS.replace(" FROM c)", " FROM c LIMIT 4000)"));
     let answer = cluster.post(1, "/v1/sql?timeout=60s", json!({"query": greedy})).await.expect(413);
     assert!(answer.code() == "too_large" && answer.text.contains("more memory"), "{}", answer.text);
-    assert_eq!(sql(&cluster, 1, "SELECT count(*) FROM students").await.expect(200).json["rows"], json!([[2_000]]));
+    assert_eq!(cluster.sql(1, "SELECT count(*) FROM students").await.expect(200).json["rows"], json!([[2_000]]));
 }
 
 #[tokio::test]
@@ -235,12 +230,12 @@ async fn numbers_that_are_compared_as_texts_are_told_beside_the_answer() {
     for (id, age) in [("1", "age=9"), ("2", "age=100")] {
         cluster.ddb(&["insert", "people", id, age]).assert().success();
     }
-    let answer = sql(&cluster, 1, "SELECT max(age) FROM people").await.expect(200);
+    let answer = cluster.sql(1, "SELECT max(age) FROM people").await.expect(200);
     assert!(answer.json["warnings"][0].as_str().is_some_and(|text| text.contains("\"age\"")), "{}", answer.text);
     let output = cluster.ddb(&["sql", "SELECT max(age) FROM people", "-o", "csv"]).output().expect("ddb runs");
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(said.starts_with("warning: column \"age\" has no type"), "{said}");
-    let answer = sql(&cluster, 1, "SELECT max(CAST(age AS NUMERIC)) FROM people").await.expect(200);
+    let answer = cluster.sql(1, "SELECT max(CAST(age AS NUMERIC)) FROM people").await.expect(200);
     assert_eq!((&answer.json["rows"], &answer.json["warnings"]), (&json!([[100]]), &Value::Null));
 }
 

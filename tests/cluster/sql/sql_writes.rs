@@ -8,20 +8,12 @@ use predicates::prelude::*;
 use predicates::str::contains;
 use serde_json::{Value, json};
 
-async fn write(cluster: &Cluster, id: u64, query: &str) -> Answer {
-    cluster.post(id, "/v1/sql?timeout=20s", json!({"query": query, "write": true})).await
-}
-
-async fn rows(cluster: &Cluster, id: u64, query: &str) -> Value {
-    cluster.post(id, "/v1/sql", json!({"query": query})).await.expect(200).json["rows"].clone()
-}
-
 #[tokio::test]
 async fn one_statement_answers_like_a_query_and_several_a_result_each() {
     let cluster = Cluster::start(3).await;
-    let made = write(&cluster, 2, "CREATE TABLE t (id INTEGER PRIMARY KEY, n INT NOT NULL)").await.expect(200);
+    let made = cluster.write(2, "CREATE TABLE t (id INTEGER PRIMARY KEY, n INT NOT NULL)").await.expect(200);
     assert_eq!(made.json["rows"], json!([]));
-    let one = write(&cluster, 3, "INSERT INTO t (n) VALUES (5), (6) RETURNING id, n").await.expect(200);
+    let one = cluster.write(3, "INSERT INTO t (n) VALUES (5), (6) RETURNING id, n").await.expect(200);
     let revision = one.json["revision"].as_u64().expect("a revision");
     let wanted = json!({
         "columns": [{"name": "id", "type": "int"}, {"name": "n", "type": "int"}],
@@ -29,13 +21,13 @@ async fn one_statement_answers_like_a_query_and_several_a_result_each() {
     });
     assert_eq!(one.json, wanted);
     assert_eq!(one.header("ddb-revision"), Some(revision.to_string().as_str()));
-    let several = write(&cluster, 1, "BEGIN; UPDATE t SET n = n + 1; SELECT sum(n) FROM t; COMMIT").await.expect(200);
+    let several = cluster.write(1, "BEGIN; UPDATE t SET n = n + 1; SELECT sum(n) FROM t; COMMIT").await.expect(200);
     assert_eq!(several.json["results"][0]["changed"], 2);
     assert_eq!(several.json["results"][1]["rows"], json!([[13]]));
     assert!(several.json["results"][1]["changed"].is_null());
     assert_eq!(several.json["revision"], revision + 1);
     for id in cluster.ids() {
-        assert_eq!(rows(&cluster, id, "SELECT n, _revision FROM t WHERE id = 1").await, json!([[6, revision + 1]]));
+        assert_eq!(cluster.rows(id, "SELECT n, _revision FROM t WHERE id = 1").await, json!([[6, revision + 1]]));
     }
     let dry = json!({"query": "DELETE FROM t", "write": true});
     let dry = cluster.post(1, "/v1/sql?dry_run=true", dry).await.expect(200);
@@ -45,11 +37,11 @@ async fn one_statement_answers_like_a_query_and_several_a_result_each() {
     let lines = cluster.post(2, "/v1/sql?format=jsonl", lines).await.expect(200);
     assert!(lines.text.contains("\"changed\":0}\n") && lines.text.ends_with("[7]\n{\"count\":1}\n"), "{}", lines.text);
     // A single query in a transaction, and an id that is given although there is no higher one to generate.
-    assert_eq!(write(&cluster, 1, "BEGIN; SELECT 7; COMMIT").await.expect(200).json["rows"], json!([[7]]));
-    write(&cluster, 1, "CREATE TABLE ids (id INTEGER PRIMARY KEY, ok BOOLEAN)").await.expect(200);
-    write(&cluster, 1, "INSERT INTO ids VALUES (9223372036854775807, 'yes'), (5, '0')").await.expect(200);
-    write(&cluster, 1, "INSERT INTO ids VALUES (6, 'TRUE')").await.expect(200);
-    assert_eq!(rows(&cluster, 1, "SELECT id, ok FROM ids LIMIT 2").await, json!([[5, 0], [6, 1]]));
+    assert_eq!(cluster.write(1, "BEGIN; SELECT 7; COMMIT").await.expect(200).json["rows"], json!([[7]]));
+    cluster.write(1, "CREATE TABLE ids (id INTEGER PRIMARY KEY, ok BOOLEAN)").await.expect(200);
+    cluster.write(1, "INSERT INTO ids VALUES (9223372036854775807, 'yes'), (5, '0')").await.expect(200);
+    cluster.write(1, "INSERT INTO ids VALUES (6, 'TRUE')").await.expect(200);
+    assert_eq!(cluster.rows(1, "SELECT id, ok FROM ids LIMIT 2").await, json!([[5, 0], [6, 1]]));
     for (query, status, code) in [
         ("INSERT INTO ids (ok) VALUES (1)", 413, "too_large"),
         ("UPDATE t SET n = NULL", 422, "not_null_violation"),
@@ -57,12 +49,12 @@ async fn one_statement_answers_like_a_query_and_several_a_result_each() {
         ("CREATE TABLE u (a MONEY)", 400, "bad_sql"),
         ("DELETE FROM u", 404, "table_not_found"),
     ] {
-        let answer = write(&cluster, 2, query).await.expect(status);
+        let answer = cluster.write(2, query).await.expect(status);
         assert_eq!((answer.code(), &answer.json["error"]["outcome"]), (code, &json!("not_applied")), "{}", answer.text);
     }
     let unasked = cluster.post(1, "/v1/sql", json!({"query": "DELETE FROM t"})).await.expect(400);
     assert!(unasked.text.contains("--write"), "{}", unasked.text);
-    assert_eq!(rows(&cluster, 3, "SELECT count(*) FROM t").await, json!([[2]]));
+    assert_eq!(cluster.rows(3, "SELECT count(*) FROM t").await, json!([[2]]));
 }
 
 /// Transfers and a counter through all nodes at once, some of them sent twice under one key.
@@ -74,7 +66,7 @@ async fn no_transaction_is_lost_or_done_twice() {
     let cluster = Cluster::start(3).await;
     let accounts = "CREATE TABLE money (id INTEGER PRIMARY KEY, balance INT); CREATE TABLE log (note TEXT);
                     INSERT INTO money (balance) VALUES (100), (100), (100), (0)";
-    write(&cluster, 1, accounts).await.expect(200);
+    cluster.write(1, accounts).await.expect(200);
     let cluster = &cluster;
     let send = async |node: u64, key: &str, query: &str| {
         let body = Some(json!({"query": query, "write": true}));
@@ -97,14 +89,11 @@ async fn no_transaction_is_lost_or_done_twice() {
         }
     };
     join_all((0..WRITERS).map(writer)).await;
-    let sums = rows(
-        cluster,
-        2,
-        "SELECT sum(balance) FROM money WHERE id < 4 UNION ALL SELECT balance FROM money WHERE id = 4",
-    )
-    .await;
+    let sums = cluster
+        .rows(2, "SELECT sum(balance) FROM money WHERE id < 4 UNION ALL SELECT balance FROM money WHERE id = 4")
+        .await;
     assert_eq!(sums, json!([[300], [WRITERS * TIMES]]));
-    assert_eq!(rows(cluster, 3, "SELECT count(*), count(DISTINCT note) FROM log").await, json!([[96, 96]]));
+    assert_eq!(cluster.rows(3, "SELECT count(*), count(DISTINCT note) FROM log").await, json!([[96, 96]]));
     let other = Some(json!({"query": "DELETE FROM log WHERE note = 'x'", "write": true}));
     let reused = cluster.send(1, "POST", "/v1/sql", &[("idempotency-key", "1-1")], other).await.expect("an answer");
     assert_eq!(reused.expect(409).code(), "idempotency_key_reused");
@@ -115,12 +104,13 @@ async fn no_transaction_is_lost_or_done_twice() {
 #[ignore = "slow"]
 async fn fifty_workers_at_once_get_different_rows_of_a_queue() {
     let cluster = Cluster::start(3).await;
-    write(&cluster, 1, "CREATE TABLE jobs (id INTEGER PRIMARY KEY, state TEXT, created INT, worker INT)")
+    cluster
+        .write(1, "CREATE TABLE jobs (id INTEGER PRIMARY KEY, state TEXT, created INT, worker INT)")
         .await
         .expect(200);
     let fill = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 120)
                 INSERT INTO jobs SELECT x, 'queued', 1000 - x, NULL FROM c";
-    write(&cluster, 1, fill).await.expect(200);
+    cluster.write(1, fill).await.expect(200);
     let cluster = &cluster;
     let take = async |worker: u64| {
         let path = "/v1/tables/jobs/rows?filter=state%3Dqueued&order=created&limit=1&timeout=20s";
@@ -161,7 +151,7 @@ async fn fifty_workers_at_once_get_different_rows_of_a_queue() {
 #[tokio::test]
 async fn the_cluster_makes_row_ids() {
     let cluster = Cluster::start(3).await;
-    write(&cluster, 1, "CREATE TABLE a (id INTEGER PRIMARY KEY, n INT); CREATE TABLE b (n INT)").await.expect(200);
+    cluster.write(1, "CREATE TABLE a (id INTEGER PRIMARY KEY, n INT); CREATE TABLE b (n INT)").await.expect(200);
     let cluster = &cluster;
     let insert = async |n: u64| {
         let body = Some(json!({"data": {"n": n}}));
@@ -189,13 +179,13 @@ async fn many_insert_rows_without_ids_at_once() {
     const WRITERS: u64 = 30;
     const TIMES: u64 = 5;
     let cluster = Cluster::start(3).await;
-    write(&cluster, 1, "CREATE TABLE a (id INTEGER PRIMARY KEY, n INT)").await.expect(200);
+    cluster.write(1, "CREATE TABLE a (id INTEGER PRIMARY KEY, n INT)").await.expect(200);
     let cluster = &cluster;
     let writer = async |writer: u64| {
         let mut ids = Vec::new();
         for _ in 0..TIMES {
             let insert = format!("INSERT INTO a (n) VALUES ({writer}), ({writer}) RETURNING id");
-            let told = write(cluster, writer % 3 + 1, &insert).await.expect(200);
+            let told = cluster.write(writer % 3 + 1, &insert).await.expect(200);
             let told = told.json["rows"].as_array().expect("rows").iter().filter_map(|row| row[0].as_i64());
             ids.extend(told);
         }
@@ -205,13 +195,14 @@ async fn many_insert_rows_without_ids_at_once() {
     let ids: BTreeSet<i64> = join_all((0..WRITERS).map(writer)).await.into_iter().flatten().collect();
     assert_eq!(ids.len() as u64, 2 * WRITERS * TIMES);
     let all = format!("SELECT count(*), count(DISTINCT n), min(id) FROM a WHERE id <= {}", ids.last().expect("ids"));
-    assert_eq!(rows(cluster, 2, &all).await, json!([[2 * WRITERS * TIMES, WRITERS, 1]]));
+    assert_eq!(cluster.rows(2, &all).await, json!([[2 * WRITERS * TIMES, WRITERS, 1]]));
 }
 
 #[tokio::test]
 async fn queries_have_addresses_that_only_read() {
     let cluster = Cluster::start(1).await;
-    write(&cluster, 1, "CREATE TABLE t (id INTEGER, a TEXT); INSERT INTO t VALUES (1, 'x,y'), (2, NULL), (3, '')")
+    cluster
+        .write(1, "CREATE TABLE t (id INTEGER, a TEXT); INSERT INTO t VALUES (1, 'x,y'), (2, NULL), (3, '')")
         .await
         .expect(200);
     let csv = cluster.get(1, "/v1/sql?query=SELECT%20*%20FROM%20t%20ORDER%20BY%20id&format=csv").await.expect(200);
@@ -272,8 +263,8 @@ async fn a_unique_index_over_duplicates_is_refused_and_leaves_nothing() {
     let cluster = Cluster::start(3).await;
     let fill =
         "CREATE TABLE du (id INTEGER PRIMARY KEY, m TEXT, n INT); INSERT INTO du (m, n) VALUES ('a', 1), ('a', 2)";
-    write(&cluster, 1, fill).await.expect(200);
-    let refused = write(&cluster, 2, "CREATE UNIQUE INDEX du_m ON du (m)").await.expect(409);
+    cluster.write(1, fill).await.expect(200);
+    let refused = cluster.write(2, "CREATE UNIQUE INDEX du_m ON du (m)").await.expect(409);
     assert_eq!(refused.code(), "unique_violation", "{}", refused.text);
     assert_eq!(cluster.get(3, "/v1/tables/du").await.expect(200).json["indexes"], Value::Null);
     // A client sends the same request to the next node if it has to wait.
@@ -284,9 +275,9 @@ async fn a_unique_index_over_duplicates_is_refused_and_leaves_nothing() {
     let codes: Vec<&str> = answers.iter().map(Answer::code).collect();
     assert!(codes.contains(&"unique_violation"), "{codes:?}");
     assert!(codes.iter().all(|code| ["unique_violation", "conflict"].contains(code)), "{codes:?}");
-    write(&cluster, 2, "CREATE UNIQUE INDEX du_n ON DU (n)").await.expect(200);
+    cluster.write(2, "CREATE UNIQUE INDEX du_n ON DU (n)").await.expect(200);
     let upsert = "INSERT INTO du (m, n) VALUES ('b', 2) ON CONFLICT (n) DO UPDATE SET m = excluded.m RETURNING id";
-    assert_eq!(write(&cluster, 3, upsert).await.expect(200).json["rows"], json!([[2]]));
+    assert_eq!(cluster.write(3, upsert).await.expect(200).json["rows"], json!([[2]]));
 }
 
 /// Another client changes the row all the time, faster than the statement reads it.
@@ -296,7 +287,8 @@ async fn a_slow_statement_succeeds_although_its_row_keeps_changing() {
         "UPDATE hot SET n = n + (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 150000)
                         SELECT count(*) FROM c) WHERE id = 1";
     let cluster = Cluster::start(1).await;
-    write(&cluster, 1, "CREATE TABLE hot (id INTEGER PRIMARY KEY, n INT); INSERT INTO hot VALUES (1, 0)")
+    cluster
+        .write(1, "CREATE TABLE hot (id INTEGER PRIMARY KEY, n INT); INSERT INTO hot VALUES (1, 0)")
         .await
         .expect(200);
     let others = async {
@@ -318,29 +310,29 @@ async fn a_slow_statement_succeeds_although_its_row_keeps_changing() {
 #[ignore = "slow"]
 async fn statements_of_four_mib_can_be_sent() {
     let cluster = Cluster::start(1).await;
-    write(&cluster, 1, "CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT)").await.expect(200);
+    cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT)").await.expect(200);
     let text = "x".repeat(390 << 10);
     let row = |id: u32| format!("({id}, '{text}')");
     let one = format!("INSERT INTO t VALUES {}", (1..=10).map(row).collect::<Vec<_>>().join(", "));
-    assert_eq!(write(&cluster, 1, &one).await.expect(200).json["changed"], 10);
+    assert_eq!(cluster.write(1, &one).await.expect(200).json["changed"], 10);
     let file: String = (11..=20).map(|id| format!("INSERT INTO t VALUES {};\n", row(id))).collect();
     std::fs::write(cluster.path().join("large.sql"), &file).expect("a file");
     assert!(cluster.type_in("sql --write --timeout 60s -f large.sql", 0).starts_with("10 rows changed"));
     let more = format!("{one}, {}", row(0)).replace("INSERT", "INSERT OR REPLACE");
-    assert_eq!(write(&cluster, 1, &more).await.expect(200).json["changed"], 11);
-    let failure = write(&cluster, 1, &"x".repeat(9 << 20)).await.expect(413);
+    assert_eq!(cluster.write(1, &more).await.expect(200).json["changed"], 11);
+    let failure = cluster.write(1, &"x".repeat(9 << 20)).await.expect(413);
     assert!(failure.text.contains("ddb import"), "{}", failure.text);
 }
 
 #[tokio::test]
 async fn more_statements_than_run_at_a_time_wait_their_turn() {
     let cluster = Cluster::start(1).await;
-    write(&cluster, 1, "CREATE TABLE t (id INTEGER PRIMARY KEY, n INT)").await.expect(200);
+    cluster.write(1, "CREATE TABLE t (id INTEGER PRIMARY KEY, n INT)").await.expect(200);
     let slow = "INSERT INTO t (n) WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 20000) SELECT count(*) FROM c";
-    for answer in join_all((0..20).map(|_| write(&cluster, 1, slow))).await {
+    for answer in join_all((0..20).map(|_| cluster.write(1, slow))).await {
         answer.expect(200);
     }
-    assert_eq!(rows(&cluster, 1, "SELECT count(*) FROM t").await, json!([[20]]));
+    assert_eq!(cluster.rows(1, "SELECT count(*) FROM t").await, json!([[20]]));
 }
 
 #[tokio::test]
@@ -376,5 +368,5 @@ async fn warnings_reach_programs_and_quiet_commands() {
     let quiet = cluster.ddb(&["sql", "-q", "--write", "CREATE TABLE l (id INT)"]).assert().success();
     quiet.stdout("").stderr(contains("warning: column \"id\""));
     cluster.ddb(&["sql", "--write", "/* an empty migration */"]).assert().success();
-    assert_eq!(write(&cluster, 1, "BEGIN; COMMIT").await.expect(200).json["results"], json!([]));
+    assert_eq!(cluster.write(1, "BEGIN; COMMIT").await.expect(200).json["results"], json!([]));
 }

@@ -4,10 +4,6 @@
 use crate::harness::{Answer, Cluster, eventually};
 use serde_json::{Value, json};
 
-async fn put(cluster: &Cluster, node: u64, id: &str, data: Value) -> Answer {
-    cluster.request(node, "PUT", &format!("/v1/tables/t/rows/{id}"), Some(json!({"data": data}))).await
-}
-
 /// Imports rows 0 to `rows`; n repeatedly counts to 100, and x is descending.
 async fn fill(cluster: &Cluster, rows: u64) {
     let lines: String =
@@ -35,7 +31,7 @@ async fn columns_change_online_and_constraints_hold() {
         {"name": "grade", "type": "text", "default": "A"},
     ]);
     assert_eq!(created["columns"], wanted);
-    put(&cluster, 1, "1", json!({"name": "Mona"})).await.expect(201);
+    cluster.put(1, "t", "1", json!({"name": "Mona"})).await.expect(201);
     let changes = json!({"changes": [{"add": "email:text:unique"}, {"rename": {"from": "grade", "to": "mark"}},
         {"add": {"name": "n", "type": "int", "not_null": true, "default": 7}}]});
     let altered = cluster.request(1, "PATCH", "/v1/tables/t", Some(changes.clone())).await.expect(200).json;
@@ -45,14 +41,15 @@ async fn columns_change_online_and_constraints_hold() {
 
     let again = cluster.request(1, "PATCH", "/v1/tables/t", Some(changes)).await;
     refused(again, 409, "column_exists");
-    refused(put(&cluster, 1, "2", json!({"mark": "B"})).await, 422, "not_null_violation");
+    refused(cluster.put(1, "t", "2", json!({"mark": "B"})).await, 422, "not_null_violation");
     eventually("the unique index is ready", async || {
         let index = cluster.get(1, "/v1/tables/t").await.json["indexes"][0].clone();
         (index["state"] == "ready").then_some(())
     })
     .await;
-    put(&cluster, 1, "2", json!({"name": "Omar", "email": "o@x"})).await.expect(201);
-    let said = refused(put(&cluster, 1, "3", json!({"name": "Sara", "email": "o@x"})).await, 409, "unique_violation");
+    cluster.put(1, "t", "2", json!({"name": "Omar", "email": "o@x"})).await.expect(201);
+    let said =
+        refused(cluster.put(1, "t", "3", json!({"name": "Sara", "email": "o@x"})).await, 409, "unique_violation");
     assert!(said.contains("row \"2\" of table \"t\" has the same email"), "{said}");
     for (change, status, code) in [
         (json!({"drop": "none"}), 422, "unknown_column"),
@@ -163,7 +160,7 @@ async fn an_index_finds_what_a_scan_finds_and_says_so() {
     cluster.type_in("table index t drop n", 4);
     let many = "filter=n=7&".repeat(101);
     refused_read(cluster.get(1, &format!("/v1/tables/t/rows?{many}")).await);
-    let long = put(&cluster, 1, "9", json!({"x": "x".repeat(513)})).await;
+    let long = cluster.put(1, "t", "9", json!({"x": "x".repeat(513)})).await;
     assert_eq!(long.status, 200, "{}", long.text);
 }
 
