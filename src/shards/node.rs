@@ -300,7 +300,7 @@ impl Shards {
         call: &C,
         deadline: Instant,
     ) -> Result<C::Reply, Failure> {
-        let body = postcard::to_stdvec(call).map_err(invalid_call::<C>)?;
+        let body = postcard::to_extend(call, Vec::new()).map_err(invalid_call::<C>)?;
         self.send_call(connection, C::NAME, body.into(), deadline).await
     }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::call::{Borrow, Loan};
@@ -17,6 +18,9 @@ use ddb_mutants::{Mutant, on};
 /// Under writes, the pause after a snapshot is this many times as long as it took, up to the longest.
 const PAUSE_FACTOR: u32 = 4;
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
+
+/// Chooses the shards of a snapshot.
+type Select<'a> = &'a (dyn Fn(&ShardMap) -> Result<BTreeSet<ShardId>, Failure> + Sync);
 
 /// The last snapshot of some shards.
 struct Latest {
@@ -38,21 +42,33 @@ impl Shards {
     /// As `snapshot`, for a read that may share it.
     pub async fn shared_snapshot(
         self: &Arc<Self>,
-        select: impl Fn(&ShardMap) -> Result<BTreeSet<ShardId>, Failure>,
+        select: impl Fn(&ShardMap) -> Result<BTreeSet<ShardId>, Failure> + Sync,
         is_stale: bool,
         deadline: Instant,
     ) -> Result<Arc<Snapshot>, Failure> {
-        if is_stale {
-            return self.snapshot(select, true, deadline).await.map(Arc::new);
-        }
-        let local = self.required()?;
-        let shards = select(&local.map)?;
-        if shards.first().is_some_and(|first| *first != local.id || !self.group.is_leader())
-            && let Some(snapshot) = self.borrow_snapshot(local, shards, deadline).await?
-        {
-            return Ok(Arc::new(snapshot));
-        }
-        self.join_snapshot(select, deadline).await
+        self.borrow_or_join(&select, is_stale, deadline).await
+    }
+
+    /// Boxed and not generic, so that it is compiled once. `#[crate::boxed]` does not support `&Arc<Self>`.
+    fn borrow_or_join<'a>(
+        self: &'a Arc<Self>,
+        select: Select<'a>,
+        is_stale: bool,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<Arc<Snapshot>, Failure>> {
+        Box::pin(async move {
+            if is_stale {
+                return self.snapshot(select, true, deadline).await.map(Arc::new);
+            }
+            let local = self.required()?;
+            let shards = select(&local.map)?;
+            if shards.first().is_some_and(|first| *first != local.id || !self.group.is_leader())
+                && let Some(snapshot) = self.borrow_snapshot(local, shards, deadline).await?
+            {
+                return Ok(Arc::new(snapshot));
+            }
+            self.join_snapshot(select, deadline).await
+        })
     }
 
     pub(super) async fn lend_snapshot(
@@ -62,14 +78,10 @@ impl Shards {
     ) -> Result<Loan, Failure> {
         // The caller has to learn why it failed before its own time is over.
         let deadline = deadline - deadline.saturating_duration_since(Instant::now()) / 8;
-        self.lend(self.join_snapshot(|_| Ok(shards.clone()), deadline).await?, lease)
+        self.lend(self.join_snapshot(&|_: &ShardMap| Ok(shards.clone()), deadline).await?, lease)
     }
 
-    async fn join_snapshot(
-        self: &Arc<Self>,
-        select: impl Fn(&ShardMap) -> Result<BTreeSet<ShardId>, Failure>,
-        deadline: Instant,
-    ) -> Result<Arc<Snapshot>, Failure> {
+    async fn join_snapshot(self: &Arc<Self>, select: Select<'_>, deadline: Instant) -> Result<Arc<Snapshot>, Failure> {
         let (asked, shards) = (Instant::now(), select(&self.required()?.map)?);
         let turn = lock(&self.shared.0).entry(shards).or_default().clone();
         let late = |_| Failure::new(Code::Timeout, "the shards did not answer in time; nothing was read");

@@ -176,7 +176,7 @@ pub enum WriteOutcome {
 }
 
 /// An error as clients see it: code, message, hint, and the outcome of the write.
-#[derive(Clone, Debug, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Debug, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
 #[serde(from = "StoredFailure", into = "StoredFailure")]
 pub struct Failure {
@@ -196,6 +196,20 @@ pub struct Failure {
     pub detail: Option<Box<Detail>>,
     /// The place in the request that it concerns.
     pub position: Option<Box<Position>>,
+}
+
+// A derived `clone` is inline, and so is compiled again wherever it is called.
+impl Clone for Failure {
+    #[inline(never)]
+    fn clone(&self) -> Failure {
+        Failure {
+            message: self.message.clone(),
+            hint: self.hint.clone(),
+            detail: self.detail.clone(),
+            position: self.position.clone(),
+            ..*self
+        }
+    }
 }
 
 /// Failures are equal if a client sees the same. A stored one has fewer details than it had at first.

@@ -38,7 +38,8 @@ fn unreadable(error: io::Error) -> Failure {
 impl GroupState {
     fn log_position(&self, index: u64) -> io::Result<LogPosition> {
         let entry = self.log.read(index, index, 0)?.pop();
-        let encoded = entry.map(|entry| postcard::to_allocvec(&Encoded(&entry))).transpose().map_err(io_error)?;
+        let encoded =
+            entry.map(|entry| postcard::to_extend(&Encoded(&entry), Vec::new())).transpose().map_err(io_error)?;
         let checksum =
             self.hashes.checksum_up_to(index).filter(|(known, _)| *known == index).map(|(_, checksum)| checksum);
         Ok(LogPosition { index, entry_crc: encoded.map(|bytes| crc32fast::hash(&bytes)), checksum })

@@ -6,9 +6,19 @@ macro_rules! reasons {
         $code:ident $says:literal $(was $said:literal)? $(nothing $undone:ident)?
         $(hint $hint:literal $(was $hinted:literal)?)?;)*) => {
         /// Why a write is refused, with the facts for the message.
-        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[expect(missing_docs, reason = "the message of a reason shows what its facts are")]
         pub enum Reason { $($(#[$doc])* $name { $($fact: $kind),* },)* }
+
+        // A derived `clone` is inline, and so is compiled again wherever it is called.
+        impl Clone for Reason {
+            #[inline(never)]
+            fn clone(&self) -> Reason {
+                match self {
+                    $(Reason::$name { $($fact),* } => Reason::$name { $($fact: Clone::clone($fact)),* },)*
+                }
+            }
+        }
 
         impl Reason {
             /// The texts for a cluster that uses `edition`.
