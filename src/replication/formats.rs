@@ -19,9 +19,7 @@ use std::path::{Path, PathBuf};
 
 use futures::stream;
 use openraft::entry::RaftEntry as _;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse};
 use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _, RaftStateMachine as _};
 use openraft::{EntryPayload, RaftLogReader as _};
 
@@ -32,7 +30,7 @@ use super::log::LogStore;
 use super::members::Invitation;
 use super::peer::{FrameReader, ReadIndex, Refusal, Request, Response, encode};
 use super::raft::encoding::Encoded;
-use super::raft::{Answers, Batch, Entry, Item, LogId, Membership, Vote};
+use super::raft::{Answers, AppendResponse, Batch, Entry, Item, LogId, Membership, Vote};
 use super::write::Applier;
 use ddb_disk::{Disk as _, RealDisk};
 use ddb_model::{
@@ -53,7 +51,7 @@ fn open(dir: &Path) -> LogStore {
     LogStore::open(RealDisk::new(dir).directory("log").unwrap(), 0).unwrap()
 }
 
-fn batch(items: &[Item]) -> EntryPayload<Batch, u64, openraft::BasicNode> {
+fn batch(items: &[Item]) -> EntryPayload<Batch, openraft::Membership<u64, openraft::BasicNode>> {
     let items: Vec<_> = items.iter().map(|item| item.encode().unwrap()).collect();
     EntryPayload::Normal(items.concat().into())
 }
@@ -181,7 +179,10 @@ fn requests() -> Vec<Request> {
     let EntryPayload::Normal(forwarded) = items.clone() else { unreachable!() };
     let entries = [EntryPayload::Blank, items, EntryPayload::Membership(members())];
     let entries = (301..).zip(entries).map(|(index, payload)| Entry::new(LogId::new_term_index(7, index), payload));
-    let candidate = VoteRequest { leadership_transfer: true, ..VoteRequest::new(Vote::new(8, 3), Some(log_id)) };
+    let candidate = VoteRequest {
+        leadership_transfer_from: Some(Vote::new(8, 3)),
+        ..VoteRequest::new(Vote::new(8, 3), Some(log_id))
+    };
     vec![
         Request::Append(AppendEntriesRequest {
             vote,
@@ -212,10 +213,10 @@ fn responses() -> Vec<Response> {
     let up = NodeStatus { up: true, role: Some(Role::Leader), disk_free: Some(1 << 40), ..status.clone() };
     let digest = NodeDigest { id: 3, hash: Some("0f".into()), tables: Some(1), rows: Some(2), error: None };
     vec![
-        Response::Append(AppendEntriesResponse::Success),
-        Response::Append(AppendEntriesResponse::PartialSuccess(Some(log_id))),
-        Response::Append(AppendEntriesResponse::Conflict),
-        Response::Append(AppendEntriesResponse::HigherVote(vote)),
+        Response::Append(AppendResponse::Success),
+        Response::Append(AppendResponse::PartialSuccess(Some(log_id.into()))),
+        Response::Append(AppendResponse::Conflict),
+        Response::Append(AppendResponse::HigherVote(vote)),
         Response::Vote(VoteResponse::new(vote, Some(log_id), true)),
         Response::Transfer(Ok(())),
         Response::Transfer(Err(TransferLeaderError::VoteChanged { expected: vote, actual: Vote::new(8, 3) })),

@@ -392,7 +392,7 @@ impl Group {
     #[crate::boxed]
     pub async fn stop(&self) {
         self.core.stopping.store(true, Ordering::Relaxed);
-        match timeout(STOP_TIMEOUT, self.core.raft().shutdown()).await {
+        match timeout(STOP_TIMEOUT, self.core.raft().try_shutdown()).await {
             Ok(Ok(())) => {}
             Ok(Err(e)) => tracing::warn!("Raft did not stop cleanly: {e}"),
             Err(_) => return tracing::error!("the disk does not answer: not waiting for it any longer"),

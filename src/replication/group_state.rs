@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::Instant as _;
-use openraft::error::ClientWriteError;
+use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use openraft::type_config::async_runtime::WatchReceiver;
 use tokio::sync::{Semaphore, watch};
@@ -218,7 +218,7 @@ impl GroupState {
     /// Whether the writes of this disk's node wait in the leader's gate, so that locks and holds need not ask it.
     pub(crate) fn is_gated_replica(&self, disk: u64) -> bool {
         let members = self.raft().metrics().borrow_watched().membership_config.clone();
-        members.membership().learner_ids().any(|learner| learner == disk)
+        members.membership().non_write_voter_ids().any(|learner| learner == disk)
             && self.store.view().edition() >= ddb_model::FIFTH_EDITION
     }
 

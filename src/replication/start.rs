@@ -85,6 +85,8 @@ impl Group {
     #[expect(clippy::too_many_lines, reason = "it is a list of what is started, in order")]
     #[crate::boxed]
     pub async fn start_in(world: World, config: Config, id: u64) -> Result<Group, StartError> {
+        #[cfg(debug_assertions)]
+        warn_of_injected_faults();
         let directory = Arc::new(Directory::open(&world, &config.data_dir, &config.cluster, id)?);
         let opening = directory.clone();
         let (store, mut log) =
@@ -118,6 +120,7 @@ impl Group {
         let (applied_sender, applied) = watch::channel(at);
         let spare = applied_sender.clone();
         let mut applier = Applier::new(id, store.clone(), applied_sender, hashes.clone());
+        applier.log = Some(log.clone());
         applier.plays = world.edition;
         let snapshot_built = applier.snapshot_built.clone();
         let factory = Factory(network.clone());
@@ -196,6 +199,19 @@ impl Group {
             ddb_world::spawn(super::consistency::monitor::run(group.clone()));
         }
         Ok(group)
+    }
+}
+
+/// Logs the mutant and the fail points that the environment has turned on. Every debug build obeys them.
+#[cfg(debug_assertions)]
+fn warn_of_injected_faults() {
+    if let Some((name, _)) = ddb_mutants::chosen() {
+        tracing::warn!("the mutant {name} is active: this node breaks a guarantee on purpose; unset DDB_MUTANT");
+    }
+    if let Ok(points) = std::env::var("FAILPOINTS")
+        && !points.trim().is_empty()
+    {
+        tracing::warn!("the fail points {points} are active: this node may fail on purpose; unset FAILPOINTS");
     }
 }
 
@@ -284,9 +300,8 @@ pub(super) fn raft_config(config: &Config) -> Result<openraft::Config, StartErro
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_entries),
         // `log_compaction` purges the log.
         max_in_snapshot_log_to_keep: u64::MAX,
-        replication_lag_threshold: config.snapshot_entries.saturating_mul(2),
         install_snapshot_timeout: 600_000,
-        backoff: "20ms 50ms 100ms ...250ms".into(),
+        backoff: Some("20ms 50ms 100ms ...250ms".into()),
         ..openraft::Config::default()
     };
     raft.validate().map_err(|e| StartError::Raft(e.to_string()))

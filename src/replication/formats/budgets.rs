@@ -3,7 +3,7 @@
 use super::*;
 use ddb_model::{PutMode, WriteBudget, WriteLimits};
 
-type Payload = EntryPayload<Batch, u64, openraft::BasicNode>;
+type Payload = EntryPayload<Batch, openraft::Membership<u64, openraft::BasicNode>>;
 
 const AMPLE: WriteBudget = WriteBudget { limits: WriteLimits::NONE, entry_memory: u64::MAX, disk_window: u64::MAX };
 

@@ -14,7 +14,7 @@ impl GroupState {
     /// Stops Raft, and makes the data durable as it is: applying the log again might give other rows.
     pub(crate) async fn fence(self: Arc<GroupState>) {
         tracing::error!("{}; it serves only stale reads and backups; see ddb status", self.fence_reason());
-        if let Err(error) = self.raft().shutdown().await {
+        if let Err(error) = self.raft().try_shutdown().await {
             tracing::warn!("Raft did not stop cleanly: {error}");
         }
         self.health.send_replace(Health::default());

@@ -131,10 +131,7 @@ impl LeadershipManager {
         if self.core.stopping.load(Ordering::Relaxed) {
             return Some(pause);
         }
-        let settings = self.core.raft().runtime_config();
-        settings.heartbeat(!(leads && self.pauses_heartbeats(&metrics)));
-        // With openraft's own timer, distant nodes would repeatedly stand at the same time.
-        settings.elect(self.core.network.round_trips.most() * 2 < self.core.lease());
+        self.switch_timers(&metrics);
         if leads {
             self.leaderless = LeaderlessPeriod::default();
             self.follow_edition();
@@ -147,6 +144,20 @@ impl LeadershipManager {
             self.maybe_stand(&metrics, silence, gone).await;
         }
         Some(pause)
+    }
+
+    /// Turns openraft's heartbeats and elections on or off. Setting a switch wakes its task, so only changes are set.
+    fn switch_timers(&self, metrics: &RaftMetrics) {
+        let settings = self.core.raft().runtime_config();
+        let sends_heartbeats = !(metrics.state.is_leader() && self.pauses_heartbeats(metrics));
+        if settings.is_heartbeat_enabled() != sends_heartbeats {
+            settings.heartbeat(sends_heartbeats);
+        }
+        // With openraft's own timer, distant nodes would repeatedly stand at the same time.
+        let elects = self.core.network.round_trips.most() * 2 < self.core.lease();
+        if settings.is_elect_enabled() != elects {
+            settings.elect(elects);
+        }
     }
 
     /// Makes the store follow the edition of the directory, even without writes.
@@ -191,7 +202,8 @@ impl LeadershipManager {
 
     /// Whether this leader should be silent for now: it reaches some followers but no majority, and those that it does
     /// not reach may need their votes. It alternates between silence and heartbeats every two leases, as the majority
-    /// may come back.
+    /// may come back. openraft's `quorum_loss_probe_interval` would also silence a leader that reaches nobody, and cancel
+    /// snapshots, both of which delay recovery.
     fn pauses_heartbeats(&self, metrics: &RaftMetrics) -> bool {
         let (lease, began) = (self.core.lease(), self.led.map_or(Duration::ZERO, |(_, since)| since.elapsed()));
         let ages = metrics.heartbeat.iter().flatten().filter(|(id, _)| **id != self.core.disk());
@@ -220,7 +232,7 @@ impl LeadershipManager {
     async fn maybe_stand(&mut self, metrics: &RaftMetrics, silence: Duration, gone: Option<Duration>) {
         let membership = metrics.membership_config.membership();
         // After a restart of all nodes, the former leader is not lost but one of the candidates.
-        let heard_of = metrics.vote.committed && (gone.is_some() || silence < self.core.started.elapsed());
+        let heard_of = metrics.vote.committed && (gone.is_some() || metrics.last_leader_contact.is_some());
         let lost = heard_of.then_some(metrics.vote.leader_id.voted_for);
         let mut standing: Vec<u64> = membership.voter_ids().filter(|id| Some(*id) != lost).collect();
         standing.sort_by_key(|id| node_of(*id));
@@ -309,7 +321,7 @@ impl LeadershipManager {
     }
 
     /// Gives leadership to the first of these that is ready, and says why. A transfer cannot be called off; one that
-    /// fails is not tried again at once.
+    /// fails ends in an election, and is not tried again at once.
     async fn transfer(&mut self, fit: Vec<u64>, why: &str) {
         let now = Instant::now();
         if fit.is_empty() || self.hand_back.not_before.is_some_and(|then| now < then) {
@@ -345,7 +357,8 @@ fn is_heartbeat_pause(majority: Duration, anybody: Duration, lease: Duration) ->
 /// Whether `target` can lead, in this leader's view: a voter that answered just now and has caught up.
 pub(crate) fn is_well(core: &GroupState, metrics: &RaftMetrics, target: u64) -> bool {
     let is_voter = metrics.membership_config.membership().voter_ids().any(|id| id == target);
-    is_voter && has_caught_up(core, metrics, target)
+    // A follower whose disk hangs still answers heartbeats, and with few writes it is not far behind.
+    is_voter && has_caught_up(core, metrics, target) && !core.stalled_followers(metrics).contains(&node_of(target))
 }
 
 /// Whether this leader has heard of `target` just now, and that has all but the last entries.

@@ -6,11 +6,13 @@ use std::ops::{Bound, RangeBounds};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, mpsc};
 
-use futures::{Stream, TryStreamExt as _, stream};
+use futures::stream::BoxStream;
+use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
-use openraft::{OptionalSend, RaftLogReader};
+use openraft::{EntryPayload, OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
+use tokio::task::yield_now;
 
 use super::append_and_sync::Sizes;
 use super::format::{encode_with_crc, io_error, seal_of};
@@ -26,6 +28,8 @@ use ddb_world::{simulated, spawn_blocking};
 /// The most bytes of entries in one read for replication. Several reads are in flight to a follower, which has to
 /// receive and sync them before they time out.
 const READ_BYTES: usize = 512 << 10;
+/// Stands for the items of an entry that waits to be applied. It is not a valid batch, so it cannot be applied by mistake.
+const OMITTED_ITEMS: &[u8] = &[0];
 
 /// The log of one group; clones share it.
 #[derive(Clone)]
@@ -83,6 +87,32 @@ impl LogStore {
     /// Reads the entries that it has of `from..=to`, up to about `bytes` but at least one. It may wait for the disk.
     pub(crate) fn read(&self, from: u64, to: u64, bytes: usize) -> io::Result<Vec<Entry>> {
         self.shared.read(from, to.saturating_add(1), bytes)
+    }
+
+    /// Reads the entries `from..to` piece by piece, and lets other tasks run between the pieces.
+    pub(crate) fn stream(&self, (from, to): (u64, u64)) -> BoxStream<'_, io::Result<Entry>> {
+        let pieces = stream::try_unfold(from, move |next| async move {
+            if next >= to {
+                return io::Result::Ok(None);
+            }
+            if next > from {
+                yield_now().await;
+            }
+            let piece = self.shared.read(next, to, READ_BYTES)?;
+            let next = piece.last().map_or(to, |last| last.index() + 1);
+            Ok(Some((stream::iter(piece).map(Ok), next)))
+        });
+        pieces.try_flatten().boxed()
+    }
+
+    /// Completes an entry from `entries_stream`. The log keeps a committed entry at least until it is applied.
+    pub(crate) fn restore_items(&self, entry: Entry) -> io::Result<Entry> {
+        if !matches!(&entry.payload, EntryPayload::Normal(batch) if batch.items == OMITTED_ITEMS) {
+            return Ok(entry);
+        }
+        let index = entry.index();
+        let stored = self.read(index, index, 0)?.pop().filter(|stored| stored.log_id == entry.log_id);
+        stored.ok_or_else(|| io_error(format!("entry {index} left the log before it was applied")))
     }
 
     /// The size of the entries in bytes.
@@ -153,18 +183,18 @@ impl RaftLogReader<TypeConfig> for LogStore {
         self.shared.read(from, to, usize::MAX)
     }
 
-    /// Reads piece by piece: a follower that catches up may have more to apply than fits into its memory.
+    /// The entries to apply, without their items. openraft collects the whole stream, and a follower that catches up may
+    /// have more to apply than fits into its memory. The applier calls `restore_items` for one entry at a time.
     async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
     ) -> impl Stream<Item = io::Result<Entry>> + OptionalSend {
-        let (mut from, to) = bounds(&range);
-        let pieces = std::iter::from_fn(move || {
-            let piece = (from < to).then(|| self.shared.read(from, to, READ_BYTES))?;
-            from = piece.as_ref().ok().and_then(|entries| entries.last()).map_or(to, |last| last.index() + 1);
-            Some(piece.map(|entries| stream::iter(entries.into_iter().map(Ok))))
-        });
-        stream::iter(pieces).try_flatten()
+        self.stream(bounds(&range)).map_ok(|mut entry| {
+            if let EntryPayload::Normal(batch) = &mut entry.payload {
+                batch.items = OMITTED_ITEMS.into();
+            }
+            entry
+        })
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {

@@ -4,6 +4,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::TryStreamExt as _;
 use openraft::RaftLogReader;
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, RaftLogStorage, RaftLogStorageExt as _};
@@ -457,4 +458,19 @@ async fn an_unknown_write_matters_for_as_long_as_it_is_in_the_log() {
     take(&mut log, Step::Truncate(1, 0)).await.unwrap();
     assert_eq!(recovered(&disk.after_power_loss(0)).unwrap().entries, [entry(1, 0)]);
     close(log).await;
+}
+
+#[tokio::test]
+async fn entries_that_wait_to_be_applied_hold_no_items() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut log = LogStore::open(RealDisk::new(dir.path()).directory("log").unwrap(), 0).unwrap();
+    // More than the cache holds.
+    let entries: Vec<Entry> = (0..5_000).map(|index| entry(1, index)).collect();
+    log.blocking_append(entries.clone()).await.unwrap();
+    let waiting: Vec<Entry> = log.entries_stream(..).await.try_collect().await.unwrap();
+    assert!(waiting.iter().all(|entry| crate::raft::entry_size(entry) < 100));
+    let first = waiting[0].clone();
+    assert!(waiting.into_iter().map(|entry| log.restore_items(entry).unwrap()).eq(entries));
+    log.purge(first.log_id).await.unwrap();
+    log.restore_items(first).unwrap_err();
 }

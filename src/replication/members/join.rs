@@ -148,6 +148,7 @@ impl GroupState {
         }
         let mut applier = Applier::new(self.id, self.store.clone(), applied, self.hashes.clone());
         applier.snapshot_built = self.snapshot_built.clone();
+        applier.log = Some(self.log.clone());
         applier.plays = self.world.edition;
         let config = raft_config(&self.config).map_err(|e| self.cannot_join(e.to_string()))?;
         let factory = Factory(self.network.clone());

@@ -270,11 +270,8 @@ async fn replay(directory: &Directory, id: u64, is_fork: bool) -> Result<Replaye
         _ => None,
     };
     // The log that is held for an archiver may not fit into memory.
-    let time_ms = log
-        .entries_stream(..)
-        .await
-        .try_fold(None, |last, entry| std::future::ready(Ok(time(&entry).or(last))))
-        .await?;
+    let time_ms =
+        log.stream((0, u64::MAX)).try_fold(None, |last, entry| std::future::ready(Ok(time(&entry).or(last)))).await?;
     let mut applier = Applier::new(id, store.clone(), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
     applier.apply(stream::iter(entries.into_iter().map(|entry| Ok((entry, None))))).await?;
     if is_fork && store.view().shard().is_some() {

@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use openraft::errors::RaftError;
+use openraft::raft::{VoteRequest, VoteResponse};
 use tokio::time::Instant;
 
 use super::wire::{Refusal, Request, Response};
 use crate::directory::SpaceLeft;
 use crate::group_state::GroupState;
 use crate::leadership::formation;
-use crate::raft::Answers;
+use crate::raft::{Answers, TypeConfig, Vote};
 use crate::write::Batcher;
 use ddb_model::Code;
 
@@ -25,6 +27,18 @@ impl GroupState {
             // The sender waits for the next leader.
             _ => Err(Refusal::NotLeader(None)),
         }
+    }
+
+    /// Answers a candidate. Its request says whether a leader handed over to it, but openraft needs to know which one.
+    async fn answer_vote(
+        &self,
+        mut rpc: VoteRequest<TypeConfig>,
+    ) -> Result<VoteResponse<TypeConfig>, RaftError<TypeConfig>> {
+        if rpc.leadership_transfer_from.is_some() {
+            let own = self.raft().with_raft_state(|state| *state.vote_ref()).await?;
+            rpc.leadership_transfer_from = is_predecessor(own, rpc.vote).then_some(own);
+        }
+        self.raft().vote(rpc).await
     }
 
     /// Handles a message from `peer`, except those of snapshots, which belong to a connection.
@@ -46,9 +60,10 @@ impl GroupState {
                 if let Err(why) = self.check_history(rpc.vote, ids).and_then(|()| self.prepare_for(&rpc.entries)) {
                     return fault(why);
                 }
-                self.raft().append_entries(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Append)
+                let appended = self.raft().append_entries(rpc).await;
+                appended.map_or_else(|e| fault(e.to_string()), |result| Response::Append(result.into()))
             }
-            Request::Vote(rpc) => self.raft().vote(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Vote),
+            Request::Vote(rpc) => self.answer_vote(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Vote),
             Request::PreVote(rpc) => {
                 self.raft().pre_vote(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Vote)
             }
@@ -95,6 +110,26 @@ impl GroupState {
             Request::SnapshotBegin(_) | Request::SnapshotChunk(_) | Request::SnapshotEnd => {
                 fault("a snapshot message out of place".into())
             }
+        }
+    }
+}
+
+/// Whether `vote` is for the leader that handed over to `successor`. A successor stands in the term after its leader's,
+/// and a term has at most one leader.
+fn is_predecessor(vote: Vote, successor: Vote) -> bool {
+    vote.committed && vote.leader_id.term.checked_add(1) == Some(successor.leader_id.term)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_transfer_overrides_only_the_lease_of_the_leader_that_made_it() {
+        let successor = Vote::new(8, 3);
+        assert!(is_predecessor(Vote::new_committed(7, 1), successor));
+        for other in [Vote::new(7, 1), Vote::new_committed(6, 1), Vote::new_committed(8, 2)] {
+            assert!(!is_predecessor(other, successor), "{other}");
         }
     }
 }

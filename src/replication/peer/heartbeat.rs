@@ -1,7 +1,7 @@
 //! Heartbeats to a follower: each is sent when it is due, however far away the follower is.
 //!
-//! openraft sends a heartbeat only after the previous one was answered or timed out, and it times out when the next one
-//! is due. So the first answer that arrives, to any heartbeat, counts as the answer to the latest one. While the
+//! openraft sends a heartbeat only after the call for the previous one has ended. So that call ends when the next one is
+//! due, and the first answer that arrives, to any heartbeat, counts as the answer to the latest one. While the
 //! follower is up, answers arrive as often as heartbeats are sent. The leader then dates its last contact later than it
 //! was, by a round trip at most; no vote and no read relies on that time.
 
@@ -9,14 +9,14 @@ use std::future::Future;
 use std::time::Duration;
 
 use openraft::AnyError;
-use openraft::error::{NetworkError, RPCError};
-use openraft::raft::{AppendEntriesResponse, StreamAppendResult};
+use openraft::errors::{NetworkError, RPCError};
+use openraft::raft::AppendResult;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-use crate::raft::{LogId, TypeConfig};
+use crate::raft::{AppendResponse, LogId, TypeConfig};
 
-type Answer = Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>>;
+type Answer = Result<AppendResponse, RPCError<TypeConfig>>;
 
 /// Pending heartbeats, and answers with their times of arrival that were not used yet.
 #[derive(Default)]
@@ -29,7 +29,7 @@ impl Heartbeats {
         sent: impl Future<Output = Answer> + Send + 'static,
         matching: Option<LogId>,
         interval: Duration,
-    ) -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         self.0.spawn(async move { (sent.await, Instant::now()) });
         let answer = async {
             let mut failed = late();
@@ -44,11 +44,7 @@ impl Heartbeats {
             Err(failed)
         };
         let answer = timeout(interval, answer).await.unwrap_or_else(|_| Err(late()))?;
-        Ok(match answer {
-            // An answer to a heartbeat from before the logs were known to match; the next one will tell.
-            AppendEntriesResponse::Conflict if matching.is_none() => Ok(None),
-            answer => answer.into_stream_result(matching, matching),
-        })
+        Ok(answer.into_result(matching, matching))
     }
 }
 
@@ -73,7 +69,7 @@ mod tests {
             due.tick().await;
             let sent = async move {
                 sleep(trip).await;
-                Ok(AppendEntriesResponse::Success)
+                Ok(AppendResponse::Success)
             };
             answered.push(heartbeats.send(sent, None, INTERVAL).await.is_ok());
         }
@@ -94,7 +90,7 @@ mod tests {
         let mut heartbeats = Heartbeats::default();
         let answer = async {
             sleep(INTERVAL * 2).await;
-            Ok(AppendEntriesResponse::Success)
+            Ok(AppendResponse::Success)
         };
         assert!(heartbeats.send(answer, None, INTERVAL).await.is_err());
         sleep(INTERVAL * 5).await;

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use futures::{Stream, StreamExt as _, stream};
 use openraft::base::{BoxFuture, BoxStream};
-use openraft::error::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use openraft::{AnyError, BasicNode, RaftNetworkFactory, RaftNetworkV2};
 use tokio::sync::Notify;
@@ -27,7 +27,7 @@ use super::round_trips::RoundTrips;
 use super::send_snapshot::send_snapshot;
 use super::wire::{Request, Response};
 use crate::consistency::Acknowledged;
-use crate::raft::{SnapshotData, TypeConfig, Vote};
+use crate::raft::{AppendResponse, SnapshotData, TypeConfig, Vote};
 use ddb_mutants::{Mutant, on};
 
 /// How long a peer may be silent while it receives a snapshot, before the transfer starts over.
@@ -119,10 +119,8 @@ impl Network {
 }
 
 /// The answers to a stream of entries, once it is open.
-type Answers<'s> = BoxFuture<
-    's,
-    Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>, RPCError<TypeConfig>>,
->;
+type Answers<'s> =
+    BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>>, RPCError<TypeConfig>>>;
 
 /// Creates openraft's network clients.
 pub(crate) struct Factory(pub(crate) Arc<Network>);
@@ -164,7 +162,8 @@ impl Peer {
         &self,
         request: AppendEntriesRequest<TypeConfig>,
         option: &RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
+        let (before, last) = (request.prev_log_id, request.last_log_id());
         let (request, deadline) = (Request::Append(request), self.deadline(option));
         let result = append(&self.network, &self.entries, &request, deadline).await;
         if let Err(RPCError::Network(_)) = &result
@@ -172,7 +171,7 @@ impl Peer {
         {
             self.network.round_trips.tell_swallowed(self.entries.peer(), deadline - self.patience, request.size());
         }
-        result
+        Ok(result?.into_result(before, last))
     }
 
     fn deadline(&self, option: &RPCOption) -> Instant {
@@ -189,17 +188,15 @@ async fn append(
     link: &PeerClient,
     request: &Request,
     deadline: Instant,
-) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+) -> Result<AppendResponse, RPCError<TypeConfig>> {
     let (peer, acknowledged) = (link.peer(), &network.acknowledged);
     let rpc = if let Request::Append(rpc) = request { Some(rpc) } else { None };
     let must_match =
         rpc.is_some_and(|rpc| rpc.prev_log_id.is_some_and(|id| acknowledged.includes(peer, rpc.vote, id.index)));
     let result = link.call(request, deadline).await;
     match (&result, rpc.and_then(|rpc| Some((rpc.vote, rpc.entries.last()?.log_id.index)))) {
-        (Ok(Response::Append(AppendEntriesResponse::Success)), Some((vote, last))) => {
-            acknowledged.record(peer, vote, last)
-        }
-        (Ok(Response::Append(AppendEntriesResponse::Conflict)), _) if must_match => acknowledged.report_loss(peer),
+        (Ok(Response::Append(AppendResponse::Success)), Some((vote, last))) => acknowledged.record(peer, vote, last),
+        (Ok(Response::Append(AppendResponse::Conflict)), _) if must_match => acknowledged.report_loss(peer),
         _ => {}
     }
     if tracing::enabled!(tracing::Level::DEBUG) {
@@ -207,7 +204,7 @@ async fn append(
         tracing::debug!("Sent to {} - Status: {status}", link.address());
     }
     match result {
-        Err(_) if on(Mutant::NoQuorum) => Ok(AppendEntriesResponse::Success),
+        Err(_) if on(Mutant::NoQuorum) => Ok(AppendResponse::Success),
         Err(e) => Err(rpc_error(e)),
         Ok(Response::Append(response)) => Ok(response),
         Ok(other) => Err(odd(&other)),
@@ -232,7 +229,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         self.append(rpc, &option).await
     }
 

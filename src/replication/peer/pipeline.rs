@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use futures::{Stream, StreamExt as _, stream};
 use openraft::base::BoxStream;
-use openraft::error::RPCError;
+use openraft::errors::RPCError;
 use openraft::network::RPCOption;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 
@@ -29,7 +29,7 @@ const LARGE_REQUEST_BYTES: usize = 64 << 10;
 
 type Append = AppendEntriesRequest<TypeConfig>;
 /// The result of a request, as openraft expects it.
-type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
+type Appended = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// Sends the requests of `input` to `peer` and returns their answers, in order. Replication stops at the first failure,
 /// and the follower refuses the requests sent after it, as its log lacks the entries before them.
@@ -39,11 +39,7 @@ where
 {
     let answers = with_news(input, peer.flush_commit_index()).map(move |request| {
         let option = option.clone();
-        async move {
-            let before = request.prev_log_id;
-            let last = request.entries.last().map(|entry| entry.log_id).or(before);
-            Ok(peer.append(request, &option).await?.into_stream_result(before, last))
-        }
+        async move { peer.append(request, &option).await }
     });
     Box::pin(answers.buffered(MAX_IN_FLIGHT))
 }

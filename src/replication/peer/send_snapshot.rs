@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _, TryStreamExt as _, future, stream};
 use openraft::AnyError;
-use openraft::error::{NetworkError, RPCError};
+use openraft::errors::{NetworkError, RPCError};
 use openraft::raft::SnapshotResponse;
 use tokio::time::Instant;
 

@@ -6,17 +6,14 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use openraft::EntryPayload;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
-    VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::locks::{HoldScope, HoldStep, LockRequest, LockState};
 use crate::members::Invitation;
-use crate::raft::{Answers, Batch, Entry, TypeConfig, Vote, encoding, entry_size};
+use crate::raft::{Answers, AppendResponse, Batch, Entry, TypeConfig, Vote, encoding, entry_size};
 use ddb_model::{Applied, Failure, NodeDigest, NodeStatus, Position, StoredFailure};
 
 /// The largest frame that is accepted.
@@ -84,7 +81,7 @@ pub(crate) enum Request {
 #[expect(clippy::large_enum_variant, reason = "the large variant is rare, and answers are moved only a few times")]
 pub(crate) enum Response {
     /// To `Append`.
-    Append(#[serde(with = "encoding")] AppendEntriesResponse<TypeConfig>),
+    Append(AppendResponse),
     /// To `Vote` and `PreVote`.
     Vote(#[serde(with = "encoding")] VoteResponse<TypeConfig>),
     /// To `Transfer`.

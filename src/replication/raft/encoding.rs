@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use openraft::entry::RaftEntry as _;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderError, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{BasicNode, EntryPayload};
 use serde::de::{DeserializeOwned, Error as _};
@@ -64,7 +64,7 @@ impl<'de, T: Encode> Deserialize<'de> for Encoded<T> {
     }
 }
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct LogId {
     #[serde(rename = "leader_id")]
     term: u64,
@@ -295,34 +295,43 @@ impl Encode for AppendEntriesRequest<TypeConfig> {
     }
 }
 
-#[derive(Serialize, Deserialize)]
+/// A follower's answer to entries or to a heartbeat. The leader takes the log ids from its own request.
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum AppendResponse {
     Success,
+    /// No release sends this.
     PartialSuccess(Option<LogId>),
     Conflict,
-    HigherVote(Vote),
+    HigherVote(#[serde(with = "self")] types::Vote),
 }
 
-impl Encode for AppendEntriesResponse<TypeConfig> {
-    type Written<'a> = AppendResponse;
-    type Read = AppendResponse;
-
-    fn written(&self) -> AppendResponse {
-        match self {
-            AppendEntriesResponse::Success => AppendResponse::Success,
-            AppendEntriesResponse::PartialSuccess(upto) => AppendResponse::PartialSuccess(own(*upto)),
-            AppendEntriesResponse::Conflict => AppendResponse::Conflict,
-            AppendEntriesResponse::HigherVote(vote) => AppendResponse::HigherVote((*vote).into()),
+impl From<AppendResult<TypeConfig>> for AppendResponse {
+    fn from(result: AppendResult<TypeConfig>) -> AppendResponse {
+        match result {
+            // openraft accepts all entries of a request, or none.
+            Ok(_) => AppendResponse::Success,
+            Err(AppendError::Conflict { log_id: _, hint: _ }) => AppendResponse::Conflict,
+            Err(AppendError::HigherVote(vote)) => AppendResponse::HigherVote(vote),
         }
     }
+}
 
-    fn from_read(read: AppendResponse) -> Result<Self, &'static str> {
-        Ok(match read {
-            AppendResponse::Success => AppendEntriesResponse::Success,
-            AppendResponse::PartialSuccess(upto) => AppendEntriesResponse::PartialSuccess(theirs(upto)),
-            AppendResponse::Conflict => AppendEntriesResponse::Conflict,
-            AppendResponse::HigherVote(vote) => AppendEntriesResponse::HigherVote(vote.try_into()?),
-        })
+impl AppendResponse {
+    /// The result of a request with the entries after `before`, up to `last`.
+    pub(crate) fn into_result(
+        self,
+        before: Option<types::LogId>,
+        last: Option<types::LogId>,
+    ) -> AppendResult<TypeConfig> {
+        match (self, before) {
+            (AppendResponse::Success, _) => Ok(last),
+            (AppendResponse::PartialSuccess(upto), _) => Ok(theirs(upto)),
+            // Without a hint, the leader finds the last common entry by binary search.
+            (AppendResponse::Conflict, Some(log_id)) => Err(AppendError::Conflict { log_id, hint: None }),
+            // The start of the log cannot conflict, so this answers an earlier heartbeat. It acknowledges no entry.
+            (AppendResponse::Conflict, None) => Ok(None),
+            (AppendResponse::HigherVote(vote), _) => Err(AppendError::HigherVote(vote)),
+        }
     }
 }
 
@@ -339,11 +348,14 @@ impl Encode for VoteRequest<TypeConfig> {
     type Read = Candidate;
 
     fn written(&self) -> Candidate {
-        Candidate { vote: self.vote.into(), last: own(self.last_log_id), transfer: self.leadership_transfer }
+        let transfer = self.leadership_transfer_from.is_some();
+        Candidate { vote: self.vote.into(), last: own(self.last_log_id), transfer }
     }
 
     fn from_read(Candidate { vote, last, transfer }: Candidate) -> Result<Self, &'static str> {
-        Ok(VoteRequest { vote: vote.try_into()?, last_log_id: theirs(last), leadership_transfer: transfer })
+        let vote = vote.try_into()?;
+        // The leader's vote is not sent. The candidate's, which overrides no lease, stands in until `answer_vote`.
+        Ok(VoteRequest { vote, last_log_id: theirs(last), leadership_transfer_from: transfer.then_some(vote) })
     }
 }
 

@@ -7,6 +7,7 @@ mod types;
 
 pub use types::{Answers, Batch};
 
+pub(crate) use encoding::AppendResponse;
 pub(crate) use snapshot::{Checkpointer, Snapshot, SnapshotData, install, read_marks, received_snapshot, snapshot_of};
 pub(crate) use types::{
     Entry, Item, LogId, Membership, Raft, RaftInstant, RaftMetrics, RaftState, SnapshotMeta, TypeConfig, Vote,

@@ -9,11 +9,6 @@ use openraft::impls::TokioRuntime;
 
 use ddb_world::Chance;
 
-/// The least timeout that openraft gives a message to a peer. By default a heartbeat would have the time until the next
-/// one, and a vote less than an election timeout, which is too short for a distant peer; `network` has its own
-/// timeouts.
-const LEAST_TIMEOUT: Duration = Duration::from_secs(1);
-
 /// Tokio with the randomness of `world`.
 #[derive(Debug)]
 pub(crate) struct Runtime(TokioRuntime);
@@ -49,7 +44,7 @@ impl AsyncRuntime for Runtime {
     }
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout(duration.max(LEAST_TIMEOUT), future)
+        TokioRuntime::timeout(duration, future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: Self::Instant, future: F) -> Self::Timeout<R, F> {

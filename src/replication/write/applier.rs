@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::apply_memory;
 use super::large_commit::{are_retries, enter_large_stage, is_large_commit};
 use crate::consistency::ReplicaHashes;
-use crate::log::io_error;
+use crate::log::{LogStore, io_error};
 use crate::raft::encoding::Encoded;
 use crate::raft::{
     Answers, Checkpointer, Item, LogId, Membership, Snapshot, SnapshotData, SnapshotMeta, TypeConfig, install,
@@ -52,6 +52,8 @@ pub(crate) struct Applier {
     unpaced_bytes: usize,
     /// How many of the next batches go to another thread.
     blocking_batches: u32,
+    /// A running node's log, from which it reads the items that `LogStore::entries_stream` omits.
+    pub(crate) log: Option<LogStore>,
     /// The newest edition that it knows, if the node simulates an earlier release.
     pub(crate) plays: Option<u32>,
     /// All answers so far, if a `Replay` collects them.
@@ -122,6 +124,7 @@ impl Applier {
             hashes,
             unpaced_bytes: 0,
             blocking_batches: 0,
+            log: None,
             plays: None,
             answers: None,
             is_offline: false,
@@ -130,7 +133,10 @@ impl Applier {
     }
 
     fn decode(&self, entry: EntryResponder<TypeConfig>) -> io::Result<PendingEntry> {
-        let (entry, responder) = entry;
+        let (mut entry, responder) = entry;
+        if let Some(log) = &self.log {
+            entry = log.restore_items(entry)?;
+        }
         let (mut proposals, mut digests, mut bytes, mut budget, mut membership) =
             (Vec::new(), Vec::new(), 0, None, None);
         match entry.payload {
@@ -200,8 +206,8 @@ impl Applier {
         entries: &[PendingEntry],
         memory: BatchMemory,
     ) -> io::Result<impl Fn() -> io::Result<Option<Outcomes>> + use<>> {
-        let applied =
-            entries.last().map(|last| postcard::to_allocvec(&Encoded(&last.log_id))).transpose().map_err(io_error)?;
+        let applied = entries.last().map(|last| postcard::to_extend(&Encoded(&last.log_id), Vec::new()));
+        let applied = applied.transpose().map_err(io_error)?;
         let marks =
             RaftMetadata { applied, membership: entries.iter().rev().find_map(|entry| entry.membership.clone()) };
         let (store, entries) =
