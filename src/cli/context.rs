@@ -7,14 +7,12 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::choose_cluster::ClusterChoice;
 use super::error::{CliError, exit, unreadable};
-use super::global::{ColorChoice, Explicit, Global};
-use super::pager::Pages;
 use super::print::{Format, Layout, Style, View, escape, plural};
-use super::saved_contexts::SavedContext;
 use super::transaction::Transaction;
-use super::{learned_endpoints, local_socket, logins, output};
+use crate::arguments::{ColorChoice, Explicit, Global};
+use crate::connect::{ClusterChoice, SavedContext, learned_endpoints, local_socket, logins};
+use crate::terminal::{Pages, output};
 use ddb_client::{Client, Credential, Endpoint};
 use ddb_config::Config;
 use ddb_model::{Code, Level, Value};

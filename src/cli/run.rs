@@ -5,13 +5,13 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 
-use super::args::{Cli, ClientCommand, Command, parse};
 use super::context::{Context, painted};
 use super::error::{CliError, exit};
-use super::global::ColorChoice;
 use super::print::Format;
-use super::usage::refusal;
-use super::{commands, complete, ctrl_c, output, signals, transaction};
+use super::{commands, complete, transaction};
+use crate::arguments::{Cli, ClientCommand, ColorChoice, Command, parse, refusal};
+use crate::process::{ctrl_c, signals};
+use crate::terminal::output;
 
 /// Runs the command given to the process.
 pub fn run() -> ExitCode {
@@ -114,7 +114,7 @@ pub(super) fn local(cli: Cli, context: &Context) -> Result<(), CliError> {
 }
 
 fn block_on(streams: bool, command: impl Future<Output = Result<(), CliError>>) -> Result<(), CliError> {
-    let runtime = super::runtime::for_client(streams).map_err(CliError::Runtime)?;
+    let runtime = crate::process::runtime::for_client(streams).map_err(CliError::Runtime)?;
     let result = runtime.block_on(command);
     // Dropping it would wait for pending name lookups.
     runtime.shutdown_background();

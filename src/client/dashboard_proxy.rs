@@ -28,9 +28,8 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
-use super::http::Http;
-use super::identity::{OTHER_CLUSTER, is_misdirected};
 use super::{Client, Endpoint, read_only_failure};
+use crate::transport::{Http, OTHER_CLUSTER, is_misdirected};
 
 /// The largest body that is buffered, so that it can be sent to another node.
 const MAX_BUFFERED: u64 = 1 << 20;

@@ -9,10 +9,8 @@ use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
 use super::Endpoint;
-use super::discovery::Endpoints;
 use super::error::ClientError;
-use super::http::{Credential, Http};
-use super::request::{Answer, Request};
+use crate::transport::{Answer, Credential, Endpoints, Http, Request};
 use ddb_model::{
     Alteration, Cell, ClusterStatus, Code, ColumnSpec, Failure, IndexSpec, Level, NodeVersion, Precondition, PutMode,
     Reloaded, Upgrade, VerifyReport, WriteOutcome,

@@ -1,18 +1,13 @@
 //! The reader of a file: takes it in pieces and returns clean lines.
 
-use super::csv_rows::{Rows, Taken};
-use super::csv_warnings::compare_header_with_rows;
-use super::decimal::{decimal_remark, decimal_warnings};
-use super::decode::{Decoder, unreadable};
-use super::detect_format;
-use super::detect_format::{Begin, advice};
-use super::header::{ColumnPlace, Names, Plan};
-use super::incomplete_marker::MarkerScanner;
-use super::json_objects::Objects;
 use super::options::{Options, Target};
-use super::other_formats::check_is_text;
 use super::output::{Clean, MOST_BAD, Output};
-use super::unnamed_columns::name_unnamed;
+use crate::columns::{ColumnPlace, Names, Plan, name_unnamed};
+use crate::csv::{Rows, Taken, compare_header_with_rows};
+use crate::input::detect_format::{self, Begin, advice};
+use crate::input::{Decoder, MarkerScanner, check_is_text, unreadable};
+use crate::json::Objects;
+use crate::values::{decimal_remark, decimal_warnings};
 use ddb_model::{Code, Failure, excerpt};
 use ddb_protocol::LineFormat;
 

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use serde::de::{DeserializeOwned, Deserializer};
 use serde::{Deserialize, Serialize};
 
-use super::column_json;
-use super::constraints::{ForeignKeyInfo, NamedSql, checks, generated_columns, primary_key, triggers};
 use super::json::{write_number, write_text, write_value};
-use super::row_json::Exact;
-use super::schema::{IndexInfo, TypeChange};
+use crate::rows::Exact;
+use crate::schema::{
+    ForeignKeyInfo, IndexInfo, NamedSql, TypeChange, checks, column_json, generated_columns, primary_key, triggers,
+};
 use ddb_model::{Code, ColumnSpec, ColumnType, Counts, Failure, ShardId, Table, Value};
 
 /// The answer to a write of a row or the drop of a table: `{"table","row_id","revision"}`.

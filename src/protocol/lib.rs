@@ -6,11 +6,8 @@
 //!
 //! HTTP is not handled here: statuses, headers and parameters belong to `server` and `client`.
 
+mod admin;
 mod answer;
-mod change_feed;
-mod column_json;
-mod constraints;
-mod cursor;
 mod error;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzz;
@@ -19,69 +16,54 @@ pub mod hrana;
 mod idempotency_key;
 mod json;
 mod lines;
-mod members;
-mod moment;
-mod open_transactions;
 mod request;
-mod row_json;
 mod rows;
 mod schema;
-mod shards;
-mod slow;
 mod sql;
-mod sql_results;
-mod transaction;
-mod upgrade;
 mod url;
-mod users;
 mod warnings;
 
-pub use answer::{BadLine, Changed, CreatedTable, Imported, Replaced, TableInfo, TableList, Written, decode};
-pub use change_feed::{
-    ChangeLine, FeedLine, RevisionLine, ToldRow, Why, bookmark, close_changes, close_rows, decode_feed_line, feed_end,
-    feed_failure, open_changes, open_rows, write_altered_table, write_changed_row, write_changed_table,
-    write_table_row, write_version,
+pub use admin::{
+    AuthBody, AuthInfo, CreatedToken, Led, LoggedIn, Login, MoveRequest, NewShard, PlainInfo, RefusalInfo,
+    ShardsChanged, SlowRequest, SlowRequests, TokenBody, TokenInfo, TokenList, UserBody, UserInfo, UserList, Whoami,
+    check_password, digest_text, encode_body, encode_finish_upgrade, encode_request, login_end, mode_name, moment,
+    parse_archive_confirmation, parse_digest, parse_finish_upgrade, parse_leader_request, parse_members_request,
+    parse_mode, parse_move, parse_new_shard, parse_secret, parse_shard_list, token_end,
 };
-pub use constraints::{ForeignKeyInfo, NamedSql};
-pub use cursor::{decode_cursor, decode_ordered_cursor, encode_cursor, encode_ordered_cursor};
+pub use answer::{BadLine, Changed, CreatedTable, Imported, Replaced, TableInfo, TableList, Written, decode};
 pub use error::{decode_failure, encode_failure};
 pub use history::{
-    Command, CommandList, DroppedTable, HistoryAnswer, HistoryInfo, RowVersion, Undo, UndoAnswer, UndoPreview,
-    UndoProgress, Undone, VersionList, decode_versions, parse_history_limits, span_text,
+    ChangeLine, Command, CommandList, DroppedTable, FeedLine, HistoryAnswer, HistoryInfo, Moment, RevisionLine,
+    RowVersion, ToldRow, Undo, UndoAnswer, UndoPreview, UndoProgress, Undone, VersionList, Why, bookmark,
+    close_changes, close_rows, decode_feed_line, decode_versions, feed_end, feed_failure, open_changes, open_rows,
+    parse_history_limits, span_text, write_altered_table, write_changed_row, write_changed_table, write_table_row,
+    write_version,
 };
 pub use idempotency_key::{idempotency_key, key_text, sql_key};
 pub use lines::{
     APPEND_HINT, EXCEL_MARK, LineFormat, RecordEnds, RowReader, check_object, excel_text, is_line_number,
     missing_row_id, write_csv_field, write_csv_head, write_csv_text, write_excel_head, write_excel_row, write_line,
 };
-pub use members::{Led, encode_request, parse_archive_confirmation, parse_leader_request, parse_members_request};
-pub use moment::Moment;
-pub use open_transactions::{LockStatus, TransactionInfo, TransactionList, TransactionNode};
 pub use request::{
     encode_create_table, encode_create_table_in, encode_insert, encode_row_body, parse_cells, parse_create_table,
     parse_create_table_v0, parse_delete, parse_insert, parse_row_body, parse_table_shards, parse_update,
 };
-pub use rows::{Explain, Page, RowObject, RowShape, parse_exported, write_row};
+pub use rows::{
+    Explain, Outcome, Page, RowObject, RowShape, Step, Transacted, decode_cursor, decode_ordered_cursor, encode_cursor,
+    encode_ordered_cursor, encode_taken, encode_transaction, parse_exported, parse_transaction, parse_transaction_by,
+    parse_transaction_line, write_row,
+};
 pub use schema::{
-    IndexInfo, TypeChange, encode_alter_table, encode_create_index, encode_rename_table, index_path, parse_alter_table,
-    parse_create_index,
+    ForeignKeyInfo, IndexInfo, NamedSql, TypeChange, encode_alter_table, encode_create_index, encode_rename_table,
+    index_path, parse_alter_table, parse_create_index,
 };
-pub use shards::{MoveRequest, NewShard, ShardsChanged, parse_move, parse_new_shard, parse_shard_list};
-pub use slow::{SlowRequest, SlowRequests};
-pub use sql::{SqlLine, SqlShape, decode_sql_line, encode_sql, parse_sql, parse_sql_params};
-pub use sql_results::{SqlResults, StatementResult, decode_sql_results, encode_sql_answer, encode_sql_results};
-pub use transaction::{
-    Outcome, Step, Transacted, encode_taken, encode_transaction, parse_transaction, parse_transaction_by,
-    parse_transaction_line,
+pub use sql::{
+    LockStatus, SqlLine, SqlResults, SqlShape, StatementResult, TransactionInfo, TransactionList, TransactionNode,
+    decode_sql_line, decode_sql_results, encode_sql, encode_sql_answer, encode_sql_results, parse_sql,
+    parse_sql_params,
 };
-pub use upgrade::{encode_finish_upgrade, parse_finish_upgrade};
 pub use url::{
     decode_segment, encode_segment, format_duration, level_name, parse_duration, parse_level, replacement_path,
     row_path, table_path,
-};
-pub use users::{
-    AuthBody, AuthInfo, CreatedToken, LoggedIn, Login, PlainInfo, RefusalInfo, TokenBody, TokenInfo, TokenList,
-    UserBody, UserInfo, UserList, Whoami, check_password, digest_text, encode_body, login_end, mode_name, moment,
-    parse_digest, parse_mode, parse_secret, token_end,
 };
 pub use warnings::{append_warnings, decode_warnings};

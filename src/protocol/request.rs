@@ -2,10 +2,9 @@
 
 use serde::Deserialize;
 
-use super::column_json;
-use super::column_json::Declared;
 use super::json::{bad_json, read_object, write_text, write_value};
-use super::row_json::{Columns, Exact, RowId};
+use crate::rows::{Columns, Exact, RowId};
+use crate::schema::column_json::{self, Declared};
 use ddb_model::{
     Cell, ColumnSpec, Distribution, Failure, Naming, Precondition, PutMode, Table, Write, check_row_id,
     check_table_name, excerpt, new_name,

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use hyper::header::HeaderValue;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 
+use super::Limits;
 use super::handlers::activity;
-use super::http_metrics::HttpMetrics;
-use super::live_settings::LiveSettings;
-use super::load_history::Load;
-use super::{Limits, body};
+use crate::node::LiveSettings;
+use crate::observe::Load;
+use crate::observe::http_metrics::HttpMetrics;
+use crate::request::body;
 use ddb_memory::{Priority, Reservation, reserve};
 use ddb_model::Failure;
 use ddb_replication::Group;

@@ -13,8 +13,8 @@ use hyper::header::{
 use warp::reply::Response;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::etags::EntityTags;
-use super::reply;
+use crate::request::EntityTags;
+use crate::response::reply;
 use ddb_model::{Code, Failure, excerpt};
 
 /// What the page may do: load its own files, and call the node that it came from.

@@ -10,9 +10,8 @@ use bytes::Bytes;
 use serde_json::{Map, Value, json};
 use warp::reply::Response;
 
-use super::reply;
-use super::routes::{BodyKind, RELEASED, ROUTES, Route};
-use super::status_codes::status;
+use crate::response::{reply, status};
+use crate::routing::{BodyKind, RELEASED, ROUTES, Route};
 use ddb_model::{Code, ColumnType, Failure};
 
 /// The document, made once.
@@ -162,8 +161,8 @@ fn refusals(codes: &[Code]) -> BTreeMap<u16, Value> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::status_codes::STATUSES;
     use super::*;
+    use crate::response::STATUSES;
 
     /// Every `$ref` in a document.
     fn references(value: &Value) -> Vec<&str> {

@@ -4,13 +4,13 @@ use std::ffi::OsString;
 
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
-use super::commands::{
+use super::global::{Explicit, Global, passing_over_empty};
+use crate::commands::{
     archive, auth, backup, bench, cert, completions, config, contexts, dashboard, delete, demo, doctor, dump, export,
     generate, get, help, history, import, init, insert, lock, login, migrate, node, recover, restore, search, serve,
     shard, shell, slow, sql, status, table, token, txn, undo, update, upgrade, user, verify, wait, watch,
 };
-use super::global::{Explicit, Global, passing_over_empty};
-use super::help::{EXIT_CODES, with_groups};
+use crate::help::{EXIT_CODES, with_groups};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -174,7 +174,7 @@ mod tests {
             assert!(!examples.is_empty(), "{} has no examples", command.get_name());
             assert!(examples.lines().all(|line| line.starts_with("  ddb ")), "{}", command.get_name());
             let after = command.get_after_help().map(ToString::to_string).unwrap_or_default();
-            let topics = super::super::help::TOPICS.map(|topic| topic.text()).join("\n");
+            let topics = crate::help::TOPICS.map(|topic| topic.text()).join("\n");
             for line in after.lines().chain(topics.lines()).filter(|line| !line.starts_with("  ddb ")) {
                 assert!(line.chars().count() <= 80, "too long for a terminal of 80 columns: {line}");
             }

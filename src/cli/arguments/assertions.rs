@@ -1,7 +1,7 @@
 //! `--fail-empty` and `--fail-found`: exit codes that depend on whether there are rows.
 
-use super::error::{CliError, exit};
-use super::print::plural;
+use crate::error::{CliError, exit};
+use crate::print::plural;
 
 /// What a script expects of the rows.
 #[derive(Clone, Copy, Debug, clap::Args)]

@@ -1,7 +1,7 @@
 //! Parsing of filters on the command line, with hints for the syntax of other languages.
 
-use super::context::Context;
-use super::error::CliError;
+use crate::context::Context;
+use crate::error::CliError;
 use ddb_model::{Failure, Filter, Naming, Op};
 
 /// Operators of other languages, the longer ones first, and their equivalents.
@@ -65,8 +65,8 @@ fn meant(word: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::print::Format;
     use super::*;
+    use crate::print::Format;
 
     #[test]
     fn an_operator_of_another_language_is_told_in_ours() {

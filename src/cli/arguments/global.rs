@@ -7,7 +7,7 @@ use clap::builder::{FalseyValueParser, Resettable};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches as _, ValueEnum};
 
-use super::print::Format;
+use crate::print::Format;
 use ddb_ingest::decimal;
 use ddb_model::Level;
 use ddb_protocol::{parse_duration, parse_level};

@@ -2,8 +2,8 @@
 
 use clap::ValueEnum;
 
-use super::error::{CliError, usage};
 use super::global::Global;
+use crate::error::{CliError, usage};
 use ddb_model::suggestion;
 use ddb_protocol::{format_duration, level_name};
 
@@ -123,9 +123,9 @@ fn words<'a>(values: impl IntoIterator<Item = &'a (&'static str, String)>) -> Ve
 
 #[cfg(test)]
 mod tests {
-    use super::super::args::parse;
-    use super::super::print::Format;
     use super::*;
+    use crate::arguments::args::parse;
+    use crate::print::Format;
 
     #[test]
     fn options_come_back_as_they_were_given_and_can_be_set() {

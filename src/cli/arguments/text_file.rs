@@ -2,7 +2,7 @@
 
 use std::io::{self, Read as _};
 
-use super::error::{CliError, unreadable};
+use crate::error::{CliError, unreadable};
 use ddb_model::{NotText, file_text, with_line_ends};
 
 /// The exact text of a file, without a byte-order mark.

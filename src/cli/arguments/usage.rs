@@ -8,9 +8,9 @@ use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use super::args::grammar;
-use super::complete::CursorContext;
-use super::error::{CliError, usage};
-use super::print::escape;
+use crate::complete::CursorContext;
+use crate::error::{CliError, usage};
+use crate::print::escape;
 use ddb_model::{nearest, suggestion};
 
 /// The names of commands in other tools, and their equivalents.
@@ -32,7 +32,7 @@ const ELSEWHERE: [(&[&str], &str); 14] = [
 ];
 
 /// The error for the invalid command line `words`, without the program's name; `error` is clap's.
-pub(super) fn refusal(error: &clap::Error, words: &[String]) -> CliError {
+pub(crate) fn refusal(error: &clap::Error, words: &[String]) -> CliError {
     let mut root = grammar();
     root.build();
     let refused = Refused { error, words, root: &root, command: CursorContext::find(&root, words).command };
@@ -218,9 +218,9 @@ fn listed<'a>(names: impl Iterator<Item = &'a str>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::args::parse;
-    use super::super::print::Format;
     use super::*;
+    use crate::arguments::args::parse;
+    use crate::print::Format;
 
     fn said(line: &str) -> String {
         let words: Vec<String> = line.split(' ').map(String::from).collect();

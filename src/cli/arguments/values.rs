@@ -2,10 +2,10 @@
 
 use std::borrow::Cow;
 
-use super::context::Context;
-use super::error::{CliError, unreadable, usage};
-use super::print::escape;
 use super::text_file;
+use crate::context::Context;
+use crate::error::{CliError, unreadable, usage};
+use crate::print::escape;
 use ddb_client::{Client, Import, Piece};
 use ddb_model::{
     Cell, Code, ColumnSpec, ColumnType, Failure, Naming, OnConflict, Value, check_name, column_name, encode_base64,

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use crate::context::Context;
 use crate::error::{CliError, exit, unreadable, unwritable, usage};
-use crate::output;
 use crate::print::{Layout, View, number, plural, text};
-use crate::signals::Unfinished;
+use crate::process::signals::Unfinished;
+use crate::terminal::output;
 use ddb_backup::{BadBackup, Reader};
 use ddb_model::{BackupHeader, NEWEST_EDITION};
 

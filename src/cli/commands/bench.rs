@@ -10,13 +10,13 @@ use clap::builder::TypedValueParser as _;
 use serde_json::json;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
+use crate::arguments::timeout;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
-use crate::global::timeout;
-use crate::output;
 use crate::print::{Layout, View, number, plural, text};
-use crate::runtime;
-use crate::signals::Signals;
+use crate::process::runtime;
+use crate::process::signals::Signals;
+use crate::terminal::output;
 use ddb_bench as bench;
 use ddb_bench::{Access, Nodes, Outcome, Plan, Process, Progress, Spread, Stop, Via, Workload};
 use ddb_client::{Client, Endpoint};

@@ -5,9 +5,9 @@ use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::arguments::Global;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
-use crate::global::Global;
 use crate::print::{Format, Layout, View, text};
 use ddb_config::Config;
 use ddb_secrets::sha256;

@@ -2,7 +2,7 @@
 
 use crate::complete::{Shell, script};
 use crate::error::CliError;
-use crate::output;
+use crate::terminal::output;
 
 const EXAMPLES: &str = "\
 Table and column names are completed as well; they come from the cluster.

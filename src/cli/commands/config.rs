@@ -4,12 +4,11 @@ use clap::ArgMatches;
 use clap::parser::ValueSource;
 
 use super::each_node;
-use crate::args::{deepest, grammar};
+use crate::arguments::{Global, deepest, grammar};
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
-use crate::global::Global;
 use crate::print::{Layout, View, number, text};
-use crate::signals;
+use crate::process::signals;
 use ddb_client::{Client, Endpoint};
 use ddb_config::{Config, Explained, NodeConfig};
 use ddb_model::{ConfigChange, Configured, Member, NodeStatus};

@@ -2,12 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::choose_cluster::parse_endpoints;
+use crate::arguments::Global;
+use crate::connect::{SavedContext, SavedContexts, parse_endpoints};
 use crate::context::Context;
 use crate::error::{CliError, exit, unreadable, usage};
-use crate::global::Global;
 use crate::print::{Layout, View, text};
-use crate::saved_contexts::{SavedContext, SavedContexts};
 use ddb_model::{Value, excerpt};
 
 const EXAMPLES: &str = "\

@@ -8,8 +8,8 @@ use std::process::{Command, Stdio};
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output;
-use crate::signals::Unfinished;
+use crate::process::signals::Unfinished;
+use crate::terminal::output;
 use ddb_client::DashboardProxy;
 
 const EXAMPLES: &str = "\

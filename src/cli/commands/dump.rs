@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output;
 use crate::print::escape;
+use crate::terminal::output;
 
 /// How long the node may send nothing, unless a timeout is given.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);

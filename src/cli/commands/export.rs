@@ -4,15 +4,13 @@ use std::path::Path;
 
 use super::history::as_of;
 use super::views::{SqlView, ViewRows};
-use crate::confirm::confirm_locally;
+use crate::arguments::filters;
 use crate::context::Context;
 use crate::error::{CliError, usage};
-use crate::filter_hints::filters;
 use crate::offline_backup;
-use crate::output;
 use crate::print::{Format, Layout, Printer, View, escape, number, plural, text};
-use crate::row_output::RowOutput;
 use crate::rows::{JsonColumns, ROW_ID, Shape};
+use crate::terminal::{RowOutput, confirm_locally, output};
 use ddb_client::{Client, Export, Search};
 use ddb_model::{ColumnType, Failure, Filter, Value};
 use ddb_model::{NumericIdBound, SqlParams, SqlQuery, quote_if_needed};

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::CommandFactory as _;
 
-use crate::args::Cli;
+use crate::arguments::Cli;
 use crate::error::CliError;
 use crate::help::pages;
 

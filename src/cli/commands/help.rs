@@ -2,11 +2,11 @@
 
 use clap::Command;
 
-use crate::args::grammar;
+use crate::arguments::grammar;
 use crate::error::{CliError, usage};
 use crate::help::{TOPICS, topic};
-use crate::output;
 use crate::print::escape;
+use crate::terminal::output;
 use ddb_model::nearest;
 
 const EXAMPLES: &str = "\

@@ -1,9 +1,9 @@
 //! `ddb history`: shows the commands that changed a table or the versions of a row, and how much history is kept.
 
 use super::rows::primary_key::suggest_key;
+use crate::arguments::{local, moment};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::local_time::{local, moment};
 use crate::print::{Format, Layout, View, bytes, escape, number, plural, text};
 use ddb_client::Client;
 use ddb_model::Value;

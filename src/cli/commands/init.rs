@@ -8,9 +8,9 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
 use super::cert;
+use crate::arguments::Global;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
-use crate::global::Global;
 use crate::print::{View, number, text};
 use ddb_model::{MAX_SHARD, NODES_PER_SHARD, ShardId, parse_address, without_scheme};
 use ddb_server::inspect;
@@ -38,7 +38,7 @@ pub(crate) struct Args {
     shard: Option<ShardId>,
     /// With exact, drivers create tables that behave as in SQLite
     #[arg(long, value_name = "KIND", conflicts_with = "shard", hide_possible_values = true)]
-    sqlite_types: Option<crate::sql_settings::Exact>,
+    sqlite_types: Option<crate::arguments::Exact>,
 }
 
 pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(), CliError> {

@@ -5,11 +5,11 @@ use uuid::Uuid;
 use super::rows::condition::{If, send};
 use super::rows::primary_key::PrimaryKey;
 use super::rows::written;
+use crate::arguments::values;
 use crate::complete::escape;
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::{Layout, value_text};
-use crate::values;
 use ddb_client::Client;
 use ddb_model::{
     Cell, Code, ColumnType, Failure, Operation, Precondition, PutMode, Value, check_row_id, column_name, nearest,

@@ -1,11 +1,10 @@
 //! `ddb login`, `ddb logout` and `ddb whoami`.
 
-use crate::confirm::confirm_locally;
+use crate::connect::logins::{self, SavedLogin};
 use crate::context::Context;
 use crate::error::{CliError, usage};
-use crate::logins::{self, SavedLogin};
-use crate::password;
 use crate::print::{Layout, View, text};
+use crate::terminal::{confirm_locally, password};
 use ddb_client::Endpoint;
 use ddb_model::{Value, without_scheme};
 use ddb_protocol::Login;

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use crate::arguments::timeout;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
-use crate::global::timeout;
 use crate::print::{Layout, View, number, text};
 use ddb_client::{Client, Endpoint, MembersChange};
 use ddb_model::{

@@ -7,12 +7,12 @@ use futures::future::try_join_all;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::confirm::confirm_locally;
+use crate::arguments::Global;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
-use crate::global::Global;
 use crate::print::{Layout, View, number, text};
-use crate::runtime;
+use crate::process::runtime;
+use crate::terminal::confirm_locally;
 use ddb_client::{BadEndpoint, ClientError, Endpoint};
 use ddb_config::{Config, NodeConfig};
 use ddb_model::{ClusterStatus, Code, Level, NodeStatus, utc, without_scheme};

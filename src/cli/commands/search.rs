@@ -3,14 +3,12 @@
 use super::history::as_of;
 use super::rows::show::{column_list, default_shape};
 use super::views::{SqlView, ViewRows};
-use crate::assertions::Assertions;
+use crate::arguments::{Assertions, filters};
 use crate::context::Context;
 use crate::error::{CliError, usage};
-use crate::filter_hints::filters;
-use crate::pager::Pages;
-use crate::print::Highlighter;
-use crate::print::{Format, Layout, Printer, View, number, text};
+use crate::print::{Format, Highlighter, Layout, Printer, View, number, text};
 use crate::rows::{JsonColumns, REVISION, ROW_ID, Shape};
+use crate::terminal::Pages;
 use ddb_client::{Client, Search};
 use ddb_model::Value;
 use ddb_protocol::Explain;

@@ -5,10 +5,11 @@ use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
 
+use crate::arguments::Global;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
-use crate::global::Global;
-use crate::{log, output, runtime};
+use crate::process::{log, runtime};
+use crate::terminal::output;
 use ddb_client::{BadEndpoint, ClientError, Endpoint};
 use ddb_config::{Config, ConfigError};
 use ddb_model::{Level, without_scheme};
@@ -102,7 +103,7 @@ pub(crate) fn run(args: Args, global: &Global, context: &Context) -> Result<(), 
         levels.follow(&config.log).map_err(|error| error.to_string())?;
         Ok(config)
     };
-    crate::ctrl_c::record();
+    crate::process::ctrl_c::record();
     let ended = runtime.block_on(serve(config, id, args.listen, Box::new(reader), |address| {
         // On a thread, so that the node does not wait if nobody reads its output.
         std::thread::spawn(move || output::result(&format!("ddb node {id} listening on {scheme}://{address}\n")));

@@ -2,12 +2,10 @@
 
 use std::io::{IsTerminal as _, stdin};
 
+use crate::arguments::{Global, SqliteTypes};
 use crate::error::CliError;
-use crate::global::Global;
+use crate::process::signals::{self, Interrupts};
 use crate::shell::{Session, Source, interact, play};
-use crate::signals;
-use crate::signals::Interrupts;
-use crate::sql_settings::SqliteTypes;
 
 const AFTER: &str = "\
 Statements are commands without ddb, each on its own line or ended by a
@@ -66,7 +64,7 @@ pub(crate) fn run(args: &Args, global: &Global) -> Result<(), CliError> {
                 Some(Interrupts::listen()),
                 true,
             )?);
-            crate::ctrl_c::mark_handled();
+            crate::process::ctrl_c::mark_handled();
             return result;
         }
     };

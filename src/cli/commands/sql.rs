@@ -4,16 +4,14 @@ use std::collections::HashSet;
 
 use super::history::as_of;
 use super::sql_write;
-use crate::assertions::Assertions;
+use crate::arguments::{
+    Assertions, CURLY, Preamble, SqliteTypes, plain_query, read_setting, table_kind, text_file, values,
+};
 use crate::context::Context;
 use crate::error::{CliError, usage};
-use crate::offline_backup;
-use crate::offline_backup::Rows;
-use crate::pager::Pages;
-use crate::pasted::{CURLY, plain_query};
+use crate::offline_backup::{self, Rows};
 use crate::print::{Format, Printer};
-use crate::sql_settings::{Preamble, SqliteTypes, read_setting, table_kind};
-use crate::{text_file, values};
+use crate::terminal::Pages;
 use ddb_model::{Cell, SqlParams, SqlQuery, Value};
 use ddb_sql::{Control, Statements, find_semicolon};
 

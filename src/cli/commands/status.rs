@@ -2,12 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use crate::arguments::timeout;
 use crate::context::Context;
 use crate::error::{CliError, exit};
-use crate::global::timeout;
-use crate::output;
-use crate::pager::height;
 use crate::print::{Format, Layout, View, bytes, escape, number, text};
+use crate::terminal::{height, output};
 use ddb_model::{ArchiveStatus, ClusterStatus, LockHolder, NodeStatus, Role, Value, without_scheme};
 
 const EXAMPLES: &str = "\

@@ -2,8 +2,8 @@
 
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output;
 use crate::print::{Format, Layout, View, text};
+use crate::terminal::output;
 use ddb_model::Value;
 use ddb_protocol::{CreatedToken, TokenBody, TokenInfo, digest_text};
 use ddb_secrets::{digest_of, new_token};

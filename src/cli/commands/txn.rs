@@ -1,10 +1,10 @@
 //! `ddb txn`: runs operations from a JSON Lines file, all or none. `txn_script` runs a command instead.
 
 use super::open_transactions;
+use crate::arguments::text_file;
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::{Layout, View, plural, text};
-use crate::text_file;
 use ddb_client::ClientError;
 use ddb_model::{Part, Value, check_transaction};
 use ddb_protocol::{Outcome, Step, Transacted, parse_transaction_line};

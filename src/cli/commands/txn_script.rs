@@ -2,11 +2,11 @@
 
 use tokio::process::Command;
 
-use crate::child_process::code_of;
-use crate::confirm::IMPLICIT_CLUSTER_VARIABLE;
 use crate::context::Context;
 use crate::error::{CliError, exit};
+use crate::process::code_of;
 use crate::supervisor::{Job, Signals};
+use crate::terminal::IMPLICIT_CLUSTER_VARIABLE;
 use crate::transaction::{ID_VARIABLE, InFlightDirectory, OwnedTransaction, lost};
 use ddb_model::TransactionMode;
 

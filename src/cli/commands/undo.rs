@@ -6,8 +6,8 @@ use std::time::Duration;
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::{Layout, View, number, plural};
-use crate::progress::Progress;
-use crate::signals::Signals;
+use crate::process::signals::Signals;
+use crate::terminal::Progress;
 use ddb_protocol::{Undo, UndoAnswer, UndoPreview, UndoProgress};
 
 /// How long a finished command waits to learn whether it can be undone.
@@ -102,7 +102,7 @@ fn show_preview(answer: &UndoAnswer, context: &Context) {
     let tables: Vec<String> =
         tables.iter().map(|(table, rows)| format!("{} of {table}", plural(*rows, "row"))).collect();
     let by = by.as_ref().map_or(String::new(), |user| format!(" by {user}"));
-    context.note(&format!("written at {}{by}: {}", crate::local_time::local(time), tables.join(", ")));
+    context.note(&format!("written at {}{by}: {}", crate::arguments::local(time), tables.join(", ")));
     rows.iter().for_each(|row| context.note(&format!("  {row}")));
     if let more @ 1.. = answer.done.rows.saturating_sub(rows.len() as u64) {
         context.note(&format!("  and {more} more"));

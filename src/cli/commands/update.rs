@@ -5,12 +5,11 @@ use super::rows::condition::{If, unmet};
 use super::rows::primary_key::{PrimaryKey, suggest_key};
 use super::rows::show::column_list;
 use super::rows::upsert::Upsert;
-use super::rows::written;
-use super::rows::written::meant_by;
+use super::rows::written::{self, meant_by};
+use crate::arguments::values;
 use crate::complete::escape;
 use crate::context::Context;
 use crate::error::{CliError, usage};
-use crate::values;
 use ddb_model::{Cell, Change, ColumnType, Operation, PutMode};
 
 const EXAMPLES: &str = "\

@@ -2,8 +2,8 @@
 
 use crate::context::Context;
 use crate::error::{CliError, usage};
-use crate::password;
 use crate::print::{Layout, View, text};
+use crate::terminal::password;
 use ddb_model::Value;
 use ddb_protocol::{UserBody, UserInfo};
 

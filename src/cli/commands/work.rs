@@ -7,7 +7,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout_at};
 
 use crate::context::Context;
 use crate::error::{CliError, exit};
-use crate::output;
+use crate::terminal::output;
 use ddb_client::Client;
 use ddb_protocol::TableInfo;
 

@@ -7,8 +7,8 @@ use clap::{Arg, Command};
 use super::cluster_names::ClusterNames;
 use super::cursor_context::{CursorContext, takes_value};
 use super::sql;
+use crate::connect::SavedContexts;
 use crate::help::TOPICS;
-use crate::saved_contexts::SavedContexts;
 use ddb_model::{ColumnType, OnConflict, column_name};
 
 /// The operators of filters that follow a dot.

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::line::expand;
+use crate::arguments::{Global, local};
 use crate::commands::history::describe;
 use crate::context::Context;
-use crate::global::Global;
-use crate::local_time::local;
 use crate::print::value_text;
 use ddb_client::{Client, ClientError, Search};
 use ddb_config::Config;

@@ -9,8 +9,8 @@ use super::candidates::{Candidate, offers};
 use super::cluster_names::Cluster;
 use super::cursor_context::CursorContext;
 use super::line::{Line, escape, escape_quoted, split};
-use crate::args::grammar;
-use crate::output;
+use crate::arguments::grammar;
+use crate::terminal::output;
 
 /// The supported shells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -6,7 +6,7 @@ use super::candidates::offers;
 use super::cluster_names::ClusterNames;
 use super::cursor_context::CursorContext;
 use super::line::split;
-use crate::args::Cli;
+use crate::arguments::Cli;
 use crate::help::{TOPICS, Topic};
 use ddb_model::ColumnType;
 

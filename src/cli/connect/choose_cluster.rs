@@ -9,11 +9,12 @@ use std::net::TcpStream;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
-use super::error::{CliError, usage};
-use super::global::{Explicit, Global};
-use super::print::escape;
 use super::saved_contexts::{SavedContext, SavedContexts};
-use super::{local_socket, logins, output};
+use super::{local_socket, logins};
+use crate::arguments::{Explicit, Global};
+use crate::error::{CliError, usage};
+use crate::print::escape;
+use crate::terminal::output;
 use ddb_client::Endpoint;
 use ddb_config::{Config, ConfigError, LOCAL};
 use ddb_model::without_scheme;
@@ -22,7 +23,7 @@ use ddb_model::without_scheme;
 pub(crate) const FAILED_DEMO: &str = "demo-failed://";
 
 /// Everything that may name the cluster of one command.
-pub(super) struct ClusterChoice {
+pub(crate) struct ClusterChoice {
     /// From `-e` or `DDB_ENDPOINTS`.
     given: Vec<String>,
     /// From `--local` or `DDB_LOCAL`.
@@ -41,7 +42,7 @@ pub(super) struct ClusterChoice {
 }
 
 impl ClusterChoice {
-    pub(super) fn new(global: &Global) -> ClusterChoice {
+    pub(crate) fn new(global: &Global) -> ClusterChoice {
         let given: Vec<String> = global.endpoints.iter().filter(|word| !word.trim().is_empty()).cloned().collect();
         let explicit = Explicit { endpoints: global.explicit.endpoints && !given.is_empty(), ..global.explicit };
         // An option overrides the variables of the others.
@@ -60,7 +61,7 @@ impl ClusterChoice {
     }
 
     /// The endpoints. Warns, once for each, of options whose nodes are not used.
-    pub(super) fn endpoints(&self) -> Result<Vec<Endpoint>, CliError> {
+    pub(crate) fn endpoints(&self) -> Result<Vec<Endpoint>, CliError> {
         let endpoints = match (self.context()?, self.last_login()) {
             (Some(context), _) => parse_endpoints(&context.endpoints)?,
             _ if self.is_local() => vec![local_socket::socket(self.config.as_deref())?],
@@ -90,7 +91,7 @@ impl ClusterChoice {
     ///
     /// # Errors
     /// It does not exist, or something of the same rank names a cluster as well.
-    pub(super) fn context(&self) -> Result<Option<&SavedContext>, CliError> {
+    pub(crate) fn context(&self) -> Result<Option<&SavedContext>, CliError> {
         if let Some(context) = self.context.get() {
             return Ok(context.as_ref());
         }
@@ -125,34 +126,34 @@ impl ClusterChoice {
     }
 
     /// Whether an option or a variable names the cluster.
-    pub(super) fn is_named(&self) -> bool {
+    pub(crate) fn is_named(&self) -> bool {
         self.local || !self.given.is_empty() || self.context_name.is_some()
     }
 
     /// Whether `-e` does.
-    pub(super) fn has_endpoint_option(&self) -> bool {
+    pub(crate) fn has_endpoint_option(&self) -> bool {
         self.explicit.endpoints
     }
 
     /// Whether an option does.
-    pub(super) fn is_typed(&self) -> bool {
+    pub(crate) fn is_typed(&self) -> bool {
         let Explicit { endpoints, local, context, config, .. } = self.explicit;
         endpoints || local || context || config
     }
 
     /// Whether the command uses the socket of a node on this machine. `-e` with other nodes overrides `DDB_LOCAL`.
-    pub(super) fn is_local(&self) -> bool {
+    pub(crate) fn is_local(&self) -> bool {
         self.local && (self.explicit.local || !self.explicit.endpoints || !self.are_other_nodes(&self.given))
     }
 
     /// Whether the cluster comes from an earlier command, so that whoever wrote this one may have meant another.
-    pub(super) fn is_remembered(&self) -> bool {
+    pub(crate) fn is_remembered(&self) -> bool {
         self.last_login().is_some() || self.context_name.is_none() && self.context().is_ok_and(|own| own.is_some())
     }
 
     /// The addresses of the last login, if the command goes there: for a person on a machine without a configuration
     /// and without a node. They are printed once, also with `--quiet`.
-    pub(super) fn last_login(&self) -> Option<&[String]> {
+    pub(crate) fn last_login(&self) -> Option<&[String]> {
         let find = || {
             let is_chosen = self.is_named() || !matches!(self.context(), Ok(None));
             if is_chosen || !self.is_on_terminal || Config::found(self.config.as_deref()).is_some() {
@@ -206,7 +207,7 @@ fn say_once(line: String) {
 ///
 /// # Errors
 /// A word is no address.
-pub(super) fn parse_endpoints(words: &[String]) -> Result<Vec<Endpoint>, CliError> {
+pub(crate) fn parse_endpoints(words: &[String]) -> Result<Vec<Endpoint>, CliError> {
     let mut endpoints: Vec<Endpoint> = Vec::with_capacity(words.len());
     for word in words.iter().map(|word| word.trim()).filter(|word| !word.is_empty()) {
         if word == FAILED_DEMO {

@@ -3,16 +3,16 @@
 
 use ddb_client::{Client, Endpoint};
 
-pub(super) const VARIABLE: &str = "DDB_LEARNED_ENDPOINTS";
+pub(crate) const VARIABLE: &str = "DDB_LEARNED_ENDPOINTS";
 
 /// The value of the variable for a list of endpoints that `client` knows.
-pub(super) fn encode(client: &Client, endpoints: &str) -> Option<String> {
+pub(crate) fn encode(client: &Client, endpoints: &str) -> Option<String> {
     let is_learned = |text: &&str| Endpoint::parse(text).is_ok_and(|endpoint| !client.is_given(&endpoint));
     Some(endpoints.split(',').filter(is_learned).fold(client.cluster_id()?, |list, text| format!("{list},{text}")))
 }
 
 /// The same client, which checks the endpoints that the variable names.
-pub(super) fn inherit(client: Client) -> Client {
+pub(crate) fn inherit(client: Client) -> Client {
     let value = std::env::var(VARIABLE).unwrap_or_default();
     let Some((id, addresses)) = value.split_once(',') else { return client };
     let learned: Vec<Endpoint> = addresses.split(',').filter_map(|text| Endpoint::parse(text).ok()).collect();

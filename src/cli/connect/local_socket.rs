@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
-use super::error::{CliError, usage};
+use crate::error::{CliError, usage};
 use ddb_client::{Endpoint, short_socket_path};
 use ddb_config::Config;
 use ddb_server::LOCAL_SOCKET;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::error::{CliError, usage};
+use crate::error::{CliError, usage};
 use ddb_client::{Credential, Endpoint};
 
 /// A login, and the endpoints to which it may be sent.
@@ -92,7 +92,7 @@ pub(super) fn create_directory(file: &Path) -> io::Result<&Path> {
 }
 
 /// Writes a new file that replaces the old one, and that other users can never read.
-pub(super) fn write(path: &Path, document: &impl Serialize) -> io::Result<()> {
+pub(crate) fn write(path: &Path, document: &impl Serialize) -> io::Result<()> {
     create_directory(path)?;
     let temporary = path.with_extension(format!("new-{}", std::process::id()));
     let mut file: File = File::options().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
@@ -114,7 +114,7 @@ pub(crate) fn credential(file: Option<&Path>, endpoints: &[Endpoint]) -> Result<
     let given = match file {
         Some(file) => {
             let name = file.display().to_string();
-            let text = fs::read_to_string(file).map_err(|error| super::error::unreadable(&name, &error))?;
+            let text = fs::read_to_string(file).map_err(|error| crate::error::unreadable(&name, &error))?;
             Some(text.trim().to_string())
         }
         None => std::env::var("DDB_TOKEN").ok().map(|token| token.trim().to_string()).filter(|token| !token.is_empty()),

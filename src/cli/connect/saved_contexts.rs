@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::error::{CliError, unreadable, unwritable, usage};
 use super::logins;
+use crate::error::{CliError, unreadable, unwritable, usage};
 use ddb_model::{excerpt, suggestion};
 
 /// A named cluster, and how to reach it.

@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn every_command_is_in_one_group() {
-        let root = crate::args::grammar();
+        let root = crate::arguments::grammar();
         let mut commands: Vec<&str> =
             root.get_subcommands().filter(|own| !own.is_hide_set()).map(Command::get_name).collect();
         let mut grouped: Vec<&str> = GROUPS.iter().flat_map(|(_, names)| *names).copied().collect();

@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 
-use super::error::{CliError, exit};
+use crate::error::{CliError, exit};
 
 /// The exit code of a command that has ended.
 pub(crate) fn code_of(ended: ExitStatus) -> u8 {

@@ -17,8 +17,8 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt as _;
 
-use super::error::{CliError, usage};
-use super::output;
+use crate::error::{CliError, usage};
+use crate::terminal::output;
 use ddb_server::RecentLog;
 
 /// The most lines waiting to be written.

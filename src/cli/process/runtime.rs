@@ -18,7 +18,7 @@ const IDLE: Duration = Duration::from_millis(100);
 ///
 /// With a single thread no task has to wake another thread during a request, which costs a third less on few cores.
 /// Slow work and the log always have their own threads.
-pub(super) fn with_threads(threads: usize) -> io::Result<Runtime> {
+pub(crate) fn with_threads(threads: usize) -> io::Result<Runtime> {
     let threads = match (threads, available_parallelism().map_or(1, usize::from)) {
         (0, 1 | 2) => 1,
         (0, cores) => {
@@ -33,7 +33,7 @@ pub(super) fn with_threads(threads: usize) -> io::Result<Runtime> {
 
 /// The runtime of a client. One thread is sufficient, and starts quickly. A client that `streams` an answer has a second
 /// one, which reads from the node while the first waits for the reader of its output.
-pub(super) fn for_client(streams: bool) -> io::Result<Runtime> {
+pub(crate) fn for_client(streams: bool) -> io::Result<Runtime> {
     let mut builder = if streams { Builder::new_multi_thread() } else { Builder::new_current_thread() };
     builder.worker_threads(1).enable_all().build()
 }

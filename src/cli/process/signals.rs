@@ -13,7 +13,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::Notify;
 
 use super::ctrl_c;
-use super::error::{CliError, exit, unwritable};
+use crate::error::{CliError, exit, unwritable};
 
 /// Ends the process on a signal. A separate thread listens, so this works even if the command is blocked on stdin or
 /// stdout.
@@ -115,7 +115,7 @@ pub(crate) fn end_if_told() {
 fn leave(code: u8) {
     scratch().iter().for_each(|path| drop(std::fs::remove_dir_all(path)));
     remove_unfinished();
-    super::row_output::interrupt();
+    crate::terminal::interrupt();
     if code == exit::INTERRUPTED {
         ctrl_c::end_if_pressed();
     }

@@ -7,10 +7,10 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
-use crate::child_process::{code_of, not_run};
+use crate::arguments::text_file;
 use crate::error::{CliError, exit, unwritable};
-use crate::signals::Unfinished;
-use crate::text_file;
+use crate::process::signals::Unfinished;
+use crate::process::{code_of, not_run};
 
 /// Edits a text in a private file; `None` if the user did not save it.
 pub(super) fn edit_text(text: &str) -> Result<Option<String>, CliError> {

@@ -3,11 +3,10 @@
 use super::catalog;
 use super::script::{Source, play};
 use super::session::{After, Session};
-use crate::args::grammar;
+use crate::arguments::{Options, grammar};
 use crate::error::{exit, usage};
-use crate::output;
 use crate::print::{View, text};
-use crate::session_options::Options;
+use crate::terminal::output;
 use ddb_model::nearest;
 
 /// How deeply files may include each other.

@@ -4,8 +4,8 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use super::session::Session;
+use crate::arguments::Global;
 use crate::context::{Context, Pool};
-use crate::global::Global;
 use crate::print::escape;
 use ddb_client::ClientError;
 use ddb_model::ClusterStatus;

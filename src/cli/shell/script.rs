@@ -5,9 +5,9 @@ use std::io::{self, BufRead as _, BufReader, Seek as _};
 
 use super::session::{After, Session};
 use super::statement::{Next, Progress, next_after};
+use crate::arguments::CURLY;
+use crate::arguments::text_file::{Lines, TextError};
 use crate::error::{CliError, exit, usage};
-use crate::pasted::CURLY;
-use crate::text_file::{Lines, TextError};
 
 /// The source of statements.
 pub(crate) enum Source {

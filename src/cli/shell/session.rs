@@ -7,14 +7,12 @@ use ddb_model::SqlContext;
 use tokio::runtime::Runtime;
 
 use super::statement::{Statement, first_word};
-use crate::args::{Command, parse};
+use crate::arguments::{Command, Global, Options, parse};
 use crate::context::{Context, Pool};
 use crate::error::{CliError, exit, usage};
-use crate::global::Global;
-use crate::output;
+use crate::process::signals::Interrupts;
 use crate::run::{ask, local, report_usage_error};
-use crate::session_options::Options;
-use crate::signals::Interrupts;
+use crate::terminal::output;
 use crate::transaction::{OwnedTransaction, Transaction, check_allowed};
 use ddb_sql::{Control, Setting, each_statement};
 
@@ -66,7 +64,7 @@ impl Session {
         interrupts: Option<Interrupts>,
         lasting: bool,
     ) -> Result<Session, CliError> {
-        let runtime = crate::runtime::for_client(true).map_err(CliError::Runtime)?;
+        let runtime = crate::process::runtime::for_client(true).map_err(CliError::Runtime)?;
         let options = Options::of(global);
         let (timing, keep_going, include_depth, pool) = Default::default();
         Ok(Session {

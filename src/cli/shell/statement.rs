@@ -3,9 +3,8 @@
 use std::iter::Peekable;
 use std::str::CharIndices;
 
-use crate::args::grammar;
+use crate::arguments::{grammar, is_curly, is_no_break};
 use crate::complete::split;
-use crate::pasted::{is_curly, is_no_break};
 use ddb_sql::{Control, Unterminated, find_semicolon};
 
 /// The words that SQL begins with; no command is called like one of them.

@@ -11,10 +11,9 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::process_group::{ProcessGroup, is_nested};
 use super::signals::Signals;
 use super::terminal::{Terminal, signal_own_group};
-use crate::child_process::{code_of, not_run};
 use crate::context::warn;
-use crate::ctrl_c;
 use crate::error::{CliError, exit};
+use crate::process::{code_of, ctrl_c, not_run};
 
 /// How often a command that waits for the terminal tries again. A shell does not tell a running job about `fg`.
 const TERMINAL_INTERVAL: Duration = Duration::from_millis(200);

@@ -4,8 +4,8 @@ use futures::future::select_all;
 use rustix::process::Signal;
 use tokio::signal::unix::{self, SignalKind};
 
-use crate::ctrl_c;
 use crate::error::CliError;
+use crate::process::ctrl_c;
 
 const FORWARDED: [Signal; 6] = [Signal::INT, Signal::TERM, Signal::QUIT, Signal::USR1, Signal::USR2, Signal::HUP];
 

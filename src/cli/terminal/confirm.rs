@@ -3,10 +3,10 @@
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, IsTerminal as _, stderr, stdin};
 
-use super::context::Context;
-use super::error::{CliError, exit, usage};
 use super::output;
-use super::print::escape;
+use crate::context::Context;
+use crate::error::{CliError, exit, usage};
+use crate::print::escape;
 use ddb_client::read_only_failure;
 
 /// Set by `ddb txn` if the cluster that it names to its command was chosen by an earlier command.

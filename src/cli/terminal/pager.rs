@@ -8,11 +8,11 @@ use std::io::{ErrorKind, Write as _};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::Ordering;
 
-use super::error::{CliError, exit};
 use super::output;
-use super::print::Format;
 use super::row_output::RowOutput;
-use super::signals::PAGED;
+use crate::error::{CliError, exit};
+use crate::print::Format;
+use crate::process::signals::PAGED;
 
 /// The default pager.
 const LESS: &str = "less -FRX";
@@ -66,7 +66,7 @@ impl Pages {
 
     fn feed(&mut self, text: &str) -> Result<(), CliError> {
         let Some(stdin) = self.running.as_mut().and_then(|child| child.stdin.as_mut()) else { return Ok(()) };
-        match stdin.write_all(super::print::escape_for_terminal(text).as_bytes()) {
+        match stdin.write_all(crate::print::escape_for_terminal(text).as_bytes()) {
             Err(error) if error.kind() == ErrorKind::BrokenPipe => self.wait().and(Err(CliError::ReaderGone)),
             written => written.map_err(CliError::Output),
         }

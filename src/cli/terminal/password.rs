@@ -4,8 +4,10 @@ use std::io::{IsTerminal as _, Read as _, stderr, stdin};
 
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
-use super::error::{CliError, exit, usage};
-use super::{ctrl_c, output, text_file};
+use super::output;
+use crate::arguments::text_file;
+use crate::error::{CliError, exit, usage};
+use crate::process::ctrl_c;
 
 /// A password: the first line of `file` (`-` is stdin), else typed by the user, twice if it is new.
 ///

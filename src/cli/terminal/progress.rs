@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use super::context::Context;
 use super::output;
-use super::print::escape_multiline;
+use crate::context::Context;
+use crate::print::escape_multiline;
 
 /// The bar, and when it appears.
 pub(crate) struct Progress {

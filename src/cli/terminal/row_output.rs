@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
 
-use super::error::CliError;
 use super::output::{self, STDOUT_IS_TERMINAL};
+use crate::error::CliError;
 use ddb_ingest::INCOMPLETE_MARKER;
 
 /// The most bytes that the marker has to wait for.
@@ -68,7 +68,7 @@ fn mark_incomplete() {
 }
 
 /// Marks unfinished rows before a signal ends the program.
-pub(super) fn interrupt() {
+pub(crate) fn interrupt() {
     IS_INTERRUPTED.store(true, Ordering::SeqCst);
     if LAST_BYTE.try_lock().is_ok_and(|last| last.is_none()) {
         return;

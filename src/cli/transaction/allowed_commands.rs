@@ -1,6 +1,6 @@
 //! Which commands may run while a transaction is open. Most of those on tables would miss its changes, or wait for its lock.
 
-use crate::args::{ClientCommand, Command};
+use crate::arguments::{ClientCommand, Command};
 use crate::context::Context;
 use crate::error::{CliError, usage};
 

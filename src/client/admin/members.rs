@@ -2,9 +2,9 @@
 
 use reqwest::Method;
 
-use super::Client;
-use super::error::ClientError;
-use super::request::Request;
+use crate::Client;
+use crate::error::ClientError;
+use crate::transport::Request;
 use ddb_model::{LeaderRequest, MembersAnswer, MembersRequest, NodeStatus};
 use ddb_protocol::{Led, encode_request};
 

@@ -2,9 +2,9 @@
 
 use reqwest::Method;
 
-use super::Client;
-use super::error::ClientError;
-use super::request::Request;
+use crate::Client;
+use crate::error::ClientError;
+use crate::transport::Request;
 use ddb_model::{ColumnSpec, ShardList};
 use ddb_protocol::{CreatedTable, MoveRequest, NewShard, ShardsChanged, encode_create_table_in, encode_request};
 
@@ -17,7 +17,7 @@ impl Client {
     }
 
     /// A request for the rows in the client's shard.
-    pub(super) fn filter_shard(&self, request: Request) -> Request {
+    pub(crate) fn filter_shard(&self, request: Request) -> Request {
         match self.shard {
             Some(shard) => request.param("shard", &shard.to_string()),
             None => request,

@@ -3,9 +3,9 @@
 use reqwest::Method;
 use serde::Serialize;
 
-use super::Client;
-use super::error::ClientError;
-use super::request::Request;
+use crate::Client;
+use crate::error::ClientError;
+use crate::transport::Request;
 use ddb_protocol::{
     AuthBody, AuthInfo, CreatedToken, LoggedIn, Login, TokenBody, TokenList, UserBody, UserInfo, UserList, Whoami,
     encode_body, encode_segment,

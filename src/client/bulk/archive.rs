@@ -4,10 +4,10 @@ use bytes::{Buf as _, Bytes, BytesMut};
 use reqwest::Method;
 use serde::de::DeserializeOwned;
 
-use super::error::ClientError;
 use super::export::Stream;
-use super::methods::Client;
-use super::request::Request;
+use crate::error::ClientError;
+use crate::methods::Client;
+use crate::transport::Request;
 use ddb_model::{ArchiveConfirmation, Failure, LogPosition, RestorePoint, ShardId};
 
 const ARCHIVE: &str = "/v1/archive";

@@ -6,9 +6,9 @@ use bytes::Bytes;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::error::ClientError;
-use super::request::Request;
-use super::{Client, Endpoint, spool};
+use crate::error::ClientError;
+use crate::transport::{Request, spool};
+use crate::{Client, Endpoint};
 use ddb_model::{Code, Failure};
 use ddb_protocol::{LineFormat, table_path};
 
@@ -23,7 +23,7 @@ pub struct Export {
 }
 
 /// A streamed answer.
-pub(super) struct Stream {
+pub(crate) struct Stream {
     response: reqwest::Response,
     endpoint: Endpoint,
     what: &'static str,
@@ -77,7 +77,7 @@ impl Client {
     }
 
     /// Sends a request whose answer is streamed; `what` names it in errors.
-    pub(super) async fn stream(&self, request: &Request, what: &'static str) -> Result<Stream, ClientError> {
+    pub(crate) async fn stream(&self, request: &Request, what: &'static str) -> Result<Stream, ClientError> {
         let (response, endpoint) = self.begin(request).await?;
         Ok(Stream { response, endpoint, what, progress: STALL_TIMEOUT })
     }
@@ -102,7 +102,7 @@ impl Export {
 
 impl Stream {
     /// Reads the rest in the background, as fast as it arrives.
-    pub(super) fn read_ahead(mut self) -> Export {
+    pub(crate) fn read_ahead(mut self) -> Export {
         let ((mut writer, spool), mut download) = (spool::channel(), JoinSet::new());
         download.spawn(async move {
             while let Some(bytes) = self.next().await? {
@@ -116,12 +116,12 @@ impl Stream {
     }
 
     /// The node that it comes from.
-    pub(super) fn endpoint(&self) -> &Endpoint {
+    pub(crate) fn endpoint(&self) -> &Endpoint {
         &self.endpoint
     }
 
     /// The next bytes; `None` at the end.
-    pub(super) async fn next(&mut self) -> Result<Option<Bytes>, ClientError> {
+    pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, ClientError> {
         let broke = |reason: String| {
             let message = format!("{} from {} ended early: {reason}", self.what, self.endpoint);
             let failure = Failure::new(Code::Internal, message).hint("only a part of it has arrived; try again");

@@ -7,10 +7,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use reqwest::Method;
 
-use super::Client;
-use super::error::ClientError;
-use super::methods::read;
-use super::request::Request;
+use crate::Client;
+use crate::error::ClientError;
+use crate::methods::read;
+use crate::transport::Request;
 use ddb_ingest::{Reader, explain, worded};
 use ddb_model::{Code, ColumnType, Detail, Failure, OnConflict};
 use ddb_protocol::{Imported, LineFormat, table_path};

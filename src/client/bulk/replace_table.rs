@@ -3,9 +3,9 @@
 
 use reqwest::Method;
 
-use super::Client;
-use super::error::ClientError;
-use super::request::Request;
+use crate::Client;
+use crate::error::ClientError;
+use crate::transport::Request;
 use ddb_protocol::{Replaced, replacement_path};
 
 impl Client {

@@ -15,11 +15,10 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, stdin};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::attempt::{AttemptResult, attempt, send};
-use super::error::{ClientError, FailedAttempt};
-use super::methods::read;
-use super::request::Request;
-use super::{Client, Endpoint};
+use crate::error::{ClientError, FailedAttempt};
+use crate::methods::read;
+use crate::transport::{AttemptResult, Request, attempt, send};
+use crate::{Client, Endpoint};
 use ddb_model::{Code, Failure, Restored, WriteOutcome};
 
 /// How much of the file is read at a time.
@@ -139,13 +138,13 @@ impl Client {
         endpoint: &Endpoint,
         source: Source,
         sent: Arc<AtomicU64>,
-    ) -> AttemptResult<super::request::Answer> {
+    ) -> AttemptResult<crate::transport::Answer> {
         sent.store(0, Ordering::Relaxed);
         let (sender, taken) = watch::channel(());
         let body = Body::wrap_stream(pieces(source, sender, sent));
         let answer = async {
             match send(&self.http, request, endpoint, self.timeout, body).await {
-                AttemptResult::Done(response) => super::attempt::whole(response).await,
+                AttemptResult::Done(response) => crate::transport::whole(response).await,
                 AttemptResult::Refused(failure) => AttemptResult::Refused(failure),
                 AttemptResult::NotSent(reason) => AttemptResult::NotSent(reason),
                 AttemptResult::Lost(reason) => AttemptResult::Lost(reason),

@@ -1,8 +1,8 @@
 //! Change feeds: the request, and the lines as they arrive.
 
-use super::error::ClientError;
-use super::export::Stream;
-use super::{Client, Endpoint};
+use crate::bulk::Stream;
+use crate::error::ClientError;
+use crate::{Client, Endpoint};
 use ddb_protocol::table_path;
 
 /// What to watch.

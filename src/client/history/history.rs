@@ -2,9 +2,9 @@
 
 use reqwest::Method;
 
-use super::Client;
-use super::error::ClientError;
-use super::request::Request;
+use crate::Client;
+use crate::error::ClientError;
+use crate::transport::Request;
 use ddb_model::{Code, Failure, WriteOutcome};
 use ddb_protocol::{
     CommandList, DroppedTable, HistoryAnswer, HistoryInfo, TableInfo, Undo, UndoAnswer, UndoProgress, Undone,
@@ -23,7 +23,7 @@ impl Client {
     }
 
     /// A request for rows as of the client's moment.
-    pub(super) fn past(&self, request: Request) -> Request {
+    pub(crate) fn past(&self, request: Request) -> Request {
         match &self.moment {
             Some(moment) => request.param("at", moment),
             None => request,

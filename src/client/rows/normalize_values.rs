@@ -4,8 +4,8 @@
 
 use std::borrow::Cow;
 
-use super::Client;
-use super::error::ClientError;
+use crate::Client;
+use crate::error::ClientError;
 use ddb_ingest::plain_word;
 use ddb_model::{Cell, Code, ColumnType, Failure, WriteOutcome, excerpt};
 
@@ -14,7 +14,7 @@ impl Client {
     ///
     /// # Errors
     /// The value, and what would be kept of it.
-    pub(super) async fn check_digits(&self, table: &str, cells: &[(String, Cell)]) -> Result<(), ClientError> {
+    pub(crate) async fn check_digits(&self, table: &str, cells: &[(String, Cell)]) -> Result<(), ClientError> {
         let is_long = |word: &str| {
             word.len() > 15
                 && matches!(plain_word(word, ColumnType::Float), Err(Some(_)))
@@ -53,7 +53,7 @@ impl Client {
     ///
     /// # Errors
     /// The error.
-    pub(super) async fn respelled(
+    pub(crate) async fn respelled(
         &self,
         table: &str,
         cells: &[(String, Cell)],

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::Client;
-use super::error::ClientError;
-use super::request::{Answer, Request};
+use crate::Client;
+use crate::error::ClientError;
+use crate::transport::{Answer, Request};
 use ddb_model::Filter;
 use ddb_protocol::{Page, table_path};
 
@@ -117,7 +117,7 @@ impl Pages<'_> {
 
 /// Neither generic nor async, so that rows are decoded with this crate's optimization, not that of the caller.
 fn read_page(request: &Request, answer: &Answer) -> Result<Page, ClientError> {
-    super::methods::read(request, answer)
+    crate::methods::read(request, answer)
 }
 
 /// The size of the next page, when `rows` rows had `bytes` bytes.

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use reqwest::Method;
 
-use super::Client;
-use super::error::ClientError;
-use super::request::Request;
+use crate::Client;
+use crate::error::ClientError;
+use crate::transport::Request;
 use ddb_model::{Change, Check, Filter, Operation};
 use ddb_protocol::{Changed, Page, Transacted, encode_row_body, encode_transaction, table_path};
 
@@ -42,7 +42,7 @@ impl Client {
         Client { transaction: Some(transaction.into()), ..self.clone() }
     }
 
-    pub(super) fn with_key_flag(&self, request: Request) -> Request {
+    pub(crate) fn with_key_flag(&self, request: Request) -> Request {
         if self.by_key { request.param("key", "true") } else { request }
     }
 

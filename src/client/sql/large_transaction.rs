@@ -8,10 +8,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::attempt::{AttemptResult, attempt};
-use super::request::{Answer, Request};
-use super::retry::AttemptHistory;
-use super::{Client, ClientError, Endpoint};
+use crate::transport::{Answer, AttemptHistory, AttemptResult, Request, attempt};
+use crate::{Client, ClientError, Endpoint};
 use ddb_model::{LARGE_TIMEOUT, WriteOutcome};
 
 /// The pause between two probes of a node, and how long it may be silent.
@@ -43,7 +41,7 @@ impl Client {
     }
 
     /// As `call`, for a transaction of any size.
-    pub(super) async fn call_transaction(&self, request: &Request) -> Result<Answer, ClientError> {
+    pub(crate) async fn call_transaction(&self, request: &Request) -> Result<Answer, ClientError> {
         // Even a small one may take as long as a query.
         match self.patient(self.timeout).call(&only_if_small(request)).await {
             Err(ClientError::Failed { failure, .. }) if failure.is_deferred() => {

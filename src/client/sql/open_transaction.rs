@@ -6,12 +6,11 @@ use reqwest::Method;
 use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
 
-use super::attempt::{AttemptResult, attempt};
-use super::error::{ClientError, FailedAttempt};
 use super::large_transaction::{ANSWER_GRACE, only_if_small};
-use super::methods::read;
-use super::request::Request;
-use super::{Client, Endpoint};
+use crate::error::{ClientError, FailedAttempt};
+use crate::methods::read;
+use crate::transport::{AttemptResult, Request, attempt};
+use crate::{Client, Endpoint};
 use ddb_model::{Code, Failure, SqlQuery, TransactionMode, WriteOutcome};
 use ddb_protocol::{SqlResults, TransactionList, decode_sql_results, encode_segment, encode_sql};
 
@@ -97,7 +96,7 @@ impl Client {
     }
 
     /// Sends a request to a transaction, at most once.
-    pub(super) async fn send_once<T>(
+    pub(crate) async fn send_once<T>(
         &self,
         id: &str,
         request: Request,

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use reqwest::Method;
 
-use super::Client;
-use super::attempt::MAX_NODE_TIMEOUT;
-use super::error::ClientError;
-use super::export::Export;
-use super::request::Request;
+use crate::Client;
+use crate::bulk::Export;
+use crate::error::ClientError;
+use crate::transport::{MAX_NODE_TIMEOUT, Request};
 use ddb_model::{Code, ColumnType, Failure, SqlQuery, Value};
 use ddb_protocol::{SqlLine, SqlResults, decode_sql_line, decode_sql_results, encode_sql};
 

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::Endpoint;
 use super::http::{Http, reason};
 use super::identity::{OTHER_CLUSTER, is_misdirected};
 use super::request::{Answer, Request};
+use crate::Endpoint;
 use ddb_model::{Code, Failure};
 use ddb_protocol::{decode_failure, format_duration};
 
@@ -15,7 +15,7 @@ use ddb_protocol::{decode_failure, format_duration};
 const ANSWER_MARGIN: Duration = Duration::from_millis(100);
 
 /// The longest timeout that a node accepts.
-pub(super) const MAX_NODE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const MAX_NODE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The longest path and query that every node accepts. HTTP/1.1 sets no limit, but hyper answers 414 without a body
 /// slightly below 64 KiB.
@@ -23,7 +23,7 @@ const MAX_PATH_BYTES: usize = 65_000;
 
 /// The result of an attempt.
 #[derive(Debug)]
-pub(super) enum AttemptResult<T> {
+pub(crate) enum AttemptResult<T> {
     /// The request succeeded.
     Done(T),
     /// The node refused the request.
@@ -35,7 +35,7 @@ pub(super) enum AttemptResult<T> {
 }
 
 /// Sends `request` to `endpoint`, with the rest of the deadline as its timeout.
-pub(super) async fn attempt(
+pub(crate) async fn attempt(
     http: &Http,
     request: &Request,
     endpoint: &Endpoint,
@@ -50,7 +50,7 @@ pub(super) async fn attempt(
 }
 
 /// Reads a complete answer.
-pub(super) async fn whole(response: reqwest::Response) -> AttemptResult<Answer> {
+pub(crate) async fn whole(response: reqwest::Response) -> AttemptResult<Answer> {
     let status = response.status().as_u16();
     let command = response.headers().get("ddb-command").and_then(|value| value.to_str().ok()?.parse().ok());
     match response.bytes().await {
@@ -60,7 +60,7 @@ pub(super) async fn whole(response: reqwest::Response) -> AttemptResult<Answer> 
 }
 
 /// As `attempt`, for an answer that is read as it arrives; it has a successful status.
-pub(super) async fn open(
+pub(crate) async fn open(
     http: &Http,
     request: &Request,
     endpoint: &Endpoint,
@@ -70,7 +70,7 @@ pub(super) async fn open(
 }
 
 /// As `attempt`, with a body that is sent as it is read.
-pub(super) async fn send(
+pub(crate) async fn send(
     http: &Http,
     request: &Request,
     endpoint: &Endpoint,

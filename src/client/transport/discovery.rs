@@ -12,8 +12,8 @@ use super::attempt::{AttemptResult, whole};
 use super::endpoint::Endpoint;
 use super::http::Http;
 use super::identity::{ID_PAUSE, ID_RETRIES, Identity, NO_ID, Pinning, is_serving, shown_id};
-use super::methods::{Client, read};
 use super::request::Request;
+use crate::methods::{Client, read};
 use ddb_model::NodeStatus;
 
 /// How often a client asks for the members.
@@ -25,7 +25,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The endpoints of a client; clones share them.
 #[derive(Clone)]
-pub(super) struct Endpoints(Arc<Known>);
+pub(crate) struct Endpoints(Arc<Known>);
 
 struct Known {
     given: Vec<Endpoint>,
@@ -36,13 +36,13 @@ struct Known {
 }
 
 impl Endpoints {
-    pub(super) fn new(given: &[Endpoint]) -> Endpoints {
+    pub(crate) fn new(given: &[Endpoint]) -> Endpoints {
         let (given, all) = (given.to_vec(), RwLock::new(given.into()));
         Endpoints(Arc::new(Known { given, all, followed: AtomicBool::new(false) }))
     }
 
     /// The current endpoints.
-    pub(super) fn all(&self) -> Arc<[Endpoint]> {
+    pub(crate) fn all(&self) -> Arc<[Endpoint]> {
         self.0.all.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

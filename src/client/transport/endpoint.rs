@@ -50,7 +50,7 @@ impl Endpoint {
     }
 
     /// The beginning of its URLs.
-    pub(super) fn base(&self) -> &str {
+    pub(crate) fn base(&self) -> &str {
         if self.socket().is_some() { "http://localhost" } else { &self.0 }
     }
 

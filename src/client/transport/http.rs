@@ -8,10 +8,10 @@ use std::time::Duration;
 use reqwest::header::{AUTHORIZATION, HeaderValue};
 use reqwest::{Method, RequestBuilder, StatusCode};
 
-use super::Endpoint;
 use super::identity::{
     CLUSTER_ID, ID_PAUSE, ID_RETRIES, Identity, NO_ID, OTHER_CLUSTER, Pinning, has_same_members, shown_id,
 };
+use crate::Endpoint;
 use ddb_model::{ClusterStatus, io_message};
 use ddb_tls::{ClientConfig, explained};
 
@@ -63,14 +63,14 @@ impl Credential {
 
 /// The HTTP client; clones share connections.
 #[derive(Clone)]
-pub(super) struct Http {
+pub(crate) struct Http {
     client: reqwest::Client,
     credential: Option<Credential>,
-    pub(super) pinning: Arc<Pinning>,
+    pub(crate) pinning: Arc<Pinning>,
 }
 
 /// An endpoint that may get a request now.
-pub(super) struct Verified<'a> {
+pub(crate) struct Verified<'a> {
     endpoint: &'a Endpoint,
     /// The identity that it has shown; `None` if it was given.
     identity: Option<Identity>,
@@ -79,7 +79,7 @@ pub(super) struct Verified<'a> {
 impl Http {
     /// A client for `endpoints`; establishing a connection may take up to `connect`. A local socket must be the only
     /// endpoint.
-    pub(super) fn new(endpoints: &[Endpoint], connect: Duration, trusted: ClientConfig) -> reqwest::Result<Http> {
+    pub(crate) fn new(endpoints: &[Endpoint], connect: Duration, trusted: ClientConfig) -> reqwest::Result<Http> {
         let builder = reqwest::Client::builder()
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())
@@ -94,7 +94,7 @@ impl Http {
     }
 
     /// The same client with a login.
-    pub(super) fn with(self, credential: Option<Credential>) -> Http {
+    pub(crate) fn with(self, credential: Option<Credential>) -> Http {
         Http { credential, ..self }
     }
 
@@ -106,7 +106,7 @@ impl Http {
     }
 
     /// Checks that an endpoint was given, or belongs to the same cluster; the error is the reason.
-    pub(super) async fn verify<'a>(&self, endpoint: &'a Endpoint, timeout: Duration) -> Result<Verified<'a>, String> {
+    pub(crate) async fn verify<'a>(&self, endpoint: &'a Endpoint, timeout: Duration) -> Result<Verified<'a>, String> {
         if self.pinning.given().contains(endpoint) {
             return Ok(Verified { endpoint, identity: None });
         }
@@ -156,7 +156,7 @@ impl Http {
     }
 
     /// A request to an endpoint, with the login if it may be sent there.
-    pub(super) fn request(&self, method: Method, url: String, target: &Verified<'_>) -> RequestBuilder {
+    pub(crate) fn request(&self, method: Method, url: String, target: &Verified<'_>) -> RequestBuilder {
         let mut request = self.client.request(method, url);
         match &target.identity {
             // Another cluster may take the address between the check and the request.
@@ -176,7 +176,7 @@ impl Http {
 }
 
 /// The innermost cause, which is the specific one: `Connection refused (os error 111)`.
-pub(super) fn reason(error: &reqwest::Error) -> String {
+pub(crate) fn reason(error: &reqwest::Error) -> String {
     if let Some(said) = explained(error) {
         return said;
     }

@@ -9,7 +9,7 @@ use reqwest::header::HeaderName;
 use reqwest::{Response, StatusCode};
 use tokio::time::Instant;
 
-use super::Endpoint;
+use crate::Endpoint;
 use ddb_model::{ClusterStatus, Member, NodeStatus};
 
 pub(super) const CLUSTER_ID: HeaderName = HeaderName::from_static("ddb-cluster-id");
@@ -23,7 +23,7 @@ pub(super) const ID_RETRIES: u32 = 20;
 pub(super) const ID_PAUSE: Duration = Duration::from_millis(50);
 
 /// Why an address was not used.
-pub(super) const OTHER_CLUSTER: &str = "the node there belongs to another cluster";
+pub(crate) const OTHER_CLUSTER: &str = "the node there belongs to another cluster";
 
 /// How a cluster is recognized.
 #[derive(Clone)]
@@ -35,7 +35,7 @@ pub(super) enum Identity {
 }
 
 /// The cluster that a client is bound to, and the addresses that are known to belong to it.
-pub(super) struct Pinning {
+pub(crate) struct Pinning {
     given: Vec<Endpoint>,
     state: Mutex<State>,
 }
@@ -50,7 +50,7 @@ struct State {
 }
 
 impl Pinning {
-    pub(super) fn new(given: &[Endpoint]) -> Pinning {
+    pub(crate) fn new(given: &[Endpoint]) -> Pinning {
         Pinning { given: given.to_vec(), state: Mutex::default() }
     }
 
@@ -59,7 +59,7 @@ impl Pinning {
     }
 
     /// The endpoints that need no check.
-    pub(super) fn given(&self) -> &[Endpoint] {
+    pub(crate) fn given(&self) -> &[Endpoint] {
         &self.given
     }
 
@@ -67,7 +67,7 @@ impl Pinning {
         self.state().identity.clone()
     }
 
-    pub(super) fn id(&self) -> Option<String> {
+    pub(crate) fn id(&self) -> Option<String> {
         if let Some(Identity::Id(id)) = &self.state().identity { Some(id.clone()) } else { None }
     }
 
@@ -89,7 +89,7 @@ impl Pinning {
         self.state().verified.get(endpoint.as_str()).map(Instant::elapsed)
     }
 
-    pub(super) fn set_warn(&self, warn: fn(&str)) {
+    pub(crate) fn set_warn(&self, warn: fn(&str)) {
         self.state().warn = Some(warn);
     }
 
@@ -110,7 +110,7 @@ pub(super) fn shown_id(response: &Response) -> Option<&str> {
 }
 
 /// Whether a node has refused a request because it names another cluster.
-pub(super) fn is_misdirected(response: &Response) -> bool {
+pub(crate) fn is_misdirected(response: &Response) -> bool {
     response.status() == StatusCode::FORBIDDEN && shown_id(response).is_some()
 }
 

@@ -9,35 +9,35 @@ use ddb_protocol::encode_segment;
 
 /// A request that is the same for every endpoint.
 #[derive(Clone, Debug)]
-pub(super) struct Request {
-    pub(super) method: Method,
+pub(crate) struct Request {
+    pub(crate) method: Method,
     /// The path with the query so far.
-    pub(super) path: String,
+    pub(crate) path: String,
     asks: bool,
-    pub(super) headers: Vec<(&'static str, String)>,
-    pub(super) body: Bytes,
+    pub(crate) headers: Vec<(&'static str, String)>,
+    pub(crate) body: Bytes,
     /// Whether it is a write, which has an idempotency key.
-    pub(super) write: bool,
+    pub(crate) write: bool,
     /// Whether it only asks what a write would do.
-    pub(super) is_dry_run: bool,
+    pub(crate) is_dry_run: bool,
     /// Whether it is a large transaction, whose timeout may exceed the usual maximum.
-    pub(super) is_large: bool,
+    pub(crate) is_large: bool,
     /// Whether it is sent without a timeout, so that the node's defaults apply.
-    pub(super) omits_timeout: bool,
+    pub(crate) omits_timeout: bool,
 }
 
 /// The answer of a node.
 #[derive(Debug)]
-pub(super) struct Answer {
-    pub(super) status: u16,
+pub(crate) struct Answer {
+    pub(crate) status: u16,
     /// The command that its writes belong to, if it says.
-    pub(super) command: Option<u64>,
-    pub(super) body: Bytes,
+    pub(crate) command: Option<u64>,
+    pub(crate) body: Bytes,
 }
 
 impl Request {
     /// A request that changes nothing.
-    pub(super) fn read(method: Method, path: impl Into<String>) -> Request {
+    pub(crate) fn read(method: Method, path: impl Into<String>) -> Request {
         Request {
             method,
             path: path.into(),
@@ -52,7 +52,7 @@ impl Request {
     }
 
     /// A write with a new idempotency key.
-    pub(super) fn write(method: Method, path: impl Into<String>, body: Vec<u8>) -> Request {
+    pub(crate) fn write(method: Method, path: impl Into<String>, body: Vec<u8>) -> Request {
         let mut request = Request::read(method, path);
         request.write = true;
         request.headers.push(("idempotency-key", uuid::Uuid::new_v4().to_string()));
@@ -65,7 +65,7 @@ impl Request {
 
     /// Adds a parameter.
     #[must_use]
-    pub(super) fn param(mut self, name: &str, value: &str) -> Request {
+    pub(crate) fn param(mut self, name: &str, value: &str) -> Request {
         self.path.push(if self.asks { '&' } else { '?' });
         self.asks = true;
         self.is_dry_run |= name == "dry_run";
@@ -76,13 +76,13 @@ impl Request {
 
     /// Adds a header.
     #[must_use]
-    pub(super) fn header(mut self, name: &'static str, value: String) -> Request {
+    pub(crate) fn header(mut self, name: &'static str, value: String) -> Request {
         self.headers.push((name, value));
         self
     }
 
     /// The URL of the request at an endpoint, with the timeout for the node.
-    pub(super) fn url(&self, endpoint: &str, timeout: &str) -> String {
+    pub(crate) fn url(&self, endpoint: &str, timeout: &str) -> String {
         if self.omits_timeout {
             return format!("{endpoint}{}", self.path);
         }

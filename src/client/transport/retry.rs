@@ -12,9 +12,9 @@ use futures::{Stream, StreamExt as _};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::attempt::{AttemptResult, attempt, open};
-use super::error::{ClientError, FailedAttempt, read_only_failure};
 use super::request::{Answer, Request};
-use super::{Client, Endpoint};
+use crate::error::{ClientError, FailedAttempt, read_only_failure};
+use crate::{Client, Endpoint};
 use ddb_model::{Code, Failure, WriteOutcome};
 
 /// The first pause after every endpoint was tried; it doubles up to `LONGEST_PAUSE`.
@@ -33,7 +33,7 @@ const MIN_REPORTED_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What is known about a request without a final answer.
 #[derive(Default)]
-pub(super) struct AttemptHistory {
+pub(crate) struct AttemptHistory {
     /// The last result of each endpoint.
     tried: Vec<FailedAttempt>,
     /// Whether anything was sent to any endpoint.
@@ -50,7 +50,7 @@ pub(super) struct AttemptHistory {
 
 impl Client {
     /// Sends `request` until there is a final answer or the deadline passes.
-    pub(super) async fn call(&self, request: &Request) -> Result<Answer, ClientError> {
+    pub(crate) async fn call(&self, request: &Request) -> Result<Answer, ClientError> {
         self.check_allowed(request)?;
         let continued = self.in_command(request);
         let request = continued.as_ref().unwrap_or(request);
@@ -74,12 +74,12 @@ impl Client {
     }
 
     /// The same request as a part of the client's command, if it is one.
-    pub(super) fn in_command(&self, request: &Request) -> Option<Request> {
+    pub(crate) fn in_command(&self, request: &Request) -> Option<Request> {
         self.command.filter(|_| request.write).map(|command| request.clone().header("ddb-command", command.to_string()))
     }
 
     /// As `call`, for an answer that is read as it arrives; it has to begin before the deadline.
-    pub(super) async fn begin(&self, request: &Request) -> Result<(reqwest::Response, Endpoint), ClientError> {
+    pub(crate) async fn begin(&self, request: &Request) -> Result<(reqwest::Response, Endpoint), ClientError> {
         self.check_allowed(request)?;
         let open = async |endpoint: &Endpoint, left| match open(&self.http, request, endpoint, left).await {
             AttemptResult::Done(response) => AttemptResult::Done((response, endpoint.clone())),
@@ -91,7 +91,7 @@ impl Client {
     }
 
     /// Refuses a change if the client is read-only.
-    pub(super) fn check_allowed(&self, request: &Request) -> Result<(), ClientError> {
+    pub(crate) fn check_allowed(&self, request: &Request) -> Result<(), ClientError> {
         match self.read_only.as_deref().filter(|_| request.write && !request.is_dry_run) {
             Some(context) => {
                 Err(ClientError::Failed { failure: read_only_failure(context), write: true, tried: Vec::new() })
@@ -218,12 +218,12 @@ impl Turns {
 
 impl AttemptHistory {
     /// The history after earlier attempts, with the reason if their outcome is unknown.
-    pub(super) fn after(unknown: Option<Failure>) -> AttemptHistory {
+    pub(crate) fn after(unknown: Option<Failure>) -> AttemptHistory {
         AttemptHistory { sent: unknown.is_some(), unknown, ..AttemptHistory::default() }
     }
 
     /// Records the result of an attempt, and returns it if it is final.
-    pub(super) fn take<T>(
+    pub(crate) fn take<T>(
         &mut self,
         endpoint: &Endpoint,
         end: AttemptResult<T>,
@@ -254,7 +254,7 @@ impl AttemptHistory {
 
     /// The result of a write after a final refusal. Unless that is settled, it says nothing about the other attempts:
     /// pending ones are awaited, and an unknown outcome stays unknown.
-    pub(super) async fn settle<T>(
+    pub(crate) async fn settle<T>(
         mut self,
         mut refusal: Failure,
         mut pending: impl Stream<Item = (&Endpoint, AttemptResult<T>)> + Unpin,
@@ -325,13 +325,13 @@ impl AttemptHistory {
     }
 
     /// The error when no attempts are left, before the deadline.
-    pub(super) fn give_up(mut self, write: bool, timeout: Duration) -> ClientError {
+    pub(crate) fn give_up(mut self, write: bool, timeout: Duration) -> ClientError {
         self.last = self.unknown.clone().filter(|unknown| !unknown.is_deferred()).or(self.last);
         self.verdict(write, timeout)
     }
 
     /// The error at the deadline.
-    pub(super) fn verdict(self, write: bool, timeout: Duration) -> ClientError {
+    pub(crate) fn verdict(self, write: bool, timeout: Duration) -> ClientError {
         if !self.sent {
             return self.nothing_sent(write);
         }

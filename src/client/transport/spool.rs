@@ -26,7 +26,7 @@ enum Block {
     File { file: Arc<File>, offset: u64, length: usize },
 }
 
-pub(super) struct Writer {
+pub(crate) struct Writer {
     blocks: UnboundedSender<Block>,
     free: UnboundedReceiver<Slot>,
     file: Option<Arc<File>>,
@@ -34,13 +34,13 @@ pub(super) struct Writer {
     can_grow: bool,
 }
 
-pub(super) struct Reader {
+pub(crate) struct Reader {
     blocks: UnboundedReceiver<Block>,
     free: UnboundedSender<Slot>,
 }
 
 /// The two ends of an empty queue.
-pub(super) fn channel() -> (Writer, Reader) {
+pub(crate) fn channel() -> (Writer, Reader) {
     let ((send_block, blocks), (send_free, free)) = (unbounded_channel(), unbounded_channel());
     (0..MEMORY_SLOTS).for_each(|_| drop(send_free.send(Slot::Memory)));
     (Writer { blocks: send_block, free, file: None, file_bytes: 0, can_grow: true }, Reader { blocks, free: send_free })
@@ -56,7 +56,7 @@ pub fn private_temporary_file() -> io::Result<File> {
 
 impl Writer {
     /// Appends bytes; `None` if the reader has gone.
-    pub(super) async fn write(&mut self, mut bytes: Bytes) -> Option<()> {
+    pub(crate) async fn write(&mut self, mut bytes: Bytes) -> Option<()> {
         while !bytes.is_empty() {
             let block = self.store(bytes.split_to(bytes.len().min(BLOCK_BYTES))).await?;
             self.blocks.send(block).ok()?;
@@ -99,7 +99,7 @@ fn has_room(file: &File, bytes: u64) -> bool {
 
 impl Reader {
     /// The next bytes; `None` once the writer has gone and all are read.
-    pub(super) async fn read(&mut self) -> io::Result<Option<Bytes>> {
+    pub(crate) async fn read(&mut self) -> io::Result<Option<Bytes>> {
         let (bytes, slot) = match self.blocks.recv().await {
             None => return Ok(None),
             Some(Block::Memory(bytes)) => (bytes, Slot::Memory),

@@ -2,12 +2,10 @@
 
 use std::borrow::Cow;
 
-use super::DateForm;
 use super::column_warnings::Spellings;
-use super::convert_cell::{Word, may_mean_null, null_option, spelled};
-use super::decimal::{Decimal, has_thousands};
-use super::options::Options;
-use super::timestamps::{is_day, moment};
+use crate::DateForm;
+use crate::options::Options;
+use crate::values::{Decimal, Word, has_thousands, is_day, may_mean_null, moment, null_option, spelled};
 use ddb_model::{ColumnType, Value, instant, is_date, value_from_text};
 
 /// The most digits that a float can represent.
@@ -42,9 +40,9 @@ const ROW_ID: u16 = 2048;
 
 /// What is known about a column so far.
 pub(super) struct SeenColumn {
-    pub(super) name: String,
+    pub(crate) name: String,
     /// Whether it is the row id.
-    pub(super) is_id: bool,
+    pub(crate) is_id: bool,
     /// The types that fit all its values.
     can_be: u16,
     empty: bool,
@@ -57,12 +55,12 @@ pub(super) struct SeenColumn {
     has_fractions: bool,
     /// Texts that may stand for no value, which decide nothing else.
     nulls: Vec<String>,
-    pub(super) decimal: Decimal,
+    pub(crate) decimal: Decimal,
     pub(super) spellings: Spellings,
 }
 
 impl SeenColumn {
-    pub(super) fn new(name: String, is_id: bool, decimal: Decimal) -> SeenColumn {
+    pub(crate) fn new(name: String, is_id: bool, decimal: Decimal) -> SeenColumn {
         SeenColumn {
             name,
             is_id,
@@ -163,7 +161,7 @@ impl SeenColumn {
     }
 
     /// The type of the column.
-    pub(super) fn guess(&self, declared: Option<ColumnType>, options: &Options) -> ColumnType {
+    pub(crate) fn guess(&self, declared: Option<ColumnType>, options: &Options) -> ColumnType {
         let fits = |kind: &ColumnType| KINDS.iter().any(|(flag, own)| own == kind && self.can_be & flag != 0);
         match declared {
             Some(kind) if self.empty => kind,

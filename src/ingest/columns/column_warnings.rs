@@ -15,7 +15,7 @@ const CURRENCY_SIGNS: [char; 12] = ['$', '€', '£', '¥', '₹', '₽', '₩',
 
 /// What an amount has besides its digits.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Amount {
+pub(crate) struct Amount {
     has_currency: bool,
     has_plus: bool,
     /// A minus or cents, which no phone number has.
@@ -23,7 +23,7 @@ pub(super) struct Amount {
 }
 
 /// Recognizes a number that may have a sign, a currency sign and separators.
-pub(super) fn amount(word: &str) -> Option<Amount> {
+pub(crate) fn amount(word: &str) -> Option<Amount> {
     let digits = word.trim_matches(|c: char| CURRENCY_SIGNS.contains(&c) || matches!(c, '+' | '-' | ' ' | '\u{a0}'));
     let is_number = digits.starts_with(|c: char| c.is_ascii_digit())
         && digits.chars().all(|c| c.is_ascii_digit() || matches!(c, '.' | ',' | '\'' | ' ' | '\u{a0}'));
@@ -48,7 +48,7 @@ pub(super) struct Spellings {
 }
 
 impl Spellings {
-    pub(super) fn new() -> Spellings {
+    pub(crate) fn new() -> Spellings {
         Spellings {
             booleans: BTreeSet::new(),
             numbers: HashMap::new(),
@@ -86,7 +86,7 @@ impl Spellings {
     }
 
     /// The warning for a column that gets this type.
-    pub(super) fn warning(&self, name: &str, kind: ColumnType) -> Option<String> {
+    pub(crate) fn warning(&self, name: &str, kind: ColumnType) -> Option<String> {
         let keeps = format!("--type {name}:text keeps the texts");
         match kind {
             ColumnType::Bool => {

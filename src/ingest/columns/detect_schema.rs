@@ -5,14 +5,14 @@ mod document_id;
 use std::collections::HashSet;
 
 use super::column_types::SeenColumn;
-use super::csv_fields::{Dialect, Scan};
-use super::decimal::{Decimal, decimal_remark, decimal_warnings};
-use super::detect_format::line_length;
 use super::header::{Names, folded, too_many_columns};
-use super::json_entries::entries;
-use super::options::{Options, Target};
-use super::output::worded;
-use super::reader::Reader;
+use crate::csv::{Dialect, Scan};
+use crate::input::detect_format::line_length;
+use crate::json::entries;
+use crate::options::{Options, Target};
+use crate::output::worded;
+use crate::reader::Reader;
+use crate::values::{Decimal, decimal_remark, decimal_warnings};
 use ddb_model::{Code, ColumnSpec, ColumnType, Failure, MAX_COLUMNS, excerpt};
 use ddb_protocol::{LineFormat, check_object, missing_row_id};
 
@@ -342,7 +342,7 @@ impl Surveyor {
         let is_mapped = |name: &String| self.options.map.iter().any(|(from, _)| from == name);
         if renamed
             .iter()
-            .any(|(name, column)| column.is_ascii() && !is_mapped(name) && !super::kept_name(name).is_ascii())
+            .any(|(name, column)| column.is_ascii() && !is_mapped(name) && !crate::kept_name(name).is_ascii())
         {
             remarks.push("the names of the columns get only the letters A to Z; --keep-names keeps the others".into());
         }

@@ -4,9 +4,9 @@ use std::collections::{HashMap, HashSet};
 
 use icu_normalizer::DecomposingNormalizerBorrowed;
 
-use super::decimal::Decimal;
-use super::options::{Options, Target};
 use super::unnamed_columns::numbered_name;
+use crate::options::{Options, Target};
+use crate::values::Decimal;
 use ddb_model::{
     Code, ColumnType, DeclaredType, Failure, MAX_COLUMNS, TimeFormat, check_name, excerpt, nearest, normalize_name,
 };
@@ -18,7 +18,7 @@ pub(super) const DOCUMENT_ID_COLUMN: &str = "id_";
 
 /// The target of a column of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum ColumnPlace {
+pub(crate) enum ColumnPlace {
     /// Its values go into the column with this name.
     Kept(String),
     /// Its values are ignored.
@@ -29,38 +29,38 @@ pub(super) enum ColumnPlace {
 
 /// A column of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Column {
-    pub(super) place: ColumnPlace,
-    pub(super) kind: ColumnType,
-    pub(super) declared: Option<DeclaredType>,
-    pub(super) time_format: Option<TimeFormat>,
+pub(crate) struct Column {
+    pub(crate) place: ColumnPlace,
+    pub(crate) kind: ColumnType,
+    pub(crate) declared: Option<DeclaredType>,
+    pub(crate) time_format: Option<TimeFormat>,
     /// Whether an empty field is empty text.
-    pub(super) keeps_empty: bool,
-    pub(super) decimal: Decimal,
+    pub(crate) keeps_empty: bool,
+    pub(crate) decimal: Decimal,
 }
 
 impl Column {
-    pub(super) fn types(&self) -> (ColumnType, Option<DeclaredType>, Option<TimeFormat>) {
+    pub(crate) fn types(&self) -> (ColumnType, Option<DeclaredType>, Option<TimeFormat>) {
         (self.kind, self.declared, self.time_format)
     }
 }
 
 /// The mapping of a CSV file's columns.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Plan {
-    pub(super) columns: Vec<Column>,
+pub(crate) struct Plan {
+    pub(crate) columns: Vec<Column>,
     /// Whether no column is ignored.
-    pub(super) whole: bool,
+    pub(crate) whole: bool,
     /// Names mapped to different ones, to be reported.
-    pub(super) renamed: Vec<(String, String)>,
+    pub(crate) renamed: Vec<(String, String)>,
     /// Ignored names.
-    pub(super) left: Vec<String>,
+    pub(crate) left: Vec<String>,
     /// Names that only their position maps to a column.
-    pub(super) positional: Vec<(String, String)>,
+    pub(crate) positional: Vec<(String, String)>,
 }
 
 /// A name without letter case, spaces, punctuation and accents.
-pub(super) fn folded(name: &str) -> String {
+pub(crate) fn folded(name: &str) -> String {
     let plain = DecomposingNormalizerBorrowed::new_nfd().normalize(name);
     plain.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
@@ -104,18 +104,18 @@ pub fn free_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
 }
 
 /// The mapping of names, with a cache.
-pub(super) struct Names {
+pub(crate) struct Names {
     target: Target,
     map: Vec<(String, String)>,
     /// The columns by their folded names, if the folded name is unique.
     loose: HashMap<String, Option<usize>>,
     /// Makes the name of a new column.
-    pub(super) made: fn(&str) -> String,
+    pub(crate) made: fn(&str) -> String,
 }
 
 /// The target of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Found {
+pub(crate) enum Found {
     /// The column at that position in the target.
     Column(usize),
     /// A column that has to be created.
@@ -133,7 +133,7 @@ fn lookup<T: Copy>(by_column: &[(String, T)], column: Option<&String>) -> Option
 impl Names {
     /// # Errors
     /// A name is mapped to a column that there is not.
-    pub(super) fn new(target: &Target, options: &Options) -> Result<Names, Failure> {
+    pub(crate) fn new(target: &Target, options: &Options) -> Result<Names, Failure> {
         // A table that was created with the letters of its file takes that file again.
         let has_letters = target.columns.iter().any(|(name, _)| !name.is_ascii());
         let made = if options.keep_names || has_letters { kept } else { made };
@@ -157,7 +157,7 @@ impl Names {
     }
 
     /// The target that the user mapped a name to.
-    pub(super) fn mapped(&self, name: &str) -> Option<Found> {
+    pub(crate) fn mapped(&self, name: &str) -> Option<Found> {
         self.mapped_nth(name, 0)
     }
 
@@ -182,7 +182,7 @@ impl Names {
     }
 
     /// The target of an unknown name, whose column in a new table would be `new`.
-    pub(super) fn added(&self, new: &str) -> Found {
+    pub(crate) fn added(&self, new: &str) -> Found {
         if !self.target.extends || ["id", "row_id"].contains(&new) {
             return Found::Nothing;
         }
@@ -200,7 +200,7 @@ impl Names {
     }
 
     /// The column with exactly this name.
-    pub(super) fn column(&self, name: &str) -> Found {
+    pub(crate) fn column(&self, name: &str) -> Found {
         self.target.position(name).map_or(Found::Nothing, Found::Column)
     }
 
@@ -256,7 +256,7 @@ impl Names {
     }
 
     /// Whether only the position of a name tells that it means `column` of an existing table.
-    pub(super) fn is_positional(&self, name: &str, column: &str) -> bool {
+    pub(crate) fn is_positional(&self, name: &str, column: &str) -> bool {
         let is_numbered =
             column.rsplit_once('_').is_some_and(|(stem, number)| !number.is_empty() && stem == (self.made)(name));
         let is_placeholder = column == "column" && folded(name) != "column";
@@ -264,7 +264,7 @@ impl Names {
     }
 
     /// The target of a name, on its own.
-    pub(super) fn find(&self, name: &str) -> Found {
+    pub(crate) fn find(&self, name: &str) -> Found {
         match self.exact(name) {
             Found::Nothing if self.target.open => Found::Made((self.made)(name)),
             Found::Nothing => self.loose.get(&folded(name)).copied().flatten().map_or(Found::Nothing, Found::Column),
@@ -273,12 +273,12 @@ impl Names {
     }
 
     /// How many of these names are known.
-    pub(super) fn known(&self, names: &[String]) -> usize {
+    pub(crate) fn known(&self, names: &[String]) -> usize {
         names.iter().filter(|name| !matches!(self.find(name), Found::Nothing | Found::Made(_))).count()
     }
 
     /// The first `many` columns, in the syntax of `--columns`.
-    pub(super) fn some(&self, many: usize) -> String {
+    pub(crate) fn some(&self, many: usize) -> String {
         let names: Vec<&str> = self.target.columns.iter().take(many).map(|(name, _)| name.as_str()).collect();
         names.join(",")
     }
@@ -287,7 +287,7 @@ impl Names {
     ///
     /// # Errors
     /// A name is unknown, or two names map to the same column.
-    pub(super) fn plan(&self, names: &[String], separator: u8, options: &Options) -> Result<Plan, Failure> {
+    pub(crate) fn plan(&self, names: &[String], separator: u8, options: &Options) -> Result<Plan, Failure> {
         let decimal = Decimal::of(options, separator);
         let mut plan = Plan { whole: true, ..Plan::default() };
         let mut unknown: Vec<&str> = Vec::new();
@@ -348,13 +348,13 @@ impl Names {
     }
 
     /// The error for a file that has none of the table's columns, such as the error message of an API.
-    pub(super) fn no_match(&self) -> Failure {
+    pub(crate) fn no_match(&self) -> Failure {
         let message = format!("no column of the file matches a column of table \"{}\"", self.target.table);
         Failure::new(Code::UnknownColumn, message).hint(its_columns(&self.target))
     }
 
     /// The error for unknown names.
-    pub(super) fn unknown(&self, names: &[&str]) -> Failure {
+    pub(crate) fn unknown(&self, names: &[&str]) -> Failure {
         let quoted: Vec<String> = names.iter().take(20).map(|name| format!("\"{}\"", excerpt(name, 80))).collect();
         let columns = if quoted.len() == 1 { "column" } else { "columns" };
         let message = format!("table \"{}\" has no {columns} {}", self.target.table, quoted.join(", "));
@@ -398,7 +398,7 @@ pub(super) fn too_many_columns() -> Failure {
 
 impl Plan {
     /// The header of the clean file.
-    pub(super) fn head(&self) -> Vec<u8> {
+    pub(crate) fn head(&self) -> Vec<u8> {
         let mut head = Vec::new();
         for column in &self.columns {
             if let ColumnPlace::Kept(name) = &column.place {

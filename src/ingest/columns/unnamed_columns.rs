@@ -1,8 +1,8 @@
 //! Columns without a name in the header. Those with data are named after their position; the others are left out.
 
-use super::detect_format::{Begin, record};
 use super::header::Names;
-use super::options::{Options, Target};
+use crate::input::detect_format::{Begin, record};
+use crate::options::{Options, Target};
 use ddb_model::{Code, Failure, excerpt};
 
 /// The name for the unnamed column at this index.
@@ -18,7 +18,7 @@ fn is_filler(word: &str, next: &mut Option<i64>) -> bool {
 }
 
 /// Refuses data in an unnamed column that is left out.
-pub(super) fn check_unnamed(word: &str, next: &mut Option<i64>, index: usize) -> Result<(), Failure> {
+pub(crate) fn check_unnamed(word: &str, next: &mut Option<i64>, index: usize) -> Result<(), Failure> {
     if is_filler(word, next) {
         return Ok(());
     }
@@ -31,7 +31,7 @@ pub(super) fn check_unnamed(word: &str, next: &mut Option<i64>, index: usize) ->
 
 /// The unnamed columns that are read, with their indexes and names: those that the table or `--map` knows, and those
 /// that can be created and have data in `text`, the beginning of the file.
-pub(super) fn name_unnamed(
+pub(crate) fn name_unnamed(
     (text, is_whole): (&[u8], bool),
     begin: &Begin,
     names: &Names,

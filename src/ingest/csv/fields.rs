@@ -4,35 +4,35 @@ use memchr::{memchr, memchr_iter, memchr2, memchr3};
 
 /// The syntax of a CSV file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Dialect {
+pub(crate) struct Dialect {
     /// The separator between fields.
-    pub(super) separator: u8,
+    pub(crate) separator: u8,
     /// The line end: LF, also after CR, or CR alone. With CR, a LF outside quotes ends a line as well.
-    pub(super) newline: u8,
+    pub(crate) newline: u8,
     /// The escape character before a quote inside quotes, and before letters that mean a line break or a tab.
-    pub(super) escape: Option<u8>,
+    pub(crate) escape: Option<u8>,
     /// Whether spaces around unquoted fields are left out, because the header has one after every separator.
-    pub(super) padded: bool,
+    pub(crate) padded: bool,
     /// Whether quotes are ordinary characters.
-    pub(super) unquoted: bool,
+    pub(crate) unquoted: bool,
 }
 
 /// A field, as positions in the record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Field {
+pub(crate) struct Field {
     /// The start, after an opening quote.
-    pub(super) start: usize,
+    pub(crate) start: usize,
     /// The end, before a closing quote.
-    pub(super) end: usize,
+    pub(crate) end: usize,
     /// Whether it is quoted.
-    pub(super) quoted: bool,
+    pub(crate) quoted: bool,
     /// Whether it contains escape sequences.
-    pub(super) escaped: bool,
+    pub(crate) escaped: bool,
 }
 
 /// The result of searching for a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Scan {
+pub(crate) enum Scan {
     /// The record is incomplete.
     Open,
     /// A complete record.
@@ -63,12 +63,12 @@ enum Next {
 
 impl Dialect {
     /// The CSV that nodes write.
-    pub(super) const PLAIN: Dialect =
+    pub(crate) const PLAIN: Dialect =
         Dialect { separator: b',', newline: b'\n', escape: None, padded: false, unquoted: false };
 
     /// Searches for the record at the start of `text`, which is incomplete unless it has `ended`, and stores its
     /// fields.
-    pub(super) fn scan(&self, text: &[u8], ended: bool, fields: &mut Vec<Field>) -> Scan {
+    pub(crate) fn scan(&self, text: &[u8], ended: bool, fields: &mut Vec<Field>) -> Scan {
         fields.clear();
         let (mut at, mut lines) = (0, 1);
         let mut strict = self.separator == b',' && self.newline == b'\n' && !self.padded && !self.unquoted;
@@ -179,7 +179,7 @@ impl Dialect {
     }
 
     /// Resolves the escape sequences of a field, including longer ones such as `\u{1b}`.
-    pub(super) fn unescaped(&self, text: &str, quoted: bool) -> String {
+    pub(crate) fn unescaped(&self, text: &str, quoted: bool) -> String {
         let mut out = String::with_capacity(text.len());
         let mut chars = text.chars();
         while let Some(c) = chars.next() {

@@ -2,22 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use super::convert_cell::{Word, is_plain, null_hint, spelled_as_declared};
-use super::csv_fields::{Dialect, Field, Scan};
-use super::csv_warnings::{check_not_reordered, stray_quote};
-use super::decimal::Decimal;
-use super::decode::unreadable;
-use super::detect_format::{Begin, line_length, without_line_end};
-use super::header::{Column, ColumnPlace, Plan};
-use super::options::{Options, Target};
-use super::output::Output;
-use super::time_check::TimeCheck;
-use super::unnamed_columns::check_unnamed;
+use super::fields::{Dialect, Field, Scan};
+use super::warnings::{check_not_reordered, stray_quote};
+use crate::columns::{Column, ColumnPlace, Plan, check_unnamed};
+use crate::input::detect_format::{Begin, line_length, without_line_end};
+use crate::input::unreadable;
+use crate::options::{Options, Target};
+use crate::output::Output;
+use crate::values::{Decimal, TimeCheck, Word, is_plain, null_hint, spelled_as_declared};
 use ddb_model::{Cell, Code, ColumnType, DeclaredType, Failure, Value};
 use ddb_protocol::write_csv_text;
 
 /// Reads the records after the header.
-pub(super) struct Rows {
+pub(crate) struct Rows {
     target: Target,
     options: Options,
     dialect: Dialect,
@@ -32,26 +29,26 @@ pub(super) struct Rows {
     /// Whether records without special characters can be copied unchanged.
     plain: bool,
     /// How often the header was repeated.
-    pub(super) repeated: u64,
+    pub(crate) repeated: u64,
     /// A text column that contains the word NULL.
-    pub(super) null_word: Option<String>,
+    pub(crate) null_word: Option<String>,
     /// A text column that may contain escaped line breaks or tabs.
-    pub(super) backslash: Option<String>,
+    pub(crate) backslash: Option<String>,
     /// The first text id that begins or ends with a space.
-    pub(super) padded_id: Option<String>,
+    pub(crate) padded_id: Option<String>,
     /// The position of the column with the row id, if that is text.
     text_id: Option<usize>,
     /// The warning about the first quote that may be stray.
-    pub(super) stray_quote: Option<String>,
+    pub(crate) stray_quote: Option<String>,
     /// The columns of a sheet that lost the leading zeros which it shows.
-    pub(super) lost_zeros: BTreeSet<String>,
-    pub(super) times: TimeCheck,
+    pub(crate) lost_zeros: BTreeSet<String>,
+    pub(crate) times: TimeCheck,
 }
 
 /// The part of the text that was processed.
-pub(super) struct Taken {
-    pub(super) bytes: usize,
-    pub(super) lines: u64,
+pub(crate) struct Taken {
+    pub(crate) bytes: usize,
+    pub(crate) lines: u64,
 }
 
 fn bad(message: impl Into<String>) -> Failure {
@@ -59,7 +56,7 @@ fn bad(message: impl Into<String>) -> Failure {
 }
 
 impl Rows {
-    pub(super) fn new(
+    pub(crate) fn new(
         target: Target,
         options: Options,
         begin: Begin,
@@ -101,16 +98,16 @@ impl Rows {
         }
     }
 
-    pub(super) fn renamed(&self) -> &[(String, String)] {
+    pub(crate) fn renamed(&self) -> &[(String, String)] {
         &self.plan.renamed
     }
 
-    pub(super) fn separator(&self) -> u8 {
+    pub(crate) fn separator(&self) -> u8 {
         self.dialect.separator
     }
 
     /// The names of the columns that get values.
-    pub(super) fn names(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
         self.plan.columns.iter().filter_map(|column| match &column.place {
             ColumnPlace::Kept(name) => Some(name),
             ColumnPlace::Left | ColumnPlace::Nameless(_) => None,
@@ -118,7 +115,7 @@ impl Rows {
     }
 
     /// The decimal separator of each column of numbers, as far as the file was read.
-    pub(super) fn decimals(&self) -> Vec<(&str, Decimal)> {
+    pub(crate) fn decimals(&self) -> Vec<(&str, Decimal)> {
         let numbers = |kind| matches!(kind, ColumnType::Int | ColumnType::Float | ColumnType::Decimal(_));
         let columns = self
             .plan
@@ -136,7 +133,7 @@ impl Rows {
     ///
     /// # Errors
     /// The start of the next record cannot be found.
-    pub(super) fn next(
+    pub(crate) fn next(
         &mut self,
         text: &[u8],
         ended: bool,

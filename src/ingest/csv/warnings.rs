@@ -1,18 +1,18 @@
 //! Signs that a CSV file is not what it was read as: its first line is a row, a quote swallows rows, or a second header
 //! changes the order of the columns.
 
-use super::DateForm;
-use super::column_warnings::amount;
-use super::csv_fields::{Dialect, Field};
-use super::detect_format::{Begin, HEADER_SEARCH_LINES, looks_like_row, record};
-use super::timestamps::{is_day, moment};
+use super::fields::{Dialect, Field};
+use crate::DateForm;
+use crate::columns::amount;
+use crate::input::detect_format::{Begin, HEADER_SEARCH_LINES, looks_like_row, record};
+use crate::values::{is_day, moment};
 use ddb_model::{Code, Failure, excerpt};
 
 /// Compares the header with the rows below it. Returns a warning if an amount stands above amounts.
 ///
 /// # Errors
 /// A date stands above dates.
-pub(super) fn compare_header_with_rows(text: &[u8], begin: &Begin) -> Result<Option<String>, Failure> {
+pub(crate) fn compare_header_with_rows(text: &[u8], begin: &Begin) -> Result<Option<String>, Failure> {
     let (mut rest, mut rows) = (&text[begin.bytes..], Vec::new());
     while rows.len() < HEADER_SEARCH_LINES
         && let Some((fields, length, _)) = record(begin.dialect, rest)
@@ -46,7 +46,7 @@ fn is_date(word: &str) -> bool {
 }
 
 /// The warning for a record whose lines would each be a row if its quotes were ordinary characters.
-pub(super) fn stray_quote(dialect: Dialect, record: &[u8], columns: usize, line: u64) -> Option<String> {
+pub(crate) fn stray_quote(dialect: Dialect, record: &[u8], columns: usize, line: u64) -> Option<String> {
     let lines = record.strip_suffix(&[dialect.newline]).unwrap_or(record).split(|byte| *byte == dialect.newline);
     let fields: Vec<usize> = lines.map(|line| memchr::memchr_iter(dialect.separator, line).count() + 1).collect();
     (columns > 1 && fields.iter().all(|count| *count == columns)).then(|| {

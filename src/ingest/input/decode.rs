@@ -7,7 +7,7 @@ use encoding_rs::{DecoderResult, Encoding, MACINTOSH, UTF_8, UTF_16BE, UTF_16LE,
 const UNREADABLE: u8 = 0xff;
 
 /// Decodes a file to UTF-8, piece by piece.
-pub(super) struct Decoder {
+pub(crate) struct Decoder {
     /// The first bytes, until it is clear whether they are a byte-order mark.
     begin: Vec<u8>,
     /// The encoding given by the user.
@@ -25,12 +25,12 @@ enum State {
 }
 
 impl Decoder {
-    pub(super) fn new(named: Option<&'static Encoding>) -> Decoder {
+    pub(crate) fn new(named: Option<&'static Encoding>) -> Decoder {
         Decoder { begin: Vec::new(), named: named.filter(|encoding| *encoding != UTF_8), state: State::Begin }
     }
 
     /// The encoding of the file, if it is not UTF-8.
-    pub(super) fn encoding(&self) -> Option<&'static str> {
+    pub(crate) fn encoding(&self) -> Option<&'static str> {
         match &self.state {
             State::Other(decoder) => Some(decoder.encoding().name()),
             _ => None,
@@ -38,7 +38,7 @@ impl Decoder {
     }
 
     /// Appends the decoded `bytes`, which may be empty if they are the `last`.
-    pub(super) fn decode(&mut self, bytes: &[u8], last: bool, out: &mut Vec<u8>) {
+    pub(crate) fn decode(&mut self, bytes: &[u8], last: bool, out: &mut Vec<u8>) {
         match &mut self.state {
             State::Plain => out.extend_from_slice(bytes),
             State::Other(decoder) => convert(decoder, bytes, last, out),
@@ -81,7 +81,7 @@ fn convert(decoder: &mut encoding_rs::Decoder, mut bytes: &[u8], last: bool, out
 }
 
 /// Why a line is not UTF-8, and a hint.
-pub(super) fn unreadable(line: &[u8], decoded_as: Option<&str>) -> (String, String) {
+pub(crate) fn unreadable(line: &[u8], decoded_as: Option<&str>) -> (String, String) {
     let good = std::str::from_utf8(line).map_or_else(|error| error.valid_up_to(), str::len);
     let column = String::from_utf8_lossy(&line[..good]).chars().count() + 1;
     if let Some(name) = decoded_as {

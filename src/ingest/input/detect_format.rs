@@ -1,10 +1,10 @@
 //! Format detection from the beginning of a file: objects or fields, the separator, the position of the header.
 
-use super::csv_fields::{Dialect, Field, Scan};
-use super::header::Names;
-use super::json_entries::value_end;
-use super::options::Options;
-use super::timestamps::moment;
+use crate::columns::Names;
+use crate::csv::{Dialect, Field, Scan};
+use crate::json::value_end;
+use crate::options::Options;
+use crate::values::moment;
 use ddb_model::{Code, Failure, excerpt};
 use ddb_protocol::LineFormat;
 
@@ -12,23 +12,23 @@ use ddb_protocol::LineFormat;
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 
 /// How many lines are searched for the actual header.
-pub(super) const HEADER_SEARCH_LINES: usize = 20;
+pub(crate) const HEADER_SEARCH_LINES: usize = 20;
 
 /// The detected beginning of a CSV file.
 #[derive(Debug)]
-pub(super) struct Begin {
-    pub(super) dialect: Dialect,
+pub(crate) struct Begin {
+    pub(crate) dialect: Dialect,
     /// The names of the columns, as in the file.
-    pub(super) names: Vec<String>,
+    pub(crate) names: Vec<String>,
     /// The header record; empty if the file has none.
-    pub(super) header: Vec<u8>,
+    pub(crate) header: Vec<u8>,
     /// The bytes and lines before the first row.
-    pub(super) bytes: usize,
-    pub(super) lines: u64,
+    pub(crate) bytes: usize,
+    pub(crate) lines: u64,
 }
 
 /// Whether rows are JSON objects or CSV fields.
-pub(super) fn format(text: &[u8], options: &Options) -> LineFormat {
+pub(crate) fn format(text: &[u8], options: &Options) -> LineFormat {
     options.format.unwrap_or_else(|| match text.trim_ascii_start().first() {
         None | Some(b'{' | b'[') => LineFormat::Jsonl,
         Some(_) => LineFormat::Csv,
@@ -36,14 +36,14 @@ pub(super) fn format(text: &[u8], options: &Options) -> LineFormat {
 }
 
 /// Whether the beginning of a stream shows its format: it has a whole line, and of JSON a whole object.
-pub(super) fn is_detectable(text: &[u8]) -> bool {
+pub(crate) fn is_detectable(text: &[u8]) -> bool {
     let text = text.trim_ascii_start();
     text.contains(&b'\n')
         && (!text.starts_with(b"{") || value_end(text, 0).is_some() || memchr::memmem::find(text, b"\n{").is_some())
 }
 
 /// The length of the first line of `text`, including its end.
-pub(super) fn line_length(text: &[u8], newline: u8) -> usize {
+pub(crate) fn line_length(text: &[u8], newline: u8) -> usize {
     memchr::memchr(newline, text).map_or(text.len(), |at| at + 1)
 }
 
@@ -89,7 +89,7 @@ fn is_padded(dialect: Dialect, header: &[u8]) -> bool {
 ///
 /// # Errors
 /// There is no readable header.
-pub(super) fn csv(text: &[u8], names: &Names, options: &Options) -> Result<Begin, Failure> {
+pub(crate) fn csv(text: &[u8], names: &Names, options: &Options) -> Result<Begin, Failure> {
     let newline = newline(text, options);
     let (mut at, mut lines) = (0, 0);
     let mut separator = options.delimiter;
@@ -157,7 +157,7 @@ pub(super) fn csv(text: &[u8], names: &Names, options: &Options) -> Result<Begin
 }
 
 /// A record without its line end.
-pub(super) fn without_line_end(record: &[u8]) -> &[u8] {
+pub(crate) fn without_line_end(record: &[u8]) -> &[u8] {
     let end = record.iter().rposition(|byte| !matches!(byte, b'\r' | b'\n'));
     &record[..end.map_or(0, |last| last + 1)]
 }
@@ -174,7 +174,7 @@ fn told_separator(line: &[u8]) -> Option<u8> {
 }
 
 /// The fields of the first record, and its size in bytes and lines.
-pub(super) fn record(dialect: Dialect, text: &[u8]) -> Option<(Vec<String>, usize, u64)> {
+pub(crate) fn record(dialect: Dialect, text: &[u8]) -> Option<(Vec<String>, usize, u64)> {
     let mut fields = Vec::new();
     let Scan::Record { length, lines, .. } = dialect.scan(text, true, &mut fields) else { return None };
     let name = |field: &Field| {
@@ -190,7 +190,7 @@ pub(super) fn record(dialect: Dialect, text: &[u8]) -> Option<(Vec<String>, usiz
 ///
 /// # Errors
 /// The line that seems to have the names.
-pub(super) fn check_title(text: &[u8], begin: &Begin) -> Result<(), Failure> {
+pub(crate) fn check_title(text: &[u8], begin: &Begin) -> Result<(), Failure> {
     let filled = |fields: &[String]| fields.iter().filter(|field| !field.is_empty()).count();
     if begin.names.first().is_none_or(String::is_empty) || filled(&begin.names) > 1 {
         return Ok(());
@@ -217,7 +217,7 @@ pub(super) fn check_title(text: &[u8], begin: &Begin) -> Result<(), Failure> {
 ///
 /// # Errors
 /// The option for a file without a header.
-pub(super) fn check_header(begin: &Begin) -> Result<(), Failure> {
+pub(crate) fn check_header(begin: &Begin) -> Result<(), Failure> {
     let number = |name: &String| name.parse::<f64>().ok().filter(|number| number.is_finite());
     let is_value = |name: &String| number(name).is_some() || moment(name, None).is_ok();
     let begins = begin.names.first().is_some_and(is_value);
@@ -234,14 +234,14 @@ pub(super) fn check_header(begin: &Begin) -> Result<(), Failure> {
 }
 
 /// The error for a header that is probably the first row.
-pub(super) fn looks_like_row(begin: &Begin) -> Failure {
+pub(crate) fn looks_like_row(begin: &Begin) -> Failure {
     let (line, many) = (begin.lines, begin.names.len());
     let hint = format!("name the columns, here {many}: --columns A,B,C; if it is the header, add --skip-lines {line}");
     Failure::new(Code::BadLine, format!("line {line} looks like a row, not like column names")).hint(hint)
 }
 
 /// A hint for a header with unknown names: the line that has known ones, or the option for files without a header.
-pub(super) fn advice(text: &[u8], begin: &Begin, names: &Names) -> Option<String> {
+pub(crate) fn advice(text: &[u8], begin: &Begin, names: &Names) -> Option<String> {
     let mut rest = &text[begin.bytes..];
     let mut line = begin.lines;
     for _ in 0..HEADER_SEARCH_LINES {
@@ -264,8 +264,8 @@ pub(super) fn advice(text: &[u8], begin: &Begin, names: &Names) -> Option<String
 
 #[cfg(test)]
 mod tests {
-    use super::super::options::Target;
     use super::*;
+    use crate::options::Target;
     use ddb_model::ColumnType;
 
     fn begin(text: &str, options: &Options) -> (Begin, Option<String>) {

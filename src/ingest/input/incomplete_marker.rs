@@ -4,14 +4,14 @@
 pub const INCOMPLETE_MARKER: &[u8] = b"\n\"error: these rows are incomplete\n";
 
 #[derive(Default)]
-pub(super) struct MarkerScanner {
+pub(crate) struct MarkerScanner {
     /// The last bytes so far, enough for a marker with the line break before it.
     tail: Vec<u8>,
 }
 
 impl MarkerScanner {
     /// Takes the next bytes of a file, or none at its end; returns where a marker ends in them.
-    pub(super) fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
+    pub(crate) fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
         // At the end it cannot begin a quoted value, so it counts even if a filter has removed its empty line.
         if bytes.is_empty() {
             return self.tail.ends_with(INCOMPLETE_MARKER).then_some(0);

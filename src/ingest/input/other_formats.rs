@@ -29,7 +29,7 @@ const MARKUP: [&[u8]; 9] =
     [b"<!doctype", b"<html", b"<?xml", b"<table", b"<head", b"<body", b"<meta", b"<style", b"<!--"];
 
 /// The error for a file that is certainly neither CSV nor JSON.
-pub(super) fn check_is_text(begin: &[u8]) -> Result<(), Failure> {
+pub(crate) fn check_is_text(begin: &[u8]) -> Result<(), Failure> {
     let refused =
         |hint: &str| Err(Failure::new(Code::UnsupportedMediaType, "the file is neither CSV nor JSON").hint(hint));
     if let Some((_, hint)) = BINARY.iter().find(|(magic, _)| begin.starts_with(magic)) {

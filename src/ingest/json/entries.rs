@@ -1,23 +1,23 @@
 //! The entries of JSON objects as positions in their text; the values themselves are not parsed.
 
 /// An entry of an object, as positions.
-pub(super) struct Entry {
+pub(crate) struct Entry {
     /// The start, including the comma before it.
-    pub(super) begin: usize,
-    pub(super) key: std::ops::Range<usize>,
-    pub(super) value: std::ops::Range<usize>,
+    pub(crate) begin: usize,
+    pub(crate) key: std::ops::Range<usize>,
+    pub(crate) value: std::ops::Range<usize>,
 }
 
 impl Entry {
     /// Parses the entry at `begin`, if there is one.
-    pub(super) fn read(object: &[u8], begin: usize) -> Option<Entry> {
+    pub(crate) fn read(object: &[u8], begin: usize) -> Option<Entry> {
         let (key, value) = Entry::value(object, begin)?;
         let end = value_end(object, value)?;
         (end > value).then_some(Entry { begin, key, value: value..end })
     }
 
     /// The name of the entry at `begin`, and the start of its value.
-    pub(super) fn value(object: &[u8], begin: usize) -> Option<(std::ops::Range<usize>, usize)> {
+    pub(crate) fn value(object: &[u8], begin: usize) -> Option<(std::ops::Range<usize>, usize)> {
         let past = |at: usize| at + object[at..].iter().take_while(|byte| byte.is_ascii_whitespace()).count();
         let mut at = past(begin);
         if object.get(at) == Some(&b',') {
@@ -36,7 +36,7 @@ impl Entry {
 }
 
 /// The names and values of an object, as written.
-pub(super) fn entries(object: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
+pub(crate) fn entries(object: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
     let mut at = 1;
     std::iter::from_fn(move || {
         let entry = Entry::read(object, at)?;
@@ -46,7 +46,7 @@ pub(super) fn entries(object: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
 }
 
 /// The end of the value at `at`, if it is complete.
-pub(super) fn value_end(text: &[u8], at: usize) -> Option<usize> {
+pub(crate) fn value_end(text: &[u8], at: usize) -> Option<usize> {
     let string = |mut at: usize| loop {
         at += memchr::memchr2(b'"', b'\\', text.get(at..)?)?;
         if text[at] == b'"' {

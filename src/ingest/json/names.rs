@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use super::header::{Found, Names, folded, free_name};
-use super::json_entries::entries;
-use super::options::{Options, Target};
+use super::entries::entries;
+use crate::columns::{Found, Names, folded, free_name};
+use crate::options::{Options, Target};
 use ddb_model::{Code, Failure, MAX_COLUMNS};
 
 /// The most names that are remembered, and the most bytes of one.
@@ -23,8 +23,8 @@ pub(super) enum Meaning {
 }
 
 /// The names of a file so far.
-pub(super) struct ObjectNames {
-    pub(super) names: Names,
+pub(crate) struct ObjectNames {
+    pub(crate) names: Names,
     target: Target,
     ignore_extra: bool,
     /// By the name as it is written.
@@ -33,16 +33,16 @@ pub(super) struct ObjectNames {
     new_columns: HashMap<String, Vec<String>>,
     /// Whether any name means a column, and whether one means the row id.
     pub(super) has_columns: bool,
-    pub(super) has_ids: bool,
+    pub(crate) has_ids: bool,
     /// Mapped and ignored names, to be reported.
-    pub(super) renamed: Vec<(String, String)>,
-    pub(super) left: Vec<String>,
+    pub(crate) renamed: Vec<(String, String)>,
+    pub(crate) left: Vec<String>,
     /// Names that only their position maps to a column.
-    pub(super) positional: Vec<(String, String)>,
+    pub(crate) positional: Vec<(String, String)>,
 }
 
 impl ObjectNames {
-    pub(super) fn new(names: Names, target: &Target, options: &Options) -> ObjectNames {
+    pub(crate) fn new(names: Names, target: &Target, options: &Options) -> ObjectNames {
         let (meanings, new_columns, has_columns, has_ids, renamed, left, positional) = Default::default();
         let (target, ignore_extra) = (target.clone(), options.ignore_extra);
         ObjectNames {

@@ -3,15 +3,15 @@
 //!
 //! Only names and the ends of values are parsed. Whether a value is valid is checked by the node.
 
-use super::csv_rows::Taken;
-use super::decode::unreadable;
-use super::header::Names;
-use super::json_entries::{Entry, value_end};
-use super::json_names::{Meaning, ObjectNames};
-use super::json_pages::{Pages, Skipped};
-use super::options::{Options, Target};
-use super::output::Output;
-use super::time_check::TimeCheck;
+use super::entries::{Entry, value_end};
+use super::names::{Meaning, ObjectNames};
+use super::pages::{Pages, Skipped};
+use crate::columns::Names;
+use crate::csv::Taken;
+use crate::input::unreadable;
+use crate::options::{Options, Target};
+use crate::output::Output;
+use crate::values::TimeCheck;
 use ddb_model::{Code, ColumnType, Failure, excerpt};
 
 /// The layout of the objects in a file.
@@ -71,9 +71,9 @@ impl Frame {
 }
 
 /// Reads the objects of a file.
-pub(super) struct Objects {
-    pub(super) names: ObjectNames,
-    pub(super) times: TimeCheck,
+pub(crate) struct Objects {
+    pub(crate) names: ObjectNames,
+    pub(crate) times: TimeCheck,
     /// The row id's column if its type is a number: some programs write large numbers as strings.
     number_id: Option<String>,
     longest: usize,
@@ -82,11 +82,11 @@ pub(super) struct Objects {
     /// The frame of an object with only known columns.
     frame: Frame,
     /// The number of objects read.
-    pub(super) count: u64,
+    pub(crate) count: u64,
     /// The objects around the arrays, if there are any.
     pages: Option<Pages>,
     /// The name of the largest array of objects inside the first object, and its size.
-    pub(super) inner: Option<String>,
+    pub(crate) inner: Option<String>,
     inner_bytes: usize,
     /// How many arrays are open around the next object.
     depth: usize,
@@ -100,7 +100,7 @@ fn bad(message: impl Into<String>) -> Failure {
 
 impl Objects {
     /// A reader for a file that begins with this text.
-    pub(super) fn new(
+    pub(crate) fn new(
         begin: &[u8],
         target: &Target,
         names: Names,
@@ -147,7 +147,7 @@ impl Objects {
     }
 
     /// The name of a row in messages, and the layout if it is not one object per line.
-    pub(super) fn told(&self) -> (&'static str, Option<&'static str>) {
+    pub(crate) fn told(&self) -> (&'static str, Option<&'static str>) {
         match self.shape {
             Shape::Lines => ("line", None),
             Shape::Spread => ("object", Some("JSON objects over several lines")),
@@ -156,12 +156,12 @@ impl Objects {
     }
 
     /// Whether the file has no JSON at all.
-    pub(super) fn is_blank(&self) -> bool {
+    pub(crate) fn is_blank(&self) -> bool {
         self.shape == Shape::Lines && self.count == 0
     }
 
     /// Refuses a file whose rows so far have none of the table's columns.
-    pub(super) fn check_match(&self) -> Result<(), Failure> {
+    pub(crate) fn check_match(&self) -> Result<(), Failure> {
         if self.has_empty_row && !self.names.has_columns { Err(self.names.names.no_match()) } else { Ok(()) }
     }
 
@@ -169,7 +169,7 @@ impl Objects {
     ///
     /// # Errors
     /// The start of the next object cannot be found.
-    pub(super) fn next(
+    pub(crate) fn next(
         &mut self,
         text: &[u8],
         ended: bool,

@@ -1,7 +1,7 @@
 //! Files of objects that each have an array of rows inside, as the pages of an API do. Finds that array, and skips what
 //! is around it.
 
-use super::json_entries::{Entry, value_end};
+use super::entries::{Entry, value_end};
 use ddb_model::{Code, Failure, excerpt};
 
 /// The position of a reader among the pages of a file.
@@ -29,7 +29,7 @@ enum Missing {
 }
 
 impl Pages {
-    pub(super) fn new(path: &str) -> Pages {
+    pub(crate) fn new(path: &str) -> Pages {
         Pages { path: path.into(), depth: 0, has_begun: false }
     }
 
@@ -37,7 +37,7 @@ impl Pages {
     ///
     /// # Errors
     /// A page has no such array, or is incomplete.
-    pub(super) fn skip(&mut self, text: &[u8], ended: bool, is_full: bool) -> Result<Skipped, Failure> {
+    pub(crate) fn skip(&mut self, text: &[u8], ended: bool, is_full: bool) -> Result<Skipped, Failure> {
         let blank = text.len() - text.trim_ascii_start().len();
         let bytes = if self.depth > 0 { self.close(text) } else { blank };
         if bytes > 0 || text.is_empty() && self.depth == 0 && (self.has_begun || !ended) {

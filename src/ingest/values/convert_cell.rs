@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use super::decimal::{Decimal, check_whole, has_thousands, number};
-use super::options::Options;
 use super::timestamps::{day, moment};
+use crate::options::Options;
 use ddb_model::{
     ColumnType, DeclaredType, TimeFormat, Value, ValueRef, relative_time, spelling, stored_instant, value_from_text,
 };
@@ -19,24 +19,24 @@ const NULL_WORDS: [&str; 21] = [
 const MOST_MS: u64 = 1 << 47;
 
 /// Whether a text often stands for no value.
-pub(super) fn may_mean_null(word: &str) -> bool {
+pub(crate) fn may_mean_null(word: &str) -> bool {
     NULL_WORDS.contains(&word.trim())
 }
 
 /// The option that reads a text as null.
-pub(super) fn null_option(word: &str) -> String {
+pub(crate) fn null_option(word: &str) -> String {
     let is_plain = word.bytes().all(|byte| byte.is_ascii_alphanumeric());
     if is_plain { format!("--null {word}") } else { format!("--null='{word}'") }
 }
 
 /// The hint for a text that does not fit and may stand for no value.
-pub(super) fn null_hint(word: &str) -> Option<String> {
+pub(crate) fn null_hint(word: &str) -> Option<String> {
     may_mean_null(word).then(|| format!("{} reads it as null", null_option(word)))
 }
 
 /// How a text is written as a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Word<'a> {
+pub(crate) enum Word<'a> {
     /// Unchanged.
     Same,
     /// As null.
@@ -49,7 +49,7 @@ pub(super) enum Word<'a> {
 ///
 /// # Errors
 /// It does not fit, with a hint if there is one.
-pub(super) fn spelled<'a>(
+pub(crate) fn spelled<'a>(
     word: &'a str,
     quoted: bool,
     kind: ColumnType,
@@ -100,7 +100,7 @@ pub(super) fn spelled<'a>(
 }
 
 /// As `spelled`, for a column that may be a `variant` with a declared type. A text that does not fit that stays as it is.
-pub(super) fn spelled_as_declared<'a>(
+pub(crate) fn spelled_as_declared<'a>(
     word: &'a str,
     quoted: bool,
     (kind, declared, format): (ColumnType, Option<DeclaredType>, Option<TimeFormat>),
@@ -154,7 +154,7 @@ pub fn plain_word(word: &str, kind: ColumnType) -> Result<String, Option<String>
 }
 
 /// Whether a text is certain to need no conversion. Most texts are.
-pub(super) fn is_plain(word: &[u8], kind: ColumnType) -> bool {
+pub(crate) fn is_plain(word: &[u8], kind: ColumnType) -> bool {
     let digits = |word: &[u8]| !word.is_empty() && word.iter().all(u8::is_ascii_digit);
     match kind {
         ColumnType::Int => {

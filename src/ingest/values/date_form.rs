@@ -75,7 +75,7 @@ impl DateForm {
     }
 
     /// The formats that a text may have: two if the day and the month could be swapped.
-    pub(super) fn of(word: &str) -> Vec<DateForm> {
+    pub(crate) fn of(word: &str) -> Vec<DateForm> {
         let (mut lengths, mut between, mut rest) = (Vec::new(), Vec::new(), word);
         while lengths.len() < 3 {
             let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
@@ -113,13 +113,13 @@ impl DateForm {
     }
 
     /// The format as given to `--dates`.
-    pub(super) fn as_str(&self) -> &str {
+    pub(crate) fn as_str(&self) -> &str {
         &self.text
     }
 
     /// Parses a text of this format and returns the timestamp in UTC, and whether it is a date alone. A time may follow
     /// even if the format has none.
-    pub(super) fn read(&self, word: &str) -> Option<(String, bool)> {
+    pub(crate) fn read(&self, word: &str) -> Option<(String, bool)> {
         let (mut moment, mut rest) = (Moment::default(), word);
         for part in &self.parts {
             rest = part.read(rest, &mut moment)?;

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::options::Options;
+use crate::options::Options;
 use ddb_model::excerpt;
 
 /// Other marks between thousands: spaces, and the apostrophes of Switzerland.
@@ -10,7 +10,7 @@ const MARKS: [char; 6] = [' ', '\u{a0}', '\u{202f}', '\u{2009}', '\'', '’'];
 
 /// The decimal separator of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Decimal {
+pub(crate) enum Decimal {
     /// A point.
     Point,
     /// A point, as the user said; commas may separate thousands.
@@ -29,7 +29,7 @@ pub(super) enum Decimal {
 
 impl Decimal {
     /// What is known before the first number.
-    pub(super) fn of(options: &Options, separator: u8) -> Decimal {
+    pub(crate) fn of(options: &Options, separator: u8) -> Decimal {
         match options.decimal {
             Some(b',') => Decimal::Comma,
             Some(_) => Decimal::SaidPoint,
@@ -40,12 +40,12 @@ impl Decimal {
     }
 
     /// Whether the decimal separator is certainly a point.
-    pub(super) fn is_point(self) -> bool {
+    pub(crate) fn is_point(self) -> bool {
         matches!(self, Decimal::Point | Decimal::SaidPoint | Decimal::SeenPoint { thousands: false })
     }
 
     /// Whether a point is read as the decimal separator, even where it could separate thousands.
-    pub(super) fn takes_point(self) -> bool {
+    pub(crate) fn takes_point(self) -> bool {
         self.is_point() || matches!(self, Decimal::AssumedPoint { .. })
     }
 
@@ -55,7 +55,7 @@ impl Decimal {
 }
 
 /// Whether a point separates thousands in a text such as `1.234`, or might do so.
-pub(super) fn has_thousands(word: &str) -> bool {
+pub(crate) fn has_thousands(word: &str) -> bool {
     let digits = |group: &str| group.bytes().all(|byte| byte.is_ascii_digit());
     let mut groups = word.trim_start_matches(['-', '+']).split('.');
     let first = groups.next().unwrap_or_default();
@@ -78,7 +78,7 @@ pub(super) fn check_whole(word: &str, decimal: Decimal) -> Result<(), Option<Str
 ///
 /// # Errors
 /// It may have several values, with a hint.
-pub(super) fn number<'a>(word: &'a str, decimal: &mut Decimal) -> Result<Cow<'a, str>, Option<String>> {
+pub(crate) fn number<'a>(word: &'a str, decimal: &mut Decimal) -> Result<Cow<'a, str>, Option<String>> {
     if word.contains(MARKS) {
         return spaced(word, decimal).map(Cow::Owned);
     }
@@ -164,13 +164,13 @@ fn grouped(word: &str, mark: char) -> Result<String, Option<String>> {
 }
 
 /// The remark on columns whose commas were found to be decimal commas.
-pub(super) fn decimal_remark(columns: &[(&str, Decimal)]) -> Option<String> {
+pub(crate) fn decimal_remark(columns: &[(&str, Decimal)]) -> Option<String> {
     let names = listed(columns, |decimal| decimal == Decimal::SeenComma { thousands: false })?;
     Some(format!("commas were read as decimal commas in {names}"))
 }
 
 /// The warnings about columns whose decimal separator could also separate thousands.
-pub(super) fn decimal_warnings(columns: &[(&str, Decimal)]) -> Vec<String> {
+pub(crate) fn decimal_warnings(columns: &[(&str, Decimal)]) -> Vec<String> {
     let is_point =
         |decimal| matches!(decimal, Decimal::SeenPoint { thousands: true } | Decimal::AssumedPoint { thousands: true });
     let is_comma = |decimal| decimal == Decimal::SeenComma { thousands: true };

@@ -1,13 +1,13 @@
 //! Parsing of dates and timestamps: unambiguous spellings, and formats given by the user.
 
-use super::DateForm;
+use crate::DateForm;
 use ddb_model::{instant, is_date, spelling, value_from_text};
 
 /// Converts a text to a timestamp; `None` if it is valid as it is.
 ///
 /// # Errors
 /// A hint, if there is one.
-pub(super) fn moment(word: &str, form: Option<&DateForm>) -> Result<Option<String>, Option<String>> {
+pub(crate) fn moment(word: &str, form: Option<&DateForm>) -> Result<Option<String>, Option<String>> {
     if instant(word).is_some() {
         return Ok(None);
     }
@@ -19,7 +19,7 @@ pub(super) fn moment(word: &str, form: Option<&DateForm>) -> Result<Option<Strin
 ///
 /// # Errors
 /// A hint, if there is one.
-pub(super) fn day(word: &str, form: Option<&DateForm>) -> Result<Option<String>, Option<String>> {
+pub(crate) fn day(word: &str, form: Option<&DateForm>) -> Result<Option<String>, Option<String>> {
     if is_date(word) {
         return Ok(None);
     }
@@ -31,7 +31,7 @@ pub(super) fn day(word: &str, form: Option<&DateForm>) -> Result<Option<String>,
 }
 
 /// Whether a text is a date without a time.
-pub(super) fn is_day(word: &str, form: Option<&DateForm>) -> bool {
+pub(crate) fn is_day(word: &str, form: Option<&DateForm>) -> bool {
     read(word, form).is_some_and(|(_, is_day)| is_day)
 }
 

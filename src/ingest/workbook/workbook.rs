@@ -7,7 +7,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use calamine::{Data, DataRef, Reader as _, SheetVisible, Sheets, XlsxError, open_workbook_auto_from_rs};
 
-use super::workbook_cells::write_cell;
+use super::cells::write_cell;
 use ddb_model::{Code, Failure, excerpt};
 
 /// The largest workbook that is read: its sheet is held in memory.

@@ -1,6 +1,6 @@
 //! The JSON of requests that change the members or the leader.
 
-use super::json::read_object;
+use crate::json::read_object;
 use ddb_model::{Failure, LeaderRequest, MembersRequest};
 
 /// Parses a change of the members.

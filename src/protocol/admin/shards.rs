@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::json::read_object;
+use crate::json::read_object;
 use ddb_model::{
     Code, Distribution, Failure, MAX_SHARD, ShardId, check_table_name, excerpt, normalize_name, parse_address,
 };

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::json::read_object;
+use crate::json::read_object;
 use ddb_model::Failure;
 
 #[derive(Deserialize)]

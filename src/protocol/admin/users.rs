@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::json::{bad_json, parse_object, without_place};
+use crate::json::{bad_json, parse_object, without_place};
 use ddb_model::{AuthMode, Code, Failure, Right, Token, TokenDigest, User, excerpt, instant, utc};
 
 /// The default lifetime of a login and of a token.

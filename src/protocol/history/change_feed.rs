@@ -3,10 +3,9 @@
 use serde::Deserialize;
 use serde::de::Deserializer;
 
-use super::error::encode_failure;
-use super::json::{write_number, write_text, write_value};
-use super::row_json::{Answered, Columns};
-use super::rows::{RowObject, write_row};
+use crate::error::encode_failure;
+use crate::json::{write_number, write_text, write_value};
+use crate::rows::{Answered, Columns, RowObject, write_row};
 use ddb_model::{
     Code, ColumnType, Failure, RevisionChanges, Row, RowMigration, SchemaChange, Table, Value, WriteOutcome, utc_ms,
 };
@@ -310,7 +309,7 @@ pub fn decode_feed_line(line: &[u8]) -> Result<FeedLine, Failure> {
     let strange = |why: String| Failure::new(Code::Internal, format!("invalid line in the feed: {why}"));
     let read: Line = serde_json::from_slice(line).map_err(|error| strange(error.to_string()))?;
     if read.error.is_some() {
-        let failure = super::decode_failure(line).ok_or_else(|| strange("it is no error".into()))?;
+        let failure = crate::decode_failure(line).ok_or_else(|| strange("it is no error".into()))?;
         return Ok(FeedLine::Failure(Failure { fate: WriteOutcome::NotApplied, ..failure }, read.oldest));
     }
     if let Some(rows) = read.rows {

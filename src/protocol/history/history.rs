@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::json::read_object;
-use super::row_json::{Answered, Columns};
+use crate::json::read_object;
+use crate::rows::{Answered, Columns};
 use ddb_model::{Code, Failure, HistoryLimits, Value, span_ms, utc_ms};
 
 /// One command that changed a table.
@@ -80,7 +80,7 @@ pub fn decode_versions(body: &[u8]) -> Result<VersionList, Failure> {
         op: String,
         data: Option<Columns<Answered>>,
     }
-    let List { versions, cursor, complete } = super::decode(body)?;
+    let List { versions, cursor, complete } = crate::decode(body)?;
     let versions = versions.into_iter().map(|One { revision, time, op, data }| {
         let data = data.map(|data| data.0.into_iter().map(|(name, value)| (name, value.0)).collect());
         RowVersion { revision, time, op, data }

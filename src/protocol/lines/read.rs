@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use super::super::json::read_line;
-use super::super::row_json::{Columns, Exact};
 use super::LineFormat;
+use crate::rows::{Columns, Exact};
 use ddb_model::{Cell, Code, ColumnType, Failure, Ids, PutRow, Table, Value, check_row_id};
 
 /// The meaning of a name in a line.

@@ -7,17 +7,17 @@ use std::marker::PhantomData;
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::json::without_place;
+use crate::json::without_place;
 use ddb_model::{Decimal, Value, normalize_name};
 
 /// Up to this many columns, repeated names are found by linear search.
 const MAX_LINEAR_SEARCH: usize = 16;
 
 /// The entries of an object in their original order, without repeated names. `T` is `Exact` or `String`.
-pub(super) struct Columns<T>(pub(super) Vec<(String, T)>);
+pub(crate) struct Columns<T>(pub(crate) Vec<(String, T)>);
 
 /// A value with all its digits.
-pub(super) struct Exact(pub(super) Value);
+pub(crate) struct Exact(pub(crate) Value);
 
 impl<'de> Deserialize<'de> for Exact {
     fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {
@@ -27,7 +27,7 @@ impl<'de> Deserialize<'de> for Exact {
 }
 
 /// A value in an answer. A number keeps its places, as that of a decimal column has them: `12.50`.
-pub(super) struct Answered(pub(super) Value);
+pub(crate) struct Answered(pub(crate) Value);
 
 impl<'de> Deserialize<'de> for Answered {
     fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {
@@ -41,7 +41,7 @@ impl<'de> Deserialize<'de> for Answered {
 }
 
 /// A row id: a string, or an integer that is converted to its decimal text.
-pub(super) struct RowId(pub(super) String);
+pub(crate) struct RowId(pub(crate) String);
 
 impl<'de> Deserialize<'de> for RowId {
     fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {

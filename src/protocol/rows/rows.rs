@@ -3,8 +3,8 @@
 use serde::de::Deserializer;
 use serde::{Deserialize, Serialize};
 
-use super::json::{read_line, write_number, write_text, write_value};
 use super::row_json::{Answered, Columns};
+use crate::json::{read_line, write_number, write_text, write_value};
 use ddb_model::{Failure, Row, Table, Value};
 
 /// One row: `{"row_id","data":{…},"revision"}`.
@@ -163,8 +163,8 @@ impl RowShape {
 
 #[cfg(test)]
 mod tests {
-    use super::super::decode;
     use super::*;
+    use crate::decode;
     use ddb_model::ColumnSpec;
 
     fn table(columns: &[&str]) -> Table {

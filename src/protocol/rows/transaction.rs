@@ -3,10 +3,10 @@
 use serde::Deserialize;
 use serde::de::Deserializer;
 
-use super::RowObject;
-use super::json::{read_line, read_object, write_number, write_text, write_value};
-use super::request::{join, write_cells};
 use super::row_json::{Columns, Exact, RowId};
+use crate::RowObject;
+use crate::json::{read_line, read_object, write_number, write_text, write_value};
+use crate::request::{join, write_cells};
 use ddb_model::{
     Check, Code, Failure, Filter, Operation, OperationEffect, OperationResult, Part, PutMode, ReadRow, Value, Write,
     check_row_id, check_table_name, check_transaction,
@@ -338,8 +338,8 @@ pub fn encode_taken(table: &str, rows: &[ReadRow], revision: u64) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::decode;
     use super::*;
+    use crate::decode;
     use ddb_model::{Cell, Ids, MAX_OPERATIONS};
 
     fn check(exists: Option<bool>, revision: Option<u64>, filters: &[&str]) -> Check {

@@ -6,21 +6,21 @@ use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, SeqAccess, Vis
 use serde::ser::Serializer;
 use serde_json::value::RawValue;
 
-use super::row_json::{Answered, Exact};
+use crate::rows::{Answered, Exact};
 use ddb_model::{
     Action, Cell, Code, ColumnOptions, ColumnSpec, ColumnType, Failure, NowForm, Table, Value, check_name, excerpt,
     new_name,
 };
 
 /// A declared column, in either form.
-pub(super) enum Declared {
+pub(crate) enum Declared {
     Word(String),
     Object(Fields),
 }
 
 /// The fields of a column in a request.
 #[derive(Default)]
-pub(super) struct Fields {
+pub(crate) struct Fields {
     name: Option<String>,
     kind: Option<String>,
     not_null: Option<bool>,
@@ -38,7 +38,7 @@ const FIELDS: &[&str] =
 
 impl Declared {
     /// The declared column.
-    pub(super) fn spec(self) -> Result<ColumnSpec, Failure> {
+    pub(crate) fn spec(self) -> Result<ColumnSpec, Failure> {
         let fields = match self {
             Declared::Word(word) => return ColumnSpec::parse(&word),
             Declared::Object(fields) => fields,
@@ -127,7 +127,7 @@ impl<'de> Visitor<'de> for DeclaredVisitor {
 }
 
 /// The declarations of the columns of `table`.
-pub(super) fn specs(table: &Table) -> Vec<ColumnSpec> {
+pub(crate) fn specs(table: &Table) -> Vec<ColumnSpec> {
     (0..table.columns.len())
         .map(|place| ColumnSpec { kind: table.columns[place].kind.for_commands(), ..table.spec(place) })
         .collect()
@@ -192,13 +192,13 @@ pub(super) fn serialize_one<S: Serializer>(column: &ColumnSpec, writer: S) -> Re
 }
 
 /// For `#[serde(with)]`: writes `[{"name","type",…}…]`.
-pub(super) fn serialize<S: Serializer>(columns: &[ColumnSpec], writer: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<S: Serializer>(columns: &[ColumnSpec], writer: S) -> Result<S::Ok, S::Error> {
     writer.collect_seq(columns.iter().map(Written::new))
 }
 
 /// For `#[serde(with)]`: reads what `serialize` wrote, and ignores fields that newer nodes add. A type
 /// of a newer release is read as `any`, which leaves its values to the node.
-pub(super) fn deserialize<'de, D: Deserializer<'de>>(reader: D) -> Result<Vec<ColumnSpec>, D::Error> {
+pub(crate) fn deserialize<'de, D: Deserializer<'de>>(reader: D) -> Result<Vec<ColumnSpec>, D::Error> {
     struct List;
     impl<'de> Visitor<'de> for List {
         type Value = Vec<ColumnSpec>;

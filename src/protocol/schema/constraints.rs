@@ -39,7 +39,7 @@ pub struct ForeignKeyInfo {
 }
 
 impl ForeignKeyInfo {
-    pub(super) fn new(table: &Table, key: &ForeignKey) -> ForeignKeyInfo {
+    pub(crate) fn new(table: &Table, key: &ForeignKey) -> ForeignKeyInfo {
         ForeignKeyInfo {
             name: key.name.clone(),
             columns: key.columns.iter().map(|id| table.column_name(*id).into()).collect(),
@@ -55,7 +55,7 @@ impl ForeignKeyInfo {
 }
 
 /// The columns of a table's primary key. One without options is described as in release 0.2, which has none.
-pub(super) fn primary_key(table: &Table) -> Vec<String> {
+pub(crate) fn primary_key(table: &Table) -> Vec<String> {
     if table.has_named_rows() {
         return table.name_columns().map(|place| table.columns[place].name.clone()).collect();
     }
@@ -64,11 +64,11 @@ pub(super) fn primary_key(table: &Table) -> Vec<String> {
     table.primary_key().map_or_else(row_id, |index| table.index_terms(index))
 }
 
-pub(super) fn checks(table: &Table) -> Vec<NamedSql> {
+pub(crate) fn checks(table: &Table) -> Vec<NamedSql> {
     table.checks().map(|check| NamedSql { name: check.name.clone(), sql: check.expression.to_sql(table) }).collect()
 }
 
-pub(super) fn generated_columns(table: &Table) -> Vec<NamedSql> {
+pub(crate) fn generated_columns(table: &Table) -> Vec<NamedSql> {
     let generated = (0..table.columns.len()).filter_map(|place| table.generated(place));
     generated
         .map(|generated| NamedSql {
@@ -78,6 +78,6 @@ pub(super) fn generated_columns(table: &Table) -> Vec<NamedSql> {
         .collect()
 }
 
-pub(super) fn triggers(table: &Table) -> Vec<NamedSql> {
+pub(crate) fn triggers(table: &Table) -> Vec<NamedSql> {
     table.triggers().map(|trigger| NamedSql { name: trigger.name.clone(), sql: trigger.sql.clone() }).collect()
 }

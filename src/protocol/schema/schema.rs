@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::column_json::Declared;
-use super::json::read_object;
+use crate::json::read_object;
 use ddb_model::{
     Alteration, Code, ColumnSpec, Constraint, Definition, Failure, Index, IndexSpec, IndexState, NEWEST_EDITION, Table,
     Write, check_name, new_name,
@@ -166,7 +166,7 @@ pub struct IndexInfo {
 
 impl IndexInfo {
     /// The indexes of `table`.
-    pub(super) fn all(table: &Table) -> Vec<IndexInfo> {
+    pub(crate) fn all(table: &Table) -> Vec<IndexInfo> {
         table.indexes.iter().map(|index| IndexInfo::new(table, index)).collect()
     }
 
@@ -225,7 +225,7 @@ impl TypeChange {
     }
 
     /// The last one of `table`, unless it has completed.
-    pub(super) fn of(table: &Table) -> Option<TypeChange> {
+    pub(crate) fn of(table: &Table) -> Option<TypeChange> {
         if table.is_checking_rows() {
             return Some(TypeChange::checking());
         }
@@ -247,7 +247,7 @@ impl TypeChange {
 /// `bad_name`: an invalid name must not become another path.
 pub fn index_path(table: &str, index: &str) -> Result<String, Failure> {
     check_name("index", index)?;
-    Ok(format!("{}/indexes/{}", super::table_path(table)?, super::encode_segment(index)))
+    Ok(format!("{}/indexes/{}", crate::table_path(table)?, crate::encode_segment(index)))
 }
 
 #[cfg(test)]

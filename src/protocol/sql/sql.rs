@@ -7,10 +7,10 @@
 use serde::de::{Deserialize, Deserializer, Error as _, IgnoredAny};
 use serde_json::value::RawValue;
 
-use super::error::{decode_failure, encode_failure};
-use super::json::{read_object, write_number, write_text, write_value};
-use super::lines::{LineFormat, write_csv_field, write_csv_text, write_excel_head, write_excel_row};
-use super::row_json::{Answered, Columns, Exact};
+use crate::error::{decode_failure, encode_failure};
+use crate::json::{read_object, write_number, write_text, write_value};
+use crate::lines::{LineFormat, write_csv_field, write_csv_text, write_excel_head, write_excel_row};
+use crate::rows::{Answered, Columns, Exact};
 use ddb_model::{Code, Failure, SqlColumn, SqlParams, SqlQuery, Value, encode_base64};
 
 #[derive(serde::Deserialize)]
@@ -30,7 +30,7 @@ struct Params(SqlParams);
 impl<'de> Deserialize<'de> for Params {
     fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {
         let raw = <&RawValue>::deserialize(reader)?.get();
-        let said = |error: serde_json::Error| D::Error::custom(super::json::without_place(&error.to_string()));
+        let said = |error: serde_json::Error| D::Error::custom(crate::json::without_place(&error.to_string()));
         match raw.as_bytes().first() {
             Some(b'[') => {
                 // Counting them takes no memory, and each takes 16 times that of its text.
@@ -67,7 +67,7 @@ pub fn parse_sql(body: &[u8]) -> Result<(SqlQuery, bool), Failure> {
 /// `bad_request` for parameters that are none.
 pub fn parse_sql_params(text: &str) -> Result<SqlParams, Failure> {
     let params: Params = serde_json::from_str(text).map_err(|error| {
-        let said = super::json::without_place(&error.to_string()).to_string();
+        let said = crate::json::without_place(&error.to_string()).to_string();
         Failure::new(Code::BadRequest, format!("parameter \"params\" is not the expected JSON: {said}"))
     })?;
     Ok(params.0)
@@ -97,7 +97,7 @@ pub fn encode_sql(query: &SqlQuery, write: bool) -> Vec<u8> {
     out
 }
 
-pub(super) fn write_array(out: &mut Vec<u8>, values: &[Value]) {
+pub(crate) fn write_array(out: &mut Vec<u8>, values: &[Value]) {
     out.push(b'[');
     for (at, value) in values.iter().enumerate() {
         if at > 0 {
@@ -276,13 +276,13 @@ pub fn decode_sql_line(line: &[u8]) -> Result<SqlLine, Failure> {
         warnings: Vec<String>,
     }
     if line.first() == Some(&b'[') {
-        let values: Vec<Answered> = super::decode(line)?;
+        let values: Vec<Answered> = crate::decode(line)?;
         return Ok(SqlLine::Row(values.into_iter().map(|value| value.0).collect()));
     }
     if let Some(failure) = decode_failure(line) {
         return Ok(SqlLine::Failed(failure));
     }
-    let Object { columns, warnings } = super::decode(line)?;
+    let Object { columns, warnings } = crate::decode(line)?;
     Ok(match columns {
         Some(columns) => SqlLine::Columns(columns.into_iter().map(|column| column.name).collect()),
         None => SqlLine::End(warnings),

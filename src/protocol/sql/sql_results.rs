@@ -4,9 +4,9 @@
 
 use serde::Deserialize;
 
-use super::json::{write_number, write_text};
-use super::row_json::Answered;
 use super::sql::{SqlShape, write_array};
+use crate::json::{write_number, write_text};
+use crate::rows::Answered;
 use ddb_model::{Failure, SqlAction, SqlResult, Value};
 
 /// Encodes the results of statements, and the `actions` of a dry run. Only a single statement can have the format CSV.
@@ -129,8 +129,8 @@ pub fn decode_sql_results(body: &[u8]) -> Result<SqlResults, Failure> {
         #[serde(default)]
         warnings: Vec<String>,
     }
-    let Whole { revision, results, warnings } = super::decode(body)?;
-    let results = results.map_or_else(|| Ok(vec![super::decode::<One>(body)?]), Ok::<_, Failure>)?;
+    let Whole { revision, results, warnings } = crate::decode(body)?;
+    let results = results.map_or_else(|| Ok(vec![crate::decode::<One>(body)?]), Ok::<_, Failure>)?;
     let result = |one: One| StatementResult {
         columns: one.columns.into_iter().map(|column| column.name).collect(),
         rows: one.rows.into_iter().map(|row| row.into_iter().map(|value| value.0).collect()).collect(),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpSocket, lookup_host};
 use tokio::time::{Instant, sleep};
 
-use crate::serve::ServeError;
+use crate::node::ServeError;
 
 /// The most connections waiting to be accepted: many arrive at once after a failover. The system has its own limit.
 const BACKLOG: u32 = 4_096;

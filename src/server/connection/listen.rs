@@ -29,7 +29,7 @@ use super::in_flight::{Capacity, CountedBody, InFlight, MAX_SEND_SIZE, SendsBack
 use super::limits::Limits;
 use super::socket::{Everywhere, Socket, Traffic};
 use super::streams::Streams;
-use crate::http_metrics;
+use crate::observe::http_metrics;
 use ddb_tls::{Accepted, Acceptor, Shown};
 use ddb_world::{Listener, Origin};
 

@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use warp::reply::Response;
 
 use crate::app::App;
-use crate::load_history::{Load, NodeLoad, STEP_S};
-use crate::recent_log::ToldLine;
+use crate::observe::recent_log::{self, ToldLine};
+use crate::observe::{Load, NodeLoad, STEP_S};
 use crate::request::RequestContext;
-use crate::{recent_log, reply};
+use crate::response::reply;
 use ddb_model::{Code, Failure, NODES_PER_SHARD, excerpt};
 use ddb_protocol::{LockStatus, SlowRequests, TransactionList};
 use ddb_replication::{Group, Responder};

@@ -6,8 +6,8 @@ use futures::TryStreamExt as _;
 use warp::reply::Response;
 
 use crate::connection::in_flight::SendsBackup;
-use crate::reply;
 use crate::request::{RequestContext, bad};
+use crate::response::reply;
 use ddb_model::{Failure, ShardId, excerpt};
 use ddb_protocol::parse_archive_confirmation;
 use ddb_service::Session;

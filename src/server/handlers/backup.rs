@@ -3,8 +3,8 @@
 use warp::reply::Response;
 
 use crate::connection::in_flight::SendsBackup;
-use crate::reply;
 use crate::request::RequestContext;
+use crate::response::reply;
 use ddb_model::Failure;
 use ddb_service::Session;
 

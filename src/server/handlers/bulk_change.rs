@@ -2,8 +2,8 @@
 
 use warp::reply::Response;
 
-use crate::reply::{at_revision, bulk_error, encoded_with, json, with_warnings};
 use crate::request::{DDB_COMMAND, RequestContext, bad};
+use crate::response::reply::{at_revision, bulk_error, encoded_with, json, with_warnings};
 use ddb_model::{Change, Failure, MAX_OPERATIONS, PutMode};
 use ddb_protocol::{encode_taken, parse_cells};
 use ddb_service::{BulkChanged, Revisioned, Session, Take};

@@ -11,9 +11,8 @@ use warp::Reply as _;
 use warp::reply::Response;
 
 use crate::connection::in_flight::Watching;
-use crate::reply;
 use crate::request::{RequestContext, bad};
-use crate::status_codes::status;
+use crate::response::{reply, status};
 use ddb_model::{Failure, Level, ShardId, check_table_name};
 use ddb_protocol::{feed_end, feed_failure, parse_duration};
 use ddb_service::{Revisioned, Session};

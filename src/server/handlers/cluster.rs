@@ -3,8 +3,8 @@
 use warp::reply::Response;
 
 use crate::app::App;
-use crate::reply::{at_revision, encoded};
 use crate::request::{RequestContext, bad};
+use crate::response::reply::{at_revision, encoded};
 use ddb_model::{Failure, MembersRequest};
 use ddb_protocol::{parse_finish_upgrade, parse_leader_request, parse_members_request};
 use ddb_service::Session;

@@ -2,8 +2,8 @@
 
 use warp::reply::Response;
 
-use crate::reply;
 use crate::request::RequestContext;
+use crate::response::reply;
 use ddb_model::Failure;
 use ddb_protocol::LineFormat;
 use ddb_service::{ExportFormat, Session};

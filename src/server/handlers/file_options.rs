@@ -1,8 +1,7 @@
 //! The parameters that say how to read a file, which are options of `ddb import` under other names.
 
-use crate::params::Params;
-use crate::request::bad;
-use crate::routes::FILE_PARAMS;
+use crate::request::{Params, bad};
+use crate::routing::FILE_PARAMS;
 use ddb_model::{Failure, excerpt};
 use ddb_service::FileOptions;
 

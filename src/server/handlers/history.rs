@@ -2,8 +2,8 @@
 
 use warp::reply::Response;
 
-use crate::reply::{at_revision, encoded, json};
 use crate::request::RequestContext;
+use crate::response::reply::{at_revision, encoded, json};
 use ddb_model::Failure;
 use ddb_protocol::{HistoryAnswer, parse_history_limits, span_text};
 use ddb_service::{PageRequest, Revisioned, Session};

@@ -8,9 +8,9 @@ use warp::reply::Response;
 
 use super::file_options::{file_options, for_http};
 use crate::Limits;
-use crate::reply::{at_revision, bulk_error, encoded};
 use crate::request::{DDB_COMMAND, RequestContext, bad};
-use crate::routes::FILE_PARAMS;
+use crate::response::reply::{at_revision, bulk_error, encoded};
+use crate::routing::FILE_PARAMS;
 use ddb_model::{Failure, OnConflict, excerpt};
 use ddb_protocol::LineFormat;
 use ddb_service::{Import, ImportFormat, Session, Upload, UploadLimits};

@@ -2,8 +2,8 @@
 
 use warp::reply::Response;
 
-use crate::reply::{at_revision, encoded, revisioned};
 use crate::request::{RequestContext, bad};
+use crate::response::reply::{at_revision, encoded, revisioned};
 use ddb_model::Failure;
 use ddb_protocol::{AuthBody, parse_mode, parse_secret};
 use ddb_service::Session;

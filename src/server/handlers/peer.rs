@@ -5,8 +5,8 @@ use hyper_util::rt::TokioIo;
 use warp::reply::Response;
 
 use crate::app::App;
-use crate::reply;
 use crate::request::RequestContext;
+use crate::response::reply;
 use ddb_model::{Code, Failure};
 use ddb_tls::Shown;
 

@@ -5,8 +5,10 @@ use std::fmt::Write as _;
 use warp::reply::Response;
 
 use crate::app::App;
+use crate::assets;
+use crate::observe::http_metrics;
 use crate::request::{RequestContext, bad};
-use crate::{assets, http_metrics, reply};
+use crate::response::reply;
 use ddb_model::{Failure, Need, NodeVersion, excerpt};
 use ddb_replication::Check;
 use ddb_service::Session;

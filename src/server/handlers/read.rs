@@ -3,9 +3,8 @@
 use hyper::header::{IF_MATCH, IF_NONE_MATCH};
 use warp::reply::Response;
 
-use crate::etags::EntityTags;
-use crate::reply::{encoded, json, tagged};
-use crate::request::RequestContext;
+use crate::request::{EntityTags, RequestContext};
+use crate::response::reply::{encoded, json, tagged};
 use ddb_model::{Code, Failure};
 use ddb_service::{Revisioned, Session};
 

@@ -2,8 +2,8 @@
 
 use warp::reply::Response;
 
-use crate::reply::{at_revision, encoded};
 use crate::request::RequestContext;
+use crate::response::reply::{at_revision, encoded};
 use ddb_model::Failure;
 use ddb_protocol::Replaced;
 use ddb_service::Session;

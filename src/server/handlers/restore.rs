@@ -3,8 +3,8 @@
 use warp::reply::Response;
 
 use crate::Limits;
-use crate::reply::{at_revision, encoded_with};
 use crate::request::RequestContext;
+use crate::response::reply::{at_revision, encoded_with};
 use ddb_model::{Code, Failure, check_table_name, new_name};
 use ddb_protocol::parse_shard_list;
 use ddb_service::{RestoreOptions, Session, Upload};

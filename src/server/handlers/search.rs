@@ -2,9 +2,8 @@
 
 use warp::reply::Response;
 
-use crate::params::Params;
-use crate::reply;
-use crate::request::{RequestContext, bad};
+use crate::request::{Params, RequestContext, bad};
+use crate::response::reply;
 use ddb_model::{Failure, Filter, Op, check_table_name};
 use ddb_protocol::RowShape;
 use ddb_service::{Search, Session};

@@ -2,8 +2,8 @@
 
 use warp::reply::Response;
 
-use crate::reply::{at_revision, bytes, encoded};
 use crate::request::{RequestContext, bad};
+use crate::response::reply::{at_revision, bytes, encoded};
 use ddb_model::Failure;
 use ddb_protocol::{ShardsChanged, parse_move, parse_new_shard};
 use ddb_service::Session;

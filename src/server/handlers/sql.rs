@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use warp::reply::Response;
 
-use crate::reply;
-use crate::reply::{at_revision, bytes};
 use crate::request::{RequestContext, bad};
+use crate::response::reply::{self, at_revision, bytes};
 use ddb_model::{Failure, SqlColumn, SqlParams, SqlQuery, Value};
 use ddb_protocol::{SqlShape, encode_sql_answer, parse_sql, parse_sql_params};
 use ddb_service::{RowEncoder, Session, Statements};

@@ -3,8 +3,8 @@
 use serde_json::json;
 use warp::reply::Response;
 
-use crate::reply::{self, at_revision, encoded, encoded_with};
 use crate::request::{RequestContext, bad};
+use crate::response::reply::{self, at_revision, encoded, encoded_with};
 use ddb_model::{Failure, TransactionMode};
 use ddb_service::Session;
 

@@ -10,9 +10,8 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use warp::reply::Response;
 
-use crate::reply;
-use crate::reply::{at_revision, encoded_with, failure_with_rows, with_warnings};
 use crate::request::RequestContext;
+use crate::response::reply::{self, at_revision, encoded_with, failure_with_rows, with_warnings};
 use ddb_model::{Code, Failure};
 use ddb_protocol::{Undo, UndoProgress, encode_failure};
 use ddb_service::{Session, UndoOutcome};

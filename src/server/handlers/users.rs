@@ -4,8 +4,8 @@ use hyper::header::{HeaderValue, IF_NONE_MATCH};
 use serde_json::json;
 use warp::reply::Response;
 
-use crate::reply::{at_revision, encoded, revisioned};
 use crate::request::{RequestContext, bad};
+use crate::response::reply::{at_revision, encoded, revisioned};
 use ddb_model::{Failure, Right, check_account};
 use ddb_protocol::{UserBody, parse_secret};
 use ddb_service::{Session, UserChange};

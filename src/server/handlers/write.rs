@@ -4,9 +4,8 @@ use hyper::header::{IF_MATCH, IF_NONE_MATCH};
 use warp::reply::Response;
 
 use super::transactions::check_in_transaction;
-use crate::etags::EntityTags;
-use crate::reply::{at_revision, encoded_with, json, tagged, with_warnings};
-use crate::request::{RequestContext, bad};
+use crate::request::{EntityTags, RequestContext, bad};
+use crate::response::reply::{at_revision, encoded_with, json, tagged, with_warnings};
 use ddb_model::{
     Applied, Cell, Check, Code, Effect, Failure, Ids, MAIN, Operation, Precondition, PutMode, Value, Write, check_name,
     check_row_id,

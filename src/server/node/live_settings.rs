@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, TryLockError};
 use std::time::Duration;
 
-use super::connection::files;
 use super::memory_limit;
-use super::origin_policy::OriginPolicy;
+use crate::connection::files;
+use crate::request::OriginPolicy;
 use ddb_config::Config;
 use ddb_model::{Code, Failure, Reloaded};
 use ddb_replication::Group;
@@ -16,7 +16,7 @@ use ddb_service::Service;
 pub type Reader = Box<dyn Fn() -> Result<Config, String> + Send + Sync>;
 
 /// The current values.
-pub(super) struct LiveSettings {
+pub(crate) struct LiveSettings {
     group: Group,
     /// Locked during a reload; concurrent reloads are refused.
     config: Mutex<Config>,
@@ -24,15 +24,15 @@ pub(super) struct LiveSettings {
     is_loopback: bool,
     pages: RwLock<Arc<OriginPolicy>>,
     /// The database, which has settings of its own.
-    pub(super) service: Arc<Service>,
+    pub(crate) service: Arc<Service>,
     drain_ms: AtomicU64,
     /// The most client connections.
-    pub(super) connections: Arc<AtomicUsize>,
+    pub(crate) connections: Arc<AtomicUsize>,
 }
 
 impl LiveSettings {
     /// The settings at the start of `group`, with this many connections; without a `reader` they never change.
-    pub(super) fn new(
+    pub(crate) fn new(
         group: &Group,
         service: Arc<Service>,
         is_loopback: bool,
@@ -53,17 +53,17 @@ impl LiveSettings {
     }
 
     /// Whether only this machine can reach the node.
-    pub(super) fn is_loopback(&self) -> bool {
+    pub(crate) fn is_loopback(&self) -> bool {
         self.is_loopback
     }
 
     /// The rules for web pages.
-    pub(super) fn pages(&self) -> Arc<OriginPolicy> {
+    pub(crate) fn pages(&self) -> Arc<OriginPolicy> {
         self.pages.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// How long the node continues to serve after it was told to stop.
-    pub(super) fn drain(&self) -> Duration {
+    pub(crate) fn drain(&self) -> Duration {
         Duration::from_millis(self.drain_ms.load(Ordering::Relaxed))
     }
 
@@ -71,7 +71,7 @@ impl LiveSettings {
     ///
     /// # Errors
     /// The configuration is not valid; nothing changes.
-    pub(super) fn reload(&self) -> Result<Reloaded, Failure> {
+    pub(crate) fn reload(&self) -> Result<Reloaded, Failure> {
         let mut config = match self.config.try_lock() {
             Ok(config) => config,
             Err(TryLockError::Poisoned(config)) => config.into_inner(),

@@ -5,7 +5,8 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep};
 
-use super::{Limits, slow_readers};
+use crate::Limits;
+use crate::response::slow_readers;
 use ddb_config::Config;
 use ddb_memory::{MIN_LIMIT, Pressure, release_free_memory, scaled};
 use ddb_replication::Group;
@@ -38,7 +39,7 @@ pub(super) fn init(config: &Config) {
 }
 
 /// The limits of a server with this `max_connections`.
-pub(super) fn limits(max_connections: usize) -> Limits {
+pub(crate) fn limits(max_connections: usize) -> Limits {
     let room = ddb_memory::budget().map_or(usize::MAX, |budget| budget.limit() / CONNECTION_BYTES);
     if room < max_connections {
         tracing::info!("the memory limit allows {room} client connections, not {max_connections} (max_connections)");
@@ -49,7 +50,7 @@ pub(super) fn limits(max_connections: usize) -> Limits {
 }
 
 /// Runs until the node stops.
-pub(super) async fn monitor(group: Group) {
+pub(crate) async fn monitor(group: Group) {
     let Some(budget) = ddb_memory::budget() else { return };
     metrics::gauge!("ddb_memory_limit_bytes").set(budget.limit() as f64);
     let (gauge, mut next_warning) = (metrics::gauge!("ddb_memory_used_bytes"), Instant::now());

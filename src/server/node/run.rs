@@ -16,12 +16,12 @@ use tokio::sync::watch;
 use warp::Filter;
 use warp::reply::Response;
 
-use super::app::App;
-use super::connection::listen;
-use super::connection::listen::ConnectionInfo;
-use super::dispatch::Request;
 use super::live_settings::LiveSettings;
-use super::{Limits, http_metrics};
+use crate::Limits;
+use crate::app::App;
+use crate::connection::listen::{self, ConnectionInfo};
+use crate::observe::http_metrics;
+use crate::routing::Request;
 use ddb_replication::Group;
 use ddb_service::Service;
 use ddb_tls::Acceptor;
@@ -42,7 +42,7 @@ pub async fn run(listener: impl Listener, group: Group, limits: Limits, shutdown
 }
 
 /// The same by a configuration that may change, and also on the node's local socket.
-pub(super) async fn run_by(
+pub(crate) async fn run_by(
     live: Arc<LiveSettings>,
     (listener, tls, local): (impl Listener, Option<Arc<Acceptor>>, Option<UnixListener>),
     group: Group,
@@ -78,7 +78,7 @@ pub(super) async fn run_by(
         ) => {}
         () = http_metrics::upkeep() => {}
         () = load.record(|| group.now_ms()) => {}
-        () = super::connection_alarm::run(&group, &refusals) => {}
+        () = crate::observe::connection_alarm::run(&group, &refusals) => {}
     }
     drop(service);
     end.send_replace(true);

@@ -8,13 +8,14 @@ use futures::future::LocalBoxFuture;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 
-use super::connection::bind::bind;
-use super::connection::local_socket;
 use super::live_settings::LiveSettings;
+use super::memory_limit;
 use super::run::run_by;
 use super::systemd::{notify, tell_leader};
 use super::tls_files::TlsFiles;
-use super::{Reader, memory_limit};
+use crate::Reader;
+use crate::connection::bind::bind;
+use crate::connection::local_socket;
 use ddb_config::Config;
 use ddb_model::without_scheme;
 use ddb_replication::{DirectoryError, Group, StartError};
@@ -112,8 +113,8 @@ async fn run_node(
     let mut interrupt = signal(SignalKind::interrupt()).map_err(unbound)?;
     let mut hangup = signal(SignalKind::hangup()).map_err(unbound)?;
 
-    super::install_metrics();
-    let limits = super::connection::files::fit(memory_limit::limits(config.max_connections));
+    crate::install_metrics();
+    let limits = crate::connection::files::fit(memory_limit::limits(config.max_connections));
     let directory = config.data_dir.join(format!("node-{id}"));
     let security = TlsFiles::load(&config, id, bound.ip())?;
     let group = Group::start_in(security.world(), config, id).await?;

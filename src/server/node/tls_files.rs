@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::ServeError;
+use crate::ServeError;
 use ddb_config::Config;
 use ddb_model::{AuthMode, without_scheme};
 use ddb_replication::{AlarmCode, AlarmReport, Group};
@@ -133,7 +133,7 @@ impl TlsFiles {
     ///
     /// # Errors
     /// A file cannot be used.
-    pub(super) fn load(config: &Config, id: u64, bound: IpAddr) -> Result<TlsFiles, ServeError> {
+    pub(crate) fn load(config: &Config, id: u64, bound: IpAddr) -> Result<TlsFiles, ServeError> {
         let (files, names) = (Files::of(config, id)?, names(config, bound));
         let used = files.read()?;
         let keys = files.keys(&used)?;

@@ -10,11 +10,11 @@ use ddb_replication::{AlarmCode, AlarmReport, Group};
 /// How long the alarm lasts after the last refusal.
 const REPORT_TIME: Duration = Duration::from_secs(60);
 
-pub(super) const HINT: &str =
+pub(crate) const HINT: &str =
     "close idle clients and watches, or raise max_connections; ulimit -n and a memory limit also cap them";
 
 /// Raises the alarm when `refusals` is notified, and clears it later. It never returns.
-pub(super) async fn run(group: &Group, refusals: &Notify) {
+pub(crate) async fn run(group: &Group, refusals: &Notify) {
     let node = group.id();
     loop {
         refusals.notified().await;

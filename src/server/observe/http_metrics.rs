@@ -7,9 +7,9 @@ use metrics::{Counter, Gauge, Histogram, counter, describe_gauge, gauge, histogr
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use rustix::time::{ClockId, clock_gettime};
 
-use super::connection::files;
-use super::routes::{ROUTES, Route};
-use super::status_codes::STATUSES;
+use crate::connection::files;
+use crate::response::STATUSES;
+use crate::routing::{ROUTES, Route};
 
 /// The bounds of the histograms, in seconds.
 const BOUNDS: [f64; 14] =
@@ -75,7 +75,7 @@ fn recorder() -> Option<&'static PrometheusHandle> {
 }
 
 /// The text of `/metrics`, with the current process metrics.
-pub(super) fn render() -> String {
+pub(crate) fn render() -> String {
     recorder();
     gauge!("process_max_fds").set(files::allowed() as f64);
     if let Some(open) = files::open() {
@@ -124,7 +124,7 @@ fn started() -> Option<f64> {
 }
 
 /// Aggregates the samples of the histograms, which otherwise collect until the next request for `/metrics`.
-pub(super) async fn upkeep() {
+pub(crate) async fn upkeep() {
     let mut beat = tokio::time::interval(Duration::from_millis(500));
     loop {
         beat.tick().await;
@@ -135,14 +135,14 @@ pub(super) async fn upkeep() {
 }
 
 /// The metric handles of a server, created on demand.
-pub(super) struct HttpMetrics {
+pub(crate) struct HttpMetrics {
     /// By route, the last for unknown ones; then by status as in `STATUSES`.
     requests: Vec<[OnceLock<Counter>; STATUSES.len()]>,
     seconds: Vec<OnceLock<Histogram>>,
 }
 
 impl HttpMetrics {
-    pub(super) fn new() -> HttpMetrics {
+    pub(crate) fn new() -> HttpMetrics {
         install_metrics();
         let routes = ROUTES.len() + 1;
         HttpMetrics {
@@ -152,7 +152,7 @@ impl HttpMetrics {
     }
 
     /// Counts an answer.
-    pub(super) fn answered(&self, route: Option<&'static Route>, status: u16, took: Duration) {
+    pub(crate) fn answered(&self, route: Option<&'static Route>, status: u16, took: Duration) {
         let index = route.map_or(ROUTES.len(), |route| route.endpoint as usize);
         let (method, path) = route.map_or(("other", "other"), |route| (route.method, route.path));
         let column = STATUSES.iter().position(|known| *known == status).unwrap_or(STATUSES.len() - 1);
@@ -168,7 +168,7 @@ impl HttpMetrics {
 }
 
 /// The gauge of open connections.
-pub(super) fn connections() -> Gauge {
+pub(crate) fn connections() -> Gauge {
     install_metrics();
     gauge!("ddb_http_connections")
 }

@@ -11,10 +11,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::http_metrics::{cpu_time, resident_bytes};
-use super::routes::Route;
+use crate::routing::Route;
 
 /// The length of a step in seconds.
-pub(super) const STEP_S: u64 = 5;
+pub(crate) const STEP_S: u64 = 5;
 /// The number of steps that are stored: one hour.
 const STEPS: u64 = 3_600 / STEP_S;
 
@@ -85,7 +85,7 @@ struct Step {
 
 /// The load of one node, with a value per step; null if there is none because the node was down.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct NodeLoad {
+pub(crate) struct NodeLoad {
     /// The node.
     id: u64,
     /// When each step began, in seconds since 1970, UTC.
@@ -107,7 +107,7 @@ pub(super) struct NodeLoad {
 }
 
 /// The load of this node.
-pub(super) struct Load {
+pub(crate) struct Load {
     node: u64,
     writes: Durations,
     reads: Durations,
@@ -116,13 +116,13 @@ pub(super) struct Load {
 }
 
 impl Load {
-    pub(super) fn new(node: u64) -> Arc<Load> {
+    pub(crate) fn new(node: u64) -> Arc<Load> {
         let (writes, reads) = (Durations::new(), Durations::new());
         Arc::new(Load { node, writes, reads, errors: AtomicU32::new(0), steps: Mutex::default() })
     }
 
     /// Counts an answer.
-    pub(super) fn answered(&self, route: Option<&Route>, status: u16, took: Duration) {
+    pub(crate) fn answered(&self, route: Option<&Route>, status: u16, took: Duration) {
         let Some(route) = route else { return };
         let durations = match () {
             () if route.is_write() => &self.writes,
@@ -137,7 +137,7 @@ impl Load {
     }
 
     /// Stores a step whenever one has ended.
-    pub(super) async fn record(&self, now_ms: impl Fn() -> u64) {
+    pub(crate) async fn record(&self, now_ms: impl Fn() -> u64) {
         let step_ms = STEP_S * 1_000;
         let mut cpu = cpu_time();
         loop {
@@ -164,7 +164,7 @@ impl Load {
     }
 
     /// The steps of the last `minutes`, an hour at most, without the current one.
-    pub(super) fn latest(&self, minutes: u64, now_ms: u64) -> NodeLoad {
+    pub(crate) fn latest(&self, minutes: u64, now_ms: u64) -> NodeLoad {
         let end = now_ms / 1_000 / STEP_S;
         let begin = end.saturating_sub((minutes * 60 / STEP_S).clamp(1, STEPS));
         let steps = self.steps.lock().unwrap_or_else(PoisonError::into_inner);
@@ -189,8 +189,8 @@ impl Load {
 
 #[cfg(test)]
 mod tests {
-    use super::super::routes::{Endpoint, ROUTES};
     use super::*;
+    use crate::routing::{Endpoint, ROUTES};
 
     #[test]
     fn classes_are_narrow_and_follow_each_other() {

@@ -39,13 +39,13 @@ struct Line {
 
 /// A line in an answer.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct ToldLine {
+pub(crate) struct ToldLine {
     /// Orders the lines of a node; in microseconds since 1970.
-    pub(super) seq: u64,
+    pub(crate) seq: u64,
     /// When it was written: a timestamp in UTC.
     time: String,
     /// The node that wrote it.
-    pub(super) node: u64,
+    pub(crate) node: u64,
     /// `error`, `warn`, `info`, `debug` or `trace`.
     level: String,
     /// The message.
@@ -53,7 +53,7 @@ pub(super) struct ToldLine {
 }
 
 /// Whether there is a level with this name.
-pub(super) fn is_level(name: &str) -> bool {
+pub(crate) fn is_level(name: &str) -> bool {
     level_of(name).is_some()
 }
 
@@ -62,7 +62,7 @@ fn level_of(name: &str) -> Option<Level> {
 }
 
 /// The lines after `since` that are at least as severe as `level`.
-pub(super) fn lines(node: u64, level: Option<&str>, since: u64) -> Vec<ToldLine> {
+pub(crate) fn lines(node: u64, level: Option<&str>, since: u64) -> Vec<ToldLine> {
     let most = level.and_then(level_of).unwrap_or(Level::TRACE);
     let recent = RECENT.lock().unwrap_or_else(PoisonError::into_inner);
     let wanted = recent.iter().filter(|line| line.seq > since && line.level <= most);

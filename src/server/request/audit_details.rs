@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::params::Params;
-use super::routes::{Endpoint, Route};
+use crate::routing::{Endpoint, Route};
 
 /// The fields of all bodies that may be logged.
 #[derive(Default, Deserialize)]
@@ -34,7 +34,7 @@ struct Body {
 }
 
 /// The details in the query and the body of a request by `user`.
-pub(super) fn audit_details(route: &Route, query: &str, body: &[u8], user: Option<&str>) -> Vec<String> {
+pub(crate) fn audit_details(route: &Route, query: &str, body: &[u8], user: Option<&str>) -> Vec<String> {
     let mut all = Vec::new();
     let mut add = |label: &str, name: Option<&str>| all.extend(name.map(|name| format!("{label} {name}")));
     let params = Params::parse(query, route.params).ok();

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HeaderValue};
 
-use super::routes::Route;
+use crate::routing::Route;
 use ddb_model::{Code, Failure};
 use ddb_service::Credentials;
 
@@ -19,7 +19,7 @@ pub(super) fn credentials(headers: &HeaderMap) -> Credentials {
 }
 
 /// Drivers without a token send an empty one.
-pub(super) fn credentials_for(route: &Route, headers: &HeaderMap) -> Credentials {
+pub(crate) fn credentials_for(route: &Route, headers: &HeaderMap) -> Credentials {
     let is_empty = |value: &HeaderValue| value.as_bytes().trim_ascii().eq_ignore_ascii_case(b"bearer");
     if route.is_hrana() && headers.get_all(AUTHORIZATION).iter().all(is_empty) {
         Credentials::None

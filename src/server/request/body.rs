@@ -11,7 +11,7 @@ use hyper::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::Limits;
+use crate::Limits;
 use ddb_memory::{Priority, Reservation, admit, reserve};
 use ddb_model::{Code, Failure};
 use ddb_protocol::hrana::Outline;
@@ -37,10 +37,10 @@ const MAX_OUTLINED_BYTES: usize = 1 << 30;
 
 /// A complete body, with its permits if it is a large one.
 #[derive(Debug, Default)]
-pub(super) struct Received {
-    pub(super) bytes: Bytes,
+pub(crate) struct Received {
+    pub(crate) bytes: Bytes,
     /// Why the body was refused, if the bytes are only its outline.
-    pub(super) refusal: Option<Box<Failure>>,
+    pub(crate) refusal: Option<Box<Failure>>,
     _place: Option<OwnedSemaphorePermit>,
     _memory: Reservation<'static>,
 }
@@ -49,7 +49,7 @@ pub(super) struct Received {
 ///
 /// # Errors
 /// `too_large`, `timeout`, `overloaded` if there are too many large bodies, `bad_request` if the sender disconnected.
-pub(super) async fn receive<S, B, E>(
+pub(crate) async fn receive<S, B, E>(
     body: &mut S,
     headers: &HeaderMap,
     limits: &Limits,
@@ -63,7 +63,7 @@ where
 }
 
 /// As `receive`, for a driver. If the node has no room for the request, or has not `admitted` it, only its outline is kept.
-pub(super) async fn receive_or_outline<S, B, E>(
+pub(crate) async fn receive_or_outline<S, B, E>(
     body: &mut S,
     headers: &HeaderMap,
     (limits, large): (&Limits, &Arc<Semaphore>),
@@ -213,17 +213,17 @@ fn place_for(
 }
 
 /// The error if there are too many large bodies.
-pub(super) fn too_many_large() -> Failure {
+pub(crate) fn too_many_large() -> Failure {
     Failure::new(Code::Overloaded, "too many large requests are in flight on this node")
 }
 
 /// Whether a request with these headers has a body.
-pub(super) fn expected(headers: &HeaderMap) -> bool {
+pub(crate) fn expected(headers: &HeaderMap) -> bool {
     headers.contains_key(TRANSFER_ENCODING) || headers.get(CONTENT_LENGTH).is_some_and(|length| length != "0")
 }
 
 /// Reads and discards the rest for a while: closing the connection at once would destroy the answer in transit.
-pub(super) fn linger<T: 'static, E: 'static>(body: impl Stream<Item = Result<T, E>> + Send + 'static) {
+pub(crate) fn linger<T: 'static, E: 'static>(body: impl Stream<Item = Result<T, E>> + Send + 'static) {
     tokio::spawn(timeout(LINGER, discard(body)));
 }
 

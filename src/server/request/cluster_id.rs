@@ -4,8 +4,8 @@ use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue};
 use warp::reply::Response;
 
-use super::app::App;
-use super::reply;
+use crate::app::App;
+use crate::response::reply;
 use ddb_model::{Code, Failure};
 
 const DDB_CLUSTER_ID: HeaderName = HeaderName::from_static("ddb-cluster-id");
@@ -16,13 +16,13 @@ impl App {
     }
 
     /// Adds the id of this cluster to a response.
-    pub(super) fn with_cluster_id(&self, mut response: Response) -> Response {
+    pub(crate) fn with_cluster_id(&self, mut response: Response) -> Response {
         response.headers_mut().insert(DDB_CLUSTER_ID, self.cluster_id());
         response
     }
 
     /// The refusal of a request that is meant for another cluster.
-    pub(super) fn refuse_misdirected(&self, headers: &HeaderMap, is_write: bool) -> Option<Response> {
+    pub(crate) fn refuse_misdirected(&self, headers: &HeaderMap, is_write: bool) -> Option<Response> {
         headers.get(DDB_CLUSTER_ID).filter(|expected| **expected != self.cluster_id())?;
         let failure = Failure::new(Code::Forbidden, "the request is for another cluster");
         Some(self.with_cluster_id(reply::failure(&failure, is_write)))

@@ -11,7 +11,7 @@ use ddb_model::Failure;
 
 /// The tags of a header.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum EntityTags {
+pub(crate) enum EntityTags {
     /// `*`: any existing row.
     Any,
     /// The revisions in strong tags, and those in weak ones.
@@ -23,7 +23,7 @@ impl EntityTags {
     ///
     /// # Errors
     /// `bad_request` for an invalid tag.
-    pub(super) fn read(headers: &HeaderMap, name: &HeaderName) -> Result<Option<EntityTags>, Failure> {
+    pub(crate) fn read(headers: &HeaderMap, name: &HeaderName) -> Result<Option<EntityTags>, Failure> {
         let mut values = headers.get_all(name).iter().peekable();
         if values.peek().is_none() {
             return Ok(None);
@@ -55,7 +55,7 @@ impl EntityTags {
     }
 
     /// Whether any of them matches a row at this revision; weak tags only match for a `reader`.
-    pub(super) fn name(&self, revision: u64, reader: bool) -> bool {
+    pub(crate) fn name(&self, revision: u64, reader: bool) -> bool {
         match self {
             EntityTags::Any => true,
             EntityTags::These { strong, weak } => strong.contains(&revision) || (reader && weak.contains(&revision)),

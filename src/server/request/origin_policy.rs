@@ -22,7 +22,7 @@ const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 const REMEMBERED: HeaderValue = HeaderValue::from_static("600");
 
 /// The web pages that may use this node, and the host names that it accepts.
-pub(super) struct OriginPolicy {
+pub(crate) struct OriginPolicy {
     /// The sites whose pages may call the API.
     sites: Vec<String>,
     /// The accepted names in `Host`; `None` accepts all.
@@ -31,7 +31,7 @@ pub(super) struct OriginPolicy {
 
 impl OriginPolicy {
     /// The rules of `config`; `is_loopback` says whether only this machine can reach the node.
-    pub(super) fn new(config: &Config, is_loopback: bool) -> OriginPolicy {
+    pub(crate) fn new(config: &Config, is_loopback: bool) -> OriginPolicy {
         let name = |address: &String| {
             let (_, host) = address.split_once("://")?;
             Some(without_port(host).to_ascii_lowercase())
@@ -44,7 +44,7 @@ impl OriginPolicy {
     ///
     /// # Errors
     /// `forbidden`.
-    pub(super) fn check_name(&self, host: &[u8]) -> Result<(), Failure> {
+    pub(crate) fn check_name(&self, host: &[u8]) -> Result<(), Failure> {
         let Some(names) = &self.names else { return Ok(()) };
         // A site's name never consists of digits and dots alone, and never has brackets.
         if host.starts_with(b"[") || host.iter().all(|byte| byte.is_ascii_digit() || matches!(byte, b'.' | b':')) {
@@ -66,7 +66,7 @@ impl OriginPolicy {
     ///
     /// # Errors
     /// `forbidden`.
-    pub(super) fn check(
+    pub(crate) fn check(
         &self,
         method: &Method,
         upgrades: bool,
@@ -95,7 +95,7 @@ impl OriginPolicy {
     }
 
     /// The site of the requesting page, if its pages are allowed.
-    pub(super) fn site(&self, headers: &HeaderMap) -> Option<HeaderValue> {
+    pub(crate) fn site(&self, headers: &HeaderMap) -> Option<HeaderValue> {
         if self.sites.is_empty() {
             return None;
         }
@@ -105,7 +105,7 @@ impl OriginPolicy {
 
     /// The answer to `OPTIONS`: the allowed methods, and for a browser that asks for a page of an allowed site, the
     /// permission.
-    pub(super) fn methods(&self, allow: &str, is_site: bool) -> Response {
+    pub(crate) fn methods(&self, allow: &str, is_site: bool) -> Response {
         let mut response = Response::default();
         *response.status_mut() = StatusCode::NO_CONTENT;
         let headers = response.headers_mut();
@@ -121,7 +121,7 @@ impl OriginPolicy {
     }
 
     /// Allows the requesting page to read the answer, if its site is allowed.
-    pub(super) fn share(&self, response: &mut Response, site: Option<HeaderValue>) {
+    pub(crate) fn share(&self, response: &mut Response, site: Option<HeaderValue>) {
         if self.sites.is_empty() {
             return;
         }

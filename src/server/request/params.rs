@@ -22,13 +22,13 @@ const COMMON: [&str; 3] = ["level", "min_revision", "timeout"];
 
 /// The parameters of one request.
 #[derive(Clone, Debug)]
-pub(super) struct Params {
+pub(crate) struct Params {
     /// How fresh a read must be.
-    pub(super) want: ReadWant,
+    pub(crate) want: ReadWant,
     /// How long the request may take.
-    pub(super) timeout: Duration,
+    pub(crate) timeout: Duration,
     /// How long it may take as a large transaction, if a timeout was given.
-    pub(super) large_timeout: Option<Duration>,
+    pub(crate) large_timeout: Option<Duration>,
     /// The route's own parameters, in the order given.
     own: Vec<(&'static str, String)>,
 }
@@ -38,7 +38,7 @@ impl Params {
     ///
     /// # Errors
     /// `bad_request` for an unknown, repeated or malformed parameter.
-    pub(super) fn parse(query: &str, own: &'static [&'static str]) -> Result<Params, Failure> {
+    pub(crate) fn parse(query: &str, own: &'static [&'static str]) -> Result<Params, Failure> {
         let mut params =
             Params { want: ReadWant::default(), timeout: DEFAULT_TIMEOUT, large_timeout: None, own: Vec::new() };
         let mut seen: Vec<&'static str> = Vec::new();
@@ -66,12 +66,12 @@ impl Params {
     }
 
     /// The value of one of the route's own parameters.
-    pub(super) fn get(&self, name: &str) -> Option<&str> {
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.all(name).next()
     }
 
     /// The values of a parameter that can be repeated.
-    pub(super) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
+    pub(crate) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
         self.own.iter().filter(move |(own, _)| *own == name).map(|(_, value)| value.as_str())
     }
 
@@ -79,7 +79,7 @@ impl Params {
     ///
     /// # Errors
     /// `bad_filter` for the first invalid one, or if there are too many.
-    pub(super) fn filters(&self) -> Result<Vec<Filter>, Failure> {
+    pub(crate) fn filters(&self) -> Result<Vec<Filter>, Failure> {
         Filter::parse_all(self.all("filter"))
     }
 
@@ -87,7 +87,7 @@ impl Params {
     ///
     /// # Errors
     /// `bad_request` if it is not a number.
-    pub(super) fn number(&self, name: &str) -> Result<Option<u64>, Failure> {
+    pub(crate) fn number(&self, name: &str) -> Result<Option<u64>, Failure> {
         self.get(name).map(|value| number(name, value)).transpose()
     }
 
@@ -95,7 +95,7 @@ impl Params {
     ///
     /// # Errors
     /// `bad_request` if that is not a positive number.
-    pub(super) fn limit(&self) -> Result<Option<u64>, Failure> {
+    pub(crate) fn limit(&self) -> Result<Option<u64>, Failure> {
         match self.number("limit")? {
             Some(0) => Err(bad("parameter \"limit\" must be at least 1".into())),
             limit => Ok(limit),
@@ -106,7 +106,7 @@ impl Params {
     ///
     /// # Errors
     /// `bad_request` if it is neither true nor false.
-    pub(super) fn flag(&self, name: &str) -> Result<bool, Failure> {
+    pub(crate) fn flag(&self, name: &str) -> Result<bool, Failure> {
         match self.get(name) {
             None | Some("0" | "false") => Ok(false),
             Some("" | "1" | "true") => Ok(true),

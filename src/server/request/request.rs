@@ -8,21 +8,21 @@ use tokio::time::Instant;
 use warp::reply::Response;
 
 use super::params::Params;
-use super::reply::{at_level, at_revision};
-use super::routes::{BodyKind, Endpoint, Route};
+use crate::response::reply::{at_level, at_revision};
+use crate::routing::{BodyKind, Endpoint, Route};
 use ddb_model::{Code, Failure, excerpt};
 use ddb_protocol::key_text;
 use ddb_service::RequestOptions;
 use ddb_tls::Shown;
 
 /// The header with a unique key for a write, which makes it safe to send again.
-pub(super) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+pub(crate) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// The header with the first revision of the command that a write continues.
-pub(super) const DDB_COMMAND: HeaderName = HeaderName::from_static("ddb-command");
+pub(crate) const DDB_COMMAND: HeaderName = HeaderName::from_static("ddb-command");
 
 /// With `return=minimal`, the description of a hashed table has no sizes, and needs one shard only.
-pub(super) const PREFER: HeaderName = HeaderName::from_static("prefer");
+pub(crate) const PREFER: HeaderName = HeaderName::from_static("prefer");
 
 /// The content types for files, including those of clients that do not set one.
 const LINE_TYPES: [&[u8]; 7] = [
@@ -36,28 +36,28 @@ const LINE_TYPES: [&[u8]; 7] = [
 ];
 
 /// A request with its parsed route, parameters and body.
-pub(super) struct RequestContext {
+pub(crate) struct RequestContext {
     /// The first name in the route's path, usually the table, decoded; empty if the route has none.
-    pub(super) table: String,
+    pub(crate) table: String,
     /// The row id in the path, decoded; empty if the route has none.
-    pub(super) row_id: String,
+    pub(crate) row_id: String,
     /// The query.
-    pub(super) params: Params,
+    pub(crate) params: Params,
     /// The headers.
-    pub(super) headers: HeaderMap,
+    pub(crate) headers: HeaderMap,
     /// The complete body; empty if the route has none.
-    pub(super) body: Bytes,
+    pub(crate) body: Bytes,
     /// Why the node cannot take a driver's request. The body is then only its outline.
-    pub(super) refusal: Option<Box<Failure>>,
+    pub(crate) refusal: Option<Box<Failure>>,
     /// The deadline of the answer.
-    pub(super) deadline: Instant,
+    pub(crate) deadline: Instant,
     /// Whether its connection uses TLS, or the cluster key.
-    pub(super) transport: Shown,
+    pub(crate) transport: Shown,
     /// The connection, if it will be upgraded.
-    pub(super) upgrade: Option<OnUpgrade>,
+    pub(crate) upgrade: Option<OnUpgrade>,
 }
 
-pub(super) fn bad(message: impl Into<String>) -> Failure {
+pub(crate) fn bad(message: impl Into<String>) -> Failure {
     Failure::new(Code::BadRequest, message)
 }
 
@@ -75,7 +75,7 @@ fn single<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Result<Option<&'a [u
 ///
 /// # Errors
 /// `bad_request`.
-pub(super) fn host(headers: &HeaderMap, http10: bool) -> Result<Option<&[u8]>, Failure> {
+pub(crate) fn host(headers: &HeaderMap, http10: bool) -> Result<Option<&[u8]>, Failure> {
     match single(headers, &HOST)? {
         None if !http10 => Err(bad("the request has no Host header")),
         host => Ok(host),
@@ -83,7 +83,7 @@ pub(super) fn host(headers: &HeaderMap, http10: bool) -> Result<Option<&[u8]>, F
 }
 
 /// Whether the body has a content encoding, such as compression.
-pub(super) fn is_encoded(headers: &HeaderMap) -> bool {
+pub(crate) fn is_encoded(headers: &HeaderMap) -> bool {
     headers.get(CONTENT_ENCODING).is_some_and(|coding| !coding.as_bytes().eq_ignore_ascii_case(b"identity"))
 }
 
@@ -92,7 +92,7 @@ pub(super) fn is_encoded(headers: &HeaderMap) -> bool {
 ///
 /// # Errors
 /// `unsupported_media_type` or `bad_request`.
-pub(super) fn check_headers(route: &Route, headers: &HeaderMap) -> Result<(), Failure> {
+pub(crate) fn check_headers(route: &Route, headers: &HeaderMap) -> Result<(), Failure> {
     let conditional =
         matches!(route.endpoint, Endpoint::PutRow | Endpoint::PatchRow | Endpoint::DeleteRow | Endpoint::PutUser);
     if route.is_write() && !conditional && (headers.contains_key(IF_MATCH) || headers.contains_key(IF_NONE_MATCH)) {
@@ -133,7 +133,7 @@ pub(super) fn check_headers(route: &Route, headers: &HeaderMap) -> Result<(), Fa
 
 impl RequestContext {
     /// A copy for one attempt, which cannot upgrade the connection.
-    pub(super) fn attempt(&self) -> RequestContext {
+    pub(crate) fn attempt(&self) -> RequestContext {
         RequestContext {
             table: self.table.clone(),
             row_id: self.row_id.clone(),
@@ -147,7 +147,7 @@ impl RequestContext {
     }
 
     /// The options of a read.
-    pub(super) fn read_options(&self) -> RequestOptions<'_> {
+    pub(crate) fn read_options(&self) -> RequestOptions<'_> {
         let (deadline, timeout, as_of) = (self.deadline, self.params.timeout, self.params.get("at"));
         RequestOptions { deadline, timeout, key: None, command: None, dry_run: false, as_of }
     }
@@ -156,7 +156,7 @@ impl RequestContext {
     ///
     /// # Errors
     /// `bad_request` for an invalid idempotency key or `dry_run`.
-    pub(super) fn keyed_options(&self) -> Result<RequestOptions<'_>, Failure> {
+    pub(crate) fn keyed_options(&self) -> Result<RequestOptions<'_>, Failure> {
         Ok(RequestOptions { dry_run: self.params.flag("dry_run")?, key: self.key()?, ..self.read_options() })
     }
 
@@ -164,7 +164,7 @@ impl RequestContext {
     ///
     /// # Errors
     /// As for `keyed_options`, or the command is no revision.
-    pub(super) fn write_options(&self) -> Result<RequestOptions<'_>, Failure> {
+    pub(crate) fn write_options(&self) -> Result<RequestOptions<'_>, Failure> {
         let options = self.keyed_options()?;
         let parse = |value: &[u8]| {
             let revision = std::str::from_utf8(value).ok().and_then(|text| text.parse::<u64>().ok());
@@ -179,12 +179,12 @@ impl RequestContext {
     ///
     /// # Errors
     /// `bad_request` if there are several, or it is invalid.
-    pub(super) fn key(&self) -> Result<Option<&str>, Failure> {
+    pub(crate) fn key(&self) -> Result<Option<&str>, Failure> {
         single(&self.headers, &IDEMPOTENCY_KEY)?.map(key_text).transpose()
     }
 
     /// Adds the headers of all answers that read tables.
-    pub(super) fn read_at(&self, response: Response, revision: u64) -> Response {
+    pub(crate) fn read_at(&self, response: Response, revision: u64) -> Response {
         at_level(at_revision(response, revision), self.params.want.level)
     }
 }
@@ -193,8 +193,8 @@ impl RequestContext {
 mod tests {
     use hyper::header::HeaderValue;
 
-    use super::super::routes::ROUTES;
     use super::*;
+    use crate::routing::ROUTES;
 
     fn headers(pairs: &[(&'static str, &'static str)]) -> HeaderMap {
         let pair = |(name, value): &(&'static str, &'static str)| {

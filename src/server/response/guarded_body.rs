@@ -10,8 +10,8 @@ use hyper::header::CONTENT_TYPE;
 use tokio::time::{MissedTickBehavior, interval};
 use warp::reply::Response;
 
-use super::connection::in_flight::Watching;
 use super::reply;
+use crate::connection::in_flight::Watching;
 use ddb_model::Failure;
 use ddb_protocol::feed_end;
 use ddb_service::{RevocationCheck, Session};
@@ -21,7 +21,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The same answer, which is interrupted once its request would be refused. `tables` finds those in the request's path
 /// and query; answers that are no streams do without it.
-pub(super) fn until_revoked(response: Response, session: &Session, tables: impl FnOnce() -> Vec<String>) -> Response {
+pub(crate) fn until_revoked(response: Response, session: &Session, tables: impl FnOnce() -> Vec<String>) -> Response {
     if response.body().size_hint().exact().is_some() {
         return response;
     }

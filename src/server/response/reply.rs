@@ -16,14 +16,14 @@ use ddb_protocol::encode_failure;
 use ddb_service::{BulkError, ByteStream, Payload, Revisioned};
 
 /// The revision of an answer.
-pub(super) const DDB_REVISION: HeaderName = HeaderName::from_static("ddb-revision");
+pub(crate) const DDB_REVISION: HeaderName = HeaderName::from_static("ddb-revision");
 /// The node that answers.
-pub(super) const DDB_NODE: HeaderName = HeaderName::from_static("ddb-node");
+pub(crate) const DDB_NODE: HeaderName = HeaderName::from_static("ddb-node");
 /// Marks an answer that may be stale.
 pub(super) const DDB_LEVEL: HeaderName = HeaderName::from_static("ddb-level");
 
 /// An answer of any type.
-pub(super) fn bytes(status: u16, kind: &'static str, body: impl Into<Bytes>) -> Response {
+pub(crate) fn bytes(status: u16, kind: &'static str, body: impl Into<Bytes>) -> Response {
     let mut response = Response::new(body.into().into());
     *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
@@ -31,14 +31,14 @@ pub(super) fn bytes(status: u16, kind: &'static str, body: impl Into<Bytes>) -> 
 }
 
 /// An answer whose body is sent as it is made.
-pub(super) fn stream(kind: &'static str, chunks: ByteStream) -> Response {
+pub(crate) fn stream(kind: &'static str, chunks: ByteStream) -> Response {
     let mut response = streamed(chunks);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
     response
 }
 
 /// The same without a type.
-pub(super) fn streamed(chunks: ByteStream) -> Response {
+pub(crate) fn streamed(chunks: ByteStream) -> Response {
     // In a mutex only because warp requires that a body can be shared; it is never locked.
     let mut chunks = Mutex::new(super::slow_readers::abortable(chunks));
     let next = move |context: &mut std::task::Context<'_>| {
@@ -48,7 +48,7 @@ pub(super) fn streamed(chunks: ByteStream) -> Response {
 }
 
 /// An answer with encoded rows.
-pub(super) fn payload(kind: &'static str, payload: Payload) -> Response {
+pub(crate) fn payload(kind: &'static str, payload: Payload) -> Response {
     match payload {
         Payload::Complete(body) => bytes(200, kind, body),
         Payload::Stream(chunks) => stream(kind, chunks),
@@ -56,28 +56,28 @@ pub(super) fn payload(kind: &'static str, payload: Payload) -> Response {
 }
 
 /// An answer in JSON with its revision.
-pub(super) fn revisioned(status: u16, result: &Revisioned<impl serde::Serialize>) -> Result<Response, Failure> {
+pub(crate) fn revisioned(status: u16, result: &Revisioned<impl serde::Serialize>) -> Result<Response, Failure> {
     Ok(at_revision(encoded(status, &result.value)?, result.revision))
 }
 
 /// An answer in JSON.
-pub(super) fn json(status: u16, body: impl Into<Bytes>) -> Response {
+pub(crate) fn json(status: u16, body: impl Into<Bytes>) -> Response {
     bytes(status, "application/json", body)
 }
 
 /// An answer in JSON from a type that always serializes.
-pub(super) fn encoded(status: u16, body: &impl serde::Serialize) -> Result<Response, Failure> {
+pub(crate) fn encoded(status: u16, body: &impl serde::Serialize) -> Result<Response, Failure> {
     encoded_with(status, body, &[])
 }
 
 /// A JSON object with the field `warnings`, if there are any.
-pub(super) fn with_warnings(mut object: Vec<u8>, warnings: &[String]) -> Vec<u8> {
+pub(crate) fn with_warnings(mut object: Vec<u8>, warnings: &[String]) -> Vec<u8> {
     ddb_protocol::append_warnings(&mut object, warnings);
     object
 }
 
 /// As `encoded`, with `warnings` if there are any.
-pub(super) fn encoded_with(
+pub(crate) fn encoded_with(
     status: u16,
     body: &impl serde::Serialize,
     warnings: &[String],
@@ -89,18 +89,18 @@ pub(super) fn encoded_with(
 }
 
 /// An answer in plain text.
-pub(super) fn text(status: u16, body: impl Into<String>) -> Response {
+pub(crate) fn text(status: u16, body: impl Into<String>) -> Response {
     bytes(status, "text/plain; charset=utf-8", body.into())
 }
 
 /// Adds the revision of the answer.
-pub(super) fn at_revision(mut response: Response, revision: u64) -> Response {
+pub(crate) fn at_revision(mut response: Response, revision: u64) -> Response {
     response.headers_mut().insert(DDB_REVISION, HeaderValue::from(revision));
     response
 }
 
 /// Adds the read level, if it is not the default.
-pub(super) fn at_level(mut response: Response, level: Level) -> Response {
+pub(crate) fn at_level(mut response: Response, level: Level) -> Response {
     if level == Level::Stale {
         response.headers_mut().insert(DDB_LEVEL, HeaderValue::from_static("stale"));
     }
@@ -108,7 +108,7 @@ pub(super) fn at_level(mut response: Response, level: Level) -> Response {
 }
 
 /// Adds the row's revision as its tag.
-pub(super) fn tagged(mut response: Response, revision: u64) -> Response {
+pub(crate) fn tagged(mut response: Response, revision: u64) -> Response {
     let mut tag = BytesMut::with_capacity(24);
     // The buffer is large enough for every number.
     let _ = write!(tag, "\"{revision}\"");
@@ -119,17 +119,17 @@ pub(super) fn tagged(mut response: Response, revision: u64) -> Response {
 }
 
 /// The answer for an import that stopped after this many rows: the error, with `"rows"` beside it.
-pub(super) fn failure_with_rows(failure: &Failure, rows: u64) -> Response {
+pub(crate) fn failure_with_rows(failure: &Failure, rows: u64) -> Response {
     failure_with(failure, true, ("rows", rows))
 }
 
 /// The answer for a command with several batches that has stopped.
-pub(super) fn bulk_error(BulkError { failure, rows }: BulkError) -> Result<Response, Failure> {
+pub(crate) fn bulk_error(BulkError { failure, rows }: BulkError) -> Result<Response, Failure> {
     rows.map(|rows| failure_with_rows(&failure, rows)).ok_or(failure)
 }
 
 /// The answer for an error, with a named number beside it.
-pub(super) fn failure_with(failure: &Failure, write: bool, (name, number): (&str, u64)) -> Response {
+pub(crate) fn failure_with(failure: &Failure, write: bool, (name, number): (&str, u64)) -> Response {
     let mut body = encode_failure(failure, write);
     if body.pop() == Some(b'}') {
         body.extend_from_slice(format!(",\"{name}\":{number}}}").as_bytes());
@@ -138,12 +138,12 @@ pub(super) fn failure_with(failure: &Failure, write: bool, (name, number): (&str
 }
 
 /// The answer for an error; it includes the outcome if the request was a write.
-pub(super) fn failure(failure: &Failure, write: bool) -> Response {
+pub(crate) fn failure(failure: &Failure, write: bool) -> Response {
     failure_body(failure, encode_failure(failure, write))
 }
 
 /// The answer for an error with this JSON. The error is among its extensions, for the audit log.
-pub(super) fn failure_body(failure: &Failure, body: Vec<u8>) -> Response {
+pub(crate) fn failure_body(failure: &Failure, body: Vec<u8>) -> Response {
     let status = status(failure.code);
     let mut response = json(status, body);
     response.extensions_mut().insert(failure.clone());
@@ -162,7 +162,7 @@ pub(super) fn failure_body(failure: &Failure, body: Vec<u8>) -> Response {
 }
 
 /// The answer for a method that the path does not support.
-pub(super) fn method_not_allowed(method: &str, path: &str, allow: &str, write: bool) -> Response {
+pub(crate) fn method_not_allowed(method: &str, path: &str, allow: &str, write: bool) -> Response {
     let shown = excerpt(path, 80);
     let method: String = method.chars().take(40).collect();
     let what = Failure::new(Code::MethodNotAllowed, format!("{shown} does not take {method}"))

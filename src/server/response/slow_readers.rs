@@ -24,7 +24,7 @@ pub(super) fn abortable(chunks: ByteStream) -> ByteStream {
 }
 
 /// Ends the answers that have waited longest for their readers. Returns whether there were any.
-pub(super) fn abort_slowest(failure: &Failure) -> bool {
+pub(crate) fn abort_slowest(failure: &Failure) -> bool {
     STREAMS.abort_slowest(failure)
 }
 

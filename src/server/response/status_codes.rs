@@ -3,11 +3,11 @@
 use ddb_model::Code;
 
 /// Every status that this server uses.
-pub(super) const STATUSES: [u16; 23] =
+pub(crate) const STATUSES: [u16; 23] =
     [200, 201, 304, 101, 400, 401, 403, 404, 405, 409, 410, 412, 413, 415, 422, 429, 503, 504, 507, 500, 204, 202, 501];
 
 /// The status of an error.
-pub(super) fn status(code: Code) -> u16 {
+pub(crate) fn status(code: Code) -> u16 {
     match code {
         Code::BadRequest | Code::BadJson | Code::BadName | Code::BadFilter | Code::BadSql => 400,
         Code::TlsRequired => 400,

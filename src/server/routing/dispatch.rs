@@ -13,38 +13,35 @@ use hyper::{HeaderMap, Method, StatusCode};
 use tokio::time::Instant;
 use warp::reply::Response;
 
-use super::app::App;
-use super::audit_details::audit_details;
-use super::authorization_header::credentials_for;
-use super::body;
-use super::body::Received;
-use super::connection::listen::ConnectionInfo;
 use super::find_route::{Found, find};
 use super::forward::{self, Forwarded};
-use super::guarded_body::until_revoked;
-use super::handlers::{
+use super::routes::{BodyKind, Endpoint, Route};
+use super::shard_dispatch::route_upload;
+use crate::app::App;
+use crate::connection::listen::ConnectionInfo;
+use crate::handlers::{
     activity, archive, backup, bulk_change, change_feed, cluster, export, history, hrana, import, login, peer, probes,
     read, replace_table, restore, search, shards, sql, transactions, undo, users, write,
 };
-use super::params::Params;
-use super::request::{PREFER, RequestContext, check_headers, host, is_encoded};
-use super::routes::{BodyKind, Endpoint, Route};
-use super::shard_dispatch::route_upload;
-use super::{Limits, assets, connection_alarm, openapi, reply};
+use crate::observe::connection_alarm;
+use crate::request::body::{self, Received};
+use crate::request::{PREFER, Params, RequestContext, audit_details, check_headers, credentials_for, host, is_encoded};
+use crate::response::{reply, until_revoked};
+use crate::{Limits, assets, openapi};
 use ddb_model::{Code, Failure, PutMode, check_row_id, check_table_name, excerpt, normalize_name};
 use ddb_protocol::{decode_segment, parse_create_table_v0, parse_delete, parse_insert, parse_update};
 use ddb_service::{Destination, Disconnected, Outcome, SHARD_HEADER, Session};
 use ddb_tls::Shown;
 
 /// The parts of a request.
-pub(super) struct Request<S> {
-    pub(super) method: Method,
-    pub(super) path: warp::path::FullPath,
-    pub(super) query: String,
-    pub(super) headers: HeaderMap,
-    pub(super) connection: ConnectionInfo,
-    pub(super) upgrade: Option<OnUpgrade>,
-    pub(super) body: S,
+pub(crate) struct Request<S> {
+    pub(crate) method: Method,
+    pub(crate) path: warp::path::FullPath,
+    pub(crate) query: String,
+    pub(crate) headers: HeaderMap,
+    pub(crate) connection: ConnectionInfo,
+    pub(crate) upgrade: Option<OnUpgrade>,
+    pub(crate) body: S,
 }
 
 /// What has become known about a request while it was handled.
@@ -58,7 +55,7 @@ struct Progress {
 
 impl App {
     /// Answers any request.
-    pub(super) async fn answer<S, B, E>(self: Arc<App>, mut request: Request<S>) -> Response
+    pub(crate) async fn answer<S, B, E>(self: Arc<App>, mut request: Request<S>) -> Response
     where
         S: Stream<Item = Result<B, E>> + Unpin + Send + 'static,
         B: Buf + Send + 'static,
@@ -263,7 +260,7 @@ impl App {
     /// The handler's future, boxed: inside another future it would be as large as the largest handler, and moved with
     /// every request.
     #[expect(clippy::too_many_lines, reason = "it is a list of the endpoints")]
-    pub(super) fn route<'a>(&'a self, endpoint: Endpoint, session: &'a Session, request: RequestContext) -> Work<'a> {
+    pub(crate) fn route<'a>(&'a self, endpoint: Endpoint, session: &'a Session, request: RequestContext) -> Work<'a> {
         match endpoint {
             Endpoint::GetRow => Box::pin(read::row(session, request)),
             Endpoint::PutRow => Box::pin(write::put(session, request, PutMode::Replace)),

@@ -14,7 +14,7 @@ pub(super) enum Found<'a> {
 }
 
 /// Finds the route of a request.
-pub(super) fn find<'a>(method: &str, path: &'a str) -> Found<'a> {
+pub(crate) fn find<'a>(method: &str, path: &'a str) -> Found<'a> {
     let method = if method == "HEAD" { "GET" } else { method };
     // Most patterns have no `{…}`, and comparing them whole is much quicker than by segments.
     if !path.contains('{')
@@ -65,7 +65,7 @@ fn split(path: &str) -> (&str, Option<&str>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::routes::Endpoint;
+    use crate::routing::routes::Endpoint;
 
     #[test]
     fn every_endpoint_is_the_index_of_its_route() {

@@ -13,8 +13,8 @@ use hyper::{HeaderMap, Method, StatusCode};
 use tokio::time::Instant;
 use warp::reply::Response;
 
-use super::reply;
-use super::request::{DDB_COMMAND, IDEMPOTENCY_KEY, PREFER, RequestContext};
+use crate::request::{DDB_COMMAND, IDEMPOTENCY_KEY, PREFER, RequestContext};
+use crate::response::reply;
 use ddb_model::{Code, Distribution, Failure, NumericIdBound, ShardId, WriteOutcome};
 use ddb_protocol::{Changed, decode_failure, decode_warnings};
 use ddb_service::{Body, BulkError, Exchange, Head, MAX_HOPS, Session, Upload};
@@ -33,7 +33,7 @@ pub(super) fn forwards_left(headers: &HeaderMap) -> u32 {
 }
 
 /// The head with which a request is forwarded. Other headers concern only the client's connection.
-pub(super) fn head(method: &Method, path: &str, query: &str, headers: &HeaderMap) -> Head {
+pub(crate) fn head(method: &Method, path: &str, query: &str, headers: &HeaderMap) -> Head {
     let kept = [ACCEPT, AUTHORIZATION, CONTENT_TYPE, DDB_COMMAND, IDEMPOTENCY_KEY, IF_MATCH, IF_NONE_MATCH, PREFER];
     let forwards = (MAX_FORWARDS, forwards_left(headers).saturating_sub(1).into());
     let headers = headers.iter().filter(|(name, _)| kept.contains(name));
@@ -47,7 +47,7 @@ pub(super) fn head(method: &Method, path: &str, query: &str, headers: &HeaderMap
 }
 
 /// Forwards a request whose body has been read.
-pub(super) async fn whole(
+pub(crate) async fn whole(
     session: &Session,
     shard: ShardId,
     head: Head,

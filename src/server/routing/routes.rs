@@ -5,7 +5,7 @@ use ddb_service::{Access, AuditLevel, Operation};
 
 /// The purpose of a request; also the index of its route in `ROUTES`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Endpoint {
+pub(crate) enum Endpoint {
     GetRow,
     PutRow,
     PatchRow,
@@ -107,7 +107,7 @@ pub(super) enum Endpoint {
 
 /// The body that a route accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum BodyKind {
+pub(crate) enum BodyKind {
     /// None; a body is ignored.
     Nothing,
     /// JSON.
@@ -122,19 +122,19 @@ pub(super) enum BodyKind {
 
 /// One route.
 #[derive(Debug)]
-pub(super) struct Route {
+pub(crate) struct Route {
     /// Its purpose.
-    pub(super) endpoint: Endpoint,
+    pub(crate) endpoint: Endpoint,
     /// Its method; `GET` includes `HEAD`.
-    pub(super) method: &'static str,
+    pub(crate) method: &'static str,
     /// Its path; `{…}` matches any single segment.
-    pub(super) path: &'static str,
+    pub(crate) path: &'static str,
     /// Its own parameters.
-    pub(super) params: &'static [&'static str],
+    pub(crate) params: &'static [&'static str],
     /// Its body.
-    pub(super) body: BodyKind,
+    pub(crate) body: BodyKind,
     /// The required right.
-    pub(super) access: Access,
+    pub(crate) access: Access,
 }
 
 const ROW: &str = "/v1/tables/{table}/rows/{id}";
@@ -150,7 +150,7 @@ macro_rules! with_file_params {
         ]
     };
 }
-pub(super) const FILE_PARAMS: &[&str] = with_file_params!();
+pub(crate) const FILE_PARAMS: &[&str] = with_file_params!();
 const IMPORT_PARAMS: &[&str] = with_file_params!(
     "format",
     "on_conflict",
@@ -186,10 +186,10 @@ const fn write(access: Access, endpoint: Endpoint, method: &'static str, path: &
 }
 
 /// The number of routes in a release. A build with the feature `next-edition` has one more, which is undocumented.
-pub(super) const RELEASED: usize = 95;
+pub(crate) const RELEASED: usize = 95;
 
 /// Every route in the order of `Endpoint`, the most frequent first.
-pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as usize] = [
+pub(crate) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as usize] = [
     get(READ, Endpoint::GetRow, ROW, &["at"]),
     write(INSERT, Endpoint::PutRow, "PUT", ROW, BodyKind::Json),
     write(WRITE, Endpoint::PatchRow, "PATCH", ROW, BodyKind::Json),
@@ -332,7 +332,7 @@ pub(super) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
 
 impl Route {
     /// Whether its answer includes the outcome of a write.
-    pub(super) fn is_write(&self) -> bool {
+    pub(crate) fn is_write(&self) -> bool {
         let changes_nothing = matches!(
             self.endpoint,
             Endpoint::Verify
@@ -351,13 +351,13 @@ impl Route {
     }
 
     /// Whether it is for libSQL's drivers, whose errors have their own format.
-    pub(super) fn is_hrana(&self) -> bool {
+    pub(crate) fn is_hrana(&self) -> bool {
         use Endpoint::{Cursor, Hrana2, Hrana3, Pipeline2, Pipeline3};
         matches!(self.endpoint, Pipeline2 | Pipeline3 | Cursor | Hrana2 | Hrana3)
     }
 
     /// Whether it reads tables.
-    pub(super) fn reads_tables(&self) -> bool {
+    pub(crate) fn reads_tables(&self) -> bool {
         use Endpoint::{DescribeTable, Export, GetRow, ListTables, QuerySql, Rows, SearchV0, Sql};
         matches!(self.endpoint, GetRow | Rows | SearchV0 | Export | Sql | QuerySql | ListTables | DescribeTable)
             || self.is_hrana()
@@ -369,7 +369,7 @@ impl Route {
     }
 
     /// What the database has to know of it.
-    pub(super) fn operation(&self) -> Operation {
+    pub(crate) fn operation(&self) -> Operation {
         let (is_write, manages_logins, audit) = (self.is_write(), self.manages_logins(), self.audit_level());
         Operation { verb: self.method, object: self.path, access: self.access, is_write, manages_logins, audit }
     }
@@ -401,7 +401,7 @@ impl Route {
     }
 
     /// How many names its path has: a table, then a row id; or a user, or a token.
-    pub(super) fn names(&self) -> usize {
+    pub(crate) fn names(&self) -> usize {
         if self.endpoint == Endpoint::Asset {
             return 0;
         }

@@ -3,11 +3,12 @@
 use hyper::HeaderMap;
 use warp::reply::Response;
 
-use super::app::App;
-use super::request::{DDB_COMMAND, RequestContext};
+use super::forward;
 use super::routes::{Endpoint, Route};
 use super::shard_target::target;
-use super::{forward, reply};
+use crate::app::App;
+use crate::request::{DDB_COMMAND, RequestContext};
+use crate::response::reply;
 use ddb_model::{Code, Detail, Failure, Reason, WriteOutcome};
 use ddb_protocol::Written;
 use ddb_service::{Destination, Dispatch, Head, Session, Target};

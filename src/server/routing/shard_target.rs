@@ -1,8 +1,8 @@
 //! What each request needs in a cluster with shards.
 
-use super::handlers::write::given_id;
-use super::request::{PREFER, RequestContext};
 use super::routes::Endpoint;
+use crate::handlers::write::given_id;
+use crate::request::{PREFER, RequestContext};
 use ddb_model::{Distribution, Failure, Need, Write};
 use ddb_protocol::{
     Moment, Undo, parse_alter_table, parse_create_table, parse_create_table_v0, parse_delete, parse_insert,
@@ -52,7 +52,7 @@ fn rows(write: &Write) -> Target {
 /// # Errors
 /// Its body is invalid.
 #[expect(clippy::too_many_lines, reason = "it is a list of the endpoints")]
-pub(super) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Target, bool), Failure> {
+pub(crate) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Target, bool), Failure> {
     use Endpoint::*;
     let (body, table) = (&request.body, |used| Target::Table(request.table.clone(), used));
     let target = match endpoint {

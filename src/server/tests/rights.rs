@@ -7,7 +7,7 @@ use tokio::net::{TcpSocket, TcpStream};
 
 use super::Server;
 use crate::Limits;
-use crate::routes::{Endpoint, ROUTES, Route};
+use crate::routing::{Endpoint, ROUTES, Route};
 use ddb_service::Access;
 
 /// What a request needs if it needs no right.

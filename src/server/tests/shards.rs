@@ -18,9 +18,9 @@ async fn start(shard: u8) -> (Server, Arc<Service>) {
     let nodes = vec![NodeConfig { id, address: format!("http://{address}"), role: Configured::Master }];
     let group = Group::start(Config { shard, ..ddb_config::test_config(dir.path(), nodes) }, id).await.unwrap();
     let service = Service::start(group.clone(), limits.answers);
-    let live = crate::live_settings::LiveSettings::new(&group, service.clone(), true, limits.connections, None);
+    let live = crate::node::LiveSettings::new(&group, service.clone(), true, limits.connections, None);
     let (stop, stopped) = oneshot::channel::<()>();
-    let serve = crate::run::run_by(live, (listener, None, None), group.clone(), limits, async { drop(stopped.await) });
+    let serve = crate::node::run_by(live, (listener, None, None), group.clone(), limits, async { drop(stopped.await) });
     (Server { address, group, stop, serving: tokio::spawn(serve), _dir: dir }, service)
 }
 

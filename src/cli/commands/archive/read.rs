@@ -5,14 +5,14 @@ use std::path::PathBuf;
 
 use serde_json::json;
 
+use crate::arguments::moment;
 use crate::commands::backup::Target;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::local_time::moment;
-use crate::output::remark;
 use crate::print::{Layout, View, bytes, escape, number, plural, text};
-use crate::progress::Progress;
-use crate::signals::Scratch;
+use crate::process::signals::Scratch;
+use crate::terminal::Progress;
+use crate::terminal::output::remark;
 use ddb_archive::{Access, Archive, Catalog, Keys, Period};
 use ddb_config::Config;
 use ddb_model::BackupHeader;

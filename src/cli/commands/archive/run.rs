@@ -6,11 +6,11 @@ use rustix::fs::Mode;
 use tokio::sync::Notify;
 
 use super::read::retry_notes;
+use crate::arguments::{duration, timeout};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::global::{duration, timeout};
 use crate::print::{Layout, View, number, text};
-use crate::signals::Signals;
+use crate::process::signals::Signals;
 use ddb_archive::{Access, Archive, Event, Keys, Settings};
 use ddb_model::utc_ms;
 

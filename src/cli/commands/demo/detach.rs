@@ -18,13 +18,13 @@ use super::cluster::{Cluster, DIRECTORY_PREFIX, overriding_variables};
 use super::fixtures::Fixture;
 use super::load::{LoadOptions, load};
 use super::tour::failed;
-use crate::args::grammar;
-use crate::choose_cluster::FAILED_DEMO;
+use crate::arguments::grammar;
+use crate::connect::FAILED_DEMO;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
-use crate::output;
 use crate::print::{Layout, View, text};
-use crate::signals::Signals;
+use crate::process::signals::Signals;
+use crate::terminal::output;
 
 const PID_FILE: &str = "keeper.pid";
 

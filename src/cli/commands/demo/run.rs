@@ -7,18 +7,17 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::cluster::{Cluster, command_for, overriding_variables};
-use super::detach;
-use super::environment;
 use super::fixtures::{Fixture, find_fixtures};
 use super::load::{LoadOptions, load};
 use super::tour::{Tour, failed, until};
-use crate::child_process::{code_of, not_run};
+use super::{detach, environment};
 use crate::commands::status::{Screen, view};
 use crate::context::Context;
 use crate::error::{CliError, exit};
-use crate::output;
 use crate::print::Format;
-use crate::signals::Signals;
+use crate::process::signals::Signals;
+use crate::process::{code_of, not_run};
+use crate::terminal::output;
 use ddb_client::{Client, Endpoint};
 use ddb_model::{ClusterStatus, Level};
 

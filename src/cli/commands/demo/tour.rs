@@ -8,7 +8,7 @@ use tokio::time::{interval, timeout};
 use super::cluster::{Cluster, command_for};
 use crate::context::Context;
 use crate::error::{CliError, exit};
-use crate::output;
+use crate::terminal::output;
 use ddb_client::Client;
 use ddb_model::ClusterStatus;
 

@@ -32,7 +32,7 @@ pub(super) struct Asked {
 pub(super) async fn legacy_tables(asked: &[Asked]) -> Option<Finding> {
     let client = source(asked)?;
     let table =
-        client.until(client.timeout()).tables().await.ok()?.tables.into_iter().find(crate::sql_settings::is_legacy)?;
+        client.until(client.timeout()).tables().await.ok()?.tables.into_iter().find(crate::arguments::is_legacy)?;
     let facts = format!(
         "tables such as \"{}\" have the SQLite types of release 0.4; PRAGMA default_sqlite_types = EXACT makes new ones exact",
         table.name

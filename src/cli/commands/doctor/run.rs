@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use super::check_certificates;
-use super::check_cluster;
-use super::check_machine;
-use super::check_machine::Port;
+use super::check_machine::{self, Port};
 use super::finding::{Finding, failed, view};
+use super::{check_certificates, check_cluster};
+use crate::arguments::Global;
 use crate::context::Context;
 use crate::error::{CliError, exit};
-use crate::global::Global;
-use crate::signals;
+use crate::process::signals;
 use ddb_client::Endpoint;
 
 /// The default timeout of a node.

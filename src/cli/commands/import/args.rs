@@ -1,7 +1,7 @@
 //! The arguments of `ddb import`, and the reading options made from them.
 
 use super::source::Source;
-use crate::sql_settings::SqliteTypes;
+use crate::arguments::SqliteTypes;
 use ddb_ingest::{DateForm, Encoding, Options, decimal, delimiter, encoding, is_unquoted};
 use ddb_model::{ColumnType, OnConflict};
 use ddb_protocol::LineFormat;

@@ -8,14 +8,14 @@ use std::time::UNIX_EPOCH;
 
 use super::args::Args;
 use super::source::{self, Raw};
+use crate::arguments::{offer_exact_default, sqlite_types_hint, table_kind};
 use crate::commands::restore;
 use crate::context::Context;
 use crate::error::{CliError, exit, unwritable};
 use crate::offline_backup::temporary_file;
 use crate::print::{Layout, View, number, plural, text};
-use crate::progress::Progress;
-use crate::signals::Unfinished;
-use crate::sql_settings::{offer_exact_default, sqlite_types_hint, table_kind};
+use crate::process::signals::Unfinished;
+use crate::terminal::Progress;
 use ddb_backup::{About, Backup};
 use ddb_client::Restore;
 use ddb_model::{Code, Failure, SqlParams, SqlQuery, TableKind, TableRows, Value, excerpt};

@@ -10,7 +10,7 @@ use super::source::{Input, Source};
 use crate::context::Context;
 use crate::error::{CliError, exit, exit_code, unreadable};
 use crate::print::{escape, plural};
-use crate::progress::Progress;
+use crate::terminal::Progress;
 use ddb_client::{Client, ClientError, Import, Piece, PieceError, Pieces};
 use ddb_ingest::{Reader, Survey, Target, first_rows};
 use ddb_model::{Code, Counts, Failure, WriteOutcome};

@@ -7,10 +7,10 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep_until};
 
 use super::lease::{Lease, Lock};
-use crate::child_process::code_of;
+use crate::arguments::duration;
 use crate::context::Context;
 use crate::error::{CliError, exit};
-use crate::global::duration;
+use crate::process::code_of;
 use crate::supervisor::{Job, Signals};
 use ddb_model::{Failure, check_row_id};
 

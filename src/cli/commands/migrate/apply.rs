@@ -7,13 +7,13 @@ use tokio::time::{Instant, timeout_at};
 use super::files::Migration;
 use super::transactions::as_one_transaction;
 use super::unsupported;
+use crate::arguments::Preamble;
 use crate::commands::own_tables::create_if_missing;
 use crate::commands::watch::wait_for_change;
 use crate::complete::escape;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::value_text;
-use crate::sql_settings::Preamble;
 use ddb_client::{Client, Search};
 use ddb_model::{
     Cell, Code, Failure, Filter, IndexSpec, Op, Part, Precondition, PutMode, SqlContext, SqlParams, SqlQuery,
@@ -139,7 +139,7 @@ impl Migrator<'_> {
         let kind = if is_exact {
             TableKind::Exact
         } else if table.sqlite_types {
-            crate::sql_settings::default_kind(&self.client()).await?
+            crate::arguments::default_kind(&self.client()).await?
         } else {
             TableKind::Ddb
         };

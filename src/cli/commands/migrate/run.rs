@@ -5,16 +5,15 @@ use std::time::Duration;
 
 use ddb_sql::Dump;
 
-use super::apply::{EXACT_INDEX, ORDER_INDEX};
-use super::apply::{Migrator, TABLE};
+use super::apply::{EXACT_INDEX, Migrator, ORDER_INDEX, TABLE};
 use super::files::{Migration, read_all};
 use super::plan::Plan;
 use super::remarks::{Remarks, with_names};
 use super::unsupported;
+use crate::arguments::{SqliteTypes, offer_exact_default, sqlite_types_hint, table_kind};
 use crate::context::Context;
 use crate::error::{CliError, exit, unreadable};
 use crate::print::{Format, Layout, View, escape, plural, text};
-use crate::sql_settings::{SqliteTypes, offer_exact_default, sqlite_types_hint, table_kind};
 use ddb_model::TableKind;
 
 /// The timeout of each request, and of the wait for another job, unless one is given.

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use super::show::{default_shape, show_rows};
 use super::take::take;
+use crate::arguments::{duration, filters};
 use crate::context::Context;
 use crate::error::{CliError, usage};
-use crate::filter_hints::filters;
-use crate::global::duration;
 use crate::print::{Layout, View, number, plural, text};
 use crate::rows::ROW_ID;
 use ddb_client::{ChangeRows, Client, Search};

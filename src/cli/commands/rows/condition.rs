@@ -1,12 +1,11 @@
 //! `--if` and `--if-revision` of update and delete: conditions on the row.
 
-use super::primary_key::renamed_to;
-use super::primary_key::{PrimaryKey, suggest_key};
+use super::primary_key::{PrimaryKey, renamed_to, suggest_key};
 use super::show::{check_returning, show_rows};
 use super::written;
+use crate::arguments::filters;
 use crate::context::Context;
 use crate::error::{CliError, exit};
-use crate::filter_hints::filters;
 use ddb_client::{Client, ClientError};
 use ddb_model::{Check, Code, Failure, Operation, Precondition, PutMode};
 use ddb_protocol::{Transacted, Written};

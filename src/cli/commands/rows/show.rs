@@ -1,10 +1,10 @@
 //! Shows rows that were read or changed by id: all columns, some, or one as a plain value.
 
+use crate::arguments::values::known_columns;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Format, View, escape, value_text};
 use crate::rows::{JsonColumns, REVISION, ROW_ID, Shape};
-use crate::values::known_columns;
 use ddb_client::Client;
 use ddb_model::{Code, Failure, column_name, suggestion};
 use ddb_protocol::RowObject;

@@ -1,9 +1,9 @@
 //! The output of a write: a sentence for people, `{"table","row_id","revision"}` for programs.
 
+use crate::arguments::values;
 use crate::complete::escape;
 use crate::context::Context;
 use crate::print::{Layout, View, number, text, value_text};
-use crate::values;
 use ddb_client::ClientError;
 use ddb_model::{Code, Value};
 use ddb_protocol::Written;

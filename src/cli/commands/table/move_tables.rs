@@ -9,7 +9,7 @@ use crate::commands::shard::{done, joined, progress, shards_in_words};
 use crate::context::Context;
 use crate::error::{CliError, exit};
 use crate::print::{Format, View, number, text};
-use crate::progress::Progress;
+use crate::terminal::Progress;
 use ddb_model::Code;
 use ddb_protocol::{MoveRequest, ShardsChanged, TableInfo};
 

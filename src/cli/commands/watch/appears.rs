@@ -5,9 +5,9 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::follow::Follower;
+use crate::arguments::filters;
 use crate::context::Context;
 use crate::error::{CliError, exit};
-use crate::filter_hints::filters;
 use crate::print::View;
 use ddb_client::{Client, Watch};
 use ddb_model::{Code, Filter};

@@ -10,8 +10,8 @@ use tokio::time::sleep;
 
 use crate::context::Context;
 use crate::error::{CliError, exit};
-use crate::output;
-use crate::signals::{end_if_told, holding};
+use crate::process::signals::{end_if_told, holding};
+use crate::terminal::output;
 use ddb_protocol::FeedLine;
 
 /// The longest pause in seconds before a failed command is retried. The first pause is one second, and each is twice as

@@ -7,14 +7,13 @@ use super::exec::Exec;
 use super::follow::Follower;
 use super::show;
 use super::spool::Spool;
+use crate::arguments::{filters, local, moment, time_of_day};
 use crate::commands::rows::show::column_list;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
-use crate::filter_hints::filters;
-use crate::local_time::{local, moment, time_of_day};
-use crate::output;
 use crate::print::Format;
-use crate::signals::end_if_told;
+use crate::process::signals::end_if_told;
+use crate::terminal::output;
 use ddb_client::Watch;
 use ddb_protocol::{FeedLine, RevisionLine};
 

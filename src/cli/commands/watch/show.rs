@@ -121,7 +121,7 @@ mod tests {
         let text = lines(
             &decode_feed_line(line.as_bytes()).unwrap(),
             with_table,
-            crate::local_time::time_of_day,
+            crate::arguments::time_of_day,
             &PrimaryKeys::default(),
         );
         // The time depends on the zone of the machine.

@@ -1,7 +1,7 @@
 //! The key `_id`, which is the row id of a new table if it can be, and otherwise an ordinary column.
 
 use super::Surveyor;
-use crate::header::{DOCUMENT_ID, DOCUMENT_ID_COLUMN, folded};
+use crate::columns::header::{DOCUMENT_ID, DOCUMENT_ID_COLUMN, folded};
 
 impl Surveyor {
     /// Says whether the import will accept row ids that repeat, and rows without one. By default it accepts both.

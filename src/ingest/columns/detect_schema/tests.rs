@@ -1,7 +1,7 @@
 //! Tests of schema detection.
 
-use super::super::DateForm;
 use super::*;
+use crate::DateForm;
 
 fn survey(text: &str, types: &[(String, ColumnType)]) -> Survey {
     let mut surveyor = Surveyor::new("t", None, &Options::default());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::runner::{Runner, count_statement};
-use crate::status_codes::status;
+use crate::response::status;
 use ddb_model::{Failure, TransactionMode, Value, WriteOutcome};
 use ddb_protocol::hrana::{Counts, RowFormat, Sql, Step};
 use ddb_service::{BatchResult, Control, DriverQuery};

@@ -10,8 +10,8 @@ use warp::reply::Response;
 
 use super::batch::Batch;
 use super::runner::{Runner, decode};
-use crate::reply;
 use crate::request::RequestContext;
+use crate::response::reply;
 use ddb_model::Failure;
 use ddb_protocol::hrana::{Cursor, Sql, Step, parse_cursor, write_error, write_head};
 use ddb_service::Session;

@@ -3,8 +3,8 @@
 use warp::reply::Response;
 
 use super::runner::{Runner, decode};
-use crate::reply;
 use crate::request::{RequestContext, bad};
+use crate::response::reply;
 use ddb_model::Failure;
 use ddb_protocol::hrana::{Pipeline, Request, Sql, Step, parse_pipeline, write_description, write_error, write_head};
 use ddb_service::Session;

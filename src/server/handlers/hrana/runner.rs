@@ -9,7 +9,7 @@ use futures::{SinkExt as _, StreamExt as _};
 use tokio::time::Instant;
 
 use crate::request::RequestContext;
-use crate::status_codes::status;
+use crate::response::status;
 use ddb_model::{Code, Failure, SqlColumn, SqlResult, Value};
 use ddb_protocol::hrana::{Counts, Outline, RowFormat, Sql, Statement, Step, error_code};
 use ddb_service::{Connection, Control, DriverQuery, Payload, RowEncoder, Session, StatementOutput};

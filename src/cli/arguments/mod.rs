@@ -1,0 +1,26 @@
+//! The grammar of the command line, the values in it, and the errors for invalid ones.
+
+mod args;
+mod assertions;
+mod filter_hints;
+mod global;
+mod local_time;
+mod pasted;
+mod session_options;
+mod sql_settings;
+pub(crate) mod text_file;
+mod usage;
+pub(crate) mod values;
+
+pub(crate) use args::{Cli, ClientCommand, Command, deepest, grammar, parse};
+pub(crate) use assertions::Assertions;
+pub(crate) use filter_hints::filters;
+pub(crate) use global::{ColorChoice, Explicit, Global, duration, timeout};
+pub(crate) use local_time::{local, moment, time_of_day};
+pub(crate) use pasted::{CURLY, is_curly, is_no_break, plain_query};
+pub(crate) use session_options::Options;
+pub(crate) use sql_settings::{
+    Exact, Preamble, SQLITE_TYPES_VARIABLE, SqliteTypes, default_kind, is_legacy, offer_exact_default, read_setting,
+    sqlite_types_hint, table_kind,
+};
+pub(crate) use usage::refusal;

@@ -1,0 +1,10 @@
+//! Which cluster a command talks to, and as whom.
+
+mod choose_cluster;
+pub(crate) mod learned_endpoints;
+pub(crate) mod local_socket;
+pub(crate) mod logins;
+mod saved_contexts;
+
+pub(crate) use choose_cluster::{ClusterChoice, FAILED_DEMO, parse_endpoints};
+pub(crate) use saved_contexts::{SavedContext, SavedContexts};

@@ -1,0 +1,7 @@
+//! Administration: members, shards and users.
+
+mod members;
+mod shards;
+mod users;
+
+pub use members::MembersChange;

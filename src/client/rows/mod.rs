@@ -1,0 +1,8 @@
+//! Searches, and writes of several rows.
+
+mod normalize_values;
+mod search;
+mod transaction;
+
+pub use search::{Pages, Search};
+pub use transaction::ChangeRows;

@@ -1,0 +1,7 @@
+//! SQL queries and transactions.
+
+mod large_transaction;
+mod open_transaction;
+mod sql;
+
+pub use sql::SqlAnswer;

@@ -1,0 +1,19 @@
+//! Getting a request to a node: endpoints, connections and retries.
+
+mod attempt;
+mod discovery;
+mod endpoint;
+mod http;
+mod identity;
+mod request;
+mod retry;
+pub(crate) mod spool;
+
+pub(crate) use attempt::{AttemptResult, MAX_NODE_TIMEOUT, attempt, send, whole};
+pub(crate) use discovery::Endpoints;
+pub use endpoint::{BadEndpoint, Endpoint};
+pub(crate) use http::Http;
+pub use http::{Credential, short_socket_path};
+pub(crate) use identity::{OTHER_CLUSTER, is_misdirected};
+pub(crate) use request::{Answer, Request};
+pub(crate) use retry::AttemptHistory;

@@ -1,0 +1,13 @@
+//! The columns of a file: their names in the table, and their types in a new one.
+
+mod column_types;
+mod column_warnings;
+mod detect_schema;
+mod header;
+mod unnamed_columns;
+
+pub(crate) use column_warnings::amount;
+pub use detect_schema::{ShownRow, Survey, Surveyor, first_rows};
+pub(crate) use header::{Column, ColumnPlace, Found, Names, Plan, folded};
+pub use header::{free_name, kept, made};
+pub(crate) use unnamed_columns::{check_unnamed, name_unnamed};

@@ -1,0 +1,13 @@
+//! From the bytes of a file to UTF-8 text of a known format.
+
+mod decode;
+mod decompress;
+pub(crate) mod detect_format;
+mod incomplete_marker;
+mod other_formats;
+
+pub(crate) use decode::{Decoder, unreadable};
+pub use decompress::{Packing, unpacked};
+pub use incomplete_marker::INCOMPLETE_MARKER;
+pub(crate) use incomplete_marker::MarkerScanner;
+pub(crate) use other_formats::check_is_text;

@@ -1,0 +1,9 @@
+//! Reading JSON: lines, arrays, and the pages of an API.
+
+mod entries;
+mod names;
+mod objects;
+mod pages;
+
+pub(crate) use entries::{entries, value_end};
+pub(crate) use objects::Objects;

@@ -1,0 +1,6 @@
+//! Reading Excel and OpenDocument.
+
+mod cells;
+mod workbook;
+
+pub use workbook::{Sheet, sheet};

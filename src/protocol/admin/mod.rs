@@ -1,0 +1,17 @@
+//! Administration: members, shards, upgrades, users and slow requests.
+
+mod members;
+mod shards;
+mod slow;
+mod upgrade;
+mod users;
+
+pub use members::{Led, encode_request, parse_archive_confirmation, parse_leader_request, parse_members_request};
+pub use shards::{MoveRequest, NewShard, ShardsChanged, parse_move, parse_new_shard, parse_shard_list};
+pub use slow::{SlowRequest, SlowRequests};
+pub use upgrade::{encode_finish_upgrade, parse_finish_upgrade};
+pub use users::{
+    AuthBody, AuthInfo, CreatedToken, LoggedIn, Login, PlainInfo, RefusalInfo, TokenBody, TokenInfo, TokenList,
+    UserBody, UserInfo, UserList, Whoami, check_password, digest_text, encode_body, login_end, mode_name, moment,
+    parse_digest, parse_mode, parse_secret, token_end,
+};

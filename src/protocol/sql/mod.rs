@@ -1,0 +1,9 @@
+//! SQL requests, their results, and open transactions.
+
+mod open_transactions;
+mod sql;
+mod sql_results;
+
+pub use open_transactions::{LockStatus, TransactionInfo, TransactionList, TransactionNode};
+pub use sql::{SqlLine, SqlShape, decode_sql_line, encode_sql, parse_sql, parse_sql_params};
+pub use sql_results::{SqlResults, StatementResult, decode_sql_results, encode_sql_answer, encode_sql_results};

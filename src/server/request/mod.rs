@@ -1,0 +1,17 @@
+//! Reading a request: its headers, parameters and body.
+
+mod audit_details;
+mod authorization_header;
+pub(crate) mod body;
+mod cluster_id;
+mod etags;
+mod origin_policy;
+mod params;
+mod request;
+
+pub(crate) use audit_details::audit_details;
+pub(crate) use authorization_header::credentials_for;
+pub(crate) use etags::EntityTags;
+pub(crate) use origin_policy::OriginPolicy;
+pub(crate) use params::Params;
+pub(crate) use request::{DDB_COMMAND, IDEMPOTENCY_KEY, PREFER, RequestContext, bad, check_headers, host, is_encoded};

@@ -1,0 +1,11 @@
+//! The way of a request to its handler, on this node or in another shard.
+
+mod dispatch;
+mod find_route;
+mod forward;
+mod routes;
+mod shard_dispatch;
+mod shard_target;
+
+pub(crate) use dispatch::Request;
+pub(crate) use routes::{BodyKind, Endpoint, FILE_PARAMS, RELEASED, ROUTES, Route};
