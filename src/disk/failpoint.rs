@@ -1,13 +1,13 @@
-//! Fail points: named places at which a test ends the process or makes the disk fail. Other builds ignore them.
+//! Fail points: named places at which a test ends the process or makes the disk fail. Releases ignore them.
 
 use std::io;
 
-/// Marks a step that must be durable. In a build with `failpoints`, the process ends here, or the step fails, if the
-/// environment variable `FAILPOINTS` says so: `log-sync=5*off->return(abort)`; `return(EIO)` and `return(ENOSPC)` fail.
+/// Marks a step that must be durable. The process ends here, or the step fails, if the environment variable
+/// `FAILPOINTS` says so: `log-sync=5*off->return(abort)`; `return(EIO)` and `return(ENOSPC)` fail.
 ///
 /// # Errors
 /// The one requested by `FAILPOINTS`.
-#[cfg(any(feature = "failpoints", all(feature = "debug-failpoints", debug_assertions)))]
+#[cfg(any(feature = "failpoints", debug_assertions))]
 pub fn fail_point(point: &str) -> io::Result<()> {
     static SETUP: std::sync::Once = std::sync::Once::new();
     SETUP.call_once(|| std::mem::forget(fail::FailScenario::setup()));
@@ -27,7 +27,7 @@ pub fn fail_point(point: &str) -> io::Result<()> {
 ///
 /// # Errors
 /// None.
-#[cfg(not(any(feature = "failpoints", all(feature = "debug-failpoints", debug_assertions))))]
+#[cfg(not(any(feature = "failpoints", debug_assertions)))]
 #[inline]
 pub fn fail_point(_point: &str) -> io::Result<()> {
     Ok(())

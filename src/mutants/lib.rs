@@ -1,8 +1,7 @@
 //! Mutation testing: guarantees that are broken deliberately, to test that the simulation notices.
 //!
 //! Each is one line at the place that provides the guarantee, with a call of `on`. This is `false` at compile time
-//! unless the build has debug assertions and the feature `enabled`, which tests turn on. Then DDB_MUTANT selects the
-//! mutant by its name in `Mutant::ALL`.
+//! unless the build has debug assertions. Then DDB_MUTANT selects the mutant by its name in `Mutant::ALL`.
 
 /// A broken guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -235,7 +234,7 @@ impl Mutant {
 }
 
 /// The mutant selected by DDB_MUTANT, with its name.
-#[cfg(all(feature = "enabled", debug_assertions))]
+#[cfg(debug_assertions)]
 pub fn chosen() -> Option<(&'static str, Mutant)> {
     static CHOSEN: std::sync::OnceLock<Option<(&str, Mutant)>> = std::sync::OnceLock::new();
     *CHOSEN.get_or_init(|| {
@@ -245,16 +244,16 @@ pub fn chosen() -> Option<(&'static str, Mutant)> {
 }
 
 /// Whether `mutant` is selected.
-#[cfg(all(feature = "enabled", debug_assertions))]
+#[cfg(debug_assertions)]
 pub fn on(mutant: Mutant) -> bool {
     chosen().is_some_and(|(_, chosen)| chosen == mutant)
 }
 
 /// Always false in this build.
-#[cfg(not(all(feature = "enabled", debug_assertions)))]
+#[cfg(not(debug_assertions))]
 pub const fn on(_: Mutant) -> bool {
     false
 }
 
-#[cfg(not(all(feature = "enabled", debug_assertions)))]
-const _: () = assert!(!on(Mutant::LogNotSynced), "a build without the feature breaks nothing");
+#[cfg(not(debug_assertions))]
+const _: () = assert!(!on(Mutant::LogNotSynced), "a release breaks nothing");
