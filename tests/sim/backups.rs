@@ -11,8 +11,9 @@ use serde_json::json;
 
 use crate::asker::{Asker, Sent, Told};
 use crate::client::Record;
-use crate::http::{Http, Reply};
+use crate::http::Http;
 use crate::money::{ACCOUNTS, EACH};
+use crate::workload::Request;
 
 /// The tables that there can be where money is moved: the clients', the accounts, the counter and the added rows, those
 /// that came back, one of upgrades, and one that only some users may write.
@@ -52,13 +53,9 @@ pub(crate) async fn fetch(node: u64) -> Bytes {
 
 /// Makes `node` restore table `t` beside the existing one; returns the status and the error code.
 pub(crate) async fn restore_copy(node: u64, file: Bytes) -> (u16, serde_json::Value) {
-    let request = ("POST", "/v1/restore?table=t&as=copy");
-    let body = Some(("application/octet-stream", file));
-    let Reply::Answer(status, _, body) = Http::default().send(node, Duration::from_secs(10), request, &[], body).await
-    else {
-        panic!("node {node} does not answer")
-    };
-    (status.as_u16(), body["error"]["code"].clone())
+    let request = Request::new("POST", "/v1/restore?table=t&as=copy").body("application/octet-stream", file);
+    let response = Http::default().send(node, Duration::from_secs(10), &request).await.expect("an answer");
+    (response.status, response.json["error"]["code"].clone())
 }
 
 /// A backup of all tables from any node, with its contents checked.

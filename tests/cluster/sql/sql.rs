@@ -1,6 +1,6 @@
 //! SQL with real nodes: over HTTP and from the shell, through every node, and queries that end early.
 
-use crate::harness::{Answer, Cluster, eventually};
+use crate::harness::{Cluster, eventually};
 use serde_json::{Value, json};
 
 const ENDLESS: &str = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c)";
