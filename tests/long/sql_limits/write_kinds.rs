@@ -107,6 +107,8 @@ struct Run {
     _cgroups: Vec<Cgroup>,
     /// Whether the disks are too small for the rows and their history.
     is_disk_small: bool,
+    /// Whether the last command that needed space was refused for a full disk.
+    is_disk_full: bool,
 }
 
 impl Run {
@@ -121,7 +123,12 @@ impl Run {
             cluster.spawn(id);
             cluster.leader().await;
         }
-        Some(Run { shards, _cgroups: cgroups, is_disk_small: disk_mib.is_some_and(|mib| mib < 1_024) })
+        Some(Run {
+            shards,
+            _cgroups: cgroups,
+            is_disk_small: disk_mib.is_some_and(|mib| mib < 1_024),
+            is_disk_full: false,
+        })
     }
 
     /// Runs a command whose arguments are separated by spaces, except for SQL. `None` if it is refused for its cost.
@@ -129,10 +136,21 @@ impl Run {
         let words = command
             .strip_prefix("sql ")
             .map_or(command.split(' ').collect(), |sql| vec!["sql", "--write", "--yes", sql]);
-        let timeout = if self.is_disk_small { "20s" } else { "5m" };
+        let needs_space = !["delete", "sql DELETE", "txn -f deletes", "status", "history", "backup"]
+            .iter()
+            .any(|start| command.starts_with(start));
+        // On a full disk, such a command would retry until its timeout.
+        let timeout = match self.is_disk_small {
+            true if self.is_disk_full && needs_space => "3s",
+            true => "20s",
+            false => "5m",
+        };
         let output = self.shards[0].ddb(&words).args(["--timeout", timeout, "-o", "json"]).output().unwrap();
         assert_eq!([self.shards[0].ended(1), self.shards[1].ended(101)], [None; 2], "{command}");
         let error = String::from_utf8_lossy(&output.stderr);
+        if needs_space {
+            self.is_disk_full = error.contains("disk_full");
+        }
         let is_refused = error.contains("too_large") || self.is_disk_small && !error.contains("internal");
         assert!(output.status.success() || is_refused, "{command}: {error}");
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into())
