@@ -137,3 +137,9 @@ fn searches_equal_sqlite_in_transactions_and_old_snapshots() {
         DECLARATIONS.into_iter().zip(9 * round..).for_each(|(declaration, seed)| compare(declaration, seed));
     }
 }
+
+#[test]
+fn one_full_text_table_matches_sqlite() {
+    Thresholds { record_bytes: 400, ..Thresholds::NONE }.install();
+    compare(DECLARATIONS[0], 0);
+}

@@ -16,18 +16,31 @@ fn argument() -> impl Strategy<Value = String> {
     ]
 }
 
+fn compare_text_functions(rows: &[[String; 3]]) {
+    let values: Vec<String> = rows.iter().map(|row| format!("({})", row.join(", "))).collect();
+    let query = format!(
+        "WITH v(a, b, c) AS (VALUES {}) SELECT x.a, y.b, instr(x.a, y.b), replace(x.a, y.b, x.c), trim(x.a, y.b), \
+         ltrim(x.a, y.b), rtrim(x.a, y.b), trim(x.a), unhex(x.a, y.b), x.a LIKE y.b, x.a GLOB y.b, \
+         x.a LIKE y.b ESCAPE 'b', x.a LIKE y.b ESCAPE '%' FROM v x, v y",
+        values.join(", ")
+    );
+    same(&Store::in_memory().unwrap().view(), &oracle(), &query);
+}
+
 proptest! {
     #[test]
     #[ignore = "slow"]
     fn text_functions_equal_sqlites(rows in proptest::collection::vec([argument(), argument(), argument()], 12)) {
-        let values: Vec<String> = rows.iter().map(|row| format!("({})", row.join(", "))).collect();
-        let query = format!(
-            "WITH v(a, b, c) AS (VALUES {}) SELECT x.a, y.b, instr(x.a, y.b), replace(x.a, y.b, x.c), trim(x.a, y.b), \
-             ltrim(x.a, y.b), rtrim(x.a, y.b), trim(x.a), unhex(x.a, y.b), x.a LIKE y.b, x.a GLOB y.b, \
-             x.a LIKE y.b ESCAPE 'b', x.a LIKE y.b ESCAPE '%' FROM v x, v y",
-            values.join(", ")
-        );
-        same(&Store::in_memory().unwrap().view(), &oracle(), &query);
+        compare_text_functions(&rows);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(8))]
+
+    #[test]
+    fn a_few_text_arguments_match_sqlite(rows in proptest::collection::vec([argument(), argument(), argument()], 12)) {
+        compare_text_functions(&rows);
     }
 }
 

@@ -59,21 +59,30 @@ fn many_parameters_keep_their_values_and_names() {
     assert_eq!(shown(&upsert.unwrap().results[0].rows), "7");
 }
 
-/// rusqlite aborts the process at some failed allocations, so each one in turn is made to fail.
-#[test]
-#[ignore = "slow"]
-fn any_failed_allocation_is_an_error() {
+/// rusqlite aborts the process at some failed allocations, so every `step`th one in turn is made to fail.
+fn fail_allocations(step: usize) {
     let tables = tables(
         "CREATE TABLE e (id TEXT PRIMARY KEY, at TIMESTAMP, doc JSON); INSERT INTO e VALUES ('00', 'now', 'true')",
     );
     let script = "INSERT INTO e SELECT * FROM e WHERE id IN (hex(zeroblob(1)), zeroblob(2000)) ON CONFLICT DO UPDATE
         SET (at, doc) = (SELECT max(at, 'now'), json_patch('{}', '{}') FROM t WHERE a = sqrt(100) AND instr(a, 1.0) = 0)
         RETURNING length(zeroblob(2000) || id), doc";
-    for allowed in 0.. {
+    for allowed in (0..).step_by(step) {
         ALLOCATIONS_LEFT.set(allowed);
         match tables.run(script) {
             Ok(done) => return assert!(shown(&done.results[0].rows) == "0,{}" && allowed > 100, "{allowed}: {done:?}"),
             Err(failure) => assert!(failure.message.contains("memory"), "{allowed}: {failure}"),
         }
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn any_failed_allocation_is_an_error() {
+    fail_allocations(1);
+}
+
+#[test]
+fn a_sample_of_failed_allocations_gives_errors() {
+    fail_allocations(97);
 }

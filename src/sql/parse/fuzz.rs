@@ -100,4 +100,9 @@ mod tests {
     fn any_text_is_cut_as_sqlite_reads_it() {
         ddb_testing::fuzz::altered(&super::scripts(), super::script);
     }
+
+    #[test]
+    fn a_few_texts_are_cut_as_in_sqlite() {
+        ddb_testing::fuzz::altered_some(&super::scripts(), 50, super::script);
+    }
 }

@@ -165,18 +165,28 @@ fn every_word((view, plain): &(View, Connection)) {
 #[test]
 #[ignore = "slow"]
 fn columns_of_all_kinds_are_joined_alike() {
-    joined_alike(&mixed());
+    joined_alike(&mixed(), NAMES);
+}
+
+#[test]
+fn integers_and_texts_are_joined_by_indexes() {
+    joined_alike(&mixed(), &["i", "s"]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn columns_without_indexes_are_joined_alike() {
-    joined_alike(&tables_of(&MIXED, &[]));
+    joined_alike(&tables_of(&MIXED, &[]), NAMES);
 }
 
-fn joined_alike((view, plain): &(View, Connection)) {
-    for own in NAMES {
-        for other in NAMES {
+#[test]
+fn integers_and_texts_are_joined_without_indexes() {
+    joined_alike(&tables_of(&MIXED, &[]), &["i", "s"]);
+}
+
+fn joined_alike((view, plain): &(View, Connection), names: &[&str]) {
+    for own in names {
+        for other in names {
             for sign in SIGNS {
                 same(
                     view,
@@ -242,6 +252,21 @@ fn condition() -> impl Strategy<Value = String> {
     })
 }
 
+fn compare_conditions(all: Vec<(Vec<String>, usize, bool)>) {
+    let (view, plain) = mixed();
+    for (conditions, by, falls) in all {
+        let (by, conditions) = (NAMES[by], conditions.join(" AND "));
+        let falls = if falls { "DESC" } else { "" };
+        same(&view, &plain, &format!("SELECT * FROM u WHERE {conditions} ORDER BY {by} {falls}, row_id"));
+        same(
+            &view,
+            &plain,
+            &format!("SELECT count(*), min(row_id) FROM u WHERE {conditions} GROUP BY {by} ORDER BY 2"),
+        );
+        same(&view, &plain, &format!("SELECT count(*) FROM (SELECT DISTINCT {by} FROM u WHERE {conditions})"));
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(40))]
 
@@ -250,14 +275,18 @@ proptest! {
     fn any_conditions_in_any_order_find_the_same(
         all in proptest::collection::vec((proptest::collection::vec(condition(), 1..4), 0..NAMES.len(), any::<bool>()), 20)
     ) {
-        let (view, plain) = mixed();
-        for (conditions, by, falls) in all {
-            let (by, conditions) = (NAMES[by], conditions.join(" AND "));
-            let falls = if falls { "DESC" } else { "" };
-            same(&view, &plain, &format!("SELECT * FROM u WHERE {conditions} ORDER BY {by} {falls}, row_id"));
-            same(&view, &plain, &format!("SELECT count(*), min(row_id) FROM u WHERE {conditions} GROUP BY {by} ORDER BY 2"));
-            same(&view, &plain, &format!("SELECT count(*) FROM (SELECT DISTINCT {by} FROM u WHERE {conditions})"));
-        }
+        compare_conditions(all);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(1))]
+
+    #[test]
+    fn a_few_conditions_find_the_same(
+        all in proptest::collection::vec((proptest::collection::vec(condition(), 1..4), 0..NAMES.len(), any::<bool>()), 20)
+    ) {
+        compare_conditions(all);
     }
 }
 

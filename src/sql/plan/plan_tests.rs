@@ -133,11 +133,10 @@ fn a_search_chooses_its_index_by_the_data() {
     }
 }
 
-#[test]
-#[ignore = "slow"]
-fn the_index_of_a_search_has_all_its_rows_in_its_order() {
+/// Returns how many searches used a partial index.
+fn compare_searches(seeds: std::ops::Range<u64>) -> usize {
     let mut partial_indexes = 0;
-    for seed in seeds(22) {
+    for seed in seeds {
         let mut generator = Generator { rng: StdRng::seed_from_u64(seed), has_long_texts: seed % 2 == 0 };
         let tables = Tables::with(&(TABLE.to_string() + &generator.indexes()));
         tables.write(&(0..80).map(|_| generator.write()).collect::<String>()).unwrap();
@@ -165,7 +164,19 @@ fn the_index_of_a_search_has_all_its_rows_in_its_order() {
             assert_eq!(found, expected, "seed {seed}: {filters:?} by {order:?}");
         }
     }
+    partial_indexes
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_index_of_a_search_has_all_its_rows_in_its_order() {
+    let partial_indexes = compare_searches(seeds(22));
     assert!(partial_indexes > 10, "only {partial_indexes} searches used a partial index");
+}
+
+#[test]
+fn one_seed_of_indexed_searches_matches_a_scan() {
+    compare_searches(0..1);
 }
 
 #[test]
@@ -333,10 +344,8 @@ fn seeds(usual: u64) -> std::ops::Range<u64> {
     0..std::env::var("SEEDS").map_or(usual, |count| count.parse().unwrap())
 }
 
-#[test]
-#[ignore = "slow"]
-fn queries_give_the_rows_of_sqlite_with_and_without_indexes() {
-    for seed in seeds(6) {
+fn compare_queries(seeds: std::ops::Range<u64>, count: usize) {
+    for seed in seeds {
         let mut generator = Generator { rng: StdRng::seed_from_u64(seed), has_long_texts: false };
         let (all, sqlite) = (
             [
@@ -348,10 +357,10 @@ fn queries_give_the_rows_of_sqlite_with_and_without_indexes() {
             oracle(),
         );
         sqlite.execute_batch(&format!("{TABLE} PRAGMA automatic_index = OFF")).unwrap();
-        let queries: Vec<String> = (0..40).map(|_| generator.query()).collect();
+        let queries: Vec<String> = (0..count).map(|_| generator.query()).collect();
         for has_long_texts in [false, true] {
             generator.has_long_texts = has_long_texts;
-            let writes: String = (0..40).map(|_| generator.write()).collect();
+            let writes: String = (0..count).map(|_| generator.write()).collect();
             sqlite.execute_batch(&writes).unwrap();
             for tables in &all {
                 tables.write(&writes).unwrap();
@@ -359,6 +368,17 @@ fn queries_give_the_rows_of_sqlite_with_and_without_indexes() {
             }
         }
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn queries_give_the_rows_of_sqlite_with_and_without_indexes() {
+    compare_queries(seeds(6), 40);
+}
+
+#[test]
+fn a_few_generated_queries_match_sqlite() {
+    compare_queries(0..1, 12);
 }
 
 #[test]
@@ -371,16 +391,15 @@ fn a_kept_plan_sorts_texts_that_have_become_too_long_for_its_index() {
     assert_eq!([0, 2].map(|at| shown(&results[at].rows)), ["59 58 57"; 2]);
 }
 
-#[test]
-#[ignore = "slow"]
-fn a_transaction_commits_only_if_its_query_would_still_give_the_same() {
+/// Returns how many transactions committed.
+fn commit_beside_writes(seeds: std::ops::Range<u64>, rounds: usize) -> usize {
     let mut commits = 0;
-    for seed in seeds(6) {
+    for seed in seeds {
         Thresholds { seen_rows: if seed % 2 == 0 { 2 } else { usize::MAX }, ..Thresholds::NONE }.install();
         let mut generator = Generator { rng: StdRng::seed_from_u64(seed), has_long_texts: false };
         let tables = Tables::with(&(TABLE.to_string() + &generator.indexes()));
         tables.write(&(0..50).map(|_| generator.write()).collect::<String>()).unwrap();
-        for _ in 0..60 {
+        for _ in 0..rounds {
             let (query, write) = (generator.query(), generator.write());
             let output = tables.run(&format!("{query}; INSERT INTO log (v) VALUES (1)")).unwrap();
             tables.write(&write).unwrap();
@@ -394,7 +413,19 @@ fn a_transaction_commits_only_if_its_query_would_still_give_the_same() {
             }
         }
     }
+    commits
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_transaction_commits_only_if_its_query_would_still_give_the_same() {
+    let commits = commit_beside_writes(seeds(6), 60);
     assert!(commits > 100, "only {commits} commits");
+}
+
+#[test]
+fn a_few_queries_commit_only_if_unchanged() {
+    assert!(commit_beside_writes(0..1, 20) > 0);
 }
 
 /// Remote tables as a user of the crate would write them.

@@ -83,9 +83,8 @@ fn a_read_that_cannot_be_checked_is_a_conflict() {
 }
 
 /// Whatever commits after another write must be what would have run after it.
-#[test]
-#[ignore = "slow"]
-fn a_transaction_that_commits_has_read_what_a_later_run_reads() {
+/// Returns how many transactions committed.
+fn overtake_transactions(rounds: usize) -> usize {
     const READS: [&str; 14] = [
         "SELECT id FROM t WHERE a = ?",
         "SELECT id FROM t WHERE a > ? AND b = ?",
@@ -115,7 +114,7 @@ fn a_transaction_that_commits_has_read_what_a_later_run_reads() {
         let text = texts.choose(&mut rng).unwrap();
         text.chars().map(|char| if char == '?' { char::from(rng.random_range(b'0'..b'8')) } else { char }).collect()
     };
-    for _ in 0..500 {
+    for _ in 0..rounds {
         let (own, other) = (format!("{}; REPLACE INTO log VALUES (1, 1)", random(&READS)), random(&WRITES));
         let ScriptOutput { results, script, filters, reads, guards, .. } = tables.run(&own).unwrap();
         let (write, other_write) = (script.into_checked_write(filters, reads, guards), write_of(&tables, &other));
@@ -137,7 +136,19 @@ fn a_transaction_that_commits_has_read_what_a_later_run_reads() {
         commits += usize::from(results == expected && tables.line("SELECT count(*) FROM log") == "1");
         tables.write("DELETE FROM log").unwrap();
     }
+    commits
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_transaction_that_commits_has_read_what_a_later_run_reads() {
+    let commits = overtake_transactions(500);
     assert!((300..480).contains(&commits), "{commits}");
+}
+
+#[test]
+fn a_few_overtaken_transactions_stay_serializable() {
+    assert!(overtake_transactions(25) > 0);
 }
 
 fn states_of_indexes(tables: &Tables) -> Vec<IndexState> {

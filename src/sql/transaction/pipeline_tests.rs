@@ -121,9 +121,8 @@ fn hashes_in_guards_are_frozen() {
     assert_eq!((digest, fingerprint), (0xa049424efbdc9b18a9d9601ccc178c4a, 0xf8db166e38db02c1));
 }
 
-#[test]
-#[ignore = "slow"]
-fn lost_reordered_and_overtaken_scripts_stay_serializable() {
+/// Returns how many scripts committed with several guards.
+fn disturb_pipeline(steps: usize) -> usize {
     const TEXTS: [&str; 12] = [
         "UPDATE t SET n = (n + 1) % 3 WHERE id = ? RETURNING n",
         "UPDATE t SET n = n + 1 WHERE id = ? RETURNING *",
@@ -140,7 +139,7 @@ fn lost_reordered_and_overtaken_scripts_stay_serializable() {
     ];
     let (tables, mut pipeline, mut rng) = (Tables::with(SCHEMA), Pipeline::default(), StdRng::seed_from_u64(1));
     let (mut queue, mut dependent_commits) = (VecDeque::new(), 0);
-    for _ in 0..4_000 {
+    for _ in 0..steps {
         let template = TEXTS.choose(&mut rng).unwrap().chars();
         let text: String = template.map(|char| if char == '?' { rng.random_range('1'..'4') } else { char }).collect();
         match rng.random_range(0..20) {
@@ -168,5 +167,17 @@ fn lost_reordered_and_overtaken_scripts_stay_serializable() {
             pipeline = Pipeline::default();
         }
     }
+    dependent_commits
+}
+
+#[test]
+#[ignore = "slow"]
+fn lost_reordered_and_overtaken_scripts_stay_serializable() {
+    let dependent_commits = disturb_pipeline(4_000);
     assert!(dependent_commits > 50, "{dependent_commits}");
+}
+
+#[test]
+fn a_short_disturbed_pipeline_stays_serializable() {
+    assert!(disturb_pipeline(300) > 0);
 }

@@ -102,6 +102,15 @@ fn change_of_what_was_read_gives_the_ordinary_result() {
 }
 
 #[test]
+fn insert_after_a_preparation_leaves_replicas_equal() {
+    for shares_batch in [false, true] {
+        commit_after(SCRIPTS[0], shares_batch, |tables| {
+            vec![script(tables, "INSERT INTO t (id, p, n) VALUES (-1, 1, 101)")]
+        });
+    }
+}
+
+#[test]
 fn nothing_is_prepared_without_memory_or_with_the_time_of_the_commit() {
     Thresholds { record_bytes: 500, ..Thresholds::NONE }.install();
     let tables = Tables::with(SCHEMA);

@@ -134,18 +134,12 @@ fn names(result: &Value) -> Value {
     result["cols"].as_array().into_iter().flatten().map(|column| column["name"].clone()).collect()
 }
 
-#[tokio::test]
-#[ignore = "slow"]
-async fn connection_answers_as_sqlite_does() {
+async fn compare_connection(nodes: u64, scripts: &[&str]) {
     let (cluster, mut stream, sqlite) =
-        (Cluster::start(3).await, Stream::default(), Connection::open_in_memory().unwrap());
+        (Cluster::start(nodes).await, Stream::default(), Connection::open_in_memory().unwrap());
     sqlite.execute_batch("PRAGMA foreign_keys = on").unwrap();
     let mut differences = Vec::new();
-    for sql in [SCHEMA, STATEMENTS, "BEGIN", STATEMENTS, "COMMIT", TRANSACTIONS]
-        .into_iter()
-        .flat_map(str::lines)
-        .map(str::trim)
-    {
+    for sql in scripts.iter().copied().flat_map(str::lines).map(str::trim) {
         let described =
             stream.request(&cluster, json!({"type": "describe", "sql": sql})).await["response"]["result"].take();
         let count = described["params"].as_array().map_or(0, Vec::len) as i64;
@@ -164,4 +158,15 @@ async fn connection_answers_as_sqlite_does() {
         assert_eq!(state["response"]["is_autocommit"], sqlite.is_autocommit(), "{sql}");
     }
     assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn connection_answers_as_sqlite_does() {
+    compare_connection(3, &[SCHEMA, STATEMENTS, "BEGIN", STATEMENTS, "COMMIT", TRANSACTIONS]).await;
+}
+
+#[tokio::test]
+async fn one_node_answers_statements_like_sqlite() {
+    compare_connection(1, &[SCHEMA, "BEGIN", STATEMENTS, "COMMIT"]).await;
 }

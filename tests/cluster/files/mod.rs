@@ -7,3 +7,4 @@ mod files;
 mod import;
 mod irregular_files;
 mod later_files;
+mod ordinary_files;

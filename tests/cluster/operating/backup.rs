@@ -303,6 +303,19 @@ async fn restored_tables_expire_their_rows_and_give_no_row_id_twice() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restored_table_keeps_its_expiry_and_next_id() {
+    let cluster = Cluster::start(1).await;
+    cluster.type_in("table create sessions id:int until:timestamp --ttl until", 0);
+    cluster.type_in("insert sessions --generate-id", 0);
+    cluster.type_in("delete sessions 1", 0);
+    cluster.type_in("backup a.ddb", 0);
+    cluster.type_in("restore a.ddb --table sessions --as again", 0);
+    assert_eq!(cluster.type_in("insert again --generate-id until=now", 0).trim(), "2");
+    let gone = async || (cluster.get(1, "/v1/tables/again/rows/2").await.status == 404).then_some(());
+    eventually("the row expires", gone).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restore_finds_a_node_that_can_do_it() {
     let mut cluster = Cluster::start(3).await;
     accounts(&cluster).await;

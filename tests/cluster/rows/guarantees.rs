@@ -56,6 +56,20 @@ async fn a_repeated_key_gets_the_first_answer_from_any_node_also_after_failover_
 }
 
 #[tokio::test]
+async fn a_key_keeps_its_answer_after_a_crash() {
+    let mut cluster = Cluster::start(1).await;
+    counters(&cluster).await;
+    let first = keyed(&cluster, 1, "key-1", &insert("1", 1)).await.expect(201);
+    let refused = keyed(&cluster, 1, "key-2", &insert("1", 2)).await.expect(409);
+    cluster.kill(1);
+    cluster.spawn(1);
+    cluster.leader().await;
+    assert_eq!(keyed(&cluster, 1, "key-1", &insert("1", 1)).await.json, first.json);
+    assert_eq!(keyed(&cluster, 1, "key-2", &insert("1", 2)).await.json, refused.json);
+    assert_eq!(keyed(&cluster, 1, "key-1", &insert("7", 7)).await.code(), "idempotency_key_reused");
+}
+
+#[tokio::test]
 #[ignore = "slow"]
 async fn concurrent_conditional_writes_through_all_nodes_lose_no_increment() {
     let cluster = Cluster::start(3).await;
@@ -137,6 +151,27 @@ async fn a_follower_that_fell_behind_gets_a_snapshot_and_the_same_data() {
     cluster.leader().await;
     let report = cluster.verify().await;
     assert_eq!(report["nodes"][2]["rows"], 401);
+}
+
+#[tokio::test]
+async fn a_follower_catches_up_by_a_small_snapshot() {
+    let mut cluster = Cluster::start_with(3, json!({"snapshot_entries": 16})).await;
+    cluster.led_by(1).await;
+    counters(&cluster).await;
+    cluster.kill(3);
+    let mut writes = 0;
+    eventually("the leader's log has only later writes", async || {
+        cluster.post(1, "/insert?timeout=19s", insert(&writes.to_string(), 1)).await.expect(201);
+        writes += 1;
+        let metrics = cluster.get(1, "/metrics").await.expect(200).text;
+        let entries = metrics.lines().find_map(|line| line.strip_prefix("ddb_log_entries ")?.parse::<u64>().ok());
+        // The figure lags behind the writes.
+        entries.filter(|entries| entries + 40 < writes)
+    })
+    .await;
+    cluster.spawn(3);
+    cluster.says(3, "installed a snapshot").await;
+    assert_eq!(cluster.verify().await["nodes"][2]["rows"], writes);
 }
 
 #[tokio::test]

@@ -24,9 +24,7 @@ const SCRIPT: &str = r#"
     done
 "#;
 
-#[tokio::test]
-#[ignore = "slow"]
-async fn literal_values_from_bash_name_no_file() {
+async fn send_literals(count: usize) {
     let (cluster, mut rng) = (Cluster::start(1).await, StdRng::seed_from_u64(1));
     cluster.type_in("table create t id:int a:text b:text c:text d:text photo:bytes", 0);
     std::fs::write(cluster.path().join("note.txt"), "\"secret\"").unwrap();
@@ -34,6 +32,7 @@ async fn literal_values_from_bash_name_no_file() {
     for start in ["@", "@@", ""].repeat(3) {
         values.push((0..5).fold(start.to_string(), |text, _| text + PARTS.choose(&mut rng).unwrap()));
     }
+    values.truncate(count);
     let mut bash = assert_cmd::Command::new("bash");
     bash.args(["-c", SCRIPT]).arg(ddb()).args(&values).env("DDB_ENDPOINTS", cluster.endpoints());
     bash.current_dir(cluster.path()).assert().success();
@@ -47,4 +46,15 @@ async fn literal_values_from_bash_name_no_file() {
     cluster.ddb(&["shell", "--literal"]).write_stdin(script).assert().success();
     assert_eq!(cluster.type_in("get t 2 --columns a", 0), "@note.txt\n");
     assert_eq!(cluster.type_in("get t 2 --columns b", 0), "\"secret\"\n");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn literal_values_from_bash_name_no_file() {
+    send_literals(usize::MAX).await;
+}
+
+#[tokio::test]
+async fn two_literal_values_name_no_file() {
+    send_literals(2).await;
 }

@@ -99,11 +99,9 @@ fn write_layout(cluster: &Cluster, (files, _): Layout) {
     }
 }
 
-#[tokio::test]
-#[ignore = "slow"]
-async fn directories_of_other_tools_run_forward_only() {
+async fn migrate_each(layouts: &[Layout]) {
     let cluster = Cluster::start(1).await;
-    for layout in [FLYWAY, GOOSE, DBMATE, DIESEL, PRISMA, DRIZZLE, SQLX, GOLANG_MIGRATE, BY_HAND] {
+    for &layout in layouts {
         write_layout(&cluster, layout);
         let script = format!(
             "ddb -q sql --write '{}'; ddb -q migrate m; ddb -q migrate m --check 2>&1; {STEPS}
@@ -113,6 +111,17 @@ async fn directories_of_other_tools_run_forward_only() {
         );
         assert_eq!(stdout_of(&cluster, &script).replace('\n', " "), format!("0 1 2 {} ", layout.1));
     }
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn directories_of_other_tools_run_forward_only() {
+    migrate_each(&[FLYWAY, GOOSE, DBMATE, DIESEL, PRISMA, DRIZZLE, SQLX, GOLANG_MIGRATE, BY_HAND]).await;
+}
+
+#[tokio::test]
+async fn down_sections_and_down_files_are_skipped() {
+    migrate_each(&[GOOSE, SQLX]).await;
 }
 
 #[tokio::test]

@@ -228,13 +228,11 @@ async fn a_token_may_do_what_its_rights_say_and_learns_of_nothing_else() {
     post(weak.trim(), "/v1/tokens", more).await.expect(403);
 }
 
-#[tokio::test]
-#[ignore = "slow"]
-async fn a_revocation_holds_through_every_node_at_once() {
+async fn revoke_rights(rounds: u64) {
     let cluster = closed(3).await;
     say(&cluster, "table create t id n:int", 0);
     let sara = saved_token(&cluster);
-    for round in 0..8_u64 {
+    for round in 0..rounds {
         let name = format!("u{round}");
         let token = token(&cluster, &name, "write:t");
         let write = json!({"data": {"n": round}});
@@ -261,6 +259,17 @@ async fn a_revocation_holds_through_every_node_at_once() {
             cluster.send(node, "PUT", &row, &headers, Some(write.clone())).await.unwrap().expect(refused);
         }
     }
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn a_revocation_holds_through_every_node_at_once() {
+    revoke_rights(8).await;
+}
+
+#[tokio::test]
+async fn a_dropped_user_and_a_revoked_right_are_refused() {
+    revoke_rights(2).await;
 }
 
 #[tokio::test]

@@ -110,6 +110,22 @@ async fn a_key_is_brought_to_a_running_cluster_node_by_node() {
 }
 
 #[tokio::test]
+async fn a_node_with_rows_gets_a_key_and_then_tls() {
+    let mut cluster = Cluster::start(1).await;
+    cluster.commit(1, "CREATE TABLE t (id INTEGER PRIMARY KEY); INSERT INTO t VALUES (1)").await;
+    say(&cluster, "cert create", 0);
+    cluster.terminate(1);
+    cluster.spawn(1);
+    cluster.leader().await;
+    eventually("the node has shown the key", async || cluster.ddb(&["auth", "peers", "on"]).ok().ok()).await;
+    cluster.use_tls();
+    cluster.terminate(1);
+    cluster.spawn(1);
+    cluster.leader().await;
+    assert_eq!(cluster.rows(1, "SELECT id FROM t").await, json!([[1]]));
+}
+
+#[tokio::test]
 async fn a_running_cluster_without_tables_stays_open_when_it_gets_a_key() {
     let mut cluster = Cluster::start(1).await;
     say(&cluster, "cert create", 0);

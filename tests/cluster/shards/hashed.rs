@@ -364,6 +364,22 @@ async fn shards_send_only_the_first_rows_of_a_page_by_id() {
 }
 
 #[tokio::test]
+async fn shards_send_few_rows_for_groups_and_pages() {
+    let mut pair = Pair::start(2).await;
+    let _others = pair.shards.split_off(1);
+    pair.shards[0].type_in("table create whole id:int g:int n:int", 0);
+    pair.shards[0].type_in("table create hashed id:int g:int n:int --shards 1,2", 0);
+    let lines: String = (1..600).map(|id| format!("{id},{},{}\n", id % 2, id % 7)).collect();
+    pair.compare("POST", "/v1/tables/TABLE/import?format=csv", &format!("id,g,n\n{lines}")).await;
+    for (most, query) in [(30, AGGREGATES[0]), (400, "SELECT * FROM TABLE ORDER BY id DESC LIMIT 20")] {
+        let before = pair.shards[0].rows_received().await;
+        pair.compare("POST", "/v1/sql?timeout=30s", &json!({"query": query}).to_string()).await;
+        let received = pair.shards[0].rows_received().await - before;
+        assert!(received <= most, "{received} rows for {query}");
+    }
+}
+
+#[tokio::test]
 async fn join_of_hashed_tables_uses_the_more_selective_index() {
     let (main, other) = tokio::join!(Cluster::start(1), Cluster::start_with(1, json!({"shard": 1})));
     main.type_in(&format!("shard add 1 {}", other.endpoints()), 0);

@@ -47,6 +47,19 @@ fn linked_tables_move_together_and_keep_their_rules() {
 }
 
 #[test]
+fn a_parent_moves_only_with_its_child() {
+    run(r#"
+        ddb table create users id:int
+        ddb table create orders id:int user:int:references=users:on-delete=cascade
+        ddb sql --write 'INSERT INTO users VALUES (1), (2); INSERT INTO orders VALUES (1, 1), (2, 2)'
+        fails 8 ddb table move users --shards 1 --yes
+        ddb table move users orders --shards 1 --yes
+        ddb delete users 1 --yes
+        is '2,2' ddb search orders
+    "#);
+}
+
+#[test]
 fn a_backup_puts_tables_back_into_their_shards() {
     run(r#"
         for shard in 0 1 2; do ddb table create t$shard id:int --shards $shard; ddb insert t$shard $shard; done
@@ -88,6 +101,17 @@ fn shard_limits_reads_and_bulk_changes_to_its_rows() {
             test -z "$(ddb watch $what --since $((revision - 1)) --no-follow --shard 2 -o jsonl)"
         done
         fails 4 ddb search t --shard 3
+    "#);
+}
+
+#[test]
+fn another_shard_neither_finds_nor_deletes_a_row() {
+    run(r#"
+        ddb table create t id:int --shards 1
+        ddb insert t 1
+        is 0 ddb sql 'SELECT count(*) FROM t' --shard 2
+        ddb delete t --all --yes --shard 2
+        is 1 ddb search t --shard 1
     "#);
 }
 
@@ -144,6 +168,20 @@ fn a_hashed_table_changes_in_all_shards_and_comes_back_from_a_backup() {
         test $(ddb sql --write 'INSERT INTO t (v) VALUES (7) RETURNING id' -o raw) -gt $highest
         ddb table drop copy --yes
         ddb verify
+    "#);
+}
+
+#[test]
+fn an_altered_hashed_table_is_restored() {
+    run(r#"
+        ddb table create t id:int --shards 1,2
+        seq 8 | ddb import t - --columns id
+        ddb sql --write 'ALTER TABLE t ADD COLUMN w INT DEFAULT 7'
+        ddb backup all.ddb
+        ddb table drop t --yes
+        ddb restore all.ddb
+        ddb table show t | grep 'in shards 1,2'
+        is '8,56' ddb sql 'SELECT count(*), sum(w) FROM t'
     "#);
 }
 

@@ -59,9 +59,18 @@ async fn a_table_is_rebuilt_without_loss_while_all_nodes_keep_inserting() {
     assert_eq!(cluster.rows(3, "SELECT count(*) FROM t WHERE room > 0").await, json!([[inserted.get()]]));
 }
 
+async fn check_ledger(rounds: u64) {
+    let cluster = Cluster::start(3).await;
+    ledger::check(&Http { client: cluster.http.clone(), urls: cluster.urls() }, 1, rounds).await.unwrap();
+}
+
 #[tokio::test]
 #[ignore = "slow"]
 async fn generated_ids_are_serializable() {
-    let cluster = Cluster::start(3).await;
-    ledger::check(&Http { client: cluster.http.clone(), urls: cluster.urls() }, 1, 25).await.unwrap();
+    check_ledger(25).await;
+}
+
+#[tokio::test]
+async fn a_few_concurrent_inserts_get_serializable_ids() {
+    check_ledger(2).await;
 }

@@ -100,27 +100,29 @@ async fn no_transaction_is_lost_or_done_twice() {
     cluster.verify().await;
 }
 
-#[tokio::test]
-#[ignore = "slow"]
-async fn fifty_workers_at_once_get_different_rows_of_a_queue() {
-    let cluster = Cluster::start(3).await;
+async fn share_queue(nodes: u64, workers: u64) {
+    let cluster = Cluster::start(nodes).await;
+    let jobs = 20 + 2 * workers as i64;
+    let left_for_sql = 20 + workers as i64;
     cluster
         .write(1, "CREATE TABLE jobs (id INTEGER PRIMARY KEY, state TEXT, created INT, worker INT)")
         .await
         .expect(200);
-    let fill = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 120)
-                INSERT INTO jobs SELECT x, 'queued', 1000 - x, NULL FROM c";
-    cluster.write(1, fill).await.expect(200);
+    let fill = format!(
+        "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < {jobs})
+                INSERT INTO jobs SELECT x, 'queued', 1000 - x, NULL FROM c"
+    );
+    cluster.write(1, &fill).await.expect(200);
     let cluster = &cluster;
     let take = async |worker: u64| {
         let path = "/v1/tables/jobs/rows?filter=state%3Dqueued&order=created&limit=1&timeout=20s";
         let body = json!({"data": {"state": "running", "worker": worker}});
-        let taken = cluster.request(worker % 3 + 1, "PATCH", path, Some(body)).await.expect(200);
+        let taken = cluster.request(worker % nodes + 1, "PATCH", path, Some(body)).await.expect(200);
         assert_eq!(taken.json["rows"][0]["data"]["worker"], worker);
         taken.json["rows"][0]["row_id"].as_i64().expect("an id")
     };
-    let taken: BTreeSet<i64> = join_all((0..50).map(take)).await.into_iter().collect();
-    assert_eq!(taken, (71..=120).collect(), "the first ones, each once");
+    let taken: BTreeSet<i64> = join_all((0..workers).map(take)).await.into_iter().collect();
+    assert_eq!(taken, (left_for_sql + 1..=jobs).collect(), "the first ones, each once");
     let by_sql = async |worker: u64| {
         let query = format!(
             "UPDATE jobs SET state = 'running', worker = {worker} \
@@ -130,7 +132,7 @@ async fn fifty_workers_at_once_get_different_rows_of_a_queue() {
         let (key, body) = (format!("worker-{worker}"), Some(json!({"query": query, "write": true})));
         let headers = [("idempotency-key", key.as_str())];
         loop {
-            let taken = cluster.send(worker % 3 + 1, "POST", "/v1/sql?timeout=20s", &headers, body.clone()).await;
+            let taken = cluster.send(worker % nodes + 1, "POST", "/v1/sql?timeout=20s", &headers, body.clone()).await;
             let taken = taken.expect("an answer");
             // A busy machine may cost the leader its place; as every client does, this one asks again.
             if taken.json["error"]["retryable"] != true {
@@ -138,14 +140,25 @@ async fn fifty_workers_at_once_get_different_rows_of_a_queue() {
             }
         }
     };
-    let taken: BTreeSet<i64> = join_all((0..50).map(by_sql)).await.into_iter().collect();
-    assert_eq!(taken, (21..=70).collect());
+    let taken: BTreeSet<i64> = join_all((0..workers).map(by_sql)).await.into_iter().collect();
+    assert_eq!(taken, (21..=left_for_sql).collect());
     let next = cluster.type_in("update jobs --where state=queued --order created --limit 1 state=running -o csv", 0);
     assert_eq!(next, "id,state,created,worker\n20,running,980,\n");
     let gone = cluster.type_in("delete jobs --where state=queued --order id --limit 2 -o jsonl", 0);
     assert_eq!(gone.lines().count(), 2);
     let none = cluster.type_in("update jobs --where state=failed --limit 1 state=queued", 4);
     assert!(none.contains("no row of jobs passes"), "{none}");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn fifty_workers_at_once_get_different_rows_of_a_queue() {
+    share_queue(3, 50).await;
+}
+
+#[tokio::test]
+async fn four_workers_get_different_rows_of_a_queue() {
+    share_queue(1, 4).await;
 }
 
 #[tokio::test]

@@ -30,11 +30,8 @@ fn mistake(cluster: &Cluster, lonely: &Cluster, line: &str) -> (String, i32) {
     (String::from_utf8(output.stderr).expect("UTF-8"), output.status.code().unwrap_or(-1))
 }
 
-#[tokio::test]
-#[ignore = "slow"]
-async fn every_mistake_is_told_with_the_facts_and_what_to_do() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(CATALOGUE);
-    let golden = std::fs::read_to_string(&path).expect("the catalogue");
+/// Runs the commands in a part of the catalogue, and returns that part with their current answers.
+async fn replay(golden: &str) -> String {
     let cluster = Cluster::start(1).await;
     let students = json!({ "table_name": "students", "columns": ["id", "name", "grade", "age:int", "active:bool"] });
     cluster.post(1, "/create_table", students).await.expect(201);
@@ -46,8 +43,10 @@ async fn every_mistake_is_told_with_the_facts_and_what_to_do() {
     std::fs::write(here.join("stops.ddb"), "# two statements\nget students 9\nget students 1\n").expect("a file");
     std::fs::write(here.join("typo.json"), "{\n  \"cluster\": \"demo\",\n  \"node\": []\n}\n").expect("a file");
     let mut lonely = Cluster::prepare(3, json!({}));
-    lonely.spawn(1);
-    let (mut said, mut mistakes) = (String::new(), 0);
+    if golden.contains("$LONELY") {
+        lonely.spawn(1);
+    }
+    let mut said = String::new();
     for line in golden.lines() {
         if line.starts_with('#') {
             let _ = writeln!(said, "{}{line}", if said.is_empty() || said.ends_with("\n\n") { "" } else { "\n" });
@@ -59,12 +58,31 @@ async fn every_mistake_is_told_with_the_facts_and_what_to_do() {
         let _ = write!(said, "{lead}$ {command}\nexit {code}\n{told}");
         assert!(!told.contains("panicked") && code != 101, "{command}: {told}");
         assert!(code == 0 || !told.is_empty(), "{command} says nothing");
-        mistakes += 1;
     }
+    said
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn every_mistake_is_told_with_the_facts_and_what_to_do() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(CATALOGUE);
+    let golden = std::fs::read_to_string(&path).expect("the catalogue");
+    let said = replay(&golden).await;
+    let mistakes = said.matches("\n$ ").count();
     assert!(mistakes >= 40, "only {mistakes} mistakes");
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         std::fs::write(&path, said).expect("written");
     } else {
         assert!(said == golden, "the catalogue differs:\n{said}");
     }
+}
+
+#[tokio::test]
+async fn unknown_names_are_told_as_in_the_catalogue() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(CATALOGUE);
+    let golden = std::fs::read_to_string(&path).expect("the catalogue");
+    let start = golden.find("# Names that").expect("a section");
+    let length = golden[start..].find("\n#").expect("a further section");
+    let section = &golden[start..start + length];
+    assert_eq!(replay(section).await, section);
 }

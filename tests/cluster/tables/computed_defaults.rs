@@ -107,6 +107,17 @@ async fn defaults_and_declarations_follow_a_table_through_shards() {
 }
 
 #[tokio::test]
+async fn a_moved_table_keeps_its_default_and_declaration() {
+    let shards = three_shards().await;
+    let script = r#"export DDB_TIMEOUT=60s
+        sql "PRAGMA sqlite_types = ON; CREATE TABLE t (id INTEGER PRIMARY KEY, code TEXT $random, at DateTime)"
+        ddb -q table move t --shards 1 --yes; ddb -q insert t 1 at=5; ddb -q insert t 2 at=5
+        sql 'SELECT count(DISTINCT code) FROM t'
+        sql "SELECT name FROM sqlite_master WHERE sql GLOB '*at DateTime)'""#;
+    assert_eq!(run(&shards[0], script), "2\nt\n");
+}
+
+#[tokio::test]
 async fn undo_and_restore_keep_declarations_and_the_user_version() {
     let script = r#"sql "PRAGMA sqlite_types = ON; CREATE TABLE t (id Uuid $random, \"a.b\" Json)"; ddb -q insert t 1 id=x
         state() { sql 'SELECT sql, t.* FROM sqlite_master, t'; }

@@ -140,12 +140,10 @@ fn a_demo_loads_an_application() {
     demo.arg(ddb()).args(["get", "posts", "2", "--columns=at"]).assert().success().stdout("soon\n");
 }
 
-#[tokio::test]
-#[ignore = "slow"]
-async fn edition_3_imports_only_ordinary_tables() {
-    let mut cluster = Cluster::prepare(3, serde_json::json!({"cluster": "bar"}));
+async fn import_in_edition_3(fixture: &str, nodes: u64) {
+    let mut cluster = Cluster::prepare(nodes, serde_json::json!({"cluster": "bar"}));
     for id in cluster.ids() {
-        let stored = format!("{}/tests/data/formats/0.3/cluster/node-{id}", env!("CARGO_MANIFEST_DIR"));
+        let stored = format!("{}/tests/data/formats/{fixture}/cluster/node-{id}", env!("CARGO_MANIFEST_DIR"));
         crate::upgrading::copy(stored.as_ref(), &cluster.data(id));
         cluster.spawn(id);
     }
@@ -159,6 +157,17 @@ async fn edition_3_imports_only_ordinary_tables() {
         .failure()
         .stderr(predicates::str::contains("ddb upgrade"));
     assert!(remarks(&cluster, &["import", "--all", "dump.sql"], "left out user_version 2"));
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn edition_3_imports_only_ordinary_tables() {
+    import_in_edition_3("0.3", 3).await;
+}
+
+#[tokio::test]
+async fn one_node_of_edition_3_refuses_sqlite_types() {
+    import_in_edition_3("0.3/shards", 1).await;
 }
 
 #[tokio::test]

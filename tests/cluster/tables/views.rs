@@ -19,9 +19,7 @@ async fn with_views() -> Cluster {
     cluster
 }
 
-#[tokio::test]
-#[ignore = "slow"]
-async fn a_view_of_a_whole_table_reads_like_the_table() {
+async fn compare_views(step: usize) {
     let cluster = with_views().await;
     let searches = "id.lt=3 id.gt=1.5 id.in=1,10 s=it's% s='OR(1)-- s=7 s.lt=1 s= s!=007 s.contains=% s.prefix=I n=bc n.gt=B \
         n.prefix=b n.in=AB,x b=yes b.null=true at.lt=now at=2020-01-01T01:00:00+01:00 j=5 j=\"5\" j={\"a\":1} d=1.5 d.gt=2 \
@@ -38,7 +36,8 @@ async fn a_view_of_a_whole_table_reads_like_the_table() {
     ];
     let commands =
         searches.split(' ').map(|search| format!("search @ -o csv {search}")).chain(others.map(String::from));
-    let script: String = commands.map(|command| command.replace('"', "\\\"").replace('\'', "\\'") + "\n").collect();
+    let script: String =
+        commands.step_by(step).map(|command| command.replace('"', "\\\"").replace('\'', "\\'") + "\n").collect();
     let output = |name| {
         let done = cluster.ddb(&["shell"]).write_stdin(script.replace('@', name)).assert().success().stderr("");
         String::from_utf8_lossy(&done.get_output().stdout).into_owned()
@@ -55,6 +54,17 @@ async fn a_view_of_a_whole_table_reads_like_the_table() {
     for mistake in ["id=x", "nope=1", "--order=nope", "--columns=nope"] {
         cluster.type_in(&format!("search v {mistake}"), 8);
     }
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn a_view_of_a_whole_table_reads_like_the_table() {
+    compare_views(1).await;
+}
+
+#[tokio::test]
+async fn a_sample_of_searches_reads_views_like_tables() {
+    compare_views(6).await;
 }
 
 #[tokio::test]

@@ -115,11 +115,9 @@ fn has_extra_digits(literal: &str) -> bool {
     literal.contains('.') && literal.parse::<f64>().is_ok_and(|real| digits(&format!("{real:e}")) != digits(literal))
 }
 
-#[test]
-#[ignore = "slow"]
-fn random_expressions_have_the_values_that_sqlite_gives_them() {
+fn compare_expressions(seeds: std::ops::RangeInclusive<u64>) {
     let (mut differences, mut compared) = (Vec::new(), 0);
-    for seed in seeds(20) {
+    for seed in seeds {
         let rng = &mut StdRng::seed_from_u64(seed);
         let row = [pick(rng, &INTEGERS), pick(rng, &REALS), pick(rng, &TEXTS), pick(rng, &TEXTS), literal(rng)];
         let schema = format!("{TABLE}; INSERT INTO t VALUES (2, {}, X'00')", row.join(", "));
@@ -157,6 +155,17 @@ fn random_expressions_have_the_values_that_sqlite_gives_them() {
         }
     }
     assert!(differences.is_empty() && compared > 20, "{}", differences.join("\n"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn random_expressions_have_the_values_that_sqlite_gives_them() {
+    compare_expressions(seeds(20));
+}
+
+#[test]
+fn one_seed_of_expressions_matches_sqlite() {
+    compare_expressions(1..=1);
 }
 
 /// Literals, separated by semicolons like the other lists below.

@@ -275,7 +275,7 @@ impl Generator {
     }
 }
 
-fn run_seed(seed: u64) {
+fn run_seed(seed: u64, steps: usize) {
     let (mut pair, mut generator) =
         (Pair::new(), Generator { random: StdRng::seed_from_u64(seed), identities: Default::default() });
     pair.log = format!("-- seed {seed}\n");
@@ -283,7 +283,7 @@ fn run_seed(seed: u64) {
     for (table, reference) in ["", reference].into_iter().enumerate() {
         assert!(pair.check(&generator.create_table(table, reference), true));
     }
-    for step in 0..60 {
+    for step in 0..steps {
         // Parents only change while they have no children: SQLite looks for those with other affinities than for parents.
         let table = if reference.is_empty() { generator.random.random_range(0..2) } else { usize::from(step > 20) };
         let key = generator.identities[table].clone();
@@ -311,7 +311,12 @@ fn run_seed(seed: u64) {
 #[test]
 #[ignore = "slow"]
 fn exact_tables_behave_as_in_sqlite() {
-    (0..8).for_each(run_seed);
+    (0..8).for_each(|seed| run_seed(seed, 60));
+}
+
+#[test]
+fn a_few_writes_to_exact_tables_match_sqlite() {
+    run_seed(0, 25);
 }
 
 #[test]
@@ -319,7 +324,7 @@ fn exact_tables_behave_as_in_sqlite() {
 fn exact_tables_behave_as_in_sqlite_for_many_seeds() {
     let number = |name, default| std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default);
     let seeds = number("SEED", 8)..number("SEED", 8) + number("SEEDS", 60);
-    let failed: Vec<u64> = seeds.filter(|seed| std::panic::catch_unwind(|| run_seed(*seed)).is_err()).collect();
+    let failed: Vec<u64> = seeds.filter(|seed| std::panic::catch_unwind(|| run_seed(*seed, 60)).is_err()).collect();
     assert!(failed.is_empty(), "seeds {failed:?}");
 }
 

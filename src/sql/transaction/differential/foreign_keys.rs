@@ -112,14 +112,14 @@ fn run_transaction(sqlite: &Connection, text: &str) -> rusqlite::Result<()> {
 }
 
 /// Runs a seed; returns how many writes a foreign key refused, or the first difference.
-fn compare(seed: u64) -> Result<usize, String> {
+fn compare(seed: u64, steps: usize) -> Result<usize, String> {
     let mut generator = Generator(StdRng::seed_from_u64(seed));
     let (schema, sqlite, mut log, mut refused) = (generator.schema(), oracle(), Vec::new(), 0);
     let ours = Tables::with(&schema);
     sqlite.execute_batch(&format!("PRAGMA foreign_keys = ON; {schema}")).unwrap();
     let query = |table: &str| format!("SELECT * FROM {table} ORDER BY id");
     let state = || TABLES.map(|(table, _)| shown(&run_on_sqlite(&sqlite, &query(table), &[]).unwrap().rows));
-    for _ in 0..150 {
+    for _ in 0..steps {
         let (text, write) = if generator.0.random_bool(0.4) {
             let (text, write) = generator.row_write();
             (text, Ok(write))
@@ -156,10 +156,15 @@ fn compare(seed: u64) -> Result<usize, String> {
 #[test]
 #[ignore = "slow"]
 fn random_constraints_hold_as_in_sqlite() {
-    let (refused, differences): (Vec<_>, Vec<_>) = seeds(10).map(compare).partition(Result::is_ok);
+    let (refused, differences): (Vec<_>, Vec<_>) = seeds(10).map(|seed| compare(seed, 150)).partition(Result::is_ok);
     let differences: Vec<String> = differences.into_iter().filter_map(Result::err).collect();
     assert!(differences.is_empty(), "{} seeds differ:\n{}", differences.len(), differences.join("\n\n"));
     assert!(refused.into_iter().flatten().sum::<usize>() > 5);
+}
+
+#[test]
+fn a_few_writes_with_constraints_match_sqlite() {
+    compare(1, 50).unwrap_or_else(|difference| panic!("{difference}"));
 }
 
 #[test]

@@ -64,15 +64,13 @@ fn assert_same(view: &View, sqlite: &Connection, log: &[String]) {
     }
 }
 
-#[test]
-#[ignore = "slow"]
-fn random_savepoints_and_rebases_match_sqlite() {
-    for seed in seeds(2) {
+fn compare_savepoints(seeds: std::ops::RangeInclusive<u64>, steps: u64) {
+    for seed in seeds {
         let (mut random, tables, sqlite) = (Generator::new(seed), Tables::with(SCHEMA), oracle());
         sqlite.execute_batch(&format!("PRAGMA foreign_keys = on; {SCHEMA}; BEGIN")).unwrap();
         let (mut transaction, mut depth) = (InteractiveTransaction::begin(tables.store.view()).unwrap(), 0);
         let mut log = vec![format!("SEED={seed}")];
-        for step in 0..300 {
+        for step in 0..steps {
             let (number, mut result) = (random.below(depth + 1), Ok(()));
             let text = match random.below(25) {
                 0..3 => {
@@ -125,6 +123,17 @@ fn random_savepoints_and_rebases_match_sqlite() {
             assert_same(&transaction.view(), &sqlite, &log);
         }
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn random_savepoints_and_rebases_match_sqlite() {
+    compare_savepoints(seeds(2), 300);
+}
+
+#[test]
+fn a_few_savepoints_match_sqlite() {
+    compare_savepoints(1..=1, 50);
 }
 
 #[test]

@@ -113,12 +113,12 @@ fn command(random: &mut Generator) -> (String, Write) {
 }
 
 /// Returns the number of triggers that have fired.
-fn compare(seed: u64) -> Result<usize, String> {
+fn compare(seed: u64, steps: usize) -> Result<usize, String> {
     let mut random = Generator::new(seed);
     let schema = schema(&mut random);
     let (ours, sqlite, mut fired) = (Tables::with(&schema), oracle(), 0);
     sqlite.execute_batch(&format!("PRAGMA foreign_keys = ON; {schema}")).unwrap();
-    for _ in 0..80 {
+    for _ in 0..steps {
         let queries = ["p", "c", "d", "p WHERE g > '3'", &format!("log WHERE id > {fired}")]
             .map(|from| format!("SELECT * FROM {from} ORDER BY id"));
         let state = || queries.each_ref().map(|query| shown(&run_on_sqlite(&sqlite, query, &[]).unwrap().rows));
@@ -169,8 +169,13 @@ fn compare(seed: u64) -> Result<usize, String> {
 #[test]
 #[ignore = "slow"]
 fn random_triggers_and_generated_columns_match_sqlite() {
-    let (fired, differences): (Vec<_>, Vec<_>) = seeds(6).map(compare).partition(Result::is_ok);
+    let (fired, differences): (Vec<_>, Vec<_>) = seeds(6).map(|seed| compare(seed, 80)).partition(Result::is_ok);
     let differences: Vec<String> = differences.into_iter().filter_map(Result::err).collect();
     assert!(differences.is_empty(), "{} seeds differ:\n{}", differences.len(), differences.join("\n\n"));
     assert!(fired.into_iter().flatten().sum::<usize>() > 50);
+}
+
+#[test]
+fn a_few_writes_with_triggers_match_sqlite() {
+    compare(1, 20).unwrap_or_else(|difference| panic!("{difference}"));
 }

@@ -278,16 +278,14 @@ fn a_random_key_is_evaluated_once() {
     assert_eq!(tables.line(text), "1");
 }
 
-#[test]
-#[ignore = "slow"]
-fn deep_views_are_refused_on_a_small_stack() {
+fn read_nested_views(deepest: usize) {
     let view = |depth: usize| format!("CREATE VIEW v{} AS SELECT a{} AS a FROM v{depth};", depth + 1, "+1".repeat(900));
     let tables = Tables::with(&format!(
         "CREATE TABLE v0 (id INTEGER PRIMARY KEY, a INT); {}",
-        (0..14).map(view).collect::<String>()
+        (0..deepest).map(view).collect::<String>()
     ));
     let run = move || {
-        for depth in 2..=14 {
+        for depth in 2..=deepest {
             let select = format!("SELECT a FROM v{depth}");
             let read = crate::query::ask(&tables.store.view(), &select).map(drop);
             let write = tables.run(&format!("INSERT INTO v0 (a) {select}")).map(drop);
@@ -297,4 +295,15 @@ fn deep_views_are_refused_on_a_small_stack() {
         }
     };
     std::thread::Builder::new().stack_size(768 << 10).spawn(run).unwrap().join().unwrap();
+}
+
+#[test]
+#[ignore = "slow"]
+fn deep_views_are_refused_on_a_small_stack() {
+    read_nested_views(14);
+}
+
+#[test]
+fn nested_views_do_not_overflow_a_small_stack() {
+    read_nested_views(3);
 }
