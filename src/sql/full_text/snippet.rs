@@ -1,7 +1,7 @@
 //! Lets a timeout end FTS5's `snippet`, which takes quadratic time in the matches of a document, and meanwhile allocates nothing.
 //!
 //! A function of the same name calls it with an API that asks the watchdog. FTS5 has no call that returns a built-in function,
-//! so this reads its private list. Compare `Registry` and `Function` with `Fts5Global` and `Fts5Auxiliary` when updating SQLite.
+//! so this reads its private list.
 
 #![expect(unsafe_code, reason = "rusqlite does not wrap FTS5's API")]
 
@@ -14,6 +14,12 @@ use rusqlite::ffi::{self, Fts5Context, Fts5ExtensionApi, fts5_extension_function
 
 use super::checksum_vfs::check;
 use crate::limits::may_continue;
+
+const _: () = assert!(
+    matches!(ffi::SQLITE_VERSION_NUMBER, 3_054_001 | 3_055_000),
+    "unknown version of SQLite: build with --locked, or compare `Registry` and `Function` with its `Fts5Global` and \
+     `Fts5Auxiliary` and add it here"
+);
 
 const NAME: &CStr = c"snippet";
 
