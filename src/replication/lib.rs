@@ -27,8 +27,7 @@ mod write;
 #[cfg(test)]
 mod formats;
 
-// A boxed async function is compiled here, not in each crate that awaits it (docs/developing.md).
-use async_recursion::async_recursion as boxed;
+use ddb_boxed::boxed;
 
 pub use archive::{LogPage, LogReplayer, ReplayTarget};
 pub use directory::{DirectoryError, Inspected, LEAST_FREE, Scratch, inspect, least_free};

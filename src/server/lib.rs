@@ -22,6 +22,8 @@ mod routing;
 #[cfg(test)]
 mod tests;
 
+use ddb_boxed::boxed;
+
 pub use connection::files::most_open_files;
 pub use connection::limits::Limits;
 pub use connection::local_socket::LOCAL_SOCKET;

@@ -8,7 +8,7 @@
 //! SQL that writes passes `sql` (parse, wait for a thread) and `transactions` (execute, commit, retry).
 //!
 //! Invariants: no call waits without a deadline; every queue has a limit; no two files import each other, not even
-//! through others (`tests/tidy.rs`).
+//! through others (`tests/cluster/project/tidy.rs`).
 //!
 //! With shards, `routing` finds the one that has to answer, and `scatter` reads several.
 
@@ -32,6 +32,8 @@ mod transactions;
 
 #[cfg(test)]
 mod tests;
+
+use ddb_boxed::boxed;
 
 pub use access::{Credentials, RevocationCheck, UserChange};
 pub use bulk::{

@@ -203,7 +203,7 @@ impl Service {
         }
         match self.group.propose_borrowed(&requester.actor, write, key, deadline).await {
             Err(failure) if failure.code == Code::TypeMismatch && self.group.local().edition() < SECOND_EDITION => {
-                Err(Box::pin(self.explain_relative_time(failure)).await)
+                Err(self.explain_relative_time(failure).await)
             }
             answer => answer,
         }
@@ -211,6 +211,7 @@ impl Service {
 
     /// In edition 1, `now` and `+30m` are refused like any text that is no timestamp, and replicas store that refusal.
     /// Clients learn that they need an upgrade.
+    #[crate::boxed]
     async fn explain_relative_time(&self, failure: Failure) -> Failure {
         if let Some(Detail::TypeMismatch { column_type: ColumnType::Timestamp, text: Some(text) }) = failure.detail()
             && relative_time(text, self.group.now_ms()).is_some()

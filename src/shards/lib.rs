@@ -33,8 +33,7 @@ mod snapshot;
 mod stray_calls;
 mod sync_points;
 
-// A boxed async function is compiled here, not in each crate that awaits it (docs/developing.md).
-use async_recursion::async_recursion as boxed;
+use ddb_boxed::boxed;
 
 pub use admin::check_active;
 pub use alarms::lost_tables;

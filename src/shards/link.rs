@@ -7,7 +7,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use futures::stream::{BoxStream, FuturesUnordered};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use http::header::{HOST, HeaderName};
@@ -327,18 +326,8 @@ impl Links {
     ///
     /// # Errors
     /// `no_leader`, with an unknown outcome; `overloaded`, before anything is sent.
-    pub fn send<'a>(
-        self: &'a Arc<Self>,
-        connection: Connection,
-        head: Head,
-        body: Body,
-        max_whole: u64,
-    ) -> BoxFuture<'a, Result<Exchange, Failure>> {
-        // `#[crate::boxed]` does not support `&Arc<Self>`.
-        Box::pin(self.send_unboxed(connection, head, body, max_whole))
-    }
-
-    async fn send_unboxed(
+    #[crate::boxed]
+    pub async fn send(
         self: &Arc<Self>,
         mut connection: Connection,
         head: Head,

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::call::{Borrow, Loan};
@@ -49,26 +48,24 @@ impl Shards {
         self.borrow_or_join(&select, is_stale, deadline).await
     }
 
-    /// Boxed and not generic, so that it is compiled once. `#[crate::boxed]` does not support `&Arc<Self>`.
-    fn borrow_or_join<'a>(
-        self: &'a Arc<Self>,
-        select: Select<'a>,
+    #[crate::boxed]
+    async fn borrow_or_join(
+        self: &Arc<Self>,
+        select: Select<'_>,
         is_stale: bool,
         deadline: Instant,
-    ) -> BoxFuture<'a, Result<Arc<Snapshot>, Failure>> {
-        Box::pin(async move {
-            if is_stale {
-                return self.snapshot(select, true, deadline).await.map(Arc::new);
-            }
-            let local = self.required()?;
-            let shards = select(&local.map)?;
-            if shards.first().is_some_and(|first| *first != local.id || !self.group.is_leader())
-                && let Some(snapshot) = self.borrow_snapshot(local, shards, deadline).await?
-            {
-                return Ok(Arc::new(snapshot));
-            }
-            self.join_snapshot(select, deadline).await
-        })
+    ) -> Result<Arc<Snapshot>, Failure> {
+        if is_stale {
+            return self.snapshot(select, true, deadline).await.map(Arc::new);
+        }
+        let local = self.required()?;
+        let shards = select(&local.map)?;
+        if shards.first().is_some_and(|first| *first != local.id || !self.group.is_leader())
+            && let Some(snapshot) = self.borrow_snapshot(local, shards, deadline).await?
+        {
+            return Ok(Arc::new(snapshot));
+        }
+        self.join_snapshot(select, deadline).await
     }
 
     pub(super) async fn lend_snapshot(

@@ -18,8 +18,7 @@ mod shard_reader;
 mod shared;
 mod wake_watchers;
 
-// A boxed async function is compiled here, not in each crate that awaits it (docs/developing.md).
-use async_recursion::async_recursion as boxed;
+use ddb_boxed::boxed;
 
 pub use feed::{Feed, Start, Terms};
 pub use merged_feed::MergedFeed;

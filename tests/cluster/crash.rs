@@ -112,7 +112,10 @@ async fn under_writes(size: u64, armed: u64, point: &str, passes: u32, how: &str
     cluster.launch(armed, "FAILPOINTS", &format!("{point}={passes}*off->return({how})"));
     let status = written.until_ended(&mut cluster, armed).await;
     check_status(status, how, &case);
-    assert!(cluster.log(armed).contains(point), "{case}: it ended elsewhere");
+    let log = cluster.log(armed);
+    // The warning at startup names the point too.
+    let mut events = log.lines().filter(|line| !line.contains(&format!("{point}=")));
+    assert!(events.any(|line| line.contains(point)), "{case}: it ended elsewhere");
     if size > 1 {
         written.more(&cluster, 1 + armed % size, 5).await;
     }

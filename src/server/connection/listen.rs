@@ -25,13 +25,14 @@ use tokio::sync::watch;
 use tokio::task::{JoinSet, unconstrained};
 use tokio::time::Instant;
 
+use super::dyn_listener::{Connection, DynListener};
 use super::in_flight::{Capacity, CountedBody, InFlight, MAX_SEND_SIZE, SendsBackup, Watching};
 use super::limits::Limits;
 use super::socket::{Everywhere, Socket, Traffic};
 use super::streams::Streams;
 use crate::observe::http_metrics;
 use ddb_tls::{Accepted, Acceptor, Shown};
-use ddb_world::{Listener, Origin};
+use ddb_world::{Origin, Stream};
 
 mod connection_limiter;
 #[cfg(test)]
@@ -75,14 +76,14 @@ pub(crate) struct ConnectionInfo {
 
 /// Serves connections until `shutdown` resolves, then lets requests in flight finish. `connections` is the current
 /// limit, which can change. With an acceptor, the connections may use TLS.
-pub(crate) async fn serve<L, S, B>(
-    (listener, tls): (L, Option<Arc<Acceptor>>),
+pub(crate) async fn serve<S, B>(
+    listener: Box<dyn DynListener + '_>,
+    tls: Option<Arc<Acceptor>>,
     limits: Limits,
     connections: Arc<AtomicUsize>,
     service: S,
     shutdown: impl Future<Output = ()>,
 ) where
-    L: Listener,
     S: Service<Request<Incoming>, Response = Response<B>, Error = Infallible> + Clone + Send + 'static,
     S::Future: Send + 'static,
     B: Body<Data = Bytes> + Send + Unpin + 'static,
@@ -100,9 +101,8 @@ pub(crate) async fn serve<L, S, B>(
             biased;
             () = &mut shutdown, if end.is_none() => end = Some(Instant::now() + LAST_CALL),
             Some(_) = connections.join_next() => {}
-            accepted = accept(&listener, &mut failed) => {
-                let Some(stream) = accepted else { continue };
-                let origin = listener.origin(&stream);
+            accepted = accept(&*listener, &mut failed) => {
+                let Some((stream, origin)) = accepted else { continue };
                 let traffic = Arc::new(Traffic { everywhere: everywhere.clone(), ..Traffic::default() });
                 if let Some(place) = doors.enter(&traffic, origin == Origin::LocalSocket).await {
                     let (service, stopping) = (service.clone(), stopping.clone());
@@ -125,8 +125,8 @@ pub(crate) async fn serve<L, S, B>(
 
 /// The next connection, or `None` if accepting failed and the loop should try again. `failed` is the time of the last
 /// failure, so that only the beginning and the end of a series are logged.
-async fn accept<L: Listener>(listener: &L, failed: &mut Option<Instant>) -> Option<L::Stream> {
-    match listener.accept().await {
+async fn accept(listener: &dyn DynListener, failed: &mut Option<Instant>) -> Option<Connection> {
+    match listener.next_connection().await {
         Ok(stream) => {
             if failed.is_some_and(|at| at.elapsed() >= RECOVERED_AFTER) {
                 *failed = None;
@@ -182,15 +182,14 @@ impl Drop for Open {
     }
 }
 
-async fn connection<C, S, B>(
-    (stream, origin, tls): (C, Origin, Option<Arc<Acceptor>>),
+async fn connection<S, B>(
+    (stream, origin, tls): (Box<dyn Stream>, Origin, Option<Arc<Acceptor>>),
     mut place: ConnectionSlot,
     traffic: Arc<Traffic>,
     limits: Limits,
     service: S,
     stopping: watch::Receiver<bool>,
 ) where
-    C: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     S: Service<Request<Incoming>, Response = Response<B>, Error = Infallible> + Send + 'static,
     S::Future: Send + 'static,
     B: Body<Data = Bytes> + Send + Unpin + 'static,

@@ -221,7 +221,7 @@ pub(crate) async fn transaction(session: &Session, request: RequestContext) -> R
     let write = parse_transaction_by(&request.body, request.params.flag("key")?)?;
     if let Some(id) = request.params.get("transaction") {
         check_in_transaction(&request)?;
-        let (transacted, warnings) = Box::pin(session.transact_in(id.parse()?, write, request.deadline)).await?;
+        let (transacted, warnings) = session.transact_in(id.parse()?, write, request.deadline).await?;
         return Ok(at_revision(json(200, with_warnings(transacted.encode(), &warnings)), transacted.revision));
     }
     let options = if request.params.flag("dry_run")? { request.keyed_options()? } else { request.write_options()? };

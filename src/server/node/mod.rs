@@ -11,5 +11,5 @@ pub(crate) use live_settings::LiveSettings;
 pub use live_settings::Reader;
 pub use run::run;
 #[cfg(test)]
-pub(crate) use run::run_by;
+pub(crate) use run::{Listeners, run_by};
 pub use serve::{Ended, ServeError, serve};

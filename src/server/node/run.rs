@@ -12,13 +12,14 @@ use hyper::service::{Service as _, service_fn};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::service::TowerToHyperService;
 use tokio::net::UnixListener;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use warp::Filter;
 use warp::reply::Response;
 
 use super::live_settings::LiveSettings;
 use crate::Limits;
 use crate::app::App;
+use crate::connection::dyn_listener::DynListener;
 use crate::connection::listen::{self, ConnectionInfo};
 use crate::observe::http_metrics;
 use crate::routing::Request;
@@ -38,17 +39,39 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 pub async fn run(listener: impl Listener, group: Group, limits: Limits, shutdown: impl Future<Output = ()>) {
     let service = Service::start(group.clone(), limits.answers);
     let live = LiveSettings::new(&group, service, listener.is_loopback(), limits.connections, None);
-    run_by(live, (listener, None, None), group, limits, shutdown).await;
+    let (stop, stopped) = oneshot::channel();
+    let shutdown = async {
+        shutdown.await;
+        drop(stop);
+    };
+    future::join(shutdown, run_by(live, Listeners::plain(listener), group, limits, stopped)).await;
 }
 
-/// The same by a configuration that may change, and also on the node's local socket.
+/// Where a node accepts connections.
+pub(crate) struct Listeners<'a> {
+    pub(super) network: Box<dyn DynListener + 'a>,
+    /// Lets the connections from the network use TLS.
+    pub(super) tls: Option<Arc<Acceptor>>,
+    pub(super) local: Option<UnixListener>,
+}
+
+impl<'a> Listeners<'a> {
+    /// One listener, without TLS or a local socket.
+    pub(crate) fn plain(listener: impl Listener + 'a) -> Listeners<'a> {
+        Listeners { network: Box::new(listener), tls: None, local: None }
+    }
+}
+
+/// As `run`, with settings that may change. The server also stops if the sender of `shutdown` is dropped.
+#[crate::boxed]
 pub(crate) async fn run_by(
     live: Arc<LiveSettings>,
-    (listener, tls, local): (impl Listener, Option<Arc<Acceptor>>, Option<UnixListener>),
+    listeners: Listeners<'_>,
     group: Group,
     limits: Limits,
-    shutdown: impl Future<Output = ()>,
+    shutdown: oneshot::Receiver<()>,
 ) {
+    let Listeners { network, tls, local } = listeners;
     let (end, ending) = watch::channel(false);
     let connections = live.connections.clone();
     let app = Arc::new(App::new(group.clone(), limits, live, ending));
@@ -62,17 +85,17 @@ pub(crate) async fn run_by(
         if let Some(local) = local {
             // It has its own connection slots, so that an operator can reach a full node.
             let places = Arc::new(AtomicUsize::new(LOCAL_CONNECTIONS));
-            listen::serve((local, None), limits, places, service.clone(), stopped(stopping.clone())).await;
+            listen::serve(Box::new(local), None, limits, places, service.clone(), stopped(stopping.clone())).await;
         }
     };
     let shutdown = async {
-        shutdown.await;
+        let _ = shutdown.await;
         stop.send_replace(true);
     };
     tokio::select! {
         biased;
         _ = future::join3(
-            listen::serve((listener, tls), limits, connections, service.clone(), stopped(stopping.clone())),
+            listen::serve(network, tls, limits, connections, service.clone(), stopped(stopping.clone())),
             locally,
             shutdown,
         ) => {}

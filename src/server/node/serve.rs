@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 
 use super::live_settings::LiveSettings;
 use super::memory_limit;
-use super::run::run_by;
+use super::run::{Listeners, run_by};
 use super::systemd::{notify, tell_leader};
 use super::tls_files::TlsFiles;
 use crate::Reader;
@@ -120,12 +120,13 @@ async fn run_node(
     let group = Group::start_in(security.world(), config, id).await?;
     let service = Service::start(group.clone(), limits.answers);
     let live = LiveSettings::new(&group, service, listeners.is_loopback(), limits.connections, Some(reader));
-    let listeners = (listeners, security.acceptor.clone(), local_socket::try_listen(&directory));
+    let listeners = Listeners {
+        network: Box::new(listeners),
+        tls: security.acceptor.clone(),
+        local: local_socket::try_listen(&directory),
+    };
     let (close, closed) = oneshot::channel::<()>();
-    let mut serving = tokio::spawn(run_by(live.clone(), listeners, group.clone(), limits, async move {
-        // Dropping the sender closes the channel as well.
-        let _ = closed.await;
-    }));
+    let mut serving = tokio::spawn(run_by(live.clone(), listeners, group.clone(), limits, closed));
     let keeping = ddb_world::spawn(security.watch_files(group.clone(), live.is_loopback()));
     ddb_world::spawn(memory_limit::monitor(group.clone()));
     on_ready(bound);

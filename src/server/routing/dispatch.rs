@@ -159,7 +159,7 @@ impl App {
         };
         let deadline = began + params.timeout;
         if let Some(shard) = params.number("shard")? {
-            Box::pin(session.limit_to_shard(shard, deadline)).await?;
+            session.limit_to_shard(shard, deadline).await?;
         }
         let headers = std::mem::take(&mut request.headers);
         let context = RequestContext {

@@ -20,7 +20,7 @@ async fn start(shard: u8) -> (Server, Arc<Service>) {
     let service = Service::start(group.clone(), limits.answers);
     let live = crate::node::LiveSettings::new(&group, service.clone(), true, limits.connections, None);
     let (stop, stopped) = oneshot::channel::<()>();
-    let serve = crate::node::run_by(live, (listener, None, None), group.clone(), limits, async { drop(stopped.await) });
+    let serve = crate::node::run_by(live, crate::node::Listeners::plain(listener), group.clone(), limits, stopped);
     (Server { address, group, stop, serving: tokio::spawn(serve), _dir: dir }, service)
 }
 

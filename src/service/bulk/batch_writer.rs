@@ -105,6 +105,7 @@ impl BatchWriter {
 
     /// Leaves out the last rows of a batch if it would cost too much, or have too many actions. The answer tells a
     /// command, and any retry of it, where to continue. So the digest must not depend on this.
+    #[crate::boxed]
     pub(super) async fn truncate_batch(&self, write: Write) -> Result<Write, Failure> {
         let view = self.session.read_latest(self.deadline()).await?;
         let mut write = self.session.with_defaults(&view, write, self.deadline()).await?;

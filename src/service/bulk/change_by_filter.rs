@@ -33,6 +33,7 @@ pub struct BulkChanged {
 impl Session {
     /// Changes all rows of a table that pass the filters.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn change_by_filter(
         &self,
         name: &str,
@@ -90,11 +91,11 @@ impl Session {
             own_revisions: Vec::new(),
             effects: SideEffects::default(),
         };
-        if let Err(refusal) = Box::pin(bulk.check_bounds(filters)).await {
+        if let Err(refusal) = bulk.check_bounds(filters).await {
             return Err(Box::pin(bulk.refuse(refusal, options)).await.into());
         }
         let warning = match IdBounds::new(filters, &bulk.table) {
-            Some(bounds) => Box::pin(bulk.check_ids(&bounds, options)).await?,
+            Some(bounds) => bulk.check_ids(&bounds, options).await?,
             None => None,
         };
         let Err(mut failure) = bulk.run().await else {
@@ -138,6 +139,7 @@ impl BulkChange {
     }
 
     /// Refuses filters that compare unlike values.
+    #[crate::boxed]
     async fn check_bounds(&self, filters: &[Filter]) -> Result<(), Failure> {
         let (BulkChange { view, table, conditions, .. }, session, deadline) =
             (self, &self.writer.session, self.writer.deadline());
@@ -152,6 +154,7 @@ impl BulkChange {
     }
 
     /// Counts what a batch would do through foreign keys and triggers.
+    #[crate::boxed]
     async fn count_side_effects(&mut self, write: Write) -> Result<(), Failure> {
         let (mut effects, view, now_ms) =
             (std::mem::take(&mut self.effects), self.view.clone(), self.writer.session.group().leaders_time_ms());
@@ -163,6 +166,7 @@ impl BulkChange {
     }
 
     /// Refuses a change that would take a row only because its id is a text. Otherwise there may be a warning.
+    #[crate::boxed]
     async fn check_ids(&self, bounds: &IdBounds, options: &RequestOptions<'_>) -> Result<Option<String>, Failure> {
         let (session, deadline) = (&self.writer.session, self.writer.deadline());
         let rows = self.path.rows(session.group(), &self.view, &self.table, None, &self.conditions);
@@ -207,7 +211,7 @@ impl BulkChange {
                 Some(row_id) if !last => after = Some(RowKey::new(&self.table, &row_id)?),
                 _ => return Ok(()),
             }
-            Box::pin(self.reuse_disk_space(after.as_ref())).await?;
+            self.reuse_disk_space(after.as_ref()).await?;
         }
     }
 
@@ -231,14 +235,14 @@ impl BulkChange {
         let is_deletion = self.is_deletion();
         let has_actions = self.view.has_actions(&self.table, is_deletion).map_err(store_failure)?;
         if has_actions || self.writer.session.group().local().has_costly_batches(&self.table) {
-            write = Box::pin(self.writer.truncate_batch(write)).await?;
+            write = self.writer.truncate_batch(write).await?;
         }
         if self.dry_run {
             let applied = self.writer.session.service.dry_run(self.view.clone(), write.clone()).await?;
             if let Effect::Changed { rows, .. } = applied.effect
                 && (has_actions || self.table.has_triggers())
             {
-                Box::pin(self.count_side_effects(write)).await?;
+                self.count_side_effects(write).await?;
                 self.effects.subtract(&self.table.name, is_deletion, rows);
             }
             return Ok(applied);

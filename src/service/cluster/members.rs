@@ -16,25 +16,28 @@ use ddb_replication::ChangeOrder;
 impl Session {
     /// The status of all nodes. `is_loopback` says that only this machine can reach this one.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn cluster_status(&self, is_loopback: bool) -> ClusterStatus {
         let group = self.group();
         let needs_login = group.auth_mode() == AuthMode::On;
         let open = !(is_loopback || needs_login && group.peers_need_key());
         let keyless = (group.config().cluster_key.is_some() && !group.peers_need_key()).then(|| group.without_key());
         let status = ClusterStatus { open, open_to_peers: open && needs_login, keyless, ..group.status().await };
-        if self.is_sharded() { Box::pin(self.with_other_shards(status)).await } else { status }
+        if self.is_sharded() { self.with_other_shards(status).await } else { status }
     }
 
     /// Compares the data of all nodes.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn verify(&self, deadline: Instant) -> Result<VerifyReport, Failure> {
         match self.service.shards.local() {
-            Some(local) => Box::pin(self.verify_shards(&local.map, deadline)).await,
+            Some(local) => self.verify_shards(&local.map, deadline).await,
             None => self.group().verify(deadline).await,
         }
     }
 
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn upgrade_status(&self, deadline: Instant) -> Result<Upgrade, Failure> {
         match self.service.shards.local() {
             Some(_) => Box::pin(self.upgrade_of_shards(deadline)).await,
@@ -44,19 +47,22 @@ impl Session {
 
     /// Raises the edition, without waiting for the nodes in `without`.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn finish_upgrade(&self, without: Vec<u64>, deadline: Instant) -> Result<Upgrade, Failure> {
         match self.service.shards.local() {
-            Some(_) => Box::pin(self.finish_upgrade_of_shards(&without, deadline)).await,
+            Some(_) => self.finish_upgrade_of_shards(&without, deadline).await,
             None => self.group().finish_upgrade(without, deadline).await,
         }
     }
 
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn members(&self) -> Vec<NodeStatus> {
         self.group().nodes().await
     }
 
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn change_members(
         &self,
         request: MembersRequest,
@@ -70,6 +76,7 @@ impl Session {
 
     /// Transfers leadership, or changes the preferred leader.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn set_leader(&self, request: LeaderRequest, deadline: Instant) -> Result<Led, Failure> {
         let LeaderRequest { id, time, prefer } = request;
         let led = match prefer {

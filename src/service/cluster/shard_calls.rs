@@ -41,6 +41,7 @@ impl Session {
 
     /// Brings the catalog up to date if this node has just started.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn await_catalog(&self) -> Result<(), Failure> {
         if self.service.shards.has_fetched() { Ok(()) } else { self.service.shards.fetch_once().await }
     }
@@ -59,6 +60,7 @@ impl Session {
 
     /// The encoded reply to a call.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn answer_call(&self, name: &str, body: &[u8], deadline: Instant) -> Result<Vec<u8>, Failure> {
         let shards = &self.service.shards;
         shards.check_recovered(name)?;

@@ -96,6 +96,7 @@ impl Session {
 
     /// All shards, and the move of tables. A cluster without shards has one.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn list_shards(&self) -> Result<ShardList, Failure> {
         let shards = &self.service.shards;
         if !self.is_sharded() {
@@ -118,8 +119,9 @@ impl Session {
     }
 
     /// The status of this shard, with the others, their problems and their alarms.
-    pub(crate) async fn with_other_shards(&self, mut status: ClusterStatus) -> ClusterStatus {
-        status.shard = Some(self.service.shards.id());
+    #[crate::boxed]
+    pub(crate) async fn with_other_shards(&self, own: ClusterStatus) -> ClusterStatus {
+        let mut status = ClusterStatus { shard: Some(self.service.shards.id()), ..own };
         let Some(local) = self.service.shards.local() else {
             status.problems.extend(self.catalog_failure().map(|failure| failure.message));
             return ClusterStatus { healthy: status.problems.is_empty(), ..status };
@@ -149,6 +151,7 @@ impl Session {
     }
 
     /// Compares the replicas of each shard.
+    #[crate::boxed]
     pub(crate) async fn verify_shards(&self, map: &ShardMap, deadline: Instant) -> Result<VerifyReport, Failure> {
         let verify = async |shard| parse::<VerifyReport>(&self.service.shards.call(shard, &Verify {}, deadline).await?);
         let mut all = VerifyReport { revision: 0, equal: true, complete: true, nodes: Vec::new() };
@@ -164,6 +167,7 @@ impl Session {
 impl crate::state::Service {
     /// The answers of the nodes of the other shards that give one.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn ask_other_shards(&self, question: &str) -> Vec<String> {
         let Some(local) = self.shards.local() else { return Vec::new() };
         let (call, deadline) = (AskNodes { question: question.into() }, Instant::now() + REPORT_TIMEOUT);

@@ -33,6 +33,7 @@ impl Session {
     }
 
     /// Checks the nodes of all shards, and then raises the edition of each, main first. It may be repeated.
+    #[crate::boxed]
     pub(crate) async fn finish_upgrade_of_shards(
         &self,
         without: &[u64],

@@ -69,6 +69,7 @@ impl Session {
         Ok(Revisioned { value: Payload::Stream(checked.boxed()), revision })
     }
 
+    #[crate::boxed]
     pub(super) async fn execute_for_driver(
         &self,
         query: &SqlQuery,

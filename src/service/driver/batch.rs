@@ -33,6 +33,7 @@ pub struct BatchResult {
 
 impl Session {
     /// The session for a batch whose tables are wholly in this node's shard.
+    #[crate::boxed]
     async fn routed_here(&self, queries: &[SqlQuery], deadline: Instant) -> Option<Session> {
         let mut all = TableReferences::default();
         (all.writes, all.statements) = (true, queries.len() + 1);
@@ -49,6 +50,7 @@ impl Session {
 impl Connection {
     /// Commits statements of moderate size together. `None` if nothing was written, and they have to run one by one,
     /// which also finds the statement of an error.
+    #[crate::boxed]
     pub async fn execute_batch(
         &mut self,
         queries: Vec<DriverQuery>,
@@ -72,8 +74,7 @@ impl Connection {
         let batch = Arc::new(
             Statements::batch(parts, self.baton.context).filter(|batch| !session.is_contended_follower(batch))?,
         );
-        let session =
-            if session.needs_route() { Box::pin(session.routed_here(&bound, self.deadline())).await? } else { session };
+        let session = if session.needs_route() { session.routed_here(&bound, self.deadline()).await? } else { session };
         self.confirmed = None;
         let busy_deadline = Instant::now() + self.baton.context.busy_timeout();
         let has_waited = |code| {

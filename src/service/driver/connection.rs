@@ -118,6 +118,7 @@ impl Session {
         streams.serve((stream.id, stream.nonce), &actor, request)
     }
 
+    #[crate::boxed]
     async fn open_stream(&self, slot: OwnedSemaphorePermit) -> StreamId {
         let (service, actor) = (&self.service, &self.requester.actor);
         let stream = StreamId { home: service.shards.node_id(), id: ddb_world::random_u64(), nonce: new_secret() };
@@ -219,6 +220,7 @@ impl Connection {
     }
 
     /// The error for an id without a text.
+    #[crate::boxed]
     pub async fn missing_sql(&mut self, id: i32) -> Failure {
         match self.baton.transaction.filter(|_| !self.baton.is_attached()) {
             Some((transaction, attachment)) => self.detached_error(transaction, attachment).await,
@@ -265,7 +267,7 @@ impl Connection {
     pub async fn suspend(&mut self) -> String {
         let (session, has_state) = (&self.session, self.baton.is_attached() || !self.stored.is_empty());
         if let Some(slot) = self.slot.take().filter(|_| has_state) {
-            self.baton.stream = Some(Box::pin(session.open_stream(slot)).await);
+            self.baton.stream = Some(session.open_stream(slot).await);
         }
         if let Some(stream) = self.baton.stream.filter(|_| !has_state || !self.changes.is_empty()) {
             let request =

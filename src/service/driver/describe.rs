@@ -16,6 +16,7 @@ use ddb_store::View;
 
 impl Connection {
     /// Describes any statement.
+    #[crate::boxed]
     pub async fn describe(&mut self, text: Arc<str>) -> Result<StatementDescription, Failure> {
         let result = self.try_describe(text).await;
         result.map_err(|failure| in_sqlite_words(Failure { fate: WriteOutcome::NotApplied, ..failure }, None))

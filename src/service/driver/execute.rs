@@ -69,7 +69,7 @@ impl Connection {
         self.trace = Some(session.trace.clone());
         let confirmed = self.confirmed.take().filter(|time| time.elapsed() < MAX_ROUND_AGE && !session.is_sharded());
         let result = match Control::parse(&query.text) {
-            Ok(Some(control)) => Box::pin(self.control(&session, control)).await,
+            Ok(Some(control)) => self.control(&session, control).await,
             Ok(None) => self.run(&session, query, encoder, confirmed).await,
             Err(failure) => Err(failure),
         };
@@ -120,7 +120,7 @@ impl Connection {
         }
         let (revision, results, _) = match executed {
             Some(executed) => (executed.revision, executed.results, executed.warnings),
-            None => Box::pin(session.execute_for_driver(&query, &statements, deadline)).await?.into_parts(),
+            None => session.execute_for_driver(&query, &statements, deadline).await?.into_parts(),
         };
         self.baton.context.key_mode.is_deferred &= !self.is_autocommit();
         let mut result = self.record_write(&statements, results.0);
@@ -141,6 +141,7 @@ impl Connection {
         result
     }
 
+    #[crate::boxed]
     async fn control(&mut self, session: &Session, control: Control) -> Result<Output, Failure> {
         let (mut result, mut revision) = (SqlResult::default(), None);
         match (control, self.is_autocommit()) {

@@ -18,6 +18,7 @@ calls! {
 impl Session {
     /// The commands that changed any table which the client may read.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn all_commands(
         &self,
         PageRequest { since, limit, cursor }: PageRequest<'_, u64>,

@@ -30,6 +30,7 @@ fn merged_lines(feed: MergedFeed) -> Lines {
 }
 
 /// The rest of a feed that began before the first shard was added.
+#[crate::boxed]
 async fn continue_in_shards(
     (service, actor): (Arc<Service>, Actor),
     (selection, after, terms): (Selection, u64, Terms),
@@ -48,6 +49,7 @@ async fn continue_in_shards(
 impl Session {
     /// A feed of the changes after the revision or time `since`, else after now.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn watch(
         &self,
         mut selection: Selection,
@@ -57,7 +59,7 @@ impl Session {
     ) -> Result<Revisioned<Lines>, FeedError> {
         if self.is_sharded() {
             let since = since.map(Moment::parse).transpose().map_err(|failure| (failure, None))?;
-            return Box::pin(self.watch_shards(selection, since, terms, deadline)).await;
+            return self.watch_shards(selection, since, terms, deadline).await;
         }
         let view = self.resolve_selection(&mut selection, deadline).await.map_err(|failure| (failure, None))?;
         let (revision, start) = (view.revision(), self.feed_start(&view, since, terms)?);
@@ -73,6 +75,7 @@ impl Session {
         Ok(Revisioned { value: lines.flatten().boxed(), revision })
     }
 
+    #[crate::boxed]
     async fn watch_shards(
         &self,
         selection: Selection,

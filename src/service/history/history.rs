@@ -35,6 +35,7 @@ pub struct PageRequest<'a, Cursor> {
 impl Session {
     /// The commands that changed a table.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn table_history(
         &self,
         table: &str,
@@ -43,11 +44,11 @@ impl Session {
     ) -> Result<CommandList, Failure> {
         self.require_history(options.deadline).await?;
         let mut list = if self.destination() == Destination::Scattered {
-            Box::pin(self.list_scattered_commands(table, &page, options)).await?
+            self.list_scattered_commands(table, &page, options).await?
         } else {
             let view = self.read(self.consistency, options.deadline).await?;
             if let Err(failure) = view.table(table) {
-                return Err(Box::pin(self.suggest_undo(&view, table, 0, failure)).await);
+                return Err(self.suggest_undo(&view, table, 0, failure).await);
             }
             let since = page.since.map(|since| self.revision_of(&view, since)).transpose()?;
             self.list_commands(view, Some(table), since, (page.limit, page.cursor)).await?
@@ -91,6 +92,7 @@ impl Session {
 
     /// The versions of a row, as JSON.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn row_history(
         &self,
         table: &str,
@@ -144,6 +146,7 @@ impl Session {
 
     /// The size and the limits of the history, and the revision and time of the moment in `options`.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn history_info(&self, options: &RequestOptions<'_>) -> Result<Revisioned<HistoryInfo>, Failure> {
         self.require_history(options.deadline).await?;
         let view = self.read(self.consistency, options.deadline).await?;

@@ -97,7 +97,7 @@ impl Session {
             let message = format!("table \"{name}\" does not exist as of revision {revision}");
             let hint = "a table that was purged since is not available; a backup may have it: ddb restore --table";
             let failure = Failure::new(Code::TableNotFound, message).hint(hint);
-            return Err(Box::pin(self.suggest_undo(&current, name, revision, failure)).await);
+            return Err(self.suggest_undo(&current, name, revision, failure).await);
         }
         Ok(past)
     }

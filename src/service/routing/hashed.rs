@@ -87,6 +87,7 @@ impl Session {
 
     /// Stores the error of SQL that has failed before its first row in the other shards of its tables, because after a change
     /// of the schema a retry could run in any of them. If one has answered another attempt, the request is sent there instead.
+    #[crate::boxed]
     pub(crate) async fn broadcast_refusal(
         &self,
         key: &IdempotencyKey,

@@ -21,6 +21,7 @@ fn has_trigger(table: &TableInfo, name: &str) -> bool {
 impl Session {
     /// Adds the tables whose indexes and triggers are dropped to the others of some statements. Refuses a new trigger whose
     /// name is taken in another shard.
+    #[crate::boxed]
     pub(super) async fn with_owners(
         &self,
         tables: Vec<String>,

@@ -120,6 +120,7 @@ impl Session {
     /// # Errors
     /// `shard_not_found`.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn limit_to_shard(&mut self, shard: u64, deadline: Instant) -> Result<(), Failure> {
         let shards = &self.service.shards;
         let is_known = |id: &ShardId| *id == MAIN || shards.local().is_some_and(|local| local.map.is_active(*id));
@@ -162,8 +163,7 @@ impl Session {
         if shards.local().is_none() && sender_version > 0 {
             Box::pin(shards.await_newer(0, until)).await;
         }
-        let is_placed =
-            !matches!(target, Target::Create(..)) || Box::pin(self.place_new_table(target, deadline)).await?;
+        let is_placed = !matches!(target, Target::Create(..)) || self.place_new_table(target, deadline).await?;
         loop {
             let (local, view) = (shards.required()?, self.group().local());
             let (map, mut tables) = (&local.map, self.tables_of(target, &view, is_placed, deadline).await?);
@@ -206,7 +206,7 @@ impl Session {
                     continue;
                 }
                 _ if is_lost && let Target::Drop(name) = target => {
-                    Destination::Dropped(Box::pin(self.drop_lost_table(name, deadline)).await?)
+                    Destination::Dropped(self.drop_lost_table(name, deadline).await?)
                 }
                 needed => {
                     let failure = if let Needed::Refused(failure) = needed { failure } else { split(map, &tables) };
@@ -220,6 +220,7 @@ impl Session {
         }
     }
 
+    #[crate::boxed]
     async fn drop_lost_table(&self, name: &str, deadline: Instant) -> Result<u64, Failure> {
         self.check_right(Need::Table(TableRight::Schema, name)).await?;
         self.service.shards.change_map(&ddb_model::Actor::Trusted, MapChange::Forget(name.into()), deadline).await
@@ -261,6 +262,7 @@ impl Session {
     }
 
     /// Gives the shard for a new table its name. False if a table has it already, whose shard will say so.
+    #[crate::boxed]
     async fn place_new_table(&self, target: &Target, deadline: Instant) -> Result<bool, Failure> {
         let Target::Create(tables, wanted) = target else { return Ok(true) };
         let (shards, name, shard) = (&self.service.shards, &tables[0], wanted.unwrap_or(MAIN));
@@ -312,7 +314,7 @@ impl Session {
                 rows.iter().map(|(table, _)| table).filter(|table| seen.insert(*table)).cloned().collect()
             }
             Target::Sql(references, ..) if needs_owners(references) => {
-                Box::pin(self.with_owners(expand_views(view, references)?, references, deadline)).await?
+                self.with_owners(expand_views(view, references)?, references, deadline).await?
             }
             Target::Sql(references, ..) => expand_views(view, references)?,
             _ => Vec::new(),

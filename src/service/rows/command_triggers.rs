@@ -15,6 +15,7 @@ use ddb_world::time_uuids;
 
 impl Session {
     /// Replicates a write with what its triggers do. After conflicts, other writes to its tables wait for it.
+    #[crate::boxed]
     pub(crate) async fn propose_with_triggers(
         &self,
         sender: Sender<'_>,

@@ -51,7 +51,7 @@ impl Session {
             let plain = if fires { None } else { Some(self.propose_as_is(sender, &write, key, deadline).await) };
             let answer = match plain.filter(|answer| !lacks_triggers(answer)) {
                 Some(answer) => answer,
-                None => Box::pin(self.propose_with_triggers(sender, &write, key, deadline)).await,
+                None => self.propose_with_triggers(sender, &write, key, deadline).await,
             };
             if !answer.as_ref().is_err_and(has_stale_defaults) || Instant::now() >= deadline {
                 return answer;

@@ -81,7 +81,7 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<EncodedRow>, Failure> {
         if let Some(shard) = self.route.remote_shard() {
-            return Box::pin(self.get_elsewhere(shard, (table, row_id), options.deadline)).await;
+            return self.get_elsewhere(shard, (table, row_id), options.deadline).await;
         }
         let view = self.snapshot(Scope::Row(table, row_id), options).await?;
         let table = view.table(table)?;
@@ -90,6 +90,7 @@ impl Session {
         Ok(Revisioned { value: EncodedRow::new(&table, &row, |json| self.hold(json))?, revision: view.revision() })
     }
 
+    #[crate::boxed]
     async fn get_elsewhere(
         &self,
         shard: ShardId,
@@ -141,6 +142,7 @@ impl Session {
 
     /// Replicates a single write.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn write(&self, write: Write, options: &RequestOptions<'_>) -> Answer {
         let key = options.key_for(&write)?;
         let write = self.prepare_input(write, options.deadline).await?;
@@ -171,6 +173,7 @@ impl Session {
 
     /// Inserts a row with a generated id, and returns that.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn insert_with_new_id(
         &self,
         table: &str,
@@ -195,6 +198,7 @@ impl Session {
 
     /// Applies the operations of a `Write::Transaction` if its conditions hold. Returns their results, and a warning.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn transact(
         &self,
         write: Write,

@@ -22,6 +22,7 @@ impl Session {
     }
 
     /// As `list_commands`.
+    #[crate::boxed]
     pub(crate) async fn list_scattered_commands(
         &self,
         table: &str,

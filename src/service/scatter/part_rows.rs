@@ -93,7 +93,10 @@ impl PartRows {
         }
         chunk.examined = std::mem::take(&mut self.rows.examined);
         self.chunk_rows = self.chunk_rows.saturating_mul(2);
-        Ok((postcard::to_stdvec(&chunk).map_err(|error| Failure::internal(error.to_string()))?, chunk.is_last))
+        Ok((
+            postcard::to_extend(&chunk, Vec::new()).map_err(|error| Failure::internal(error.to_string()))?,
+            chunk.is_last,
+        ))
     }
 }
 

@@ -16,6 +16,7 @@ use ddb_world::random_u64;
 
 impl Session {
     /// The rows of a search in a snapshot of its shards.
+    #[crate::boxed]
     pub(crate) async fn open_parts(
         &self,
         search: &Search<'_>,

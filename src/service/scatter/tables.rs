@@ -110,6 +110,7 @@ impl Session {
     }
 
     /// As `describe_table`.
+    #[crate::boxed]
     pub(crate) async fn describe_scattered(
         &self,
         name: &str,

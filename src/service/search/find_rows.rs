@@ -52,6 +52,7 @@ pub struct Search<'a> {
 
 impl Session {
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn search(
         &self,
         search: Search<'_>,
@@ -68,6 +69,7 @@ impl Session {
 
     /// The rows of a table at one revision, as a stream of lines.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn export(
         &self,
         table: &str,
@@ -115,7 +117,7 @@ impl Session {
                 )
                 .hint("add --shard N"));
             }
-            let (plan, rows) = Box::pin(self.open_parts(search, options)).await?;
+            let (plan, rows) = self.open_parts(search, options).await?;
             return Ok((Scan::new(plan, RowSource::Merged(rows), encoding), Vec::new()));
         }
         let view = self.snapshot(Scope::Table(search.table), options).await?;
@@ -143,7 +145,7 @@ impl Session {
             text_date_refusal(&self.service, view, &table, filters, deadline).await?.map_or(Ok(()), Err)?;
         }
         let path = match search.words {
-            Some(words) => Box::pin(self.path_by_words((view, &table), words, search, deadline)).await?,
+            Some(words) => self.path_by_words((view, &table), words, search, deadline).await?,
             None => AccessPath::choose(&self.service, view, &table, &conditions, order.as_ref(), limit).await?,
         };
         let access = path.name(&table);

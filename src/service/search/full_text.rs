@@ -13,6 +13,7 @@ use ddb_store::View;
 
 impl Session {
     /// The rows with the words of a search: the best first, unless it has an order. It waits for the index.
+    #[crate::boxed]
     pub(super) async fn path_by_words(
         &self,
         (view, table): (&View, &Arc<Table>),

@@ -33,9 +33,10 @@ impl Session {
         if !self.is_sharded() || !TableReferences::of(&query.text)?.reads_catalog {
             return Ok(None);
         }
-        Box::pin(self.fetch_catalog(deadline)).await
+        self.fetch_catalog(deadline).await
     }
 
+    #[crate::boxed]
     async fn fetch_catalog(&self, deadline: Instant) -> Result<Option<Arc<ClusterCatalog>>, Failure> {
         let (shards, call) = (&self.service.shards, ListSchemas { actor: self.requester.actor.clone() });
         while Instant::now() < deadline {

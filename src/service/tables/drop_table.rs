@@ -28,6 +28,7 @@ impl Session {
 
     /// Drops a table; returns whether an undo can bring it back, and a warning if only the disks prevent that.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn drop_table(
         &self,
         name: &str,
@@ -61,6 +62,7 @@ impl Session {
     }
 
     /// Adds to `table_not_found` the last drop after revision `after` that can be undone.
+    #[crate::boxed]
     pub(crate) async fn suggest_undo(&self, view: &View, name: &str, after: u64, failure: Failure) -> Failure {
         if failure.code != Code::TableNotFound || view.edition() < FOURTH_EDITION {
             return failure;

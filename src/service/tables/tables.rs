@@ -14,6 +14,7 @@ use ddb_store::{Build, StoreError, View};
 impl Session {
     /// The tables that the client may see, on request with their sizes.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn list_tables(&self, with_sizes: bool, deadline: Instant) -> Result<TableList, Failure> {
         if self.is_sharded() {
             return Box::pin(self.list_all_tables(with_sizes, deadline)).await;
@@ -43,13 +44,14 @@ impl Session {
     }
 
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn describe_table(
         &self,
         name: &str,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<TableInfo>, Failure> {
         if self.destination() == Destination::Scattered {
-            return Box::pin(self.describe_scattered(name, options)).await;
+            return self.describe_scattered(name, options).await;
         }
         let view = self.snapshot(Scope::Table(name), options).await?;
         let is_part = view.distribution(name).is_hashed();
@@ -61,6 +63,7 @@ impl Session {
 
     /// Whether a value for `id` names the row in a table of this shard. A missing table is left to the write.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn takes_id_as_row_id(&self, name: &str, deadline: Instant) -> Result<bool, Failure> {
         if !self.group().local().has_table(name) {
             Box::pin(self.read_latest(deadline)).await?;
@@ -71,6 +74,7 @@ impl Session {
     /// Creates or alters a table, or creates or drops an index. Returns the new schema, and warnings. If types change,
     /// the old schema stays until all rows are checked.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn change_schema(
         &self,
         write: Write,
@@ -107,6 +111,7 @@ impl Session {
 
     /// Creates a hashed table, in main.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn create_hashed(
         &self,
         write: Write,

@@ -54,6 +54,7 @@ impl Session {
     }
 
     /// Runs the statements of a request as a large transaction. They only have a conflict if the lock was lost.
+    #[crate::boxed]
     pub(crate) async fn execute_large(
         &self,
         (query, statements): (&SqlQuery, &Arc<Statements>),

@@ -60,6 +60,7 @@ impl Session {
     }
 
     /// Runs a transaction in another shard.
+    #[crate::boxed]
     pub(super) async fn execute_in(
         &self,
         shard: ShardId,
@@ -112,6 +113,7 @@ impl Session {
     }
 
     /// Runs a small transaction on the leader. `None` if the leader has not taken it.
+    #[crate::boxed]
     pub(super) async fn execute_on_leader(
         &self,
         query: &SqlQuery,
@@ -120,7 +122,7 @@ impl Session {
     ) -> Option<Result<Committed, Failure>> {
         self.can_call_with(&*TableReferences::of(&query.text).ok()?, options.key.is_some()).then_some(())?;
         let permit = self.service.delegation_permits.clone().try_acquire_owned().ok()?;
-        let request = postcard::to_stdvec(&self.sql_call(query, context, options)).ok()?;
+        let request = postcard::to_extend(&self.sql_call(query, context, options), Vec::new()).ok()?;
         let reply = self.group().delegate(request.into(), permit, options.deadline + GRACE);
         match self.trace.measure(Wait::Write, reply).await {
             Ok(reply) => match decode_reply(&reply) {

@@ -106,6 +106,7 @@ impl Transaction {
     ///
     /// # Errors
     /// A statement is invalid or refused, or a limit is exceeded. The transaction can then only be dropped.
+    #[crate::boxed]
     pub async fn execute(
         &mut self,
         session: &Session,
@@ -141,6 +142,7 @@ impl Transaction {
     ///
     /// # Errors
     /// `conflict` if others have changed what it has read; those of any write.
+    #[crate::boxed]
     pub async fn commit(
         mut self,
         session: &Session,
@@ -224,7 +226,7 @@ impl Transaction {
             Ok(Execution::Unrouted(failure)) => {
                 let refusal = Prepared::refused(failure.clone(), self.view.revision());
                 if let Some((key, write)) = key.zip(refusal.write()) {
-                    Box::pin(session.broadcast_refusal(key, &failure, write, deadline)).await?;
+                    session.broadcast_refusal(key, &failure, write, deadline).await?;
                 }
                 Ok(refusal)
             }

@@ -70,6 +70,7 @@ impl Session {
     ///
     /// # Errors
     /// A statement is invalid or refused; `conflict` if no attempt succeeded in time; those of any write.
+    #[crate::boxed]
     pub async fn execute(
         &self,
         query: &SqlQuery,
@@ -94,17 +95,14 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
         if let Some(shard) = self.route.remote_shard() {
-            return Box::pin(self.execute_in(shard, query, statements.context, options)).await;
+            return self.execute_in(shard, query, statements.context, options).await;
         }
         let is_quick = |text| self.service.behaviors.get(text) != Some(Behavior::Slow);
         let is_delegated = self.is_contended_follower(statements)
             && (options.key.is_some() || !statements.context.is_driver)
             && self.pipelined_text(query, statements, options).is_some_and(is_quick);
-        let delegated = if is_delegated {
-            Box::pin(self.execute_on_leader(query, statements.context, options)).await
-        } else {
-            None
-        };
+        let delegated =
+            if is_delegated { self.execute_on_leader(query, statements.context, options).await } else { None };
         // If the leader has gone, this node runs the statements and waits for the next one.
         let is_lost = |failure: &Failure| matches!(failure.code, Code::NoLeader | Code::ShuttingDown);
         let unknown = match delegated {
@@ -134,6 +132,7 @@ impl Session {
     }
 
     /// Runs the statements on this node.
+    #[crate::boxed]
     pub(super) async fn execute_here(
         &self,
         query: &SqlQuery,
@@ -142,7 +141,7 @@ impl Session {
     ) -> Result<Committed, Failure> {
         let mut deadline = options.deadline;
         if statements.declare() {
-            Box::pin(self.await_initial_edition(deadline)).await?;
+            self.await_initial_edition(deadline).await?;
         }
         let user = || self.service.user_of(&self.requester.actor);
         let key = options.key.map(|key| sql_key(key.as_bytes(), query, user().as_deref())).transpose()?;
@@ -152,12 +151,7 @@ impl Session {
         let mut committed = match Group::with_busy_deadline(busy_deadline.unwrap_or(deadline), run).await {
             Err(failure) if self.may_become_large(&failure) => {
                 deadline = self.large_deadline(deadline)?;
-                Box::pin(self.execute_large(
-                    (query, statements),
-                    key.as_ref(),
-                    &RequestOptions { deadline, ..*options },
-                ))
-                .await?
+                self.execute_large((query, statements), key.as_ref(), &RequestOptions { deadline, ..*options }).await?
             }
             result => result?,
         };
@@ -196,6 +190,7 @@ impl Session {
     }
 
     /// Waits until a new cluster has left edition 1, in which a declared table would lose its primary key.
+    #[crate::boxed]
     async fn await_initial_edition(&self, deadline: Instant) -> Result<(), Failure> {
         let group = self.group();
         if group.local().edition() > ddb_model::FIRST_EDITION || group.local().revision() > 0 {
@@ -223,7 +218,7 @@ impl Session {
             let result = match pipelined {
                 Some(result) => result,
                 // Boxed, here and below, because it would make the future of every request larger.
-                None => Box::pin(self.attempt_on_thread(statements, &tables, key, &mut runs, options)).await,
+                None => self.attempt_on_thread(statements, &tables, key, &mut runs, options).await,
             };
             match result {
                 Err(failure) if failure.fate == WriteOutcome::Unknown => return Err(failure),
@@ -280,6 +275,7 @@ impl Session {
     }
 
     /// Runs the statements once at the latest revision, with the locks and holds that they need, and commits them.
+    #[crate::boxed]
     async fn attempt_on_thread(
         &self,
         statements: &Arc<Statements>,

@@ -1,4 +1,4 @@
-//! Large statements, and allocations that fail. What needs much memory is in `tests/sql_limits`, as all
+//! Large statements, and allocations that fail. What needs much memory is in `tests/long/sql_limits`, as all
 //! tests of a process share its pool.
 
 use super::watchdog::ALLOCATIONS_LEFT;

@@ -268,7 +268,8 @@ impl Remote {
         let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
         *usage.entry(table.id).or_default().selectivities.entry(column).or_insert_with(|| {
             let rows = self.tables.fetch(table, Fetch::scan(vec![column]), budget.empty()).ok()?.take(SAMPLE_ROWS);
-            let hashes = rows.map(|row| Some(xxh3_64(&postcard::to_allocvec(&row.ok()?.1.values[column]).ok()?)));
+            let hashes =
+                rows.map(|row| Some(xxh3_64(&postcard::to_extend(&row.ok()?.1.values[column], Vec::new()).ok()?)));
             Some(1.0 / hashes.collect::<Option<HashSet<u64>>>()?.len().max(1) as f64)
         })
     }

@@ -41,7 +41,7 @@ impl Executor<'_> {
         let effect = self.run_command(&write)?;
         check_keys(self.draft, false)?;
         warnings.into_iter().for_each(|warning| self.notes.warn(warning));
-        let effect = postcard::to_allocvec(&effect).map_err(|error| Failure::internal(error.to_string()))?;
+        let effect = postcard::to_extend(&effect, Vec::new()).map_err(|error| Failure::internal(error.to_string()))?;
         Ok(SqlResult { rows: vec![vec![Value::Bytes(effect)]], ..SqlResult::default() })
     }
 }

@@ -37,7 +37,7 @@ impl EncodedSteps {
 
     /// Appends a step, and returns its size.
     pub(super) fn push(&mut self, table: &str, entry: &Entry) -> Result<usize, Failure> {
-        let (encoded, offset) = (postcard::to_stdvec(entry).map_err(broken)?, self.len());
+        let (encoded, offset) = (postcard::to_extend(entry, Vec::new()).map_err(broken)?, self.len());
         let chunk = match self.chunks.last_entry().filter(|last| last.get().len() + encoded.len() <= CHUNK_BYTES) {
             Some(last) => last.into_mut(),
             None => self.chunks.entry(offset).or_insert(Vec::with_capacity(CHUNK_BYTES)),

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 /// The crates that a crate may depend on.
 fn below(room: &str) -> &'static [&'static str] {
     match room {
-        "model" | "disk" | "mutants" => &[],
+        "boxed" | "model" | "disk" | "mutants" => &[],
         "config" | "memory" | "protocol" | "secrets" => &["model"],
         "bench" => &["tls", "world", "model"],
         "ingest" => &["protocol", "model"],
@@ -132,7 +132,7 @@ fn code(text: &str) -> impl Iterator<Item = &str> {
 fn arrows_between_rooms_go_down_only() {
     for (name, dependencies) in crates() {
         for other in dependencies.iter().filter_map(|dependency| dependency.strip_prefix("ddb-")) {
-            assert!(below(&name).contains(&other), "{name} depends on {other}");
+            assert!(other == "boxed" || below(&name).contains(&other), "{name} depends on {other}");
         }
     }
 }
@@ -234,6 +234,7 @@ fn the_service_has_no_import_cycle() {
         product_code("src/service").into_iter().map(|(file, text)| (module_of(file), text)).collect();
     let mut imports = BTreeMap::<String, BTreeSet<String>>::new();
     for (module, text) in modules.iter().filter(|(module, _)| !module.ends_with("::mod") && *module != "crate::lib") {
+        let text = text.replace("#[crate::boxed]", "");
         let text = text.replace("super::", &format!("{}::", module.rsplit_once("::").unwrap().0));
         for rest in text.split("crate::").skip(1) {
             let (path, rest) = rest.split_at(rest.find(|c: char| !c.is_alphanumeric() && !"_:".contains(c)).unwrap());

@@ -16,6 +16,7 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 
 use super::*;
 use crate::connection::socket::tests::first_without_a_turn;
+use ddb_world::Listener;
 
 const GET: &[u8] = b"GET / HTTP/1.1\r\nhost: a\r\n\r\n";
 const SHORT: Duration = Duration::from_millis(200);
@@ -61,7 +62,7 @@ async fn start(limits: Limits, go: Arc<Notify>) -> Running {
     });
     let server = tokio::spawn(async move {
         let connections = Arc::new(AtomicUsize::new(limits.connections));
-        serve((listener, None), limits, connections, service, async { drop(stopped.await) }).await;
+        serve(Box::new(listener), None, limits, connections, service, async { drop(stopped.await) }).await;
     });
     Running { address, stop, server }
 }

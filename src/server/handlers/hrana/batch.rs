@@ -49,7 +49,7 @@ impl Runner {
             ..BatchResult::default()
         };
         let (began, begin, count) = (Instant::now(), empty(self), queries.len() + 2);
-        let scripted = match Box::pin(self.connection.execute_batch(queries, status)).await {
+        let scripted = match self.connection.execute_batch(queries, status).await {
             Some(Ok(results)) => [begin].into_iter().chain(results).chain([empty(self)]).map(Ok).collect(),
             Some(Err(failure)) => std::iter::repeat_n(failure, count).map(Err).collect(),
             None => VecDeque::new(),

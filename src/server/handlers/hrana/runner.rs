@@ -111,7 +111,7 @@ impl Runner {
         let text = match sql {
             Sql::Text(text) => text.clone(),
             Sql::Stored(id) if let Some(text) = self.connection.stored_sql(*id) => text,
-            Sql::Stored(id) => return Err(Box::pin(self.connection.missing_sql(*id)).await),
+            Sql::Stored(id) => return Err(self.connection.missing_sql(*id).await),
         };
         let is_control = || !text.is_empty() && matches!(Control::parse(&text), Ok(Some(_)));
         self.check_admitted(self.refusal.is_none() || is_control()).map(|()| text)

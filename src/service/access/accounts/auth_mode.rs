@@ -11,6 +11,7 @@ use ddb_world::Origin;
 
 impl Session {
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn auth_status(&self, deadline: Instant) -> Result<Revisioned<AuthInfo>, Failure> {
         let view = self.read(self.consistency, deadline).await?;
         view.check(Need::Admin)?;
@@ -19,6 +20,7 @@ impl Session {
 
     /// Sets whether clients need a login, and whether peers need the cluster key.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn set_auth(
         &self,
         mode: Option<AuthMode>,

@@ -20,6 +20,7 @@ impl Session {
     ///
     /// # Errors
     /// `unauthenticated`, `too_many_tries`, and those of any write.
+    #[crate::boxed]
     pub async fn login(&self, login: &Login, deadline: Instant) -> Result<(LoggedIn, Option<u64>), Failure> {
         let (auth, user, now_ms) = (&self.service.auth, login.user.clone(), self.group().now_ms());
         self.trace.audit.lock().login = Some(user.clone());
@@ -43,6 +44,7 @@ impl Session {
 
     /// Ends the session's login; returns the revision.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn logout(&self, options: &RequestOptions<'_>) -> Result<u64, Failure> {
         let Actor::Token(digest) = self.requester.actor else {
             let hint = "use ddb token revoke NAME for other tokens";
@@ -57,6 +59,7 @@ impl Session {
 
     /// Who the client is, and its rights.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn whoami(&self, deadline: Instant) -> Result<Whoami, Failure> {
         // The login may just have ended at another node. Without a quorum, this node's knowledge has to do.
         if self.group().known_leader().is_some()

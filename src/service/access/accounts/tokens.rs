@@ -14,6 +14,7 @@ use ddb_world::random_bytes;
 impl Session {
     /// The client's own tokens, or with `all` all visible ones, including logins.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn list_tokens(&self, all: bool, deadline: Instant) -> Result<Revisioned<TokenList>, Failure> {
         let view = self.read(self.consistency, deadline).await?;
         let user = self.user_in(view.access());
@@ -30,6 +31,7 @@ impl Session {
     }
 
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn create_token(
         &self,
         request: TokenBody,
@@ -75,6 +77,7 @@ impl Session {
 
     /// Revokes a token of `user`, else one of the client's own; returns the revision.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn revoke_token(
         &self,
         name: &str,

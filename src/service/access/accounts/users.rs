@@ -26,6 +26,7 @@ pub enum UserChange {
 
 impl Session {
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn list_users(&self, deadline: Instant) -> Result<Revisioned<UserList>, Failure> {
         let view = self.read(self.consistency, deadline).await?;
         view.check(Need::Admin)?;
@@ -34,6 +35,7 @@ impl Session {
     }
 
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn get_user(&self, name: &str, deadline: Instant) -> Result<Revisioned<UserInfo>, Failure> {
         let view = self.for_account(Need::Own(name), deadline).await?.read(self.consistency, deadline).await?;
         view.check(Need::Own(name))?;
@@ -42,6 +44,7 @@ impl Session {
 
     /// Changes the rights and the password of a user. Returns its new state, and whether it was created.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn change_user(
         &self,
         name: &str,
@@ -71,6 +74,7 @@ impl Session {
 
     /// Returns the revision.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn drop_user(&self, name: &str, options: &RequestOptions<'_>) -> Result<u64, Failure> {
         Ok(self.write(Write::Access(AccessStep::DropUser { name: name.into() }), options).await?.revision)
     }

@@ -50,6 +50,7 @@ fn json_frame(value: &impl serde::Serialize) -> Result<Vec<u8>, Failure> {
 #[doc(hidden)]
 impl Session {
     /// The current restore point, and the stores of these shards at that point. An empty frame ends each store.
+    #[crate::boxed]
     pub async fn archive_snapshot(&self, wanted: &BTreeSet<ShardId>, deadline: Instant) -> Result<ByteStream, Failure> {
         let (memory, group) = (self.service.answers.stream_tables()?, self.group());
         group.await_edition(FIFTH_EDITION, deadline).await?;
@@ -113,6 +114,7 @@ impl Session {
     }
 
     /// A page of a shard's log: the positions before and at its end, and its entries. It is empty if they are purged.
+    #[crate::boxed]
     pub async fn archive_log(&self, shard: ShardId, after: u64, to: u64, deadline: Instant) -> Result<Bytes, Failure> {
         let (memory, shards) = (self.service.answers.stream_tables()?, &self.service.shards);
         self.read_latest(deadline).await?.check(Need::Archive)?;
@@ -153,6 +155,7 @@ impl Session {
     }
 
     /// Records how far an archive is, in each shard that it names. `None` forgets all archives.
+    #[crate::boxed]
     pub async fn confirm_archive(
         &self,
         confirmation: Option<ArchiveConfirmation>,

@@ -15,6 +15,7 @@ use ddb_store::{FrameMerger, Merged};
 impl Session {
     /// The tables with these names as SQL, or all tables and views that the client may read.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn dump(
         &self,
         names: Vec<String>,
@@ -35,6 +36,7 @@ impl Session {
 
     /// A backup of the tables with these names, or of all tables and the users.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn backup(&self, names: Vec<String>, deadline: Instant) -> Result<Revisioned<ByteStream>, Failure> {
         let (memory, group, is_whole) = (self.service.answers.stream_tables()?, self.group().clone(), names.is_empty());
         let TableSnapshot { revision, edition, shards, tables, users, parts, .. } =

@@ -26,6 +26,7 @@ use ddb_shards::no_shard;
 impl Session {
     /// Restores the tables of a backup, whose next chunk may take `idle_timeout`. Returns what was restored, and warnings.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn restore(
         &self,
         options: &RestoreOptions,
@@ -77,12 +78,12 @@ impl Session {
         let (file, schemas) = file.schemas().await?;
         let plan = match options.shards.and_then(|shards| shards.shards().last()) {
             _ if self.is_sharded() => {
-                let plan = Box::pin(self.plan_restore(&schemas, header, options, request.step_deadline())).await;
+                let plan = self.plan_restore(&schemas, header, options, request.step_deadline()).await;
                 // After the plan: an attempt that commits later does so where this one would, or a move outdates the plan.
                 if let Some(key) = key.as_ref().filter(|_| !request.dry_run)
-                    && let Some(answer) = Box::pin(self.stored_restore(key, tables, request.step_deadline())).await?
+                    && let Some(answer) = self.stored_restore(key, tables, request.step_deadline()).await?
                 {
-                    let loaded = Box::pin(self.resume_restore(answer, file, (options, header), key)).await?;
+                    let loaded = self.resume_restore(answer, file, (options, header), key).await?;
                     return Ok((loaded, options.trigger_warnings(&schemas, &[])));
                 }
                 plan?
@@ -90,11 +91,11 @@ impl Session {
             Some(shard) if shard != MAIN => return Err(no_shard(shard)),
             _ => Plan::default(),
         };
-        let existing = Box::pin(self.tables_with_triggers(plan.shards(), request.step_deadline())).await?;
+        let existing = self.tables_with_triggers(plan.shards(), request.step_deadline()).await?;
         let mut warnings = options.trigger_warnings(&schemas, &existing);
         let is_whole = options.is_whole(header);
         if is_whole {
-            warnings.extend(Box::pin(self.whole_restore_warnings(&schemas, request.step_deadline())).await?);
+            warnings.extend(self.whole_restore_warnings(&schemas, request.step_deadline()).await?);
         }
         let is_repeated = match &key {
             Some(key) => latest().await?.revision_under(&key.key).map_err(read_error(self.group()))?.is_some(),
@@ -105,7 +106,7 @@ impl Session {
                 // Apply only requires an empty cluster for a backup of all tables.
                 options.check(&latest().await?)?;
             }
-            warnings.extend(Box::pin(self.check_restore_space(&file.sizes, &plan, options, request)).await?);
+            warnings.extend(self.check_restore_space(&file.sizes, &plan, options, request).await?);
         }
         if request.dry_run {
             let commit = self.dry_run_commit(file, &schemas, &plan, options, is_whole, request.step_deadline());
@@ -182,6 +183,7 @@ impl Session {
     }
 
     /// Finishes a restore whose tables are in place. The earlier attempt may have ended before the users.
+    #[crate::boxed]
     async fn resume_restore(
         &self,
         answer: Applied,

@@ -108,6 +108,7 @@ fn inherited_placements(
 
 impl Session {
     /// Finds the shard of each table, and refuses a restore that conflicts with the current ones.
+    #[crate::boxed]
     pub(super) async fn plan_restore(
         &self,
         schemas: &[Arc<Table>],
@@ -179,6 +180,7 @@ impl Session {
 
     /// The answer to an earlier attempt that has taken effect. It is in main, or has followed the tables: after a
     /// move, that need not be where this attempt would commit.
+    #[crate::boxed]
     pub(super) async fn stored_restore(
         &self,
         key: &IdempotencyKey,

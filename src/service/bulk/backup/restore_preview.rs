@@ -29,6 +29,7 @@ pub(super) fn with_restore_hint(failure: Failure, warnings: &[String]) -> Failur
 
 impl Session {
     /// The warnings for a restore of a whole backup with these schemas.
+    #[crate::boxed]
     pub(super) async fn whole_restore_warnings(
         &self,
         schemas: &[Arc<Table>],

@@ -65,6 +65,7 @@ fn compare(size: Size, nodes: &[NodeStatus], stored: u64) -> Result<Option<Strin
 
 impl Session {
     /// Refuses tables that cannot fit, and returns the warnings. The file already takes its space on this node.
+    #[crate::boxed]
     pub(super) async fn check_restore_space(
         &self,
         sizes: &TableSizes,

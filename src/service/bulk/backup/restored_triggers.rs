@@ -72,6 +72,7 @@ impl RestoreOptions {
 
 impl Session {
     /// The tables with triggers in this shard and in those.
+    #[crate::boxed]
     pub(super) async fn tables_with_triggers(
         &self,
         shards: BTreeSet<ShardId>,

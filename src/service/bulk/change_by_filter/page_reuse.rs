@@ -56,6 +56,7 @@ impl BulkChange {
     }
 
     /// Frees the pages of the batches up to `after`, if the disks need them.
+    #[crate::boxed]
     pub(super) async fn reuse_disk_space(&mut self, after: Option<&RowKey>) -> Result<(), Failure> {
         let group = self.writer.session.group();
         let is_short = self.deletion_room().is_some();

@@ -15,6 +15,7 @@ impl Session {
     /// # Errors
     /// The file does not arrive, or has a line that could not be imported.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn detect_schema(
         &self,
         upload: &mut Upload<'_>,

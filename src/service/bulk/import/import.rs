@@ -65,6 +65,7 @@ pub enum ImportFormat {
 
 impl Session {
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn import(
         &self,
         import: &Import<'_>,
@@ -415,7 +416,7 @@ impl Importer<'_> {
     /// Gives a batch its new ids, and leaves out the rows that would make it too costly.
     async fn prepare(&self, write: Write) -> Result<Write, Failure> {
         let write = self.with_new_ids(write);
-        if self.has_costly_batches { Box::pin(self.writer.truncate_batch(write)).await } else { Ok(write) }
+        if self.has_costly_batches { self.writer.truncate_batch(write).await } else { Ok(write) }
     }
 
     /// The write for a batch that may have rows without ids. Its text ids differ in each attempt, so no digest covers

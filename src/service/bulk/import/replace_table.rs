@@ -15,6 +15,7 @@ impl Session {
     /// Creates an empty replacement with the table's current schema. Its rows fire no triggers, which has to be
     /// allowed by `no_triggers`.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn begin_replacement(
         &self,
         table: &str,
@@ -42,6 +43,7 @@ impl Session {
 
     /// Replaces the table's rows; if it has any, this must be confirmed.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn commit_replacement(
         &self,
         table: &str,
@@ -81,6 +83,7 @@ impl Session {
 
     /// Removes a replacement; the table keeps its rows.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn drop_replacement(
         &self,
         table: &str,

@@ -26,6 +26,7 @@ enum Attempt {
 
 impl UndoTask {
     /// Writes the rest of `total` rows in these tables. Returns how many it left out for conflicts that arose meanwhile.
+    #[crate::boxed]
     pub(super) async fn merge_batches(
         &mut self,
         mut reverts: Reverts,
@@ -37,7 +38,7 @@ impl UndoTask {
         loop {
             let deadline = self.writer.deadline();
             let is_held = conflicts >= OPTIMISTIC_RUNS;
-            let work = Box::pin(self.try_batch(reverts, total, is_held));
+            let work = self.try_batch(reverts, total, is_held);
             let (attempt, mut rest) = if is_held {
                 let scope = HoldScope::Tables(tables.clone());
                 group.holding_writes(scope, deadline, work).await.ok_or_else(retries_exhausted)??
@@ -58,6 +59,7 @@ impl UndoTask {
         }
     }
 
+    #[crate::boxed]
     async fn try_batch(&mut self, mut reverts: Reverts, total: u64, is_held: bool) -> Result<(Attempt, Reverts), Stop> {
         reverts.refresh_from(self.writer.session.read_latest(self.writer.deadline()).await?);
         let (next, reverts) = next_revert(&self.writer.session, reverts).await?;

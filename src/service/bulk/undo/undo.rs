@@ -141,7 +141,7 @@ impl UndoTask {
                 Err(Stop::Spread(command, shards)) => {
                     let findings = self.revert_in_shards(command.clone(), shards).await?;
                     if self.undo.dry_run {
-                        Box::pin(self.preview_part(command)).await;
+                        self.preview_part(command).await;
                     }
                     return Ok(findings);
                 }
@@ -150,6 +150,7 @@ impl UndoTask {
     }
 
     /// Takes the preview of a hashed table from this shard's part.
+    #[crate::boxed]
     async fn preview_part(&mut self, command: SelectedCommand) {
         (self.part, self.only_plans) = (Some(command), true);
         let is_planned = self.attempt().await.is_ok();
@@ -169,7 +170,7 @@ impl UndoTask {
         let merges_columns = self.undo.merges_columns();
         let (skips_conflicts, part) = (self.undo.skips_conflicts(), self.part.clone());
         let scope = UndoScope { from: revision.or(from).unwrap_or(0), to, table, by, skips_conflicts, part };
-        if Box::pin(self.undrop(&view, &scope)).await? {
+        if self.undrop(&view, &scope).await? {
             return Ok(Findings::default());
         }
         let now_ms = self.writer.session.group().leaders_time_ms();
@@ -206,7 +207,7 @@ impl UndoTask {
         if dry_run {
             self.count_batches(reverts).await?;
         } else if merges_columns {
-            findings.conflicts += Box::pin(self.merge_batches(reverts, tables, total)).await?;
+            findings.conflicts += self.merge_batches(reverts, tables, total).await?;
         } else {
             self.write_batches(reverts, total).await?;
         }

@@ -10,6 +10,7 @@ use ddb_store::{UndoScope, UndropPlan, View};
 
 impl UndoTask {
     /// Brings back the tables that the selected revision has dropped; returns false if it has dropped none.
+    #[crate::boxed]
     pub(super) async fn undrop(&mut self, view: &View, scope: &UndoScope) -> Result<bool, Stop> {
         let (planned, selected) = (view.clone(), scope.clone());
         let Some(UndropPlan { undrop, record, rows, warnings, schemas }) =

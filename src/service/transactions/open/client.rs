@@ -45,6 +45,7 @@ fn has_ended() -> Failure {
 impl Session {
     /// Begins a transaction on this node.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn begin_transaction(&self, mode: TransactionMode, deadline: Instant) -> Result<TransactionId, Failure> {
         self.begin_with(mode, None, until(deadline), deadline).await
     }
@@ -72,6 +73,7 @@ impl Session {
 
     /// Runs statements in a transaction. If one fails, all are undone, and the transaction stays open.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn execute_in_transaction(
         &self,
         id: TransactionId,
@@ -112,6 +114,7 @@ impl Session {
 
     /// As `execute_in_transaction`, for operations on rows. Returns their results and warnings.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn transact_in(
         &self,
         id: TransactionId,
@@ -131,6 +134,7 @@ impl Session {
 
     /// Tells a transaction that its client is not idle.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn keep_transaction_alive(&self, id: TransactionId, deadline: Instant) -> Result<(), Failure> {
         match self.send(id, Request::KeepAlive, SqlContext::default(), deadline).await? {
             Reply::Done(_) => Ok(()),
@@ -140,6 +144,7 @@ impl Session {
 
     /// Commits a transaction. It may be repeated. If a deferred foreign key refuses it, the transaction stays open.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn commit_transaction(&self, id: TransactionId, deadline: Instant) -> Result<Committed, Failure> {
         self.commit_with(id, until(deadline), deadline).await
     }
@@ -169,6 +174,7 @@ impl Session {
 
     /// Rolls a transaction back, if it is not already.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn roll_back_transaction(&self, id: TransactionId) -> Result<(), Failure> {
         match self.settle(id).await {
             Ok(_) => Err(has_ended()),
@@ -215,7 +221,7 @@ impl Session {
         deadline: Instant,
     ) -> Result<Reply, Failure> {
         match id.host == self.service.shards.node_id() {
-            true => Box::pin(self.serve_transaction(id, request, context, deadline)).await,
+            true => self.serve_transaction(id, request, context, deadline).await,
             false => Box::pin(self.send_to(id.host, self.transaction_call(id, request, context, deadline))).await,
         }
     }

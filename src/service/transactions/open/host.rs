@@ -44,11 +44,11 @@ impl Session {
         session.caller =
             self.caller.filter(|_| is_relayed).map(|caller| Caller { version: call.catalog_version, ..caller });
         session.await_catalog().await?;
-        let reply =
-            Box::pin(session.serve_transaction(call.id, call.request, call.context, Instant::now() + call.timeout));
+        let reply = session.serve_transaction(call.id, call.request, call.context, Instant::now() + call.timeout);
         Ok(reply.await.map_err(DetailedFailure::from))
     }
 
+    #[crate::boxed]
     pub(super) async fn serve_transaction(
         &self,
         id: TransactionId,
@@ -145,7 +145,7 @@ impl Turn<'_> {
             Request::Execute(_) | Request::Command(_) => {
                 return match self.execute(&request).await? {
                     Placed::Here(executed) => Ok(Reply::Done(executed)),
-                    Placed::Elsewhere(shard) => Box::pin(self.move_to(shard, request)).await,
+                    Placed::Elsewhere(shard) => self.move_to(shard, request).await,
                 };
             }
             Request::Describe(query) => {
@@ -213,6 +213,7 @@ impl Turn<'_> {
     }
 
     /// Continues a transaction without tables in the shard that its first statement needs.
+    #[crate::boxed]
     async fn move_to(&mut self, mut shard: ShardId, request: Request) -> Result<Reply, Failure> {
         let shards = &self.session.service.shards;
         if self.id.host != shards.node_id() {

@@ -92,7 +92,7 @@ impl Turn<'_> {
         loop {
             self.check_not_moved(&self.session.group().local(), &self.open.tables)?;
             let route = match is_sharded {
-                true => Box::pin(self.route(&references, query)).await?,
+                true => self.route(&references, query).await?,
                 false => Route::default(),
             };
             if let Destination::Remote(shard) = route.destination {
@@ -124,6 +124,7 @@ impl Turn<'_> {
         }
     }
 
+    #[crate::boxed]
     async fn route(&mut self, references: &Arc<TableReferences>, query: &SqlQuery) -> Result<Route, Failure> {
         let hint = references.id_hint(&query.params).filter(|_| self.open.draft.is_none());
         let target = Target::Sql(references.clone(), Vec::new(), hint);
@@ -155,11 +156,11 @@ impl Turn<'_> {
     async fn run(&mut self, query: &SqlQuery, statements: &Arc<Statements>) -> Result<Executed, Failure> {
         let output = match self.run_inline(query, statements) {
             Some(output) => Ok(output),
-            None => Box::pin(self.run_at_any_size(query, statements)).await,
+            None => self.run_at_any_size(query, statements).await,
         };
         // The draft does not shrink when a statement is undone.
         if let Err(failure) = self.account() {
-            Box::pin(self.leave_pool(failure)).await?;
+            self.leave_pool(failure).await?;
         }
         let (results, warnings) = output?;
         let open = &mut *self.open;
@@ -192,6 +193,7 @@ impl Turn<'_> {
         })
     }
 
+    #[crate::boxed]
     async fn run_at_any_size(
         &mut self,
         query: &SqlQuery,
@@ -218,6 +220,7 @@ impl Turn<'_> {
     }
 
     /// Makes a transaction large that `account` has refused for its own size, or else ends it.
+    #[crate::boxed]
     async fn leave_pool(&mut self, refusal: Failure) -> Result<(), Failure> {
         if refusal.code != Code::TooLarge {
             return Err(lost(&refusal.message));

@@ -89,6 +89,7 @@ impl Service {
 
     /// Serves for `time` before the node stops, and longer for active transactions. Returns whether another node leads.
     #[doc(hidden)]
+    #[crate::boxed]
     pub async fn drain(&self, time: Duration) -> bool {
         let deadline = Instant::now() + MAX_FINISH_TIME;
         let another_leads = !time.is_zero() && self.group.drain(time).await;
