@@ -49,10 +49,10 @@ pub use schema::{
     Action, AlterContext, Alteration, Awaited, CheckConstraint, Column, ColumnDefault, ColumnOptions, ColumnSpec,
     ColumnType, Constraint, DeclaredType, EXACT_BY_DEFAULT, Entry, ExactOptions, ForeignKey, FullText, GeneratedColumn,
     Index, IndexExpression, IndexSource, IndexSpec, IndexState, IndexTerm, Link, Lookup, MAX_COLUMNS,
-    MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, MigrationError, Naming, NowForm, Resolution, Retype, RowLocator,
-    RowMigration, STORED_SETTINGS, Table, TableFlags, TableKind, TableOption, TableSource, Trigger, TriggerEvent,
-    USER_VERSION, Unchecked, Unfit, ViewDefinition, check_name, check_table_name, column_name, covered_columns,
-    decode_indexed, excerpt, io_message, new_name, normalize_name, split_key, uuid_for,
+    MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, MIGRATIONS_TABLE, MigrationError, Naming, NowForm, Resolution,
+    Retype, RowLocator, RowMigration, STORED_SETTINGS, Table, TableFlags, TableKind, TableOption, TableSource, Trigger,
+    TriggerEvent, USER_VERSION, Unchecked, Unfit, ViewDefinition, check_name, check_table_name, column_name,
+    covered_columns, decode_indexed, excerpt, io_message, new_name, normalize_name, split_key, uuid_for,
 };
 pub use shard::{
     CatalogUpdate, CopiedAnswer, CopyPosition, DefineAction, Distribution, MAIN, MAX_SHARD, MapChange, Move, MoveKind,

@@ -222,8 +222,9 @@ impl Service {
     }
 
     /// The result that a write would have on the tables in `view`.
-    pub(super) async fn dry_run(&self, view: View, write: Write) -> Answer {
+    pub(super) async fn dry_run(&self, view: View, write: Write, deadline: Instant) -> Answer {
         let (group, now_ms) = (self.group.clone(), self.group.leaders_time_ms());
-        blocking_trial(move || crate::rows::dry_run_write(&view, &write, now_ms).map_err(read_error(&group))).await?
+        blocking_trial(deadline, move || crate::rows::dry_run_write(&view, &write, now_ms).map_err(read_error(&group)))
+            .await?
     }
 }

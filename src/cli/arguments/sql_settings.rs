@@ -71,7 +71,7 @@ pub(crate) async fn table_kind(settings: &SqlContext, client: &Client) -> Result
 
 /// Whether it is an application's table with the SQLite types of release 0.4.
 pub(crate) fn is_legacy(table: &TableInfo) -> bool {
-    table.sqlite_types && !table.exact && table.name != "ddb_migrations"
+    table.sqlite_types && !table.exact && table.name != ddb_model::MIGRATIONS_TABLE
 }
 
 /// Makes exact tables the default, unless that would convert existing ones. Returns what to say about it.

@@ -56,6 +56,6 @@ pub use row_migration::{MigrationError, RowMigration};
 pub use source::{IndexSource, TableSource};
 pub use table::{MAX_COLUMNS, Table};
 pub use trigger::{Trigger, TriggerEvent};
-pub use user_version::{EXACT_BY_DEFAULT, STORED_SETTINGS, USER_VERSION};
+pub use user_version::{EXACT_BY_DEFAULT, MIGRATIONS_TABLE, STORED_SETTINGS, USER_VERSION};
 
 pub(crate) use indexes::{NULL, NUMBER, TEXT, begin_text, encode_value};

@@ -9,6 +9,8 @@ pub const USER_VERSION: &str = "_ddb_user_version";
 pub const EXACT_BY_DEFAULT: &str = "_ddb_exact_by_default";
 /// All such views.
 pub const STORED_SETTINGS: [&str; 2] = [USER_VERSION, EXACT_BY_DEFAULT];
+/// The ordinary table in which `ddb migrate` records the applied files.
+pub const MIGRATIONS_TABLE: &str = "ddb_migrations";
 
 #[doc(hidden)]
 impl ViewDefinition {

@@ -110,7 +110,7 @@ impl BatchWriter {
         let view = self.session.read_latest(self.deadline()).await?;
         let mut write = self.session.with_defaults(&view, write, self.deadline()).await?;
         let now_ms = self.session.group().leaders_time_ms();
-        blocking_trial(move || {
+        blocking_trial(self.deadline(), move || {
             let (Write::ChangeRows { table, .. } | Write::PutRows { table, .. } | Write::AppendRows { table, .. }) =
                 &write
             else {

@@ -158,7 +158,7 @@ impl BulkChange {
     async fn count_side_effects(&mut self, write: Write) -> Result<(), Failure> {
         let (mut effects, view, now_ms) =
             (std::mem::take(&mut self.effects), self.view.clone(), self.writer.session.group().leaders_time_ms());
-        self.effects = blocking_trial(move || {
+        self.effects = blocking_trial(self.writer.deadline(), move || {
             add_side_effects(&mut effects, &view, &write, now_ms).map(|()| effects).map_err(store_failure)
         })
         .await?;
@@ -238,7 +238,8 @@ impl BulkChange {
             write = self.writer.truncate_batch(write).await?;
         }
         if self.dry_run {
-            let applied = self.writer.session.service.dry_run(self.view.clone(), write.clone()).await?;
+            let applied =
+                self.writer.session.service.dry_run(self.view.clone(), write.clone(), self.writer.deadline()).await?;
             if let Effect::Changed { rows, .. } = applied.effect
                 && (has_actions || self.table.has_triggers())
             {

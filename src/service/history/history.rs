@@ -66,9 +66,10 @@ impl Session {
         since: Option<u64>,
         (limit, cursor): (u64, Option<u64>),
     ) -> Result<CommandList, Failure> {
-        let (group, name) = (self.group().clone(), table.map(String::from));
+        let group = self.group().clone();
+        let name = table.map(String::from);
         let permit = self.scan_permit().await?;
-        read_history(move || {
+        read_history(Instant::now() + MAX_SCAN_WAIT, move || {
             let _permit = permit;
             let table = name.as_deref();
             let hidden = view
@@ -77,7 +78,8 @@ impl Session {
             // The table that a revision restored has replaced the one that it dropped.
             let oldest =
                 hidden.map_or(view.oldest(), |dropped| dropped - 1).max(table.map_or(0, |table| view.moved_at(table)));
-            let (from, before) = (since.unwrap_or(oldest).max(oldest), cursor.unwrap_or(u64::MAX));
+            let from = since.unwrap_or(oldest).max(oldest);
+            let before = cursor.unwrap_or(u64::MAX);
             let (commands, is_exhausted) =
                 last_commands(&view, table, (oldest, from), before, limit + 1).map_err(read_error(&group))?;
             Ok(CommandList { commands, cursor: None, complete: is_exhausted && oldest == 0, revision: view.revision() })
@@ -109,7 +111,7 @@ impl Session {
         self.service.answers.check()?;
         let permit = if table.has_named_rows() || by_key { Some(self.scan_permit().await?) } else { None };
         let row_id = row_id.to_string();
-        let body = read_history(move || {
+        let body = read_history(deadline, move || {
             let (_permit, failed) = (permit, read_error(&group));
             let goes_on = &|| Instant::now() < deadline;
             let query = VersionQuery { row_id: &row_id, by_key, cursor: before, limit: limit as usize, goes_on };
@@ -152,7 +154,7 @@ impl Session {
         let view = self.read(self.consistency, options.deadline).await?;
         let revision = options.as_of.map_or(Ok(view.revision()), |moment| self.revision_of(&view, moment))?;
         let (group, limits) = (self.group().clone(), view.history().map(|history| history.limits).unwrap_or_default());
-        let info = read_history(move || {
+        let info = read_history(options.deadline, move || {
             let oldest = view.history().map_or(view.revision(), |history| history.oldest);
             let size = view.history_size().map_err(read_error(&group))?;
             let at_ms = view.time_of(revision).map_err(read_error(&group))?;

@@ -22,9 +22,10 @@ pub(crate) async fn admit_undo(deadline: Instant) -> Result<impl Send + Sync, Fa
 
 /// Reads the history on a thread that may block. What `work` keeps beyond a record needs an admission of its own.
 pub(super) async fn read_history<T: Send + 'static>(
+    deadline: Instant,
     work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
-    blocking_in(&READERS, READER_BYTES, work).await
+    blocking_in(&READERS, READER_BYTES, deadline, work).await
 }
 
 /// The memory for the plan of an undo. The client is only told to retry if an idle node might have room.

@@ -85,7 +85,7 @@ impl Session {
         let row = if let Scope::Row(table, row_id) = scope { Some([table, row_id].map(String::from)) } else { None };
         let (group, scope, reserve) = (self.group().clone(), past_scope(&view, scope), self.service.answers.reserver());
         let current = view.clone();
-        let past = read_history(move || {
+        let past = read_history(deadline, move || {
             let past = match row {
                 Some([table, row_id]) => view.row_at(revision, &table, &row_id),
                 None => view.at(revision, &scope, reserve),

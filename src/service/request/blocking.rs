@@ -27,9 +27,10 @@ pub(crate) async fn blocking<T: Send + 'static>(
 pub(crate) async fn blocking_in<T: Send + 'static>(
     slots: &'static Slots,
     bytes: usize,
+    deadline: Instant,
     work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
-    let permit = slots.acquire().await;
+    let permit = slots.acquire_by(deadline, "requests").await?;
     blocking(move || {
         let _permit = permit;
         let _reservation = reserve(Priority::High, bytes)?;
@@ -40,10 +41,11 @@ pub(crate) async fn blocking_in<T: Send + 'static>(
 
 /// As `blocking`, for a write that is tried on a view. It takes as much memory as applying it would.
 pub(crate) async fn blocking_trial<T: Send + 'static>(
+    deadline: Instant,
     work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
     static TRIALS: Slots = Slots::one_per(128 << 20);
-    blocking_in(&TRIALS, THREAD_BYTES, work).await
+    blocking_in(&TRIALS, THREAD_BYTES, deadline, work).await
 }
 
 pub(crate) fn check_deadline(deadline: Instant) -> Result<(), Failure> {

@@ -87,7 +87,7 @@ impl Session {
     /// The result that a write with its computed defaults would have on `view`.
     pub(crate) async fn dry_run(&self, view: View, write: Write, deadline: Instant) -> Answer {
         let write = self.with_defaults(&view, write, deadline).await?;
-        self.service.dry_run(view, write).await
+        self.service.dry_run(view, write, deadline).await
     }
 
     pub(crate) async fn propose_for_shard(&self, Propose { actor, write, key }: Propose, deadline: Instant) -> Answer {

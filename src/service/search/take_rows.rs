@@ -102,7 +102,7 @@ impl Session {
             }
             let write = self.prepare_input(write(found, filters), deadline).await?;
             let answer = if dry_run {
-                self.service.dry_run(view, write).await.map(|applied| Applied { revision, ..applied })
+                self.service.dry_run(view, write, deadline).await.map(|applied| Applied { revision, ..applied })
             } else {
                 self.propose(write, key.clone(), deadline).await
             };

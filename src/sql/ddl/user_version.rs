@@ -16,7 +16,7 @@ impl Executor<'_> {
         if let Some(table) = scope
             .all()
             .iter()
-            .find(|table| is_exact && table.kind() == TableKind::Legacy && table.name != "ddb_migrations")
+            .find(|table| is_exact && table.kind() == TableKind::Legacy && table.name != ddb_model::MIGRATIONS_TABLE)
         {
             self.notes.warn(format!("tables such as \"{}\" keep the SQLite types of release 0.4, until a driver rebuilds them as exact tables", table.name));
         }

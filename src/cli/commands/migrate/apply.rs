@@ -21,7 +21,7 @@ use ddb_model::{
 };
 use ddb_sql::Statements;
 
-pub(super) const TABLE: &str = "ddb_migrations";
+pub(super) const TABLE: &str = ddb_model::MIGRATIONS_TABLE;
 const COLUMNS: [&str; 4] = ["id:text", "sha256:text", "applied_at:timestamp", "state:text:not-null:default=done"];
 
 /// The same for a table with `sqlite_types`, which only SQL creates.

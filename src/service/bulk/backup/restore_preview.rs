@@ -62,8 +62,8 @@ impl Session {
         if !plan.is_local() {
             return match self.check_unlinked(plan, deadline).await {
                 // Only the other shard has the rows.
-                Err(failure) if !plan.needs_move(is_whole) => {
-                    Ok((failure.code == Code::CrossShard).then(|| KEYS_NOT_CHECKED.into()))
+                Err(failure) if failure.code == Code::CrossShard && !plan.needs_move(is_whole) => {
+                    Ok(Some(KEYS_NOT_CHECKED.into()))
                 }
                 result => result.map(|()| None),
             };

@@ -69,13 +69,15 @@ impl KeyedBatch {
         let (planned_on, now_ms) = (view.clone(), writer.session.group().leaders_time_ms());
         let stored_key = key.as_ref().map(|(name, _)| writer.key_of(name));
         let batch = self.with_defaults(writer, &view, count).await;
-        let write = blocking_trial(move || {
+        let write = blocking_trial(writer.deadline(), move || {
             let is_answered = planned_on.stored_digests(stored_key).map_err(store_failure)?.iter().any(Option::is_some);
             // Any write under a known key gets the stored answer.
             if is_answered { Ok(answer_only(Ok(Vec::new()))) } else { batch?.plan(&planned_on, count, now_ms) }
         })
         .await?;
-        let Some((name, digest)) = key else { return writer.session.service.dry_run(view, write).await };
+        let Some((name, digest)) = key else {
+            return writer.session.service.dry_run(view, write, writer.deadline()).await;
+        };
         drop(view);
         writer.write(name, digest, write).await
     }

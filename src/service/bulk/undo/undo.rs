@@ -168,7 +168,8 @@ impl UndoTask {
         }
         let Undo { revision, from, to, table, by, dry_run, .. } = self.undo.clone();
         let merges_columns = self.undo.merges_columns();
-        let (skips_conflicts, part) = (self.undo.skips_conflicts(), self.part.clone());
+        let skips_conflicts = self.undo.skips_conflicts();
+        let part = self.part.clone();
         let scope = UndoScope { from: revision.or(from).unwrap_or(0), to, table, by, skips_conflicts, part };
         if self.undrop(&view, &scope).await? {
             return Ok(Findings::default());

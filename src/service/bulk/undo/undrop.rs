@@ -27,7 +27,7 @@ impl UndoTask {
         let elsewhere: Vec<String> = names.iter().filter(|name| view.distribution(name) != here).cloned().collect();
         let write = Write::Undrop(undrop);
         // Apply holds up all writes while it checks foreign keys, so a refusal is better found here.
-        if let Err(failure) = service.dry_run(view.clone(), write.clone()).await
+        if let Err(failure) = service.dry_run(view.clone(), write.clone(), self.writer.deadline()).await
             && !matches!(reason(&failure), Some(Reason::KeyAcrossShards { parent, .. } | Reason::TriggerAcrossShards { table: parent, .. })
                 if elsewhere.iter().any(|name| name.eq_ignore_ascii_case(parent)))
         {

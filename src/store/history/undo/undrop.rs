@@ -17,7 +17,7 @@ use ddb_model::{
 const BACKUP_HINT: &str = "a backup may have it: ddb restore --table";
 
 /// The table in which `ddb migrate` records a file, in the same transaction that applies it.
-const MIGRATIONS: &str = "ddb_migrations";
+const MIGRATIONS: &str = ddb_model::MIGRATIONS_TABLE;
 
 /// The tables that an undo brings back. Their foreign keys have not been checked.
 pub struct UndropPlan {
