@@ -337,7 +337,7 @@ async fn transaction_reports_a_full_disk_long_before_its_timeout() {
     const FULL: &str = r#"{"error":{"code":"disk_full","message":"full","outcome":"not_applied","retryable":true}}"#;
     let (endpoint, heads) = node(&[Step::Answer(507, FULL)]).await;
     let result =
-        client(&[endpoint], 60_000).call_transaction(&request::Request::read(reqwest::Method::POST, "/v1/sql")).await;
+        client(&[endpoint], 60_000).call_transaction(&transport::Request::read(reqwest::Method::POST, "/v1/sql")).await;
     assert_eq!(failure(result.map(|_| 0)).0, Code::DiskFull);
     assert!(heads.lock().unwrap().len() < 20);
 }
