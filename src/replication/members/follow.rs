@@ -45,6 +45,12 @@ pub(crate) async fn run(core: Arc<GroupState>) {
             outdated = now;
         }
         let nodes = core.network.book().nodes();
+        // A disk learns of its removal when a peer refuses it. The only node of a cluster has no peer but its replacement.
+        if nodes.len() == 1
+            && let Some(&replacement) = nodes.get(&core.id).filter(|disk| **disk > core.disk())
+        {
+            core.answering([replacement]).await;
+        }
         let peers: BTreeSet<u64> =
             nodes.into_iter().filter(|(node, _)| *node != core.id).map(|(_, disk)| disk).collect();
         for peer in peers.difference(&measured) {
