@@ -58,6 +58,13 @@ fn settle(scene: &mut Scene, through: u64, voters: &'static [u64]) {
     });
 }
 
+/// As `Scene::begin`, which waits only for a majority. A node notices at its next tick that it is no longer empty.
+fn begin_with_data_on_node_3(scene: &mut Scene) {
+    scene.begin();
+    scene.write_at_last(3);
+    scene.pass(Duration::from_millis(200));
+}
+
 /// The moments after the request for a change at which the leader is lost.
 const MOMENTS: [u64; 9] = [0, 20, 40, 70, 110, 160, 230, 400, 900];
 
@@ -177,7 +184,7 @@ fn a_node_that_moves_right_after_its_invitation_joins() {
 #[test]
 pub(crate) fn a_mistaken_change_of_the_members_is_refused() {
     play(3, |scene| {
-        scene.begin();
+        begin_with_data_on_node_3(scene);
         for (kills, path, change, wanted) in [
             (None, "/v1/nodes?yes=true", json!({"replace": [{"id": 3}]}), "node_unfit"),
             (None, "/v1/nodes", json!({"remove": [3]}), "confirmation_needed"),
@@ -197,7 +204,7 @@ pub(crate) fn a_mistaken_change_of_the_members_is_refused() {
 #[test]
 pub(crate) fn a_replaced_disk_is_refused_for_ever() {
     play(3, |scene| {
-        scene.begin();
+        begin_with_data_on_node_3(scene);
         let old = scene.change_disk(3, SimDisk::default());
         change(scene, 1, json!({"replace": [{"id": 3}]}));
         settle(scene, 1, &[1, 2, 3]);
