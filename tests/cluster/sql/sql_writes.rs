@@ -208,7 +208,8 @@ async fn many_insert_rows_without_ids_at_once() {
     let ids: BTreeSet<i64> = join_all((0..WRITERS).map(writer)).await.into_iter().flatten().collect();
     assert_eq!(ids.len() as u64, 2 * WRITERS * TIMES);
     let all = format!("SELECT count(*), count(DISTINCT n), min(id) FROM a WHERE id <= {}", ids.last().expect("ids"));
-    assert_eq!(cluster.rows(2, &all).await, json!([[2 * WRITERS * TIMES, WRITERS, 1]]));
+    // Ids may have gaps, also before the first one.
+    assert_eq!(cluster.rows(2, &all).await, json!([[2 * WRITERS * TIMES, WRITERS, ids.first()]]));
 }
 
 #[tokio::test]
