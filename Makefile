@@ -88,12 +88,17 @@ test: ## Run cargo test
 
 # Other ignored tests need something, and have their own targets.
 SLOW_TESTS = $(shell grep -rh -A1 --include='*.rs' '\[ignore = "slow"\]' src tests | sed -n 's/.*fn \([a-z0-9_]*\).*/\1/p')
+SLOW_FILTERS = $(or $(SLOW_TESTS),$(error no slow tests were found))
 
 # The unit tests are too short to repay a second build. Those of overload need the machine to themselves.
-test-slow: ## Run the tests that are ignored as "slow"
-	@$(CARGO) test --locked --no-fail-fast --lib -- --ignored $(or $(SLOW_TESTS),$(error no slow tests were found))
-	@$(TEST) --no-fail-fast --test '*' -- --ignored --skip overload:: $(SLOW_TESTS)
+test-slow: test-slow-nodes ## Run the tests that are ignored as "slow"
+	@$(CARGO) test --locked --no-fail-fast --lib -- --ignored $(SLOW_FILTERS)
 	$(TEST) --test cluster -- --ignored --test-threads=1 overload::
+
+SLOW_PROGRAMS ?= cluster long sim
+
+test-slow-nodes: ## Only those of the test programs in SLOW_PROGRAMS
+	@$(TEST) --no-fail-fast $(SLOW_PROGRAMS:%=--test %) -- --ignored --skip overload:: $(SLOW_FILTERS)
 
 ## Simulated nodes
 
