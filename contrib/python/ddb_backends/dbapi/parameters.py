@@ -54,8 +54,9 @@ def _encode(number: int, parameter: object) -> str:
             raise ValueError(f"Error binding parameter {number}: infinite values are not supported")
         return f'{{"type":"float","value":{float.__repr__(value)}}}'
     with suppress(TypeError):
-        # NumPy's numbers are buffers without dimensions, and nobody means to store their bytes.
-        if (buffer := memoryview(value)).ndim:
+        # NumPy's numbers and times are buffers without dimensions, and nobody means to store their bytes.
+        buffer = memoryview(value)
+        if getattr(value, "ndim", buffer.ndim):
             return f'{{"type":"blob","base64":"{b64encode(buffer.tobytes()).decode()}"}}'
     raise ParameterTypeError(f"Error binding parameter {number}: type '{type(value).__name__}' is not supported")
 

@@ -4,7 +4,7 @@ import re
 import sqlite3
 from collections.abc import Callable, Iterator
 from contextlib import closing
-from functools import lru_cache, partial
+from functools import cached_property, lru_cache, partial
 from typing import Any
 
 import turso_serverless
@@ -76,8 +76,12 @@ class _NamedValues(tuple[Any, ...]):
 
     def __getitem__(self, key: Any) -> Any:  # noqa: ANN401
         if isinstance(key, str):
-            return dict(zip(self.keys(), self, strict=True))[key]
+            key = self._positions[key]
         return super().__getitem__(key)
+
+    @cached_property
+    def _positions(self) -> dict[str, int]:
+        return {name: position for position, name in enumerate(self.keys())}
 
 
 @lru_cache(maxsize=128)

@@ -1,6 +1,7 @@
 """What neither Python's own tests nor the differential test cover, including what release 0.5 offered."""
 
 import sqlite3
+from array import array
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -14,6 +15,14 @@ def test_no_public_member_of_the_connection_is_inherited():
     assert [
         name for name in vars(turso_serverless.Connection) if name[0] != "_" and name not in vars(dbapi.Connection)
     ] == []
+
+
+def test_numpy_time_is_not_stored_as_bytes(connect):
+    class Datetime64(array):
+        ndim = 0
+
+    with pytest.raises(TypeError, match="not supported"):
+        connect().execute("SELECT ?", [Datetime64("B", bytes(8))])
 
 
 def test_isolation_level_none_commits(connect, stored):
