@@ -41,7 +41,7 @@ pub use dml::{NewIds, ReservedIds, add_defaults};
 pub use errors::{SqlError, in_sqlite_words, late, only_reading};
 pub use files::{Dump, SqliteFile, StagedDump};
 pub use full_text::{SearchIndexes, find_words};
-pub use limits::{QueryCancellation, Reservation, thread_cpu_time, transaction_too_large};
+pub use limits::{QueryCancellation, Reservation, is_expected_panic, thread_cpu_time, transaction_too_large};
 #[cfg(any(test, feature = "fuzzing"))]
 pub use parse::fuzz;
 pub use parse::{Control, Statements, Syntax, each_statement};

@@ -88,7 +88,11 @@ pub(crate) fn start(verbose: bool, quiet: bool, color: bool, configured: &str) -
     let filter = filter(option, configured)?;
     let log = Log::new(output::remark_bytes);
     let panics = log.clone();
-    panic::set_hook(Box::new(move |panic| panics.panicked(panic)));
+    panic::set_hook(Box::new(move |panic| {
+        if !panic.location().is_some_and(|location| ddb_sql::is_expected_panic(location.file())) {
+            panics.panicked(panic);
+        }
+    }));
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(log.clone())

@@ -86,3 +86,20 @@ fn any_failed_allocation_is_an_error() {
 fn a_sample_of_failed_allocations_gives_errors() {
     fail_allocations(97);
 }
+
+#[test]
+fn only_the_panic_for_a_refused_allocation_is_expected() {
+    use super::watchdog::{is_expected_panic, may_continue, supervise};
+
+    let cancellation = std::sync::Arc::new(crate::QueryCancellation::new(std::time::Duration::from_secs(60)));
+    let mut verdicts = Vec::new();
+    let result: Result<(), ddb_model::Failure> = supervise(0, &cancellation, &Default::default(), || {
+        verdicts.push(is_expected_panic("rusqlite/src/statement.rs"));
+        ALLOCATIONS_LEFT.set(0);
+        may_continue();
+        verdicts.extend(["rusqlite/src/statement.rs", "src/sql/lib.rs"].map(is_expected_panic));
+        Ok(())
+    });
+    assert!(result.is_err());
+    assert_eq!(verdicts, [false, true, false]);
+}

@@ -16,6 +16,7 @@ mod limit_tests;
 
 pub use cancellation::{QueryCancellation, thread_cpu_time};
 pub use memory::{Reservation, transaction_too_large};
+pub use watchdog::is_expected_panic;
 
 pub(crate) use allocator::install;
 pub(crate) use cancellation::Ended;

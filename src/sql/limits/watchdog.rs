@@ -75,6 +75,14 @@ pub(crate) fn may_continue() -> bool {
     may_allocate(BYTES_PER_CHECK / 8, 0)
 }
 
+/// Whether a panic in this source file only reports a refused allocation, which `supervise` turns into an error.
+pub fn is_expected_panic(file: &str) -> bool {
+    let has_refused = |watch: &RefCell<Option<Watch>>| {
+        watch.try_borrow().is_ok_and(|watch| watch.as_ref().is_some_and(|watch| watch.failure.is_some()))
+    };
+    file.contains("rusqlite") && WATCH.try_with(has_refused).unwrap_or(false)
+}
+
 /// Lets the next allocation of this thread succeed. rusqlite aborts the process if it cannot copy the description of a
 /// plan, or the message of a virtual table's error, into SQLite's heap.
 pub(crate) fn spare_next_allocation() {
