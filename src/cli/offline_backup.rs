@@ -7,8 +7,7 @@ use std::time::Duration;
 use super::context::Context;
 use super::error::{CliError, exit, unreadable};
 use ddb_backup::{OpenError, open_backup};
-use ddb_model::spelling::normalize_filters;
-use ddb_model::{ColumnType, Condition, Failure, Filter, SqlColumn, SqlQuery, TimeBounds, Value};
+use ddb_model::{ColumnType, Failure, Filter, FilterContext, SqlColumn, SqlQuery, Value};
 use ddb_protocol::{LineFormat, write_csv_head, write_line};
 use ddb_sql::{QueryCancellation, Sink, SqlError, run};
 use ddb_store::{StoreError, View};
@@ -122,15 +121,21 @@ pub(crate) fn export(
 ) -> Result<bool, CliError> {
     let view = tables(file)?;
     let table = view.table(table)?;
-    let conditions = Condition::bind_all(&normalize_filters(filters, &table), &table).map_err(Failure::from)?;
-    let (mut out, mut has_blobs, bounds) = (Vec::new(), false, TimeBounds::new(filters, &table));
+    let filters =
+        view.check_filters(&table, filters, FilterContext::for_read(None)).map_err(|error| broken(&error))??;
+    match view.filter_warning(&table, &filters).map_err(|error| broken(&error))? {
+        Ok(None) => {}
+        Ok(Some(warning)) => crate::context::warn(&warning),
+        Err(failure) => crate::context::warn(&failure.message),
+    }
+    let (mut out, mut has_blobs) = (Vec::new(), false);
     if format == LineFormat::Csv {
         write_csv_head(&mut out, &table);
     }
     for row in view.scan(&table, None) {
         let (_, row) = row.map_err(|error| broken(&error))?;
-        bounds.check(&row).map_err(Failure::from)?;
-        if Condition::all_pass(&conditions, &row) {
+        filters.check_relative_times(&row).map_err(Failure::from)?;
+        if filters.passes(&row) {
             write_line(&mut out, format, &table, &row);
             has_blobs |= table
                 .columns

@@ -58,6 +58,8 @@ pub struct Client {
     pub(super) read_only: Option<Arc<str>>,
     /// Whether `transact` and `versions` take primary keys in place of row ids.
     pub(super) by_key: bool,
+    /// Whether writes ask the nodes to refuse misfits.
+    pub(super) refuses_misfits: bool,
     /// The open transaction that `transact` joins.
     pub(super) transaction: Option<Arc<str>>,
 }
@@ -117,6 +119,7 @@ impl Client {
             shard: None,
             read_only: None,
             by_key: false,
+            refuses_misfits: false,
             transaction: None,
         })
     }

@@ -25,12 +25,14 @@ mod values;
 #[cfg(feature = "workbooks")]
 mod workbook;
 
-pub use columns::{ShownRow, Survey, Surveyor, first_rows, free_name, kept as kept_name, made as plain_name};
+pub use columns::{
+    ShownRow, Survey, Surveyor, clean_rows, first_rows, free_name, kept as kept_name, made as plain_name,
+};
 pub use encoding_rs::Encoding;
 pub use input::{INCOMPLETE_MARKER, Packing, unpacked};
 pub use options::{Options, Target, decimal, delimiter, encoding, is_unquoted};
 pub use output::{Clean, explain, worded};
 pub use reader::Reader;
-pub use values::{DateForm, plain_word};
+pub use values::{DateForm, find_misfits, needs_profile, plain_word, with_misfit_hint};
 #[cfg(feature = "workbooks")]
 pub use workbook::{Sheet, sheet};

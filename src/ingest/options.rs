@@ -3,7 +3,7 @@
 use encoding_rs::Encoding;
 
 use super::DateForm;
-use ddb_model::{ColumnSpec, ColumnType, DeclaredType, TimeFormat, column_name, excerpt};
+use ddb_model::{ColumnProfile, ColumnSpec, ColumnType, Meaning, StoredFormat, column_name, excerpt};
 use ddb_protocol::LineFormat;
 
 /// Options for reading a file; whatever is not set is detected.
@@ -178,10 +178,10 @@ pub struct Target {
     pub(super) open: bool,
     /// Whether it exists, and unknown names become new columns.
     pub(super) extends: bool,
-    /// What its `variant` columns are meant to hold.
-    pub(super) declared: Vec<(String, DeclaredType)>,
-    /// How those that are declared as times store them.
-    pub(super) time_formats: Vec<(String, TimeFormat)>,
+    /// The profiles of the columns that an application has declared.
+    pub(super) profiles: Vec<ColumnProfile>,
+    /// The columns whose types were guessed from only the first rows.
+    pub(super) guessed: Vec<String>,
     /// The columns in which an empty field is empty text, as spreadsheets drop the quotes of that.
     pub(super) required_texts: Vec<String>,
 }
@@ -201,8 +201,8 @@ impl Target {
             id,
             open: false,
             extends: false,
-            declared: Vec::new(),
-            time_formats: Vec::new(),
+            profiles: Vec::new(),
+            guessed: Vec::new(),
             required_texts: Vec::new(),
         }
     }
@@ -222,15 +222,32 @@ impl Target {
     pub fn of_table(table: &str, specs: &[ColumnSpec], id: Option<&str>, has_ordinary_id: bool) -> Target {
         let columns = specs.iter().map(|column| (column.name.clone(), column.kind.for_commands())).collect();
         let new = if has_ordinary_id { Target::with_ordinary_id } else { Target::new };
-        let declared =
-            specs.iter().filter_map(|column| Some((column.name.clone(), DeclaredType::of(column)?))).collect();
-        Target { declared, ..new(table, columns, id) }
+        let profiles =
+            specs.iter().map(ColumnProfile::of).filter(|profile| profile.meaning != Meaning::Plain).collect();
+        Target { profiles, ..new(table, columns, id) }
     }
 
-    /// The table with the formats in which its columns store times, for the dates that are converted.
+    /// The table with the formats of these columns.
     #[doc(hidden)]
-    pub fn with_time_formats(self, time_formats: Vec<(String, TimeFormat)>) -> Target {
-        Target { time_formats, ..self }
+    pub fn with_formats(mut self, formats: &[(String, StoredFormat)]) -> Target {
+        for (name, format) in formats {
+            if let Some(profile) = self.profiles.iter_mut().find(|profile| profile.name == *name) {
+                profile.format = Some(*format);
+            }
+        }
+        self
+    }
+
+    /// The profiles of the columns that an application has declared.
+    #[doc(hidden)]
+    pub fn profiles(&self) -> &[ColumnProfile] {
+        &self.profiles
+    }
+
+    /// The table with the columns whose types were guessed from only the first rows.
+    #[doc(hidden)]
+    pub fn with_guessed(self, guessed: Vec<String>) -> Target {
+        Target { guessed, ..self }
     }
 
     /// The table with the columns in which an empty field is empty text.
@@ -247,8 +264,8 @@ impl Target {
             id: id.unwrap_or("id").into(),
             open: true,
             extends: false,
-            declared: Vec::new(),
-            time_formats: Vec::new(),
+            profiles: Vec::new(),
+            guessed: Vec::new(),
             required_texts: Vec::new(),
         }
     }

@@ -274,17 +274,17 @@ impl Reader {
         match &mut self.body {
             Some(Body::Objects(objects)) => {
                 warnings.extend(positional_warning(&std::mem::take(&mut objects.names.positional)));
-                warnings.append(&mut objects.times.warnings);
             }
             Some(Body::Rows(rows)) if self.ended => {
                 warnings.extend(rows.stray_quote.take());
-                warnings.append(&mut rows.times.warnings);
+                warnings.append(&mut rows.late_values);
                 warnings.extend(decimal_warnings(&rows.decimals()));
                 warnings.extend(std::mem::take(&mut rows.lost_zeros).iter().map(|column| {
                     format!("column {column} loses the leading zeros that the sheet shows: a column declared text keeps them, unless it is the row id")
                 }));
             }
-            _ => {}
+            Some(Body::Rows(rows)) => warnings.append(&mut rows.late_values),
+            None => {}
         }
         warnings
     }

@@ -13,6 +13,7 @@ mod expression;
 mod file_text;
 mod filter;
 mod history;
+mod input;
 mod schema;
 mod shard;
 mod sql;
@@ -41,18 +42,22 @@ pub use expression::{
 };
 pub use file_text::{NotText, file_text, with_line_ends};
 pub use filter::{
-    Condition, Filter, IndexPlan, IndexSpan, KeyRange, LooseBound, MAX_FILTER_BYTES, MAX_FILTERS, NumericIdBound, Op,
-    Order, RowIdPlan, SortPosition, TimeBounds, TimeOp, Walk, equality_range, is_integer_id,
+    CheckedFilters, Condition, Filter, FilterContext, FilterType, IndexPlan, IndexSpan, KeyRange, MAX_FILTER_BYTES,
+    MAX_FILTERS, NumericIdBound, Op, Order, RowIdPlan, SortPosition, TimeOp, Walk, equality_range, is_integer_id,
 };
 pub use history::{Changed, History, HistoryLimits, RevisionChanges, RowChange, SchemaChange};
+pub use input::{
+    ColumnProfile, InputSource, InputWarnings, Meaning, OrderedAs, SAMPLE_VALUES, StoredFormat, TimeFormat,
+    TimePrecision, is_misordered, uuid_for,
+};
 pub use schema::{
     Action, AlterContext, Alteration, Awaited, CheckConstraint, Column, ColumnDefault, ColumnOptions, ColumnSpec,
-    ColumnType, Constraint, DeclaredType, EXACT_BY_DEFAULT, Entry, ExactOptions, ForeignKey, FullText, GeneratedColumn,
-    Index, IndexExpression, IndexSource, IndexSpec, IndexState, IndexTerm, Link, Lookup, MAX_COLUMNS,
-    MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES, MIGRATIONS_TABLE, MigrationError, Naming, NowForm, Resolution,
-    Retype, RowLocator, RowMigration, STORED_SETTINGS, Table, TableFlags, TableKind, TableOption, TableSource, Trigger,
-    TriggerEvent, USER_VERSION, Unchecked, Unfit, ViewDefinition, check_name, check_table_name, column_name,
-    covered_columns, decode_indexed, excerpt, io_message, new_name, normalize_name, split_key, uuid_for,
+    ColumnType, Constraint, EXACT_BY_DEFAULT, Entry, ExactOptions, ForeignKey, FullText, GeneratedColumn, Index,
+    IndexExpression, IndexSource, IndexSpec, IndexState, IndexTerm, Link, Lookup, MAX_COLUMNS, MAX_INDEX_COLUMNS,
+    MAX_INDEXED_BYTES, MAX_INDEXES, MIGRATIONS_TABLE, MigrationError, Naming, NowForm, Resolution, Retype, RowLocator,
+    RowMigration, STORED_SETTINGS, Table, TableFlags, TableKind, TableOption, TableSource, Trigger, TriggerEvent,
+    USER_VERSION, Unchecked, Unfit, ViewDefinition, check_name, check_table_name, column_name, covered_columns,
+    decode_indexed, excerpt, io_message, new_name, normalize_name, split_key,
 };
 pub use shard::{
     CatalogUpdate, CopiedAnswer, CopyPosition, DefineAction, Distribution, MAIN, MAX_SHARD, MapChange, Move, MoveKind,
@@ -64,16 +69,16 @@ pub use sql::{SqlColumn, SqlContext, SqlParams, SqlQuery, StatementDescription, 
 pub use value::spelling;
 pub use value::value_from_text;
 pub use value::{
-    Cell, Decimal, ExactType, Ids, MAX_ROW_ID, Misfit, Precision, Row, RowKey, TimeFormat, Value, ValueRef,
-    check_row_id, compare_numbers, decode_base64, encode_base64, instant, is_date, is_misordered, relative_time,
-    span_ms, stored_instant, utc, utc_ms,
+    Cell, Decimal, ExactType, Ids, MAX_ROW_ID, Misfit, Precision, Row, RowKey, TimeScale, Value, ValueRef,
+    check_row_id, compare_numbers, decode_base64, encode_base64, instant, is_date, is_relative_time, relative_time,
+    span_ms, stored_instant, utc, utc_ms, uuid_spellings,
 };
 pub use write::{
     Answer, Applied, Change, Check, Choice, ComputedDefault, Counts, Definition, Effect, FIFTH_EDITION, FIRST_EDITION,
     FOURTH_EDITION, Guard, IdempotencyKey, KeyMode, LARGE_TIMEOUT, Level, MAX_KEPT_ANSWER, MAX_OPERATIONS,
     MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, MAX_TRANSACTION_BYTES, NEWEST_EDITION, OnConflict, Operation, OperationEffect,
     OperationResult, Precondition, Proposal, PutMode, PutRow, RangeRead, ReadRow, RestoreStep, Restoring, RightSet,
-    SECOND_EDITION, SchemaVersion, Script, ScriptAnswer, ScriptHeader, ScriptStep, Seen, SeenPart, SqlAction,
-    SqlResult, StagedSteps, THIRD_EDITION, Thresholds, Undrop, UndropTable, Write, WriteBudget, WriteCost, WriteLimits,
-    brought_by, check_transaction, hidden_name, hidden_parts, is_hidden, replaced_table, replacement,
+    SECOND_EDITION, SIXTH_EDITION, SchemaVersion, Script, ScriptAnswer, ScriptHeader, ScriptStep, Seen, SeenPart,
+    SqlAction, SqlResult, StagedSteps, THIRD_EDITION, Thresholds, Undrop, UndropTable, Write, WriteBudget, WriteCost,
+    WriteLimits, brought_by, check_transaction, hidden_name, hidden_parts, is_hidden, replaced_table, replacement,
 };

@@ -54,8 +54,8 @@ pub use rows::{
     parse_transaction_line, write_row,
 };
 pub use schema::{
-    ForeignKeyInfo, IndexInfo, NamedSql, TypeChange, encode_alter_table, encode_create_index, encode_rename_table,
-    index_path, parse_alter_table, parse_create_index,
+    ForeignKeyInfo, IndexInfo, NamedSql, ProfileInfo, ProfiledTable, TypeChange, decode_profiles, encode_alter_table,
+    encode_create_index, encode_rename_table, index_path, parse_alter_table, parse_create_index,
 };
 pub use sql::{
     LockStatus, SqlLine, SqlResults, SqlShape, StatementResult, TransactionInfo, TransactionList, TransactionNode,

@@ -10,6 +10,7 @@
 
 mod budgets;
 mod commands;
+mod declared_types;
 mod triggers;
 mod writes;
 
@@ -118,7 +119,7 @@ async fn the_logs_of_all_releases_replay_to_the_states_that_they_had() {
         }
         releases += 1;
     }
-    assert!(releases >= 5);
+    assert!(releases >= 6);
 }
 
 #[tokio::test]
@@ -143,6 +144,8 @@ async fn writes_the_log_of_this_release() {
         ("keys and times in commands", commands::keyed_writes()),
         ("exact tables", commands::exact_writes()),
         ("FTS5 tables", commands::full_text_writes()),
+        ("decimals and letters", declared_types::edit_writes()),
+        ("typed filters", declared_types::filter_writes()),
         ("shards", writes::shard_writes()),
     ];
     let scripts = fs::read(std::env::var("STORE_WRITES").unwrap()).unwrap();

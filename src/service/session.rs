@@ -35,6 +35,8 @@ pub struct Session {
     /// its sender does not expect a long wait, and is told to ask again.
     #[doc(hidden)]
     pub large_timeout: Option<Duration>,
+    /// Whether a write with a misfit is refused, instead of stored with a warning.
+    pub(super) refuses_misfits: bool,
     pub(super) trace: Arc<Trace>,
     /// The node of another shard that has sent the operation.
     pub(super) caller: Option<Caller>,
@@ -77,6 +79,7 @@ impl Session {
             token: None,
             consistency: ReadWant::default(),
             large_timeout: Some(Duration::ZERO),
+            refuses_misfits: false,
             caller: None,
             shard_filter: None,
             route: Route::default(),

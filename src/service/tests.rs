@@ -233,6 +233,7 @@ async fn a_resumed_import_does_not_join_the_last_command() {
         table: "t",
         replacement: None,
         format: ImportFormat::Lines(LineFormat::Jsonl, None),
+        formats: None,
         on_conflict,
         id_column: None,
         generate_ids: None,

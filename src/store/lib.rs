@@ -39,8 +39,8 @@ pub use history::{
     Versions,
 };
 pub use read::{
-    AllSchemas, Build, Digest, Examined, FilteredScan, IndexScan, RowCursor, RowReader, Scan, TableSize, View,
-    VisibleSchemas, decode_schema, encode_schema,
+    AllSchemas, Build, Digest, Examined, FilteredScan, IndexScan, KeyKind, RowCursor, RowReader, SampleDepth, Scan,
+    TableSize, View, VisibleSchemas, decode_schema, encode_schema,
 };
 pub use tables::{
     ExpiryPlan, IntendedRow, KeyedExecutor, LocalShard, ParentChange, PieceWriter, RaftMetadata, read_value,

@@ -241,6 +241,9 @@ fn read_view(view: &View, call: ReadChanges) -> Result<Result<Changes, Failure>,
     };
     let local_id = |table: &Table| view.shard().map_or(table.id, |local| local.local_id(table.id));
     selection.anchor = anchor.map(|table| Arc::new(with_id(&table, local_id(&table))));
+    if let Some(table) = selection.anchor.as_ref().and_then(|anchor| view.table(&anchor.name).ok()) {
+        selection.sample_formats(view, &table)?;
+    }
     if let Some(seen) = seen
         && let Some(oldest) = seen.unreadable_through(after, |table| selection.has(table))?
     {

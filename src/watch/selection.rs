@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::shared::unreadable;
-use ddb_model::spelling::normalize_filters;
 use ddb_model::{
-    Changed, Code, Condition, Failure, Filter, RevisionChanges, Row, RowChange, RowMigration, SchemaChange, ShardId,
-    Table, TimeBounds, Value,
+    Changed, CheckedFilters, Code, Condition, Failure, Filter, FilterContext, NEWEST_EDITION, RevisionChanges, Row,
+    RowChange, RowMigration, SchemaChange, ShardId, Table, Value,
 };
 use ddb_protocol::{
     ToldRow, Why, close_changes, open_changes, write_altered_table, write_changed_row, write_changed_table,
 };
-use ddb_store::View;
+use ddb_store::{StoreError, View};
 
 /// How many rows are searched for dates as text. Feeds open on the threads that answer requests, so not all are.
 const SAMPLE_ROWS: usize = 256;
@@ -68,28 +67,43 @@ impl Selection {
     /// # Errors
     /// `table_not_found`, `unknown_column`, and errors of the filters.
     pub fn resolve(&mut self, view: &View) -> Result<(), Failure> {
-        for name in &self.tables {
+        for name in &self.tables.clone() {
             let table = view.table(name)?;
             for name in self.filters.iter_mut().map(|filter| &mut filter.column).chain(&mut self.columns) {
                 *name = table.column_named(name).into_owned();
             }
-            let filters = normalize_filters(&self.filters, &table);
-            self.bind(&table).map_err(|failure| match Condition::bind_all_at(&filters, &table, 1 << 41) {
-                Ok(_) if Condition::bind_all(&filters, &table).is_err() => {
+            self.sample_formats(view, &table).map_err(unreadable)?;
+            self.bind(&table).map_err(|failure| match self.checked(&table, Some(1 << 41)) {
+                Ok(_) if self.checked(&table, None).is_err() => {
                     let message = "feeds do not take relative times such as now or -10m";
                     Failure::new(failure.code, message).hint("write a timestamp: 2026-03-01T09:30:00Z")
                 }
                 _ => failure,
             })?;
-            let bounds = TimeBounds::new(&self.filters, &table);
-            if !bounds.is_empty() {
+            let checked = self.checked(&table, None)?;
+            if checked.orders_text_by_relative_time() {
                 for found in view.scan(&table, None).take(SAMPLE_ROWS) {
-                    bounds.check(&found.map_err(unreadable)?.1)?;
+                    checked.check_relative_times(&found.map_err(unreadable)?.1)?;
                 }
             }
             self.anchor = Some(table).filter(|_| self.names().next().is_some());
         }
         Ok(())
+    }
+
+    /// Rewrites the filters that depend on a sample, such as times in an `INTEGER`, so that later rows do not change them.
+    pub(super) fn sample_formats(&mut self, view: &View, table: &Arc<Table>) -> Result<(), StoreError> {
+        for filter in &mut self.filters {
+            let sampled = filter.normalized(table, view.filter_format(table, filter)?, NEWEST_EDITION);
+            if sampled != filter.normalized(table, None, NEWEST_EDITION) {
+                *filter = sampled;
+            }
+        }
+        Ok(())
+    }
+
+    fn checked(&self, table: &Table, now_ms: Option<u64>) -> Result<CheckedFilters, Failure> {
+        Ok(CheckedFilters::new(&self.filters, table, &[], FilterContext::for_read(now_ms))?)
     }
 
     /// The columns that it names.
@@ -99,7 +113,7 @@ impl Selection {
 
     /// Applies the selection to a table, by the names of its columns.
     pub(super) fn bind(&self, table: &Arc<Table>) -> Result<Bound, Failure> {
-        let conditions = Some(Condition::bind_all(&normalize_filters(&self.filters, table), table)?);
+        let conditions = Some(self.checked(table, None)?.conditions);
         let shown = self.columns.iter().map(|column| table.column(column)).collect::<Result<Vec<_>, _>>()?;
         Ok(Bound {
             table: table.clone(),
@@ -144,7 +158,7 @@ impl Selection {
     fn bind_existing(&self, table: &Arc<Table>) -> Bound {
         let existing = || self.columns.iter().filter_map(|column| table.column(column).ok()).collect();
         let (conditions, shown) = (
-            Condition::bind_all(&normalize_filters(&self.filters, table), table).ok(),
+            self.checked(table, None).ok().map(|checked| checked.conditions),
             (!self.columns.is_empty()).then(existing),
         );
         Bound { table: table.clone(), conditions, shown, earlier: None }

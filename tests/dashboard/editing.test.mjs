@@ -65,9 +65,10 @@ test('the grid, the row and the schema show declared types', async () => {
   await visit('tables/teams');
   await page.getByRole('columnheader', { name: 'at DATETIME' }).waitFor();
   await cell(0).getByRole('link').click();
-  await page.getByLabel('price variant (DECIMAL)').waitFor();
+  await page.getByLabel('price variant (DECIMAL), number').waitFor();
   await visit('tables/teams?schema=1');
   await page.getByRole('cell', { name: 'DATETIME', exact: true }).waitFor();
+  await page.getByRole('cell', { name: 'time, as YYYY-MM-DD HH:MM:SS', exact: true }).waitFor();
 });
 
 test('the primary key comes first, can be edited, and names a row even after its deletion', async () => {
@@ -141,6 +142,18 @@ test('a cell asks before it stores a misfit, but not about what the node convert
   await edit(3, 'true');
   await page.getByText('Changed active').waitFor();
   assert.deepEqual(await select("SELECT price, unixepoch(at) > unixepoch('now'), active FROM teams"), ['4,50', 1, 1]);
+});
+
+test('typed text takes the format of the other rows', async () => {
+  await write(`PRAGMA sqlite_types = EXACT; CREATE TABLE visits (id INTEGER PRIMARY KEY, at INTEGER, token char(32), paid BOOLEAN);
+    INSERT INTO visits VALUES (1, 1700000000, '${'a'.repeat(32)}', 'f')`);
+  await visit('tables/visits/1');
+  await page.getByLabel('integer or time, as seconds').fill('2024-01-01T00:00:00Z');
+  await page.locator('#field-token').fill('bbbbbbbb-bbbb-bbbb-bbbb-bbbbbbbbbbbb');
+  await page.locator('#field-paid').fill('true');
+  await button('Save').click();
+  await page.getByText(/^Changed at/).waitFor();
+  assert.deepEqual(await select('SELECT at, token, paid FROM visits'), [1704067200, 'b'.repeat(32), 't']);
 });
 
 test('the forms ask too, and write nothing if the dry run gets no answer', async () => {

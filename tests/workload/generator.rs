@@ -34,7 +34,7 @@ pub(super) enum Scope {
     Schema,
     /// Which table has the name.
     Table,
-    /// No table.
+    /// None of the tables that are checked.
     Cluster,
 }
 
@@ -55,7 +55,7 @@ pub(super) const GENERATED_IDS: Kind =
 
 pub(super) const RENAME_TABLE: &str = "rename table";
 
-pub(super) const KINDS: [Kind; 49] = [
+pub(super) const KINDS: [Kind; 50] = [
     ("put", Release::V0_1, Scope::Rows, |g| g.put()),
     ("update", Release::V0_1, Scope::Rows, |g| g.update()),
     ("delete", Release::V0_1, Scope::Rows, |g| g.delete()),
@@ -105,6 +105,7 @@ pub(super) const KINDS: [Kind; 49] = [
     ("user version", Release::V0_4, Scope::Cluster, |g| sql(format!("PRAGMA user_version = {}", g.below(3)))),
     ("transaction by key", Release::V0_5, Scope::Rows, |g| g.transaction_by_key()),
     ("reset ids", Release::V0_5, Scope::Schema, |g| g.alter(json!({"reset_ids": true}), "")),
+    ("declared types", Release::Current, Scope::Cluster, |g| g.change_by_declared_types()),
 ];
 
 pub(crate) fn kind_names() -> impl Iterator<Item = &'static str> {

@@ -58,6 +58,20 @@ impl Generator<'_> {
         Operation { requests: vec![request], ..sql(statements.join("; ")) }
     }
 
+    /// Finds rows by a boolean letter, writes one, and adds to a decimal. SQLite's results differ, so these rows have a
+    /// table of their own, on which only the replicas must agree.
+    pub(super) fn change_by_declared_types(&mut self) -> Operation {
+        let table = format!("{}_typed", self.table.name);
+        let id = self.below(4);
+        let mut fill = sql(format!(
+            "PRAGMA sqlite_types = EXACT; CREATE TABLE IF NOT EXISTS {table} (id INTEGER PRIMARY KEY, paid BOOLEAN, total DECIMAL); \
+             REPLACE INTO {table} VALUES ({id}, 'f', 0.1)"
+        ));
+        let change = json!({"data": {"paid": "t"}, "increment": {"total": 0.2}});
+        fill.requests.push(Request::new("PATCH", format!("/v1/tables/{table}/rows?filter=paid=false")).json(change));
+        Operation { sql: String::new(), ..fill }
+    }
+
     pub(super) fn add_variant_column(&self) -> Operation {
         let name = format!("x{}", self.serial);
         self.alter(json!({"add": format!("{name}:variant")}), &format!("ADD COLUMN {name} NUMERIC"))

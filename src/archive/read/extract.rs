@@ -70,6 +70,15 @@ impl Reader<'_> {
                     ReplayTarget::Revision(_) => replica.replayer.time_ms.unwrap_or(point.time_ms),
                 };
                 point.revision = replica.store.view().revision();
+                if let ReplayTarget::Revision(wanted) = moment
+                    && wanted < point.revision
+                {
+                    let previous = replica.replayer.previous_revision;
+                    return Err(ArchiveError::Unavailable(
+                        format!("cannot restore that moment: revision {wanted} never existed"),
+                        format!("the nearest that works: --at {previous}, or --at {}", point.revision),
+                    ));
+                }
             }
             if point.sharded {
                 // Only one shard at a time keeps changes and pages in memory.

@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 
+use clap::error::ErrorKind;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use super::global::{Explicit, Global, passing_over_empty};
@@ -10,7 +11,7 @@ use crate::commands::{
     generate, get, help, history, import, init, insert, lock, login, migrate, node, recover, restore, search, serve,
     shard, shell, slow, sql, status, table, token, txn, undo, update, upgrade, user, verify, wait, watch,
 };
-use crate::help::{EXIT_CODES, with_groups};
+use crate::help::{EXIT_CODES, with_groups, with_short_help};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -119,7 +120,12 @@ pub(crate) fn grammar() -> clap::Command {
 pub(crate) fn parse<T: Into<OsString> + Clone>(words: impl IntoIterator<Item = T>) -> Result<Cli, clap::Error> {
     let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
     let literal = words.iter().position(|word| word == "--").map(|at| words.len() - at - 1);
-    let matches = grammar().try_get_matches_from(words)?;
+    let matches = match grammar().try_get_matches_from(&words) {
+        Err(error) if error.kind() == ErrorKind::DisplayHelp && words.iter().all(|word| word != "--help") => {
+            with_short_help(grammar()).try_get_matches_from(&words)?
+        }
+        result => result?,
+    };
     let mut cli = Cli::from_arg_matches(&matches)?;
     cli.global.trailing_words = literal.unwrap_or_default();
     cli.global.explicit = Explicit::of(deepest(&matches));

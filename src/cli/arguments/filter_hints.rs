@@ -2,7 +2,9 @@
 
 use crate::context::Context;
 use crate::error::CliError;
-use ddb_model::{Failure, Filter, Naming, Op};
+use ddb_client::Search;
+use ddb_model::spelling::timestamp;
+use ddb_model::{Failure, Filter, Naming, NumericIdBound, Op, is_relative_time};
 
 /// Operators of other languages, the longer ones first, and their equivalents.
 const ELSEWHERE: [(&str, &str); 8] = [
@@ -24,6 +26,22 @@ pub(crate) fn filters(words: &[String], context: &Context) -> Result<Vec<Filter>
     let filters = parse(words)?;
     filters.iter().filter_map(doubt).for_each(|hint| context.note(&format!("hint: {hint}")));
     Ok(filters)
+}
+
+/// Prints the node's warning about filters that may not fit their columns. An export and a feed have no place for it, so
+/// a search fetches it. Errors are left to the command's own request.
+pub(crate) async fn warn_of_misfits(table: &str, filters: &[Filter], context: &Context) -> Result<(), CliError> {
+    let may_misfit = |filter: &&Filter| {
+        let Filter { op, text, .. } = filter;
+        let is_understood = text.parse::<f64>().is_ok() || is_relative_time(text) || timestamp(text).is_some();
+        NumericIdBound::new(filter).is_some() || matches!(op, Op::Lt | Op::Le | Op::Gt | Op::Ge) && !is_understood
+    };
+    let filters: Vec<Filter> = filters.iter().filter(may_misfit).cloned().collect();
+    if !filters.is_empty() {
+        let search = Search { table: table.into(), filters, limit: Some(1), ..Search::default() };
+        drop(context.client()?.search(&search).next().await);
+    }
+    Ok(())
 }
 
 /// The remark for a filter that is probably a mistake.

@@ -14,9 +14,9 @@ pub(crate) mod values;
 
 pub(crate) use args::{Cli, ClientCommand, Command, deepest, grammar, parse};
 pub(crate) use assertions::Assertions;
-pub(crate) use filter_hints::filters;
+pub(crate) use filter_hints::{filters, warn_of_misfits};
 pub(crate) use global::{ColorChoice, Explicit, Global, duration, timeout};
-pub(crate) use local_time::{local, moment, time_of_day};
+pub(crate) use local_time::{local, moment, resolve_local, time_of_day};
 pub(crate) use pasted::{CURLY, is_curly, is_no_break, plain_query};
 pub(crate) use session_options::Options;
 pub(crate) use sql_settings::{

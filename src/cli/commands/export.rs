@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::history::as_of;
 use super::views::{SqlView, ViewRows};
-use crate::arguments::filters;
+use crate::arguments::{filters, warn_of_misfits};
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::offline_backup;
@@ -13,7 +13,7 @@ use crate::rows::{JsonColumns, ROW_ID, Shape};
 use crate::terminal::{RowOutput, confirm_locally, output};
 use ddb_client::{Client, Export, Search};
 use ddb_model::{ColumnType, Failure, Filter, Value};
-use ddb_model::{NumericIdBound, SqlParams, SqlQuery, quote_if_needed};
+use ddb_model::{SqlParams, SqlQuery, quote_if_needed};
 use ddb_protocol::{LineFormat, TableInfo, parse_exported};
 use ddb_sql::{SqliteFile, SqliteTable};
 
@@ -64,11 +64,8 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let filters = filters(&[&args.filters[..], &args.wheres].concat(), context)?;
-    if args.backup.is_none() && filters.iter().any(|filter| NumericIdBound::new(filter).is_some()) {
-        // An export has no place for the node's warning about such a filter, so a search fetches it. Errors come again.
-        let filters = filters.iter().filter_map(NumericIdBound::new).map(|bound| bound.filter).collect();
-        let search = Search { table: args.table.clone(), filters, limit: Some(1), ..Search::default() };
-        drop(context.client()?.search(&search).next().await);
+    if args.backup.is_none() {
+        warn_of_misfits(&args.table, &filters, context).await?;
     }
     if let Some(file) = &args.into {
         return into(file, &args, &filters, context).await;

@@ -58,7 +58,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
         return context.show(&extent(&client.history(None).await?));
     }
-    let since = args.since.as_deref().map(moment);
+    let since = args.since.as_deref().map(moment).transpose()?;
     let mut pages = Pages { left: args.limit, cursor: None, more: true };
     if let (Some(table), Some(row_id)) = (&args.table, &args.row_id) {
         let (mut found, mut complete) = (Vec::new(), true);
@@ -177,6 +177,7 @@ fn what(command: &Command) -> String {
         "create" => return "created the table".into(),
         "alter" => return "altered the table".into(),
         "drop" => return "dropped the table".into(),
+        "rename" => return "renamed the table".into(),
         "replace" => return "replaced all rows".into(),
         _ => "changed",
     };
@@ -209,7 +210,7 @@ fn versions(versions: Vec<RowVersion>, for_people: bool) -> View {
 /// reported.
 pub(crate) async fn as_of(client: Client, at: Option<&str>, context: &Context) -> Result<Client, CliError> {
     let Some(at) = at else { return Ok(client) };
-    let info = client.history(Some(&moment(at))).await?;
+    let info = client.history(Some(moment(at)?.as_str())).await?;
     let time = info.time.as_deref().map(|time| format!(", written at {}", local(time))).unwrap_or_default();
     context.note(&format!("as of revision {}{time}", info.revision));
     Ok(client.at(Some(info.revision.to_string())))

@@ -90,28 +90,34 @@ async fn insert(args: &Args, row_id: &str, context: &Context) -> Result<(), CliE
             && !(args.upsert || args.if_not_exists)
             && context.transaction.is_none()
         {
-            return context.done(&written::row(
-                "inserted",
-                "into",
-                &client.insert_new(&args.table, &cells).await?,
-                context,
-            ));
+            let write = async |client: &Client| -> Result<(), CliError> {
+                let written = client.insert_new(&args.table, &cells).await?;
+                context.done(&written::row("inserted", "into", &written, context))
+            };
+            return context.confirming_misfits(&client, false, write).await;
         }
         (by_key, row_id) = (true, key_among(&schema, &cells).filter(|_| is_valid).ok_or(error)?);
     }
+    let write = async |client: &Client| put(client, args, row_id.clone(), by_key, cells.clone(), context).await;
+    context.confirming_misfits(&client, false, write).await
+}
+
+/// Inserts or replaces the row with this id or key.
+async fn put(
+    client: &Client,
+    args: &Args,
+    row_id: String,
+    by_key: bool,
+    cells: Vec<(String, Cell)>,
+    context: &Context,
+) -> Result<(), CliError> {
     let (table, mode) = (args.table.clone(), if args.upsert { PutMode::Replace } else { PutMode::Insert });
-    let key = PrimaryKey::for_nodes(&client, &table, by_key).await?;
+    let key = PrimaryKey::for_nodes(client, &table, by_key).await?;
     let result = if key.is_some() || context.transaction.is_some() {
         // For the nodes, an empty one asks for a new id.
         row_id.is_empty().then(|| check_row_id(&row_id)).transpose().map_err(Failure::from)?;
         If::default()
-            .transact(
-                &client,
-                Operation::Put { table, row_id: row_id.clone(), cells, mode },
-                key.as_ref(),
-                &[],
-                context,
-            )
+            .transact(client, Operation::Put { table, row_id: row_id.clone(), cells, mode }, key.as_ref(), &[], context)
             .await
     } else {
         client.put(&table, &row_id, &cells, mode, Precondition::Always).await.map_err(CliError::from).and_then(|put| {
@@ -206,9 +212,19 @@ async fn generated(args: &Args, context: &Context) -> Result<(), CliError> {
     let cells = values::cells(&words, &args.table, context).await?;
     // Stdin may have taken time.
     let client = client.until(client.timeout());
-    let key = PrimaryKey::of(&client, &args.table, args.key).await?;
+    let write = async |client: &Client| insert_with_new_id(client, args, cells.clone(), context).await;
+    context.confirming_misfits(&client, false, write).await
+}
+
+async fn insert_with_new_id(
+    client: &Client,
+    args: &Args,
+    cells: Vec<(String, Cell)>,
+    context: &Context,
+) -> Result<(), CliError> {
+    let key = PrimaryKey::of(client, &args.table, args.key).await?;
     if key.is_some() || context.transaction.is_some() {
-        return generate_key(&client, &args.table, key, cells, context).await;
+        return generate_key(client, &args.table, key, cells, context).await;
     }
     let written = match client.insert_new(&args.table, &cells).await {
         // Release 0.1 makes no ids.

@@ -10,7 +10,7 @@ use crate::print::{Format, Highlighter, Layout, Printer, View, number, text};
 use crate::rows::{JsonColumns, REVISION, ROW_ID, Shape};
 use crate::terminal::Pages;
 use ddb_client::{Client, Search};
-use ddb_model::Value;
+use ddb_model::{ColumnType, Value};
 use ddb_protocol::Explain;
 
 const AFTER: &str = "\
@@ -108,6 +108,9 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
         let shape = (!args.columns.is_empty()).then(|| Shape::only(&args.columns));
         Listing::new(context, shape, false).run(&client, &search).await
     };
+    if args.words.is_some() && matches!(found, Ok(0)) && !context.format.is_json() {
+        note_ignored_columns(&client, &args.table, context).await;
+    }
     args.assertions.check(match found {
         Err(error @ CliError::Client(_)) => {
             let view = SqlView::instead_of_table(&client, &args.table, error, context).await?;
@@ -115,6 +118,22 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
         }
         found => found,
     })
+}
+
+/// Names the columns that may contain words, but that `--match` does not search.
+async fn note_ignored_columns(client: &Client, table: &str, context: &Context) {
+    let Ok(table) = client.schema_then(table).await else { return };
+    let names_row = |name: &String| {
+        table.id_column().is_some_and(|id| id.name == *name) || table.exact && table.primary_key.contains(name)
+    };
+    let ignored = table.columns.iter().filter(|column| match column.kind.for_commands() {
+        ColumnType::Text | ColumnType::Any => names_row(&column.name),
+        kind => matches!(kind, ColumnType::Json | ColumnType::Variant),
+    });
+    let names: Vec<&str> = ignored.map(|column| column.name.as_str()).collect();
+    if table.fts5.is_none() && !names.is_empty() {
+        context.note(&format!("--match ignores these columns: {}; try COLUMN.contains=TEXT", names.join(", ")));
+    }
 }
 
 async fn search_view(view: &SqlView, args: &Args, search: Search, context: &Context) -> Result<u64, CliError> {

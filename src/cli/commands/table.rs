@@ -18,7 +18,10 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Format, Layout, View, bytes, escape, number, plural, text, value_text};
 use ddb_model::{Code, ColumnSpec, ColumnType, Value};
-use ddb_protocol::{CreatedTable, DroppedTable, ForeignKeyInfo, TableInfo, TableList, decode};
+use ddb_protocol::{
+    CreatedTable, DroppedTable, ForeignKeyInfo, ProfileInfo, ProfiledTable, TableInfo, TableList, decode,
+    decode_profiles,
+};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -267,7 +270,13 @@ async fn sizes(context: &Context) -> Result<(), CliError> {
 }
 
 async fn show(name: &str, context: &Context) -> Result<(), CliError> {
-    let body = context.client()?.table_json(Some(name)).await?;
+    let client = context.client()?;
+    let body = if context.format.is_json() || (context.format == Format::Table && context.style.terminal) {
+        client.profiled_table_json(name, false).await?
+    } else {
+        client.table_json(Some(name)).await?
+    };
+    let profiles = decode_profiles(body.get().as_bytes())?.filter(|profiles| !profiles.is_empty());
     let (table, json): (TableInfo, serde_json::Value) =
         (decode(body.get().as_bytes())?, decode(body.get().as_bytes())?);
     let rows = table.columns.iter().enumerate().map(|(index, column)| {
@@ -286,6 +295,25 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
         constraints.extend(table.generated_as(&column.name).map(|sql| format!(" generated as ({sql})")));
         vec![text(&column.name), text(kind), text(constraints.trim_start())]
     });
+    let mut view = View::list(&["column", "type", "constraints"], rows.collect()).layout(Layout::Titled(title(&table)));
+    if let Some(profiles) = profiles.as_ref().filter(|_| context.format == Format::Table) {
+        add_descriptions(&mut view, &table, profiles);
+    }
+    let profiled = ProfiledTable { table: &table, profiles };
+    context.show(&if has_unknown_type(&table, &json) { view.json(&body) } else { view.json(&profiled) })
+}
+
+/// Adds to the list of a table's columns how commands read each of them.
+fn add_descriptions(view: &mut View, table: &TableInfo, profiles: &[ProfileInfo]) {
+    view.columns.push("holds".into());
+    for (row, column) in view.rows.iter_mut().zip(&table.columns) {
+        let profile = profiles.iter().find(|profile| profile.column == column.name);
+        row.push(text(profile.map_or("", |profile| profile.description.as_str())));
+    }
+}
+
+/// What `show` says above the columns.
+fn title(table: &TableInfo) -> String {
     let bytes = table.bytes.map_or(String::new(), |bytes| format!(", about {bytes} bytes"));
     let mut title = format!(
         "table {}: {}{bytes}, columns as of revision {}",
@@ -329,8 +357,7 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
     if let Some(ttl) = &table.ttl {
         title += &format!("\neach row goes once its {ttl} has come");
     }
-    let view = View::list(&["column", "type", "constraints"], rows.collect()).layout(Layout::Titled(title));
-    context.show(&if has_unknown_type(&table, &json) { view.json(&body) } else { view.json(&table) })
+    title
 }
 
 async fn rename(name: &str, to: &str, context: &Context) -> Result<(), CliError> {

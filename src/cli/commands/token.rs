@@ -1,5 +1,6 @@
 //! `ddb token`: manages tokens for programs.
 
+use crate::arguments::resolve_local;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Format, Layout, View, text};
@@ -61,6 +62,7 @@ pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliEr
     let client = context.client()?;
     match command {
         Command::Create { token: name, rights, user, expires } => {
+            let expires = expires.as_deref().map(resolve_local).transpose()?;
             // The secret is created here and never sent, so the request can be repeated.
             let token = new_token(rand::random());
             let sha256 = Some(digest_text(&digest_of(&token)));

@@ -5,7 +5,7 @@ use crate::arguments::text_file;
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::{Layout, View, plural, text};
-use ddb_client::ClientError;
+use ddb_client::{Client, ClientError};
 use ddb_model::{Part, Value, check_transaction};
 use ddb_protocol::{Outcome, Step, Transacted, parse_transaction_line};
 
@@ -85,10 +85,12 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         return Err(usage(format!("\"{file}\" has no operations"), "see: ddb txn --help"));
     }
     check_transaction(checks.len(), operations.len())?;
-    match context.client()?.transact(&checks, &operations, args.dry_run).await {
-        Ok(done) => context.done(&result_view(&done, args.dry_run)),
-        Err(error) => Err(by_line(error, &check_lines, &operation_lines).into()),
-    }
+    let write = async |client: &Client| -> Result<(), CliError> {
+        let done = client.transact(&checks, &operations, args.dry_run).await;
+        let done = done.map_err(|error| by_line(error, &check_lines, &operation_lines))?;
+        context.done(&result_view(&done, args.dry_run))
+    };
+    context.confirming_misfits(&context.client()?, false, write).await
 }
 
 /// Adds the line in the file to the error of a part of the transaction.

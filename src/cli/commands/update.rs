@@ -10,6 +10,7 @@ use crate::arguments::values;
 use crate::complete::escape;
 use crate::context::Context;
 use crate::error::{CliError, usage};
+use ddb_client::Client;
 use ddb_model::{Cell, Change, ColumnType, Operation, PutMode};
 
 const EXAMPLES: &str = "\
@@ -57,15 +58,15 @@ pub(crate) struct Args {
     pub(crate) which: RowSelector,
 }
 
-pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let Args { table, row_id, values, key, upsert, condition, mut which } = args;
-    which.returning = column_list(&table, &which.returning, context).await;
+pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
+    args.which.returning = column_list(&args.table, &args.which.returning, context).await;
     let nothing = || {
         let form =
             "ddb update TABLE ROW_ID COLUMN=VALUE…, or for many rows ddb update TABLE --where FILTER COLUMN=VALUE…";
         usage("there is nothing to change: no COLUMN=VALUE is given", form)
     };
-    if which.is_given() {
+    if args.which.is_given() {
+        let Args { table, row_id, values, which, .. } = args;
         // Without a row id, the first value is in its place.
         let words: Vec<String> = row_id.into_iter().chain(values).collect();
         let which = which.wait_for_schema(&table, &words, context).await?;
@@ -82,13 +83,24 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             }
         };
     }
-    which.check_single()?;
-    let Some(row_id) = row_id.filter(|_| !values.is_empty()) else { return Err(nothing()) };
-    let cells = values::changes(&values, &table, context).await?;
-    hint_at_operators(&table, &cells, context).await;
-    let client = context.client()?;
-    let key = PrimaryKey::for_nodes(&client, &table, key).await?;
-    if upsert
+    args.which.check_single()?;
+    let Some(row_id) = args.row_id.as_deref().filter(|_| !args.values.is_empty()) else { return Err(nothing()) };
+    let cells = values::changes(&args.values, &args.table, context).await?;
+    hint_at_operators(&args.table, &cells, context).await;
+    let write = async |client: &Client| update_row(client, &args, row_id, &cells, context).await;
+    context.confirming_misfits(&context.client()?, args.which.yes(), write).await
+}
+
+async fn update_row(
+    client: &Client,
+    args: &Args,
+    row_id: &str,
+    cells: &[(String, Cell)],
+    context: &Context,
+) -> Result<(), CliError> {
+    let Args { table, values, condition, which, .. } = args;
+    let key = PrimaryKey::for_nodes(client, table, args.key).await?;
+    if args.upsert
         || key.is_some()
         || context.transaction.is_some()
         || condition.has_filters()
@@ -97,23 +109,21 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         let (key, returning) = (key.as_ref(), &which.returning);
         let operation = Operation::Put {
             table: table.clone(),
-            row_id: row_id.clone(),
-            cells: cells.clone(),
+            row_id: row_id.into(),
+            cells: cells.to_vec(),
             mode: PutMode::Update,
         };
-        let update = async || condition.transact(&client, operation.clone(), key, returning, context).await;
-        if !upsert {
+        let update = async || condition.transact(client, operation.clone(), key, returning, context).await;
+        if !args.upsert {
             return update().await;
         }
-        return Upsert { client: &client, table: &table, name: &row_id, key, cells: &cells, returning }
-            .run(update, context)
-            .await;
+        return Upsert { client, table, name: row_id, key, cells, returning }.run(update, context).await;
     }
-    let put = client.put(&table, &row_id, &cells, PutMode::Update, condition.when()).await;
-    let put = suggest_key(&client, &table, &row_id, put).await;
+    let put = client.put(table, row_id, cells, PutMode::Update, condition.when()).await;
+    let put = suggest_key(client, table, row_id, put).await;
     let words: Vec<String> = values.iter().map(|word| escape(word)).collect();
     let many = |filter| format!("ddb update {table} --where {filter} {}", words.join(" "));
-    let written = put.map_err(|error| unmet(meant_by(&row_id, error, many), context))?.written;
+    let written = put.map_err(|error| unmet(meant_by(row_id, error, many), context))?.written;
     context.done(&written::row("updated", "in", &written, context))
 }
 

@@ -32,15 +32,21 @@ pub(crate) struct Candidate {
     pub(crate) help: String,
     /// Whether the word continues, so that no space follows.
     pub(crate) open: bool,
+    /// Whether it also completes a word in another case, if nothing else does.
+    ignores_case: bool,
 }
 
 impl Candidate {
     fn new(value: impl Into<String>, help: impl ToString) -> Candidate {
-        Candidate { value: value.into(), help: help.to_string(), open: false }
+        Candidate { value: value.into(), help: help.to_string(), open: false, ignores_case: false }
     }
 
     fn open(self) -> Candidate {
         Candidate { open: true, ..self }
+    }
+
+    fn in_any_case(self) -> Candidate {
+        Candidate { ignores_case: true, ..self }
     }
 
     /// Adds what was typed before it in the same word.
@@ -53,8 +59,18 @@ impl Candidate {
 pub(super) fn offers(place: &CursorContext<'_>, current: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
     let mut found = all(place, current, cluster);
     // The shells take one per line, and show them on the terminal.
-    found.retain(|candidate| candidate.value.starts_with(current) && !candidate.value.contains(char::is_control));
+    found.retain(|candidate| !candidate.value.contains(char::is_control));
+    if found.iter().any(|candidate| candidate.value.starts_with(current)) {
+        found.retain(|candidate| candidate.value.starts_with(current));
+    } else {
+        found.retain(|candidate| candidate.ignores_case && starts_with_any_case(&candidate.value, current));
+    }
     found
+}
+
+/// Whether `text` begins with `prefix`, apart from the case of ASCII letters.
+pub(crate) fn starts_with_any_case(text: &str, prefix: &str) -> bool {
+    text.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
 }
 
 fn all(place: &CursorContext<'_>, current: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
@@ -166,7 +182,7 @@ fn values(place: &CursorContext<'_>, arg: &Arg, current: &str, cluster: &dyn Clu
 }
 
 fn tables(cluster: &dyn ClusterNames) -> Vec<Candidate> {
-    names(cluster.tables())
+    names(cluster.tables()).into_iter().map(Candidate::in_any_case).collect()
 }
 
 /// Candidates without a description.
@@ -184,7 +200,7 @@ fn in_sql(current: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
     let typed = &current[..current.len() - sql::last_word(current).len()];
     let needs_quotes = |word: &String| sql::last_word(word) != word && !typed.ends_with(['"', '`', '[']);
     let words = words.into_iter().map(|word| if needs_quotes(&word) { column_name::quote(&word) } else { word });
-    names(words.collect()).into_iter().map(|word| word.behind(typed).open()).collect()
+    names(words.collect()).into_iter().map(|word| word.behind(typed).open().in_any_case()).collect()
 }
 
 /// A column as a word takes it: in quotes if it needs them, or if `typed` begins with one.

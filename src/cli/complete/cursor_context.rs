@@ -29,6 +29,14 @@ impl<'a> CursorContext<'a> {
         place
     }
 
+    /// The position within the command that this one runs, if that is ddb: `lock NAME -- ddb get`.
+    pub(super) fn nested(&self) -> Option<CursorContext<'a>> {
+        let words: Vec<String> =
+            self.given.iter().filter(|(id, _)| *id == "command").map(|(_, word)| word.clone()).collect();
+        let (program, arguments) = words.split_first()?;
+        (self.literal && program.rsplit('/').next() == Some("ddb")).then(|| CursorContext::find(self.root, arguments))
+    }
+
     fn step(&mut self, word: &str) {
         if let Some(option) = self.waiting.take() {
             self.given.push((option.get_id().as_str(), word.into()));

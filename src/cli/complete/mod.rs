@@ -19,7 +19,7 @@ pub(crate) mod sql;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use candidates::Candidate;
+pub(crate) use candidates::{Candidate, starts_with_any_case};
 pub(crate) use cursor_context::CursorContext;
 pub(crate) use line::{escape, escape_quoted, split};
 pub(crate) use shell::{Shell, answer, candidates, script};

@@ -52,8 +52,13 @@ pub(crate) fn answer(shell: &OsStr) -> ExitCode {
 pub(crate) fn candidates(words: &[String], current: &str) -> Vec<Candidate> {
     let mut root = grammar();
     root.build();
-    let place = CursorContext::find(&root, words);
-    offers(&place, current, &Cluster::of(&place.given))
+    let mut place = CursorContext::find(&root, words);
+    let mut given = place.given.clone();
+    while let Some(nested) = place.nested() {
+        given.extend_from_slice(&nested.given);
+        place = nested;
+    }
+    offers(&place, current, &Cluster::of(&given))
 }
 
 fn bash(passed: &[String]) -> String {
@@ -92,7 +97,7 @@ fn bash_replacement(Candidate { value, open, .. }: &Candidate, line: &Line) -> S
 /// One line per candidate, with its description after a tab; complete words end with a space.
 fn others(mut words: Vec<String>) -> String {
     let current = words.pop().unwrap_or_default();
-    let line = |Candidate { value, help, open }| format!("{value}{}\t{help}\n", if open { "" } else { " " });
+    let line = |Candidate { value, help, open, .. }| format!("{value}{}\t{help}\n", if open { "" } else { " " });
     candidates(&words, &current).into_iter().map(line).collect()
 }
 

@@ -1,5 +1,7 @@
 //! Completion in SQL: tables where a statement names one, else its columns and keywords.
 
+use super::candidates::starts_with_any_case;
+
 /// The keywords that are offered.
 const KEYWORDS: &str = "ALTER AND AS ASC BEGIN BETWEEN BY CASE COLUMN COMMIT CONFLICT CREATE DEFAULT DELETE DESC DISTINCT \
     DROP ELSE END EXISTS EXPLAIN FROM GROUP HAVING IMMEDIATE INDEX INSERT INTO JOIN LEFT LIKE LIMIT NOT NULL OFFSET ON \
@@ -41,7 +43,9 @@ pub(crate) fn complete(
         Some(names).filter(|names| !names.is_empty())
     };
     if before.last().is_some_and(|last| names_table(last)) {
-        return matching(tables()).unwrap_or_default();
+        let mut tables = tables();
+        tables.retain(|name| starts_with_any_case(name, word));
+        return matching(tables.clone()).unwrap_or(tables);
     }
     let named = before.windows(2).filter(|pair| names_table(pair[0])).flat_map(|pair| columns(pair[1]));
     let found = matching(named.collect()).or_else(|| matching(keywords(word)));

@@ -6,8 +6,10 @@
 mod groups;
 mod page;
 mod roff;
+mod short;
 mod topics;
 
 pub(crate) use groups::with_groups;
 pub(crate) use page::pages;
+pub(crate) use short::with_short_help;
 pub(crate) use topics::{EXIT_CODES, TOPICS, Topic, topic};

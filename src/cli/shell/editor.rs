@@ -25,7 +25,7 @@ use super::statement::{
 };
 use super::{meta, typeahead};
 use crate::complete::sql as complete_sql;
-use crate::complete::{Candidate, candidates, escape, escape_quoted, split};
+use crate::complete::{Candidate, candidates, escape, escape_quoted, split, starts_with_any_case};
 use crate::error::{CliError, usage};
 use ddb_sql::Control;
 
@@ -289,8 +289,22 @@ impl Completer for Helper {
         position: usize,
         _: &rustyline::Context<'_>,
     ) -> rustyline::Result<(usize, Vec<Pair>)> {
-        Ok((position, self.offers(last_statement(&(self.pending.clone() + &line[..position])))))
+        let typed = &line[..position];
+        Ok(correct_case(typed, self.offers(last_statement(&(self.pending.clone() + typed)))))
     }
+}
+
+/// Completions with the position where they begin. They replace the last word if that was typed in another case.
+fn correct_case(typed: &str, mut pairs: Vec<Pair>) -> (usize, Vec<Pair>) {
+    let word = split(typed, "").current;
+    let differs = |pair: &Pair| starts_with_any_case(&pair.display, &word) && !pair.display.starts_with(&word);
+    if !typed.ends_with(&word) || !pairs.iter().all(differs) {
+        return (typed.len(), pairs);
+    }
+    for pair in &mut pairs {
+        pair.replacement.insert_str(0, &pair.display[..word.len()]);
+    }
+    (typed.len() - word.len(), pairs)
 }
 
 /// The last statement in `text`.
@@ -308,8 +322,8 @@ impl Helper {
     /// The completions, as the rest of the word at the cursor.
     fn offers(&self, statement: &str) -> Vec<Pair> {
         match statement.split_once(' ') {
-            Some(("\\d" | ".schema", table)) => return self.offers(&format!("table show {table}")),
-            Some(("\\i" | "\\e" | ".read", file)) => return self.offers(&format!("sql --file {file}")),
+            Some(("\\d" | ".schema" | ".dump", table)) => return self.offers(&format!("table show {table}")),
+            Some(("\\i" | "\\e" | ".read" | ".import", file)) => return self.offers(&format!("sql --file {file}")),
             _ => {}
         }
         if statement.starts_with(['\\', '.']) {
@@ -374,6 +388,14 @@ mod tests {
         assert_eq!(runs("begin;\n.tables\n\\i f\nstatus\ncommit;"), [".tables", "error", "error", "begin;\ncommit;"]);
         for text in ["select '\n\\q\n';", "begin; select ';\n\\q\n'; end;", "insert t 1 \\\n\\q"] {
             assert_eq!(runs(text), [text]);
+        }
+    }
+
+    #[test]
+    fn word_in_another_case_is_replaced() {
+        for typed in ["get po", "get Po"] {
+            let (start, pairs) = correct_case(typed, vec![pair("Post", "st", " ")]);
+            assert_eq!(format!("{}{}", &typed[..start], pairs[0].replacement), "get Post ");
         }
     }
 

@@ -15,7 +15,7 @@ const MAX_INCLUDE_DEPTH: usize = 16;
 const END_TRANSACTION: &str = "end it first with COMMIT; or ROLLBACK;";
 
 /// The commands and their descriptions.
-pub(super) const WORDS: [(&str, &str); 11] = [
+pub(super) const WORDS: [(&str, &str); 15] = [
     ("\\q", "leave; so do exit, quit and Ctrl-D"),
     ("\\d", "list the tables; \\d NAME shows a table or view"),
     ("\\e", "edit the current or last statement, or a FILE, in $VISUAL or $EDITOR, and run it"),
@@ -27,6 +27,10 @@ pub(super) const WORDS: [(&str, &str); 11] = [
     (".tables", "list the names of tables and views"),
     (".schema", "show the SQL that creates all tables, triggers and views; .schema NAME that of one"),
     (".read", "FILE: as \\i"),
+    (".mode", "FORMAT: as \\set output FORMAT"),
+    (".headers", "on|off: show the header of csv and tsv"),
+    (".import", "FILE TABLE: as import TABLE FILE --create --append"),
+    (".dump", "as dump; .dump TABLE… writes only these tables"),
 ];
 
 impl Session {
@@ -64,10 +68,18 @@ impl Session {
             ["timing", "on"] => self.time(true),
             ["timing", "off"] => self.time(false),
             ["set"] => self.settings(),
-            ["set", name, value @ ..] if !value.is_empty() => match self.options.set(name, &value.join(" ")) {
-                Ok(()) => After::Goes(exit::DONE),
-                Err(error) => self.refuse(error),
-            },
+            ["set", name, value @ ..] if !value.is_empty() => self.set_option(name, &value.join(" ")),
+            [".mode"] => self.say(&format!("output is {}\n", self.options.get("output").unwrap_or_default())),
+            [".mode", "box" | "column"] => self.set_option("output", "table"),
+            [".mode", "tabs"] => self.set_option("output", "tsv"),
+            [".mode", format] => self.set_option("output", format),
+            [".mode", ..] => self.refuse(usage("one format is required", "write: .mode FORMAT")),
+            [".headers" | ".header", "on"] => self.set_option("no-header", "off"),
+            [".headers" | ".header", "off"] => self.set_option("no-header", "on"),
+            [".headers" | ".header", ..] => self.refuse(usage("on or off is required", "write: .headers on")),
+            [".import", arguments @ ..] => self.import(arguments),
+            [".dump"] => self.words(vec!["dump".into()]),
+            [".dump", tables @ ..] => self.words(vec!["dump".into(), format!("--table={}", tables.join(","))]),
             [] => self.refuse(usage("a command is missing after \\", "\\? lists them")),
             [word, ..] => {
                 let sign = if word.starts_with('.') { "" } else { "\\" };
@@ -79,6 +91,20 @@ impl Session {
                 self.refuse(usage(format!("unknown command \"{sign}{}\"", words.join(" ")), hint))
             }
         }
+    }
+
+    fn set_option(&mut self, name: &str, value: &str) -> After {
+        let result = self.options.set(name, value);
+        self.finish(result)
+    }
+
+    fn import(&mut self, arguments: &[&str]) -> After {
+        // The format is detected.
+        let arguments: Vec<&str> = arguments.iter().copied().filter(|word| *word != "--csv").collect();
+        let [file, table] = arguments[..] else {
+            return self.refuse(usage(".import takes only FILE TABLE", "for options, see: import --help"));
+        };
+        self.words(["import", "--create", "--append", "--", table, expand_home(file).as_str()].map(String::from).into())
     }
 
     fn include(&mut self, file: &str) -> After {

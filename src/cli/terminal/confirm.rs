@@ -7,7 +7,8 @@ use super::output;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::escape;
-use ddb_client::read_only_failure;
+use ddb_client::{Client, read_only_failure};
+use ddb_model::Failure;
 
 /// Set by `ddb txn` if the cluster that it names to its command was chosen by an earlier command.
 pub(crate) const IMPLICIT_CLUSTER_VARIABLE: &str = "DDB_IMPLICIT_CLUSTER";
@@ -69,6 +70,26 @@ impl Context {
     /// The answer is no.
     pub(crate) fn confirm_if_interactive(&self, what: &str, yes: bool) -> Result<(), CliError> {
         if yes || self.is_interactive() { self.confirm(what, yes) } else { Ok(()) }
+    }
+
+    /// Runs a write, and asks a person before it stores a misfit: the node refuses that, and after a yes the write runs
+    /// again, with a new deadline. An open transaction only warns, as it holds the write lock.
+    ///
+    /// # Errors
+    /// That of the write, or the answer is no.
+    pub(crate) async fn confirming_misfits(
+        &self,
+        client: &Client,
+        yes: bool,
+        write: impl AsyncFn(&Client) -> Result<(), CliError>,
+    ) -> Result<(), CliError> {
+        let is_asked = !yes && self.transaction.is_none() && self.is_interactive();
+        let result = write(&client.clone().refusing_misfits(is_asked)).await;
+        let Err(CliError::Client(error)) = &result else { return result };
+        let Some(misfits) = error.failure().and_then(Failure::refused_misfits) else { return result };
+        misfits.lines().for_each(|misfit| self.warn(misfit));
+        self.confirm("store this anyway", false)?;
+        write(&client.until(client.timeout())).await
     }
 
     /// A question with the cluster that it concerns, unless the command line or the directory tells.

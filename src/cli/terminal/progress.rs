@@ -49,6 +49,11 @@ impl Progress {
         self.bar.suspend(|| output::remark(&text));
     }
 
+    /// Hides the bar during a question.
+    pub(crate) fn suspend<T>(&self, ask: impl FnOnce() -> T) -> T {
+        self.bar.suspend(ask)
+    }
+
     /// Removes the bar.
     pub(crate) fn end(&self) {
         self.bar.finish_and_clear();

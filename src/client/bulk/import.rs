@@ -11,15 +11,18 @@ use crate::Client;
 use crate::error::ClientError;
 use crate::methods::read;
 use crate::transport::Request;
-use ddb_ingest::{Reader, explain, worded};
-use ddb_model::{Code, ColumnType, Detail, Failure, OnConflict};
-use ddb_protocol::{Imported, LineFormat, table_path};
+use ddb_ingest::{Reader, explain, plain_word, worded};
+use ddb_model::{Code, ColumnProfile, ColumnType, Detail, Failure, OnConflict};
+use ddb_protocol::{Imported, LineFormat, encode_segment, table_path};
 
 /// The approximate size of a piece.
 const PIECE_BYTES: usize = 4 << 20;
 
 /// How much of the file is read at a time.
 const READ_BYTES: usize = 256 << 10;
+
+/// Proxies refuse long headers. Without this one, each piece takes its own sample.
+const MAX_FORMATS_BYTES: usize = 4 << 10;
 
 /// The hint if numbers or booleans are in quotes.
 const QUOTED: &str =
@@ -59,6 +62,20 @@ impl Client {
     /// # Errors
     /// As every call; the error of a bad line includes its number. Earlier lines may have been imported.
     pub async fn import(&self, import: &Import, piece: Piece) -> Result<Imported, ClientError> {
+        self.import_with_profiles(import, piece, &[]).await
+    }
+
+    /// As `import`, in the formats of these columns, so that all pieces get the same spelling.
+    ///
+    /// # Errors
+    /// As `import`.
+    #[doc(hidden)]
+    pub async fn import_with_profiles(
+        &self,
+        import: &Import,
+        piece: Piece,
+        profiles: &[ColumnProfile],
+    ) -> Result<Imported, ClientError> {
         let path = format!("{}/import", table_path(&import.table)?);
         let mut request = Request::write(Method::POST, path, Vec::new())
             .param("format", piece.format.as_str())
@@ -82,6 +99,9 @@ impl Client {
         if import.dry_run {
             request = request.param("dry_run", "true");
         }
+        if let Some(formats) = formats_header(profiles) {
+            request = request.header("ddb-formats", formats);
+        }
         let kind = match piece.format {
             LineFormat::Csv => "text/csv",
             LineFormat::Jsonl => "application/x-ndjson",
@@ -100,22 +120,31 @@ impl Client {
                 let mut failure = worded(failure, &piece.refused, piece.unit);
                 // For a workbook, whose values were converted, the hint does not apply.
                 if failure.code == Code::TypeMismatch && piece.format == LineFormat::Jsonl && piece.unit != "row" {
-                    let hint = match failure.detail() {
-                        Some(Detail::TypeMismatch {
-                            column_type: time @ (ColumnType::Timestamp | ColumnType::Date),
-                            ..
-                        }) => {
-                            format!("JSON is read strictly, and the column holds {}", time.about())
-                        }
-                        Some(Detail::TypeMismatch { text: Some(_), .. }) => QUOTED.into(),
-                        _ => ROUNDED.into(),
-                    };
-                    failure.hint.get_or_insert(hint);
+                    failure.hint = failure.hint.take().or_else(|| json_hint(&failure));
                 }
                 Err(ClientError::Failed { failure, write, tried })
             }
             Err(other) => Err(other),
         }
+    }
+}
+
+fn formats_header(profiles: &[ColumnProfile]) -> Option<String> {
+    let pair = |profile: &ColumnProfile| Some(format!("{}={}", encode_segment(&profile.name), profile.format?));
+    let header = profiles.iter().filter_map(pair).collect::<Vec<_>>().join(";") + ";";
+    (!profiles.is_empty() && header.len() <= MAX_FORMATS_BYTES).then_some(header)
+}
+
+/// The hint for a value in JSON that does not fit its column.
+fn json_hint(failure: &Failure) -> Option<String> {
+    match failure.detail() {
+        Some(Detail::TypeMismatch { column_type: time @ (ColumnType::Timestamp | ColumnType::Date), .. }) => {
+            Some(format!("JSON is read strictly, and the column holds {}", time.about()))
+        }
+        Some(Detail::TypeMismatch { column_type, text: Some(text) }) => {
+            (!text.is_empty() && plain_word(text, *column_type).is_ok()).then(|| QUOTED.into())
+        }
+        _ => Some(ROUNDED.into()),
     }
 }
 

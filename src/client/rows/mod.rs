@@ -1,6 +1,7 @@
 //! Searches, and writes of several rows.
 
 mod normalize_values;
+mod profiles;
 mod search;
 mod transaction;
 

@@ -61,7 +61,8 @@ impl Client {
     ) -> Result<Vec<(String, Cell)>, ClientError> {
         let has_words = cells.iter().any(|(_, cell)| matches!(cell, Cell::Text(_)));
         let ClientError::Failed { failure, .. } = &mut refusal else { return Err(refusal) };
-        if failure.code != Code::TypeMismatch || failure.fate == WriteOutcome::Unknown || !has_words {
+        let is_wrong_type = failure.code == Code::TypeMismatch && failure.refused_misfits().is_none();
+        if !is_wrong_type || failure.fate == WriteOutcome::Unknown || !has_words {
             return Err(refusal);
         }
         let Ok(known) = self.table(table).await else { return Err(refusal) };

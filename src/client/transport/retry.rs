@@ -52,6 +52,8 @@ impl Client {
     /// Sends `request` until there is a final answer or the deadline passes.
     pub(crate) async fn call(&self, request: &Request) -> Result<Answer, ClientError> {
         self.check_allowed(request)?;
+        let strict = self.strict(request);
+        let request = strict.as_ref().unwrap_or(request);
         let continued = self.in_command(request);
         let request = continued.as_ref().unwrap_or(request);
         let answer =

@@ -3,10 +3,11 @@
 use std::borrow::Cow;
 
 use super::column_warnings::Spellings;
+use super::header::{Column, ColumnPlace};
 use crate::DateForm;
 use crate::options::Options;
-use crate::values::{Decimal, Word, has_thousands, is_day, may_mean_null, moment, null_option, spelled};
-use ddb_model::{ColumnType, Value, instant, is_date, value_from_text};
+use crate::values::{Decimal, Word, has_thousands, is_day, is_plain, may_mean_null, moment, null_option, spelled};
+use ddb_model::{ColumnType, Value, excerpt, instant, is_date, value_from_text};
 
 /// The most digits that a float can represent.
 const DIGITS: usize = 17;
@@ -192,13 +193,40 @@ fn significant(word: &str) -> usize {
     digits.bytes().filter(u8::is_ascii_digit).count()
 }
 
+/// Whether a text begins with digits, and has neither leading zeros nor a plus sign.
+fn begins_as_number(word: &str) -> bool {
+    let number = word.strip_prefix('-').unwrap_or(word);
+    let leads = number.len() > 1 && number.starts_with('0') && number.as_bytes()[1].is_ascii_digit();
+    !leads && number.strip_prefix('.').unwrap_or(number).starts_with(|c: char| c.is_ascii_digit())
+}
+
+/// The warning about a field that its column takes, but that would have changed the column's guessed type.
+pub(crate) fn late_value_warning(column: &Column, word: &str, id: &str, options: &Options) -> Option<String> {
+    let ColumnPlace::Kept(name) = &column.place else { return None };
+    let mut decimal = column.decimal;
+    let keeps_type = match column.kind {
+        kind if word.is_empty() || is_plain(word.as_bytes(), kind) => true,
+        ColumnType::Int => word_kinds(word, &mut decimal, options).0 & (if name == id { WHOLE } else { INT }) != 0,
+        ColumnType::Float => begins_as_number(word) && significant(word) <= DIGITS,
+        ColumnType::Date => is_day(word, options.dates.as_ref()),
+        ColumnType::Timestamp => word.contains(':') || moment(word, options.dates.as_ref()).is_ok(),
+        _ => true,
+    };
+    if keeps_type || matches!(spelled(word, false, column.kind, &mut decimal, options), Ok(Word::Null) | Err(_)) {
+        return None;
+    }
+    Some(format!(
+        "the first rows made column \"{name}\" {}, so the later value \"{}\" is converted to that type; \
+         --type {name}:text keeps it as written",
+        column.kind.as_str(),
+        excerpt(word, 60)
+    ))
+}
+
 /// The types that fit a CSV field, and its value as a float.
 fn word_kinds(word: &str, decimal: &mut Decimal, options: &Options) -> (u16, Option<f64>) {
     let (mut kinds, mut float) = (TEXT, None);
-    let number = word.strip_prefix('-').unwrap_or(word);
-    let leads = number.len() > 1 && number.starts_with('0') && number.as_bytes()[1].is_ascii_digit();
-    let begins = number.strip_prefix('.').unwrap_or(number).starts_with(|c: char| c.is_ascii_digit());
-    if begins && !leads {
+    if begins_as_number(word) {
         let plain = match spelled(word, false, ColumnType::Float, decimal, options) {
             Ok(Word::Same) => Some(Cow::Borrowed(word)),
             Ok(Word::Made(made)) => Some(made),

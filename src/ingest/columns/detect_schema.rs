@@ -55,33 +55,44 @@ pub type ShownRow = Vec<(String, Option<String>)>;
 
 /// The first rows of clean lines; CSV needs its header before them.
 pub fn first_rows(format: LineFormat, lines: &[u8]) -> Vec<ShownRow> {
+    clean_rows(format, lines).take(ROWS_SHOWN).collect()
+}
+
+/// The rows of clean lines; CSV needs its header before them.
+pub fn clean_rows(format: LineFormat, lines: &[u8]) -> impl Iterator<Item = ShownRow> {
     let text = |raw: &[u8]| String::from_utf8_lossy(raw).into_owned();
-    if format == LineFormat::Jsonl {
-        let value = |value: &[u8]| {
-            (value != b"null").then(|| serde_json::from_slice::<String>(value).unwrap_or_else(|_| text(value)))
-        };
-        let row = |object| entries(object).map(|(key, held)| (text(key), value(held))).collect();
-        let objects = lines.split(|byte| *byte == b'\n').filter(|line| line.starts_with(b"{"));
-        return objects.take(ROWS_SHOWN).map(row).collect();
-    }
-    let (mut fields, mut rest, mut names, mut rows) = (Vec::new(), lines, Vec::new(), Vec::new());
-    while rows.len() < ROWS_SHOWN
-        && let Scan::Record { length: length @ 1.., .. } = Dialect::PLAIN.scan(rest, true, &mut fields)
-    {
-        let record = &rest[..length];
-        rest = &rest[length..];
-        let words = fields.iter().map(|field| {
-            let word = text(&record[field.start..field.end]);
-            let word = if field.escaped { Dialect::PLAIN.unescaped(&word, true) } else { word };
-            (field.quoted || !word.is_empty()).then_some(word)
-        });
-        if names.is_empty() {
-            names = words.map(Option::unwrap_or_default).collect::<Vec<String>>();
-        } else if record != b"\n" {
-            rows.push(names.iter().cloned().zip(words).collect());
+    let mut objects = lines.split(|byte| *byte == b'\n').filter(|line| line.starts_with(b"{"));
+    let mut fields = Vec::new();
+    let mut names: Vec<String> = Vec::new();
+    let mut rest = lines;
+    std::iter::from_fn(move || -> Option<ShownRow> {
+        if format == LineFormat::Jsonl {
+            let value = |value: &[u8]| {
+                (value != b"null").then(|| serde_json::from_slice::<String>(value).unwrap_or_else(|_| text(value)))
+            };
+            return Some(entries(objects.next()?).map(|(key, held)| (text(key), value(held))).collect());
         }
-    }
-    rows
+        while !rest.is_empty() {
+            let Scan::Record { length: length @ 1.., .. } = Dialect::PLAIN.scan(rest, true, &mut fields) else {
+                // A line that was refused.
+                rest = &rest[line_length(rest, b'\n')..];
+                continue;
+            };
+            let record = &rest[..length];
+            rest = &rest[length..];
+            let words = fields.iter().map(|field| {
+                let word = text(&record[field.start..field.end]);
+                let word = if field.escaped { Dialect::PLAIN.unescaped(&word, true) } else { word };
+                (field.quoted || !word.is_empty()).then_some(word)
+            });
+            if names.is_empty() {
+                names = words.map(Option::unwrap_or_default).collect();
+            } else if record != b"\n" {
+                return Some(names.iter().cloned().zip(words).collect());
+            }
+        }
+        None
+    })
 }
 
 /// Reads one file, or several in turn, to detect the schema.

@@ -7,9 +7,7 @@ use icu_normalizer::DecomposingNormalizerBorrowed;
 use super::unnamed_columns::numbered_name;
 use crate::options::{Options, Target};
 use crate::values::Decimal;
-use ddb_model::{
-    Code, ColumnType, DeclaredType, Failure, MAX_COLUMNS, TimeFormat, check_name, excerpt, nearest, normalize_name,
-};
+use ddb_model::{Code, ColumnProfile, ColumnType, Failure, MAX_COLUMNS, check_name, excerpt, nearest, normalize_name};
 use ddb_protocol::{missing_row_id, write_csv_text};
 
 /// The key of documents from MongoDB and similar stores, and its column if it cannot be the row id.
@@ -32,17 +30,13 @@ pub(crate) enum ColumnPlace {
 pub(crate) struct Column {
     pub(crate) place: ColumnPlace,
     pub(crate) kind: ColumnType,
-    pub(crate) declared: Option<DeclaredType>,
-    pub(crate) time_format: Option<TimeFormat>,
+    /// Its profile, in an application's table.
+    pub(crate) profile: Option<ColumnProfile>,
+    /// Whether its type was guessed from the first rows, and no later value has spoken against that.
+    pub(crate) is_guessed: bool,
     /// Whether an empty field is empty text.
     pub(crate) keeps_empty: bool,
     pub(crate) decimal: Decimal,
-}
-
-impl Column {
-    pub(crate) fn types(&self) -> (ColumnType, Option<DeclaredType>, Option<TimeFormat>) {
-        (self.kind, self.declared, self.time_format)
-    }
 }
 
 /// The mapping of a CSV file's columns.
@@ -124,10 +118,6 @@ pub(crate) enum Found {
     Left,
     /// Unknown.
     Nothing,
-}
-
-fn lookup<T: Copy>(by_column: &[(String, T)], column: Option<&String>) -> Option<T> {
-    by_column.iter().find(|(name, _)| Some(name) == column).map(|(_, value)| *value)
 }
 
 impl Names {
@@ -307,8 +297,8 @@ impl Names {
                     (Some(String::new()), ColumnType::Any)
                 }
             };
-            let (declared, time_format) =
-                (lookup(&self.target.declared, to.as_ref()), lookup(&self.target.time_formats, to.as_ref()));
+            let profile = self.target.profiles.iter().find(|profile| Some(&profile.name) == to.as_ref()).cloned();
+            let is_guessed = to.as_ref().is_some_and(|to| self.target.guessed.contains(to));
             let keeps_empty = (options.sheet || !options.typed)
                 && !options.pad
                 && to.as_ref().is_some_and(|to| self.target.required_texts.contains(to));
@@ -333,7 +323,7 @@ impl Names {
                 }
             };
             plan.whole &= matches!(place, ColumnPlace::Kept(_));
-            plan.columns.push(Column { declared, time_format, keeps_empty, place, kind, decimal });
+            plan.columns.push(Column { profile, is_guessed, keeps_empty, place, kind, decimal });
         }
         if !unknown.is_empty() && !options.ignore_extra {
             return Err(self.unknown(&unknown));

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use super::fields::{Dialect, Field, Scan};
 use super::warnings::{check_not_reordered, stray_quote};
-use crate::columns::{Column, ColumnPlace, Plan, check_unnamed};
+use crate::columns::{Column, ColumnPlace, Plan, check_unnamed, late_value_warning};
 use crate::input::detect_format::{Begin, line_length, without_line_end};
 use crate::input::unreadable;
 use crate::options::{Options, Target};
 use crate::output::Output;
-use crate::values::{Decimal, TimeCheck, Word, is_plain, null_hint, spelled_as_declared};
-use ddb_model::{Cell, Code, ColumnType, DeclaredType, Failure, Value};
+use crate::values::{Decimal, Word, is_plain, null_hint, spelled_as_declared};
+use ddb_model::{Cell, Code, ColumnType, Failure, Meaning, Value};
 use ddb_protocol::write_csv_text;
 
 /// Reads the records after the header.
@@ -42,7 +42,8 @@ pub(crate) struct Rows {
     pub(crate) stray_quote: Option<String>,
     /// The columns of a sheet that lost the leading zeros which it shows.
     pub(crate) lost_zeros: BTreeSet<String>,
-    pub(crate) times: TimeCheck,
+    /// The warnings about values that would have changed a guessed type.
+    pub(crate) late_values: Vec<String>,
 }
 
 /// The part of the text that was processed.
@@ -78,7 +79,7 @@ impl Rows {
             column.kind != ColumnType::Int && matches!(&column.place, ColumnPlace::Kept(name) if *name == target.id)
         });
         Rows {
-            times: TimeCheck::new(&target),
+            late_values: Vec::new(),
             target,
             options,
             dialect,
@@ -117,11 +118,9 @@ impl Rows {
     /// The decimal separator of each column of numbers, as far as the file was read.
     pub(crate) fn decimals(&self) -> Vec<(&str, Decimal)> {
         let numbers = |kind| matches!(kind, ColumnType::Int | ColumnType::Float | ColumnType::Decimal(_));
-        let columns = self
-            .plan
-            .columns
-            .iter()
-            .filter(|column| numbers(column.kind) || column.declared == Some(DeclaredType::Number));
+        let columns = self.plan.columns.iter().filter(|column| {
+            numbers(column.kind) || column.profile.as_ref().is_some_and(|own| own.meaning == Meaning::Number)
+        });
         let guessed = columns.filter_map(|column| match &column.place {
             ColumnPlace::Kept(name) => Some((name.as_str(), column.decimal)),
             ColumnPlace::Left | ColumnPlace::Nameless(_) => None,
@@ -286,19 +285,25 @@ impl Rows {
             self.padded_id = (!field.quoted && id.trim_matches(' ') != id).then(|| id.into());
         }
         let same = strict && self.plan.whole && fields.len() == many && !self.options.typed;
-        let is_sampled = self.times.next_row();
+        if !self.target.guessed.is_empty() {
+            self.check_guesses(text, fields);
+        }
         if same && self.is_clean(text, fields) {
-            for (column, field) in self.plan.columns.iter().zip(fields).take_while(|_| is_sampled) {
-                if let ColumnPlace::Kept(name) = &column.place {
-                    self.times.check(name.as_bytes(), &record[field.start..field.end]);
-                }
-            }
-
             return Ok(Row::Same);
         }
         let mut made = Vec::with_capacity(record.len() + 16);
         let wrong = self.write(text, fields, &mut made)?;
         Ok(Row::Made(made, wrong))
+    }
+
+    fn check_guesses(&mut self, text: &str, fields: &[Field]) {
+        for (column, field) in self.plan.columns.iter_mut().zip(fields) {
+            if column.is_guessed && (field.quoted || !self.options.typed) {
+                let warning = late_value_warning(column, &text[field.start..field.end], &self.target.id, &self.options);
+                column.is_guessed = warning.is_none();
+                self.late_values.extend(warning);
+            }
+        }
     }
 
     /// Whether the record repeats the header, as in concatenated files.
@@ -325,8 +330,14 @@ impl Rows {
             if word == "NULL" && !field.quoted && self.null_word.is_none() && self.options.null.is_empty() {
                 note_null(&mut self.null_word, column);
             }
-            spelled_as_declared(word, field.quoted, column.types(), &mut column.decimal, &self.options)
-                == Ok(Word::Same)
+            spelled_as_declared(
+                word,
+                field.quoted,
+                column.kind,
+                column.profile.as_ref(),
+                &mut column.decimal,
+                &self.options,
+            ) == Ok(Word::Same)
                 && !(column.keeps_empty && word.is_empty())
         })
     }
@@ -363,9 +374,10 @@ impl Rows {
             // `\\N` is text; only `\N` is null.
             let is_text = field.quoted || field.escaped;
             // The numbers of a source with types have a point, whatever its texts have.
-            let (mut point, types) = (Decimal::Point, (column.kind, column.declared, column.time_format));
+            let mut point = Decimal::Point;
             let decimal = if typed && !field.quoted { &mut point } else { &mut column.decimal };
-            let spelled = spelled_as_declared(word, is_text, types, decimal, &self.options);
+            let spelled =
+                spelled_as_declared(word, is_text, column.kind, column.profile.as_ref(), decimal, &self.options);
             let word = match &spelled {
                 Ok(Word::Same) if word.is_empty() && !field.quoted && !column.keeps_empty => None,
                 Ok(Word::Same) => Some(word),
@@ -382,7 +394,6 @@ impl Rows {
                     Some(word)
                 }
             };
-            self.times.check(name.as_bytes(), word.unwrap_or_default().as_bytes());
             if !std::mem::take(&mut first) {
                 out.push(b',');
             } else if typed {

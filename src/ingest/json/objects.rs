@@ -11,7 +11,6 @@ use crate::csv::Taken;
 use crate::input::unreadable;
 use crate::options::{Options, Target};
 use crate::output::Output;
-use crate::values::TimeCheck;
 use ddb_model::{Code, ColumnType, Failure, excerpt};
 
 /// The layout of the objects in a file.
@@ -73,7 +72,6 @@ impl Frame {
 /// Reads the objects of a file.
 pub(crate) struct Objects {
     pub(crate) names: ObjectNames,
-    pub(crate) times: TimeCheck,
     /// The row id's column if its type is a number: some programs write large numbers as strings.
     number_id: Option<String>,
     longest: usize,
@@ -130,7 +128,6 @@ impl Objects {
         };
         let number_id = target.columns.iter().find(|(name, kind)| *name == target.id && *kind == ColumnType::Int);
         Objects {
-            times: TimeCheck::new(target),
             names: ObjectNames::new(names, target, options),
             number_id: number_id.map(|(name, _)| name.clone()),
             longest: options.longest,
@@ -267,7 +264,7 @@ impl Objects {
     /// The object with mapped names, or `None` if nothing changes. Invalid objects are passed on for the node to
     /// refuse.
     fn mapped(&mut self, object: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
-        if !self.times.next_row() && self.frame.fits(object) {
+        if self.frame.fits(object) {
             return Ok(None);
         }
         self.frame.clear();
@@ -299,7 +296,6 @@ impl Objects {
                 }
             };
             let key = name.as_deref().map_or(key, str::as_bytes);
-            self.times.check(key, value);
             let is_id = self.number_id.as_ref().is_some_and(|id| id.as_bytes() == key);
             let plain = if is_id { number(value) } else { value };
             if (name.is_some() || plain.len() < value.len()) && made.is_none() {

@@ -2,11 +2,12 @@
 
 use std::borrow::Cow;
 
+use super::date_form::DateForm;
 use super::decimal::{Decimal, check_whole, has_thousands, number};
 use super::timestamps::{day, moment};
 use crate::options::Options;
 use ddb_model::{
-    ColumnType, DeclaredType, TimeFormat, Value, ValueRef, relative_time, spelling, stored_instant, value_from_text,
+    ColumnProfile, ColumnType, Meaning, Value, ValueRef, relative_time, spelling, stored_instant, value_from_text,
 };
 
 /// Words that often stand for no value.
@@ -99,17 +100,28 @@ pub(crate) fn spelled<'a>(
     Ok(if plain == word { Word::Same } else { Word::Made(plain) })
 }
 
-/// As `spelled`, for a column that may be a `variant` with a declared type. A text that does not fit that stays as it is.
+/// As `spelled`, for a column that an application may have declared. A misfit stays as it is.
 pub(crate) fn spelled_as_declared<'a>(
     word: &'a str,
     quoted: bool,
-    (kind, declared, format): (ColumnType, Option<DeclaredType>, Option<TimeFormat>),
+    kind: ColumnType,
+    profile: Option<&ColumnProfile>,
     decimal: &mut Decimal,
     options: &Options,
 ) -> Result<Word<'a>, Option<String>> {
-    let (plain, mut seen) = (spelled(word, quoted, kind, decimal, options)?, *decimal);
-    let converted = match declared.filter(|_| plain == Word::Same) {
-        Some(DeclaredType::Number) => match number(word.trim(), &mut seen) {
+    let Some(profile) = profile else { return spelled(word, quoted, kind, decimal, options) };
+    match spelled(word, quoted, kind, decimal, options) {
+        Ok(Word::Same) => {}
+        // The node turns a time into a number if the column has such numbers, and otherwise refuses it.
+        Err(hint) if profile.meaning == Meaning::Integer => {
+            let time = spelled(word, quoted, ColumnType::Timestamp, decimal, options);
+            return time.map_err(|time_hint| if DateForm::of(word.trim()).is_empty() { hint } else { time_hint });
+        }
+        other => return other,
+    }
+    let mut seen = *decimal;
+    let converted = match profile.meaning {
+        Meaning::Number => match number(word.trim(), &mut seen) {
             Ok(number) if number.parse().is_ok_and(f64::is_finite) => {
                 *decimal = seen;
                 (number != word.trim()).then(|| number.into_owned())
@@ -119,19 +131,21 @@ pub(crate) fn spelled_as_declared<'a>(
             _ => None,
         },
         // A date cell has no spelling of its own.
-        Some(DeclaredType::Timestamp | DeclaredType::Date)
+        Meaning::TimeOfDay if options.sheet && !quoted => profile.key_spellings(word).pop(),
+        Meaning::Timestamp | Meaning::Date
             if options.sheet && !quoted && stored_instant(ValueRef::Text(word)).is_some() =>
         {
             Some(word.into())
         }
         // Without a format no time is changed, so that an export comes back as it was.
         _ if options.dates.is_none() || stored_instant(ValueRef::Text(word)).is_some() => None,
-        Some(DeclaredType::Timestamp) => moment(word, options.dates.as_ref()).ok().flatten(),
-        Some(DeclaredType::Date) => day(word, options.dates.as_ref()).ok().flatten(),
-        Some(DeclaredType::Json) | None => None,
+        Meaning::Timestamp => moment(word, options.dates.as_ref()).ok().flatten(),
+        Meaning::Date => day(word, options.dates.as_ref()).ok().flatten(),
+        _ => None,
     };
+    let format = profile.time_format();
     Ok(converted
-        .map_or(plain, |made| Word::Made(format.and_then(|format| format.convert(&made)).unwrap_or(made).into())))
+        .map_or(Word::Same, |made| Word::Made(format.and_then(|format| format.convert(&made)).unwrap_or(made).into())))
 }
 
 /// Converts a text typed by a person to a value of this type.

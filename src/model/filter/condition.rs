@@ -3,9 +3,10 @@
 use std::borrow::Cow;
 
 use super::filter::TimeOp;
+use super::filter_type::FilterType;
 use crate::ExactType;
 use crate::schema::ROWID_PREFIX;
-use crate::value::{Literal, Number, relative_time, shown, utc};
+use crate::value::{Literal, Number, is_relative_word, relative_time, shown, utc};
 use crate::{Column, ColumnType, Filter, Op, Reason, Refusal, Row, Table, Value, ValueRef, excerpt};
 
 /// The most values after `.in=`.
@@ -41,6 +42,7 @@ pub(super) enum Predicate {
     /// Above the literal, or (`true`) equal to it.
     Greater(Literal, bool),
     In(Vec<Literal>),
+    NotIn(Vec<Literal>),
     Prefix(String),
     Contains(String),
     Null(bool),
@@ -120,6 +122,10 @@ impl Filter {
             literal.ok_or_else(|| self.misfit(table, kind, text))
         };
         let test = match self.op {
+            Op::Typed(filter_type, op) => {
+                let filter = Filter { text: folded(&self.text), ..self.clone() };
+                filter.typed_test(filter_type, op, table, kind)?
+            }
             Op::Eq | Op::In if kind == ColumnType::Exact(ExactType::Untyped) => {
                 let words = if self.op == Op::In { self.words()? } else { vec![&*self.text] };
                 Predicate::In(words.into_iter().flat_map(|word| text_and_number(folded(word))).collect())
@@ -147,6 +153,40 @@ impl Filter {
             },
         };
         Ok(Condition { place, test, nocase, named })
+    }
+
+    /// The test of an `Op::Typed` on a column of type `kind`.
+    fn typed_test(
+        &self,
+        filter_type: FilterType,
+        op: TimeOp,
+        table: &Table,
+        kind: ColumnType,
+    ) -> Result<Predicate, Refusal> {
+        let mut literals = Vec::new();
+        for word in if op == TimeOp::In { self.words()? } else { vec![&*self.text] } {
+            literals.extend(filter_type.literals(kind, word).ok_or_else(|| self.misfit(table, kind, word))?);
+        }
+        if filter_type == FilterType::Boolean && self.op.is_order() {
+            literals = vec![Literal::Truth(Box::new(literals.swap_remove(0)))];
+        }
+        Ok(match (op, &literals[..]) {
+            (TimeOp::Eq | TimeOp::In, _) => Predicate::In(literals),
+            (TimeOp::Ne, _) => Predicate::NotIn(literals),
+            (TimeOp::Lt | TimeOp::Le, [bound]) => Predicate::Less(bound.clone(), op == TimeOp::Le),
+            (TimeOp::Gt | TimeOp::Ge, [bound]) => Predicate::Greater(bound.clone(), op == TimeOp::Ge),
+            _ => return Err(self.misfit(table, kind, &self.text)),
+        })
+    }
+
+    /// Whether it asks for values before or after `now`, `+30m` or `-1d`, or a guess at that syntax such as `NOW()`.
+    #[doc(hidden)]
+    pub fn has_relative_bound(&self) -> bool {
+        self.op.is_order() && is_relative_word(&self.text)
+    }
+
+    pub(super) fn not_timestamp(&self, kind: ColumnType) -> Refusal {
+        Reason::NotTimestamp { column: self.column.clone(), kind, word: excerpt(&self.text, 80) }.into()
     }
 
     /// The column that a filter on the names of rows can test in their place, and through its index.
@@ -212,12 +252,13 @@ impl Condition {
             Predicate::Less(literal, is_inclusive) => (if *is_inclusive { Op::Le } else { Op::Lt }, literal),
             Predicate::Greater(literal, is_inclusive) => (if *is_inclusive { Op::Ge } else { Op::Gt }, literal),
             Predicate::In(_) => return (Op::In, None),
+            Predicate::NotIn(_) => return (Op::Ne, None),
             Predicate::Prefix(_) => return (Op::Prefix, None),
             Predicate::Contains(_) => return (Op::Contains, None),
             Predicate::Null(is_null) => return (Op::Null, Some(Value::Bool(*is_null))),
         };
         let value = match literal.plain() {
-            Literal::Variant(_) | Literal::StoredTime(..) => None,
+            Literal::Variant(_) | Literal::StoredTime(..) | Literal::Time(..) | Literal::Truth(_) => None,
             Literal::Number(Number::Int(number)) => Some(Value::Int(*number)),
             Literal::Number(Number::Float(number)) => Some(Value::Float(*number)),
             Literal::Bool(truth) => Some(Value::Bool(*truth)),
@@ -226,6 +267,14 @@ impl Condition {
             Literal::Bytes(bytes) => Some(Value::Bytes(bytes.as_slice().into())),
         };
         (op, value)
+    }
+
+    /// An equality for each of the few values or spellings that it asks for; none for any other condition.
+    #[doc(hidden)]
+    pub fn alternatives(&self) -> Vec<Condition> {
+        let Predicate::In(words) = &self.test else { return Vec::new() };
+        let equality = |word: &Literal| Condition { test: Predicate::Equal(word.clone()), ..self.clone() };
+        if matches!(words.len(), 2..=4) { words.iter().map(equality).collect() } else { Vec::new() }
     }
 
     /// Whether `row`, of the bound table, passes.
@@ -262,6 +311,7 @@ impl Condition {
             Predicate::Less(word, equal) => word.compare(value).is_some_and(|o| o.is_lt() || *equal && o.is_eq()),
             Predicate::Greater(word, equal) => word.compare(value).is_some_and(|o| o.is_gt() || *equal && o.is_eq()),
             Predicate::In(words) => words.iter().any(|word| word.equals(value)),
+            Predicate::NotIn(words) => !words.iter().any(|word| word.equals(value)),
             // Only a `variant` column gets here with bytes.
             Predicate::Prefix(_) | Predicate::Contains(_) if matches!(value, ValueRef::Bytes(_)) => false,
             Predicate::Prefix(text) => shown(value).starts_with(text.as_str()),

@@ -6,6 +6,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::filter_type::FilterType;
 use crate::column_name::{quote, split_quoted};
 use crate::{Code, Failure, excerpt, normalize_name};
 
@@ -41,9 +42,12 @@ pub enum Op {
     /// A comparison of instants, which a node makes of a filter on a column that is declared as a time. Since edition 5.
     #[doc(hidden)]
     Time(TimeOp),
+    /// A comparison of what the values of an application's column stand for, which a node makes. Since edition 6.
+    #[doc(hidden)]
+    Typed(FilterType, TimeOp),
 }
 
-/// The operators that can compare instants.
+/// The operators of `Op::Time` and `Op::Typed`.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TimeOp {
@@ -81,18 +85,19 @@ impl Op {
         (Op::In, TimeOp::In),
     ];
 
-    /// The same comparison of instants, if there is one.
-    pub(crate) fn on_times(self) -> Option<Op> {
-        Op::ON_TIMES.iter().find(|(op, _)| *op == self).map(|(_, op)| Op::Time(*op))
+    /// The same comparison for `Op::Time` and `Op::Typed`, if there is one.
+    pub(crate) fn time_op(self) -> Option<TimeOp> {
+        Op::ON_TIMES.iter().find(|(op, _)| *op == self).map(|(_, op)| *op)
     }
 
     /// The same comparison of stored values.
     pub(crate) fn on_values(self) -> Op {
-        Op::ON_TIMES.iter().find(|(_, op)| Op::Time(*op) == self).map_or(self, |(op, _)| *op)
+        let (Op::Time(own) | Op::Typed(_, own)) = self else { return self };
+        Op::ON_TIMES.iter().find(|(_, op)| *op == own).map_or(self, |(op, _)| *op)
     }
 
     pub(crate) fn is_on_times(self) -> bool {
-        matches!(self, Op::Time(_))
+        matches!(self, Op::Time(_) | Op::Typed(FilterType::Millis | FilterType::Seconds, _))
     }
 
     pub(crate) fn is_order(self) -> bool {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
 use crate::schema::NULL;
-use crate::value::{SortKey, TextOrder};
+use crate::value::{SortKey, TextOrder, TimeScale};
 use crate::{Code, ColumnType, Failure, Row, RowKey, Table, Value};
 
 /// The most columns to order by.
@@ -27,6 +27,8 @@ struct By {
     kind: ColumnType,
     texts: TextOrder,
     falling: bool,
+    /// How its values are read, if they sort as instants.
+    scale: Option<TimeScale>,
 }
 
 /// The position of a row in an order; smaller ones come first.
@@ -65,7 +67,7 @@ impl By {
         let is_indexed =
             |place: usize| table.indexes.iter().any(|index| index.columns.contains(&table.columns[place].id));
         let texts = column.map(|place| TextOrder { nocase: table.is_nocase(place), is_indexed: is_indexed(place) });
-        By { column, kind, texts: texts.unwrap_or_default(), falling }
+        By { column, kind, texts: texts.unwrap_or_default(), falling, scale: None }
     }
 }
 
@@ -106,6 +108,23 @@ impl Order {
         Ok((!as_rows_lie).then_some(Order { text, by }))
     }
 
+    /// The positions of its columns that are declared as times.
+    #[doc(hidden)]
+    pub fn time_columns(&self, table: &Table) -> Vec<usize> {
+        self.by.iter().filter_map(|by| by.column).filter(|place| table.meaning(*place).is_time()).collect()
+    }
+
+    /// The same order, with those columns sorted as instants and before their other values. No index has that order.
+    #[doc(hidden)]
+    pub fn by_instants(&self, table: &Table, scale: TimeScale) -> Order {
+        let times = self.time_columns(table);
+        let mut order = Order { text: format!("{}@{}t", self.text, scale as u8), by: self.by.clone() };
+        for by in order.by.iter_mut().filter(|by| by.column.is_some_and(|place| times.contains(&place))) {
+            by.scale = Some(scale);
+        }
+        order
+    }
+
     /// The order as requested, with the column types. A cursor continues only an order with the same text.
     pub fn text(&self) -> &str {
         &self.text
@@ -118,7 +137,7 @@ impl Order {
         let ids_fall = self.by.get(columns.len()).is_some_and(|id| id.falling);
         let falls = columns.first().map_or(ids_fall, |first| first.falling);
         let walk = match (falls, ids_fall) {
-            _ if columns.iter().any(|by| by.falling != falls) => return None,
+            _ if columns.iter().any(|by| by.falling != falls || by.scale.is_some()) => return None,
             (false, false) => Walk::Forward,
             (true, true) => Walk::Backward,
             (true, false) => Walk::BackwardByValues,
@@ -136,7 +155,8 @@ impl Order {
     pub fn standing(&self, key: &RowKey, row: &Row) -> SortPosition {
         let term = |by: &By| {
             let value = by.column.map_or(&row.id, |index| row.values.get(index).unwrap_or(&Value::Null));
-            match SortKey::new(by.kind, value, by.texts) {
+            let instant = by.scale.and_then(|scale| scale.read(value.into())).map(SortKey::Instant);
+            match instant.or_else(|| SortKey::new(by.kind, value, by.texts)) {
                 None => Term::Null,
                 Some(key) if by.falling => Term::Falling(Reverse(key)),
                 Some(key) => Term::Rising(key),

@@ -8,7 +8,9 @@ use super::condition::Predicate;
 use crate::ExactType;
 use crate::schema::BLOB;
 use crate::schema::{NULL, NUMBER, TEXT, begin_text, encode_value};
-use crate::value::{Literal, NANOS_PER_MS, Number, SortKey, TextOrder};
+use crate::value::{
+    DUMMY_DATE, Literal, MAX_SECONDS, NANOS_PER_MS, NANOS_PER_SECOND, Number, SortKey, TextOrder, TimeScale,
+};
 use crate::{ColumnType, Condition, IndexState, KeyRange, Order, RowKey, SortPosition, Table, Value, Walk};
 
 /// The most index ranges that one search reads.
@@ -222,7 +224,9 @@ fn point(word: &Literal) -> Option<Vec<u8>> {
         Literal::Bool(truth) => SortKey::Bool(*truth).encode(&mut bytes),
         Literal::Instant(instant) => SortKey::Instant(*instant).encode(&mut bytes),
         // Arrays and objects are equal regardless of the order of their keys.
-        Literal::Untyped { json: Some(_), .. } | Literal::StoredTime(..) => return None,
+        Literal::Untyped { json: Some(_), .. } | Literal::StoredTime(..) | Literal::Time(..) | Literal::Truth(_) => {
+            return None;
+        }
         Literal::Text(text) | Literal::Untyped { text, .. } => text_key(text.as_bytes(), &mut bytes),
         Literal::Bytes(own) => text_key(own, &mut bytes),
         Literal::Variant(inner) if matches!(**inner, Literal::Bytes(_)) => bytes = [vec![BLOB], point(inner)?].concat(),
@@ -242,14 +246,14 @@ fn text_key(text: &[u8], out: &mut Vec<u8>) {
 /// Ranges that include every value that can pass, in order; `None` if unknown.
 fn stretches(test: &Predicate, kind: ColumnType) -> Option<Vec<Span>> {
     match test {
-        Predicate::Equal(Literal::StoredTime(at, _)) => Some(time_spans(Some(*at), Some(*at))),
-        Predicate::Less(Literal::StoredTime(at, _), _) => Some(time_spans(None, Some(*at))),
-        Predicate::Greater(Literal::StoredTime(at, _), _) => Some(time_spans(Some(*at), None)),
-        Predicate::In(words) if matches!(words[..], [Literal::StoredTime(..), ..]) => {
-            let times =
-                words.iter().filter_map(|word| if let Literal::StoredTime(at, _) = word { Some(*at) } else { None });
-            Some(time_spans(times.clone().min(), times.max()))
+        Predicate::Equal(word) if let Some((scale, at)) = time_of(word) => Some(time_spans(scale, Some(at), Some(at))),
+        Predicate::Less(word, _) if let Some((scale, at)) = time_of(word) => Some(time_spans(scale, None, Some(at))),
+        Predicate::Greater(word, _) if let Some((scale, at)) = time_of(word) => Some(time_spans(scale, Some(at), None)),
+        Predicate::In(words) if let Some((scale, _)) = words.first().and_then(time_of) => {
+            let times = words.iter().filter_map(time_of).map(|(_, at)| at);
+            Some(time_spans(scale, times.clone().min(), times.max()))
         }
+        Predicate::Less(Literal::Truth(_), _) | Predicate::Greater(Literal::Truth(_), _) => None,
         // Only values with the same first byte can equal an array or object.
         Predicate::Equal(Literal::Untyped { text, json: Some(_), .. }) => Some(vec![beginning(text.get(..1)?)]),
         Predicate::Prefix(text) => match kind {
@@ -280,21 +284,58 @@ fn stretches(test: &Predicate, kind: ColumnType) -> Option<Vec<Span>> {
     }
 }
 
-/// The numbers and the texts that may be times between two instants. A text's date is up to a day off, by its zone.
-fn time_spans(from: Option<i128>, to: Option<i128>) -> Vec<Span> {
-    const DAY: i128 = 86_400_000 * NANOS_PER_MS;
-    let number = |nanos: i128| point(&Literal::Number(Number::Int(nanos.div_euclid(NANOS_PER_MS) as i64)));
+fn time_of(word: &Literal) -> Option<(TimeScale, i128)> {
+    match word {
+        Literal::StoredTime(at, _) => Some((TimeScale::Millis, *at)),
+        Literal::Time(scale, at) => Some((*scale, *at)),
+        _ => None,
+    }
+}
+
+/// The numbers and the texts that may be times between two others.
+fn time_spans(scale: TimeScale, from: Option<i128>, to: Option<i128>) -> Vec<Span> {
+    const DAY: i128 = 86_400 * NANOS_PER_SECOND;
+    let number = |number: i128| point(&Literal::Number(Number::Int(number as i64))).unwrap_or_default();
+    // A float may have been rounded up to the bound.
+    let numbers = |unit: i128| {
+        let start = from.map_or(vec![NUMBER], |from| number(from.div_euclid(unit) - 1));
+        (start, to.map_or(vec![TEXT], |to| number(to.div_euclid(unit) + 1)))
+    };
+    // A text's date is up to a day off, by its zone.
     let date = |nanos: i128| crate::utc(nanos).map(|text| beginning(&text[..10]));
-    vec![
-        (
-            from.and_then(number).unwrap_or(vec![NUMBER]),
-            to.and_then(|to| number(to + NANOS_PER_MS)).unwrap_or(vec![TEXT]),
-        ),
-        (
-            from.and_then(|from| date(from - DAY)).map_or(vec![TEXT], |span| span.0),
-            to.and_then(|to| date(to + DAY)).map_or(vec![NULL], |span| span.1),
-        ),
-    ]
+    let dates = (
+        from.and_then(|from| date(from - DAY)).map_or(vec![TEXT], |span| span.0),
+        to.and_then(|to| date(to + DAY)).map_or(vec![NULL], |span| span.1),
+    );
+    let minutes = |prefix: &str| {
+        let minute =
+            |nanos| beginning(crate::utc(nanos).map_or(String::new(), |text| [prefix, &text[11..16]].concat()));
+        (minute(from.unwrap_or(0)).0, minute(to.unwrap_or(DAY - 1)).1)
+    };
+    let limit = i128::from(MAX_SECONDS);
+    union(match scale {
+        TimeScale::Millis => vec![numbers(NANOS_PER_MS), dates],
+        TimeScale::Seconds => vec![
+            within(numbers(NANOS_PER_MS), (vec![NUMBER], number(-limit))),
+            within(numbers(NANOS_PER_SECOND), (number(-limit), number(limit + 1))),
+            within(numbers(NANOS_PER_MS), (number(limit), vec![TEXT])),
+            dates,
+        ],
+        TimeScale::TimeOfDay => vec![minutes(""), minutes(DUMMY_DATE)],
+    })
+}
+
+/// The same values, in ranges that are in order and do not overlap.
+fn union(mut spans: Vec<Span>) -> Vec<Span> {
+    spans.sort_unstable();
+    let mut merged: Vec<Span> = Vec::new();
+    for (from, to) in spans.into_iter().filter(|(from, to)| from < to) {
+        match merged.last_mut() {
+            Some((_, end)) if from <= *end => *end = to.max(end.clone()),
+            _ => merged.push((from, to)),
+        }
+    }
+    merged
 }
 
 /// The encoded beginning of a literal that is too long to have a place in an index.
@@ -306,7 +347,14 @@ fn long_start(word: &Literal) -> Option<Vec<u8>> {
             return Some([vec![BLOB], long_start(inner)?].concat());
         }
         Literal::Variant(inner) => return long_start(inner),
-        Literal::Number(_) | Literal::Bool(_) | Literal::Instant(_) | Literal::StoredTime(..) => return None,
+        Literal::Number(_)
+        | Literal::Bool(_)
+        | Literal::Instant(_)
+        | Literal::StoredTime(..)
+        | Literal::Time(..)
+        | Literal::Truth(_) => {
+            return None;
+        }
     };
     (text.len() > SortKey::TEXT).then(|| beginning(text).0)
 }

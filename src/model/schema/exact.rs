@@ -151,6 +151,13 @@ impl Table {
         Ok(())
     }
 
+    /// Whether a command stores this cell as it is: the text `t` or `f` in a `BOOLEAN`, as older Rails writes it.
+    /// Since edition 6.
+    pub fn is_boolean_letter(&self, place: usize, cell: &Cell) -> bool {
+        self.columns[place].kind == ColumnType::Exact(ExactType::Boolean)
+            && matches!(cell, Cell::Exact(Value::Text(letter)) if letter == "t" || letter == "f")
+    }
+
     /// Reads the cell of a command by the declared type of its column. SQL and undo store theirs as they are.
     pub fn read_input(&self, place: usize, cell: Cell) -> Result<Cell, Refusal> {
         let column = &self.columns[place];

@@ -55,13 +55,8 @@ impl Table {
     /// A key with its values in the spelling that `key_entries` requires.
     pub fn normalize_key(&self, key: &str) -> String {
         let normalize = |(place, word): (usize, &str)| {
-            let column = &self.columns[place];
-            match crate::spelling::parse(column.kind, word).or_else(|| self.integer_boolean(place, word)) {
-                Some(value) if Cell::Text(word.into()).fit(column.kind).is_err() => {
-                    crate::value::shown(&value).into_owned()
-                }
-                _ => word.into(),
-            }
+            let is_normal = Cell::Text(word.into()).fit(self.columns[place].kind).is_ok();
+            self.normal_word(place, word).filter(|_| !is_normal).unwrap_or_else(|| word.into())
         };
         let values = self.key_values(key).ok().filter(|values| !values.is_empty());
         values.map_or(key.into(), |values| values.into_iter().map(normalize).collect::<Vec<_>>().join(","))
@@ -70,11 +65,13 @@ impl Table {
     /// Checks the key of a row that is inserted: it has to fit its declared types, and agree with the row's cells.
     pub fn check_new_key(&self, key: &str, cells: &[(String, Cell)]) -> Result<(), Failure> {
         for (place, word) in self.key_values(key).unwrap_or_default() {
-            let (column, mut own) = (&self.columns[place], Cell::Text(word.into()));
+            let (column, own) = (&self.columns[place], Cell::Text(word.into()));
             let stored =
                 |cell: &Cell| cell.clone().fit(column.kind).ok().map(|value| crate::value::shown(&value).into_owned());
+            let profile = self.profile(place);
+            let is_unreadable = matches!(profile.stored(&own), Some(Value::Text(text)) if !profile.is_readable(crate::ValueRef::Text(&text)));
             let (name, word) = (&column.name, excerpt(word, 80));
-            let (message, hint) = if self.convert_input(place, &mut own).is_some() {
+            let (message, hint) = if is_unreadable {
                 (
                     format!("the key \"{word}\" does not fit the declared type of column \"{name}\""),
                     "write it as the column stores it",

@@ -1,4 +1,5 @@
-//! The SQL that declared a table, for `sqlite_master` and `declared_type`. Apply ignores it. Since edition 4.
+//! The SQL that declared a table, for `sqlite_master` and `declared_type`. Apply reads only the declared types.
+//! Since edition 4.
 //!
 //! Each change of a schema discards the texts that it outdates, and SQL then stores new ones.
 

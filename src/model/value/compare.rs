@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 use serde::{Deserialize, Serialize};
 
 use super::json::vanishes;
-use super::stored_time::stored_instant;
+use super::stored_time::{TimeScale, stored_instant};
 use super::time::{instant, is_date};
 use crate::{ColumnType, Value, ValueRef, decode_base64, encode_base64};
 
@@ -119,6 +119,10 @@ pub(crate) enum Literal {
     Variant(Box<Literal>),
     /// For a column that is declared as a time: an instant, and the number if it was written as one.
     StoredTime(i128, Option<Number>),
+    /// For a column of an application: a time, and how stored values are read as such.
+    Time(TimeScale, i128),
+    /// For an exact `BOOLEAN`: a number, beside which `t` and `f` sort as 1 and 0.
+    Truth(Box<Literal>),
     /// For a column of type `any`: everything that the text could stand for.
     Untyped {
         text: String,
@@ -193,6 +197,11 @@ impl Literal {
             (ValueRef::Int(_) | ValueRef::Float(_), Literal::StoredTime(_, Some(number))) => {
                 Some(Number::of_value(value)?.cmp(number))
             }
+            (ValueRef::Text(letter @ ("t" | "f")), Literal::Truth(number)) => {
+                number.compare(ValueRef::Bool(letter == "t"))
+            }
+            (_, Literal::Truth(number)) => number.compare(value),
+            (_, Literal::Time(scale, nanos)) => Some(scale.read(value)?.cmp(nanos)),
             (_, Literal::StoredTime(nanos, _)) => Some(stored_instant(value)?.cmp(nanos)),
             (ValueRef::Int(_) | ValueRef::Float(_), Literal::Variant(inner)) => {
                 inner.compare(value).or(Some(Ordering::Less))

@@ -43,7 +43,7 @@ pub(crate) fn is_relative_word(text: &str) -> bool {
 }
 
 /// Whether `relative_time` reads a text, at any time.
-pub(crate) fn is_relative_time(text: &str) -> bool {
+pub fn is_relative_time(text: &str) -> bool {
     relative_time(text, LAST_MS / 2).is_some()
 }
 

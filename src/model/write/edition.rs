@@ -6,8 +6,8 @@
 //! rule.
 
 use crate::{
-    Alteration, Cell, Change, ColumnSpec, Definition, Guard, OnConflict, Operation, RestoreStep, ScriptStep, ShardStep,
-    Write,
+    Alteration, Cell, Change, Check, ColumnSpec, Definition, Filter, Guard, OnConflict, Op, Operation, RestoreStep,
+    ScriptStep, ShardStep, Write,
 };
 
 /// The edition of release 0.1.
@@ -25,8 +25,11 @@ pub const FOURTH_EDITION: u32 = 4;
 /// Since this edition each log entry has a budget of memory and disk space.
 pub const FIFTH_EDITION: u32 = 5;
 
+/// The edition of release 0.6.
+pub const SIXTH_EDITION: u32 = 6;
+
 /// The newest edition that this release knows.
-pub const NEWEST_EDITION: u32 = if cfg!(feature = "next-edition") { 6 } else { 5 };
+pub const NEWEST_EDITION: u32 = if cfg!(feature = "next-edition") { 7 } else { 6 };
 
 /// What an edition brings, for people.
 pub fn brought_by(edition: u32) -> &'static [&'static str] {
@@ -76,6 +79,11 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "exact tables, which behave as SQLite's: --sqlite-types=exact",
             "continuous backups: ddb archive",
         ],
+        6 => &[
+            "updates and deletes find an application's times in integers, its times of day, booleans and UUIDs",
+            "booleans are stored as t and f in columns that have those",
+            "increments of an application's decimals are exact: ddb update accounts 1 balance+=0.2",
+        ],
         _ => &[],
     }
 }
@@ -99,21 +107,19 @@ impl Write {
             Write::Continue { write, .. } => write.needs().max(SECOND_EDITION),
             Write::Restore(step) => step.needs(),
             Write::Access(step) => step.needs(),
-            Write::KeyedTransaction { .. } | Write::Archive(_) => FIFTH_EDITION,
-            Write::Transaction { checks, .. } if checks.iter().any(|check| compare_times(&check.filters)) => {
-                FIFTH_EDITION
-            }
-            Write::ChangeRows { filters, .. } | Write::TakeRows { filters, .. } if compare_times(filters) => {
-                FIFTH_EDITION
-            }
+            Write::Archive(_) => FIFTH_EDITION,
+            Write::KeyedTransaction { checks, .. } => of_checks(checks).max(FIFTH_EDITION),
             Write::Put { cells, .. } => of_cells(cells),
             Write::InsertNew { cells, .. } => of_cells(cells).max(SECOND_EDITION),
-            Write::Transaction { operations, .. } => newest(operations.iter().map(|operation| match operation {
-                Operation::Put { cells, .. } => of_cells(cells),
-                Operation::Delete { .. } | Operation::Get { .. } => FIRST_EDITION,
-            })),
-            Write::ChangeRows { change, .. } => of_change(change),
-            Write::TakeRows { change, .. } => of_change(change).max(SECOND_EDITION),
+            Write::Transaction { checks, operations } => {
+                let operations = operations.iter().map(|operation| match operation {
+                    Operation::Put { cells, .. } => of_cells(cells),
+                    Operation::Delete { .. } | Operation::Get { .. } => FIRST_EDITION,
+                });
+                newest(operations).max(of_checks(checks))
+            }
+            Write::ChangeRows { change, filters, .. } => of_change(change).max(of_filters(filters)),
+            Write::TakeRows { change, filters, .. } => of_change(change).max(of_filters(filters)).max(SECOND_EDITION),
             Write::PutRows { rows, .. } | Write::AppendRows { rows, .. }
                 if rows.iter().flat_map(|row| &row.cells).any(|(_, cell)| cell.is_default()) =>
             {
@@ -200,8 +206,16 @@ impl RestoreStep {
     }
 }
 
-fn compare_times(filters: &[crate::Filter]) -> bool {
-    filters.iter().any(|filter| filter.op.is_on_times())
+fn of_filters(filters: &[Filter]) -> u32 {
+    newest(filters.iter().map(|filter| match filter.op {
+        Op::Typed(..) => SIXTH_EDITION,
+        Op::Time(_) => FIFTH_EDITION,
+        _ => FIRST_EDITION,
+    }))
+}
+
+fn of_checks(checks: &[Check]) -> u32 {
+    newest(checks.iter().map(|check| of_filters(&check.filters)))
 }
 
 fn of_columns(columns: &[ColumnSpec]) -> u32 {

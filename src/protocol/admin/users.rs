@@ -1,11 +1,10 @@
 //! The JSON of requests and answers about users, tokens and logins. It never contains a hash.
 
-use std::time::Duration;
-
 use serde::{Deserialize, Serialize};
 
 use crate::json::{bad_json, parse_object, without_place};
-use ddb_model::{AuthMode, Code, Failure, Right, Token, TokenDigest, User, excerpt, instant, utc};
+use ddb_model::spelling::TypedTime;
+use ddb_model::{AuthMode, Code, Failure, Right, Token, TokenDigest, User, excerpt, span_ms, utc};
 
 /// The default lifetime of a login and of a token.
 const LOGIN: &str = "30d";
@@ -276,21 +275,13 @@ fn end(text: &str, now_ms: u64) -> Result<u64, Failure> {
     if text == NEVER {
         return Ok(u64::MAX);
     }
-    if let Some(nanos) = instant(text) {
-        let ms = u64::try_from(nanos / 1_000_000).map_err(|_| bad())?;
-        return if ms > now_ms { Ok(ms) } else { Err(bad()) };
-    }
-    let (number, unit) = text.split_at(text.len() - text.chars().next_back().map_or(0, char::len_utf8));
-    let seconds = match unit {
-        "s" => 1,
-        "m" => 60,
-        "h" => 3_600,
-        "d" => 86_400,
-        _ => return Err(bad()),
+    let end_ms = match TypedTime::parse(text) {
+        Some(TypedTime::Zoned(nanos)) => u64::try_from(nanos / 1_000_000).ok(),
+        // Only the sender knows the zone.
+        Some(TypedTime::Civil(_)) => None,
+        None => span_ms(text.strip_prefix('+').unwrap_or(text)).and_then(|span| now_ms.checked_add(span)),
     };
-    let number: u32 = number.parse().map_err(|_| bad())?;
-    let time = Duration::from_secs(u64::from(number) * seconds);
-    if time.is_zero() { Err(bad()) } else { Ok(now_ms.saturating_add(time.as_millis() as u64)) }
+    end_ms.filter(|end_ms| *end_ms > now_ms).ok_or_else(bad)
 }
 
 /// Formats a time in milliseconds since 1970; `None` if there is no end.

@@ -36,6 +36,8 @@ pub struct LogReplayer {
     pub index: u64,
     /// Its time, if it was replayed.
     pub time_ms: Option<u64>,
+    /// The revision before that entry, in a replay up to a revision.
+    pub previous_revision: u64,
 }
 
 impl LogReplayer {
@@ -44,7 +46,7 @@ impl LogReplayer {
         let index = read_marks(&store.marks())?.0.map_or(0, |applied| applied.index);
         let mut applier = Applier::new(0, store.clone(), watch::Sender::new(0), ReplicaHashes::default());
         applier.is_offline = true;
-        Ok(LogReplayer { store, applier, checkpoint: None, index, time_ms: None })
+        Ok(LogReplayer { store, applier, checkpoint: None, index, time_ms: None, previous_revision: 0 })
     }
 
     /// Applies the entries of pages up to index `to`, and skips those that it has. Returns whether it has reached `stop`.
@@ -63,6 +65,7 @@ impl LogReplayer {
             (self.index, self.time_ms) = (self.index + 1, time_ms.or(self.time_ms));
             step.push(entry);
             if let Some(ReplayTarget::Revision(last)) = stop {
+                self.previous_revision = self.store.view().revision();
                 self.store.stop_at(last);
                 self.flush(&mut step).await?;
                 has_stopped = self.store.view().revision() >= last;

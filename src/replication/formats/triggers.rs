@@ -23,8 +23,12 @@ pub(super) struct Recorder {
 
 impl Recorder {
     pub(super) fn new() -> Recorder {
+        Recorder::with_edition(NEWEST_EDITION)
+    }
+
+    pub(super) fn with_edition(edition: u32) -> Recorder {
         let mut recorder = Recorder { store: Store::in_memory().unwrap(), batches: Vec::new() };
-        recorder.apply(Write::RaiseEdition { to: NEWEST_EDITION }).unwrap();
+        recorder.apply(Write::RaiseEdition { to: edition }).unwrap();
         recorder
     }
 
@@ -43,7 +47,7 @@ impl Recorder {
         self.apply(execute(self.store.view(), text, None).script.into_write(Vec::new())).unwrap();
     }
 
-    fn apply_with_triggers(&mut self, write: &Write) -> Result<(), &'static str> {
+    pub(super) fn apply_with_triggers(&mut self, write: &Write) -> Result<(), &'static str> {
         let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(60)));
         let output = run_with_triggers(&self.store.view(), write, (NOW_MS, NewIds::new(String::new)), &cancellation);
         self.apply(output.unwrap().write)

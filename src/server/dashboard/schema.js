@@ -191,11 +191,11 @@ export function Schema({ table }) {
     <${Stale} />
     <header class="head"><h2>Columns</h2><span class="tools"><${Copy} ...${both(['table', 'show', table.name], 'GET', path)} /></span></header>
     <div class="scroll"><table class="data snug">
-      <thead><tr><th scope="col">name</th><th scope="col">type</th>${table.sqlite_types && html`<th scope="col">declared as</th>`}<th scope="col">constraints</th><th><span class="hidden">drop</span></th></tr></thead>
+      <thead><tr><th scope="col">name</th><th scope="col">type</th>${table.sqlite_types && html`<th scope="col">declared as</th><th scope="col">holds</th>`}<th scope="col">constraints</th><th><span class="hidden">drop</span></th></tr></thead>
       <tbody>${table.columns.map((column) => html`<tr key=${column.name}>
         <td><${Name} name=${column.name} save=${(/** @type {string} */ to) => attempt(rename(column, to).act)} /></td>
         <td><${TypeSelect} label=${`Type of ${column.name}`} type=${column.type} set=${(/** @type {string} */ type) => retype(column, type)} /></td>
-        ${table.sqlite_types && html`<td class="code">${column.declared_type}</td>`}
+        ${table.sqlite_types && html`<td class="code">${column.declared_type}</td><td>${column.description}</td>`}
         <td>${facts(column)}</td>
         <td class="act"><button type="button" class="plain" aria-label=${`Drop column ${column.name}`} onClick=${() => drop(column)}>✕</button></td>
       </tr>`)}</tbody>

@@ -50,11 +50,25 @@ function searchCommands(table, search) {
 /** The way back. @param {{table?: string}} props */
 const Crumbs = ({ table }) => html`<nav class="crumbs" aria-label="Where this is"><a href=${link(['tables'])}>Tables</a> / ${table && html`<a href=${link(['tables', table])}>${table}</a>`}</nav>`;
 
+/**
+ * How the node reads the columns of an application's table.
+ * @param {Table | undefined} table @param {AbortSignal} signal
+ * @returns {Promise<{name: string, profiles?: Array<{column: string, description: string}>} | undefined>}
+ */
+async function loadProfiles(table, signal) {
+  if (!table?.sqlite_types) return undefined;
+  return JSON.parse((await read(tablePath(table.name), { signal, headers: { prefer: 'profiles' } })).text);
+}
+
 /** @param {{path: string[], query: URLSearchParams}} props */
 export function TablePage({ path, query }) {
   const [name, id] = path;
   const { value: table, failure } = useLoad(async (signal) => tableOf((await read(tablePath(name), { signal })).text), [name], 5_000);
+  // The node samples rows for these, so they are not polled.
+  const { value: sampled } = useLoad((signal) => loadProfiles(table, signal), [table?.name, table?.revision, table?.rows === 0]);
   if (!table) return html`<${Crumbs} /><${Title} of=${name} /><${Failed} of=${failure} />`;
+  const profiles = sampled?.name === table.name ? sampled.profiles : [];
+  for (const column of table.columns) column.description = profiles?.find((profile) => profile.column === column.name)?.description;
   if (id !== undefined) {
     return html`<${Crumbs} table=${name} /><${RowPage} key=${id} table=${table} id=${id} />`;
   }

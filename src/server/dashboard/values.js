@@ -105,9 +105,10 @@ export function valueColumns(table) {
   return orderedColumns(table).filter((column) => column.name !== idName(table));
 }
 
-/** A column's type, with the declared one if that differs: `variant (DATETIME)`. @param {Column} column */
-export function typeText({ type, declared_type }) {
-  return declared_type && declared_type.toLowerCase() !== type ? `${type} (${declared_type})` : type;
+/** A column's type, with the declared one if that differs, and what it holds: `variant (DATE), date`. @param {Column} column */
+export function typeText({ type, declared_type, description }) {
+  const text = declared_type && declared_type.toLowerCase() !== type ? `${type} (${declared_type})` : type;
+  return description ? `${text}, ${description}` : text;
 }
 
 /** A column's name for a filter, an order, a list or an assignment: in double quotes if it could be misread. @param {string} name */

@@ -11,8 +11,8 @@ use crate::Limits;
 use crate::request::{DDB_COMMAND, RequestContext, bad};
 use crate::response::reply::{at_revision, bulk_error, encoded};
 use crate::routing::FILE_PARAMS;
-use ddb_model::{Failure, OnConflict, excerpt};
-use ddb_protocol::LineFormat;
+use ddb_model::{Failure, OnConflict, StoredFormat, excerpt};
+use ddb_protocol::{LineFormat, decode_segment};
 use ddb_service::{Import, ImportFormat, Session, Upload, UploadLimits};
 
 /// The most bad lines that may be left out.
@@ -37,6 +37,7 @@ pub(crate) async fn import(
             Some(format) => ImportFormat::Lines(format, first_line),
             None => ImportFormat::Auto(Box::new(file_options(params)?)),
         },
+        formats: stored_formats(&request),
         on_conflict,
         id_column: params.get("id"),
         generate_ids: params.get("generate_ids"),
@@ -122,6 +123,15 @@ fn format(request: &RequestContext) -> Result<Option<LineFormat>, Failure> {
     let csv =
         kind.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii().eq_ignore_ascii_case(b"text/csv");
     Ok(Some(if csv { LineFormat::Csv } else { LineFormat::Jsonl }))
+}
+
+/// The formats in the header `ddb-formats: COLUMN=FORMAT;…`. If one is unknown, the node takes its own sample.
+fn stored_formats(request: &RequestContext) -> Option<Vec<(String, StoredFormat)>> {
+    let parse = |pair: &str| {
+        let (column, format) = pair.rsplit_once('=')?;
+        Some((decode_segment(column).ok()?, StoredFormat::parse(format)?))
+    };
+    request.headers.get("ddb-formats")?.to_str().ok()?.split(';').filter(|pair| !pair.is_empty()).map(parse).collect()
 }
 
 fn on_conflict(request: &RequestContext) -> Result<OnConflict, Failure> {

@@ -3,10 +3,12 @@
 use hyper::header::{IF_MATCH, IF_NONE_MATCH};
 use warp::reply::Response;
 
-use crate::request::{EntityTags, RequestContext};
+use crate::request::{EntityTags, RequestContext, prefers};
 use crate::response::reply::{encoded, json, tagged};
+use crate::routing::profiles_in_shards;
 use ddb_model::{Code, Failure};
-use ddb_service::{Revisioned, Session};
+use ddb_protocol::{ProfileInfo, ProfiledTable, TableInfo};
+use ddb_service::{Destination, Revisioned, Session};
 
 /// `GET /v1/tables/{table}/rows/{id}`.
 pub(crate) async fn row(session: &Session, request: RequestContext) -> Result<Response, Failure> {
@@ -38,5 +40,25 @@ pub(crate) async fn tables(session: &Session, request: RequestContext) -> Result
 /// `GET /v1/tables/{table}`.
 pub(crate) async fn table(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let info = session.describe_table(&request.table, &request.read_options()).await?;
-    Ok(request.read_at(encoded(200, &info.value)?, info.revision))
+    let profiles = Box::pin(profiles(session, &info.value, &request)).await?;
+    Ok(request.read_at(encoded(200, &ProfiledTable { table: &info.value, profiles })?, info.revision))
+}
+
+/// The profiles of a current table, if the request asks for them.
+async fn profiles(
+    session: &Session,
+    table: &TableInfo,
+    request: &RequestContext,
+) -> Result<Option<Vec<ProfileInfo>>, Failure> {
+    let whole = prefers(&request.headers, "profiles=whole");
+    let is_wanted = whole || prefers(&request.headers, "profiles");
+    if !is_wanted || request.params.get("at").is_some() {
+        Ok(None)
+    } else if !table.sqlite_types {
+        Ok(Some(Vec::new()))
+    } else if session.destination() == Destination::Scattered {
+        profiles_in_shards(session, &table.shards, request).await
+    } else {
+        session.column_profiles(&request.table, whole, request.deadline).await.map(Some)
+    }
 }

@@ -14,4 +14,6 @@ pub(crate) use authorization_header::credentials_for;
 pub(crate) use etags::EntityTags;
 pub(crate) use origin_policy::OriginPolicy;
 pub(crate) use params::Params;
-pub(crate) use request::{DDB_COMMAND, IDEMPOTENCY_KEY, PREFER, RequestContext, bad, check_headers, host, is_encoded};
+pub(crate) use request::{
+    DDB_COMMAND, IDEMPOTENCY_KEY, PREFER, RequestContext, bad, check_headers, host, is_encoded, prefers,
+};

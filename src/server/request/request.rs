@@ -21,8 +21,14 @@ pub(crate) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempote
 /// The header with the first revision of the command that a write continues.
 pub(crate) const DDB_COMMAND: HeaderName = HeaderName::from_static("ddb-command");
 
-/// With `return=minimal`, the description of a hashed table has no sizes, and needs one shard only.
+/// The header with preferences (RFC 7240). A node ignores those that it does not know.
 pub(crate) const PREFER: HeaderName = HeaderName::from_static("prefer");
+
+/// Whether a request states a preference, such as `return=minimal`.
+pub(crate) fn prefers(headers: &HeaderMap, preference: &str) -> bool {
+    let lists = headers.get_all(PREFER).into_iter().filter_map(|value| value.to_str().ok());
+    lists.flat_map(|list| list.split(',')).any(|own| own.trim() == preference)
+}
 
 /// The content types for files, including those of clients that do not set one.
 const LINE_TYPES: [&[u8]; 7] = [

@@ -25,7 +25,9 @@ use crate::handlers::{
 };
 use crate::observe::connection_alarm;
 use crate::request::body::{self, Received};
-use crate::request::{PREFER, Params, RequestContext, audit_details, check_headers, credentials_for, host, is_encoded};
+use crate::request::{
+    Params, RequestContext, audit_details, check_headers, credentials_for, host, is_encoded, prefers,
+};
 use crate::response::{reply, until_revoked};
 use crate::{Limits, assets, openapi};
 use ddb_model::{Code, Failure, PutMode, check_row_id, check_table_name, excerpt, normalize_name};
@@ -360,12 +362,14 @@ impl App {
     }
 }
 
-/// Tells a session how fresh its reads must be, and how long a large transaction may take.
+/// Tells a session how fresh its reads must be, whether to refuse misfits, and how long a large transaction may take.
 fn configure(session: &mut Session, params: &Params, headers: &HeaderMap) {
     session.consistency = params.want;
-    match headers.get(PREFER) {
-        Some(value) if value == "small-transaction" => session.large_timeout = None,
-        _ => session.allow_large(params.large_timeout),
+    session.refuse_misfits(prefers(headers, "handling=strict"));
+    if prefers(headers, "small-transaction") {
+        session.large_timeout = None;
+    } else {
+        session.allow_large(params.large_timeout);
     }
 }
 

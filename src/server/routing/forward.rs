@@ -6,8 +6,8 @@ use std::time::Duration;
 use futures::channel::mpsc;
 use futures::{SinkExt as _, StreamExt as _};
 use hyper::header::{
-    ACCEPT, AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, DATE, IF_MATCH, IF_NONE_MATCH, MAX_FORWARDS,
-    TRANSFER_ENCODING,
+    ACCEPT, AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, DATE, HeaderValue, IF_MATCH, IF_NONE_MATCH,
+    MAX_FORWARDS, TRANSFER_ENCODING,
 };
 use hyper::{HeaderMap, Method, StatusCode};
 use tokio::time::Instant;
@@ -15,8 +15,8 @@ use warp::reply::Response;
 
 use crate::request::{DDB_COMMAND, IDEMPOTENCY_KEY, PREFER, RequestContext};
 use crate::response::reply;
-use ddb_model::{Code, Distribution, Failure, NumericIdBound, ShardId, WriteOutcome};
-use ddb_protocol::{Changed, decode_failure, decode_warnings};
+use ddb_model::{Code, Distribution, Failure, Level, NumericIdBound, ShardId, WriteOutcome};
+use ddb_protocol::{Changed, ProfileInfo, decode_failure, decode_profiles, decode_warnings, table_path};
 use ddb_service::{Body, BulkError, Exchange, Head, MAX_HOPS, Session, Upload};
 
 /// Within this time, a request that has met a node which has just ended is sent to another one.
@@ -137,6 +137,30 @@ pub(super) async fn to_each(
     let mut response = reply::at_revision(reply::encoded_with(200, &all, &warnings)?, all.revision);
     response.extensions_mut().insert(Forwarded);
     Ok(response)
+}
+
+/// The profiles of a hashed table, from the first of its shards whose rows show a format.
+pub(crate) async fn profiles_in_shards(
+    session: &Session,
+    shards: &[ShardId],
+    request: &RequestContext,
+) -> Result<Option<Vec<ProfileInfo>>, Failure> {
+    let query = if session.consistency.level == Level::Stale { "level=stale" } else { "" };
+    let mut head = head(&Method::GET, &table_path(&request.table)?, query, &request.headers);
+    head.headers.append(PREFER, HeaderValue::from_static("return=minimal"));
+    let mut profiles = None;
+    for shard in shards {
+        let answer = session.forward(*shard, head.clone(), Body::Whole(request.body.clone()), request.deadline).await?;
+        let Body::Whole(body) = answer.body else { break };
+        if let Some(failure) = decode_failure(&body) {
+            return Err(failure);
+        }
+        profiles = decode_profiles(&body)?;
+        if profiles.iter().flatten().any(|profile| profile.format.is_some()) {
+            break;
+        }
+    }
+    Ok(profiles)
 }
 
 /// Forwards a request with a file, as that arrives.

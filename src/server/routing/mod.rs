@@ -8,4 +8,5 @@ mod shard_dispatch;
 mod shard_target;
 
 pub(crate) use dispatch::Request;
+pub(crate) use forward::profiles_in_shards;
 pub(crate) use routes::{BodyKind, Endpoint, FILE_PARAMS, RELEASED, ROUTES, Route};

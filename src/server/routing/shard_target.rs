@@ -2,7 +2,7 @@
 
 use super::routes::Endpoint;
 use crate::handlers::write::given_id;
-use crate::request::{PREFER, RequestContext};
+use crate::request::{RequestContext, prefers};
 use ddb_model::{Distribution, Failure, Need, Write};
 use ddb_protocol::{
     Moment, Undo, parse_alter_table, parse_create_table, parse_create_table_v0, parse_delete, parse_insert,
@@ -38,7 +38,7 @@ fn undo(body: &[u8]) -> Result<Target, Failure> {
 }
 
 fn wants_schema_only(request: &RequestContext) -> bool {
-    request.headers.get(PREFER).is_some_and(|value| value == "return=minimal")
+    prefers(&request.headers, "return=minimal")
 }
 
 fn rows(write: &Write) -> Target {

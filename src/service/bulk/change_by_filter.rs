@@ -4,6 +4,7 @@
 //! next batch continues. So if a request is sent again with the same idempotency key, even to another node, it follows
 //! the batches that took effect and adds the missing ones.
 
+mod children_first;
 mod page_reuse;
 
 use std::sync::Arc;
@@ -12,11 +13,9 @@ use self::page_reuse::Selection;
 use super::batch_writer::{BatchWriter, BulkError};
 use crate::request::{RequestOptions, blocking_trial, store_failure};
 use crate::rows::add_side_effects;
-use crate::search::{
-    AccessPath, IdBounds, MatchingRows, bind_filters, misordered_refusal, sample_bounds, text_date_refusal,
-};
+use crate::search::{AccessPath, FilterGuard, IdBounds, MatchingRows};
 use crate::session::Session;
-use ddb_model::{Answer, Applied, Change, Condition, Effect, Failure, Filter, RowKey, Table, TableRight, Write};
+use ddb_model::{Answer, Applied, Change, Code, Condition, Effect, Failure, Filter, RowKey, Table, TableRight, Write};
 use ddb_protocol::{Changed, idempotency_key};
 use ddb_store::{SideEffects, View};
 
@@ -41,8 +40,22 @@ impl Session {
         change: Change,
         options: &RequestOptions<'_>,
     ) -> Result<BulkChanged, BulkError> {
-        match self.change_in_batches(name, filters, change, options).await {
-            Err(BulkError { failure, rows: None }) => Err(self.before_first_batch(failure, &[], options).await.into()),
+        let template = Write::ChangeRows {
+            table: name.into(),
+            row_ids: Vec::new(),
+            filters: filters.to_vec(),
+            change,
+            last: false,
+        };
+        match self.change_in_batches(name, filters, template.clone(), options).await {
+            Err(BulkError { failure, rows: None }) => {
+                if failure.code == Code::TypeMismatch
+                    && let Some(changed) = self.stored_change(name, &template, options)?
+                {
+                    return Ok(BulkChanged { changed, command: None, warning: None });
+                }
+                Err(self.before_first_batch(failure, &[], options).await.into())
+            }
             result => result,
         }
     }
@@ -51,23 +64,18 @@ impl Session {
         &self,
         name: &str,
         filters: &[Filter],
-        change: Change,
+        mut template: Write,
         options: &RequestOptions<'_>,
     ) -> Result<BulkChanged, BulkError> {
-        let mut template = Write::ChangeRows {
-            table: name.into(),
-            row_ids: Vec::new(),
-            filters: filters.to_vec(),
-            change,
-            last: false,
-        };
         let view = self.read_latest(options.deadline).await?;
         let mut writer = BatchWriter::new(self, options, view.edition());
         let digest = idempotency_key(writer.key.as_bytes(), &template)?.digest;
         let table = view.table_to(TableRight::Write, name)?;
         writer.write_to(&view, name)?;
         writer.command = self.continued_command(options)?.filter(|_| writer.part.is_some());
-        let (ref filters, conditions) = bind_filters(filters, &table, view.edition(), self.group().leaders_time_ms())?;
+        let guard = FilterGuard::new(&self.service, &view, &table, filters, view.edition()).await?;
+        let filters = &guard.checked.filters;
+        let conditions = guard.checked.conditions.clone();
         if let Write::ChangeRows { filters: own, .. } = &mut template {
             own.clone_from(filters);
         }
@@ -91,13 +99,15 @@ impl Session {
             own_revisions: Vec::new(),
             effects: SideEffects::default(),
         };
-        if let Err(refusal) = bulk.check_bounds(filters).await {
+        if let Err(refusal) = bulk.check_bounds(&guard).await {
             return Err(Box::pin(bulk.refuse(refusal, options)).await.into());
         }
-        let warning = match IdBounds::new(filters, &bulk.table) {
-            Some(bounds) => bulk.check_ids(&bounds, options).await?,
+        let warning = match &guard.id_bounds {
+            Some(bounds) => bulk.check_ids(bounds, options).await?,
             None => None,
         };
+        // Its view would keep the pages of deleted rows from being reused.
+        drop(guard);
         let Err(mut failure) = bulk.run().await else {
             self.trace.warnings().extend(bulk.effects.warning().into_iter().chain(bulk.selection.warning()));
             let BatchWriter { command, part, last_revision, .. } = bulk.writer;
@@ -140,15 +150,12 @@ impl BulkChange {
 
     /// Refuses filters that compare unlike values.
     #[crate::boxed]
-    async fn check_bounds(&self, filters: &[Filter]) -> Result<(), Failure> {
+    async fn check_bounds(&self, guard: &FilterGuard) -> Result<(), Failure> {
         let (BulkChange { view, table, conditions, .. }, session, deadline) =
             (self, &self.writer.session, self.writer.deadline());
-        text_date_refusal(&session.service, view, table, filters, deadline).await?.map_or(Ok(()), Err)?;
+        let warning = guard.check_table(&session.service, deadline).await?;
         let rows = || self.path.rows(session.group(), view, table, None, conditions);
-        misordered_refusal(&session.service, (table, filters, conditions), rows, deadline)
-            .await?
-            .map_or(Ok(()), Err)?;
-        let warning = sample_bounds(&session.service, view, table, filters).await?;
+        guard.refusal(&session.service, rows, deadline).await?.map_or(Ok(()), Err)?;
         session.trace.warnings().extend(warning);
         Ok(())
     }
@@ -196,23 +203,31 @@ impl BulkChange {
             if found.is_empty() && (self.dry_run || !self.has_key) {
                 return Ok(());
             }
-            let Applied { revision, effect } = self.apply(found, is_last).await?;
-            let Effect::Changed { rows, through, last } = effect else {
-                return Err(Failure::internal(format!("a change of rows was answered with {effect:?}")));
+            let applied = match self.apply(self.changed.transactions + 1, found, is_last).await {
+                Err(refusal) if self.is_blocked_by_own_row(&refusal) => {
+                    return self.delete_children_first(after, refusal).await;
+                }
+                answer => answer?,
             };
-            self.writer.session.trace.add_rows(0, rows);
-            self.changed.rows += rows;
-            self.changed.transactions += 1;
-            if !self.dry_run {
-                self.changed.revision = revision;
-                self.own_revisions.extend((rows > 0).then_some(revision));
-            }
-            match through {
-                Some(row_id) if !last => after = Some(RowKey::new(&self.table, &row_id)?),
-                _ => return Ok(()),
-            }
+            let Some(through) = self.count_batch(applied)? else { return Ok(()) };
+            after = Some(RowKey::new(&self.table, &through)?);
             self.reuse_disk_space(after.as_ref()).await?;
         }
+    }
+
+    /// Adds a batch to the result. Returns the id of its last row if another batch follows.
+    fn count_batch(&mut self, Applied { revision, effect }: Applied) -> Result<Option<String>, Failure> {
+        let Effect::Changed { rows, through, last } = effect else {
+            return Err(Failure::internal(format!("a change of rows was answered with {effect:?}")));
+        };
+        self.writer.session.trace.add_rows(0, rows);
+        self.changed.rows += rows;
+        self.changed.transactions += 1;
+        if !self.dry_run {
+            self.changed.revision = revision;
+            self.own_revisions.extend((rows > 0).then_some(revision));
+        }
+        Ok(through.filter(|_| !last))
     }
 
     /// The ids of the next matching rows, and whether these are the last.
@@ -227,7 +242,7 @@ impl BulkChange {
         Ok((found, is_last))
     }
 
-    async fn apply(&mut self, found: Vec<String>, is_last: bool) -> Answer {
+    async fn apply(&mut self, number: u64, found: Vec<String>, is_last: bool) -> Answer {
         let mut write = self.template.clone();
         if let Write::ChangeRows { row_ids, last, .. } = &mut write {
             (*row_ids, *last) = (found, is_last);
@@ -248,6 +263,6 @@ impl BulkChange {
             }
             return Ok(applied);
         }
-        self.writer.write(self.changed.transactions + 1, self.digest, write).await
+        self.writer.write(number, self.digest, write).await
     }
 }

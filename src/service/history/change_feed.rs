@@ -8,7 +8,7 @@ use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
 use tokio::time::{Instant, sleep};
 
-use crate::request::Revisioned;
+use crate::request::{Revisioned, blocking};
 use crate::session::Session;
 use crate::state::Service;
 use ddb_model::{Actor, Code, Failure, Need, TableRight};
@@ -100,7 +100,14 @@ impl Session {
             // All tables, and those that are created later.
             view.check(Need::Table(TableRight::Read, "%"))?;
         }
-        selection.resolve(&view)?;
+        if selection.filters.is_empty() {
+            selection.resolve(&view)?;
+        } else {
+            // A sample may have to read many rows.
+            let mut resolved = selection.clone();
+            let view = view.clone();
+            *selection = blocking(move || resolved.resolve(&view).map(|()| resolved)).await?;
+        }
         Ok(view)
     }
 

@@ -114,8 +114,16 @@ impl Session {
         let body = read_history(deadline, move || {
             let (_permit, failed) = (permit, read_error(&group));
             let goes_on = &|| Instant::now() < deadline;
-            let query = VersionQuery { row_id: &row_id, by_key, cursor: before, limit: limit as usize, goes_on };
-            let mut history = view.row_history(&table, query).map_err(&failed)??;
+            let kind = if by_key { ddb_store::KeyKind::PrimaryKey } else { ddb_store::KeyKind::RowId };
+            let spellings = view.key_spellings(&table, &row_id, kind).map_err(&failed)?;
+            let query = |row_id| VersionQuery { row_id, by_key, cursor: before, limit: limit as usize, goes_on };
+            let mut history = view.row_history(&table, query(row_id.as_str())).map_err(&failed)?;
+            for other in &spellings[1..] {
+                if !history.as_ref().is_ok_and(|history| history.has_more()) {
+                    history = view.row_history(&table, query(other.as_str())).map_err(&failed)?;
+                }
+            }
+            let mut history = history?;
             check_deadline(deadline)?;
             if !history.has_more() {
                 let holder = || view.resolve_key(&table, &table.normalize_key(&row_id)).map_err(&failed);
@@ -242,6 +250,7 @@ fn last_commands(
             if revision.revision > end {
                 break;
             }
+            let renamed = renamed_tables(&revision.changes);
             revision.changes.retain(|change| is_listed(table_of(change)));
             // A command that began earlier may have changed rows there, unless that is no longer in the history.
             let is_earlier = revision.command <= start && start > oldest;
@@ -263,7 +272,7 @@ fn last_commands(
             };
             let command = found.entry(key).or_insert_with(new);
             for change in &revision.changes {
-                add_changes(command, operation(change), u64::from(matches!(change, Changed::Row(_))));
+                add_changes(command, operation(change, &renamed), u64::from(matches!(change, Changed::Row(_))));
                 if table.is_none() {
                     add_table(command, &table_of(change).name);
                 }
@@ -324,8 +333,24 @@ fn add_changes(command: &mut Command, op: &str, rows: u64) {
     command.rows += rows;
 }
 
-fn operation(change: &Changed) -> &'static str {
+/// The ids of the tables that a revision renames, unless they take the place of another table. A rename is logged as a
+/// drop and a replacement with the same id.
+fn renamed_tables(changes: &[Changed]) -> Vec<u32> {
+    let tables = |wanted: SchemaChange| {
+        changes.iter().filter(move |change| matches!(change, Changed::Schema(_, kind) if *kind == wanted)).map(table_of)
+    };
+    let dropped: Vec<&Table> = tables(SchemaChange::Dropped).collect();
+    tables(SchemaChange::Replaced)
+        .filter(|new| dropped.iter().any(|old| old.id == new.id) && dropped.iter().all(|old| old.name != new.name))
+        .map(|new| new.id)
+        .collect()
+}
+
+fn operation(change: &Changed, renamed: &[u32]) -> &'static str {
     match change {
+        Changed::Schema(table, SchemaChange::Dropped | SchemaChange::Replaced) if renamed.contains(&table.id) => {
+            "rename"
+        }
         Changed::Row(row) if row.expired => "expire",
         Changed::Row(row) => match (&row.before, &row.after) {
             (None, _) => "insert",

@@ -47,9 +47,16 @@ impl Session {
     /// The revision of a moment, in `view`.
     ///
     /// # Errors
-    /// `bad_request` for a revision that does not exist yet; `compacted` for a time before the history.
+    /// `bad_request` for a revision that does not exist; `compacted` for a time before the history.
     pub(crate) fn revision_of(&self, view: &View, moment: &str) -> Result<u64, Failure> {
         let moment = Moment::parse(moment)?;
+        if let Moment::Revision(revision) = moment
+            && view.shard().is_none()
+            && let Some((before, after)) = view.gap_around(revision).map_err(read_error(self.group()))?
+        {
+            let hint = format!("the nearest in the history are {before} and {after}");
+            return Err(Failure::new(Code::BadRequest, format!("revision {revision} never existed")).hint(hint));
+        }
         let now_ms = self.group().leaders_time_ms();
         let Some(at_ms) = moment.time(now_ms) else {
             return match moment {

@@ -91,16 +91,18 @@ impl Session {
     }
 
     pub(crate) async fn propose_for_shard(&self, Propose { actor, write, key }: Propose, deadline: Instant) -> Answer {
-        let (write, warnings) = match write {
-            Write::Put { .. } | Write::InsertNew { .. } | Write::Transaction { .. } => {
-                self.on_behalf_of(actor.clone()).prepare_here(write, deadline).await?
+        let write = match write {
+            Write::Put { .. } | Write::Delete { .. } | Write::InsertNew { .. } | Write::Transaction { .. } => {
+                let session = self.on_behalf_of(actor.clone());
+                match session.prepare_here(write, deadline).await? {
+                    (write, Ok(warnings)) if warnings.is_empty() => write,
+                    // The reply has no place for warnings. After this error, the caller forwards the whole request.
+                    (_, Ok(_)) => return Err(Failure::new(Code::TableMoved, "the row is in another shard")),
+                    (_, Err(refusal)) => return session.stored_answer_or(refusal, key, deadline).await,
+                }
             }
-            write => (write, Vec::new()),
+            write => write,
         };
-        if !warnings.is_empty() {
-            // The reply has no place for them. After this error, the caller forwards the whole request.
-            return Err(Failure::new(Code::TableMoved, "the row is in another shard"));
-        }
         self.propose_here(Sender::OtherShard(&Requester { actor, trial: None }), write, key, deadline).await
     }
 

@@ -64,7 +64,7 @@ fn find_row(view: &View, GetRow { actor, table, row_id, .. }: &GetRow) -> Result
         Some(table)
     };
     let Some(table) = find() else { return Ok(Ok(None)) };
-    let Ok(row) = view.named_row(&table, row_id)? else { return Ok(Ok(None)) };
+    let Ok(row) = view.row_for_command(&table, row_id)? else { return Ok(Ok(None)) };
     Ok(match row {
         None => Err(no_row(&table, row_id)),
         Some(row) if row.values.iter().map(Value::size).sum::<usize>() > MAX_RELAYED_BYTES => Ok(None),
@@ -133,11 +133,11 @@ impl Session {
 
     /// Reads a row on this thread, unless that has to wait for the disk, or to scan a table of the past.
     async fn read_row(&self, view: &View, table: &Arc<Table>, row_id: &str) -> Result<Option<Row>, Failure> {
-        if let Some(row) = try_nonblocking(|| view.named_row(table, row_id)) {
+        if let Some(row) = try_nonblocking(|| view.row_for_command(table, row_id)) {
             return Ok(row.map_err(read_error(self.group()))??);
         }
         let (view, table, group, row_id) = (view.clone(), table.clone(), self.group().clone(), row_id.to_string());
-        Box::pin(blocking(move || Ok(view.named_row(&table, &row_id).map_err(read_error(&group))??))).await
+        Box::pin(blocking(move || Ok(view.row_for_command(&table, &row_id).map_err(read_error(&group))??))).await
     }
 
     /// Replicates a single write.
@@ -145,16 +145,12 @@ impl Session {
     #[crate::boxed]
     pub async fn write(&self, write: Write, options: &RequestOptions<'_>) -> Answer {
         let key = options.key_for(&write)?;
-        let write = self.prepare_input(write, options.deadline).await?;
         let changes_rows = matches!(
             write,
             Write::Put { .. } | Write::Delete { .. } | Write::Transaction { .. } | Write::KeyedTransaction { .. }
         );
-        let write = match self.continued_command(options)?.filter(|_| changes_rows) {
-            Some(command) => Write::Continue { command, write: Box::new(write) },
-            None => write,
-        };
-        self.propose(write, key, options.deadline).await
+        let command = self.continued_command(options)?.filter(|_| changes_rows);
+        self.propose_input(write, key, command, options.deadline).await
     }
 
     /// The command that a request continues. One of another user is ignored, so that the history names the right
@@ -188,9 +184,8 @@ impl Session {
             .distribution(table)
             .text_id_in(self.route.remote_shard().unwrap_or(view.shard_id()), || ddb_world::time_uuid(now_ms));
         drop(view);
-        let write =
-            self.prepare_input(Write::InsertNew { table: table.into(), row_id, cells }, options.deadline).await?;
-        match self.propose(write, key, options.deadline).await? {
+        let write = Write::InsertNew { table: table.into(), row_id, cells };
+        match self.propose_input(write, key, None, options.deadline).await? {
             Applied { revision, effect: Effect::InsertedNew(value) } => Ok(Revisioned { value, revision }),
             other => Err(Failure::internal(format!("a new row was answered with {other:?}"))),
         }

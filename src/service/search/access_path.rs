@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::matching_rows::Rows;
 use crate::request::{read_error, run_slice};
 use crate::state::Service;
-use ddb_model::{Condition, Failure, Filter, IndexPlan, KeyRange, Order, RowIdPlan, RowKey, Table};
+use ddb_model::{Condition, Failure, IndexPlan, KeyRange, Order, RowIdPlan, RowKey, Table};
 use ddb_replication::Group;
 use ddb_sql::search_index;
 use ddb_store::{Examined, StoreError, View, try_nonblocking};
@@ -17,30 +17,6 @@ use ddb_store::{Examined, StoreError, View, try_nonblocking};
 const MAX_INDEX_SHARE: u64 = 4;
 const MIN_KEYS: u64 = 1_000;
 const MAX_KEYS: u64 = 100_000;
-
-/// Normalizes filters for a write in an edition, and binds them to a table.
-pub(crate) fn bind_filters(
-    filters: &[Filter],
-    table: &Table,
-    edition: u32,
-    now_ms: u64,
-) -> Result<(Vec<Filter>, Vec<Condition>), Failure> {
-    let bind = |filter: &Filter| {
-        let filter = filter.normalized_for(table, edition).into_owned();
-        let condition = filter.at(table, now_ms).bind(table);
-        condition.map(|condition| (filter, condition))
-    };
-    filters.iter().map(bind).collect::<Result<_, _>>().map_err(|refusal| {
-        let failure = Failure::from(refusal);
-        let with_plus = |filter: &Filter| Filter { text: filter.text.replace(' ', "+"), ..filter.clone() };
-        let refused = filters.iter().find(|filter| bind(filter).is_err());
-        if refused.is_some_and(|filter| bind(&with_plus(filter)).is_ok()) {
-            failure.hint("in a URL + means a blank: write it as %2B")
-        } else {
-            failure
-        }
-    })
-}
 
 /// The access path.
 pub(crate) enum AccessPath {

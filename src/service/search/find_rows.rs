@@ -7,14 +7,13 @@ use tokio::sync::Semaphore;
 use tokio::task::yield_now;
 use tokio::time::{Instant, timeout_at};
 
-use super::access_path::{AccessPath, bind_filters, index_rows, rows_by_key};
+use super::access_path::{AccessPath, index_rows, rows_by_key};
 use super::export::ExportFormat;
-use super::loose_bounds::sample_bounds;
+use super::filter_guard::FilterGuard;
 use super::matching_rows::MatchingRows;
-use super::numeric_ids::IdBounds;
 use super::scan::{Encoding, Plan, RowSource, Scan};
 use super::sort::Sort;
-use super::text_dates::text_date_refusal;
+use super::time_order::search_order;
 use crate::history::Scope;
 use crate::observe::Trace;
 use crate::request::{
@@ -22,7 +21,7 @@ use crate::request::{
     timed_out,
 };
 use crate::session::Session;
-use ddb_model::{Code, Failure, Filter, NEWEST_EDITION, Order, RowKey, SortPosition, Table, column_name};
+use ddb_model::{Code, Failure, Filter, NEWEST_EDITION, RowKey, SortPosition, Table, column_name};
 use ddb_protocol::{RowShape, decode_cursor, decode_ordered_cursor};
 use ddb_store::{View, try_nonblocking};
 
@@ -138,24 +137,18 @@ impl Session {
     ) -> Result<(Plan, MatchingRows), Failure> {
         let &Search { table, ref filters, columns, order, limit, cursor, explain, count, .. } = search;
         let (group, table) = (self.group(), view.table(table)?);
-        let (ref filters, conditions) = bind_filters(filters, &table, NEWEST_EDITION, group.leaders_time_ms())?;
-        let order = order.map(|order| Order::parse(&table, order)).transpose()?.flatten();
+        let guard = FilterGuard::new(&self.service, view, &table, filters, NEWEST_EDITION).await?;
+        let conditions = guard.checked.conditions.clone();
+        let order = search_order(&self.service, view, &table, order, cursor).await?;
         let columns = columns.map(|columns| positions(&table, columns)).transpose()?;
-        if cursor.is_none() {
-            text_date_refusal(&self.service, view, &table, filters, deadline).await?.map_or(Ok(()), Err)?;
-        }
+        let warning = if cursor.is_none() { guard.warning(&self.service, deadline).await? } else { None };
         let path = match search.words {
             Some(words) => self.path_by_words((view, &table), words, search, deadline).await?,
             None => AccessPath::choose(&self.service, view, &table, &conditions, order.as_ref(), limit).await?,
         };
         let access = path.name(&table);
         let (explain, revision) = (explain.then(|| access.clone()), view.revision());
-        self.trace.record_search(&table, filters, access);
-        let warning = match IdBounds::new(filters, &table).filter(|_| cursor.is_none()) {
-            Some(bounds) => Box::pin(bounds.sampled_warning(&self.service, view)).await?,
-            None if cursor.is_none() => sample_bounds(&self.service, view, &table, filters).await?,
-            None => None,
-        };
+        self.trace.record_search(&table, &guard.checked.filters, access);
         let (cursor_id, mut key_bytes) = (view.cursor_id(&table), path.bytes());
         let rows = match &order {
             Some(order) => {

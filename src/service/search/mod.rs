@@ -2,28 +2,27 @@
 
 mod access_path;
 mod export;
+mod filter_guard;
 mod find_rows;
 mod first_rows;
 mod full_text;
 mod indexer;
-mod loose_bounds;
 mod matching_rows;
 mod merged_rows;
 mod numeric_ids;
 mod scan;
 mod sort;
 mod take_rows;
-mod text_dates;
+mod time_order;
 
 pub use export::ExportFormat;
 pub use find_rows::Search;
 pub use take_rows::Take;
 
-pub(crate) use access_path::{AccessPath, bind_filters};
+pub(crate) use access_path::AccessPath;
+pub(crate) use filter_guard::FilterGuard;
 pub(crate) use indexer::start_indexing;
-pub(crate) use loose_bounds::{misordered_refusal, sample_bounds};
 pub(crate) use matching_rows::{MatchingRows, Rows};
 pub(crate) use merged_rows::{MergedRows, RowChunk, SentRow};
 pub(crate) use numeric_ids::IdBounds;
 pub(crate) use scan::Plan;
-pub(crate) use text_dates::text_date_refusal;

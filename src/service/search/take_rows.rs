@@ -5,14 +5,13 @@
 
 use tokio::time::Instant;
 
-use super::access_path::{bind_filters, rows_by_key};
+use super::access_path::rows_by_key;
+use super::filter_guard::FilterGuard;
 use super::first_rows::first_rows;
-use super::loose_bounds::{misordered_refusal, sample_bounds};
-use super::numeric_ids::IdBounds;
-use super::text_dates::text_date_refusal;
+use super::time_order::search_order;
 use crate::request::{RequestOptions, Revisioned, history_lost};
 use crate::session::Session;
-use ddb_model::{Applied, Change, Code, Effect, Failure, Filter, LooseBound, Order, ReadRow, RowKey, Write};
+use ddb_model::{Applied, Change, Code, Effect, Failure, Filter, ReadRow, RowKey, Write};
 use ddb_store::View;
 
 /// How many more rows are named than are taken.
@@ -42,33 +41,31 @@ impl Session {
     ) -> Result<(Vec<String>, Vec<Filter>, Option<String>), Failure> {
         let (service, table, limit, deadline) =
             (&self.service, view.table(take.table)?, take.limit as usize, options.deadline);
-        let order = take.order.map(|order| Order::parse(&table, order)).transpose()?.flatten();
-        let (filters, conditions) =
-            bind_filters(&take.filters, &table, view.edition(), self.group().leaders_time_ms())?;
-        text_date_refusal(service, view, &table, &filters, deadline).await?.map_or(Ok(()), Err)?;
-        let mut found = first_rows(service, view, &table, &conditions, order, limit + SPARE_ROWS, deadline).await?;
-        let mut warning = sample_bounds(service, view, &table, &filters).await?;
+        let order = search_order(service, view, &table, take.order, None).await?;
+        let guard = FilterGuard::new(service, view, &table, &take.filters, view.edition()).await?;
+        let warning = guard.warning(service, deadline).await?;
+        let conditions = &guard.checked.conditions;
+        let mut found = first_rows(service, view, &table, conditions, order, limit + SPARE_ROWS, deadline).await?;
         let refusal = |ids: &[String]| {
             let keys: Vec<RowKey> = ids.iter().filter_map(|id| RowKey::new(&table, id).ok()).collect();
             let rows = || rows_by_key(self.group(), view, &table, keys.into_iter().map(Ok));
-            misordered_refusal(service, (&table, &filters, &conditions), rows, deadline)
+            guard.refusal(service, rows, deadline)
         };
-        if !LooseBound::all(&filters, &table).is_empty() && refusal(&found).await?.is_some() {
+        if guard.checked.may_refuse() && refusal(&found).await?.is_some() {
             // It may be only a spare one.
             found.truncate(limit);
             refusal(&found).await?.map_or(Ok(()), Err)?;
         }
-        if let Some(bounds) = IdBounds::new(&filters, &table) {
-            if let Some(position) = found.iter().position(|id| bounds.misjudge(id)).filter(|_| !options.dry_run) {
-                if position >= limit {
-                    found.truncate(position);
-                } else if let Some(refusal) = bounds.refusal(service, view, &found[position], deadline).await? {
-                    return Err(refusal);
-                }
+        if let Some(bounds) = &guard.id_bounds
+            && let Some(position) = found.iter().position(|id| bounds.misjudge(id)).filter(|_| !options.dry_run)
+        {
+            if position >= limit {
+                found.truncate(position);
+            } else if let Some(refusal) = bounds.refusal(service, view, &found[position], deadline).await? {
+                return Err(refusal);
             }
-            warning = bounds.sampled_warning(service, view).await?.or(warning);
         }
-        Ok((found, filters, warning))
+        Ok((found, guard.checked.filters.clone(), warning))
     }
 
     /// Returns the rows that were taken, and a warning.
@@ -100,11 +97,11 @@ impl Session {
             if found.is_empty() && (dry_run || key.is_none()) {
                 return Ok((Revisioned { value: Vec::new(), revision }, warning));
             }
-            let write = self.prepare_input(write(found, filters), deadline).await?;
             let answer = if dry_run {
+                let write = self.prepare_input(write(found, filters), deadline).await?;
                 self.service.dry_run(view, write, deadline).await.map(|applied| Applied { revision, ..applied })
             } else {
-                self.propose(write, key.clone(), deadline).await
+                self.propose_input(write(found, filters), key.clone(), None, deadline).await
             };
             match answer {
                 Ok(Applied { revision, effect: Effect::Taken(rows) }) => {

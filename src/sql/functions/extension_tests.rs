@@ -61,6 +61,31 @@ fn convert_tz_follows_summer_time() {
 }
 
 #[test]
+fn time_functions_read_what_datetime_reads() {
+    for time in [
+        "'2024-03-05 23:30:00.000 +00:00'",
+        "'2024-03-05  23:30 z '",
+        "'2024-03-05T'",
+        "'2024-02-31'",
+        "'2024-03-05 24:00 -02:00'",
+        "'12:30 +02:00'",
+        "2460375",
+        "'2460375.25'",
+        "julianday('2024-03-05 23:30:01')",
+    ] {
+        let calls = format!("convert_tz({time}, 'UTC', '+01:00'), unix_micros({time})");
+        let expected = format!("datetime({time}, '+1 hour'), ifnull(unixepoch({time}), 0) * 1000000");
+        assert_selects(&[(calls.as_str(), expected.as_str())]);
+    }
+    assert_selects(&[
+        ("unix_micros('1970-01-01 00:00:00.000001 +00:00'), unix_micros('1970-01-01 00:00 UTC')", "1, 0"),
+        ("unix_micros('1970-01-01 00:53:28+00:53:28'), unix_micros('subsec')", "0, NULL"),
+        ("convert_tz('2024-03-05 24:00', '+09:00', 'UTC')", "'2024-03-05 15:00:00'"),
+        ("convert_tz('2024-03-05 24:00Z', '+09:00', 'UTC')", "'2024-03-06 00:00:00'"),
+    ]);
+}
+
+#[test]
 fn microseconds_round_trip() {
     assert!(error("unix_micros('now')").to_string().contains("datetime('now'"));
     assert_selects(&[

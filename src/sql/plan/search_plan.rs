@@ -1,5 +1,6 @@
 //! The index for a search, chosen by the same estimates and costs as for SQL.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::choose_index::{Asked, Needs, ScanPlan, Sign, VtabColumn, through};
@@ -20,6 +21,7 @@ pub fn search_index(
     order: Option<&Order>,
     limit: Option<u64>,
 ) -> Result<Option<IndexPlan>, StoreError> {
+    let conditions = &*without_absent_values(view, table, conditions);
     let mut asked: Vec<Asked> = conditions.iter().enumerate().filter_map(constraint).collect();
     let partial = with_implied_indexes(table, &asked);
     let planned = partial.as_ref().unwrap_or(table);
@@ -52,11 +54,30 @@ pub fn search_index(
     Ok(costs.min_by(|(left, _), (right, _)| left.total_cmp(right)).map(|(_, candidate)| candidate))
 }
 
+/// The conditions with an equality for each that asks for several spellings, of which an index has only one. Only after
+/// an equality can that index also give the order.
+fn without_absent_values<'c>(view: &View, table: &Table, conditions: &'c [Condition]) -> Cow<'c, [Condition]> {
+    let mut narrowed = Cow::Borrowed(conditions);
+    for (position, condition) in conditions.iter().enumerate().filter(|_| table.has_sqlite_types()) {
+        let mut alternatives = condition.alternatives();
+        alternatives.retain(|alternative| {
+            let mut tried = narrowed.to_vec();
+            tried[position] = alternative.clone();
+            let mut plans = (0..table.indexes.len()).filter_map(|index| IndexPlan::of(table, index, &tried, None));
+            plans.all(|plan| view.walk(table, &plan).next().is_some())
+        });
+        if let [only] = &alternatives[..] {
+            narrowed.to_mut()[position] = only.clone();
+        }
+    }
+    narrowed
+}
+
 /// What the planner can use of a search's condition.
 fn constraint((at, condition): (usize, &Condition)) -> Option<Asked> {
     let (sign, literal) = match condition.comparison() {
         (Op::Null, Some(Value::Bool(true))) => (Sign::Null, Some(Value::Null)),
-        (Op::Null | Op::Ne | Op::Contains | Op::Time(_), _) => (Sign::NotNull, None),
+        (Op::Null | Op::Ne | Op::Contains | Op::Time(_) | Op::Typed(..), _) => (Sign::NotNull, None),
         (Op::Eq, Some(Value::Bool(truth))) => (Sign::Equal, Some(Value::Int(truth.into()))),
         (Op::Eq, literal) => (Sign::Equal, literal),
         (Op::In, _) => (Sign::AnyOf, None),

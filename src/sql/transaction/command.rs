@@ -40,7 +40,7 @@ impl Executor<'_> {
         self.use_settings(self.statements.context)?;
         let effect = self.run_command(&write)?;
         check_keys(self.draft, false)?;
-        warnings.into_iter().for_each(|warning| self.notes.warn(warning));
+        warnings.into_vec().into_iter().for_each(|warning| self.notes.warn(warning));
         let effect = postcard::to_extend(&effect, Vec::new()).map_err(|error| Failure::internal(error.to_string()))?;
         Ok(SqlResult { rows: vec![vec![Value::Bytes(effect)]], ..SqlResult::default() })
     }

@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use rusqlite::{Connection, Result};
 
 use crate::query::Shared;
-use ddb_model::{instant, is_date, relative_time, span_ms, utc};
+use ddb_model::{instant, is_date, relative_time, span_ms, spelling, utc};
 
 /// The collation of columns with the type timestamp.
 pub(crate) const COLLATION: &str = "INSTANT";
@@ -119,13 +119,10 @@ fn foreign(text: &str) -> Option<i128> {
     if rest == "24:00:00" {
         return instant(&format!("{day}00:00:00Z")).map(|midnight| midnight + DAY);
     }
-    let (time, zone) = rest.split_at(rest.find([' ', '+', '-'])?);
-    let (hours, minutes) = match zone.trim_start().split_at_checked(3)? {
-        ("UTC", "") => ("+00", "00"),
-        (hours, "") => (hours, "00"),
-        (hours, minutes) => (hours, minutes.trim_start_matches(':')),
-    };
-    instant(&format!("{day}{time}{hours}:{minutes}"))
+    // Times as only people write them, such as `9:00 PM`, sort as text.
+    let has_seconds = matches!(rest.as_bytes(), [b'0'..=b'9', _, b':', _, _, b':', ..]);
+    let has_zone = rest.contains(['+', '-']) || rest.ends_with(" UTC");
+    if has_seconds && has_zone { instant(&spelling::timestamp(&format!("{}T{rest}", day.get(..10)?))?) } else { None }
 }
 
 /// Whether a timestamp is written as by `utc`, except for trailing zeros. A leap second is not.

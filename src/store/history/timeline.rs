@@ -146,6 +146,27 @@ impl View {
         Ok(first_record(self.snapshot(), before..revision)?.map(|(found, _)| found.at_ms))
     }
 
+    /// The known revisions before and after one that a restore has jumped over. The history does not record such a
+    /// jump, so this only detects revisions far from its start, such as a Unix time.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    #[doc(hidden)]
+    pub fn gap_around(&self, revision: u64) -> Result<Option<(u64, u64)>, StoreError> {
+        // A whole restore continues at the microseconds since 1970, even if it fails.
+        const MIN_AFTER_RESTORE: u64 = 1_000_000_000_000_000;
+        // More consecutive writes without a record, such as logins, than a history can span.
+        const MAX_UNRECORDED: u64 = 100_000_000;
+        if self.revision() < MIN_AFTER_RESTORE || !(self.oldest()..MIN_AFTER_RESTORE).contains(&revision) {
+            return Ok(None);
+        }
+        let before = last_record(self.snapshot(), self.oldest()..revision, |_, _| true)?;
+        let before = before.map_or(self.oldest(), |stamp| stamp.revision);
+        let after = first_record(self.snapshot(), revision..self.revision())?;
+        let after = after.map_or(self.revision(), |(stamp, _)| stamp.revision);
+        Ok((revision - before > MAX_UNRECORDED && after >= MIN_AFTER_RESTORE).then_some((before, after)))
+    }
+
     /// The time of the last change up to a revision, which tells this history from another one with the same revisions;
     /// `None` if it is not known.
     ///

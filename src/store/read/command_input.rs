@@ -1,70 +1,196 @@
-//! Prepares the input of a command for its tables: values by their declared types, conditions, keys, and ids for new
-//! rows. It happens once, before the write is proposed, and after the digest of its idempotency key is taken.
+//! Prepares the input of a command for its tables: values, keys and conditions by the profiles of their columns, and ids
+//! for new rows. It happens once, before the write is proposed, and after the digest of its idempotency key is taken.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::key_input::KeyKind;
+use super::sample::SampleDepth;
 use super::view::View;
 use crate::StoreError;
 use ddb_model::{
-    Cell, Change, Check, Condition, Failure, KeyRange, LooseBound, Operation, PutMode, RowLocator, Table, TimeBounds,
-    TimeFormat, Value, Write,
+    Cell, Change, Check, CheckedFilters, Failure, FilterContext, InputSource, InputWarnings, Meaning, Operation,
+    PutMode, StoredFormat, Table, Value, Write, is_relative_time,
 };
 
-/// How many rows at each end of a table are searched for the format of a time.
-const SAMPLE_ROWS: usize = 1_000;
-/// How many times are enough for that.
-const SAMPLE_TIMES: usize = 15;
+/// What a command says about one row, or about each that passes its filters.
+struct RowInput<'w> {
+    table: &'w str,
+    key: Option<&'w mut String>,
+    cells: &'w mut [(String, Cell)],
+    may_insert: bool,
+}
 
-type Cells = Vec<(String, Cell)>;
+impl<'w> RowInput<'w> {
+    fn put(table: &'w str, key: &'w mut String, cells: &'w mut [(String, Cell)], mode: PutMode) -> RowInput<'w> {
+        let may_insert = matches!(mode, PutMode::Insert | PutMode::Replace);
+        RowInput { table, key: Some(key).filter(|key| !key.is_empty()), cells, may_insert }
+    }
 
-/// The rows that a command sets, each after its table's name.
-fn rows_of(write: &mut Write) -> Vec<(&str, &mut Cells)> {
+    fn named(table: &'w str, key: &'w mut String) -> RowInput<'w> {
+        RowInput::put(table, key, &mut [], PutMode::Update)
+    }
+}
+
+fn rows_of(write: &mut Write) -> Vec<RowInput<'_>> {
     match write {
-        Write::Put { table, cells, .. }
-        | Write::InsertNew { table, cells, .. }
+        Write::Put { table, row_id, cells, mode, .. } => vec![RowInput::put(table, row_id, cells, *mode)],
+        Write::Delete { table, row_id, .. } => vec![RowInput::named(table, row_id)],
+        Write::InsertNew { table, cells, .. }
         | Write::ChangeRows { table, change: Change::Update(cells), .. }
-        | Write::TakeRows { table, change: Change::Update(cells), .. } => vec![(table, cells)],
-        Write::Transaction { operations, .. } | Write::KeyedTransaction { operations, .. } => operations
-            .iter_mut()
-            .filter_map(|operation| match operation {
-                Operation::Put { table, cells, .. } => Some((table.as_str(), cells)),
-                Operation::Delete { .. } | Operation::Get { .. } => None,
-            })
-            .collect(),
+        | Write::TakeRows { table, change: Change::Update(cells), .. } => {
+            vec![RowInput { table, key: None, cells, may_insert: false }]
+        }
+        Write::Transaction { checks, operations } | Write::KeyedTransaction { checks, operations, .. } => {
+            let checks = checks.iter_mut().map(|Check { table, row_id, .. }| RowInput::named(table, row_id));
+            let operations = operations.iter_mut().map(|operation| match operation {
+                Operation::Put { table, row_id, cells, mode } => RowInput::put(table, row_id, cells, *mode),
+                Operation::Delete { table, row_id, .. } | Operation::Get { table, row_id } => {
+                    RowInput::named(table, row_id)
+                }
+            });
+            checks.chain(operations).collect()
+        }
         _ => Vec::new(),
     }
+}
+
+fn key_kind(write: &Write) -> KeyKind {
+    if matches!(write, Write::KeyedTransaction { .. }) { KeyKind::PrimaryKey } else { KeyKind::RowId }
 }
 
 fn position(table: &Table, column: &str) -> Option<usize> {
     table.columns.iter().position(|own| own.name == column)
 }
 
+/// The id of a table, and the position of one of its columns.
+type ColumnId = (u32, usize);
+
+/// Converts the values and keys of one write, with one sample and one warning for each column.
+struct Converter<'v> {
+    view: &'v View,
+    now_ms: u64,
+    key_kind: KeyKind,
+    formats: BTreeMap<ColumnId, Option<StoredFormat>>,
+    misfits: BTreeMap<ColumnId, String>,
+    ignored: BTreeMap<ColumnId, String>,
+}
+
+impl Converter<'_> {
+    /// Returns the warning about a misfit.
+    fn convert_cell(
+        &mut self,
+        table: &Arc<Table>,
+        place: usize,
+        cell: &mut Cell,
+    ) -> Result<Option<String>, StoreError> {
+        let mut profile = table.profile(place);
+        if profile.needs_format(cell) {
+            profile.format = match self.formats.get(&(table.id, place)) {
+                Some(format) => *format,
+                None => self.view.stored_format(table, place, SampleDepth::for_command(table, place))?,
+            };
+            self.formats.insert((table.id, place), profile.format);
+        }
+        Ok(profile.convert(cell, InputSource::Command, self.now_ms, self.view.edition()))
+    }
+
+    /// The key of an existing row as that spells it, or else as a new row would.
+    fn convert_key(&mut self, table: &Arc<Table>, key: &str, may_insert: bool) -> Result<String, StoreError> {
+        if let Some(existing) = self.view.respelled_key(table, key, self.key_kind)? {
+            return Ok(existing);
+        }
+        let mut words = Vec::new();
+        for (place, word) in self.key_kind.parts(table, key) {
+            let mut cell = Cell::Text(word.into());
+            let warning = match table.meaning(place) {
+                Meaning::Text => None,
+                // A name cannot stand for `t` or `f`.
+                Meaning::Boolean => self.view.profile(table, place, SampleDepth::Ends)?.misfit(&cell),
+                // A retry has to name the same row.
+                _ if is_relative_time(word) => table.profile(place).misfit(&cell),
+                _ => self.convert_cell(table, place, &mut cell)?,
+            };
+            self.misfits.extend(warning.filter(|_| may_insert).map(|warning| ((table.id, place), warning)));
+            words.push(match cell {
+                Cell::Exact(Value::Text(text)) => text,
+                Cell::Exact(Value::Int(number)) => number.to_string(),
+                _ => word.into(),
+            });
+        }
+        Ok(if words.is_empty() { key.into() } else { words.join(",") })
+    }
+
+    fn convert_row(&mut self, row: RowInput<'_>) -> Result<(), StoreError> {
+        let view = self.view;
+        let Some(table) = view.schema_for_write(row.table) else { return Ok(()) };
+        let mut key_words = Vec::new();
+        if let Some(key) = row.key {
+            if self.key_kind == KeyKind::PrimaryKey {
+                *key = table.normalize_key(key);
+            }
+            // The key as it is written has chosen the shard.
+            if table.has_sqlite_types() && !view.distribution(row.table).is_hashed() {
+                let converted = self.convert_key(table, key, row.may_insert)?;
+                let pairs = self.key_kind.parts(table, key).into_iter().zip(self.key_kind.parts(table, &converted));
+                key_words
+                    .extend(pairs.map(|((place, typed), (_, stored))| (place, typed.to_string(), stored.to_string())));
+                *key = converted;
+            }
+        }
+        if !table.has_sqlite_types() && table.generated_columns().next().is_none() {
+            return Ok(());
+        }
+        for (name, cell) in row.cells {
+            let Some(place) = position(table, name) else { continue };
+            if table.generated(place).is_some() {
+                let warning = format!("column \"{name}\" is generated; the value for it is ignored");
+                self.ignored.insert((table.id, place), warning);
+            } else if let Cell::Text(text) | Cell::Exact(Value::Text(text)) = cell
+                && let Some((_, typed, stored)) = key_words.iter().find(|word| word.0 == place && word.1 == *text)
+            {
+                // A cell that repeats the key has to agree with it.
+                if typed != stored {
+                    *cell = Cell::Text(stored.clone());
+                }
+            } else if table.has_sqlite_types()
+                && !table.is_id_column(name)
+                && let Some(warning) = self.convert_cell(table, place, cell)?
+            {
+                self.misfits.insert((table.id, place), warning);
+            }
+        }
+        Ok(())
+    }
+}
+
 #[doc(hidden)]
 impl View {
     /// Whether `prepare_input` has to read rows, or may need a newer schema than this view's.
     pub fn input_needs_reads(&self, write: &mut Write, now_ms: u64) -> bool {
-        let is_plain = |Check { table, filters, .. }: &Check| {
-            filters.is_empty()
-                || self.schema_for_write(table).is_some_and(|table| {
-                    Condition::bind_all_at(filters, table, now_ms).is_ok()
-                        && TimeBounds::new(filters, table).is_empty()
-                        && LooseBound::all(filters, table).is_empty()
-                })
-        };
         if let Write::Transaction { checks, .. } | Write::KeyedTransaction { checks, .. } = write
-            && !checks.iter().all(is_plain)
+            && checks.iter().any(|check| self.check_needs_reads(check, now_ms))
         {
             return true;
         }
-        rows_of(write).iter().any(|(table, cells)| {
-            self.schema_for_write(table).is_none_or(|table| {
-                let needs_reads = |(name, cell): &(String, Cell)| {
-                    position(table, name).is_none_or(|place| table.needs_time_format(place, cell))
-                };
-                table.has_sqlite_types() && cells.iter().any(needs_reads)
-            })
+        let key_kind = key_kind(write);
+        rows_of(write).iter().any(|row| {
+            let Some(table) = self.schema_for_write(row.table) else { return true };
+            let needs_reads = |(name, cell): &(String, Cell)| {
+                position(table, name).is_none_or(|place| table.profile(place).needs_format(cell))
+            };
+            let has_spellings = |key: &&mut String| key_kind.has_spellings(table, key);
+            table.has_sqlite_types() && (row.cells.iter().any(needs_reads) || row.key.iter().any(has_spellings))
         })
+    }
+
+    fn check_needs_reads(&self, Check { table, filters, .. }: &Check, now_ms: u64) -> bool {
+        let context = FilterContext { edition: self.edition(), now_ms: Some(now_ms) };
+        let is_plain = |table: &Arc<Table>| {
+            filters.iter().all(|filter| filter.sampled_column(table).is_none())
+                && CheckedFilters::new(filters, table, &[], context).is_ok_and(|checked| !checked.may_refuse())
+        };
+        !filters.is_empty() && !self.schema_for_write(table).is_some_and(is_plain)
     }
 
     /// Prepares a write, and returns the warnings about it. Most errors are left to apply, which knows the idempotency
@@ -74,10 +200,10 @@ impl View {
         write: &mut Write,
         now_ms: u64,
         uuid: &dyn Fn() -> String,
-    ) -> Result<Result<Vec<String>, Failure>, StoreError> {
-        let mut warnings = self.convert_cells(write, now_ms)?;
-        warnings.extend(self.misfit_in_name(write));
-        let (checks, is_keyed) = match write {
+    ) -> Result<Result<InputWarnings, Failure>, StoreError> {
+        let key_kind = key_kind(write);
+        let warnings = self.convert_rows(write, now_ms)?;
+        let checks = match write {
             Write::InsertNew { table, row_id, .. }
                 if self.schema_for_write(table).is_some_and(|table| table.has_sqlite_types()) =>
             {
@@ -88,10 +214,8 @@ impl View {
                 text_ids.clear();
                 for operation in operations {
                     let is_get = matches!(operation, Operation::Get { .. });
-                    let (Operation::Put { table, row_id, .. }
-                    | Operation::Delete { table, row_id, .. }
-                    | Operation::Get { table, row_id }) = operation;
-                    self.schema_for_write(table).iter().for_each(|table| *row_id = table.normalize_key(row_id));
+                    let (Operation::Put { table, .. } | Operation::Delete { table, .. } | Operation::Get { table, .. }) =
+                        operation;
                     // A get of the row just inserted needs its shard key.
                     text_ids.push(
                         text_ids.last().filter(|_| is_get).cloned().unwrap_or_else(|| self.new_text_id(table, uuid)),
@@ -103,28 +227,33 @@ impl View {
                         return Ok(Err(refusal));
                     }
                 }
-                (checks, true)
+                checks
             }
-            Write::Transaction { checks, .. } => (checks, false),
+            Write::Transaction { checks, .. } => checks,
             _ => return Ok(Ok(warnings)),
         };
         for check in checks {
-            if let Some(refusal) = self.prepare_check(check, is_keyed, now_ms)? {
+            if let Some(refusal) = self.prepare_check(check, key_kind, now_ms)? {
                 return Ok(Err(refusal));
             }
         }
         Ok(Ok(warnings))
     }
 
-    /// The warning about the name of a new row of an exact table, which is stored as it is written.
-    fn misfit_in_name(&self, write: &Write) -> Option<String> {
-        let Write::Put { table, row_id, mode: PutMode::Insert | PutMode::Replace, .. } = write else { return None };
-        let table = self.schema_for_write(table).filter(|table| table.has_named_rows())?;
-        let Ok(RowLocator::Key(values)) = table.parse_row_name(row_id) else { return None };
-        table.name_columns().find_map(|place| match &values[place] {
-            Value::Text(word) => table.convert_input(place, &mut Cell::Text(word.clone())),
-            _ => None,
-        })
+    fn convert_rows(&self, write: &mut Write, now_ms: u64) -> Result<InputWarnings, StoreError> {
+        let mut converter = Converter {
+            view: self,
+            now_ms,
+            key_kind: key_kind(write),
+            formats: BTreeMap::new(),
+            misfits: BTreeMap::new(),
+            ignored: BTreeMap::new(),
+        };
+        for row in rows_of(write) {
+            converter.convert_row(row)?;
+        }
+        let Converter { misfits, ignored, .. } = converter;
+        Ok(InputWarnings { misfits: misfits.into_values().collect(), others: ignored.into_values().collect() })
     }
 
     fn new_text_id(&self, table: &str, uuid: &dyn Fn() -> String) -> String {
@@ -132,89 +261,25 @@ impl View {
         self.distribution(table).text_id_in(self.shard_id(), id)
     }
 
-    fn convert_cells(&self, write: &mut Write, now_ms: u64) -> Result<Vec<String>, StoreError> {
-        let (mut formats, mut warnings) = (BTreeMap::new(), BTreeMap::new());
-        for (name, cells) in rows_of(write) {
-            let has_work = |table: &&Arc<Table>| table.has_sqlite_types() || table.generated_columns().next().is_some();
-            let Some(table) = self.schema_for_write(name).filter(has_work) else { continue };
-            for (name, cell) in cells {
-                let Some(place) = position(table, name) else { continue };
-                let column = (table.id, place);
-                if table.needs_time_format(place, cell) && !formats.contains_key(&column) {
-                    formats.insert(column, self.time_format(table, place)?);
-                }
-                let format = formats.get(&column).and_then(Option::as_ref);
-                table.convert_time(place, cell, now_ms, format);
-                let ignored = table
-                    .generated(place)
-                    .map(|_| format!("column \"{name}\" is generated; the value for it is ignored"));
-                let warning = ignored
-                    .or_else(|| table.convert_input(place, cell))
-                    .or_else(|| format?.mismatch_warning(&table.columns[place].name, cell));
-                warnings.extend(warning.map(|warning| (column, warning)));
-            }
-        }
-        Ok(warnings.into_values().collect())
-    }
-
-    /// The format of each column that is declared as a time and has one, by name.
-    pub fn time_formats(&self, table: &str) -> Result<Vec<(String, TimeFormat)>, StoreError> {
-        let Some(table) = self.schema_for_write(table) else { return Ok(Vec::new()) };
-        let named = |place: usize| {
-            Ok(self.time_format(table, place)?.map(|format| (table.columns[place].name.clone(), format)))
-        };
-        (0..table.columns.len())
-            .filter(|place| table.is_declared_time(*place))
-            .filter_map(|place| named(place).transpose())
-            .collect()
-    }
-
-    /// The format of the times in a column. If the ends of a large table have none, another column's stands in.
-    fn time_format(&self, table: &Arc<Table>, place: usize) -> Result<Option<TimeFormat>, StoreError> {
-        let is_alike =
-            |other: &usize| table.is_declared_time(*other) && table.declared_type(*other) == table.declared_type(place);
-        let alike: Vec<usize> = (0..table.columns.len()).filter(is_alike).collect();
-        let (mut rows, mut formats, mut of_other) = (self.cursor(table), Vec::new(), None);
-        for is_newest_first in [true, false] {
-            if is_newest_first { rows.scan_back(&KeyRange::default()) } else { rows.scan(&KeyRange::default()) }?;
-            for _ in 0..SAMPLE_ROWS {
-                if formats.len() == SAMPLE_TIMES || !rows.advance()? {
-                    return Ok(TimeFormat::most_frequent(&formats));
-                }
-                formats.extend(table.time_format(place, rows.value(place)?));
-                of_other = of_other
-                    .or_else(|| alike.iter().find_map(|other| table.time_format(*other, rows.value(*other).ok()?)));
-            }
-        }
-        Ok(TimeFormat::most_frequent(&formats).or(of_other))
-    }
-
-    /// Normalizes a condition. Returns a refusal if it compares its row's value with one of another kind.
-    fn prepare_check(&self, check: &mut Check, is_keyed: bool, now_ms: u64) -> Result<Option<Failure>, StoreError> {
+    /// Normalizes a condition. Returns a refusal if its row passes by accident.
+    fn prepare_check(&self, check: &mut Check, key_kind: KeyKind, now_ms: u64) -> Result<Option<Failure>, StoreError> {
         let Ok(table) = self.table(&check.table) else { return Ok(None) };
-        check
-            .filters
-            .iter_mut()
-            .for_each(|filter| *filter = filter.normalized_for(&table, self.edition()).into_owned());
-        if is_keyed {
-            check.row_id = table.normalize_key(&check.row_id);
+        let context = FilterContext { edition: self.edition(), now_ms: Some(now_ms) };
+        for filter in &mut check.filters {
+            // An index is of no use for one row, so a boolean is found in either spelling.
+            let format =
+                self.filter_format(&table, filter)?.filter(|format| !matches!(format, StoredFormat::Boolean { .. }));
+            *filter = filter.normalized(&table, format, context.edition);
         }
-        let (relative, loose) = (TimeBounds::new(&check.filters, &table), LooseBound::all(&check.filters, &table));
-        if relative.is_empty() && loose.is_empty() {
-            return Ok(None);
-        }
-        let row_id =
-            if is_keyed { self.resolve_key(&table, &check.row_id)?.ok().flatten() } else { Some(check.row_id.clone()) };
-        let Some(Ok(Some(key))) = row_id.map(|row_id| self.locate(&table, &row_id)).transpose()? else {
+        let checked = CheckedFilters::new(&check.filters, &table, &[], context);
+        let Some(checked) = checked.ok().filter(CheckedFilters::may_refuse) else { return Ok(None) };
+        let row_id = match key_kind {
+            KeyKind::PrimaryKey => self.resolve_key(&table, &check.row_id)?.ok().flatten(),
+            KeyKind::RowId => Some(check.row_id.clone()),
+        };
+        let Some(Ok(Some(row))) = row_id.map(|row_id| self.named_row(&table, &row_id)).transpose()? else {
             return Ok(None);
         };
-        let Some(row) = self.row(&table, &key)? else { return Ok(None) };
-        let passes =
-            Condition::bind_all_at(&check.filters, &table, now_ms).is_ok_and(|all| Condition::all_pass(&all, &row));
-        Ok(relative
-            .check(&row)
-            .err()
-            .map(Failure::from)
-            .or_else(|| LooseBound::refusal(&loose, &row).filter(|_| passes)))
+        Ok(checked.check_relative_times(&row).err().map(Failure::from).or_else(|| checked.refusal(&row)))
     }
 }

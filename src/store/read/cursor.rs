@@ -216,7 +216,7 @@ impl RowCursor {
 
     /// The row's record.
     #[inline]
-    fn record(&self) -> &[u8] {
+    pub(super) fn record(&self) -> &[u8] {
         match &self.rows {
             Rows::None | Rows::Covered(_) => &[],
             Rows::Range(pairs) => pairs.value(),

@@ -2,10 +2,13 @@
 
 mod command_input;
 mod cursor;
+mod filter_input;
 mod filtered_scan;
 mod key_closure;
+mod key_input;
 mod reader;
 mod references;
+mod sample;
 mod shard_view;
 mod snapshot_age;
 mod table_names;
@@ -20,7 +23,9 @@ mod reader_tests;
 
 pub use cursor::RowCursor;
 pub use filtered_scan::{Examined, FilteredScan};
+pub use key_input::KeyKind;
 pub use reader::RowReader;
+pub use sample::SampleDepth;
 pub use shard_view::{decode_schema, encode_schema};
 pub use table_names::{AllSchemas, VisibleSchemas};
 pub use view::{Build, Digest, IndexScan, Scan, TableSize, View};

@@ -105,16 +105,9 @@ check_table() {
     ${3:-true}
     check_keys
     check_values
-    if [ "$1" = drizzle ]; then
-        exits 8 '"at"' ddb delete "$T" --where at.lt=2024-01-01 --yes
-        exits 8 '"at"' ddb update "$T" "${PREFIX}1" --key at=now
-        old=at.lt=1700000000000
-    else
-        check_times
-        old=at.lt=-30m
-    fi
+    check_times
     # Only shard 0 takes a rebuild in one request.
-    [ "${3:-}" = move_table ] || check_undo_after_rebuild $old
+    [ "${3:-}" = move_table ] || check_undo_after_rebuild at.lt=-30m
 }
 
 add_trigger() {

@@ -243,13 +243,13 @@ rows_return_from_a_spreadsheet() {
 time_in_another_format_gets_a_warning() {
     exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, day DATE);
         INSERT INTO t SELECT value, '2026-01-02 03:04:05.123456', '2026-01-02' FROM json_each('[1, 2, 3]')"
-    for cell in at=1700000000 at:=1700000000000 at=2027-01-01T01:00:00Z day=2020-03-03T00:00:00Z; do
-        exits 0 'warning.*look like 2030-01-31' ddb update t 1 $cell
+    for cell in at=1700000000 at:=1700000000000 at=2027-01-01T01:00:00Z at=2027-01-01 day=2020-03-03T00:00:00Z; do
+        exits 0 'warning.*look like 20..-..-..( ..:00:00)?;' ddb update t 1 $cell
     done
-    for cell in at=now 'at=2027-01-01 01:00:00' at=2027-01-01 day=2027-01-01 day:=null; do ok ddb update t 1 "$cell"; done
+    for cell in at=now 'at=2027-01-01 01:00:00' day=2027-01-01 day:=null; do ok ddb update t 1 "$cell"; done
     for rows in 'id,at\n1,\n4,%s\n' 'id;AT\n4;%s\n' '{"id":1,"at":null}\n{"id":4,"at":"%s"}\n'; do
         printf "$rows" 2027-01-01T01:00:00Z >times
-        exits 0 'warning.*"at" look like 2030-01-31 12' ddb import t times --on-conflict update
+        exits 0 'warning.*"at" look like 2027-01-01 01:00:00' ddb import t times --on-conflict update
         printf "$rows" '2027-01-01 01:00:00' >times
         ok ddb import t times --on-conflict update
     done

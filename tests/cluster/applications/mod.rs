@@ -1,5 +1,10 @@
 //! Commands on the tables of applications. Most tests are shell functions of the same name in this folder's scripts.
 
+mod misfits;
+
+
+mod imports;
+
 use serde_json::json;
 
 use crate::harness::Cluster;
@@ -40,6 +45,13 @@ shell_tests!("values":
     tab_offers_files_values_tables_and_sql,
     commands_roll_back_with_their_transaction
 );
+shell_tests!("input":
+    mistyped_filter_changes_no_row,
+    filters_judge_each_row_of_a_mixed_column,
+    boolean_filter_keeps_its_indexes,
+    times_are_converted_for_numbers_that_look_like_them,
+    edit_is_written_as_the_rows_spell_it
+);
 shell_tests!("exact":
     rows_are_named_by_their_key,
     keys_and_views_are_read_by_their_declared_types,
@@ -59,6 +71,14 @@ shell_tests!("exact":
     new_cluster_can_start_exact
 );
 shell_tests!("every_table": foreign_keys_across_kinds);
+shell_tests!("imports":
+    imported_uuid_finds_its_row,
+    import_writes_like_the_other_rows,
+    export_with_stray_spellings_comes_back,
+    late_misfit_gets_one_warning_with_a_hint,
+    resumed_import_keeps_its_spelling,
+    rowid_of_another_table_is_no_identity
+);
 shell_tests!("untidy":
     null_keys_get_generated_ones,
     hung_transaction_is_listed_and_ended,
@@ -67,6 +87,13 @@ shell_tests!("untidy":
     harmless_statements_succeed
 );
 shell_tests!("full_text": match_finds_words_in_any_table, searches_follow_undo_backups_and_dumps, later_migrations_keep_their_fts5_table, external_content_needs_its_own_right);
+shell_tests!("conveniences":
+    short_help_points_to_the_global_options,
+    tab_completes_nested_commands_and_tables_in_any_case,
+    shell_takes_the_dot_commands_of_sqlite,
+    match_without_a_result_names_the_ignored_columns,
+    history_tells_a_rename_from_a_rebuild
+);
 shell_tests!("history":
     history_follows_the_name_across_rebuilds,
     undo_follows_renamed_columns_and_warns_of_computed_ones,

@@ -25,7 +25,7 @@ write_that_orders_unlike_values_is_refused() {
     exits 0 refused ddb sql --write "DELETE FROM t WHERE s < '31/12/2020'" --dry-run
     exits 8 '"s"' ddb delete t --where s.lt=31/12/2020 --yes
     app_sql 'UPDATE t SET at = 3793456800'
-    exits 8 '"at"' ddb delete t --where at.lt=now --yes
+    exits 0 'deleted 0 rows' ddb delete t --where at.lt=now --yes
     ok ddb update t 1 at=now
     rows 1 'SELECT id FROM t WHERE abs(at - unixepoch()) < 3600'
 }

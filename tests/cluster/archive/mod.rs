@@ -19,6 +19,7 @@ const SCRIPTS: &[&str] = &[
     "../archive/retention",
     "../archive/repair",
     "../archive/going_back",
+    "../archive/moments",
 ];
 
 macro_rules! scenarios {
@@ -32,6 +33,8 @@ macro_rules! scenarios {
 
 scenarios!(
     moment_is_restored_by_revision_or_time,
+    moment_without_a_zone_is_local,
+    revision_that_a_restore_skipped_is_refused,
     damage_is_named_with_the_nearest_moment,
     retention_keeps_the_newest_copy_and_foreign_files,
     archiver_needs_its_own_right,

@@ -106,7 +106,7 @@ pub(crate) async fn extract(
     file: &str,
     context: &Context,
 ) -> Result<BackupHeader, CliError> {
-    let moment = at.map(|at| Moment::parse(&moment(at))).transpose()?;
+    let moment = at.map(|at| Moment::parse(&moment(at)?)).transpose()?;
     let archive = open(dest, identity, context)?;
     let (scratch, steps, mut extracted, mut written) = (Scratch::new()?, Steps::new(context), None, 0);
     // The file is opened first, so that a wrong name costs no replay.

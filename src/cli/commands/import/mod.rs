@@ -9,6 +9,7 @@ mod args;
 mod create;
 mod dump;
 mod follow;
+mod formats;
 mod id_column;
 mod replace;
 mod run;

@@ -5,15 +5,15 @@ use std::path::Path;
 use super::args::Args;
 use super::send::{PIECE_TIME, Sender};
 use super::source::{Input, Raw, check_file};
-use super::{add_columns, create, dump, id_column, replace};
+use super::{add_columns, create, dump, formats, id_column, replace};
 use crate::arguments::sqlite_types_hint;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::{Layout, View, number, plural, text};
-use ddb_client::{Client, ClientError, Import, Search};
+use ddb_client::{ClientError, Import};
 use ddb_ingest::{Target, free_name, kept_name, plain_name};
-use ddb_model::{Code, ColumnSpec, DeclaredType, Failure, Filter, OnConflict, Op, TimeFormat};
-use ddb_protocol::{APPEND_HINT, Imported};
+use ddb_model::{Code, Failure, OnConflict, StoredFormat};
+use ddb_protocol::{APPEND_HINT, Imported, TableInfo};
 use ddb_sql::SqliteFile;
 
 pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
@@ -87,39 +87,34 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
     let mut inputs = inputs(args, table, files)?;
     let client = context.client_for(PIECE_TIME)?;
     let mut sender = Sender::new(client.clone(), request(args, table), args, context);
-    let (mut ordinary_id, mut old_rows, mut required_texts) = (false, 0, Vec::new());
-    let columns = match client.schema(table).await {
-        Ok(info) => {
+    let has_pipe = files.iter().any(|file| file == "-" || matches!(check_file(file), Ok(None)));
+    let converts_dates = formats::converts_dates(args, &inputs);
+    let mut old_rows = 0;
+    let mut is_exact = false;
+    let target = match client.table_with_formats(table, converts_dates).await {
+        Ok((info, formats)) => {
             replace::confirm(args, &info, files, context)?;
-            sender.import.id = args.id.as_deref().map(|name| id_column::resolve(name, &info.columns));
-            if !args.replace_table {
-                id_column::check_merge(&client, &sender.import, &info.columns).await?;
-            }
-            let has_key = args.id.is_none()
-                && (!args.replace_table && info.has_separate_key() || info.exact && info.has_name_columns());
-            ordinary_id = info.ordinary_id || info.exact && has_key;
-            required_texts = info.required_texts();
-            let mut columns = info.input_columns();
-            if has_key && (sender.import.on_conflict != OnConflict::Error || args.replace_table || !args.numbers_rows())
-            {
-                sender.key = info.primary_key;
-            }
-            if args.add_columns {
-                let target = target(table, Some(columns.clone()), sender.import.id.as_deref(), ordinary_id);
-                columns = add_columns::run(&mut inputs, (&target, columns), &mut sender, args, context).await?;
-            }
+            is_exact = info.exact;
+            sender.has_old_nodes = formats.is_none();
+            let formats = match formats {
+                Some(formats) => formats,
+                None => formats::sample(&sender.next_client(), &info, converts_dates).await?,
+            };
+            let target = existing_target(&info, &formats, &mut inputs, &mut sender, args, context).await?;
             if args.replace_table {
                 old_rows = info.rows;
                 replace::begin(&mut sender, table, args.no_triggers).await?;
             }
-            Some(columns)
+            target
         }
         Err(error) if error.has_code(Code::Forbidden) && args.reading.decimal == Some(b',') => {
             let hint = "--decimal , needs the types of the columns, and so the right to read the table";
             return Err(CliError::from(error).map_failure(|failure| failure.hint = Some(hint.into())));
         }
         // Who may only insert rows cannot see the columns, and the node fits the values to them.
-        Err(error) if error.has_code(Code::Forbidden) && !args.replace_table && !args.add_columns => None,
+        Err(error) if error.has_code(Code::Forbidden) && !args.replace_table && !args.add_columns => {
+            Target::open(table, args.id.as_deref())
+        }
         Err(error) if error.failure().is_some_and(|failure| failure.code == Code::TableNotFound) => {
             if !args.create {
                 return Err(missing(error).into());
@@ -130,16 +125,14 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
                 return create::show(table, &survey, context);
             }
             create::create(&sender.next_client(), table, &survey, context).await?;
-            Some(survey.columns)
+            Target::of_table(table, &survey.columns, sender.import.id.as_deref(), false)
         }
         Err(error) => return Err(error.into()),
     };
-    let formats = time_formats(&sender.next_client(), table, columns.as_deref(), converts_dates(args, &inputs)).await?;
-    let target = target(table, columns, sender.import.id.as_deref(), ordinary_id)
-        .with_time_formats(formats)
-        .with_required_texts(required_texts);
+    let target = if has_pipe { target.with_guessed(std::mem::take(&mut sender.guessed)) } else { target };
     let replacement = sender.import.replacement.clone();
     let sent = sender.send(&mut inputs, &target).await;
+    let sent = sent.map_err(|error| if is_exact { error.map_failure(add_dump_hint) } else { error });
     let imported = match &replacement {
         Some(name) => replace::end(sent, (table, name), &client, args.dry_run).await?,
         None => sent?,
@@ -152,39 +145,47 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
     reported
 }
 
-/// Whether dates may take the format of their column: those read with `--dates`, and those of a workbook.
-fn converts_dates(args: &Args, inputs: &[Input<'_>]) -> bool {
-    args.reading.dates.is_some() || inputs.iter().any(|input| input.source.as_ref().is_none_or(|source| source.sheet))
-}
-
-/// How those of the columns that are declared as times store them. Only for a conversion is it worth looking past the
-/// first rows, which can read the whole table.
-async fn time_formats(
-    client: &Client,
-    table: &str,
-    columns: Option<&[ColumnSpec]>,
-    converts: bool,
-) -> Result<Vec<(String, TimeFormat)>, CliError> {
-    let is_time =
-        |column: &&ColumnSpec| matches!(DeclaredType::of(column), Some(DeclaredType::Timestamp | DeclaredType::Date));
-    let mut formats = Vec::new();
-    for ColumnSpec { name, .. } in columns.into_iter().flatten().filter(is_time) {
-        let filters =
-            Vec::from_iter(converts.then(|| Filter { column: name.clone(), op: Op::Null, text: "false".into() }));
-        let search =
-            Search { table: table.into(), filters, columns: vec![name.clone()], limit: Some(100), ..Search::default() };
-        let rows = client.search(&search).next().await?.map(|page| page.rows).unwrap_or_default();
-        let found: Vec<_> =
-            rows.iter().flat_map(|row| &row.data).filter_map(|(_, value)| TimeFormat::of(value.into())).collect();
-        formats.extend(TimeFormat::most_frequent(&found).map(|format| (name.clone(), format)));
+/// Prepares the sender for a table that exists, and adds the columns that are asked for.
+async fn existing_target(
+    info: &TableInfo,
+    formats: &[(String, StoredFormat)],
+    inputs: &mut [Input<'_>],
+    sender: &mut Sender<'_>,
+    args: &Args,
+    context: &Context,
+) -> Result<Target, CliError> {
+    let table = sender.import.table.clone();
+    sender.import.id = args.id.as_deref().map(|name| id_column::resolve(name, &info.columns));
+    if !args.replace_table {
+        id_column::check_merge(&sender.next_client(), &sender.import, &info.columns).await?;
     }
-    Ok(formats)
+    let has_key =
+        args.id.is_none() && (!args.replace_table && info.has_separate_key() || info.exact && info.has_name_columns());
+    let ordinary_id = info.ordinary_id || info.exact && has_key;
+    let mut columns = info.input_columns();
+    if has_key && (sender.import.on_conflict != OnConflict::Error || args.replace_table || !args.numbers_rows()) {
+        sender.key.clone_from(&info.primary_key);
+    }
+    if args.add_columns {
+        let target = Target::of_table(&table, &columns, sender.import.id.as_deref(), ordinary_id);
+        columns = add_columns::run(inputs, (&target, columns), sender, args, context).await?;
+    }
+    let target = Target::of_table(&table, &columns, sender.import.id.as_deref(), ordinary_id)
+        .with_formats(formats)
+        .with_required_texts(info.required_texts());
+    if sender.import.on_conflict != OnConflict::Same || !info.sqlite_types || args.reading.follow {
+        return Ok(target);
+    }
+    let earlier = formats::of_earlier_run(&sender.next_client(), info, &target, inputs, args).await?;
+    Ok(target.with_formats(&earlier))
 }
 
-/// The table as far as it is known: the names and types of its columns.
-fn target(table: &str, columns: Option<Vec<ColumnSpec>>, id: Option<&str>, ordinary_id: bool) -> Target {
-    let Some(columns) = columns else { return Target::open(table, id) };
-    Target::of_table(table, &columns, id, ordinary_id)
+/// SQL can store any value in any column of an exact table, and only SQL brings it back.
+fn add_dump_hint(failure: &mut Failure) {
+    if failure.code == Code::TypeMismatch {
+        let dump = "to copy a table that has such values, use ddb dump --table TABLE and ddb import --all";
+        failure.hint = Some(failure.hint.take().map_or(dump.into(), |hint| format!("{hint}; {dump}")));
+    }
 }
 
 /// Shows the result, which is a failure if too few lines were good.

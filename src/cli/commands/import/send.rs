@@ -12,7 +12,7 @@ use crate::error::{CliError, exit, exit_code, unreadable};
 use crate::print::{escape, plural};
 use crate::terminal::Progress;
 use ddb_client::{Client, ClientError, Import, Piece, PieceError, Pieces};
-use ddb_ingest::{Reader, Survey, Target, first_rows};
+use ddb_ingest::{Reader, Survey, Target, find_misfits, first_rows};
 use ddb_model::{Code, Counts, Failure, WriteOutcome};
 use ddb_protocol::{BadLine, Imported};
 
@@ -32,6 +32,14 @@ pub(super) struct Sender<'a> {
     pub(super) omitted: Vec<String>,
     /// The warning for a replacement whose rows get new ids.
     pub(super) renumbering_warning: Option<String>,
+    /// The new columns whose types were guessed.
+    pub(super) guessed: Vec<String>,
+    /// Whether the nodes are of release 0.5 or older, which find only some misfits.
+    pub(super) has_old_nodes: bool,
+    /// Whether a person has to confirm the next misfit.
+    asks: bool,
+    /// The columns that have had their warning.
+    warned: HashSet<String>,
     args: &'a Args,
     context: &'a Context,
     /// The columns of names in the file, if the table was just created from it.
@@ -54,6 +62,10 @@ impl<'a> Sender<'a> {
             key: Vec::new(),
             omitted: Vec::new(),
             renumbering_warning: None,
+            guessed: Vec::new(),
+            has_old_nodes: false,
+            asks: context.is_interactive() && !args.yes && !args.dry_run,
+            warned: HashSet::new(),
             args,
             context,
             map,
@@ -78,6 +90,12 @@ impl<'a> Sender<'a> {
             survey.warnings.iter().for_each(|warning| self.context.warn(warning));
         }
         self.shown.extend(survey.warnings.iter().cloned());
+        let is_typed = |column: &String| {
+            let in_file = survey.map.iter().find(|(_, to)| to == column).map(|(from, _)| from);
+            self.args.types.iter().any(|(name, _)| name == column || Some(name) == in_file)
+        };
+        let names = survey.columns.iter().map(|column| column.name.clone());
+        self.guessed = names.filter(|name| !is_typed(name)).collect();
         self.map.clone_from(&survey.map);
         if self.args.id.is_some() {
             self.import.id.clone_from(&survey.id);
@@ -149,8 +167,9 @@ impl<'a> Sender<'a> {
             if self.counts.rows() == 0 && self.import.dry_run {
                 create::show_rows(&first_rows(piece.format, &piece.body), self.context)?;
             }
+            self.check_misfits(&piece, target, progress)?;
             let unit = piece.unit;
-            for BadLine { line, message, .. } in self.send_piece(piece).await? {
+            for BadLine { line, message, .. } in self.send_piece(piece, target).await? {
                 progress.remark(&format!("{}\n", input.named(&format!("{unit} {line} left out: {message}"))));
             }
             progress.rows(self.counts.rows() - rows_before, read.get());
@@ -160,6 +179,42 @@ impl<'a> Sender<'a> {
             return Err(refused(Failure::new(Code::BadLine, format!("\"{}\" is empty", input.file))));
         }
         Ok(())
+    }
+
+    /// Looks for misfits before a piece is sent, if a person can be asked or the nodes would miss them.
+    fn check_misfits(&mut self, piece: &Piece, target: &Target, progress: &Progress) -> Result<(), CliError> {
+        if !self.asks && !self.has_old_nodes {
+            return Ok(());
+        }
+        let misfits = find_misfits(target.profiles(), piece.format, &piece.body, !self.has_old_nodes);
+        let asks = !misfits.is_empty() && std::mem::take(&mut self.asks);
+        let defers = !asks && self.defers_warnings();
+        progress.suspend(|| self.warn_once(misfits, defers));
+        if !asks {
+            return Ok(());
+        }
+        let question = format!("store such values in table {}", self.import.table);
+        let answer = progress.suspend(|| self.context.confirm(&question, false));
+        if answer.is_err() && self.counts.rows() > 0 && self.import.replacement.is_none() {
+            let rows = plural(self.counts.rows(), "row");
+            self.context.warn(&format!("{rows} were imported before; ddb undo {} reverts that", self.revision));
+        }
+        answer
+    }
+
+    fn defers_warnings(&self) -> bool {
+        self.context.format.is_json() && !self.args.reading.follow
+    }
+
+    /// Gives the first warning about each column. Every piece has its own, which quote other values.
+    fn warn_once(&mut self, warnings: Vec<String>, defers: bool) {
+        for warning in warnings {
+            let column = warning.split_once("column \"").and_then(|(_, rest)| rest.split('"').next());
+            if self.warned.len() >= MAX_SHOWN || !self.warned.insert(column.unwrap_or(&warning).to_string()) {
+                continue;
+            }
+            if defers { self.deferred.push(warning) } else { self.context.warn(&warning) }
+        }
     }
 
     /// Whether the rows of a piece are matched by their primary key.
@@ -181,7 +236,12 @@ impl<'a> Sender<'a> {
         let remarks = remarks.into_iter().filter(|_| !self.context.quiet).map(|remark| ("", remark));
         for (label, text) in remarks.chain(warnings.map(|warning| ("warning: ", warning))) {
             let text = input.named(&text);
-            if self.shown.insert(text.clone()) {
+            if !self.shown.insert(text.clone()) {
+                continue;
+            }
+            if !label.is_empty() && self.defers_warnings() {
+                self.deferred.push(text);
+            } else {
                 progress.remark(&format!("{label}{}\n", escape(&text)));
             }
         }
@@ -196,18 +256,12 @@ impl<'a> Sender<'a> {
     }
 
     /// Sends a piece, and returns its lines that were left out.
-    async fn send_piece(&mut self, piece: Piece) -> Result<Vec<BadLine>, CliError> {
+    async fn send_piece(&mut self, piece: Piece, target: &Target) -> Result<Vec<BadLine>, CliError> {
         let client = self.next_client();
         let Imported { inserted, replaced, skipped, rejected, revision, command, remarks, .. } =
-            client.import(&self.import, piece).await?;
-        // The nodes get clean lines, so their only remarks are about values that misfit.
-        let warnings =
-            remarks.into_iter().filter(|remark| self.shown.len() < MAX_SHOWN && self.shown.insert(remark.clone()));
-        if self.context.format.is_json() && !self.args.reading.follow {
-            self.deferred.extend(warnings)
-        } else {
-            warnings.for_each(|warning| self.context.warn(&warning))
-        }
+            client.import_with_profiles(&self.import, piece, target.profiles()).await?;
+        // The nodes get clean lines, so all their remarks are warnings.
+        self.warn_once(remarks, self.defers_warnings());
         if command.is_some() {
             self.client = self.client.continuing(command);
         }

@@ -28,7 +28,7 @@ pub(crate) struct RowSelector {
     /// All rows of the table
     #[arg(long, conflicts_with_all = ["if_revision", "conditions"])]
     all: bool,
-    /// With --where or --all: only the first N rows, which are printed; exit code 4 if there is none. Nobody is asked
+    /// With --where or --all: only the first N rows, which are printed; exit code 4 if there is none. Needs no --yes
     #[arg(long, value_name = "N", conflicts_with_all = ["if_revision", "conditions"])]
     limit: Option<u64>,
     /// With --limit: by which columns the rows are ordered, as in created,-priority; else by row id
@@ -91,8 +91,8 @@ impl RowSelector {
     }
 
     /// Takes the first rows, and shows them as `ddb get` does.
-    async fn take(&self, rows: &ChangeRows, limit: u64, context: &Context) -> Result<(), CliError> {
-        let taken = take(rows, (self.order.as_deref(), limit), self.wait, &self.returning, self.shard, context).await?;
+    async fn take(&self, client: &Client, rows: &ChangeRows, limit: u64, context: &Context) -> Result<(), CliError> {
+        let taken = take(client, rows, (self.order.as_deref(), limit), self.wait, &self.returning, context).await?;
         if self.keys_only {
             return context.show_keys(ROW_ID, taken.into_iter().map(|row| row.id));
         }
@@ -108,7 +108,9 @@ impl RowSelector {
         };
         if let Some(limit) = self.limit {
             let rows = ChangeRows { table: table.into(), filters, change, dry_run: self.dry_run };
-            return self.take(&rows, limit, context).await;
+            let client = if self.wait.is_some() { context.lasting_client()? } else { context.client()? };
+            let write = async |client: &Client| self.take(client, &rows, limit, context).await;
+            return context.confirming_misfits(&client.in_shard(self.shard), self.yes, write).await;
         }
         if !self.returning.is_empty() {
             return Err(usage(

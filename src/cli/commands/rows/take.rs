@@ -10,7 +10,7 @@ use crate::commands::watch::wait_for_change;
 use crate::context::Context;
 use crate::error::{CliError, exit};
 use ddb_client::{ChangeRows, Client, Search};
-use ddb_model::{Filter, Op, instant, relative_time, stored_instant};
+use ddb_model::{Filter, Op, TimeScale, instant, relative_time};
 use ddb_protocol::RowObject;
 
 /// The pause after a request that found no leader, and the least one before a row that seems due is tried again.
@@ -24,14 +24,13 @@ const MAX_RETRY_TIME: Duration = Duration::from_secs(300);
 /// # Errors
 /// Exit code 4 if there was none within `wait`.
 pub(super) async fn take(
+    client: &Client,
     rows: &ChangeRows,
     (order, limit): (Option<&str>, u64),
     wait: Option<Duration>,
     returning: &[String],
-    shard: Option<u64>,
     context: &Context,
 ) -> Result<Vec<RowObject>, CliError> {
-    let client = if wait.is_some() { context.lasting_client()? } else { context.client()? }.in_shard(shard);
     let deadline = Instant::now() + wait.unwrap_or_default();
     let (mut has_answered, mut unchecked) = (false, returning);
     loop {
@@ -60,7 +59,7 @@ pub(super) async fn take(
             break;
         }
         // The feed is silent during an outage too, so a last request tells whether the queue is empty.
-        timeout_at(deadline, wait_for_candidate(&client, rows, taken.revision, context)).await.unwrap_or(Ok(()))?;
+        timeout_at(deadline, wait_for_candidate(client, rows, taken.revision, context)).await.unwrap_or(Ok(()))?;
     }
     let waited = wait.map_or(String::new(), |wait| format!(" after {wait:?}"));
     let message = format!("no row of {} passes{waited}; nothing was changed", rows.table);
@@ -89,8 +88,12 @@ async fn wait_for_candidate(
             };
             let mut values = page.into_iter().flat_map(|page| page.rows).flat_map(|row| row.data);
             let Some((_, earliest)) = values.find(|(name, _)| *name == filter.column) else { continue };
-            longest = longest
-                .max(stored_instant((&earliest).into()).zip(bound(filter)).map(|(earliest, bound)| earliest - bound));
+            longest = longest.max(
+                TimeScale::Seconds
+                    .read((&earliest).into())
+                    .zip(bound(filter))
+                    .map(|(earliest, bound)| earliest - bound),
+            );
         }
         match longest {
             Some(nanos) => sleep(Duration::from_nanos(nanos.clamp(0, u64::MAX.into()) as u64).max(PAUSE)).await,

@@ -123,6 +123,11 @@ impl Upsert<'_> {
 
 /// The sum by the rules of the nodes.
 fn add_to_default(table: &str, column: &ColumnSpec, increment: Cell) -> Result<Value, Failure> {
+    if let Cell::Increment(amount) = &increment
+        && let Some(sum) = column.add_to_decimal_default(amount)
+    {
+        return Ok(sum);
+    }
     let table = Table::declare_named(
         0,
         table,

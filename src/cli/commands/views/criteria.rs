@@ -1,19 +1,30 @@
 //! The filters and the order of a search, for the rows of a view.
 
 use super::sql_view::{SqlView, quoted};
+use crate::context::warn;
 use crate::error::CliError;
 use ddb_client::Search;
 use ddb_model::{
-    ColumnSpec, ColumnType, Condition, Failure, Filter, Op, Order, Row, RowKey, SortPosition, Table, TableFlags,
-    TableOption, TableSource, TimeBounds, Value, column_name, decode_base64,
+    CheckedFilters, ColumnSpec, ColumnType, ExactType, Failure, Filter, FilterContext, Op, Order, Row, RowKey,
+    SAMPLE_VALUES, SortPosition, StoredFormat, Table, TableFlags, TableOption, TableSource, TimeFormat, Value,
+    column_name, decode_base64, is_relative_time, uuid_spellings,
 };
+
+/// How many rows decide whether times are sorted as instants.
+const ORDER_SAMPLE_ROWS: usize = 1_000;
 
 /// Conditions and an order, bound to a table that has the columns which they name.
 #[derive(Default)]
 pub(super) struct Criteria {
     operands: Vec<Operand>,
-    conditions: Vec<Condition>,
-    time_bounds: TimeBounds,
+    table: Option<Table>,
+    filters: Vec<Filter>,
+    /// For each filter, the first values of the column whose format it needs.
+    samples: Vec<Vec<Value>>,
+    now_ms: u64,
+    checked: CheckedFilters,
+    has_rows: bool,
+    has_warned: bool,
     order: Option<Order>,
     /// Conditions in SQL that every passing row meets, so that the node can use indexes.
     pub(super) clauses: Vec<String>,
@@ -41,10 +52,10 @@ impl Criteria {
         let (mut criteria, mut filters, mut terms) = (Criteria::default(), Vec::new(), Vec::new());
         for filter in &search.filters {
             let &Operand { position, kind, nocase, .. } = criteria.add_operand(view, &filter.column).await?;
-            criteria.push_down(filter, kind);
             let text =
                 if nocase && filter.op != Op::Null { filter.text.to_ascii_lowercase() } else { filter.text.clone() };
             filters.push(Filter { column: operand_name(view, position), op: filter.op, text });
+            criteria.push_down(filter, kind);
         }
         for term in search.order.iter().flat_map(|order| column_name::split_list(order)) {
             let (sign, name) = term.split_at(usize::from(term.starts_with('-')));
@@ -54,28 +65,70 @@ impl Criteria {
             return Ok(criteria);
         }
         let table = criteria.table(view)?;
-        let has_times =
-            criteria.operands.iter().any(|operand| operand.kind == ColumnType::Timestamp || operand.declared.is_some());
-        let now_ms = if has_times { view.client.version().await?.time_ms.unwrap_or(0) } else { 0 };
-        let filters = ddb_model::spelling::normalize_filters(&filters, &table);
-        criteria.conditions = Condition::bind_all_at(&filters, &table, now_ms).map_err(Failure::from)?;
-        criteria.time_bounds = TimeBounds::new(&filters, &table);
+        if filters.iter().any(|filter| filter.text.split(',').any(is_relative_time)) {
+            criteria.now_ms = view.client.version().await?.time_ms.unwrap_or(0);
+        }
         if !terms.is_empty() {
             criteria.order = Order::parse(&table, &terms.join(","))?;
         }
+        criteria.samples = vec![Vec::new(); filters.len()];
+        criteria.filters = filters;
+        criteria.table = Some(table);
+        criteria.observe(&[])?;
         Ok(criteria)
+    }
+
+    /// Binds the filters with what these next rows tell about their columns, and warns if they cannot be compared.
+    pub(super) fn observe(&mut self, rows: &[Row]) -> Result<(), Failure> {
+        let Some(table) = &self.table else { return Ok(()) };
+        let format = |(filter, sample): (&Filter, &mut Vec<Value>)| {
+            let place = filter.sampled_column(table)?;
+            if sample.iter().all(|value| *value == Value::Int(0)) {
+                *sample = rows
+                    .iter()
+                    .rev()
+                    .map(|row| row.values[place].clone())
+                    .filter(|value| *value != Value::Null)
+                    .collect();
+                // Zeros say nothing about a format.
+                sample.sort_by_key(|value| *value == Value::Int(0));
+                sample.truncate(SAMPLE_VALUES);
+            }
+            // Nulls pass in no unit.
+            let any_unit = sample.is_empty().then_some(StoredFormat::Time(TimeFormat::Seconds));
+            any_unit.or_else(|| StoredFormat::of_sample(table.meaning(place), sample))
+        };
+        let formats: Vec<_> = self.filters.iter().zip(&mut self.samples).map(format).collect();
+        self.checked = CheckedFilters::new(&self.filters, table, &formats, FilterContext::for_read(Some(self.now_ms)))?;
+        if !self.has_rows
+            && let Some(order) = &mut self.order
+        {
+            let scale_of = |place: usize| {
+                let values: Vec<Value> =
+                    rows.iter().take(ORDER_SAMPLE_ROWS).map(|row| row.values[place].clone()).collect();
+                StoredFormat::scale_of_mixed(&values)
+            };
+            if let Some(scale) = order.time_columns(table).into_iter().find_map(scale_of) {
+                *order = order.by_instants(table, scale);
+            }
+        }
+        self.has_rows |= !rows.is_empty();
+        rows.iter().try_for_each(|row| self.checked.check_relative_times(row))?;
+        if !self.has_warned
+            && let Some(warning) = self.checked.warning(rows)
+        {
+            warn(&warning);
+            self.has_warned = true;
+        }
+        Ok(())
     }
 
     async fn add_operand(&mut self, view: &SqlView, column: &str) -> Result<&Operand, CliError> {
         let position = view.position(&column_name::resolve(column, |name| view.position(name).is_ok()))?;
         let index = self.operands.iter().take_while(|operand| operand.position != position).count();
         if index == self.operands.len() {
-            self.operands.push(Operand {
-                position,
-                kind: view.columns[position].1,
-                nocase: view.is_nocase(position).await?,
-                declared: view.declared_type(position).await,
-            });
+            let (nocase, declared) = view.describe_column(position).await?;
+            self.operands.push(Operand { position, kind: view.columns[position].1, nocase, declared });
         }
         Ok(&self.operands[index])
     }
@@ -87,6 +140,9 @@ impl Criteria {
         table.name.clone_from(&view.name);
         for (column, operand) in table.columns.iter_mut().zip(&self.operands) {
             column.name = operand_name(view, operand.position);
+            if operand.kind == ColumnType::Bool {
+                column.kind = ColumnType::Exact(ExactType::Boolean);
+            }
         }
         let types = table
             .columns
@@ -105,11 +161,12 @@ impl Criteria {
     fn push_down(&mut self, filter: &Filter, kind: ColumnType) {
         let operator = match filter.op {
             Op::Eq | Op::In => "IN",
+            _ if filter.names_uuid() => return,
             Op::Gt => ">",
             Op::Ge => ">=",
             Op::Lt => "<",
             Op::Le => "<=",
-            Op::Ne | Op::Prefix | Op::Contains | Op::Null | Op::Time(_) => return,
+            Op::Ne | Op::Prefix | Op::Contains | Op::Null | Op::Time(_) | Op::Typed(..) => return,
         };
         let value = |word: &str| match kind {
             ColumnType::Int => word.parse().ok().map(Value::Int),
@@ -119,7 +176,8 @@ impl Criteria {
             _ => None,
         };
         let words = filter.text.split(|c| c == ',' && filter.op == Op::In);
-        if let Some(values) = words.map(value).collect::<Option<Vec<_>>>() {
+        let spellings = |word: &str| uuid_spellings(word).unwrap_or(vec![word.into()]);
+        if let Some(values) = words.flat_map(spellings).map(|word| value(&word)).collect::<Option<Vec<_>>>() {
             self.clauses.push(format!(
                 "{} {operator} ({})",
                 quoted(&filter.column),
@@ -148,9 +206,8 @@ impl Criteria {
         Row { id: Value::Null, values, revision: 0 }
     }
 
-    pub(super) fn passes(&self, row: &Row) -> Result<bool, Failure> {
-        self.time_bounds.check(row)?;
-        Ok(Condition::all_pass(&self.conditions, row))
+    pub(super) fn passes(&self, row: &Row) -> bool {
+        self.checked.passes(row)
     }
 
     /// The position of a row, if there is an order.

@@ -70,23 +70,22 @@ impl SqlView {
         })
     }
 
-    /// Whether a column ignores case. A union takes its collation from the first query, and merges equal values.
-    pub(super) async fn is_nocase(&self, position: usize) -> Result<bool, CliError> {
+    /// Whether a column ignores case, and its declared type, by which filters read times and UUIDs.
+    pub(super) async fn describe_column(&self, position: usize) -> Result<(bool, Option<String>), CliError> {
         let (name, ColumnType::Text | ColumnType::Any | ColumnType::Variant) = &self.columns[position] else {
-            return Ok(false);
+            return Ok((false, None));
         };
         let (column, view) = (quoted(name), quoted(&self.name));
+        // A union takes its collation from the first query, and merges equal values.
         let union = format!("(SELECT {column} FROM {view} WHERE 0 UNION SELECT 'A' UNION SELECT 'a')");
-        Ok(self.count_from(&union).await? == 1)
-    }
-
-    /// The declared type of a `variant` column, by which filters read times. The past has no catalog.
-    pub(super) async fn declared_type(&self, position: usize) -> Option<String> {
-        let (name, ColumnType::Variant) = &self.columns[position] else { return None };
+        let query = format!("SELECT (SELECT count(*) FROM {union}), type FROM pragma_table_info(?) WHERE name = ?");
         let params = vec![Value::Text(self.name.clone()), Value::Text(name.clone())];
-        let mut answer =
-            self.query("SELECT type FROM pragma_table_info(?) WHERE name = ?".into(), params).await.ok()?;
-        if let Value::Text(declared) = answer.next().await.ok()??.pop()?.pop()? { Some(declared) } else { None }
+        let row = async { self.query(query, params).await.ok()?.next().await.ok()??.pop() };
+        match row.await.as_deref() {
+            Some([Value::Int(count), Value::Text(declared)]) => Ok((*count == 1, Some(declared.clone()))),
+            // The past has no catalog.
+            _ => Ok((self.count_from(&union).await? == 1, None)),
+        }
     }
 
     /// Shows its query and its columns.

@@ -5,7 +5,7 @@ use super::sql_view::{SqlView, quoted};
 use crate::context::warn;
 use crate::error::CliError;
 use ddb_client::{Search, SqlAnswer};
-use ddb_model::{ColumnType, Failure, SortPosition, Value};
+use ddb_model::{ColumnType, Row, SortPosition, Value};
 
 /// The rows as they arrive; with an order, once all have.
 pub(crate) struct ViewRows {
@@ -72,9 +72,10 @@ impl ViewRows {
         while self.limit > 0
             && let Some(batch) = self.answer.next().await?
         {
-            for row in batch {
-                found.extend(self.select(row)?);
-            }
+            let (shown, operands): (Vec<_>, Vec<_>) = batch.into_iter().map(|row| self.split(row)).unzip();
+            self.criteria.observe(&operands)?;
+            let passing = operands.iter().zip(shown).filter(|(operands, _)| self.criteria.passes(operands));
+            found.extend(passing.map(|(operands, shown)| (self.criteria.sort_position(operands), shown)));
             if matches!(found.first(), Some((None, _))) {
                 break;
             }
@@ -88,8 +89,8 @@ impl ViewRows {
         Ok((!found.is_empty()).then(|| found.into_iter().map(|(_, row)| row).collect()))
     }
 
-    /// The shown columns of a row that passes.
-    fn select(&self, mut values: Vec<Value>) -> Result<Option<FoundRow>, Failure> {
+    /// The shown columns of a row, and its operands.
+    fn split(&self, mut values: Vec<Value>) -> (Vec<Value>, Row) {
         for (value, kind) in values.iter_mut().zip(&self.types) {
             *value = match (&*value, kind) {
                 (Value::Int(bit @ (0 | 1)), ColumnType::Bool) => Value::Bool(*bit == 1),
@@ -99,7 +100,7 @@ impl ViewRows {
             };
         }
         let operands = self.criteria.row(values.split_off(self.columns.len().min(values.len())));
-        Ok(self.criteria.passes(&operands)?.then(|| (self.criteria.sort_position(&operands), values)))
+        (values, operands)
     }
 }
 

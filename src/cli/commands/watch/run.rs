@@ -7,7 +7,7 @@ use super::exec::Exec;
 use super::follow::Follower;
 use super::show;
 use super::spool::Spool;
-use crate::arguments::{filters, local, moment, time_of_day};
+use crate::arguments::{filters, local, moment, time_of_day, warn_of_misfits};
 use crate::commands::rows::show::column_list;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
@@ -82,11 +82,15 @@ pub(crate) struct Args {
 impl Args {
     /// The feed, which begins after the revision `kept` if the cursor has one.
     async fn watch(&self, kept: Option<String>, context: &Context) -> Result<Watch, CliError> {
+        let filters = filters(&self.filters, context)?;
+        if let Some(table) = &self.table {
+            warn_of_misfits(table, &filters, context).await?;
+        }
         Ok(Watch {
             table: self.table.clone(),
-            filters: filters(&self.filters, context)?.iter().map(ToString::to_string).collect(),
+            filters: filters.iter().map(ToString::to_string).collect(),
             columns: column_list(self.table.as_deref().unwrap_or_default(), &self.columns, context).await,
-            since: kept.or(self.since.as_deref().map(moment)),
+            since: if kept.is_some() { kept } else { self.since.as_deref().map(moment).transpose()? },
             initial: self.initial,
             ends: self.no_follow,
             reports_replaced: self.report_replaced,

@@ -12,6 +12,9 @@ const PERHAPS_IMPORTED: &str = "; it is unknown whether lines from ";
 const NO_EFFECT: &str = "; nothing was ";
 const CHANGED_BEFORE: &str = "; before it ";
 
+/// Clients recognize a refusal of misfits by this beginning, so it never changes.
+const MISFITS_REFUSED: &str = "nothing was written, because it would cause these warnings:\n";
+
 impl Failure {
     /// The part of the request that it concerns, and the message without it.
     pub fn part(&self) -> Option<(Part, &str)> {
@@ -37,6 +40,19 @@ impl Failure {
             self.position = Some(Box::new(Position { part: None, ..self.position() }));
         }
         self
+    }
+
+    /// The refusal of a write with these warnings about misfits.
+    #[doc(hidden)]
+    pub fn for_misfits(misfits: &[String]) -> Failure {
+        Failure::new(Code::TypeMismatch, format!("{MISFITS_REFUSED}{}", misfits.join("\n")))
+    }
+
+    /// The warnings in such a refusal, one a line, unless another attempt may have been applied.
+    #[doc(hidden)]
+    pub fn refused_misfits(&self) -> Option<&str> {
+        let is_refusal = self.code == Code::TypeMismatch && self.fate == WriteOutcome::NotApplied;
+        self.message.strip_prefix(MISFITS_REFUSED).filter(|_| is_refusal)
     }
 
     /// The message, without its consequence.

@@ -10,58 +10,30 @@ use std::sync::Arc;
 
 use futures::future::{Either, select};
 
+use super::convert_batch::BatchConverter;
+use super::date_formats::date_formats;
 use super::import_auto::CleanLines;
 use super::import_batches::Batches;
 use super::import_by_key::{KeyedBatch, needs_matching};
 use super::import_lines::Lines;
+use super::import_request::{Import, ImportFormat};
 use super::replace_table::hidden_copy;
+use super::row_positions::lacks_key;
 use crate::bulk::batch_writer::{BatchWriter, BulkError};
-use crate::bulk::upload::{Upload, UploadLimits};
-use crate::request::blocking;
+use crate::bulk::upload::Upload;
 use crate::request::{RequestOptions, store_failure};
 use crate::session::Session;
 use ddb_ingest::{Options, Reader, Target};
 use ddb_model::{
-    Answer, Applied, Cell, Code, Column, Counts, Distribution, Effect, Failure, OnConflict, PutRow, ShardId, Table,
-    TimeFormat, Value, Write, WriteOutcome,
+    Answer, Applied, Code, Counts, Distribution, Effect, Failure, OnConflict, PutRow, ShardId, StoredFormat, Table,
+    Write, WriteOutcome,
 };
-use ddb_protocol::{APPEND_HINT, BadLine, Imported, LineFormat, RowReader, TableInfo, idempotency_key};
+use ddb_protocol::{APPEND_HINT, BadLine, Imported, RowReader, TableInfo, idempotency_key};
 use ddb_shards::DryRun;
-use ddb_store::View;
 use ddb_world::time_uuid;
 
 /// The most bad lines that an error names.
 const MAX_ERRORS_SHOWN: usize = 20;
-
-/// What to import, and how.
-pub struct Import<'a> {
-    /// The table that gets the rows.
-    pub table: &'a str,
-    /// The replacement of the table that gets the rows instead of it.
-    pub replacement: Option<&'a str>,
-    /// How the upload is read.
-    pub format: ImportFormat,
-    /// What happens to a row whose id exists.
-    pub on_conflict: OnConflict,
-    /// The column with the row ids.
-    pub id_column: Option<&'a str>,
-    /// The prefix of row ids that are made from line numbers.
-    pub generate_ids: Option<&'a str>,
-    /// Whether rows without an id get a generated one.
-    pub append: bool,
-    /// How many bad lines may be left out.
-    pub max_errors: usize,
-    /// The limits of the upload.
-    pub limits: UploadLimits,
-}
-
-/// How the upload of an import is read.
-pub enum ImportFormat {
-    /// Clean lines, and the number of the first row's line in its file.
-    Lines(LineFormat, Option<u64>),
-    /// Whatever `ingest` can read with these options.
-    Auto(Box<Options>),
-}
 
 impl Session {
     #[doc(hidden)]
@@ -102,11 +74,17 @@ impl Session {
         writer.write_to(&view, import.table)?;
         let distribution = view.distribution(import.table);
         writer.command = self.continued_command(options)?;
+        let formats = match (&import.formats, &import.format) {
+            (None, ImportFormat::Auto(reading)) if reading.dates.is_some() => {
+                Box::pin(date_formats(self, &view, &table, options)).await?
+            }
+            (formats, _) => formats.clone().unwrap_or_default(),
+        };
         let mut importer = Importer {
             import,
             writer,
             table: table.clone(),
-            warnings: BTreeMap::new(),
+            converter: BatchConverter::new(import, &table, &view, &formats),
             target,
             distribution,
             dry_run: options.dry_run,
@@ -120,7 +98,7 @@ impl Session {
             revision: view.revision(),
             continued_at: None,
         };
-        let time_formats = import.time_formats(view).await?;
+        drop(view);
         let mut remarks = Vec::new();
         let result = match &import.format {
             ImportFormat::Lines(format, first_line) => {
@@ -128,7 +106,7 @@ impl Session {
             }
             ImportFormat::Auto(reading) => {
                 let mut clean =
-                    CleanLines::detect(upload, import.reader(&table, reading, time_formats), import.limits).await?;
+                    CleanLines::detect(upload, import.reader(&table, reading, &formats), import.limits).await?;
                 let format = clean.format();
                 let result =
                     importer.run(import.batches(&table, Lines::new(&mut clean, format, import.limits, None))?).await;
@@ -144,7 +122,7 @@ impl Session {
                 self.after_schema_change(failure, &table, &importer.writer.key).unwrap_or_else(Failure::unknown);
             return Err(importer.stopped(self.redact(import.table, failure)));
         }
-        remarks.extend(importer.warnings.into_values());
+        remarks.extend(importer.converter.into_warnings());
         let imported = Imported::new(import.table, importer.counts, importer.rejected, importer.revision);
         Ok(Imported { remarks, command: importer.writer.command, ..imported })
     }
@@ -176,17 +154,8 @@ impl Import<'_> {
         Ok(batches)
     }
 
-    /// How the table stores times, if the file's dates are converted.
-    async fn time_formats(&self, view: View) -> Result<Vec<(String, TimeFormat)>, Failure> {
-        if !matches!(&self.format, ImportFormat::Auto(reading) if reading.dates.is_some()) {
-            return Ok(Vec::new());
-        }
-        let table = self.table.to_string();
-        blocking(move || view.time_formats(&table).map_err(store_failure)).await
-    }
-
     /// The reader that detects the format.
-    fn reader(&self, table: &Table, reading: &Options, time_formats: Vec<(String, TimeFormat)>) -> Reader {
+    fn reader(&self, table: &Table, reading: &Options, formats: &[(String, StoredFormat)]) -> Reader {
         let info = TableInfo::new(table, 0);
         let (numbered, longest) =
             (self.generate_ids.is_some() || self.append || self.takes_keys(table), self.limits.row_bytes);
@@ -198,20 +167,11 @@ impl Import<'_> {
                 self.id_column.or(table.is_exact().then(|| table.id_name())),
                 !table.is_id_column("id"),
             )
-            .with_time_formats(time_formats)
+            .with_formats(formats)
             .with_required_texts(info.required_texts()),
             options,
         )
     }
-}
-
-/// The warning for a text with the apostrophe by which `-o excel` keeps it from being a formula.
-fn formula_guard_warning(column: &Column, cell: &Cell) -> Option<String> {
-    let (Cell::Text(text) | Cell::Exact(Value::Text(text))) = cell else { return None };
-    matches!(text.as_bytes(), [b'\'', b'=' | b'+' | b'-' | b'@', ..]).then(|| {
-        let advice = "to edit and import rows, export them with -o csv";
-        format!("texts of column \"{}\" begin with the ' that -o excel adds, and keep it; {advice}", column.name)
-    })
 }
 
 /// An import in progress.
@@ -219,8 +179,7 @@ struct Importer<'a> {
     import: &'a Import<'a>,
     writer: BatchWriter,
     table: Arc<Table>,
-    /// The first warning about each column, by its position.
-    warnings: BTreeMap<u32, String>,
+    converter: BatchConverter,
     /// The name of the table in writes.
     target: String,
     distribution: Distribution,
@@ -250,7 +209,7 @@ impl Importer<'_> {
                 self.reject_line(failure).map_err(|failure| self.stopped_at(line, failure))?;
             }
             let Some(mut write) = next.map_err(|failure| self.stopped_at(line, failure))? else { return Ok(()) };
-            self.convert_input(&mut write, batches.lines.format == LineFormat::Csv);
+            self.converter.convert_by_declaration(&mut write, batches.lines.format);
             // One at a time, or a change of leader could reorder two of them.
             let numbered = batches.take_numbered_lines();
             let mut applying = Box::pin(self.apply(write));
@@ -269,23 +228,6 @@ impl Importer<'_> {
             result.map_err(|failure| self.stopped_at(line, with_append_hint(failure, &numbered)))?;
             self.continued_at = None;
             next = read;
-        }
-    }
-
-    /// Reads the cells of a batch by the types that an application has declared.
-    fn convert_input(&mut self, write: &mut Write, is_csv: bool) {
-        let Write::PutRows { rows, .. } = write else { return };
-        let (table, has_sqlite_types) = (&self.table, self.table.has_sqlite_types());
-        for (place, cell) in rows.iter_mut().flat_map(|row| &mut row.cells) {
-            if has_sqlite_types && table.generated(*place as usize).is_some() {
-                continue;
-            }
-            let misfit = has_sqlite_types.then(|| table.convert_input(*place as usize, cell)).flatten();
-            if let Some(warning) =
-                misfit.or_else(|| formula_guard_warning(table.columns.get(*place as usize).filter(|_| is_csv)?, cell))
-            {
-                self.warnings.entry(*place).or_insert(warning);
-            }
         }
     }
 
@@ -383,19 +325,22 @@ impl Importer<'_> {
 
     async fn write(&mut self, mut write: Write, attempt: u32) -> Answer {
         let batch = if attempt == 0 { self.batches.to_string() } else { format!("{}.{attempt}", self.batches) };
+        let mut lacks_ids = false;
         if self.matches_by_key
             && let Write::PutRows { rows, .. } = &mut write
         {
             // Rows with ids and rows without are written in turns.
-            let lacks_ids = rows.first().is_some_and(|row| row.row_id.is_empty());
+            lacks_ids = rows.first().is_some_and(|row| row.row_id.is_empty());
             rows.truncate(rows.iter().take_while(|row| row.row_id.is_empty() == lacks_ids).count());
-            if (lacks_ids || needs_matching(&self.writer, &batch, &write).await?)
-                && let Write::PutRows { table, columns, rows, on_conflict } = write.clone()
-            {
-                let keyed = KeyedBatch { table, columns, rows, on_conflict };
-                let digest = idempotency_key(self.writer.key.as_bytes(), &write)?.digest;
-                return keyed.write(&mut self.writer, (!self.dry_run).then_some((batch, digest))).await;
-            }
+        }
+        let digest = idempotency_key(self.writer.key.as_bytes(), &write)?.digest;
+        self.converter.convert(&self.writer, &mut write).await?;
+        if self.matches_by_key
+            && (lacks_ids || needs_matching(&self.writer, &batch, &write).await?)
+            && let Write::PutRows { table, columns, rows, on_conflict } = write.clone()
+        {
+            let keyed = KeyedBatch { table, columns, rows, on_conflict };
+            return keyed.write(&mut self.writer, (!self.dry_run).then_some((batch, digest))).await;
         }
         if self.dry_run {
             return self.try_write(write).await;
@@ -408,7 +353,6 @@ impl Importer<'_> {
             }
             self.is_resuming = false;
         }
-        let digest = idempotency_key(self.writer.key.as_bytes(), &write)?.digest;
         let write = self.prepare(write).await?;
         self.writer.write(batch, digest, write).await
     }
@@ -458,6 +402,12 @@ impl Importer<'_> {
         {
             let advice = "--on-conflict update, replace or skip matches rows by the primary key";
             failure.hint = Some(failure.hint.map_or(advice.into(), |hint| format!("{hint}; {advice}")));
+        }
+        if failure.code == Code::RowExists && self.import.generate_ids.is_none() && lacks_key(&self.table) {
+            failure = failure.hint(
+                "the table has no primary key, so row_id is only a position: --append --map row_id= adds all lines as \
+                 new rows, and --on-conflict replace writes back the table's own export",
+            );
         }
         if !self.rejected.is_empty() {
             let mut lines: Vec<String> =

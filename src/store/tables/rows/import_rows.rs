@@ -133,7 +133,7 @@ impl WriteExecutor<'_, '_> {
         let mut values = existing.unwrap_or_else(|| table.defaults_at(self.catalog.counters.now_ms));
         for (column, cell) in row.cells.iter().filter(|(_, cell)| takes_defaults || !cell.is_default()) {
             let place = columns.get(*column as usize).ok_or(Reason::CellWithoutColumn {})?.clone()?;
-            let mut cell = if self.is_command() { table.read_input(place, cell.clone())? } else { cell.clone() };
+            let mut cell = if self.is_command() { self.read_input(table, place, cell.clone())? } else { cell.clone() };
             if let Some(now_ms) = now_ms {
                 cell.set_time(now_ms, || Some(table.columns[place].kind));
             }

@@ -6,7 +6,8 @@ use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::{RowRecord, keys, row_of};
 use crate::{StoreError, View};
 use ddb_model::{
-    Cell, Effect, ExactType, IndexSpan, Precondition, PutMode, Reason, Refusal, Row, RowKey, RowLocator, Table, Value,
+    Cell, Effect, ExactType, IndexSpan, Precondition, PutMode, Reason, Refusal, Row, RowKey, RowLocator, SIXTH_EDITION,
+    Table, Value,
 };
 
 /// The row with a name; `get` reads a pair of the store.
@@ -68,6 +69,16 @@ impl WriteExecutor<'_, '_> {
         work.intended.is_some() || !(work.is_draft || work.has_stored_rows)
     }
 
+    /// Whether the cell of a command is stored without `Table::read_input`.
+    fn is_stored_as_given(&self, table: &Table, place: usize, cell: &Cell) -> bool {
+        self.catalog.edition >= SIXTH_EDITION && table.is_boolean_letter(place, cell)
+    }
+
+    /// Reads the cell of a command by the rules of the cluster's edition.
+    pub(super) fn read_input(&self, table: &Table, place: usize, cell: Cell) -> Result<Cell, Refusal> {
+        if self.is_stored_as_given(table, place, &cell) { Ok(cell) } else { table.read_input(place, cell) }
+    }
+
     /// Whether the row ids of the current write are names.
     pub(super) fn uses_names(&self, table: &Table) -> bool {
         table.has_named_rows() && self.is_command()
@@ -115,7 +126,10 @@ impl WriteExecutor<'_, '_> {
             if let Some(cell) =
                 cell_of(place).filter(|cell| !cell.is_default() || matches!(source, KeySource::Generated(_)))
             {
-                values[place] = table.input_value(place, cell.clone())?;
+                values[place] = match cell {
+                    Cell::Exact(value) if self.is_stored_as_given(table, place, cell) => value.clone(),
+                    _ => table.input_value(place, cell.clone())?,
+                };
             }
         }
         let key = match self.resolve_name(table, &RowLocator::Key(values.clone()))? {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ddb_model::{Cell, Change, Effect, Precondition, PutMode, Reason, RowKey, Table, Value};
+use ddb_model::{Cell, Change, Effect, Precondition, PutMode, Reason, RowKey, SIXTH_EDITION, Table, Value};
 
 use super::change_row::{Found, Wanted};
 use super::named_rows::Target;
@@ -73,7 +73,10 @@ impl WriteExecutor<'_, '_> {
             cells.iter_mut().for_each(|(name, cell)| cell.set_time(now_ms, || kind(name)));
         }
         for (name, cell) in cells.iter_mut().filter(|_| table.is_exact() && self.is_command()) {
-            *cell = table.read_input(table.column(name)?, std::mem::replace(cell, Cell::Exact(Value::Null)))?;
+            *cell = self.read_input(table, table.column(name)?, std::mem::replace(cell, Cell::Exact(Value::Null)))?;
+        }
+        if self.catalog.edition >= SIXTH_EDITION {
+            table.add_decimals(&mut cells, &values);
         }
         table.fill(&key.id(table), cells, &mut values)?;
         values = target.complete(values);

@@ -1,0 +1,359 @@
+//! The one description of a column by which commands convert values and keys, and find misfits.
+
+use super::meaning::{Meaning, is_char_32};
+use super::stored_format::StoredFormat;
+use super::time_format::{TimeFormat, whole_number};
+use crate::value::{is_relative_time, is_relative_word, shown, stored_time_of_day, uuid_spellings, with_affinity};
+use crate::{
+    Cell, ColumnSpec, ColumnType, SIXTH_EDITION, Table, Value, ValueRef, excerpt, instant, relative_time, spelling,
+    stored_instant,
+};
+
+/// The Julian days from the year 763 to 3501, which SQLite's functions also take for times.
+const JULIAN_DAYS: std::ops::Range<i64> = 2_000_000..3_000_000;
+
+/// 2030-01-31T12:00:00Z.
+const EXAMPLE_NANOS: i128 = 1_896_091_200_000_000_000;
+
+/// A column as commands see it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ColumnProfile {
+    /// Its name.
+    pub name: String,
+    /// What its declaration says that it holds.
+    pub meaning: Meaning,
+    /// How its rows spell their values, if a sample was taken and has found that out.
+    pub format: Option<StoredFormat>,
+    kind: ColumnType,
+    declared: String,
+}
+
+/// Where a value comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InputSource {
+    /// A command, a request or the dashboard.
+    Command,
+    /// An imported file. It may be an export, whose times have to come back as they were.
+    File,
+}
+
+/// The warnings about the input of a write.
+#[derive(Debug, Default)]
+pub struct InputWarnings {
+    /// About values that an application may not be able to read.
+    pub misfits: Vec<String>,
+    /// All others.
+    pub others: Vec<String>,
+}
+
+impl InputWarnings {
+    /// Whether there are none.
+    pub fn is_empty(&self) -> bool {
+        self.misfits.is_empty() && self.others.is_empty()
+    }
+
+    /// All of them.
+    pub fn into_vec(self) -> Vec<String> {
+        [self.misfits, self.others].concat()
+    }
+}
+
+fn text_of(cell: &Cell) -> Option<&str> {
+    if let Cell::Text(text) | Cell::Exact(Value::Text(text)) = cell { Some(text) } else { None }
+}
+
+/// Whether a text is close enough to a time that its `TEXT` column is worth a sample.
+fn resembles_time(text: &str) -> bool {
+    let has_fields = || text.starts_with(|c: char| c.is_ascii_digit()) && text.matches(['-', '/', '.']).count() >= 2;
+    text.len() <= 40 && (is_relative_word(text) || has_fields())
+}
+
+/// The instant of a time that is written out.
+fn written_instant(text: &str) -> Option<i128> {
+    stored_instant(ValueRef::Text(text)).or_else(|| instant(&spelling::timestamp(text.trim())?))
+}
+
+#[doc(hidden)]
+impl Table {
+    /// The profile of the column at this position, without a format.
+    pub fn profile(&self, place: usize) -> ColumnProfile {
+        ColumnProfile {
+            name: self.columns[place].name.clone(),
+            meaning: self.meaning(place),
+            format: None,
+            kind: self.columns[place].kind,
+            declared: self.declared_type(place).unwrap_or_default().into(),
+        }
+    }
+
+    /// A word of a key or a filter in the one spelling that apply takes for its column's type, if it has others.
+    pub(crate) fn normal_word(&self, place: usize, word: &str) -> Option<String> {
+        let as_boolean = || integer_boolean(word).filter(|_| self.meaning(place) == Meaning::Integer);
+        let value = spelling::parse(self.columns[place].kind, word).or_else(as_boolean)?;
+        Some(shown(&value).into_owned())
+    }
+}
+
+/// `true` or `false` as an application's `INTEGER` holds it.
+fn integer_boolean(word: &str) -> Option<Value> {
+    let number = ["false", "true"].iter().position(|own| own.eq_ignore_ascii_case(word))?;
+    Some(Value::Int(number as i64))
+}
+
+impl ColumnProfile {
+    /// The profile of a column in the description of a table, without a format.
+    pub fn of(column: &ColumnSpec) -> ColumnProfile {
+        let declared = column.options.declared_type.as_deref();
+        ColumnProfile {
+            name: column.name.clone(),
+            meaning: if declared.is_some() { Meaning::new(column.kind, declared) } else { Meaning::Plain },
+            format: None,
+            kind: column.kind,
+            declared: declared.unwrap_or_default().into(),
+        }
+    }
+
+    /// The format of the column's times, if it is known.
+    pub fn time_format(&self) -> Option<TimeFormat> {
+        self.format.and_then(StoredFormat::time)
+    }
+
+    /// What commands take the column for, such as "time, as milliseconds"; `None` if its type says it all.
+    pub fn description(&self) -> Option<String> {
+        let meaning = match self.meaning {
+            Meaning::Timestamp => "time",
+            Meaning::Date => "date",
+            Meaning::TimeOfDay => "time of day",
+            Meaning::Number => "number",
+            Meaning::Json => "JSON",
+            Meaning::Boolean => "boolean",
+            Meaning::Uuid if self.format.is_some() || !is_char_32(Some(&self.declared)) => "UUID",
+            Meaning::Integer if self.format.is_some() => "integer or time",
+            Meaning::Text if self.format.is_some() => "text with a time",
+            Meaning::Uuid | Meaning::Integer | Meaning::Text | Meaning::Plain => return None,
+        };
+        Some(self.format.map_or(meaning.into(), |format| format!("{meaning}, as {format}")))
+    }
+
+    /// Whether the column's format matters for converting or checking a cell.
+    pub fn needs_format(&self, cell: &Cell) -> bool {
+        let text = text_of(cell);
+        match self.meaning {
+            _ if matches!(cell, Cell::Exact(Value::Null) | Cell::Increment(_) | Cell::Default(_)) => false,
+            Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay => true,
+            Meaning::Boolean => self.kind.is_dynamic(),
+            Meaning::Uuid => text.and_then(uuid_spellings).is_some(),
+            Meaning::Integer => text.is_some_and(|text| is_relative_time(text) || written_instant(text).is_some()),
+            Meaning::Text => text.is_some_and(resembles_time),
+            Meaning::Number | Meaning::Json | Meaning::Plain => false,
+        }
+    }
+
+    /// The part of `convert` that depends only on the declaration, in a table with SQLite's types: a boolean becomes an
+    /// `INTEGER`, and an object becomes text.
+    pub fn convert_by_declaration(&self, cell: &mut Cell) {
+        let converted = match (&*cell, self.kind.for_commands()) {
+            (Cell::Text(word), ColumnType::Int) => integer_boolean(word),
+            (Cell::Exact(Value::Bool(truth)), ColumnType::Int) => Some(Value::Int((*truth).into())),
+            (Cell::Exact(Value::Json(json)), ColumnType::Text | ColumnType::Variant) => Some(Value::Text(json.clone())),
+            _ => None,
+        };
+        if let Some(value) = converted {
+            *cell = Cell::Exact(value);
+        }
+    }
+
+    /// Turns a cell into what the application would store for it, in a table with SQLite's types and a cluster of this
+    /// edition. Returns the warning about a misfit.
+    pub fn convert(&self, cell: &mut Cell, source: InputSource, now_ms: u64, edition: u32) -> Option<String> {
+        self.convert_by_declaration(cell);
+        let converted = match (self.meaning, source) {
+            (Meaning::Boolean, _) => self.convert_boolean(cell, edition),
+            (Meaning::Uuid, _) => self.convert_uuid(cell, source),
+            (Meaning::Integer, _) => text_of(cell).and_then(|text| write_time(self.time_format()?, text, now_ms)),
+            (Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay, InputSource::Command) => {
+                text_of(cell).and_then(|text| self.convert_time(text, now_ms))
+            }
+            _ => None,
+        };
+        let Some(value) = converted else { return self.misfit(cell) };
+        *cell = Cell::Exact(value);
+        None
+    }
+
+    fn convert_boolean(&self, cell: &Cell, edition: u32) -> Option<Value> {
+        let truth = match cell {
+            Cell::Exact(Value::Bool(truth)) => *truth,
+            cell if self.kind.is_dynamic() => crate::value_from_text::boolean(text_of(cell)?.trim())?,
+            _ => return None,
+        };
+        match self.format {
+            Some(StoredFormat::Boolean { as_letters: true }) => {
+                (edition >= SIXTH_EDITION).then(|| Value::Text(if truth { "t" } else { "f" }.into()))
+            }
+            _ => Some(Value::Bool(truth)),
+        }
+    }
+
+    /// Whether the column's UUIDs have dashes, by its rows or else by its declaration.
+    fn has_dashes(&self) -> Option<bool> {
+        match self.format {
+            Some(StoredFormat::Uuid { has_dashes }) => Some(has_dashes),
+            // A `varchar(32)` is seldom meant for UUIDs.
+            _ => self.declared.eq_ignore_ascii_case("char(32)").then_some(false),
+        }
+    }
+
+    fn convert_uuid(&self, cell: &Cell, source: InputSource) -> Option<Value> {
+        let is_as_written = match source {
+            InputSource::Command => matches!(cell, Cell::Exact(_)),
+            InputSource::File => self.format.is_none(),
+        };
+        let text = text_of(cell).filter(|_| !is_as_written)?;
+        respell_uuid(text, self.has_dashes()?).map(Value::Text)
+    }
+
+    /// A time that SQLite could not read, in the column's format. One that it can read stays as it is written.
+    fn convert_time(&self, text: &str, now_ms: u64) -> Option<Value> {
+        if self.is_readable(ValueRef::Text(text)) {
+            return None;
+        }
+        let default = match self.meaning {
+            Meaning::Date => TimeFormat::Date,
+            Meaning::TimeOfDay => TimeFormat::DEFAULT_TIME_OF_DAY,
+            _ => TimeFormat::DEFAULT,
+        };
+        write_time(self.time_format().unwrap_or(default), text, now_ms)
+    }
+
+    /// Whether a stored value is what the column is meant to hold, in any format.
+    pub(crate) fn is_readable(&self, value: ValueRef<'_>) -> bool {
+        match (self.meaning, value) {
+            (Meaning::Timestamp | Meaning::Date, _) => {
+                stored_instant(value).is_some()
+                    || TimeFormat::Seconds.fits(value)
+                    || TimeFormat::Millis.fits(value)
+                    || whole_number(value).is_some_and(|day| JULIAN_DAYS.contains(&day))
+            }
+            (Meaning::TimeOfDay, _) => stored_time_of_day(value).is_some(),
+            (Meaning::Number, _) => whole_number(value).is_some(),
+            (Meaning::Json, ValueRef::Text(text)) => serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(),
+            // Apply refuses what does not fit the other types.
+            _ => true,
+        }
+    }
+
+    /// The value that the column would store for a cell.
+    pub(crate) fn stored(&self, cell: &Cell) -> Option<Value> {
+        let value = match cell {
+            Cell::Exact(Value::Null) | Cell::Increment(_) | Cell::Default(_) => return None,
+            Cell::Exact(value) => value.clone(),
+            Cell::Text(text) => Value::Text(text.clone()),
+        };
+        if self.kind.has_numeric_affinity() { with_affinity(value).ok() } else { Some(value) }
+    }
+
+    /// The warning about a cell that the application may fail to read or to find, if it is stored as it is.
+    pub fn misfit(&self, cell: &Cell) -> Option<String> {
+        match self.meaning {
+            Meaning::Plain | Meaning::Integer => return None,
+            Meaning::Text | Meaning::Boolean if self.format.is_none() => return None,
+            _ => {}
+        }
+        let ColumnProfile { name, declared, .. } = self;
+        let value = self.stored(cell)?;
+        let word = || excerpt(&shown(&value), 60);
+        if !self.is_readable((&value).into()) || self.exceeds_precision(&value) {
+            let class = if matches!(value, Value::Text(_)) { "text" } else { "written" };
+            return Some(format!(
+                "\"{}\" does not fit column \"{name}\", which is declared as {declared}; it is stored as {class}, \
+                 although the column holds {}",
+                word(),
+                self.expected()
+            ));
+        }
+        let (values, example) = self.usual_spelling(&value)?;
+        Some(format!(
+            "other {values} in column \"{name}\" look like {example}; {} is stored as written, and an application may \
+             misread it",
+            word()
+        ))
+    }
+
+    /// Whether a number has more digits than a declaration such as `DECIMAL(10,2)` allows, or a `DATE` a time of day.
+    fn exceeds_precision(&self, value: &Value) -> bool {
+        match (self.meaning, value) {
+            (Meaning::Number, _) if let Some((_, size)) = self.declared.split_once('(') => {
+                let kind = ColumnType::parse(&format!("decimal({size}"));
+                kind.is_some_and(|kind| Cell::Exact(value.clone()).fit(kind).is_err())
+            }
+            (Meaning::Date, Value::Text(text)) => self.format.is_none() && !crate::is_date(text),
+            _ => false,
+        }
+    }
+
+    /// What fits the column, for messages.
+    pub fn expected(&self) -> String {
+        let example = |default| {
+            let example = self.time_format().unwrap_or(default).write_truncated(EXAMPLE_NANOS);
+            shown(&example.unwrap_or(Value::Null)).into_owned()
+        };
+        match self.meaning {
+            Meaning::Timestamp => format!("times such as {}", example(TimeFormat::DEFAULT)),
+            Meaning::Date => format!("dates such as {}", example(TimeFormat::Date)),
+            Meaning::TimeOfDay => format!("times such as {}", example(TimeFormat::DEFAULT_TIME_OF_DAY)),
+            Meaning::Number => "numbers such as 1234.5".into(),
+            Meaning::Json => "JSON".into(),
+            _ => self.kind.for_commands().about().into(),
+        }
+    }
+
+    /// What the column's rows hold and how they would spell a value, if that is not how it is spelled.
+    fn usual_spelling(&self, value: &Value) -> Option<(&'static str, String)> {
+        match self.format {
+            Some(StoredFormat::Time(format)) if !format.fits(value.into()) => {
+                let example = self.respell_time(&shown(value)).or_else(|| format.write_truncated(EXAMPLE_NANOS))?;
+                Some(("times", shown(&example).into_owned()))
+            }
+            Some(StoredFormat::Boolean { as_letters: true }) => Some(("booleans", "t or f".into())),
+            _ if self.meaning == Meaning::Uuid => {
+                let other = self.convert_uuid(&Cell::Text(shown(value).into_owned()), InputSource::Command)?;
+                Some(("UUIDs", shown(&other).into_owned()))
+            }
+            _ => None,
+        }
+    }
+
+    /// A time that is written out, in the column's format.
+    fn respell_time(&self, text: &str) -> Option<Value> {
+        write_time(self.time_format().filter(|_| !is_relative_time(text))?, text, 0)
+    }
+
+    /// The words under which an existing row may have this part of a key, beginning with the word itself.
+    pub fn key_spellings(&self, word: &str) -> Vec<String> {
+        let others = match self.meaning {
+            Meaning::Uuid => uuid_spellings(word).unwrap_or_default(),
+            Meaning::Text => Vec::new(),
+            _ => self.respell_time(word).iter().map(|time| shown(time).into_owned()).collect(),
+        };
+        std::iter::once(word.to_string()).chain(others.into_iter().filter(|other| other != word)).collect()
+    }
+}
+
+/// A time as people type it, in a format.
+fn write_time(format: TimeFormat, text: &str, now_ms: u64) -> Option<Value> {
+    if let Some(time) = relative_time(text, now_ms) {
+        format.write_truncated(instant(&time)?)
+    } else if matches!(format, TimeFormat::TimeOfDay { .. }) {
+        format.write(stored_time_of_day(ValueRef::Text(&spelling::time_of_day(text.trim())?))?)
+    } else {
+        format.write(written_instant(text)?)
+    }
+}
+
+/// A UUID with or without dashes; `None` if the word is already so, or is no UUID.
+pub(crate) fn respell_uuid(word: &str, has_dashes: bool) -> Option<String> {
+    let spellings = uuid_spellings(word).filter(|_| word.contains('-') != has_dashes)?;
+    // Those in lower case are last.
+    spellings.into_iter().rfind(|other| other.contains('-') == has_dashes)
+}

@@ -1,0 +1,52 @@
+//! The field `profiles` in the description of a table: how commands read its columns.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{TableInfo, decode};
+use ddb_model::{ColumnProfile, Failure};
+
+/// How commands read a column.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProfileInfo {
+    /// The column's name.
+    pub column: String,
+    /// For people: "time, as milliseconds".
+    pub description: String,
+    /// The text of its `StoredFormat`, if the sample has found one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub format: Option<String>,
+}
+
+impl ProfileInfo {
+    /// `None` if the column's type says it all.
+    pub fn new(profile: &ColumnProfile) -> Option<ProfileInfo> {
+        Some(ProfileInfo {
+            column: profile.name.clone(),
+            description: profile.description()?,
+            format: profile.format.map(|format| format.to_string()),
+        })
+    }
+}
+
+/// The description of a table with its profiles.
+#[derive(Debug, Serialize)]
+pub struct ProfiledTable<'a> {
+    /// The other fields.
+    #[serde(flatten)]
+    pub table: &'a TableInfo,
+    /// The profiles, in the order of the columns.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub profiles: Option<Vec<ProfileInfo>>,
+}
+
+/// The profiles in the description of a table; `None` from a node of release 0.5 or earlier.
+///
+/// # Errors
+/// The body is something else.
+pub fn decode_profiles(body: &[u8]) -> Result<Option<Vec<ProfileInfo>>, Failure> {
+    #[derive(Deserialize)]
+    struct Profiled {
+        profiles: Option<Vec<ProfileInfo>>,
+    }
+    Ok(decode::<Profiled>(body)?.profiles)
+}

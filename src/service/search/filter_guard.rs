@@ -1,0 +1,109 @@
+//! Runs the checks of `CheckedFilters` on the rows of a table, for searches, exports, changes by filter and queues.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use super::matching_rows::Rows;
+use super::numeric_ids::{IdBounds, find_first};
+use crate::request::{read_error, run_slice};
+use crate::state::Service;
+use ddb_model::{CheckedFilters, Failure, Filter, FilterContext, Table};
+use ddb_store::{StoreError, View, try_nonblocking};
+
+/// The filters of a request, with the rows that they are checked against.
+#[derive(Clone)]
+pub(crate) struct FilterGuard {
+    view: View,
+    table: Arc<Table>,
+    pub(crate) checked: Arc<CheckedFilters>,
+    /// The filters that compare untyped ids with numbers.
+    pub(crate) id_bounds: Option<IdBounds>,
+}
+
+/// Runs a short read on this thread, unless it has to wait for the disk.
+async fn read_sample<T: Send + 'static>(
+    service: &Service,
+    read: impl Fn() -> Result<T, StoreError> + Send + 'static,
+) -> Result<T, Failure> {
+    let result = match try_nonblocking(&read) {
+        Some(result) => result,
+        None => Box::pin(run_slice(&service.answers.scan_permits, move || Ok(read()))).await?,
+    };
+    result.map_err(read_error(&service.group))
+}
+
+impl FilterGuard {
+    /// Normalizes filters for a write in an edition, and binds them to a table.
+    pub(crate) async fn new(
+        service: &Service,
+        view: &View,
+        table: &Arc<Table>,
+        filters: &[Filter],
+        edition: u32,
+    ) -> Result<FilterGuard, Failure> {
+        let context = FilterContext { edition, now_ms: Some(service.group.leaders_time_ms()) };
+        let checked = if filters.iter().any(|filter| filter.sampled_column(table).is_some()) {
+            let view = view.clone();
+            let table = table.clone();
+            let filters = filters.to_vec();
+            let check = move || Ok(view.check_filters(&table, &filters, context));
+            Box::pin(run_slice(&service.answers.scan_permits, check)).await?.map_err(read_error(&service.group))?
+        } else {
+            CheckedFilters::new(filters, table, &[], context).map_err(Failure::from)
+        };
+        let checked = checked.map_err(|failure| with_url_hint(failure, filters, table, context))?;
+        let id_bounds = IdBounds::new(&checked.filters, table);
+        Ok(FilterGuard { view: view.clone(), table: table.clone(), checked: Arc::new(checked), id_bounds })
+    }
+
+    /// Checks the filters against the table, whichever rows pass. Returns a warning.
+    pub(crate) async fn check_table(&self, service: &Service, deadline: Instant) -> Result<Option<String>, Failure> {
+        if self.checked.checked_columns().next().is_none() {
+            return Ok(None);
+        }
+        if self.checked.orders_text_by_relative_time() {
+            let checked = self.checked.clone();
+            let rows = self.view.scan(&self.table, None);
+            let refusals = rows.map(move |found| Ok(checked.check_relative_times(&found?.1).err()));
+            if let Some(refusal) = Box::pin(find_first(service, refusals, deadline)).await? {
+                return Err(refusal.into());
+            }
+        }
+        let FilterGuard { view, table, checked, .. } = self.clone();
+        read_sample(service, move || view.filter_warning(&table, &checked)).await?
+    }
+
+    /// As `check_table`, with the warning about untyped ids.
+    pub(crate) async fn warning(&self, service: &Service, deadline: Instant) -> Result<Option<String>, Failure> {
+        let warning = self.check_table(service, deadline).await?;
+        let Some(bounds) = &self.id_bounds else { return Ok(warning) };
+        Ok(Box::pin(bounds.sampled_warning(service, &self.view)).await?.or(warning))
+    }
+
+    /// The refusal of a write, if one of these rows passes by accident.
+    pub(crate) async fn refusal(
+        &self,
+        service: &Service,
+        rows: impl FnOnce() -> Rows,
+        deadline: Instant,
+    ) -> Result<Option<Failure>, Failure> {
+        if !self.checked.may_refuse() {
+            return Ok(None);
+        }
+        let checked = self.checked.clone();
+        let refusals = rows().map(move |examined| Ok(examined?.found.and_then(|(_, row)| checked.refusal(&row))));
+        Box::pin(find_first(service, refusals, deadline)).await
+    }
+}
+
+/// Adds a hint if the refused filter would be valid with `+` for its blanks.
+fn with_url_hint(failure: Failure, filters: &[Filter], table: &Table, context: FilterContext) -> Failure {
+    let is_valid = |filter: &Filter| CheckedFilters::new(std::slice::from_ref(filter), table, &[], context).is_ok();
+    let with_plus = |filter: &Filter| Filter { text: filter.text.replace(' ', "+"), ..filter.clone() };
+    if filters.iter().find(|filter| !is_valid(filter)).is_some_and(|filter| is_valid(&with_plus(filter))) {
+        failure.hint("in a URL + means a blank: write it as %2B")
+    } else {
+        failure
+    }
+}

@@ -1,0 +1,73 @@
+//! Reads the filters of a command with what the rows of their table tell about its columns.
+
+use std::sync::Arc;
+
+use super::sample::{SampleDepth, shortened};
+use super::view::View;
+use crate::StoreError;
+use ddb_model::{
+    CheckedFilters, Failure, Filter, FilterContext, KeyRange, Meaning, Row, StoredFormat, Table, TimeFormat, Value,
+    ValueRef,
+};
+
+/// The most rows and bytes that a warning is based on, so that a search by an index stays cheap.
+const WARNING_ROWS: usize = 64;
+const WARNING_BYTES: usize = 1 << 20;
+
+#[doc(hidden)]
+impl View {
+    /// The format of the column that a filter needs a sample of.
+    pub fn filter_format(&self, table: &Arc<Table>, filter: &Filter) -> Result<Option<StoredFormat>, StoreError> {
+        let Some(place) = filter.sampled_column(table) else { return Ok(None) };
+        let format = self.stored_format(table, place, SampleDepth::for_command(table, place))?;
+        if format.is_none() && table.meaning(place) == Meaning::Integer && !self.has_values(table, place)? {
+            // No row passes in either unit, and a clean-up must not fail once its table is empty.
+            return Ok(Some(StoredFormat::Time(TimeFormat::Seconds)));
+        }
+        Ok(format)
+    }
+
+    fn has_values(&self, table: &Arc<Table>, place: usize) -> Result<bool, StoreError> {
+        let mut rows = self.cursor(table);
+        rows.scan(&KeyRange::default())?;
+        while rows.advance()? {
+            if rows.value(place)? != ValueRef::Null {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The filters of a command, ready to judge the rows of a table.
+    pub fn check_filters(
+        &self,
+        table: &Arc<Table>,
+        filters: &[Filter],
+        context: FilterContext,
+    ) -> Result<Result<CheckedFilters, Failure>, StoreError> {
+        let formats = filters.iter().map(|filter| self.filter_format(table, filter)).collect::<Result<Vec<_>, _>>()?;
+        Ok(CheckedFilters::new(filters, table, &formats, context).map_err(Failure::from))
+    }
+
+    /// The warning or the error about filters that the first rows of their table give reason for.
+    pub fn filter_warning(
+        &self,
+        table: &Arc<Table>,
+        filters: &CheckedFilters,
+    ) -> Result<Result<Option<String>, Failure>, StoreError> {
+        let Some(last_column) = filters.checked_columns().max() else { return Ok(Ok(None)) };
+        let mut cursor = self.cursor(table);
+        cursor.scan(&KeyRange::default())?;
+        let mut rows = Vec::new();
+        let mut bytes = 0;
+        while rows.len() < WARNING_ROWS && bytes < WARNING_BYTES && cursor.advance()? {
+            bytes += cursor.record().len();
+            let mut values = vec![Value::Null; last_column + 1];
+            for place in filters.checked_columns() {
+                values[place] = shortened(cursor.value(place)?);
+            }
+            rows.push(Row { id: Value::Null, values, revision: 0 });
+        }
+        Ok(filters.check_has_times(&rows).map(|()| filters.warning(&rows)))
+    }
+}
