@@ -2,6 +2,7 @@
 
 mod misfits;
 
+mod twin;
 
 mod imports;
 

@@ -6,6 +6,7 @@ import { after, test } from 'node:test';
 import { createClient } from '@libsql/client';
 import { PrismaLibSql } from '@prisma/adapter-libsql';
 import { beginOnFile, Cluster } from '../cluster.mjs';
+import { editAccounts, EXPECTED, IDS } from '../edits.mjs';
 import { Project } from '../project.mjs';
 
 const cluster = await Cluster.start();
@@ -90,6 +91,30 @@ test('Prisma reads what commands wrote', async () => {
   assert.equal(await ddb.ticket.count({ where: { createdAt: { in: [typed.createdAt, file.createdAt] } } }), 2);
   assert.equal(await ddb.ticket.count(), 2);
 });
+
+for (const timestampFormat of ['iso8601', 'unixepoch-ms']) {
+  test(`Prisma finds what commands wrote, with times as ${timestampFormat}`, async (t) => {
+    const db = new PrismaClient({ adapter: new PrismaLibSql({ url: urls[0] }, { timestampFormat }) });
+    await db.$executeRaw`CREATE TABLE account (id TEXT NOT NULL PRIMARY KEY, name TEXT NOT NULL,
+      created DATETIME NOT NULL, seen DATETIME, paid BOOLEAN NOT NULL, balance DECIMAL NOT NULL)`;
+    t.after(async () => await db.$executeRaw`DROP TABLE account`);
+    const data = IDS.slice(0, 2).map((id) => ({ id, name: 'old', created: new Date('2020-05-06T07:08:09Z'), paid: false, balance: '0.1' }));
+    await db.account.createMany({ data });
+    await editAccounts(project, 'seen=+1h');
+
+    const find = async (where) => (await db.account.findMany({ where })).map(({ name }) => name).sort();
+    const accounts = await db.account.findMany({ orderBy: { id: 'asc' } });
+    assert.deepEqual({
+      ids: await find({ id: { in: IDS } }),
+      sameTime: await find({ created: { in: accounts.map(({ created }) => created) } }),
+      lastHour: await find({ created: { gt: new Date(Date.now() - 3_600_000), lte: new Date() } }),
+      importedDate: await find({ created: new Date('2021-01-31') }),
+      paid: await find({ paid: true }),
+      balance: await find({ balance: '0.3' }),
+      seen: await find({ seen: { gt: new Date(), equals: accounts[0].seen } }),
+    }, { ...EXPECTED, seen: ['edited'] });
+  });
+}
 
 test('Prisma goes on after the import of its file', async (t) => {
   const targets = await beginOnFile(t, async (url) => {
