@@ -49,7 +49,7 @@ async fn installs_a_snapshot(cluster: &mut Cluster, id: u64, program: &Path, ref
 #[ignore = "needs the program of an earlier release: make upgrade"]
 async fn a_node_that_fell_behind_gets_a_snapshot_from_a_leader_of_the_other_release() {
     let (old, new) = (before(), ddb());
-    let mut cluster = old_cluster(1, json!({"snapshot_entries": 20})).await;
+    let mut cluster = old_cluster(1, json!({"snapshot_entries": 20, "election_timeout_ms": 1_500})).await;
     let mut refusals = Refusals::prepare(&cluster).await;
     // More than a snapshot sends at a time.
     cluster.post(1, "/v1/tables", json!({"name": "long", "columns": ["id", "x"]})).await.expect(201);

@@ -8,7 +8,7 @@ use crate::harness::ddb;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the program of an earlier release: make upgrade"]
 async fn upgraded_node_refuses_a_costly_write_in_a_mixed_cluster() {
-    let mut cluster = old_cluster(1, json!({})).await;
+    let mut cluster = old_cluster(1, json!({"election_timeout_ms": 1_500})).await;
     cluster.type_in("table create d id:int n:int body", 0);
     let row = json!({"data": {"n": 0, "body": "x".repeat(900_000)}});
     for id in 0..20 {
