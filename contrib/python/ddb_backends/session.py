@@ -87,6 +87,19 @@ class PooledSession(Session):
     def autocommit(self) -> bool:
         return self._autocommit and not self.is_begin_pending
 
+    def try_defer_begin(self) -> bool:
+        """Begins a transaction without a request, unless one is open."""
+        if not self.autocommit:
+            return False
+        self.is_begin_pending = True
+        return True
+
+    def try_cancel_begin(self) -> bool:
+        """Ends a transaction without a request, if the node has not heard of it."""
+        was_pending = self.is_begin_pending
+        self.is_begin_pending = False
+        return was_pending
+
     def execute_batch(self, statements: list[str], may_control_transaction: bool) -> Iterator[Result]:
         """Runs statements, given as JSON, in one request. Yields their results up to the first error."""
         if self.is_begin_pending:

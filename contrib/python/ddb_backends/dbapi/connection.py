@@ -253,11 +253,9 @@ class Connection(turso_serverless.Connection):
         results: list[Result] = []
         try:
             with self._running(statement.sql, len(bound)):
-                if statement.is_deferred_begin and self._session.autocommit:
-                    self._session.is_begin_pending = True
+                if statement.is_deferred_begin and self._session.try_defer_begin():
                     return [Result()]
-                if self._session.is_begin_pending and statement.sql in ("COMMIT", "ROLLBACK"):
-                    self._session.is_begin_pending = False
+                if statement.sql in ("COMMIT", "ROLLBACK") and self._session.try_cancel_begin():
                     return [Result()]
                 for result in self._session.execute_batch(bound, statement.may_control_transaction):
                     self._total_changes += result.affected_rows if statement.verb in DML else 0
