@@ -232,7 +232,11 @@ soak: dist $(if $(DDB_BEFORE),,release-program) ## Applications on three contain
 ## Random input
 
 sql-differential: ## 500 SQL writes for each seed, compared with SQLite
-	SEEDS=$(or $(SEEDS),20) $(TEST) -p ddb-sql differential -- --include-ignored --nocapture
+	SEEDS=$(or $(SEEDS),20) $(TEST) -p ddb-sql differential -- --include-ignored --nocapture --skip plans::
+
+# Each seed has 500 queries, so SEED=7 QUERIES=500 repeats one.
+sql-plans: ## QUERIES=50000 with and without indexes, transactions and pages
+	SEED=$(SEED) SEEDS=$$((($(or $(QUERIES),50000) + 499) / 500)) $(TEST) -p ddb-sql differential::plans -- --ignored --nocapture
 
 FUZZ_ROUNDS ?= 1000000
 
@@ -272,9 +276,9 @@ bench-cli: program ## The command as a whole process, beside etcdctl and others
 	@$(FETCH_ETCD) || true
 	contrib/bench/cli "$(PROGRAM)" "$(abspath $(dir $(ETCD)))"
 
-# Needs pip. ARGS="app --only newest" runs some.
-bench-sql-queries: program ## Application queries, pages and TPC-H, beside SQLite
-	contrib/bench/queries "$(PROGRAM)" $(ARGS)
+# Needs pip. ARGS="app --only newest" runs some, and BEFORE=path compares with an earlier program.
+bench-sql-queries: program ## Application queries, pages and TPC-H, beside SQLite and in transactions
+	contrib/bench/queries "$(PROGRAM)" $(if $(BEFORE),--before "$(BEFORE)") $(ARGS)
 
 # Needs pip and sqlite3.
 bench-sql: bench-sql-queries ## Also whole commands, beside sqlite3 on a file

@@ -128,7 +128,8 @@ pub(crate) fn export(
         Ok(Some(warning)) => crate::context::warn(&warning),
         Err(failure) => crate::context::warn(&failure.message),
     }
-    let (mut out, mut has_blobs) = (Vec::new(), false);
+    let mut out = Vec::new();
+    let mut has_blobs = false;
     if format == LineFormat::Csv {
         write_csv_head(&mut out, &table);
     }

@@ -33,6 +33,6 @@ pub use input::{INCOMPLETE_MARKER, Packing, unpacked};
 pub use options::{Options, Target, decimal, delimiter, encoding, is_unquoted};
 pub use output::{Clean, explain, worded};
 pub use reader::Reader;
-pub use values::{DateForm, find_misfits, needs_profile, plain_word, with_misfit_hint};
+pub use values::{DateForm, find_misfits, plain_word, with_misfit_hint};
 #[cfg(feature = "workbooks")]
 pub use workbook::{Sheet, sheet};

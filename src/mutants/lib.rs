@@ -152,11 +152,25 @@ pub enum Mutant {
     TriggerSkipped,
     /// A prepared commit is published although the schemas have changed since.
     PreparationTrusted,
+    /// A count without a scan is missing from the read set.
+    CountNotRecorded,
+    /// A minimum or maximum without a scan is missing from the read set.
+    ExtremeNotRecorded,
+    /// A scan of a covering index is missing from the read set.
+    CoveringNotRecorded,
+    /// A range of times that an index alone answers is missing from the read set.
+    TimeRangeNotRecorded,
+    /// The lookups of an anti-join are missing from the read set.
+    AntiJoinNotRecorded,
+    /// The rows that a cursor groups are missing from the read set.
+    GroupingNotRecorded,
+    /// The entry at which a cursor stops is missing from the read set.
+    LastEntryNotRecorded,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 73] = [
+    pub const ALL: [(&str, Mutant); 80] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -230,6 +244,13 @@ impl Mutant {
         ("commit-not-fenced", Mutant::CommitNotFenced),
         ("trigger-skipped", Mutant::TriggerSkipped),
         ("preparation-trusted", Mutant::PreparationTrusted),
+        ("count-not-recorded", Mutant::CountNotRecorded),
+        ("extreme-not-recorded", Mutant::ExtremeNotRecorded),
+        ("covering-not-recorded", Mutant::CoveringNotRecorded),
+        ("time-range-not-recorded", Mutant::TimeRangeNotRecorded),
+        ("anti-join-not-recorded", Mutant::AntiJoinNotRecorded),
+        ("grouping-not-recorded", Mutant::GroupingNotRecorded),
+        ("last-entry-not-recorded", Mutant::LastEntryNotRecorded),
     ];
 }
 

@@ -4,15 +4,17 @@ use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use futures::stream;
+use futures::{FutureExt as _, stream};
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
 use super::*;
+use crate::session::Sender;
 use ddb_config::{Config, NodeConfig};
 use ddb_model::{
-    AuthMode, Code, Configured, Detail, Failure, OnConflict, Right, SqlErrorKind, SqlParams, SqlQuery, SqlResult, Value,
+    AuthMode, Code, Configured, Detail, Failure, OnConflict, Right, SqlErrorKind, SqlParams, SqlQuery, SqlResult,
+    TransactionMode, Value, Write,
 };
 use ddb_protocol::{LineFormat, Login};
 use ddb_replication::Group;
@@ -274,4 +276,65 @@ async fn a_write_that_is_too_slow_for_its_thread_takes_effect_once() {
     let hash = sql::TextHash::of(&query(text)).unwrap();
     assert_eq!(node.service.behaviors.get(hash), Some(sql::Behavior::Slow));
     assert_eq!(node.balances().await, [101, 100]);
+}
+
+fn update_of_first_account() -> Write {
+    let body = json!({"operations": [{"update": {"table": "accounts", "row_id": "1", "data": {"balance": 7}}}]});
+    ddb_protocol::parse_transaction(body.to_string().as_bytes()).unwrap()
+}
+
+#[tokio::test]
+async fn a_command_with_triggers_frees_its_locks_while_an_open_transaction_blocks_it() {
+    let node = Node::start().await;
+    let root = &node.root;
+    let schema =
+        "CREATE TABLE log (n INT); CREATE TRIGGER logs AFTER UPDATE ON accounts BEGIN INSERT INTO log VALUES (1); END";
+    execute(root, schema).await.unwrap();
+    let open = root.begin_transaction(TransactionMode::Immediate, deadline()).await.unwrap();
+    root.execute_in_transaction(open, query("DELETE FROM accounts WHERE id = 2"), true, deadline()).await.unwrap();
+
+    // The command finds the table locked, and is the next to lock it.
+    let tables = ["accounts".to_string()];
+    let guards = node.service.table_locks.lock(&tables, deadline()).await;
+    let write = update_of_first_account();
+    let mut command = root.propose_with_triggers(Sender::Client(&root.requester), &write, None, deadline());
+    assert!((&mut command).now_or_never().is_none());
+    drop(guards);
+    tokio::select! {
+        biased;
+        answer = &mut command => panic!("the command kept its lock until it ended: {answer:?}"),
+        guards = node.service.table_locks.lock(&tables, deadline()) => assert!(guards.is_some()),
+    }
+    root.commit_transaction(open, deadline()).await.unwrap();
+    command.await.unwrap();
+    assert_eq!(node.balances().await, [7]);
+}
+
+#[tokio::test]
+async fn a_command_with_triggers_holds_all_writes_if_its_reads_cannot_be_checked() {
+    let node = Node::start().await;
+    let root = &node.root;
+    let schema = "CREATE TABLE other (n INT); CREATE TABLE log (n INT);
+        WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 2000) INSERT INTO log SELECT n FROM c;
+        CREATE TRIGGER logs AFTER UPDATE ON accounts BEGIN INSERT INTO log SELECT sum(n) FROM log; END";
+    execute(root, schema).await.unwrap();
+    let sender = Sender::Client(&root.requester);
+    let insert = query("INSERT INTO other VALUES (1)");
+    let statements = Arc::new(Statements::parse(&insert).unwrap());
+    let write = update_of_first_account();
+    let mut command = root.propose_with_triggers(sender, &write, None, deadline());
+    // Between any two steps of the command, another table changes and the history is trimmed, until that is held back.
+    let answer = loop {
+        if let Some(answer) = (&mut command).now_or_never() {
+            break answer;
+        }
+        if let Err(failure) = root.execute(&insert, &statements, &RequestOptions::new(Duration::from_millis(300))).await
+        {
+            assert_eq!(failure.code, Code::Timeout);
+            break command.await;
+        }
+        root.propose_as_is(sender, &Write::TrimHistory { through: u64::MAX }, None, deadline()).await.unwrap();
+    };
+    answer.unwrap();
+    assert_eq!(node.balances().await, [7, 100]);
 }

@@ -15,9 +15,9 @@ use ddb_store::View;
 /// in between refuses it, and gets another after its next report.
 const OFFERED_IDS: u64 = 64;
 
-/// A field at the very end of a request or reply. Nodes with protocol 5 neither send nor read it.
+/// A field at the very end of a request or reply. Nodes of earlier releases neither send nor read it.
 #[derive(Debug, PartialEq, Serialize)]
-pub(crate) struct Trailing<T>(pub(crate) Option<T>);
+pub struct Trailing<T>(pub Option<T>);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Trailing<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Trailing<T>, D::Error> {

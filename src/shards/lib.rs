@@ -42,6 +42,7 @@ pub use call::{
     AskNodes, Call, DryRun, FinishUpgrade, GetProgress, GetUpgrade, Propose, Raise, Summarize, Verify, decode_reply,
     parse, serve,
 };
+pub use catalog_ids::Trailing;
 pub use catalog_limit::check_catalog_size;
 pub use link::{Body, Caller, Exchange, Freshness, HEADER, Head, PING};
 pub use node::{Shards, WITHIN_GROUP, no_shard};

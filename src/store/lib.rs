@@ -39,11 +39,11 @@ pub use history::{
     Versions,
 };
 pub use read::{
-    AllSchemas, Build, Digest, Examined, FilteredScan, IndexScan, KeyKind, RowCursor, RowReader, SampleDepth, Scan,
-    TableSize, View, VisibleSchemas, decode_schema, encode_schema,
+    AllSchemas, Build, Digest, Examined, FilteredScan, KeyKind, RowCursor, RowReader, SampleDepth, Scan, TableSize,
+    View, VisibleSchemas, decode_schema, encode_schema,
 };
 pub use tables::{
-    ExpiryPlan, IntendedRow, KeyedExecutor, LocalShard, ParentChange, PieceWriter, RaftMetadata, read_value,
+    ExpiryPlan, IndexScan, IntendedRow, KeyedExecutor, LocalShard, ParentChange, PieceWriter, RaftMetadata, read_value,
     write_value,
 };
 pub use transfer::{Contents, Export, FrameMerger, Held, LONGEST_FRAME, Merged, Received, Receiver};

@@ -19,6 +19,7 @@
 
 mod asker;
 mod backups;
+mod bulk_retries;
 #[path = "../history/mod.rs"]
 mod check;
 mod client;

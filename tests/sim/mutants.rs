@@ -68,6 +68,11 @@ fn is_of_transactions(mutant: Mutant) -> bool {
     (Mutant::LostStatementRunsAlone as usize..=Mutant::CommitNotFenced as usize).contains(&(mutant as usize))
 }
 
+/// Whether it leaves a read out of the read set.
+fn is_of_read_paths(mutant: Mutant) -> bool {
+    (Mutant::CountNotRecorded as usize..=Mutant::LastEntryNotRecorded as usize).contains(&(mutant as usize))
+}
+
 /// Whether this seed can reveal it.
 fn may_show(mutant: Mutant, seed: u64) -> bool {
     if is_of_upgrades(mutant) {
@@ -114,6 +119,10 @@ fn hunt() {
     }
     if matches!(mutant, Mutant::PreparationTrusted) {
         crate::transactions::preparations::prepared_commit_equals_ordinary_apply_beside_new_tables();
+        panic!("{name}: no scenario reveals it");
+    }
+    if is_of_read_paths(mutant) {
+        crate::transactions::read_paths::each_read_path_is_serializable();
         panic!("{name}: no scenario reveals it");
     }
     if matches!(mutant, Mutant::LeaseNotAwaited) {

@@ -157,3 +157,18 @@ fn undo_of_a_command_that_crossed_a_move_is_refused() {
         });
     });
 }
+
+#[test]
+fn a_forwarded_import_keeps_its_formats() {
+    with_hashed_table(|scene| {
+        scene.ask("the import", async {
+            let query = "PRAGMA sqlite_types = EXACT; CREATE TABLE events (id INTEGER PRIMARY KEY, at INTEGER)";
+            assert!(
+                send(1, Request::new("POST", "/v1/sql").json(json!({"query": query, "write": true}))).await.is_ok()
+            );
+            let import = Request::new("POST", "/v1/tables/events/import").body("text/csv", "id,at\n1,2024-01-01\n");
+            let response = send(3, import.header("ddb-formats", "at=seconds;".into())).await;
+            assert!(response.is_ok(), "{response}");
+        });
+    });
+}

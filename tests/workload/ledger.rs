@@ -63,7 +63,7 @@ async fn run_client(transport: &impl Transport, seed: u64, client: u64, rounds: 
 }
 
 /// The rows of a statement whose columns are integers.
-pub(super) fn try_rows(sqlite: &Connection, query: &str) -> rusqlite::Result<Value> {
+pub(crate) fn try_rows(sqlite: &Connection, query: &str) -> rusqlite::Result<Value> {
     let mut statement = sqlite.prepare(query).unwrap();
     let columns = statement.column_count();
     statement

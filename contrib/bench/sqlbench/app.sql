@@ -95,6 +95,8 @@ SELECT MAX("posts"."created_at") AS "created_at__max" FROM "posts";
 SELECT MAX("posts"."created_at") FROM "posts" WHERE "posts"."forum_id" = ?;
 -- name: min_nullable
 SELECT MIN("posts"."reviewed_at") FROM "posts";
+-- name: min_with_max
+SELECT MIN("posts"."user_id"), MAX("posts"."user_id") FROM "posts";
 -- name: count_all
 SELECT COUNT(*) AS "__count" FROM "posts";
 -- name: count_by_index ["archived"]
@@ -153,6 +155,10 @@ SELECT u.id FROM users u WHERE NOT EXISTS (SELECT 1 FROM orders o WHERE o.user_i
 SELECT count(*) FROM comments c WHERE NOT EXISTS (SELECT 1 FROM posts p WHERE p.id = c.post_id);
 -- name: where_missing
 SELECT "users"."id" FROM "users" LEFT OUTER JOIN "orders" ON "orders"."user_id" = "users"."id" WHERE "orders"."id" IS NULL;
+-- name: where_missing_many_children
+SELECT f.id FROM forums f LEFT JOIN posts p ON p.forum_id = f.id WHERE p.id IS NULL;
+-- name: count_children
+SELECT f.name, (SELECT count(*) FROM posts p WHERE p.forum_id = f.id) FROM forums f;
 -- name: reply_tree [101]
 WITH RECURSIVE thread (id, body, depth) AS (
     SELECT id, body, 0 FROM comments WHERE id = ?

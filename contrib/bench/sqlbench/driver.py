@@ -1,6 +1,9 @@
 """A driver's connection to a node: one Hrana request for each statement."""
 
-from .engines import Node, QueryError, Rows
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+from .engines import Engine, Node, QueryError, Rows
 from .workload import Query, Value
 
 
@@ -9,13 +12,20 @@ def encode(value: Value) -> dict[str, Value]:
     return {"type": kind, "value": str(value) if kind == "integer" else value}
 
 
-class Driver:
+class Driver(Engine):
     def __init__(self, node: Node) -> None:
         self.node = node
         self.baton: str | None = None
 
     def cpu_seconds(self) -> float:
         return self.node.cpu_seconds()
+
+    @contextmanager
+    def turn(self) -> Iterator[None]:
+        # An idle stream may have expired.
+        self.baton = None
+        with self.node.turn():
+            yield
 
     def execute(self, query: Query) -> Rows:
         """Returns integers as texts, as the protocol does."""
@@ -25,3 +35,18 @@ class Driver:
             raise QueryError(f"ddb: {response}")
         self.baton = response["baton"]
         return [[cell.get("value") for cell in row] for row in response["results"][0]["response"]["result"]["rows"]]
+
+
+class Transaction(Driver):
+    """A driver that runs each sample in a transaction."""
+
+    @contextmanager
+    def turn(self) -> Iterator[None]:
+        with super().turn():
+            self.execute(Query("begin", "BEGIN"))
+            try:
+                yield
+            finally:
+                # A failed query may have ended the transaction.
+                with suppress(QueryError):
+                    self.execute(Query("rollback", "ROLLBACK"))

@@ -9,6 +9,7 @@ import sqlite3
 import subprocess
 import sys
 import time
+from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -17,6 +18,7 @@ from typing import Any
 from .workload import Dataset, Query, Value
 
 Rows = Sequence[Sequence[Value]]
+EMPTY_REQUEST = Query("empty", "SELECT 1")
 
 
 class QueryError(Exception):
@@ -27,7 +29,20 @@ class QueryTimeout(QueryError):
     """A query reached ddb's timeout."""
 
 
-class Sqlite:
+class Engine(ABC):
+    @abstractmethod
+    def cpu_seconds(self) -> float: ...
+
+    @abstractmethod
+    def execute(self, query: Query) -> Rows: ...
+
+    @contextmanager
+    def turn(self) -> Iterator[None]:
+        """Surrounds the queries of one sample with work that is not timed."""
+        yield
+
+
+class Sqlite(Engine):
     def __init__(self, file: Path) -> None:
         # Like the sqlite3 program, prepare each statement anew.
         self.connection = sqlite3.connect(file, cached_statements=0)
@@ -48,8 +63,8 @@ class Sqlite:
             raise QueryError(f"SQLite: {error}") from error
 
 
-class Node:
-    def __init__(self, binary: Path, directory: Path, timeout: int) -> None:
+class Node(Engine):
+    def __init__(self, binary: Path, directory: Path, timeout: int, shard: int = 0) -> None:
         with socket.socket() as free:
             free.bind(("127.0.0.1", 0))
             port = free.getsockname()[1]
@@ -58,13 +73,14 @@ class Node:
         # The caller's settings must neither change the node nor send a command to another cluster.
         self.env = {name: value for name, value in os.environ.items() if not name.startswith("DDB_")}
         self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout + 30)
-        config = {"data_dir": "data", "nodes": [{"id": 1, "address": self.address}]}
-        (directory / "config.json").write_text(json.dumps(config))
+        self.id = 100 * shard + 1
+        config = {"data_dir": "data", "nodes": [{"id": self.id, "address": self.address}]}
+        (directory / "config.json").write_text(json.dumps({**config, "shard": shard} if shard else config))
         self.start()
 
     def start(self) -> None:
         with (self.directory / "log").open("w") as log:
-            command = [str(self.binary), "serve", "--id", "1"]
+            command = [str(self.binary), "serve", "--id", str(self.id)]
             self.process = subprocess.Popen(command, cwd=self.directory, env=self.env, stdout=log, stderr=log)
 
     def close(self) -> None:
@@ -82,6 +98,13 @@ class Node:
     def cpu_seconds(self) -> float:
         """Reads Linux's CPU clock of the process, which includes threads that have ended."""
         return time.clock_gettime((~self.process.pid << 3) | 2)
+
+    @contextmanager
+    def turn(self) -> Iterator[None]:
+        # The node may have closed an idle connection. The empty request opens a new one.
+        self.connection.close()
+        self.execute(EMPTY_REQUEST)
+        yield
 
     def wait_until_idle(self) -> None:
         """Waits for background work such as compaction, which would be charged to the next query."""
@@ -127,6 +150,9 @@ def open_engines(
             sqlite.connection.commit()
             kind = "--sqlite-types=exact" if is_exact else "--keep-schema"
             node.run_command("import", "--all", "sqlite.db", kind, "--timeout", "30m")
+            if dataset.migration:
+                for engine in node, sqlite:
+                    engine.execute(Query("migration", dataset.migration, write=True))
             sqlite.connection.executescript("ANALYZE")
             loaded.touch()
         node.wait_until_idle()

@@ -15,8 +15,8 @@ from random import Random
 from string import ascii_lowercase
 
 from . import command
-from .engines import Node, QueryError, QueryTimeout, Rows, Sqlite
-from .measure import EMPTY_REQUEST, check_rows
+from .engines import EMPTY_REQUEST, Node, QueryError, QueryTimeout, Rows, Sqlite
+from .measure import check_rows
 from .turns import Case, print_header, print_ratio, take_turns
 from .workload import Query
 

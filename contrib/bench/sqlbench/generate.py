@@ -107,7 +107,7 @@ class Forum:
 
 
 def forum(posts: int) -> Dataset:
-    return Dataset(f"app-{posts}", Forum(posts).populate)
+    return Dataset(f"app-{posts}", lambda database: Forum(posts).populate(database))
 
 
 def events(count: int) -> Dataset:

@@ -5,10 +5,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from statistics import median
 
-from .engines import Node, QueryError, QueryTimeout, Rows, Sqlite
+from .engines import EMPTY_REQUEST, Engine, Node, QueryError, QueryTimeout, Rows, Sqlite
 from .workload import Query, Value
 
-EMPTY_REQUEST = Query("empty", "SELECT 1")
 # A sample repeats a fast query for about this much CPU time.
 SAMPLE_SECONDS = 0.01
 # A query gets no further rounds once its samples have taken this much CPU time.
@@ -54,7 +53,7 @@ def check_rows(query: Query, actual: Rows, expected: Rows) -> None:
 class Sampler:
     """Samples of one query on one engine. The first run warms the caches, and counts only if it is the only one."""
 
-    def __init__(self, engine: Node | Sqlite, query: Query) -> None:
+    def __init__(self, engine: Engine, query: Query) -> None:
         self.engine, self.query = engine, query
         self.samples: list[float] = []
         self.rows: Rows | None = None
@@ -62,13 +61,14 @@ class Sampler:
         self.first = self.run(1)
 
     def run(self, repeats: int) -> float:
-        before = self.engine.cpu_seconds()
-        try:
-            for _ in range(repeats):
-                self.rows = self.engine.execute(self.query)
-        except QueryTimeout:
-            self.timed_out = True
-        return (self.engine.cpu_seconds() - before) / repeats
+        with self.engine.turn():
+            before = self.engine.cpu_seconds()
+            try:
+                for _ in range(repeats):
+                    self.rows = self.engine.execute(self.query)
+            except QueryTimeout:
+                self.timed_out = True
+            return (self.engine.cpu_seconds() - before) / repeats
 
     def sample(self) -> None:
         if not self.timed_out:
@@ -79,21 +79,22 @@ class Sampler:
         return median(self.samples or [self.first])
 
 
-def measure(query: Query, pairs: Sequence[tuple[Node, Sqlite]], rounds: int) -> list[Timing]:
-    """Returns the medians for each pair of engines. Raises QueryError if the rows within a pair differ."""
-    groups = []
-    for node, sqlite in pairs:
-        # The node may have closed an idle connection. The empty request opens a new one.
-        node.connection.close()
-        empty, ours = Sampler(node, EMPTY_REQUEST), Sampler(node, query)
-        if ours.timed_out:
-            node.wait_until_idle()
-        groups.append((ours, Sampler(sqlite, query), empty))
-    samplers = [sampler for group in groups for sampler in group]
+def sample_by_turns(samplers: Sequence[Sampler], rounds: int) -> None:
     for _ in range(rounds):
         for sampler in samplers:
             if sum(sampler.samples) < BUDGET_SECONDS:
                 sampler.sample()
+
+
+def measure(query: Query, pairs: Sequence[tuple[Node, Sqlite]], rounds: int) -> list[Timing]:
+    """Returns the medians for each pair of engines. Raises QueryError if the rows within a pair differ."""
+    groups = []
+    for node, sqlite in pairs:
+        empty, ours = Sampler(node, EMPTY_REQUEST), Sampler(node, query)
+        if ours.timed_out:
+            node.wait_until_idle()
+        groups.append((ours, Sampler(sqlite, query), empty))
+    sample_by_turns([sampler for group in groups for sampler in group], rounds)
     timings = []
     for ours, theirs, empty in groups:
         expected = theirs.rows or []

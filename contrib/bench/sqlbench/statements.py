@@ -13,9 +13,8 @@ from pathlib import Path
 
 from . import command
 from .driver import Driver
-from .engines import open_engines
+from .engines import EMPTY_REQUEST, open_engines
 from .generate import insert
-from .measure import EMPTY_REQUEST
 from .turns import Case, print_header, print_ratio, take_turns
 from .workload import Dataset, Query
 

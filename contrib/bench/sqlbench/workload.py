@@ -30,6 +30,8 @@ class Query:
 class Dataset:
     name: str
     populate: Callable[[sqlite3.Connection], None]
+    # A statement that runs once the rows are loaded.
+    migration: str = ""
 
 
 def read_sql(file_name: str) -> str:

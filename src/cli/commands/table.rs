@@ -272,7 +272,7 @@ async fn sizes(context: &Context) -> Result<(), CliError> {
 async fn show(name: &str, context: &Context) -> Result<(), CliError> {
     let client = context.client()?;
     let body = if context.format.is_json() || (context.format == Format::Table && context.style.terminal) {
-        client.profiled_table_json(name, false).await?
+        client.profiled_table_json(name).await?
     } else {
         client.table_json(Some(name)).await?
     };

@@ -15,12 +15,12 @@ const HEDGE_AFTER: Duration = Duration::from_secs(10);
 
 #[doc(hidden)]
 impl Client {
-    /// As `table_json`, with the field `profiles`. With `whole`, the node searches all rows for the values of a column
-    /// that is declared as a time.
-    pub async fn profiled_table_json(&self, table: &str, whole: bool) -> Result<Box<RawValue>, ClientError> {
-        self.ask_with_profiles(self.get(&table_path(table)?), whole).await
+    /// As `table_json`, with the field `profiles`.
+    pub async fn profiled_table_json(&self, table: &str) -> Result<Box<RawValue>, ClientError> {
+        self.ask_with_profiles(self.get(&table_path(table)?), false).await
     }
 
+    /// With `whole`, the node searches all rows for the values of a column that is declared as a time.
     async fn ask_with_profiles(&self, request: Request, whole: bool) -> Result<Box<RawValue>, ClientError> {
         if whole {
             self.patient(HEDGE_AFTER).ask(&request.header("prefer", "profiles=whole".into())).await

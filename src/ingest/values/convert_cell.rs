@@ -131,7 +131,7 @@ pub(crate) fn spelled_as_declared<'a>(
             _ => None,
         },
         // A date cell has no spelling of its own.
-        Meaning::TimeOfDay if options.sheet && !quoted => profile.key_spellings(word).pop(),
+        Meaning::TimeOfDay if options.sheet && !quoted => profile.respell_time(word),
         Meaning::Timestamp | Meaning::Date
             if options.sheet && !quoted && stored_instant(ValueRef::Text(word)).is_some() =>
         {

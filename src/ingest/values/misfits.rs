@@ -4,22 +4,12 @@ use super::convert_cell::{null_hint, spelled};
 use super::decimal::Decimal;
 use crate::columns::clean_rows;
 use crate::options::Options;
-use ddb_model::{Cell, ColumnProfile, ColumnType, InputSource, Meaning, NEWEST_EDITION, Value};
+use ddb_model::{Cell, ColumnProfile, ColumnType, InputSource, Meaning, NEWEST_EDITION};
 use ddb_protocol::LineFormat;
-
-/// Whether its column's profile may convert a cell, or find that it misfits. This is fast, and false for most cells.
-pub fn needs_profile(profile: &ColumnProfile, cell: &Cell) -> bool {
-    match (profile.meaning, cell) {
-        (Meaning::Plain, _) | (_, Cell::Exact(Value::Null)) => false,
-        (Meaning::Integer, Cell::Text(word)) if word.parse::<i64>().is_ok() => false,
-        (Meaning::Number | Meaning::Json, _) => true,
-        _ => profile.needs_format(cell),
-    }
-}
 
 /// Adds to the warning about a misfit the hint that a strict column would give.
 pub fn with_misfit_hint(warning: String, profile: &ColumnProfile, cell: &Cell, format: LineFormat) -> String {
-    let (Cell::Text(word) | Cell::Exact(Value::Text(word))) = cell else { return warning };
+    let Some(word) = cell.as_text() else { return warning };
     let kind = match profile.meaning {
         Meaning::Timestamp => ColumnType::Timestamp,
         Meaning::Date => ColumnType::Date,
@@ -39,12 +29,7 @@ pub fn with_misfit_hint(warning: String, profile: &ColumnProfile, cell: &Cell, f
 /// The warning about the first misfit of each column in clean lines. `converts` is false for a node of release 0.5,
 /// which stores all cells as they are written.
 pub fn find_misfits(profiles: &[ColumnProfile], format: LineFormat, lines: &[u8], converts: bool) -> Vec<String> {
-    let can_misfit = |profile: &&ColumnProfile| match profile.meaning {
-        Meaning::Plain | Meaning::Integer | Meaning::Boolean => false,
-        Meaning::Text => profile.format.is_some(),
-        _ => true,
-    };
-    let mut unchecked: Vec<&ColumnProfile> = profiles.iter().filter(can_misfit).collect();
+    let mut unchecked: Vec<&ColumnProfile> = profiles.iter().filter(|profile| profile.can_misfit()).collect();
     let mut warnings = Vec::new();
     for (name, word) in clean_rows(format, lines).flatten() {
         if unchecked.is_empty() {
@@ -52,7 +37,7 @@ pub fn find_misfits(profiles: &[ColumnProfile], format: LineFormat, lines: &[u8]
         }
         let Some(at) = unchecked.iter().position(|profile| profile.name == name) else { continue };
         let profile = unchecked[at];
-        let Some(mut cell) = word.map(Cell::Text).filter(|cell| needs_profile(profile, cell)) else { continue };
+        let Some(mut cell) = word.map(Cell::Text).filter(|cell| profile.applies_to(cell)) else { continue };
         let misfit = if converts {
             profile.convert(&mut cell, InputSource::File, 0, NEWEST_EDITION)
         } else {

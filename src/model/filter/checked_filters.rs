@@ -165,10 +165,13 @@ impl CheckedFilters {
         };
         let mut checked = CheckedFilters::default();
         for (position, typed) in filters.iter().enumerate() {
-            let filter = typed.normalized(table, formats.get(position).copied().flatten(), context.edition);
+            let format = formats.get(position).copied().flatten();
+            let filter = typed.normalized(table, format, context.edition);
             let condition = bind(&filter)?;
             if let Some(place) = filter.place(table) {
-                let may_lack_type = table.has_sqlite_types() && filter.op.time_op().is_some();
+                let may_lack_type = table.has_sqlite_types()
+                    && filter.op.time_op().is_some()
+                    && (format.is_some() || context.edition < NEWEST_EDITION);
                 let meant = may_lack_type.then(|| typed.normalized(table, None, NEWEST_EDITION));
                 let rule = match meant.filter(|meant| meant.op != filter.op) {
                     Some(meant) => Some(Rule::Spelling(Box::new([condition.clone(), bind(&meant)?]))),

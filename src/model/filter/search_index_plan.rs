@@ -162,6 +162,19 @@ impl IndexPlan {
     }
 }
 
+#[doc(hidden)]
+impl Condition {
+    /// In an index on the column at this position: the entries of each value that can pass, if there is such a list.
+    pub fn index_points(&self, column: usize) -> Option<Vec<KeyRange>> {
+        Some(exactly(self.on_column(column)?)?.into_iter().map(prefix_range).collect())
+    }
+
+    /// Otherwise the ranges with all values that can pass; `None` if unknown.
+    pub fn index_spans(&self, column: usize, kind: ColumnType) -> Option<Vec<KeyRange>> {
+        Some(stretches(self.on_column(column)?, kind)?.iter().map(|span| behind(&[], span)).collect())
+    }
+}
+
 /// The prefix of all entries with a null in the next column.
 fn nulls(equality_prefix: &[u8]) -> Vec<u8> {
     [equality_prefix, &[NULL]].concat()

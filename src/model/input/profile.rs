@@ -58,8 +58,12 @@ impl InputWarnings {
     }
 }
 
-fn text_of(cell: &Cell) -> Option<&str> {
-    if let Cell::Text(text) | Cell::Exact(Value::Text(text)) = cell { Some(text) } else { None }
+#[doc(hidden)]
+impl Cell {
+    /// Its text, whether that is a word or an exact value.
+    pub fn as_text(&self) -> Option<&str> {
+        if let Cell::Text(text) | Cell::Exact(Value::Text(text)) = self { Some(text) } else { None }
+    }
 }
 
 /// Whether a text is close enough to a time that its `TEXT` column is worth a sample.
@@ -137,7 +141,7 @@ impl ColumnProfile {
 
     /// Whether the column's format matters for converting or checking a cell.
     pub fn needs_format(&self, cell: &Cell) -> bool {
-        let text = text_of(cell);
+        let text = cell.as_text();
         match self.meaning {
             _ if matches!(cell, Cell::Exact(Value::Null) | Cell::Increment(_) | Cell::Default(_)) => false,
             Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay => true,
@@ -146,6 +150,25 @@ impl ColumnProfile {
             Meaning::Integer => text.is_some_and(|text| is_relative_time(text) || written_instant(text).is_some()),
             Meaning::Text => text.is_some_and(resembles_time),
             Meaning::Number | Meaning::Json | Meaning::Plain => false,
+        }
+    }
+
+    /// Whether `convert` may respell a cell, or find that it misfits. This is fast, and false for most cells.
+    pub fn applies_to(&self, cell: &Cell) -> bool {
+        match (self.meaning, cell) {
+            (Meaning::Integer, Cell::Text(word)) if word.parse::<i64>().is_ok() => false,
+            (Meaning::Number | Meaning::Json | Meaning::Text, _) if self.can_misfit() => true,
+            _ => self.needs_format(cell),
+        }
+    }
+
+    /// Whether `misfit` can warn of any cell.
+    pub fn can_misfit(&self) -> bool {
+        match self.meaning {
+            Meaning::Plain | Meaning::Integer => false,
+            Meaning::Boolean => self.format == Some(StoredFormat::Boolean { as_letters: true }),
+            Meaning::Text => self.format.is_some(),
+            _ => true,
         }
     }
 
@@ -170,9 +193,9 @@ impl ColumnProfile {
         let converted = match (self.meaning, source) {
             (Meaning::Boolean, _) => self.convert_boolean(cell, edition),
             (Meaning::Uuid, _) => self.convert_uuid(cell, source),
-            (Meaning::Integer, _) => text_of(cell).and_then(|text| write_time(self.time_format()?, text, now_ms)),
+            (Meaning::Integer, _) => cell.as_text().and_then(|text| write_time(self.time_format()?, text, now_ms)),
             (Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay, InputSource::Command) => {
-                text_of(cell).and_then(|text| self.convert_time(text, now_ms))
+                cell.as_text().and_then(|text| self.convert_time(text, now_ms))
             }
             _ => None,
         };
@@ -184,7 +207,7 @@ impl ColumnProfile {
     fn convert_boolean(&self, cell: &Cell, edition: u32) -> Option<Value> {
         let truth = match cell {
             Cell::Exact(Value::Bool(truth)) => *truth,
-            cell if self.kind.is_dynamic() => crate::value_from_text::boolean(text_of(cell)?.trim())?,
+            cell if self.kind.is_dynamic() => crate::value_from_text::boolean(cell.as_text()?.trim())?,
             _ => return None,
         };
         match self.format {
@@ -209,7 +232,7 @@ impl ColumnProfile {
             InputSource::Command => matches!(cell, Cell::Exact(_)),
             InputSource::File => self.format.is_none(),
         };
-        let text = text_of(cell).filter(|_| !is_as_written)?;
+        let text = cell.as_text().filter(|_| !is_as_written)?;
         respell_uuid(text, self.has_dashes()?).map(Value::Text)
     }
 
@@ -255,10 +278,8 @@ impl ColumnProfile {
 
     /// The warning about a cell that the application may fail to read or to find, if it is stored as it is.
     pub fn misfit(&self, cell: &Cell) -> Option<String> {
-        match self.meaning {
-            Meaning::Plain | Meaning::Integer => return None,
-            Meaning::Text | Meaning::Boolean if self.format.is_none() => return None,
-            _ => {}
+        if !self.can_misfit() {
+            return None;
         }
         let ColumnProfile { name, declared, .. } = self;
         let value = self.stored(cell)?;
@@ -312,8 +333,8 @@ impl ColumnProfile {
     fn usual_spelling(&self, value: &Value) -> Option<(&'static str, String)> {
         match self.format {
             Some(StoredFormat::Time(format)) if !format.fits(value.into()) => {
-                let example = self.respell_time(&shown(value)).or_else(|| format.write_truncated(EXAMPLE_NANOS))?;
-                Some(("times", shown(&example).into_owned()))
+                let example = || format.write_truncated(EXAMPLE_NANOS).map(|time| shown(&time).into_owned());
+                Some(("times", self.respell_time(&shown(value)).or_else(example)?))
             }
             Some(StoredFormat::Boolean { as_letters: true }) => Some(("booleans", "t or f".into())),
             _ if self.meaning == Meaning::Uuid => {
@@ -325,8 +346,9 @@ impl ColumnProfile {
     }
 
     /// A time that is written out, in the column's format.
-    fn respell_time(&self, text: &str) -> Option<Value> {
+    pub fn respell_time(&self, text: &str) -> Option<String> {
         write_time(self.time_format().filter(|_| !is_relative_time(text))?, text, 0)
+            .map(|time| shown(&time).into_owned())
     }
 
     /// The words under which an existing row may have this part of a key, beginning with the word itself.
@@ -334,7 +356,7 @@ impl ColumnProfile {
         let others = match self.meaning {
             Meaning::Uuid => uuid_spellings(word).unwrap_or_default(),
             Meaning::Text => Vec::new(),
-            _ => self.respell_time(word).iter().map(|time| shown(time).into_owned()).collect(),
+            _ => Vec::from_iter(self.respell_time(word)),
         };
         std::iter::once(word.to_string()).chain(others.into_iter().filter(|other| other != word)).collect()
     }

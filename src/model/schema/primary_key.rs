@@ -65,12 +65,14 @@ impl Table {
     /// Checks the key of a row that is inserted: it has to fit its declared types, and agree with the row's cells.
     pub fn check_new_key(&self, key: &str, cells: &[(String, Cell)]) -> Result<(), Failure> {
         for (place, word) in self.key_values(key).unwrap_or_default() {
-            let (column, own) = (&self.columns[place], Cell::Text(word.into()));
+            let column = &self.columns[place];
+            let own = Cell::Text(word.into());
             let stored =
                 |cell: &Cell| cell.clone().fit(column.kind).ok().map(|value| crate::value::shown(&value).into_owned());
             let profile = self.profile(place);
             let is_unreadable = matches!(profile.stored(&own), Some(Value::Text(text)) if !profile.is_readable(crate::ValueRef::Text(&text)));
-            let (name, word) = (&column.name, excerpt(word, 80));
+            let name = &column.name;
+            let word = excerpt(word, 80);
             let (message, hint) = if is_unreadable {
                 (
                     format!("the key \"{word}\" does not fit the declared type of column \"{name}\""),

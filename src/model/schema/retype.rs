@@ -169,6 +169,14 @@ impl Table {
         self.columns.iter().zip(0..).all(|(column, place)| column.id == place)
     }
 
+    /// Whether rows store each column as it is read, by ascending ids. Dropping a column keeps that; retyping one may
+    /// not, and neither do columns that only a query has added.
+    #[doc(hidden)]
+    pub fn is_stored_in_order(&self) -> bool {
+        let ids = self.columns.iter().map(|column| column.id);
+        self.retype.conversions.is_empty() && ids.chain([self.next_column]).is_sorted()
+    }
+
     /// Converts a value that a row stores under an old column id. Returns the column's position and the converted
     /// value, or `None` if the column was dropped.
     ///

@@ -8,7 +8,7 @@ use warp::reply::Response;
 
 use super::file_options::{file_options, for_http};
 use crate::Limits;
-use crate::request::{DDB_COMMAND, RequestContext, bad};
+use crate::request::{DDB_COMMAND, DDB_FORMATS, RequestContext, bad};
 use crate::response::reply::{at_revision, bulk_error, encoded};
 use crate::routing::FILE_PARAMS;
 use ddb_model::{Failure, OnConflict, StoredFormat, excerpt};
@@ -131,7 +131,7 @@ fn stored_formats(request: &RequestContext) -> Option<Vec<(String, StoredFormat)
         let (column, format) = pair.rsplit_once('=')?;
         Some((decode_segment(column).ok()?, StoredFormat::parse(format)?))
     };
-    request.headers.get("ddb-formats")?.to_str().ok()?.split(';').filter(|pair| !pair.is_empty()).map(parse).collect()
+    request.headers.get(DDB_FORMATS)?.to_str().ok()?.split(';').filter(|pair| !pair.is_empty()).map(parse).collect()
 }
 
 fn on_conflict(request: &RequestContext) -> Result<OnConflict, Failure> {

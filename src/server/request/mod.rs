@@ -15,5 +15,5 @@ pub(crate) use etags::EntityTags;
 pub(crate) use origin_policy::OriginPolicy;
 pub(crate) use params::Params;
 pub(crate) use request::{
-    DDB_COMMAND, IDEMPOTENCY_KEY, PREFER, RequestContext, bad, check_headers, host, is_encoded, prefers,
+    DDB_COMMAND, DDB_FORMATS, IDEMPOTENCY_KEY, PREFER, RequestContext, bad, check_headers, host, is_encoded, prefers,
 };

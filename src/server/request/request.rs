@@ -21,6 +21,9 @@ pub(crate) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempote
 /// The header with the first revision of the command that a write continues.
 pub(crate) const DDB_COMMAND: HeaderName = HeaderName::from_static("ddb-command");
 
+/// The header with the formats in which an import writes its columns.
+pub(crate) const DDB_FORMATS: HeaderName = HeaderName::from_static("ddb-formats");
+
 /// The header with preferences (RFC 7240). A node ignores those that it does not know.
 pub(crate) const PREFER: HeaderName = HeaderName::from_static("prefer");
 

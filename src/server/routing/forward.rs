@@ -13,7 +13,7 @@ use hyper::{HeaderMap, Method, StatusCode};
 use tokio::time::Instant;
 use warp::reply::Response;
 
-use crate::request::{DDB_COMMAND, IDEMPOTENCY_KEY, PREFER, RequestContext};
+use crate::request::{DDB_COMMAND, DDB_FORMATS, IDEMPOTENCY_KEY, PREFER, RequestContext};
 use crate::response::reply;
 use ddb_model::{Code, Distribution, Failure, Level, NumericIdBound, ShardId, WriteOutcome};
 use ddb_protocol::{Changed, ProfileInfo, decode_failure, decode_profiles, decode_warnings, table_path};
@@ -34,7 +34,17 @@ pub(super) fn forwards_left(headers: &HeaderMap) -> u32 {
 
 /// The head with which a request is forwarded. Other headers concern only the client's connection.
 pub(crate) fn head(method: &Method, path: &str, query: &str, headers: &HeaderMap) -> Head {
-    let kept = [ACCEPT, AUTHORIZATION, CONTENT_TYPE, DDB_COMMAND, IDEMPOTENCY_KEY, IF_MATCH, IF_NONE_MATCH, PREFER];
+    let kept = [
+        ACCEPT,
+        AUTHORIZATION,
+        CONTENT_TYPE,
+        DDB_COMMAND,
+        DDB_FORMATS,
+        IDEMPOTENCY_KEY,
+        IF_MATCH,
+        IF_NONE_MATCH,
+        PREFER,
+    ];
     let forwards = (MAX_FORWARDS, forwards_left(headers).saturating_sub(1).into());
     let headers = headers.iter().filter(|(name, _)| kept.contains(name));
     Head {

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::earlier_attempt::first_batches;
 use crate::request::{RequestOptions, blocking_trial, store_failure};
 use crate::session::Session;
-use ddb_model::{Answer, Code, Effect, Failure, IdempotencyKey, SECOND_EDITION, ShardId, Write};
+use ddb_model::{Answer, Applied, Code, Effect, Failure, IdempotencyKey, SECOND_EDITION, ShardId, Write};
 use ddb_mutants::{Mutant, on};
 use ddb_store::View;
 
@@ -103,6 +103,25 @@ impl BatchWriter {
         format!("{}#{batch}", self.key)
     }
 
+    /// The key and the digest under which the answer of a batch is stored.
+    pub(super) fn stored_key(&self, batch: impl Display, digest: u128) -> IdempotencyKey {
+        match self.part {
+            // A move gives every target the answers of all sources.
+            Some((split_id, shard)) => IdempotencyKey {
+                key: format!("{}@{shard}#{batch}", self.key),
+                digest: digest << 64 | u128::from(split_id),
+            },
+            None => IdempotencyKey { key: self.key_of(batch), digest },
+        }
+    }
+
+    /// The digest with which `write` gets the stored answer of a batch in this shard, if there is one.
+    pub(super) async fn stored_digest(&self, batch: u64) -> Result<Option<u128>, Failure> {
+        let view = self.session.read_latest(self.deadline()).await?;
+        let stored = view.stored_digests([self.stored_key(batch, 0).key]).map_err(store_failure)?;
+        Ok(stored[0].map(|digest| if self.part.is_some() { digest >> 64 } else { digest }))
+    }
+
     /// Leaves out the last rows of a batch if it would cost too much, or have too many actions. The answer tells a
     /// command, and any retry of it, where to continue. So the digest must not depend on this.
     #[crate::boxed]
@@ -136,25 +155,29 @@ impl BatchWriter {
             Some(command) => Write::Continue { command, write: Box::new(write) },
             None => write,
         };
+        let key = self.stored_key(batch, digest);
         let answer = match self.part {
-            Some((split_id, shard)) => {
-                // A move gives every target the answers of all sources.
-                let (key, digest) = (format!("{}@{shard}#{batch}", self.key), digest << 64 | u128::from(split_id));
-                self.session.propose_in(shard, write, IdempotencyKey { key, digest }, self.deadline()).await
-            }
-            None => {
-                let key = IdempotencyKey { key: self.key_of(batch), digest };
-                self.session.propose(write, Some(key), self.deadline()).await
-            }
+            Some((_, shard)) => self.session.propose_in(shard, write, key, self.deadline()).await,
+            None => self.session.propose(write, Some(key), self.deadline()).await,
         };
         let applied =
             answer.map_err(|failure| Failure { settled: failure.settled && self.has_client_key, ..failure })?;
+        self.record(&applied);
+        Ok(applied)
+    }
+
+    /// Adds an applied batch to the command.
+    pub(super) fn record(&mut self, applied: &Applied) {
         // A change of no rows is answered with the revision of another write.
         if !matches!(applied.effect, Effect::Changed { rows: 0, through: None, .. } | Effect::Scripted { .. }) {
             self.command = self.command.or(Some(applied.revision).filter(|_| self.has_commands));
             self.last_revision = self.last_revision.max(Some(applied.revision));
         }
-        Ok(applied)
+    }
+
+    /// In a part of a hashed table that it has written to: the command that the next part continues.
+    pub(super) fn command_to_continue(&self) -> Option<u64> {
+        self.part.and(self.last_revision).and(self.command)
     }
 }
 

@@ -52,12 +52,51 @@ impl Session {
                 if failure.code == Code::TypeMismatch
                     && let Some(changed) = self.stored_change(name, &template, options)?
                 {
-                    return Ok(BulkChanged { changed, command: None, warning: None });
+                    return Ok(changed);
                 }
                 Err(self.before_first_batch(failure, &[], options).await.into())
             }
             result => result,
         }
+    }
+
+    fn change_writer(&self, view: &View, table: &str, options: &RequestOptions<'_>) -> Result<BatchWriter, Failure> {
+        let mut writer = BatchWriter::new(self, options, view.edition());
+        writer.write_to(view, table)?;
+        writer.command = self.continued_command(options)?.filter(|_| writer.part.is_some());
+        Ok(writer)
+    }
+
+    /// The result of a change whose batches have all been applied under the request's key. Whether its filters are
+    /// refused depends on the rows, which it has changed since.
+    fn stored_change(
+        &self,
+        table: &str,
+        template: &Write,
+        options: &RequestOptions<'_>,
+    ) -> Result<Option<BulkChanged>, Failure> {
+        let Some(key) = options.key.filter(|_| !options.dry_run) else { return Ok(None) };
+        let view = self.group().local().seen_by(&self.requester)?;
+        let mut writer = self.change_writer(&view, table, options)?;
+        let digest = idempotency_key(key.as_bytes(), template)?.digest;
+        let keys = (1_u64..).map(|batch| writer.stored_key(batch, digest).key);
+        let answers = view.stored_answers(keys).map_err(store_failure)?;
+        if answers.first().is_none_or(|(stored, _)| *stored != writer.stored_key(1, digest).digest) {
+            return Ok(None);
+        }
+        let mut changed = Changed { table: table.into(), rows: 0, transactions: 0, revision: 0 };
+        // A deletion can go on after a refused batch.
+        for applied in answers.into_iter().filter_map(|(_, answer)| answer.ok()) {
+            writer.record(&applied);
+            let Applied { revision, effect: Effect::Changed { rows, through, last } } = applied else { break };
+            changed.rows += rows;
+            changed.transactions += 1;
+            changed.revision = revision;
+            if last || through.is_none() {
+                return Ok(Some(BulkChanged { changed, command: writer.command_to_continue(), warning: None }));
+            }
+        }
+        Ok(None)
     }
 
     async fn change_in_batches(
@@ -68,11 +107,9 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<BulkChanged, BulkError> {
         let view = self.read_latest(options.deadline).await?;
-        let mut writer = BatchWriter::new(self, options, view.edition());
-        let digest = idempotency_key(writer.key.as_bytes(), &template)?.digest;
         let table = view.table_to(TableRight::Write, name)?;
-        writer.write_to(&view, name)?;
-        writer.command = self.continued_command(options)?.filter(|_| writer.part.is_some());
+        let writer = self.change_writer(&view, name, options)?;
+        let digest = idempotency_key(writer.key.as_bytes(), &template)?.digest;
         let guard = FilterGuard::new(&self.service, &view, &table, filters, view.edition()).await?;
         let filters = &guard.checked.filters;
         let conditions = guard.checked.conditions.clone();
@@ -110,8 +147,7 @@ impl Session {
         drop(guard);
         let Err(mut failure) = bulk.run().await else {
             self.trace.warnings().extend(bulk.effects.warning().into_iter().chain(bulk.selection.warning()));
-            let BatchWriter { command, part, last_revision, .. } = bulk.writer;
-            return Ok(BulkChanged { changed: bulk.changed, command: part.and(last_revision).and(command), warning });
+            return Ok(BulkChanged { changed: bulk.changed, command: bulk.writer.command_to_continue(), warning });
         };
         let rows = if dry_run { 0 } else { bulk.changed.rows };
         if rows > 0 {
@@ -203,7 +239,8 @@ impl BulkChange {
             if found.is_empty() && (self.dry_run || !self.has_key) {
                 return Ok(());
             }
-            let applied = match self.apply(self.changed.transactions + 1, found, is_last).await {
+            let write = self.batch(found, is_last);
+            let applied = match self.apply(self.changed.transactions + 1, self.digest, write).await {
                 Err(refusal) if self.is_blocked_by_own_row(&refusal) => {
                     return self.delete_children_first(after, refusal).await;
                 }
@@ -242,11 +279,16 @@ impl BulkChange {
         Ok((found, is_last))
     }
 
-    async fn apply(&mut self, number: u64, found: Vec<String>, is_last: bool) -> Answer {
+    fn batch(&self, ids: Vec<String>, is_last: bool) -> Write {
         let mut write = self.template.clone();
         if let Write::ChangeRows { row_ids, last, .. } = &mut write {
-            (*row_ids, *last) = (found, is_last);
+            *row_ids = ids;
+            *last = is_last;
         }
+        write
+    }
+
+    async fn apply(&mut self, number: u64, digest: u128, mut write: Write) -> Answer {
         let is_deletion = self.is_deletion();
         let has_actions = self.view.has_actions(&self.table, is_deletion).map_err(store_failure)?;
         if has_actions || self.writer.session.group().local().has_costly_batches(&self.table) {
@@ -263,6 +305,6 @@ impl BulkChange {
             }
             return Ok(applied);
         }
-        self.writer.write(number, self.digest, write).await
+        self.writer.write(number, digest, write).await
     }
 }

@@ -6,8 +6,7 @@ use tokio::time::Instant;
 use crate::request::{RequestOptions, store_failure};
 use crate::routing::{HasAnswer, Target};
 use crate::session::Session;
-use ddb_model::{Applied, Code, Effect, Failure, MAX_SHARD, ShardId, Table, Write, WriteOutcome};
-use ddb_protocol::{Changed, idempotency_key};
+use ddb_model::{Code, Failure, MAX_SHARD, ShardId, Table, WriteOutcome};
 use ddb_store::View;
 
 /// The idempotency key of the first batch of an import or a change by filter; in a hashed table, of that for one shard.
@@ -42,34 +41,6 @@ impl Session {
             Ok(false) => failure,
             Ok(true) | Err(_) => failure.after_earlier_attempt(),
         }
-    }
-
-    /// The result of a change by filter whose batches have all been applied under the request's key. Whether its filters
-    /// are refused depends on the rows, which it has changed since.
-    pub(super) fn stored_change(
-        &self,
-        table: &str,
-        template: &Write,
-        options: &RequestOptions<'_>,
-    ) -> Result<Option<Changed>, Failure> {
-        let Some(key) = options.key.filter(|_| !options.dry_run) else { return Ok(None) };
-        let view = self.group().local().seen_by(&self.requester)?;
-        let digest = idempotency_key(key.as_bytes(), template)?.digest;
-        let answers = view.stored_answers((1_u64..).map(|batch| format!("{key}#{batch}"))).map_err(store_failure)?;
-        let mut changed = Changed { table: table.into(), rows: 0, transactions: 0, revision: 0 };
-        for (_, answer) in answers.into_iter().take_while(|(stored, _)| *stored == digest) {
-            let Ok(Applied { revision, effect: Effect::Changed { rows, through, last } }) = answer else {
-                // A deletion can go on after a refused batch.
-                continue;
-            };
-            changed.rows += rows;
-            changed.transactions += 1;
-            changed.revision = revision;
-            if last || through.is_none() {
-                return Ok(Some(changed));
-            }
-        }
-        Ok(None)
     }
 
     /// The error of a batch of an import. Its digest depends on the schema, so after a change of that a retry looks like

@@ -7,9 +7,9 @@ use tokio::time::Instant;
 
 use crate::session::{Sender, Session};
 use crate::sql::sql_failure;
-use crate::transactions::{COMMIT_MARGIN, OPTIMISTIC_RUNS, retries_exhausted, run_blocking};
+use crate::transactions::{COMMIT_MARGIN, Runs, retries_exhausted, run_blocking};
 use ddb_model::{Answer, Failure, IdempotencyKey, Reason, Write};
-use ddb_replication::{HoldScope, ReadWant};
+use ddb_replication::ReadWant;
 use ddb_sql::{NewIds, run_with_triggers};
 use ddb_world::time_uuids;
 
@@ -25,15 +25,13 @@ impl Session {
     ) -> Answer {
         let (Sender::Client(requester) | Sender::OtherShard(requester)) = sender;
         self.service.auth.check_write(requester, write).await?;
-        let (write, mut tables, mut locks) = (Arc::new(write.clone()), BTreeSet::new(), None);
+        let write = Arc::new(write.clone());
+        let mut tables = BTreeSet::new();
         write.each_table(|_, table| _ = tables.insert(table.to_lowercase()));
         let own_tables: Vec<String> = tables.iter().cloned().collect();
-        for conflicts in 0.. {
-            if locks.is_none() && (conflicts > 0 || self.service.table_locks.is_any_locked(&own_tables)) {
-                locks = Some(self.service.table_locks.lock(&own_tables, deadline).await.ok_or_else(retries_exhausted)?);
-            }
-            let scope = (conflicts >= OPTIMISTIC_RUNS).then(|| HoldScope::Tables(tables.clone()));
-            let attempt = async {
+        let mut runs = Runs::default();
+        loop {
+            let run = Box::pin(async {
                 let view = self.service.read(requester, ReadWant::default(), deadline).await?;
                 let (write, now_ms) = (write.clone(), self.group().leaders_time_ms());
                 let ids = NewIds::new(time_uuids(now_ms));
@@ -43,22 +41,18 @@ impl Session {
                 let script = output.await?.map_err(|error| sql_failure(error, self.group()))?.write;
                 script.each_table(|_, table| _ = tables.insert(table.to_lowercase()));
                 Ok::<_, Failure>(self.propose_as_is(sender, &script, key, deadline).await)
-            };
-            let answer = match scope {
-                Some(scope) => {
-                    self.group().holding_writes(scope, deadline, attempt).await.ok_or_else(retries_exhausted)??
+            });
+            let answer = runs.attempt(self, &own_tables, deadline, run).await?;
+            match answer {
+                Err(failure) if matches!(failure.reason(), Some(Reason::ReadChanged {} | Reason::ReadTooOld {})) => {
+                    runs.record_conflict(&failure, false);
+                    runs.tables.append(&mut tables);
                 }
-                None => attempt.await?,
-            };
-            if !answer
-                .as_ref()
-                .is_err_and(|failure| matches!(failure.reason(), Some(Reason::ReadChanged {} | Reason::ReadTooOld {})))
-            {
-                return answer;
-            } else if Instant::now() + COMMIT_MARGIN > deadline {
-                break;
+                answer => return answer,
+            }
+            if Instant::now() + COMMIT_MARGIN > deadline {
+                return Err(retries_exhausted());
             }
         }
-        Err(retries_exhausted())
     }
 }

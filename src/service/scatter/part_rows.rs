@@ -11,7 +11,7 @@ use crate::search::{MatchingRows, RowChunk, Search, SentRow};
 use crate::session::Session;
 use ddb_model::{Actor, Failure, Filter, Order, Requester, Value};
 use ddb_protocol::RowShape;
-use ddb_shards::calls;
+use ddb_shards::{Trailing, calls};
 use ddb_sql::Fetch;
 use ddb_store::{View, encode_schema};
 
@@ -57,6 +57,8 @@ pub(crate) struct Found {
     pub(super) access: String,
     pub(super) is_sorted: bool,
     pub(super) chunk: Bytes,
+    /// The warning about the filters. Since protocol 8.
+    pub(super) warning: Trailing<String>,
 }
 
 struct PartRows {
@@ -155,6 +157,7 @@ impl Session {
             access: plan.explain.unwrap_or_default(),
             is_sorted: plan.is_sorted,
             chunk: self.send_rows(&source, rows, plan.key_bytes).await?,
+            warning: Trailing(plan.warning),
         })
     }
 

@@ -49,9 +49,11 @@ impl Session {
             .iter()
             .map(|(part, found)| (ChunkReader::new(&snapshot, *part, stream), found.chunk.clone()))
             .collect();
+        let warning = replies.iter_mut().find_map(|(_, found)| found.warning.0.take());
         let (_, first) = replies.pop().ok_or_else(|| Failure::internal("no shard has the table"))?;
         let rows = MergedRows::new(Arc::new(decode_schema(&first.schema).map_err(store_failure)?), parts, reserve)?;
         self.trace.record_search(&rows.table, filters, first.access.clone());
+        let id_bounds = IdBounds::new(filters, &rows.table).filter(|_| cursor.is_none());
         let plan = Plan {
             has_cursor: true,
             table: rows.table.clone(),
@@ -63,7 +65,7 @@ impl Session {
             is_sorted: first.is_sorted,
             key_bytes: 0,
             count,
-            warning: IdBounds::new(filters, &rows.table).filter(|_| cursor.is_none()).map(|bounds| bounds.warning()),
+            warning: warning.or_else(|| id_bounds.map(|bounds| bounds.warning())),
             revision: snapshot.revision,
         };
         Ok((plan, rows))

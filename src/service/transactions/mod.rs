@@ -31,4 +31,4 @@ pub(crate) use open::{
 pub(crate) use remote_sql::ExecuteSql;
 pub(crate) use table_locks::TableLocks;
 pub(crate) use transaction::run_blocking;
-pub(crate) use transaction_retry::{COMMIT_MARGIN, OPTIMISTIC_RUNS, retries_exhausted};
+pub(crate) use transaction_retry::{COMMIT_MARGIN, OPTIMISTIC_RUNS, Runs, retries_exhausted};

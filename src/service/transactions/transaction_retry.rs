@@ -1,6 +1,6 @@
 //! Statements that are a whole transaction, as those of one request are. After a conflict they run again, until their
 //! deadline. From the third run on, other writes to their tables wait meanwhile, so that it succeeds. Small ones are run
-//! by `pipelining`, for which that begins with the fourth.
+//! by `pipelining`, for which that begins with the fourth. Commands with triggers escalate by the same `Runs`.
 //!
 //! Each run generates its own ids, and conflicts if another write has taken them. Ids that were reserved in advance would
 //! not rise in the order of commits.
@@ -21,7 +21,7 @@ use crate::request::{RequestOptions, history_lost};
 use crate::routing::{Dispatch, Target};
 use crate::session::Session;
 use crate::sql::{Behavior, TextHash};
-use ddb_model::{Code, Detail, Failure, IdempotencyKey, Reason, SqlQuery, THIRD_EDITION, WriteOutcome};
+use ddb_model::{Code, Failure, IdempotencyKey, Reason, SqlQuery, THIRD_EDITION, WriteOutcome};
 use ddb_protocol::sql_key;
 use ddb_replication::{Group, HoldScope};
 use ddb_sql::Statements;
@@ -40,14 +40,14 @@ pub(crate) const OPTIMISTIC_RUNS: u32 = 2;
 
 /// What a request knows from its runs so far.
 #[derive(Default)]
-struct Runs {
+pub(crate) struct Runs {
     /// Its text, if it may run inline.
     text: Option<TextHash>,
     conflicts: u32,
     /// After how many conflicts it gives up before its deadline.
     max_conflicts: Option<u32>,
     /// The tables that they used, in lower case.
-    tables: BTreeSet<String>,
+    pub(crate) tables: BTreeSet<String>,
     /// Whether one could not be checked, because too much was written to any tables.
     was_outrun: bool,
     /// Whether ordinary runs lock the tables, and these locks.
@@ -62,6 +62,51 @@ impl Runs {
     fn hold_scope(&self) -> Option<HoldScope> {
         let scope = || if self.was_outrun { HoldScope::All } else { HoldScope::Tables(self.tables.clone()) };
         (self.conflicts >= OPTIMISTIC_RUNS).then(scope)
+    }
+
+    pub(crate) fn record_conflict(&mut self, failure: &Failure, is_pipelined: bool) {
+        self.conflicts += 1;
+        self.was_outrun |= matches!(failure.reason(), Some(Reason::ReadTooOld {}));
+        // A pipeline fails as a whole after any other write, so only a second conflict means contention.
+        self.needs_locks |= !is_pipelined || self.conflicts > 1;
+    }
+
+    /// Awaits a run that changes `tables`, with the locks and the hold that the conflicts so far call for.
+    pub(crate) async fn attempt<T>(
+        &mut self,
+        session: &Session,
+        tables: &[String],
+        deadline: Instant,
+        run: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
+        let table_locks = &session.service.table_locks;
+        if self.locks.is_none() && (self.needs_locks || table_locks.is_any_locked(tables)) {
+            self.locks = Some(table_locks.lock(tables, deadline).await.ok_or_else(retries_exhausted)?);
+        }
+        let group = session.group();
+        let scope = self.hold_scope();
+        let needs_hold = scope.is_some();
+        let is_blocked = || group.is_any_locked(tables) || needs_hold && group.lock_holder().is_some();
+        let run = async {
+            match scope {
+                Some(scope) => group.holding_writes(scope, deadline, run).await.ok_or_else(retries_exhausted)?,
+                None => run.await,
+            }
+        };
+        tokio::select! {
+            biased;
+            result = run => result,
+            never = Self::unlock_if(is_blocked, &mut self.locks) => match never {},
+        }
+    }
+
+    /// A run may wait long for an open transaction, and must not keep others from its remaining tables meanwhile.
+    async fn unlock_if(is_blocked: impl Fn() -> bool, locks: &mut Option<TableGuards>) -> Infallible {
+        while locks.is_some() {
+            locks.take_if(|_| is_blocked());
+            sleep(UNLOCK_INTERVAL).await;
+        }
+        std::future::pending().await
     }
 }
 
@@ -227,11 +272,8 @@ impl Session {
                         && Instant::now() < deadline
                         && runs.max_conflicts != Some(runs.conflicts) =>
                 {
-                    runs.conflicts += 1;
+                    runs.record_conflict(&failure, is_pipelined);
                     service.contention.record_conflict(&tables);
-                    runs.was_outrun |= matches!(failure.detail(), Some(Detail::Refusal(Reason::ReadTooOld {})));
-                    // A pipeline fails as a whole after any other write, so only a second conflict means contention.
-                    runs.needs_locks |= !is_pipelined || runs.conflicts > 1;
                 }
                 Err(failure) if failure.code == Code::Conflict => return Err(retries_exhausted()),
                 // Without the others it would have been in time.
@@ -268,8 +310,9 @@ impl Session {
             return Some(Err(failure));
         }
         self.group().yield_to_batch().await;
-        let (prepared, mut in_flight) = self.prepare_pipelined(text, statements, key)?;
-        let result = self.commit_run(prepared, key, runs, deadline).await;
+        let (mut prepared, mut in_flight) = self.prepare_pipelined(text, statements, key)?;
+        runs.tables.extend(std::mem::take(&mut prepared.tables));
+        let result = self.commit_run(prepared, key, runs.conflicts, runs.busy_deadline, deadline).await;
         in_flight.revision = result.as_ref().ok().map(|committed| committed.revision);
         Some(result)
     }
@@ -285,55 +328,33 @@ impl Session {
         &RequestOptions { deadline, dry_run, .. }: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
         let service = &self.service;
-        if runs.locks.is_none() && (runs.needs_locks || service.table_locks.is_any_locked(tables)) {
-            runs.locks = Some(service.table_locks.lock(tables, deadline).await.ok_or_else(retries_exhausted)?);
-        }
-        let (scope, mut locks) = (runs.hold_scope(), runs.locks.take());
-        let (group, needs_hold) = (self.group(), scope.is_some());
-        let is_blocked = || group.is_any_locked(tables) || needs_hold && group.lock_holder().is_some();
+        let Runs { text, conflicts, busy_deadline, .. } = *runs;
+        let mut used = Vec::<String>::new();
         // Boxed, because each future around it would have a copy.
         let run = Box::pin(async {
             let transaction = self.begin(deadline).await?;
-            let prepared = transaction.prepare(self, statements, key, dry_run, deadline).await?;
-            if let Some(text) = runs.text.filter(|text| service.behaviors.get(*text) == Some(Behavior::Slow)) {
+            let mut prepared = transaction.prepare(self, statements, key, dry_run, deadline).await?;
+            if let Some(text) = text.filter(|text| service.behaviors.get(*text) == Some(Behavior::Slow)) {
                 service.behaviors.set(text, Behavior::of(prepared.cpu_time));
             }
-            self.commit_run(prepared, key, runs, deadline).await
+            used.extend(std::mem::take(&mut prepared.tables));
+            self.commit_run(prepared, key, conflicts, busy_deadline, deadline).await
         });
-        let run = async {
-            match scope {
-                Some(scope) => self.group().holding_writes(scope, deadline, run).await.ok_or_else(retries_exhausted)?,
-                None => run.await,
-            }
-        };
-        let result = tokio::select! {
-            biased;
-            result = run => result,
-            never = Self::unlock_if(is_blocked, &mut locks) => match never {},
-        };
-        runs.locks = locks;
+        let result = runs.attempt(self, tables, deadline, run).await;
+        runs.tables.extend(used);
         result
-    }
-
-    /// A run may wait long for an open transaction, and must not keep others from its remaining tables meanwhile.
-    async fn unlock_if(is_blocked: impl Fn() -> bool, locks: &mut Option<TableGuards>) -> Infallible {
-        while locks.is_some() {
-            locks.take_if(|_| is_blocked());
-            sleep(UNLOCK_INTERVAL).await;
-        }
-        std::future::pending().await
     }
 
     async fn commit_run(
         &self,
-        mut prepared: Prepared,
+        prepared: Prepared,
         key: Option<&IdempotencyKey>,
-        Runs { conflicts, tables, busy_deadline, .. }: &mut Runs,
+        conflicts: u32,
+        busy_deadline: Option<Instant>,
         deadline: Instant,
     ) -> Result<Committed, Failure> {
-        tables.extend(std::mem::take(&mut prepared.tables));
         // If a write is still on its way when the time is up, nobody can tell whether it took effect.
-        let is_too_late = *conflicts > 0 && Instant::now() + COMMIT_MARGIN > deadline;
+        let is_too_late = conflicts > 0 && Instant::now() + COMMIT_MARGIN > deadline;
         if prepared.writes() && is_too_late {
             return Err(retries_exhausted());
         }

@@ -311,9 +311,9 @@ fn computed_timestamps_compare_as_instants() {
     let answer = |query: &str| ask(&tables.store.view(), query).unwrap();
     assert_eq!(answer("SELECT max( e.at ) FROM e").columns[0].name, "max( e.at )");
     for query in [
-        "SELECT max(at) < '2024' FROM e WHERE EXISTS (SELECT 1 FROM other)",
         "SELECT 1 FROM other JOIN e USING (at)",
         "SELECT 1 FROM e WHERE cut IN (at, NULL)",
+        "WITH latest AS (SELECT max(at) FROM e) SELECT 1 FROM e WHERE cut IN latest",
     ] {
         assert!(answer(query).warnings[0].contains("unixepoch"), "{query}");
     }

@@ -11,13 +11,12 @@ use crate::errors::SqlError;
 use crate::files::quoted;
 use crate::parse::{Assignments, Insert, OnClash, UpsertClause, refused};
 use crate::query::{Notes, Query, Session};
-use crate::text::instants::COLLATE;
 use crate::text::words::spelled;
 use crate::transaction::place;
 use crate::transaction::{Executor, INPUT, Input, by_id, id_of, target};
-use crate::values::ROWID_NAMES;
 use crate::values::row_value::PACK;
 use crate::values::value;
+use crate::values::{COLLATE, ROWID_NAMES};
 use ddb_model::{Cell, Code, ColumnType, Failure, Index, IndexState, IndexTerm, PutMode, RowKey, Table, Value, Write};
 
 /// The `ON CONFLICT` clauses of a running INSERT. Their queries are prepared when a row first needs them.

@@ -1,19 +1,17 @@
-//! Decides from the text of a statement which of its FTS5 tables need their index.
+//! Decides from the analysis of a statement which of its FTS5 tables need their index.
 //!
 //! In a connection, `main.t` is the table of documents. Once the index is attached, a bare `t` is SQLite's FTS5 table.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType::{
-    TK_AS, TK_DISTINCT, TK_DOT, TK_EQ, TK_FROM, TK_ID, TK_IN, TK_JOIN, TK_LIKE_KW, TK_LP, TK_SELECT,
-};
+use sqlite3_parser::dialect::TokenType::{TK_AS, TK_DISTINCT, TK_DOT, TK_FROM, TK_JOIN};
 
 use super::declaration::Arguments;
 use crate::ddl::alike;
 use crate::errors::bad;
 use crate::query::Session;
 use crate::text::Tokens;
+use crate::values::Context;
 use crate::{SqlError, TableReferences};
 use ddb_model::{Code, Failure, Table};
 
@@ -53,32 +51,6 @@ fn is_main(tokens: &Tokens<'_>, at: usize) -> bool {
     tokens.is_any(at, &["main"]) && tokens.kind(at + 1) == TK_DOT
 }
 
-/// Whether a statement may use more of an FTS5 table than its rows.
-fn searches(tokens: &Tokens<'_>, table: &Table, arguments: &Arguments) -> bool {
-    let is_table = |at: &usize| tokens.is_any(*at, &[&table.name]);
-    let names: HashSet<String> = tokens
-        .indexes()
-        .filter(is_table)
-        .flat_map(|at| [at, at + 1 + usize::from(tokens.kind(at + 1) == TK_AS)])
-        .map(|at| tokens.name(at).to_ascii_lowercase())
-        .collect();
-    tokens.indexes().any(|at| match tokens.kind(at) {
-        _ if tokens.is_any(at, &["match"]) => tokens.kind(at) != TK_ID,
-        TK_LIKE_KW => arguments.tokenizes_by("trigram"),
-        _ if tokens.kind(at + 1) == TK_DOT => false,
-        _ if tokens.is_any(at, &["rank"]) => {
-            tokens.kind(at + 1) != TK_LP
-                && (tokens.previous(at) != TK_DOT || names.contains(&tokens.name(at - 2).to_ascii_lowercase()))
-        }
-        // Its name is also that of a function, and of a hidden column.
-        _ => {
-            is_table(&at)
-                && (matches!(tokens.previous(tokens.qualified_start(at)), TK_LP | TK_EQ | TK_SELECT)
-                    || matches!(tokens.kind(at + 1), TK_LP | TK_EQ | TK_IN | TK_FROM))
-        }
-    })
-}
-
 impl Session {
     /// Attaches the indexes that a statement needs; `tokens` include its views. External and contentless tables are always read
     /// through theirs, except by a write that looks for the documents to change.
@@ -86,6 +58,7 @@ impl Session {
         &self,
         tokens: &Tokens<'_>,
         (tables, views): (&[Arc<Table>], &[Arc<Table>]),
+        analysis: &Context<'_>,
         is_query: bool,
     ) -> Result<Usage, SqlError> {
         let (mut usage, attachments) = (Usage::default(), &self.connection.attachments);
@@ -112,7 +85,7 @@ impl Session {
                     && !is_main(tokens, at.wrapping_sub(2))
                     && tokens.previous(at) != TK_AS
             });
-            let is_needed = searches(tokens, table, &Arguments::of(declaration)?)
+            let is_needed = analysis.searches(table, Arguments::of(declaration)?.tokenizes_by("trigram"))
                 || (is_query || is_bare) && declaration.content.is_some();
             if is_needed && self.notes.remote.is_some() {
                 let message =

@@ -85,7 +85,7 @@ fn column(tokens: &Tokens<'_>, at: usize) -> Option<(String, usize)> {
 }
 
 /// Some of the conditions that must all be true for this one to be true.
-pub(crate) fn conjuncts(tokens: &Tokens<'_>, condition: Range<usize>) -> Vec<Range<usize>> {
+fn conjuncts(tokens: &Tokens<'_>, condition: Range<usize>) -> Vec<Range<usize>> {
     let (mut found, mut pending) = (Vec::new(), vec![condition]);
     while let Some(range) = pending.pop().filter(|_| found.len() < MAX_CONJUNCTS) {
         let range = tokens.without_parentheses(range);

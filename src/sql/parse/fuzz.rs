@@ -7,9 +7,8 @@ use super::split_statements::split;
 use super::statements::Statements;
 use crate::dml::check_syntax;
 use crate::limits::{Budget, QueryCancellation, authorizer};
-use crate::plan::PlanHints;
 use crate::query::Notes;
-use crate::text::{ParameterFlags, Tokens, find_semicolon, instants, words};
+use crate::text::{ParameterFlags, Tokens, find_semicolon};
 use crate::values::{Audit, Context};
 use ddb_model::{ColumnSpec, SqlParams, SqlQuery, Table, Value};
 
@@ -43,8 +42,8 @@ pub fn script(bytes: &[u8]) {
     let notes = Notes { audit: Some(Audit::default()), parameters, ..Notes::default() };
     let cancellation = QueryCancellation::new(Duration::from_secs(1));
     let mut analysis = Context::new((&tables, &[]), &notes, &cancellation);
-    let _ = analysis.rewrite(&tokens, instants::collate(&tokens, &tables, true).after);
-    let _ = (PlanHints::new(&tokens, &tables, analysis.compared), words::sized(&tokens));
+    let _ = analysis.rewrite(&tokens);
+    analysis.take_hints();
     assert!(find_semicolon(&text).ok().is_none_or(|at| text[at..].starts_with(';')));
     let Ok((_, names)) = split(&text, &mut budget.empty()) else { return };
     let params = SqlParams::Named(names.used.into_iter().map(|name| (name, Value::Null)).collect());

@@ -28,8 +28,8 @@ pub(crate) use clauses::{
     Assignments, Delete, Dml, Insert, Joins, OnClash, Original, Selection, Statement, Update, UpsertClause,
 };
 pub(crate) use column_text::ColumnText;
-pub(crate) use detect_queue::{Constant, Next, Test, conjuncts};
+pub(crate) use detect_queue::{Constant, Next, Test};
 pub(crate) use parse_ddl::parse_index;
 pub(crate) use parse_statement::cut;
-pub(crate) use split_statements::{Names, parameter, position_of};
+pub(crate) use split_statements::{parameter, position_of};
 pub(crate) use unsupported::refused;

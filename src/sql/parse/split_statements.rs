@@ -8,7 +8,7 @@ use sqlite3_parser::dialect::TokenType::{TK_COMMA, TK_SEMI, TK_VARIABLE};
 use super::unsupported::refused;
 use crate::errors::{Location, invalid, located};
 use crate::limits::Reservation;
-use crate::text::{Boundary, is_word, lex};
+use crate::text::{Boundary, Numbering, ParameterCounter, is_word, lex};
 use ddb_model::SqlErrorKind::Syntax;
 use ddb_model::{Failure, Part};
 
@@ -63,7 +63,8 @@ pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<(Vec<Piece>,
             .hint("write char(0), or use a parameter"));
     }
     memory.grow(TEXT_COPIES * text.len())?;
-    let (mut current, mut copied, mut highest, mut previous): (Option<Piece>, usize, usize, _) = (None, 0, 0, TK_SEMI);
+    let (mut current, mut copied, mut previous): (Option<Piece>, usize, _) = (None, 0, TK_SEMI);
+    let mut counter = ParameterCounter::new(Numbering::Postgres);
     let mut boundary = Boundary::default();
     for (range, token) in lex(text) {
         let kind = token.map_err(|error| {
@@ -83,7 +84,8 @@ pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<(Vec<Piece>,
         }
         if current.is_none() {
             memory.grow(STATEMENT_BYTES)?;
-            (copied, highest) = (range.start, 0);
+            copied = range.start;
+            counter = ParameterCounter::new(Numbering::Postgres);
         }
         let piece = current.get_or_insert_with(|| {
             let is_frame = FRAMES.iter().any(|word| word.eq_ignore_ascii_case(token));
@@ -94,7 +96,8 @@ pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<(Vec<Piece>,
         }
         piece.text.push_str(&text[std::mem::replace(&mut copied, range.end)..range.start]);
         if kind == TK_VARIABLE {
-            let name = parameter(token, &mut highest, &mut names);
+            let name = parameter(token, &mut counter);
+            names.has_unnumbered |= token == "?";
             piece.text.push_str(&name);
             names.used.insert(name[1..].into());
             // A word may follow `?` directly, but not a name.
@@ -138,20 +141,8 @@ impl Places<'_> {
 }
 
 /// The text that replaces a parameter.
-pub(crate) fn parameter(own: &str, highest: &mut usize, names: &mut Names) -> String {
-    let number = match own.split_at(1) {
-        ("?", "") => {
-            names.has_unnumbered = true;
-            highest.saturating_add(1)
-        }
-        ("?" | "$", number) => match number.parse() {
-            Ok(number) => number,
-            Err(_) => return own.into(),
-        },
-        _ => return own.into(),
-    };
-    *highest = number.max(*highest);
-    format!(":{}", numbered(number))
+pub(crate) fn parameter<'a>(token: &'a str, counter: &mut ParameterCounter<'a>) -> String {
+    counter.number(token).map_or_else(|| token.into(), |number| format!(":{}", numbered(number)))
 }
 
 #[cfg(test)]

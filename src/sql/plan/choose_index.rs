@@ -5,7 +5,7 @@
 use std::cmp::Ordering;
 use std::ffi::c_int;
 
-use super::index_order::{SortTerm, index_walk};
+use super::index_order::{SortTerm, begins_with_lists, index_walk};
 use ddb_model::{ColumnType, Ids, IndexState, Table, Value, Walk, covered_columns};
 
 /// A column of a virtual table.
@@ -37,6 +37,10 @@ impl VtabColumn {
 
     pub(crate) fn is_nocase(self, table: &Table) -> bool {
         matches!(self, VtabColumn::Column(position) if table.is_nocase(position))
+    }
+
+    pub(super) fn is_nullable(self, table: &Table) -> bool {
+        matches!(self, VtabColumn::Column(position) if !table.columns[position].not_null)
     }
 
     pub(crate) fn name(self, table: &Table) -> &str {
@@ -146,6 +150,9 @@ const SORT_COST: f64 = 2.0;
 /// How many times a row costs more if an index is read group by group.
 const GROUP_COST: f64 = 4.0;
 
+/// About how many rows a cursor sorts in one pass over its input.
+const ROWS_PER_PASS: f64 = 200_000.0;
+
 /// A plan to read a table.
 #[derive(Debug)]
 pub(crate) struct ScanPlan {
@@ -160,9 +167,11 @@ pub(crate) struct ScanPlan {
     pub(crate) cost: f64,
     /// Whether at most one row can match.
     pub(crate) one: bool,
-    /// How it is read, if that gives the order that SQLite needs.
+    /// The order of its rows; empty if it has none that is needed.
+    pub(crate) order: Vec<SortTerm>,
+    /// How it is read, if that gives the order.
     pub(crate) walk: Option<Walk>,
-    /// If no single walk gives the order: how many of its terms the index gives, group by group.
+    /// If no single walk gives the order: how many of its terms the index gives, group by group. With 0, all rows are sorted.
     pub(crate) indexed_terms: Option<usize>,
     /// Whether the index has all the columns that are needed.
     pub(crate) is_covering: bool,
@@ -172,6 +181,8 @@ pub(crate) struct ScanPlan {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Needs<'a> {
     pub(crate) order: &'a [SortTerm],
+    /// The `tie_order`, which every plan must keep.
+    pub(crate) ties: &'a [SortTerm],
     /// After about how many rows it may stop.
     pub(crate) limit: Option<f64>,
     /// The positions of the columns besides the id; `None` for whole rows.
@@ -202,6 +213,19 @@ impl ScanPlan {
         }
     }
 
+    /// Its cost with the sorting that is left to the cursor or to SQLite.
+    fn total_cost(&self, asked: &[Asked], needs: Needs<'_>) -> f64 {
+        let rows = self.matching_rows(asked);
+        match (self.walk, self.indexed_terms) {
+            (None, Some(_)) => self.cost * (1.0 + rows / ROWS_PER_PASS) + (SORT_COST + LOOKUP_COST) * rows,
+            (None, None) if needs.order.is_empty() => self.cost,
+            (Some(_), _) if !self.order.starts_with(needs.order) => {
+                self.ordered_cost(asked, None) + SORT_COST * (rows - 1.0)
+            }
+            _ => self.ordered_cost(asked, needs.limit),
+        }
+    }
+
     /// A lookup by rowid in a join costs several scanned rows. Otherwise a large child would always be scanned first.
     pub(crate) fn least_join_cost(&self, table: &Table) -> f64 {
         if table.is_exact() && self.index.is_none() && self.taken.iter().any(|taken| taken.is_join) {
@@ -218,31 +242,68 @@ impl ScanPlan {
     }
 }
 
+/// The positions of the indexes that can be read. The table itself comes first: `None`, or its key if it has no rowid.
+pub(super) fn access_paths(table: &Table, asked: &[Asked]) -> impl Iterator<Item = Option<usize>> {
+    let key = table.clustered_key().filter(|_| asked.iter().all(|asked| asked.place != VtabColumn::RowId));
+    let first = key.filter(|key| !key.columns.is_empty()).and_then(|key| table.index(&key.name).ok());
+    let ready = (0..table.indexes.len()).filter(move |index| table.indexes[*index].state == IndexState::Ready);
+    std::iter::once(first).chain(ready.map(Some).filter(move |index| *index != first))
+}
+
+/// The plan for one of the `access_paths`.
+pub(super) fn plan_path(
+    table: &Table,
+    index: Option<usize>,
+    all: f64,
+    asked: &[Asked],
+    needs: Needs<'_>,
+) -> Option<ScanPlan> {
+    match index {
+        Some(index) => through(table, index, all, asked, needs),
+        None => Some(by_row_id(table, all, asked, needs.order)),
+    }
+}
+
+/// The plans for an access path that keep the order of ties.
+fn candidates(table: &Table, index: Option<usize>, all: f64, asked: &[Asked], needs: Needs<'_>) -> Vec<ScanPlan> {
+    let whole = [needs.order, needs.ties].concat();
+    let plan = |needs: Needs<'_>| plan_path(table, index, all, asked, needs);
+    let Some(ordered) = plan(Needs { order: &whole, ..needs }) else { return Vec::new() };
+    if ordered.indexed_terms.is_none() && (ordered.walk.is_some() || needs.ties.is_empty()) {
+        return vec![ordered];
+    }
+    let Some(first_tie) = needs.ties.first() else {
+        // Reading by groups may cost more than leaving the order to SQLite.
+        return plan(Needs { limit: None, ..needs }).into_iter().chain([ordered]).collect();
+    };
+    // SQLite's sort is stable, so it is enough that the rows which it finds equal come in order.
+    let columns = index.and_then(|index| super::index_columns(table, index)).unwrap_or_default();
+    let sorted_later = columns.into_iter().filter(|column| needs.order.iter().any(|term| term.column == *column));
+    let mut order: Vec<SortTerm> = sorted_later.map(|column| SortTerm::tie(column, first_tie.is_descending)).collect();
+    order.extend(needs.ties);
+    let walks = plan(Needs { order: &order, ..needs }).into_iter().chain([ordered]).filter(|plan| plan.walk.is_some());
+    let sorted = plan(Needs::default()).map(|plan| ScanPlan { order: whole, indexed_terms: Some(0), ..plan });
+    walks.chain(sorted).collect()
+}
+
 /// The cheapest plan to read `table`, which has `all` rows, with these conditions.
 pub(crate) fn best(table: &Table, all: u64, asked: &[Asked], needs: Needs<'_>) -> ScanPlan {
-    let (all, Needs { order, limit, .. }) = (all.max(1) as f64, needs);
-    let total_cost = |plan: &ScanPlan| if order.is_empty() { plan.cost } else { plan.ordered_cost(asked, limit) };
-    let ready = (0..table.indexes.len()).filter(|index| table.indexes[*index].state == IndexState::Ready);
-    let plans = ready.filter_map(|index| through(table, index, all, asked, needs));
-    // Reading by groups may cost more than leaving the order to SQLite.
-    let indexes = plans.flat_map(|plan| {
-        let unordered =
-            plan.indexed_terms.and_then(|_| through(table, plan.index?, all, asked, Needs { limit: None, ..needs }));
-        unordered.into_iter().chain([plan])
-    });
-    let mut by_id = by_row_id(table, all, asked, order);
-    if let Some(Ok(key)) = table.clustered_key().filter(|_| by_id.taken.is_empty()).map(|key| table.index(&key.name)) {
-        by_id = through(table, key, all, asked, Needs { limit: None, ..needs }).unwrap_or(by_id);
-    }
-    let mut least_cost = by_id.cost;
-    let is_useful =
-        |plan: &ScanPlan| !plan.taken.is_empty() || plan.walk.is_some() && (limit.is_some() || plan.is_covering);
-    let best = indexes.filter(is_useful).fold(by_id, |best, plan| {
-        least_cost = least_cost.min(plan.cost);
-        if total_cost(&plan) < total_cost(&best) { plan } else { best }
-    });
+    let all = all.max(1) as f64;
+    let mut paths = access_paths(table, asked).map(|index| candidates(table, index, all, asked, needs));
+    let mut plans = paths.next().unwrap_or_default();
+    let may_walk = needs.limit.is_some() || !needs.ties.is_empty();
+    let is_useful = |plan: &ScanPlan| !plan.taken.is_empty() || plan.walk.is_some() && (may_walk || plan.is_covering);
+    plans.extend(paths.flatten().filter(is_useful));
     // SQLite does not count that an ordered plan stops early, and must not avoid it for its full cost.
-    ScanPlan { cost: least_cost, ..best }
+    let cost = plans.iter().map(|plan| plan.cost).fold(f64::MAX, f64::min);
+    // The lookups of a join have no order of ties, but in an exact table they use an index at any size, as in SQLite.
+    let is_lookup = |plan: &ScanPlan| plan.taken.iter().any(|taken| taken.is_join && taken.sign.is_equal());
+    if table.is_exact() && needs.order.is_empty() && plans.iter().any(is_lookup) {
+        plans.retain(|plan| !plan.taken.is_empty());
+    }
+    let costs = plans.into_iter().map(|plan| (plan.total_cost(asked, needs), plan));
+    let best = costs.min_by(|(left, _), (right, _)| left.total_cmp(right));
+    best.map_or_else(|| by_row_id(table, all, asked, needs.order), |(_, plan)| ScanPlan { cost, ..plan })
 }
 
 pub(crate) fn by_row_id(table: &Table, all: f64, asked: &[Asked], order: &[SortTerm]) -> ScanPlan {
@@ -272,6 +333,7 @@ pub(crate) fn by_row_id(table: &Table, all: f64, asked: &[Asked], order: &[SortT
         rows,
         cost: rows,
         one,
+        order: walk.map_or_else(Vec::new, |_| order.into()),
         walk,
         indexed_terms: None,
         is_covering: false,
@@ -307,13 +369,14 @@ pub(crate) fn through(table: &Table, position: usize, all: f64, asked: &[Asked],
     } else {
         rows
     };
-    let walk = index_walk(table, &columns, fixed, needs.order).filter(|_| !has(Sign::AnyOf));
-    let is_by_groups =
-        walk.is_none() && !has(Sign::AnyOf) && needs.limit.is_some_and(|limit| limit * GROUP_COST < rows);
+    let may_order = !has(Sign::AnyOf) || begins_with_lists(table, &taken, needs.order);
+    let walk = index_walk(table, &columns, fixed, needs.order).filter(|_| may_order);
+    let is_short = needs.limit.is_some_and(|limit| limit * GROUP_COST < rows);
+    let is_by_groups = walk.is_none() && may_order && (is_short || !needs.ties.is_empty());
     let indexed_terms = Some(super::index_order::indexed_terms(table, &columns, fixed, needs.order))
         .filter(|terms| is_by_groups && *terms > 0);
     let first_term = indexed_terms.and_then(|_| super::unfixed(table, &columns[..fixed], needs.order).next());
-    let walk = walk.or(first_term.map(|(_, is_descending)| if is_descending { Walk::Backward } else { Walk::Forward }));
+    let walk = walk.or(first_term.map(|term| if term.is_descending { Walk::Backward } else { Walk::Forward }));
     let is_covered = |needed: &usize| covered_columns(table, index).any(|position| position == *needed);
     let is_covering = indexed_terms.is_none()
         && walk.is_none_or(|walk| walk == Walk::Forward)
@@ -324,6 +387,7 @@ pub(crate) fn through(table: &Table, position: usize, all: f64, asked: &[Asked],
         rows,
         cost: 1.0 + if is_covering { looked_up } else { LOOKUP_COST * looked_up },
         one: is_unique && columns.iter().all(is_number) && !has(Sign::AnyOf),
+        order: walk.map_or_else(Vec::new, |_| needs.order.into()),
         walk,
         indexed_terms,
         is_covering,

@@ -18,7 +18,7 @@ const JOBS: &str = "
         strftime('%Y-%m-%dT%H:%M:%SZ', 1700000000 + nullif(n / 2, 0) * 3600, 'unixepoch'), n * 7 % 1201, nullif(n % 400, 0) FROM c";
 
 /// The first column of an answer, and the number of rows read.
-fn answer(tables: &Tables, text: &str, params: &[Value]) -> (Vec<Value>, u64) {
+pub(super) fn answer(tables: &Tables, text: &str, params: &[Value]) -> (Vec<Value>, u64) {
     let query = SqlQuery { text: text.into(), params: SqlParams::Listed(params.into()) };
     let (gate, mut found) = (Arc::new(QueryCancellation::new(LONG)), Collected::default());
     run(&tables.store.view(), &query, &gate, NOW_MS, &mut found).unwrap();
@@ -59,6 +59,28 @@ fn cost_follows_the_rows_found() {
             let (ids, read) = answer(&tables, &query, &params);
             assert_eq!(ids, expected.unwrap().map(Result::unwrap).collect::<Vec<_>>(), "{kind}: {rest}");
             assert!(!ids.is_empty() && read <= most, "{kind}: {rest} has read {read} rows");
+        }
+    }
+}
+
+#[test]
+fn column_of_any_type_is_searched_beside_an_expression() {
+    for (kind, value) in [
+        ("BOOL", "0"),
+        ("DATE", "'2024-06-01'"),
+        ("TIMESTAMP", "'2024-06-01T10:00:00Z'"),
+        ("DECIMAL(5, 2)", "1.1"),
+        ("BLOB", "x'01'"),
+        ("", "'a'"),
+    ] {
+        for terms in ["v, lower(mail)", "lower(mail), v"] {
+            let tables = Tables::with(&format!(
+                "CREATE TABLE t (id INTEGER PRIMARY KEY, mail TEXT, v {kind}); CREATE INDEX i ON t ({terms});
+                WITH c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 20)
+                INSERT INTO t SELECT n, 'U' || (n / 2), iif(n % 2, {value}, NULL) FROM c"
+            ));
+            let query = format!("SELECT id FROM t WHERE v = {value} AND lower(mail) = ?");
+            assert_eq!(answer(&tables, &query, &[text("u3")]), (vec![Value::Int(7)], 1), "{kind}: {terms}");
         }
     }
 }

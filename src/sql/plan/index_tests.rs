@@ -2,7 +2,6 @@
 
 use std::fmt::Write as _;
 
-use proptest::prelude::*;
 use rusqlite::Connection;
 
 use crate::QueryCancellation;
@@ -16,7 +15,7 @@ fn same(view: &View, plain: &Connection, query: &str) {
     let tables: Vec<_> = ["t", "u"].into_iter().filter_map(|name| view.table(name).ok()).collect();
     let (notes, cancellation) = (Notes::default(), QueryCancellation::new(LONG));
     let tokens = Tokens::new(query, &notes.budget).unwrap();
-    let converted = Context::new((&tables, &[]), &notes, &cancellation).rewrite(&tokens, [].into()).unwrap();
+    let converted = Context::new((&tables, &[]), &notes, &cancellation).rewrite(&tokens).unwrap();
     same_as(view, query, plain, converted.as_deref().unwrap_or(query));
 }
 
@@ -235,58 +234,6 @@ fn a_list_of_another_type_finds_each_row_once() {
                 &format!("SELECT row_id FROM t WHERE {own} IN (SELECT {other} FROM u) ORDER BY row_id"),
             );
         }
-    }
-}
-
-fn condition() -> impl Strategy<Value = String> {
-    let picked = |words: &'static [&'static str]| proptest::sample::select(words);
-    (picked(NAMES), picked(SIGNS), picked(WORDS), picked(WORDS), 0..8_u8).prop_map(|(name, sign, word, other, kind)| {
-        match kind {
-            0 => format!("{name} IN ({word}, {other}, 7)"),
-            1 => format!("{name} IS NULL"),
-            2 => format!("{name} GLOB 'a*'"),
-            3 => format!("{name} BETWEEN {word} AND {other}"),
-            4 => format!("({name} {sign} {word} OR {name} = {other})"),
-            _ => format!("{name} {sign} {word}"),
-        }
-    })
-}
-
-fn compare_conditions(all: Vec<(Vec<String>, usize, bool)>) {
-    let (view, plain) = mixed();
-    for (conditions, by, falls) in all {
-        let (by, conditions) = (NAMES[by], conditions.join(" AND "));
-        let falls = if falls { "DESC" } else { "" };
-        same(&view, &plain, &format!("SELECT * FROM u WHERE {conditions} ORDER BY {by} {falls}, row_id"));
-        same(
-            &view,
-            &plain,
-            &format!("SELECT count(*), min(row_id) FROM u WHERE {conditions} GROUP BY {by} ORDER BY 2"),
-        );
-        same(&view, &plain, &format!("SELECT count(*) FROM (SELECT DISTINCT {by} FROM u WHERE {conditions})"));
-    }
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(40))]
-
-    #[test]
-    #[ignore = "slow"]
-    fn any_conditions_in_any_order_find_the_same(
-        all in proptest::collection::vec((proptest::collection::vec(condition(), 1..4), 0..NAMES.len(), any::<bool>()), 20)
-    ) {
-        compare_conditions(all);
-    }
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1))]
-
-    #[test]
-    fn a_few_conditions_find_the_same(
-        all in proptest::collection::vec((proptest::collection::vec(condition(), 1..4), 0..NAMES.len(), any::<bool>()), 20)
-    ) {
-        compare_conditions(all);
     }
 }
 

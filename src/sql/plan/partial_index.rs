@@ -1,7 +1,6 @@
 //! Decides whether a partial index has all the rows that a query can find.
 
 use super::choose_index::{Asked, Sign, VtabColumn};
-use ddb_model::ColumnType::{Exact, Float, Int, Text, Variant};
 use ddb_model::{ColumnType, Comparison, IndexTerm, Node, Operator, Table, Value};
 
 /// The table as plans may see it under these conditions: each index with hidden columns, and each partial one that they
@@ -12,9 +11,7 @@ pub(crate) fn with_implied_indexes(table: &Table, asked: &[Asked]) -> Option<Tab
         let Some(definition) = table.index_expression(index) else { continue };
         let column = |term: &IndexTerm| Some(&table.columns[super::term_position(table, term)?]);
         if definition.filter.as_ref().is_none_or(|filter| is_implied(&filter.0, table, asked))
-    && let Some(columns) = definition.terms.iter().map(column).collect::<Option<Vec<_>>>()
-    // Beside an expression, a column is searched like one of an exact table.
-    && (definition.terms.iter().all(|term| term.expression.as_column().is_some()) || columns.iter().all(|column| matches!(column.kind, Int | Float | Text | Variant | Exact(_))))
+            && let Some(columns) = definition.terms.iter().map(column).collect::<Option<Vec<_>>>()
         {
             planned.get_or_insert_with(|| table.clone()).indexes[position].columns =
                 columns.iter().map(|column| column.id).collect();

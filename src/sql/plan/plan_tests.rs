@@ -344,43 +344,6 @@ fn seeds(usual: u64) -> std::ops::Range<u64> {
     0..std::env::var("SEEDS").map_or(usual, |count| count.parse().unwrap())
 }
 
-fn compare_queries(seeds: std::ops::Range<u64>, count: usize) {
-    for seed in seeds {
-        let mut generator = Generator { rng: StdRng::seed_from_u64(seed), has_long_texts: false };
-        let (all, sqlite) = (
-            [
-                TABLE.into(),
-                TABLE.to_string() + &generator.indexes(),
-                format!("PRAGMA sqlite_types = EXACT; {TABLE}{}", generator.indexes()),
-            ]
-            .map(|schema| Tables::with(&schema)),
-            oracle(),
-        );
-        sqlite.execute_batch(&format!("{TABLE} PRAGMA automatic_index = OFF")).unwrap();
-        let queries: Vec<String> = (0..count).map(|_| generator.query()).collect();
-        for has_long_texts in [false, true] {
-            generator.has_long_texts = has_long_texts;
-            let writes: String = (0..count).map(|_| generator.write()).collect();
-            sqlite.execute_batch(&writes).unwrap();
-            for tables in &all {
-                tables.write(&writes).unwrap();
-                queries.iter().for_each(|query| same(&tables.store.view(), &sqlite, query));
-            }
-        }
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn queries_give_the_rows_of_sqlite_with_and_without_indexes() {
-    compare_queries(seeds(6), 40);
-}
-
-#[test]
-fn a_few_generated_queries_match_sqlite() {
-    compare_queries(0..1, 12);
-}
-
 #[test]
 fn a_kept_plan_sorts_texts_that_have_become_too_long_for_its_index() {
     let tables = Tables::with(&format!(

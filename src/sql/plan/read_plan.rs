@@ -19,7 +19,7 @@ pub(crate) struct ReadPlan {
     pub(crate) index: Option<usize>,
     /// If that is partial or has hidden columns: the table in which it looks like an ordinary one.
     pub(crate) partial: Option<Arc<Table>>,
-    /// The order of the rows that SQLite was promised, and the direction that gives it.
+    /// The order of the rows, and the direction that gives it. SQLite was promised the terms that are not for ties.
     pub(crate) order: Vec<SortTerm>,
     pub(crate) walk: Option<Walk>,
     /// If the index has all the columns that the query uses: how many of its first ones include them.

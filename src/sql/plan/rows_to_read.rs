@@ -3,12 +3,11 @@
 //! The result includes every row that SQLite could need, and may include others, as SQLite tests each row again. So
 //! where SQLite compares differently from our keys, it includes more.
 
-use super::choose_index::{Sign, VtabColumn};
+use super::choose_index::Sign;
 use super::read_plan::{Comparison, ReadPlan};
-use crate::values::{moment, parse_number};
+use crate::values::moment;
 use ddb_model::{
-    ColumnType, Condition, Filter, IndexPlan, KeyRange, Op, RowIdPlan, RowKey, Table, Value, Walk, encode_base64,
-    equality_range,
+    ColumnType, Filter, KeyRange, Op, RowIdPlan, RowKey, Table, Value, Walk, encode_base64, equality_range,
 };
 use ddb_store::{RowCursor, StoreError, View};
 
@@ -106,37 +105,8 @@ fn by_index(table: &Table, place: usize, own: &[Comparison], values: &[Sought], 
     if stored.clone().all(|value| value.is_some()) {
         return RowsToRead::Index(place, vec![equality_range(table, stored.flatten())]);
     }
-    if super::term_columns::has_exact_values(table, place) {
-        return RowsToRead::Index(place, super::exact_ranges::unordered(table, own, values));
-    }
-    // A choice has one value from each list.
-    let mut choices: Vec<Vec<Condition>> = vec![Vec::new()];
-    for ((column, sign), sought) in own.iter().zip(values) {
-        if sign.is_null_test() {
-            choices
-                .iter_mut()
-                .for_each(|choice| choice.extend(null_filter(column.name(table), *sign == Sign::Null).bind(table)));
-            continue;
-        }
-        // A list with a numeric text has no numeric affinity, so its numbers compare as literals do.
-        let is_numeric_text =
-            |value: Option<&Value>| matches!(value, Some(Value::Text(text)) if parse_number(text).is_some());
-        let is_untyped = matches!(column, VtabColumn::Column(at) if table.columns[*at].kind == ColumnType::Any);
-        let sign = if is_untyped && sought.values().any(is_numeric_text) { Sign::Literal } else { *sign };
-        let filter = |value: Option<&Value>| filter(table, column.name(table), sign, value?, now_ms)?.bind(table).ok();
-        // A value that cannot be expressed as a filter may equal anything.
-        let Some(any) = sought.values().map(filter).collect::<Option<Vec<Condition>>>() else { continue };
-        if choices.len() * any.len() > MOST_CHOICES {
-            continue;
-        }
-        let longer = |last: &Condition| choices.iter().map(|own| [own, std::slice::from_ref(last)].concat()).collect();
-        choices = any.iter().flat_map::<Vec<_>, _>(longer).collect();
-    }
-    let ranges = choices.iter().map(|choice| Some(IndexPlan::of(table, place, choice, None)?.ranges));
-    match ranges.collect::<Option<Vec<_>>>() {
-        Some(ranges) => RowsToRead::Index(place, apart(ranges.concat())),
-        None => RowsToRead::Rows(RowIdPlan::Scan),
-    }
+    let ranges = super::index_ranges::unordered_ranges(table, own, values, now_ms);
+    ranges.map_or(RowsToRead::Rows(RowIdPlan::Scan), |ranges| RowsToRead::Index(place, ranges))
 }
 
 /// The same ranges sorted and without overlaps, so that each row is found once.
@@ -203,10 +173,6 @@ pub(crate) fn filter(table: &Table, column: &str, sign: Sign, value: &Value, now
         Sign::Less | Sign::AtMost => Op::Le,
     };
     filter(op, text)
-}
-
-pub(super) fn null_filter(column: &str, is_null: bool) -> Filter {
-    Filter { column: column.into(), op: Op::Null, text: is_null.to_string() }
 }
 
 /// A number in the syntax of filters.
@@ -305,6 +271,7 @@ fn by_number(sign: Sign, value: &Value) -> Narrowed {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::VtabColumn;
     use ddb_model::{ColumnSpec, IndexSpec};
 
     #[test]

@@ -127,10 +127,3 @@ pub(crate) fn term_position(table: &Table, term: &IndexTerm) -> Option<usize> {
     let hidden = || table.place_of(FIRST_ID + hidden_terms(table).iter().position(|known| known == term)? as u32);
     column_of(table, term).filter(|place| table.is_nocase(*place) == term.nocase).or_else(hidden)
 }
-
-/// Whether an index is searched by `exact_ranges`, as that of an exact table or on an expression is.
-pub(super) fn has_exact_values(table: &Table, index: usize) -> bool {
-    let is_exact =
-        |id: &u32| table.place_of(*id).is_some_and(|place| matches!(table.columns[place].kind, ColumnType::Exact(_)));
-    table.is_exact() || table.indexes[index].columns.iter().any(is_exact)
-}

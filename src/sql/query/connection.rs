@@ -10,6 +10,7 @@ use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
 use super::notes::Notes;
+use super::shortcut::Shortcut;
 use crate::functions::Functions;
 use crate::limits::authorizer::Denied;
 use crate::limits::{QueryCancellation, authorizer};
@@ -103,6 +104,7 @@ pub(crate) struct Prepared {
     /// Its text for SQLite.
     pub(super) text: String,
     pub(super) hints: Arc<PlanHints>,
+    pub(super) shortcut: Option<Shortcut>,
     pub(super) max_value_bytes: i32,
     pub(super) parameters: Parameters,
     pub(super) columns: Vec<SqlColumn>,

@@ -40,6 +40,9 @@ fn more_groups_than_there_is_room_for_are_left_to_sqlite() {
     assert_eq!(found.rows[7], [Value::Text("row 00007".into()), Value::Int(1), Value::Int(7)]);
     let days = ask(&view, "SELECT d, count(*) FROM t GROUP BY d HAVING count(*) > 1714").unwrap().rows;
     assert_eq!(days[0], [Value::Text("2001-01-01".into()), Value::Int(1715)]);
+    // After its first row a statement cannot start over.
+    let late = ask(&view, "SELECT 0, 0, 0 UNION ALL SELECT s, count(*), max(n) FROM t GROUP BY s LIMIT 100").unwrap();
+    assert_eq!(late.rows[1..], found.rows[..99]);
 }
 
 #[test]

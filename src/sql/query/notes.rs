@@ -24,12 +24,11 @@ const MAX_WARNINGS: usize = 100;
 pub(crate) struct Notes {
     /// Its words as written.
     pub(crate) spelled: Arc<HashSet<String>>,
-    /// The columns that it sorts or compares, in lower case.
-    pub(crate) sized: Arc<HashSet<String>>,
-    /// Those of them that have no type and contain numeric texts.
+    /// The sorted or compared columns that have no type and contain numeric texts.
     pub(crate) texts: Mutex<BTreeSet<String>>,
-    /// Whether rows may be grouped here, and whether that needed more memory than there is.
-    pub(crate) groups: bool,
+    /// Whether the running statement has returned no row yet.
+    pub(crate) may_restart: AtomicBool,
+    /// Whether a cursor had no memory to group its rows. Later plans leave that to SQLite.
     pub(crate) crowded: AtomicBool,
     /// The tables that it uses.
     pub(crate) tables: Mutex<Vec<Arc<ddb_model::Table>>>,

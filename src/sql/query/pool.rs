@@ -69,10 +69,7 @@ impl Idle {
 /// What a connection runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// A query, and whether its rows may be grouped by the cursors.
-    Query {
-        groups: bool,
-    },
+    Query,
     Script,
     /// A statement of a trigger.
     Trigger,

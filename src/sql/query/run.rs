@@ -3,18 +3,16 @@
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use super::foreign_key_check::KeyCheck;
 use super::notes::Notes;
 use super::pool::{PoolKey, Purpose};
 use super::session::{Query, Session};
-use super::shortcut;
 use crate::catalog::{Scope, select_for};
 use crate::errors::{SqlError, ended, invalid};
 use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
 use crate::remote::{Remote, RemoteTables};
-use crate::text::{ParameterFlags, TextCache, Tokens, with_normalized_names, words};
+use crate::text::{Numbering, ParameterFlags, TextCache, Tokens, with_normalized_names, words};
 use crate::values::value;
 use ddb_model::{Failure, SqlColumn, SqlErrorKind, SqlParams, SqlQuery, Value, suggestion};
 use ddb_store::View;
@@ -53,9 +51,6 @@ pub struct Answered {
 /// What the tokens of a query tell.
 struct Analysis {
     spelled: Arc<HashSet<String>>,
-    sized: Arc<HashSet<String>>,
-    /// Its words, if it is short enough for a `shortcut`.
-    words: Vec<String>,
     key_check: Option<KeyCheck>,
     asks_for_last_write: bool,
 }
@@ -67,8 +62,6 @@ impl Analysis {
         let (spelled, tokens) = (words::spelled(text, memory)?.into(), Tokens::new(text, budget)?);
         Ok(Analysis {
             spelled,
-            sized: words::sized(&tokens).into(),
-            words: shortcut::words(&tokens),
             key_check: KeyCheck::parse(&tokens),
             asks_for_last_write: words::ask_for_last_write(&tokens),
         })
@@ -116,36 +109,30 @@ pub(crate) fn run_with(
         None => ANALYSES.insert(&query.text, Analysis::new(&query.text, &budget, &mut memory)?),
     };
     let flags = ParameterFlags::of(&query.params);
-    let (mut begun, mut groups) = (Begun { sink, columns: false, rows: false }, true);
     if let Some(check) = &analysis.key_check {
         let notes = Notes {
-            cluster_catalog: begun.sink.cluster_catalog(),
+            cluster_catalog: sink.cluster_catalog(),
             remote: remote.cloned().map(Remote::new),
             ..Notes::default()
         };
-        return list_orphans(&Scope::new(view.clone(), &notes), check, gate, &mut begun);
+        return list_orphans(&Scope::new(view.clone(), &notes), check, gate, sink);
     }
-    loop {
-        let notes = Arc::new(Notes {
-            sized: analysis.sized.clone(),
-            spelled: analysis.spelled.clone(),
-            groups,
-            cluster_catalog: begun.sink.cluster_catalog(),
-            is_strict: begun.sink.drops_warnings(),
-            now_ms,
-            parameters: flags,
-            budget: budget.clone(),
-            remote: remote.cloned().map(Remote::new),
-            ..Notes::default()
-        });
-        warn_about_text(&analysis, query, &notes)?;
-        let attempt = || attempt(view, query, &analysis.words, gate, &notes, &mut begun);
-        match supervise(query.text.len(), gate, &notes.budget, attempt) {
-            // Without grouping SQLite has more memory.
-            Err(_) if notes.crowded.load(Ordering::Relaxed) && !begun.rows => groups = false,
-            answered => return answered,
-        }
-    }
+    let notes = Arc::new(Notes {
+        spelled: analysis.spelled.clone(),
+        cluster_catalog: sink.cluster_catalog(),
+        is_strict: sink.drops_warnings(),
+        now_ms,
+        parameters: flags,
+        budget: budget.clone(),
+        remote: remote.cloned().map(Remote::new),
+        ..Notes::default()
+    });
+    warn_about_text(&analysis, query, &notes)?;
+    supervise(query.text.len(), gate, &notes.budget, || {
+        let key = PoolKey::new(&query.text, Purpose::Query, flags).filter(|_| remote.is_none());
+        let session = Session::open(view.clone(), gate, &notes, key)?;
+        answer(&session, query, gate, sink).inspect(|_| session.finish())
+    })
 }
 
 /// Answers `PRAGMA foreign_key_check`.
@@ -163,42 +150,11 @@ fn list_orphans(
     Ok(Answered { rows, warnings: Vec::new() })
 }
 
-/// A sink that collects the answer.
-struct Begun<'s> {
-    sink: &'s mut dyn Sink,
-    columns: bool,
-    rows: bool,
-}
-
-impl Sink for Begun<'_> {
-    fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
-        std::mem::replace(&mut self.columns, true) || self.sink.columns(columns)
-    }
-
-    fn row(&mut self, row: &[Value]) -> bool {
-        self.rows = true;
-        self.sink.row(row)
-    }
-}
-
-fn attempt(
-    view: &View,
-    query: &SqlQuery,
-    words: &[String],
-    gate: &Arc<QueryCancellation>,
-    notes: &Arc<Notes>,
-    sink: &mut Begun<'_>,
-) -> Result<Answered, SqlError> {
-    let key = PoolKey::new(&query.text, Purpose::Query { groups: notes.groups }, notes.parameters);
-    let session = Session::open(view.clone(), gate, notes, key.filter(|_| notes.remote.is_none()))?;
-    answer(&session, (view, query, words), gate, sink).inspect(|_| session.finish())
-}
-
 fn answer(
     session: &Session,
-    (view, query, words): (&View, &SqlQuery, &[String]),
+    query: &SqlQuery,
     gate: &QueryCancellation,
-    sink: &mut Begun<'_>,
+    sink: &mut dyn Sink,
 ) -> Result<Answered, SqlError> {
     let notes = &session.notes;
     let mut statement = session.prepare_as(&query.text, true)?;
@@ -207,13 +163,11 @@ fn answer(
         return Err(ended(gate).into());
     }
     let attachments = &session.connection.attachments;
-    if attachments.is_empty()
-        && let Some(row) = shortcut::answer(view, words, notes.remote.is_none())?
-    {
+    if let Some(row) = session.shortcut(&statement.prepared)? {
         return if sink.row(&row) { Ok(Answered { rows: 1, warnings: Vec::new() }) } else { Err(ended(gate).into()) };
     }
     let (mut values, mut number, mut widest_row) = (Vec::new(), 0, notes.budget.empty());
-    let is_verbatim = sink.sink.is_verbatim();
+    let is_verbatim = sink.is_verbatim();
     // The rows that wait until the lock of an index is released.
     let (mut held, mut held_memory) = (Vec::new(), notes.budget.empty());
     statement.for_each(|row, columns| {
@@ -249,6 +203,9 @@ fn warn_about_text(analysis: &Analysis, query: &SqlQuery, notes: &Notes) -> Resu
                 "IN takes {name} for one text, not for a list; write IN (SELECT value FROM json_each({name}))"
             ));
         }
+    }
+    if let Some(warning) = Numbering::Sqlite.warning(query) {
+        notes.warn(warning);
     }
     if analysis.asks_for_last_write {
         let alone = "a query knows of no INSERT before it, so last_insert_rowid() and changes() are 0; \

@@ -20,19 +20,19 @@ use super::connection::{MAX_STATEMENTS, Prepared, Request, SqlConnection, estima
 use super::notes::Notes;
 use super::pool;
 use super::pool::PoolKey;
+use super::shortcut::Shortcut;
 use super::views::definitions;
 use crate::catalog;
 use crate::catalog::{Relation, with_module_names, without_module_names};
 use crate::errors::{ErrorContext, SqlError, bad, ended, in_whole_text};
 use crate::limits::authorizer::{Denied, LENGTH};
 use crate::limits::{QueryCancellation, supervise, value_limit};
-use crate::plan::{PlanHints, with_term_columns};
-use crate::text::instants::{COLLATE, COMPARED_AS_TEXT};
-use crate::text::{Parameters, Tokens, instants, resolve};
-use crate::values::{NOT_CONVERTED, coercion};
+use crate::plan::with_term_columns;
+use crate::text::{Parameters, Tokens, resolve};
+use crate::values::{COLLATE, coercion};
 use crate::vtab::vtab;
 use crate::vtab::vtab::Registration;
-use ddb_model::{Failure, SqlColumn, Table};
+use ddb_model::{Failure, SqlColumn, Table, Value};
 use ddb_store::{View, check_completed};
 
 /// The connection of one request.
@@ -108,7 +108,8 @@ impl Session {
     /// Ends a request that has succeeded, and keeps its connection for the next one.
     pub(crate) fn finish(self) {
         // On a thread that must not wait, plans may have been made without their samples.
-        if let Some(key) = self.key.filter(|_| check_completed().is_ok()) {
+        if let Some(key) = self.key.filter(|_| check_completed().is_ok() && !self.notes.crowded.load(Ordering::Relaxed))
+        {
             pool::put(key, self.connection);
         }
     }
@@ -170,6 +171,13 @@ impl Session {
         })
     }
 
+    /// The only row of a query, if it is known without running it.
+    pub(crate) fn shortcut(&self, prepared: &Prepared) -> Result<Option<Vec<Value>>, SqlError> {
+        let reads_store = prepared.searched.is_empty() || self.connection.attachments.is_empty();
+        let Some(shortcut) = prepared.shortcut.as_ref().filter(|_| reads_store) else { return Ok(None) };
+        Ok(shortcut.answer(&self.view(), &self.notes)?)
+    }
+
     /// Whether the connection may serve later requests.
     pub(crate) fn keeps_statements(&self) -> bool {
         self.key.is_some() && !self.connection.shared.is_single_use.load(Ordering::Relaxed)
@@ -218,6 +226,7 @@ impl Session {
 
     fn prepare_anew(&self, text: &str, is_query: bool) -> Result<(Handle<'_>, Prepared), SqlError> {
         let tokens = Tokens::new(text, &self.notes.budget)?;
+        let shortcut = Shortcut::parse(&tokens);
         let mut named = self.named_tables(&tokens)?;
         let views = self.find_views(&named)?;
         // What is registered and planned for a statement has to suit its views as well.
@@ -228,13 +237,11 @@ impl Session {
         }
         let (tables, whole) = (self.register_tables(named)?, expanded_tokens.as_ref().unwrap_or(&tokens));
         self.register_catalog(whole, &tables)?;
-        let usage = self.attach_indexes(whole, (&tables, &views), is_query)?;
-        let collated = instants::collate(&tokens, &tables, self.notes.parameters.has_relative_time);
-        let needs_collation = !collated.after.is_empty();
         let mut analysis = coercion::Context::new((&tables, &views), &self.notes, &self.cancellation);
-        let rewritten = analysis.rewrite(&tokens, collated.after)?;
+        let rewritten = analysis.rewrite(&tokens)?;
+        let usage = self.attach_indexes(whole, (&tables, &views), &analysis, is_query)?;
         self.register_functions(whole, &tables, analysis.has_edits).map_err(|error| self.map_error(&error))?;
-        let hints = Arc::new(PlanHints::new(whole, &tables, std::mem::take(&mut analysis.compared)));
+        let hints = Arc::new(analysis.take_hints());
         self.notes.set_hints(&hints);
         let (is_complex, expanded_bytes) = (value_limit::is_complex(whole), expanded.as_ref().map(String::len));
         drop(expanded_tokens);
@@ -257,11 +264,7 @@ impl Session {
             let adapted = anonymous.as_ref().or(rewritten.as_ref()).and_then(|adapted| prepare(adapted).ok());
             Ok((adapted.is_some(), adapted.map_or_else(|| prepare(text), Ok).map_err(|error| self.map_error(&error))?))
         })?;
-        let mut findings = analysis.findings;
-        findings
-            .warnings
-            .extend((collated.is_incomplete || needs_collation && !is_adapted).then_some(COMPARED_AS_TEXT));
-        findings.warnings.extend((analysis.has_edits && rewritten.is_some() && !is_adapted).then_some(NOT_CONVERTED));
+        let findings = analysis.into_findings(rewritten.is_some() && !is_adapted);
         let mut columns = columns(statement.get());
         if columns.is_empty() {
             return Err(bad("there is no SELECT in it").into());
@@ -279,6 +282,7 @@ impl Session {
         let prepared = Prepared {
             text,
             hints,
+            shortcut,
             max_value_bytes,
             parameters,
             columns,
@@ -431,8 +435,10 @@ impl Query<'_> {
             |bytes: i32| session.connection.sqlite.set_limit(Limit::SQLITE_LIMIT_LENGTH, bytes).map_err(map_error);
         let (previous, mut rows) = (set_limit(max_bytes)?, self.statement.get_mut().raw_query());
         let run = || {
+            session.notes.may_restart.store(true, Ordering::Relaxed);
             while let Some(row) = rows.next().map_err(map_error)? {
                 each(row, &self.columns)?;
+                session.notes.may_restart.store(false, Ordering::Relaxed);
             }
             Ok(())
         };

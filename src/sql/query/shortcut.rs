@@ -4,10 +4,14 @@
 
 use std::sync::Arc;
 
+use sqlite3_parser::dialect::TokenType::{TK_AS, TK_COMMA, TK_FROM, TK_LP, TK_RP, TK_SELECT, TK_SEMI, TK_STAR};
+
+use super::notes::Notes;
+use crate::plan::RowsToRead;
 use crate::text::Tokens;
-use crate::text::words::word;
 use crate::values::value;
-use ddb_model::{ColumnType, IndexPlan, KeyRange, MAX_INDEXED_BYTES, Order, Table, Value};
+use ddb_model::{ColumnType, IndexPlan, MAX_INDEXED_BYTES, Order, RowIdPlan, Table, Value, Walk};
+use ddb_mutants::{Mutant, on};
 use ddb_store::{StoreError, View};
 
 /// A value that a query asks for.
@@ -21,79 +25,89 @@ enum Asked {
     },
 }
 
-/// The most tokens of a query that is answered here.
-const MAX_TOKENS: usize = 1_000;
-
-/// The words of a query for `answer`; none for a long one.
-pub(super) fn words(tokens: &Tokens<'_>) -> Vec<String> {
-    let count = if tokens.len() <= MAX_TOKENS { tokens.len() } else { 0 };
-    (0..count).map(|at| word(tokens, at).into_owned()).collect()
+/// A query that consists of `count(*)`, `min` and `max` over a whole table.
+pub(super) struct Shortcut {
+    asked: Vec<Asked>,
+    table: String,
 }
 
-/// The only row of the answer to a query, if it consists of `count(*)`, `min` and `max` over a whole table, and all of
-/// them are known without a scan.
-pub(super) fn answer(view: &View, words: &[String], has_rows: bool) -> Result<Option<Vec<Value>>, StoreError> {
-    let Some((asked, name)) = read(words) else { return Ok(None) };
-    let [table] = &view.tables_ignoring_case(&name)[..] else { return Ok(None) };
-    let known = |asked: &Asked| match asked {
-        Asked::Count => Ok(Some(Value::Int(i64::try_from(view.rows(table)?).unwrap_or(i64::MAX)))),
-        Asked::End { .. } if !has_rows => Ok(None),
-        Asked::End { column, greatest } => end(view, table, column, *greatest),
-    };
-    asked.iter().map(known).collect()
-}
-
-/// Parses the query into the requested values and its table.
-fn read(words: &[String]) -> Option<(Vec<Asked>, String)> {
-    let is = |word: &str, own: &str| word.eq_ignore_ascii_case(own);
-    let (first, mut rest) = words.split_first()?;
-    let mut asked = Vec::new();
-    if !is(first, "select") {
-        return None;
-    }
-    loop {
-        let [function, open, inside @ ..] = rest else { return None };
-        let (argument, close, after) = match inside {
-            [_table, dot, argument, close, after @ ..] if dot == "." => (argument, close, after),
-            [argument, close, after @ ..] => (argument, close, after),
-            _ => return None,
-        };
-        asked.push(match function.to_ascii_lowercase().as_str() {
-            "count" if argument == "*" => Asked::Count,
-            "min" => Asked::End { column: argument.clone(), greatest: false },
-            "max" => Asked::End { column: argument.clone(), greatest: true },
-            _ => return None,
-        });
-        if open != "(" || close != ")" {
-            return None;
+impl Shortcut {
+    pub(super) fn parse(tokens: &Tokens<'_>) -> Option<Shortcut> {
+        let mut asked = Vec::new();
+        let mut at = 0;
+        while tokens.kind(at) == if at == 0 { TK_SELECT } else { TK_COMMA } {
+            let argument = tokens.qualified_end(at + 3);
+            if tokens.kind(at + 2) != TK_LP || tokens.kind(argument + 1) != TK_RP {
+                return None;
+            }
+            asked.push(match tokens.name(at + 1).to_ascii_lowercase().as_str() {
+                "count" if tokens.kind(argument) == TK_STAR => Asked::Count,
+                name @ ("min" | "max") if tokens.is_word(argument) => {
+                    Asked::End { column: tokens.name(argument).to_ascii_lowercase(), greatest: name == "max" }
+                }
+                _ => return None,
+            });
+            at = argument + if tokens.kind(argument + 2) == TK_AS { 4 } else { 2 };
         }
-        rest = match after {
-            [word, _, after @ ..] if is(word, "as") => after,
-            after => after,
+        let ends = (at + 2..tokens.len()).all(|rest| tokens.kind(rest) == TK_SEMI);
+        (tokens.kind(at) == TK_FROM && ends).then(|| Shortcut { asked, table: tokens.name(at + 1).into() })
+    }
+
+    /// The only row of the answer, if all its values are known without a scan.
+    pub(super) fn answer(&self, view: &View, notes: &Notes) -> Result<Option<Vec<Value>>, StoreError> {
+        let [table] = &view.tables_ignoring_case(&self.table)[..] else { return Ok(None) };
+        let mut rows = view.cursor(table);
+        let record = |reach: RowsToRead, walk: Walk, end: Option<&[u8]>, mutant: Mutant| {
+            if let Some(reads) = notes.reads.as_ref().filter(|_| !on(mutant)) {
+                reads.begin(table, &reach);
+                reads.note(table, (reach, walk), std::iter::empty(), end);
+            }
         };
-        match rest {
-            [comma, after @ ..] if comma == "," => rest = after,
-            [from, table] if is(from, "from") => return Some((asked, table.clone())),
-            [from, table, end] if is(from, "from") && end == ";" => return Some((asked, table.clone())),
-            _ => return None,
-        }
+        let known = |asked: &Asked| -> Result<Option<Value>, StoreError> {
+            let Asked::End { column, greatest } = asked else {
+                record(RowsToRead::Rows(RowIdPlan::Scan), Walk::Forward, None, Mutant::CountNotRecorded);
+                return Ok(Some(Value::Int(i64::try_from(view.rows(table)?).unwrap_or(i64::MAX))));
+            };
+            let path = path_to_end(table, column, *greatest).filter(|_| notes.remote.is_none());
+            let Some((place, reach, walk)) = path else { return Ok(None) };
+            reach.clone().open(&mut rows, view, table, walk)?;
+            let has_row = rows.advance()?;
+            record(reach, walk, if has_row { rows.position() } else { None }, Mutant::ExtremeNotRecorded);
+            Ok(match place {
+                _ if !has_row => Some(Value::Null),
+                None => Some(rows.row()?.1.id),
+                Some(place) => {
+                    Some(value::as_read(table.columns[place].kind, rows.value(place)?)).filter(is_as_scanned)
+                }
+            })
+        };
+        self.asked.iter().map(known).collect()
     }
 }
 
-/// The minimum or maximum of a column, if it is at an end of the row ids or of an index.
-fn end(view: &View, table: &Arc<Table>, name: &str, greatest: bool) -> Result<Option<Value>, StoreError> {
+/// Whether a scan would answer with this value from the end of an index.
+fn is_as_scanned(value: &Value) -> bool {
+    match value {
+        // 0.0 and -0.0 are equal, and SQLite returns the one that it finds first.
+        Value::Float(0.0) => false,
+        // The form of these depends on the client.
+        Value::Float(number) => number.is_finite(),
+        Value::Bytes(_) => false,
+        // Long texts with the same beginning are in no order.
+        _ => value.size() <= MAX_INDEXED_BYTES,
+    }
+}
+
+/// The position of a column (`None` for the id), and the rows that begin with its minimum or maximum.
+fn path_to_end(table: &Arc<Table>, name: &str, greatest: bool) -> Option<(Option<usize>, RowsToRead, Walk)> {
     let sign = if greatest { "-" } else { "" };
     if matches!(crate::transaction::place(table, name), Ok(None)) {
+        let walk = if greatest { Walk::Backward } else { Walk::Forward };
         // Without a type they may be numeric texts, for which a scan gives a warning.
-        if table.id_type() == Some(ColumnType::Any) {
-            return Ok(None);
-        }
-        let all = KeyRange::default();
-        let first = if greatest { view.range_back(table, &all).next() } else { view.range(table, &all).next() };
-        return Ok(Some(first.transpose()?.map_or(Value::Null, |(_, row)| row.id)));
+        return (table.id_type() != Some(ColumnType::Any)).then_some((None, RowsToRead::Rows(RowIdPlan::Scan), walk));
     }
     let mut alike = (0..table.columns.len()).filter(|place| table.columns[*place].name.eq_ignore_ascii_case(name));
-    let (Some(place), None) = (alike.next(), alike.next()) else { return Ok(None) };
+    let (Some(place), None) = (alike.next(), alike.next()) else { return None };
     let column = &table.columns[place];
     // Other types have a different order in SQL, or are shown differently from how they are stored.
     if table.is_nocase(place)
@@ -102,7 +116,7 @@ fn end(view: &View, table: &Arc<Table>, name: &str, greatest: bool) -> Result<Op
             ColumnType::Int | ColumnType::Float | ColumnType::Text | ColumnType::Date | ColumnType::Timestamp
         )
     {
-        return Ok(None);
+        return None;
     }
     let by = |index: usize| {
         let columns = table.index_columns(&table.indexes[index]);
@@ -112,12 +126,8 @@ fn end(view: &View, table: &Arc<Table>, name: &str, greatest: bool) -> Result<Op
         IndexPlan::of(table, index, &[], Some(&order)).filter(|by| by.ordered)
     };
     let begins = |index: &usize| table.indexes[*index].columns.first() == Some(&column.id);
-    let Some(by) = (0..table.indexes.len()).filter(begins).find_map(by) else { return Ok(None) };
-    let Some(key) = view.walk(table, &by).next().transpose()? else { return Ok(Some(Value::Null)) };
-    let found = view.row(table, &key)?.map(|row| value::as_read(column.kind, &row.values[place]));
-    // 0.0 and -0.0 are equal, and SQLite returns the one that it finds first.
-    // Long texts with the same beginning are in no order.
-    Ok(found.filter(|value| *value != Value::Float(0.0) && value.size() <= MAX_INDEXED_BYTES))
+    let by = (0..table.indexes.len()).filter(begins).find_map(by)?;
+    Some((Some(place), RowsToRead::Index(by.index, by.ranges), by.walk))
 }
 
 #[cfg(test)]
@@ -160,7 +170,8 @@ mod tests {
             same(&view, &plain, &query);
             let scanned = format!("SELECT * FROM ({})", query.trim_end_matches(';'));
             assert_eq!(ask(&view, &query).unwrap().rows, ask(&view, &scanned).unwrap().rows);
-            let answer = answer(&view, &words(&Tokens::new(&query, &Default::default()).unwrap()), true).unwrap();
+            let shortcut = Shortcut::parse(&Tokens::new(&query, &Default::default()).unwrap());
+            let answer = shortcut.and_then(|shortcut| shortcut.answer(&view, &Notes::default()).unwrap());
             assert_eq!(answer.is_some(), known, "{query}");
         }
     }

@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use sqlite3_parser::dialect::TokenType::*;
 
-use crate::parse::{Names, parameter, position_of};
-use crate::text::Tokens;
+use crate::parse::{parameter, position_of};
+use crate::text::{Numbering, ParameterCounter, Tokens};
 use ddb_model::{SqlParams, Value};
 
 const ID_NAMES: [&str; 5] = ["id", "row_id", "rowid", "_rowid_", "oid"];
@@ -56,9 +56,9 @@ impl FirstId {
         if self.is_complete() {
             return;
         }
-        let (mut highest, mut names) = (0, Names::default());
+        let mut counter = ParameterCounter::new(Numbering::Postgres);
         let variables = range.clone().filter(|at| tokens.kind(*at) == TK_VARIABLE).take(MAX_EXPRESSIONS);
-        let parameters = variables.map(|at| (at, parameter(tokens.text(at), &mut highest, &mut names))).collect();
+        let parameters = variables.map(|at| (at, parameter(tokens.text(at), &mut counter))).collect();
         let statement = Statement { tokens, range, parameters };
         for candidate in statement.inserted().chain(statement.compared().map(Candidate::Id)) {
             self.expressions += if let Candidate::Row(_, values) = &candidate { values.len().max(1) } else { 1 };

@@ -2,6 +2,7 @@
 //! the query uses, and gets the rows. A small table that is read again and again, as in a join, is fetched once.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use postcard::ser_flavors::Size;
@@ -170,6 +171,8 @@ struct Copy {
 #[derive(Default)]
 struct Usage {
     lookups: u64,
+    /// The rows that lookups in indexes have fetched, which count as further lookups.
+    indexed_rows: Arc<AtomicU64>,
     copy: Option<Copy>,
     is_too_large: bool,
     /// By the position of a column, the share of the rows that one of its values matches.
@@ -243,8 +246,8 @@ impl Remote {
         let is_full_scan =
             reach == RowsToRead::Rows(RowIdPlan::Scan) && (plan.walk.is_none() || usage.lookups > LOOKUPS_BEFORE_COPY);
         usage.lookups += if is_full_scan { 1 + count / ROWS_PER_LOOKUP } else { 1 };
-        if usage.copy.is_none() && !usage.is_too_large && usage.lookups > LOOKUPS_BEFORE_COPY + count / ROWS_PER_LOOKUP
-        {
+        let cost = usage.lookups + usage.indexed_rows.load(Ordering::Relaxed) / ROWS_PER_LOOKUP;
+        if usage.copy.is_none() && !usage.is_too_large && cost > LOOKUPS_BEFORE_COPY + count / ROWS_PER_LOOKUP {
             usage.copy = self.copy((table, count), budget)?;
             usage.is_too_large = usage.copy.is_none();
         }
@@ -262,7 +265,13 @@ impl Remote {
             (request.rows, request.index, request.tests) = (RowIdPlan::Scan, None, Vec::new());
         }
         request.search = OrderedSearch::new(table, &request, plan.walk, *now_ms);
-        Ok(Box::new(self.tables.fetch(table, request, budget.empty())?.map(|row| row.map(Arc::new))))
+        let counter = request.index.is_some().then(|| usage.indexed_rows.clone());
+        Ok(Box::new(self.tables.fetch(table, request, budget.empty())?.map(move |row| {
+            if let Some(counter) = &counter {
+                counter.fetch_add(1, Ordering::Relaxed);
+            }
+            row.map(Arc::new)
+        })))
     }
 
     /// The share of a table's first rows that one value of a column matches; `None` if they cannot be read.

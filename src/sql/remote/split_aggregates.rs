@@ -7,7 +7,7 @@ use std::ops::Range;
 use sqlite3_parser::dialect::TokenType::*;
 
 use crate::functions::PARTIAL_SUM;
-use crate::text::{Parameter, SimpleSelect, Tokens, parameters};
+use crate::text::{ParameterTable, SimpleSelect, Tokens};
 use ddb_model::{Column, ColumnType, SqlParams, SqlQuery, Table, Value};
 
 /// The beginning of the names of partial aggregates.
@@ -58,8 +58,8 @@ struct Splitter<'a> {
     tokens: &'a Tokens<'a>,
     select: &'a SimpleSelect,
     table: &'a Table,
-    params: &'a SqlParams,
-    parameters: Vec<Parameter>,
+    /// The token and the value of each parameter.
+    parameters: Vec<(usize, &'a Value)>,
     /// The result columns of the partial query: first the grouping ones.
     columns: Vec<(Column, Fragment)>,
     /// What the final query has in place of each aggregate, by its first token.
@@ -77,12 +77,11 @@ impl Split {
         {
             return None;
         }
-        let (parameters, columns, merged) = (parameters(tokens), Vec::new(), BTreeMap::new());
-        let values = parameters.iter().filter_map(|own| own.value(params));
-        if tokens.source.len() + values.map(Value::size).sum::<usize>() > MAX_BYTES {
+        let parameters = ParameterTable::of(tokens)?.bind(params)?;
+        if tokens.source.len() + parameters.iter().map(|(_, value)| value.size()).sum::<usize>() > MAX_BYTES {
             return None;
         }
-        let mut splitter = Splitter { tokens, select, table, params, parameters, columns, merged };
+        let mut splitter = Splitter { tokens, select, table, parameters, columns: Vec::new(), merged: BTreeMap::new() };
         for term in tokens.items(select.group.clone()).filter(|term| !term.is_empty()) {
             splitter.add_grouping(term)?;
         }
@@ -90,15 +89,14 @@ impl Split {
         splitter.replace_aggregates(select.items.clone())?;
         splitter.replace_aggregates(select.rest.clone())?;
         let results = splitter.columns.iter().map(|(_, own)| own.clone()).reduce(|all, own| all.then(", ", own))?;
-        let mut partial =
-            Fragment::new("SELECT").then(" ", results).then(" FROM ", splitter.copy(select.from.clone())?);
+        let mut partial = Fragment::new("SELECT").then(" ", results).then(" FROM ", splitter.copy(select.from.clone()));
         if !select.filter.is_empty() {
-            partial = partial.then(" WHERE ", splitter.copy(select.filter.clone())?);
+            partial = partial.then(" WHERE ", splitter.copy(select.filter.clone()));
         }
         if !grouping.is_empty() {
             partial = partial.then(" GROUP BY ", Fragment::new(grouping.join(", ")));
         }
-        let merge = splitter.copy(0..select.from.end)?.then(" ", splitter.copy(select.rest.clone())?);
+        let merge = splitter.copy(0..select.from.end).then(" ", splitter.copy(select.rest.clone()));
         let mut table = table.clone();
         (table.columns, table.indexes, table.ttl) =
             (splitter.columns.into_iter().map(|own| own.0).collect(), Vec::new(), None);
@@ -108,18 +106,16 @@ impl Split {
 
 impl Splitter<'_> {
     /// These tokens, with the aggregates that were found replaced.
-    fn copy(&self, range: Range<usize>) -> Option<Fragment> {
+    fn copy(&self, range: Range<usize>) -> Fragment {
         let (mut fragment, mut at) = (Fragment::default(), range.start);
         while at < range.end {
-            let parameter = self.parameters.iter().find(|own| own.token == at);
-            if let Some(parameter) = parameter {
-                fragment.values.push(parameter.value(self.params)?.clone());
-            }
+            let parameter = self.parameters.iter().find(|(token, _)| *token == at).map(|(_, value)| *value);
+            fragment.values.extend(parameter.cloned());
             let merged = self.merged.get(&at).map(String::as_str);
             fragment.text.extend([merged.or(parameter.map(|_| "?")).unwrap_or(self.tokens.text(at)), " "]);
             at = if merged.is_some() { self.tokens.after(at + 1) } else { at + 1 };
         }
-        Some(fragment)
+        fragment
     }
 
     fn named(&self, at: usize) -> impl Iterator<Item = usize> {
@@ -156,7 +152,7 @@ impl Splitter<'_> {
         };
         let column = self.column(term.clone()).filter(|column| column.name != "id")?.clone();
         if self.columns.iter().all(|(own, _)| own.id != column.id) {
-            self.columns.push((column, self.copy(term)?));
+            self.columns.push((column, self.copy(term)));
         }
         Some(())
     }
@@ -213,7 +209,7 @@ impl Splitter<'_> {
             // A table with decimals has exact sums. Any other type would convert the values.
             _ => decimal.unwrap_or(ColumnType::Any),
         };
-        let argument = self.copy(argument)?;
+        let argument = self.copy(argument);
         let mut add = |function: &str| {
             let (name, id) = (format!("{PARTIAL}{}", self.columns.len()), u32::MAX - self.columns.len() as u32);
             let column = Column { id, name: name.clone(), kind, not_null: false, default: None, since: 0 };

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use sqlite3_parser::dialect::TokenType::{TK_SEMI, TK_VARIABLE};
 
 use super::lexer::{Tokens, lex};
-use super::parameters::MAX_PARAMETERS;
+use super::numbering::{MAX_PARAMETERS, ParameterTable};
 use super::text_cache::TextCache;
 use super::words::ask_for_last_write;
 use crate::errors::{bad, invalid};
@@ -46,26 +46,17 @@ impl DriverStatement {
         if let Some(known) = CACHE.get(text) {
             return Ok(known);
         }
-        let DriverStatement { mut names, mut used, .. } = DriverStatement::default();
-        let (mut by_name, mut numbers, mut renumbered, mut copied) = (HashMap::new(), HashMap::new(), String::new(), 0);
+        let mut table = ParameterTable::default();
+        let mut used = Vec::new();
+        let (mut numbers, mut renumbered, mut copied) = (HashMap::new(), String::new(), 0);
         let mut tokens =
             lex(text).map(|(range, kind)| (range, kind.ok())).skip_while(|(_, kind)| *kind == Some(TK_SEMI));
         let mut boundary = Boundary::default();
         let own = tokens.by_ref().take_while(|(_, kind)| !kind.is_some_and(|kind| boundary.advance(kind)));
         for (Range { start, end }, _) in own.filter(|(_, kind)| *kind == Some(TK_VARIABLE)) {
-            let token = &text[start..end];
-            let index = match token.strip_prefix('?') {
-                Some("") => names.len(),
-                Some(number) => number.parse::<usize>().unwrap_or(0).wrapping_sub(1),
-                None => *by_name.entry(token).or_insert(names.len()),
-            };
-            if index >= MAX_PARAMETERS {
+            let Some(index) = table.add(start, &text[start..end]) else {
                 return Err(bad(&format!("variable number must be between ?1 and ?{MAX_PARAMETERS}")));
-            }
-            names.resize(names.len().max(index + 1), None);
-            if token != "?" {
-                names[index].get_or_insert_with(|| token.to_string());
-            }
+            };
             let number = *numbers.entry(index).or_insert_with(|| {
                 used.push(index);
                 used.len()
@@ -75,6 +66,7 @@ impl DriverStatement {
         if tokens.any(|(_, kind)| kind != Some(TK_SEMI)) {
             return Err(bad("there is more than one statement").hint("send them as a batch, or as a script"));
         }
+        let names: Vec<_> = table.names.into_iter().map(|name| (name != "?").then(|| name.to_string())).collect();
         let renumbered = names.iter().any(Option::is_some).then(|| renumbered + &text[copied..]);
         let quoted = lex(text)
             .map(|(range, _)| &text[range])

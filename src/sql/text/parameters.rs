@@ -1,12 +1,13 @@
 //! The parameters of a statement. SQLite searches a list for each one that has a name or a number, which takes
 //! quadratic time. So if there are many, it gets a plain `?` for each use.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 use rusqlite::Statement;
 use sqlite3_parser::dialect::TokenType::TK_VARIABLE;
 
 use super::lexer::Tokens;
+use super::numbering::{MAX_PARAMETERS, ParameterTable};
 use crate::functions::has_slow_pattern;
 use crate::values::has_ambiguous_number;
 use crate::values::moment::is_relative;
@@ -14,9 +15,6 @@ use ddb_model::{SqlParams, Value};
 
 /// Up to this many uses, parameters stay as they are written.
 const MAX_KEPT: usize = 500;
-
-/// SQLite's limit on the number of parameters.
-pub(super) const MAX_PARAMETERS: usize = 32_766;
 
 /// Whether the value of any parameter is a text that passes `predicate`.
 pub(crate) fn any_text(params: &SqlParams, predicate: fn(&str) -> bool) -> bool {
@@ -63,25 +61,18 @@ impl Parameters {
 
     /// The text with `?` for its parameters, and what these stand for; `None` if the text should stay as it is.
     pub(crate) fn anonymize(tokens: Tokens<'_>) -> Option<(String, Parameters)> {
-        let uses = || tokens.indexes().filter(|at| tokens.kind(*at) == TK_VARIABLE);
-        if !tokens.is_reliable || !(MAX_KEPT + 1..=MAX_PARAMETERS).contains(&uses().count()) {
+        let uses = tokens.indexes().filter(|at| tokens.kind(*at) == TK_VARIABLE).count();
+        if !tokens.is_reliable || !(MAX_KEPT + 1..=MAX_PARAMETERS).contains(&uses) {
             return None;
         }
-        let Parameters { mut names, mut slots } = Parameters::default();
-        let (mut named, mut kept, mut replaced) = (HashMap::new(), BTreeSet::new(), BTreeSet::new());
-        for at in uses() {
-            let (sign, name) = tokens.text(at).split_at(1);
-            let index = match (sign, name) {
-                ("?", "") => names.len(),
-                ("?", number) => number.parse().ok().filter(|number| (1..=MAX_PARAMETERS).contains(number))? - 1,
-                _ => *named.entry((sign, name)).or_insert(names.len()),
-            };
-            names.resize(names.len().max(index + 1), String::new());
-            if names[index].is_empty() {
-                names[index] = name.into();
-            }
+        let table = ParameterTable::of(&tokens)?;
+        let names = table.names.iter().map(|name| name[1..].to_string()).collect();
+        let mut slots = Vec::new();
+        let mut kept = BTreeSet::new();
+        let mut replaced = BTreeSet::new();
+        for (at, index) in table.uses {
             // Outside of parentheses it may be the name of a result column.
-            let is_replaced = sign == "?" || tokens.enclosing(at).is_some();
+            let is_replaced = tokens.text(at).starts_with('?') || tokens.enclosing(at).is_some();
             let is_new = if is_replaced { replaced.insert(at) } else { kept.insert(index) };
             if is_new {
                 slots.push(index);

@@ -6,6 +6,7 @@ use std::ops::Range;
 use sqlite3_parser::dialect::TokenType::{self, *};
 
 use super::lexer::Tokens;
+use super::numbering::ParameterTable;
 use ddb_model::{Filter, Op, SqlParams, Value};
 
 /// Longer queries are not looked at.
@@ -77,7 +78,11 @@ impl SimpleSelect {
                 _ if tokens.kind(name + 1) != TK_EQ || name + 3 != end => return None,
                 TK_INTEGER => Operand::Literal(tokens.text(name + 2).parse::<i64>().ok()?.to_string()),
                 TK_STRING => Operand::Literal(tokens.name(name + 2).into()),
-                TK_VARIABLE => Operand::Parameter(parameters(tokens).into_iter().find(|own| own.token == name + 2)?),
+                TK_VARIABLE => {
+                    let table = ParameterTable::of(tokens)?;
+                    let &(_, index) = table.uses.iter().find(|(at, _)| *at == name + 2)?;
+                    Operand::Parameter { index, name: table.names[index][1..].into() }
+                }
                 _ => return None,
             };
             Some(IdCondition { column, value })
@@ -95,57 +100,27 @@ pub(super) struct IdCondition {
 #[derive(Debug, PartialEq, Eq)]
 enum Operand {
     Literal(String),
-    Parameter(Parameter),
+    Parameter { index: usize, name: String },
 }
 
 impl IdCondition {
     pub(super) fn to_filter(&self, params: Option<&SqlParams>) -> Option<Filter> {
         let text = match &self.value {
             Operand::Literal(text) => text.clone(),
-            Operand::Parameter(parameter) => match parameter.value(params?)? {
-                Value::Int(number) => number.to_string(),
-                Value::Text(text) => text.clone(),
-                _ => return None,
-            },
+            Operand::Parameter { index, name } => {
+                let value = match params? {
+                    SqlParams::Listed(values) => values.get(*index)?,
+                    SqlParams::Named(values) => &values.iter().rfind(|(given, _)| given == name)?.1,
+                };
+                match value {
+                    Value::Int(number) => number.to_string(),
+                    Value::Text(text) => text.clone(),
+                    _ => return None,
+                }
+            }
         };
         Filter::new(self.column, Op::Eq, &text).ok()
     }
-}
-
-/// A use of a parameter.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Parameter {
-    pub(crate) token: usize,
-    /// Its position as SQLite counts, from 0.
-    index: usize,
-    /// With its sign.
-    name: String,
-}
-
-impl Parameter {
-    pub(crate) fn value<'p>(&self, params: &'p SqlParams) -> Option<&'p Value> {
-        match params {
-            SqlParams::Listed(values) => values.get(self.index),
-            SqlParams::Named(values) => {
-                values.iter().rfind(|(name, _)| *name == self.name[1..]).map(|(_, value)| value)
-            }
-        }
-    }
-}
-
-/// All uses of parameters in a short query.
-pub(crate) fn parameters(tokens: &Tokens<'_>) -> Vec<Parameter> {
-    let (mut all, mut count) = (Vec::<Parameter>::new(), 0);
-    for token in tokens.indexes().filter(|at| tokens.kind(*at) == TK_VARIABLE) {
-        let name = tokens.text(token);
-        let index = match name.strip_prefix('?') {
-            Some(number) => number.parse::<usize>().map_or(count, |number| number.saturating_sub(1)),
-            None => all.iter().find(|own| own.name == name).map_or(count, |own| own.index),
-        };
-        count = count.max(index + 1);
-        all.push(Parameter { token, index, name: name.into() });
-    }
-    all
 }
 
 #[cfg(test)]

@@ -190,7 +190,14 @@ impl<'a> Executor<'a> {
                 let session = self.session.clone();
                 let mut query = self
                     .with_parameters(session.prepare_as(select_for(text, &settings).as_ref().unwrap_or(text), true)?)?;
-                SqlResult { rows: self.answer(&mut query, &[])?, columns: query.columns, changed: None }
+                let rows = match session.shortcut(&query.prepared)? {
+                    Some(row) => {
+                        self.answers.grow(row.iter().map(|value| size_of::<Value>() + value.size()).sum())?;
+                        vec![row]
+                    }
+                    None => self.answer(&mut query, &[])?,
+                };
+                SqlResult { rows, columns: query.columns, changed: None }
             }
             Statement::Insert(own) => self.insert(own)?,
             Statement::Update(own) if own.dml.is_numbering() => self.update_sequence(own)?,

@@ -66,6 +66,87 @@ fn a_large_read_conflicts_only_with_changes_that_it_would_have_seen() {
     }
 }
 
+/// Parents, and children with two indexes, in tables of this kind.
+fn family(kind: &str) -> Tables {
+    Tables::with(&format!(
+        "PRAGMA sqlite_types = {kind};
+         CREATE TABLE p (id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1), (2), (3), (4);
+         CREATE TABLE c (id INTEGER PRIMARY KEY, p INT, at TIMESTAMP, n INT);
+         CREATE INDEX by_p ON c (p); CREATE INDEX by_at ON c (at); CREATE TABLE log (id INTEGER PRIMARY KEY);
+         WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM s WHERE x < 60)
+         INSERT INTO c SELECT x, 1 + x % 3 * 2, (2000 + x) || '-01-01 00:00:00', x % 4 FROM s"
+    ))
+}
+
+/// Queries of `family`, each with a row of `c` that it depends on, and one that it does not.
+const READ_PATHS: [(&str, u32, u32); 10] = [
+    ("SELECT COUNT(*) AS \"__count\" FROM \"c\"", 7, 0),
+    ("SELECT min(p), max(p) FROM c", 3, 6),
+    ("SELECT max(at) FROM c", 60, 59),
+    ("SELECT min(id), max(id) FROM c", 1, 2),
+    ("SELECT DISTINCT p FROM c ORDER BY p LIMIT 2", 1, 5),
+    ("SELECT id, (SELECT count(*) FROM c WHERE c.p = p.id) FROM p", 58, 2),
+    ("SELECT id FROM p WHERE EXISTS (SELECT 1 FROM c WHERE c.p = p.id)", 3, 6),
+    ("SELECT p.id FROM p LEFT JOIN c ON c.p = p.id WHERE c.id IS NULL", 1, 2),
+    ("SELECT count(*) FROM c WHERE at > '2050-06-01 00:00:00'", 51, 50),
+    ("SELECT n, count(*) FROM c WHERE id < 30 GROUP BY n LIMIT 1", 28, 31),
+];
+
+#[test]
+fn a_query_has_the_same_plan_and_reads_as_many_rows_in_a_transaction() {
+    let query = |text: &str| SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) };
+    let gate = || Arc::new(QueryCancellation::new(Duration::from_secs(60)));
+    let examined = |gate: &QueryCancellation| gate.scans().values().map(|scan| scan.rows).sum::<u64>();
+    for tables in ["OFF", "ON", "EXACT"].map(family) {
+        let own = "DELETE FROM c WHERE id IN (1, 60); INSERT INTO c VALUES (70, 2, '2070-01-01 00:00:00', 0)";
+        let mut transaction = Transaction::begin(tables.store.view(), NewIds::new(String::new), 0).unwrap();
+        transaction = transaction.execute(&Statements::parse(&query(own)).unwrap(), &gate()).unwrap().0;
+        tables.write(own).unwrap();
+        for text in READ_PATHS.iter().flat_map(|(text, ..)| [text.to_string(), format!("EXPLAIN QUERY PLAN {text}")]) {
+            let (inside, outside) = (gate(), gate());
+            let (next, results) = transaction.execute(&Statements::parse(&query(&text)).unwrap(), &inside).unwrap();
+            transaction = next;
+            let mut expected = crate::query::Collected::default();
+            crate::query::run(&tables.store.view(), &query(&text), &outside, 0, &mut expected).unwrap();
+            assert_eq!((&results[0].rows, examined(&inside)), (&expected.rows, examined(&outside)), "{text}");
+        }
+    }
+}
+
+#[test]
+fn each_read_path_conflicts_only_with_the_rows_that_it_has_read() {
+    for (kind, seen_rows) in [("OFF", 1_000), ("EXACT", 1_000), ("ON", 8), ("EXACT", 8)] {
+        Thresholds { seen_rows, ..Thresholds::NONE }.install();
+        let tables = family(kind);
+        for (query, read, unread) in READ_PATHS {
+            for (id, expected) in [(read, Some(Code::Conflict)), (unread, None)] {
+                let write = write_of(&tables, &format!("{query}; REPLACE INTO log VALUES (1)"));
+                tables.write(&format!("UPDATE c SET n = n + 4 WHERE id = {id}")).unwrap();
+                let code = tables.apply(write, None).err().map(|failure| failure.code);
+                assert_eq!(code, expected, "{query}: row {id} of {kind} tables, with {seen_rows} listed");
+            }
+        }
+    }
+}
+
+#[test]
+fn distinct_keeps_rows_that_differ_in_an_integer_key_of_any_name() {
+    let tables = Tables::with(
+        "PRAGMA sqlite_types = EXACT; CREATE TABLE t (pk INTEGER PRIMARY KEY, a INT); CREATE INDEX i ON t (a);
+         WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM s WHERE x < 60) INSERT INTO t SELECT x, 0 FROM s",
+    );
+    assert_eq!(tables.run("SELECT DISTINCT a, pk FROM t ORDER BY a").unwrap().results[0].rows.len(), 60);
+    assert_eq!(tables.line("SELECT DISTINCT a FROM t WHERE a >= 0 AND pk + 0 > 50"), "0");
+}
+
+#[test]
+fn a_write_groups_more_rows_than_a_cursor_has_room_for() {
+    let tables = filled(40);
+    tables.write("UPDATE t SET s = hex(zeroblob(20000))").unwrap();
+    tables.write("INSERT INTO log (v) SELECT count(s) FROM t GROUP BY b").unwrap();
+    assert_eq!(tables.line("SELECT v FROM log"), "5 6 6 6 6 6 5");
+}
+
 #[test]
 fn a_read_that_cannot_be_checked_is_a_conflict() {
     let (tables, count) = (filled(2_000), "UPDATE t SET s = (SELECT sum(b) FROM t) WHERE id = 2");
@@ -85,7 +166,13 @@ fn a_read_that_cannot_be_checked_is_a_conflict() {
 /// Whatever commits after another write must be what would have run after it.
 /// Returns how many transactions committed.
 fn overtake_transactions(rounds: usize) -> usize {
-    const READS: [&str; 14] = [
+    const READS: [&str; 20] = [
+        "SELECT count(*) FROM t",
+        "SELECT min(a), max(a), min(id), max(id) FROM t",
+        "SELECT DISTINCT a FROM t ORDER BY a LIMIT ?",
+        "SELECT id FROM t WHERE a < ? ORDER BY a DESC LIMIT ?",
+        "SELECT t.id FROM t WHERE id < 12 AND EXISTS (SELECT 1 FROM t u WHERE u.a = t.id)",
+        "SELECT count(*) FROM t WHERE a = ?",
         "SELECT id FROM t WHERE a = ?",
         "SELECT id FROM t WHERE a > ? AND b = ?",
         "SELECT id FROM t WHERE b < ? AND s = 'c'",

@@ -42,7 +42,14 @@ impl ReadRanges {
         // An empty range would hide the one before it from a binary search.
         for range in ranges.filter(|range| range.to.as_ref().is_none_or(|to| range.from < *to)) {
             self.bytes += size(&range);
-            self.groups[at].ranges.push(range);
+            match self.groups[at].ranges.last_mut() {
+                // A join by ascending ids reads adjacent ranges.
+                Some(last) if last.to.as_ref() == Some(&range.from) => {
+                    self.bytes -= RANGE_BYTES + 2 * range.from.len();
+                    last.to = range.to;
+                }
+                _ => self.groups[at].ranges.push(range),
+            }
         }
         let most = MAX_BYTES.min(Thresholds::current().seen_rows.saturating_mul(2 * RANGE_BYTES));
         if self.bytes > 2 * most {
@@ -56,13 +63,20 @@ impl ReadRanges {
             self.bytes = self.groups.iter().flat_map(|group| &group.ranges).map(size).sum();
             let largest = self.groups.iter_mut().map(|group| &mut group.ranges).max_by_key(|ranges| ranges.len());
             let Some(ranges) = largest.filter(|ranges| self.bytes > most && ranges.len() > 1) else { return };
-            let join = |pair: &[KeyRange]| KeyRange { from: pair[0].from.clone(), to: pair[pair.len() - 1].to.clone() };
-            *ranges = ranges.chunks(2).map(join).collect();
+            let join = |pair: &mut [KeyRange]| KeyRange {
+                from: std::mem::take(&mut pair[0].from),
+                to: pair.last_mut().and_then(|last| last.to.take()),
+            };
+            *ranges = ranges.chunks_mut(2).map(join).collect();
         }
     }
 
     fn sort(&mut self) {
-        self.groups.iter_mut().for_each(|group| group.ranges = apart(std::mem::take(&mut group.ranges)));
+        for group in &mut self.groups {
+            // The ranges come in sorted runs, which only the stable sort merges in linear time.
+            group.ranges.sort_by(|left, right| left.from.cmp(&right.from));
+            group.ranges = apart(std::mem::take(&mut group.ranges));
+        }
     }
 
     /// The reads, of the table with this name.
@@ -71,11 +85,20 @@ impl ReadRanges {
         self.groups.into_iter().map(|group| RangeRead { table: table.into(), ..group }).collect()
     }
 
-    /// All ranges, each with the id of its index.
-    pub(super) fn without_filters(&self) -> Vec<(Option<u32>, KeyRange)> {
+    /// All ranges, each with the id of its index; `None` if there are more than `most`.
+    pub(super) fn without_filters(&mut self, most: usize) -> Option<Vec<(Option<u32>, KeyRange)>> {
+        // The many lookups of a join are not worth a copy.
+        self.sort();
+        if matches!(&self.groups[..], [only] if only.ranges.len() > most) {
+            return None;
+        }
         let mut by_index = BTreeMap::<_, Vec<KeyRange>>::new();
         self.groups.iter().for_each(|group| by_index.entry(group.index).or_default().extend_from_slice(&group.ranges));
-        by_index.into_iter().flat_map(|(index, all)| apart(all).into_iter().map(move |range| (index, range))).collect()
+        let ranges: Vec<_> = by_index
+            .into_iter()
+            .flat_map(|(index, all)| apart(all).into_iter().map(move |range| (index, range)))
+            .collect();
+        (ranges.len() <= most).then_some(ranges)
     }
 }
 

@@ -10,9 +10,10 @@ use crate::catalog::Kind;
 use crate::plan::RowsToRead;
 use crate::remote::ShardKeys;
 use ddb_model::{
-    Filter, Guard, KeyRange, Link, Lookup, MAX_SEEN_ROWS, RangeRead, Row, RowIdPlan, RowKey, Seen, SeenPart,
-    THIRD_EDITION, Table, Thresholds, Value, Walk,
+    Filter, Guard, KeyRange, Link, Lookup, MAX_SEEN_ROWS, RangeRead, RowIdPlan, RowKey, Seen, SeenPart, THIRD_EDITION,
+    Table, Thresholds, Value, Walk,
 };
+use ddb_mutants::{Mutant, on};
 use ddb_store::{RowState, StoreError, View};
 
 /// The reads of a script so far, by table name.
@@ -68,11 +69,10 @@ impl ReadSet {
         let mut tables = self.tables();
         let first_names = self.first_names.lock().unwrap_or_else(PoisonError::into_inner);
         let name = first_names.get(&table.id).unwrap_or(&table.name);
-        if !tables.contains_key(name) {
-            tables.insert(name.clone(), OfTable::new(table));
-        }
-        if let Some(own) = tables.get_mut(name).filter(|own| own.id == table.id) {
-            note(own);
+        match tables.get_mut(name) {
+            Some(own) if own.id == table.id => note(own),
+            Some(_) => {}
+            None => note(tables.entry(name.clone()).or_insert_with(|| OfTable::new(table))),
         }
     }
 
@@ -186,13 +186,19 @@ impl ReadSet {
         })
     }
 
-    /// Records what a cursor has read: all of `reach`, or up to the `last` row. Rows that fail the filters were skipped.
+    /// Records that a cursor begins to read these rows. `note` follows when it has stopped.
+    pub(crate) fn begin(&self, table: &Table, reach: &RowsToRead) {
+        self.depend_on_actions();
+        self.shard_keys.iter().for_each(|keys| keys.note_rows(table, reach));
+    }
+
+    /// Records what a cursor has read: all of `reach`, or up to the key `end`. Rows that fail the filters were skipped.
     pub(crate) fn note(
         &self,
         table: &Arc<Table>,
         (reach, walk): (RowsToRead, Walk),
         filters: impl Iterator<Item = Filter>,
-        last: Option<(RowKey, Row)>,
+        end: Option<&[u8]>,
     ) {
         let (index, mut ranges) = match reach {
             RowsToRead::Rows(RowIdPlan::Point(keys)) => return self.of(table, |own| own.add(keys)),
@@ -201,23 +207,18 @@ impl ReadSet {
             RowsToRead::Index(place, ranges) => (Some(place), ranges),
         };
         let index = index.map(|place| &table.indexes[place]);
-        let end = last.and_then(|(key, row)| match index {
-            None => Some(key.0),
-            Some(index) => index.entry(table, &key, &row.values).ok().flatten().map(|mut entry| {
-                // All rows with the same values count as read.
-                if walk == Walk::BackwardByValues && !entry.is_unique {
-                    entry.key.truncate(entry.key.len() - key.0.len());
-                }
-                entry.key
-            }),
-        });
         // The ranges are in the order of reading, which is not always that of their keys.
         if let Some(end) = end
-            && let Some(last) =
-                ranges.iter().position(|range| range.from <= end && range.to.as_ref().is_none_or(|to| end < *to))
+            && let Some(last) = ranges
+                .iter()
+                .position(|range| range.from.as_slice() <= end && range.to.as_deref().is_none_or(|to| end < to))
         {
             ranges.truncate(last + 1);
-            if walk == Walk::Forward { ranges[last].to = Some(successor(&end)) } else { ranges[last].from = end }
+            match walk {
+                Walk::Forward if on(Mutant::LastEntryNotRecorded) => ranges[last].to = Some(end.to_vec()),
+                Walk::Forward => ranges[last].to = Some(successor(end)),
+                _ => ranges[last].from = end.to_vec(),
+            }
         }
         self.of(table, |own| match index.map(|index| index.id) {
             // The view has no entries of an index that the script created, so the table's rows are checked instead.
@@ -280,13 +281,15 @@ impl OfTable {
     }
 
     /// The ranges with their numbers of rows; `None` if there are too many of either.
-    fn few_parts(&self, view: &View, table: &Table) -> Result<Option<Vec<SeenPart>>, StoreError> {
-        let (ranges, most) = (self.ranges.without_filters(), max_seen_rows());
+    fn few_parts(&mut self, view: &View, table: &Table) -> Result<Option<Vec<SeenPart>>, StoreError> {
+        let most = max_seen_rows();
+        let Some(ranges) = self.ranges.without_filters(most) else { return Ok(None) };
         let (mut parts, mut rows) = (Vec::new(), self.keys.len());
-        if ranges.len() > most {
-            return Ok(None);
-        }
         for (index, range) in ranges {
+            let is_whole = index.is_none() && range == KeyRange::default();
+            if is_whole && view.rows(table)? > most as u64 {
+                return Ok(None);
+            }
             let count = view.count_part(table, index, &range, most + 1)?;
             rows += count;
             if rows > most {

@@ -17,9 +17,9 @@ use crate::errors::rowid_hint;
 use crate::parse::{Statement, cut};
 use crate::query::QuotedText;
 use crate::query::{Notes, Session, Shared};
-use crate::text::{ParameterFlags, TextCache, Tokens, instants, words};
+use crate::text::{ParameterFlags, TextCache, Tokens, words};
 use crate::transaction::{INPUT, place};
-use crate::values::value;
+use crate::values::{COLLATE, value};
 use ddb_model::{Code, ColumnType, Failure, Ids, Reason, Refusal, Table, Trigger, TriggerEvent, Value, sql_literal};
 
 const RAISE: &str = "_ddb_raise";
@@ -61,7 +61,7 @@ impl fmt::Display for RowParameter {
         let (row, place) =
             (if self.is_new { "new" } else { "old" }, self.place.map_or("id".into(), |place| place.to_string()));
         let suffix = match self.kind {
-            ColumnType::Timestamp => instants::COLLATE,
+            ColumnType::Timestamp => COLLATE,
             _ if self.is_nocase => "_nocase",
             _ => "",
         };
@@ -165,7 +165,11 @@ fn substitute(tokens: &Tokens<'_>, table: &Table, event: TriggerEvent) -> Result
             replaced_until = at + 3;
             let parameter = RowParameter::of(table, is_new, &tokens.name(at + 2));
             unknown = unknown.or(parameter.is_none().then_some(at));
-            parameter.map(|parameter| parameter.to_string())
+            // In SQLite the rowid has an affinity here, and other columns have none.
+            parameter.map(|parameter| match parameter.place {
+                None if table.has_rowid() => format!(" CAST({parameter}AS INTEGER) "),
+                _ => parameter.to_string(),
+            })
         } else if is_raise(at) {
             replaced_until = at + 3;
             Some(format!("{RAISE}('{}'", tokens.text(at + 2).to_ascii_lowercase()))

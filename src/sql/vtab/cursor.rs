@@ -1,5 +1,6 @@
 //! A cursor over a virtual table. Its trait is unsafe to implement for the same reason as that of the table.
 
+mod gather;
 mod memoize;
 mod ordered_groups;
 mod temporary_index;
@@ -27,7 +28,8 @@ use crate::plan::{
 };
 use crate::remote::FoundRows;
 use crate::values::value;
-use ddb_model::{ColumnType, Failure, RowIdPlan, Value, Walk, covered_columns};
+use ddb_model::{Failure, RowIdPlan, Value, Walk, covered_columns};
+use ddb_mutants::{Mutant, on};
 use ddb_store::{RowCursor, StoreError, View};
 use ordered_groups::Group;
 use temporary_index::HashIndex;
@@ -90,14 +92,10 @@ impl Drop for Cursor {
 
 impl Cursor {
     pub(crate) fn new(source: Source, view: View, places: Arc<[VtabColumn]>) -> Cursor {
-        let columns = source.table.columns.iter().enumerate();
-        let loose = columns.filter(|(_, column)| column.kind == ColumnType::Any);
-        let sized = loose.filter(|(_, column)| source.notes.sized.contains(&column.name.to_lowercase()));
         let hints = source.notes.hints();
         let compared = hints.compared.with_numbers.iter().filter(|(table, _)| *table == source.table.id);
-        let watched =
-            sized.map(|(index, _)| VtabColumn::Column(index)).chain(compared.map(|(_, column)| *column)).collect();
-        let is_local_query = source.notes.reads.is_none() && source.notes.remote.is_none();
+        let watched = compared.map(|(_, column)| *column).collect();
+        let is_local_query = source.notes.remote.is_none();
         let anti_join = hints.anti_join.filter(|(table, _)| *table == source.table.id && is_local_query);
         let rows = view.cursor(&source.stored);
         let (base, plan, tests) = (sqlite3_vtab_cursor::default(), None, Vec::new());
@@ -137,9 +135,15 @@ impl Cursor {
         if let Some((index, range)) =
             plan.unread.and_then(|_| plan.index.zip(tight_range(table, plan, sought, notes.now_ms)))
         {
-            let index = &table.indexes[index];
-            self.rows.scan_covering(index, &[range], covered_columns(table, index).count(), false);
+            let stored = &table.indexes[index];
+            self.rows.scan_covering(
+                stored,
+                std::slice::from_ref(&range),
+                covered_columns(table, stored).count(),
+                false,
+            );
             (self.unread, self.exact_bounds) = (plan.unread, Vec::new());
+            self.track(|| RowsToRead::Index(index, vec![range]), Walk::Forward);
             return Ok(());
         }
         let reach = match plan.index.filter(|_| plan.walk.is_some()) {
@@ -179,17 +183,14 @@ impl Cursor {
 
     /// Starts reading these rows.
     fn begin(&mut self, reach: RowsToRead, plan: &ReadPlan, walk: Option<Walk>) -> Result<()> {
-        let Source { table, notes, .. } = &self.source;
         let walk = walk.unwrap_or(Walk::Forward);
-        if let Some(reads) = &notes.reads {
-            reads.depend_on_actions();
-            reads.shard_keys.iter().for_each(|keys| keys.note_rows(table, &reach));
-            self.reach = Some((reach.clone(), walk));
-        }
         if let (RowsToRead::Index(index, ranges), Some(columns)) = (&reach, plan.covered) {
-            self.rows.scan_covering(&table.indexes[*index], ranges, columns, plan.skips_duplicates);
+            self.rows.scan_covering(&self.source.table.indexes[*index], ranges, columns, plan.skips_duplicates);
+            self.track(|| reach, Walk::Forward);
             return Ok(());
         }
+        self.track(|| reach.clone(), walk);
+        let Source { table, notes, .. } = &self.source;
         let Some(remote) = &notes.remote else {
             let opened = self.memoized(&reach, plan).and_then(|keys| {
                 let reach = keys.map_or(reach, |keys| RowsToRead::Rows(RowIdPlan::Point(keys)));
@@ -213,14 +214,29 @@ impl Cursor {
         Ok(row.map(|row| self.rows.stand_on(row)).is_some())
     }
 
+    /// Keeps the rows that the cursor begins to read for `note_reads`, if reads are recorded.
+    fn track(&mut self, reach: impl FnOnce() -> RowsToRead, walk: Walk) {
+        if let Some(reads) = &self.source.notes.reads {
+            let (reach, _) = self.reach.insert((reach(), walk));
+            reads.begin(&self.source.table, reach);
+        }
+    }
+
     /// Records what has been read: all of `reach` at its end, otherwise up to the current row.
     fn note_reads(&mut self) {
         if let (Some(reach), Some(reads)) = (self.reach.take(), &self.source.notes.reads) {
             let Source { stored: table, notes, .. } = &self.source;
+            if on(Mutant::CoveringNotRecorded) && self.current.covered.is_some()
+                || on(Mutant::TimeRangeNotRecorded) && self.unread.is_some()
+                || on(Mutant::AntiJoinNotRecorded) && self.stops_at_first
+                || on(Mutant::GroupingNotRecorded) && self.grouped.is_some()
+            {
+                return;
+            }
             // Rows that are grouped here have all been read.
-            let last = if self.there && self.grouped.is_none() { self.rows.row().ok() } else { None };
+            let end = if self.there && self.grouped.is_none() { self.rows.position() } else { None };
             let filters = self.tests.iter().filter_map(|test| test.to_filter(table, notes.now_ms));
-            reads.note(table, reach, filters, last);
+            reads.note(table, reach, filters, end);
         }
     }
 
@@ -233,25 +249,6 @@ impl Cursor {
             return Ok(());
         };
         self.there = grouped.advance();
-        Ok(())
-    }
-
-    /// Collects all rows that may match, to return them group by group.
-    fn gather(&mut self, mut grouped: Grouped) -> Result<()> {
-        let mut key = Vec::new();
-        for found in 1_u32.. {
-            self.find()?;
-            if !self.there {
-                break;
-            }
-            if !grouped.add(&self.rows, &mut key).map_err(|error| self.noted(error))? {
-                self.source.notes.crowded.store(true, Ordering::Relaxed);
-                return Err(stopped(ffi::SQLITE_NOMEM));
-            }
-            self.look(found)?;
-        }
-        grouped.sort();
-        self.grouped = Some(grouped);
         Ok(())
     }
 
@@ -425,7 +422,7 @@ unsafe impl VTabCursor for Cursor {
                 && plan.walk.is_none()
                 && matches!(values[..], [Sought::One(Some(ddb_model::Value::Int(_)))]);
             self.grouped = None;
-            grouped.map_or(Ok(()), |grouped| self.gather(grouped))?;
+            grouped.map_or(Ok(()), |grouped| self.gather(grouped, &values))?;
             self.advance()
         })
     }
@@ -447,9 +444,9 @@ unsafe impl VTabCursor for Cursor {
             self.unread.filter(|unread| self.places.get(at as usize) == Some(unread))
         {
             let row = self.view.row(&self.source.stored, &self.rows.key()).map_err(|error| self.noted(error))?;
-            return context.set_result(value::shown(
+            return context.set_result(self.source.notes.probe.shown(
                 self.source.table.columns[position].kind,
-                row.as_ref().map_or(&Value::Null, |row| &row.values[position]),
+                row.as_ref().map_or(&Value::Null, |row| &row.values[position]).into(),
             ));
         }
         let value = self.shown(at).map_err(|error| self.noted(error))?;

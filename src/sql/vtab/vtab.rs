@@ -4,6 +4,7 @@
 //! There are no other requirements, and no unsafe code runs here.
 
 mod best_index;
+mod constraints;
 mod remote_plan;
 
 use std::borrow::Cow;

@@ -1,15 +1,15 @@
-//! A cursor over rows that decodes single values on demand.
+//! A cursor over rows that fetches records and decodes single values on demand.
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell, RefCell};
 use std::sync::Arc;
 
 use ddb_model::{Condition, Ids, Index, KeyRange, Row, RowKey, Table, Value, ValueRef};
 
 use super::reader::Lookup;
-use super::view::{IndexScan, bounds, decode_row};
+use super::view::{bounds, decode_row};
 use crate::StoreError;
 use crate::engine::{Merge, Snapshot};
-use crate::tables::{CellPosition, CoveringScan, ReverseIndexScan, find, keys, row_revision};
+use crate::tables::{CellPosition, CoveringScan, IndexScan, ReverseIndexScan, find, keys, row_revision};
 
 /// A cursor over rows of one table in one view. It begins before the first row.
 pub struct RowCursor {
@@ -18,7 +18,11 @@ pub struct RowCursor {
     ids: Ids,
     id_column: Option<usize>,
     rows: Rows,
-    lookup: Lookup,
+    lookup: RefCell<Lookup>,
+    /// The record under the current key, once it has been fetched.
+    pub(super) fetched: OnceCell<Vec<u8>>,
+    /// The buffer of the previous record, for the next one.
+    spare: Cell<Vec<u8>>,
     /// The position in the current record from which values are read next.
     place: Cell<CellPosition>,
     /// Whether the table was altered in such a way that its rows have to be decoded completely.
@@ -32,8 +36,8 @@ pub struct RowCursor {
 enum Rows {
     None,
     Range(Box<Merge>),
-    /// Rows with given keys: the keys, and the current key with its record.
-    Under(Keys, RowKey, Vec<u8>),
+    /// Rows with given keys: the keys, and the current one.
+    Under(Keys, RowKey),
     /// Index entries, each decoded into `whole`.
     Covered(Box<CoveringScan>),
 }
@@ -45,11 +49,12 @@ enum Keys {
 }
 
 impl Keys {
-    fn next(&mut self) -> Option<Result<RowKey, StoreError>> {
+    /// Writes the next key over `key`; false at the end.
+    fn advance(&mut self, key: &mut RowKey) -> Result<bool, StoreError> {
         match self {
-            Keys::Known(keys) => keys.next().map(Ok),
-            Keys::Index(entries) => entries.next(),
-            Keys::ReverseIndex(entries) => entries.next(),
+            Keys::Known(keys) => Ok(keys.next().map(|next| *key = next).is_some()),
+            Keys::Index(entries) => entries.advance(key),
+            Keys::ReverseIndex(entries) => entries.advance(key),
         }
     }
 }
@@ -59,8 +64,10 @@ impl RowCursor {
         RowCursor {
             ids: table.ids(),
             id_column: table.id_column(),
-            altered: !table.is_as_declared(),
-            lookup: Lookup::new(snapshot.clone()),
+            altered: !table.is_stored_in_order(),
+            lookup: RefCell::new(Lookup::new(snapshot.clone())),
+            fetched: OnceCell::new(),
+            spare: Cell::default(),
             snapshot,
             table,
             rows: Rows::None,
@@ -131,7 +138,21 @@ impl RowCursor {
     /// The key of the current row.
     #[doc(hidden)]
     pub fn key(&self) -> RowKey {
-        RowKey(self.pair().0.to_vec())
+        RowKey(self.key_bytes().to_vec())
+    }
+
+    /// How far it has read while it stands on a row, as a key of the ranges that it was given: of rows, or of an index.
+    /// Backwards by values, that is the start of the entries with the current values. `None` without ranges.
+    #[doc(hidden)]
+    pub fn position(&self) -> Option<&[u8]> {
+        let entry = match &self.rows {
+            Rows::None | Rows::Under(Keys::Known(_), _) => return None,
+            Rows::Range(_) => return Some(self.key_bytes()),
+            Rows::Under(Keys::Index(entries), _) => entries.entry_key()?,
+            Rows::Under(Keys::ReverseIndex(entries), _) => entries.entry_key(),
+            Rows::Covered(entries) => entries.entry_key()?,
+        };
+        entry.get(keys::INDEX_HEAD..)
     }
 
     /// Stands on a row that another shard has sent.
@@ -140,12 +161,7 @@ impl RowCursor {
     }
 
     fn look_up_all(&mut self, keys: Keys) {
-        // A join looks up one row after the other, and needs no new buffer for each.
-        let record = match &mut self.rows {
-            Rows::Under(_, _, record) => std::mem::take(record),
-            Rows::None | Rows::Range(_) | Rows::Covered(_) => Vec::new(),
-        };
-        (self.rows, self.whole) = (Rows::Under(keys, RowKey(Vec::new()), record), None);
+        (self.rows, self.whole) = (Rows::Under(keys, RowKey(Vec::new())), None);
     }
 
     /// Moves to the next row and returns whether there is one.
@@ -163,35 +179,48 @@ impl RowCursor {
                 let Some(is_decoded) = entries.advance(snapshot, whole)? else { return Ok(false) };
                 if !is_decoded {
                     let decode = |record: &[u8]| decode_row(snapshot.file(), table, &whole.0, record);
-                    let missing = || StoreError::damaged(snapshot.file(), "an entry of an index has no row");
-                    whole.1 = self.lookup.look(table.id, &whole.0, decode)?.ok_or_else(missing)?;
+                    let row = self.lookup.get_mut().look(table.id, &whole.0, decode)?;
+                    whole.1 = row.ok_or_else(|| missing_row(snapshot))?;
                 }
                 return Ok(true);
             }
             Rows::Range(pairs) => pairs.advance()?,
-            Rows::Under(keys, key, record) => loop {
-                let Some(next) = keys.next() else { break false };
-                *key = next?;
-                let buffer = Cell::new(std::mem::take(record));
-                let copy = |found: &[u8]| {
-                    let mut copy = buffer.take();
-                    copy.clear();
-                    copy.extend_from_slice(found);
-                    Ok(copy)
-                };
-                match self.lookup.look(self.table.id, key, copy)? {
-                    Some(found) => {
-                        *record = found;
-                        break true;
-                    }
-                    None => *record = buffer.take(),
-                }
-            },
+            Rows::Under(..) => self.next_key()?,
         };
         if there && self.altered {
             self.whole = Some(Arc::new(self.row_with_terms()?));
         }
         Ok(there)
+    }
+
+    /// Moves to the next key that has a row.
+    fn next_key(&mut self) -> Result<bool, StoreError> {
+        if let Some(record) = self.fetched.take() {
+            self.spare.set(record);
+        }
+        while let Rows::Under(keys, key) = &mut self.rows
+            && keys.advance(key)?
+        {
+            // Each entry of an index has a row, except in a view of the past, whose entries are those of today.
+            let must_exist = !matches!(keys, Keys::Known(_)) && self.snapshot.past.is_none();
+            if must_exist || self.fetch()?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Fetches the record under the current key, if there is one.
+    #[inline(never)]
+    fn fetch(&self) -> Result<Option<&[u8]>, StoreError> {
+        let Rows::Under(_, key) = &self.rows else { return Ok(None) };
+        let copy = |found: &[u8]| {
+            let mut record = self.spare.take();
+            found.clone_into(&mut record);
+            Ok(record)
+        };
+        let record = self.lookup.borrow_mut().look(self.table.id, key, copy)?;
+        Ok(record.map(|record| self.fetched.get_or_init(|| record).as_slice()))
     }
 
     /// As `row`, with the values of the computed terms after those of the columns.
@@ -204,23 +233,25 @@ impl RowCursor {
         Ok((key, row))
     }
 
-    /// The row's key and record.
     #[inline]
-    fn pair(&self) -> (&[u8], &[u8]) {
+    fn key_bytes(&self) -> &[u8] {
         match &self.rows {
-            Rows::None | Rows::Covered(_) => (self.whole.as_ref().map_or(&[], |whole| &whole.0.0), &[]),
-            Rows::Range(pairs) => (keys::row_bytes(pairs.key()), pairs.value()),
-            Rows::Under(_, key, record) => (&key.0, record),
+            Rows::None | Rows::Covered(_) => self.whole.as_ref().map_or(&[], |whole| &whole.0.0),
+            Rows::Range(pairs) => keys::row_bytes(pairs.key()),
+            Rows::Under(_, key) => &key.0,
         }
     }
 
     /// The row's record.
-    #[inline]
-    pub(super) fn record(&self) -> &[u8] {
+    #[inline(always)]
+    pub(super) fn record(&self) -> Result<&[u8], StoreError> {
         match &self.rows {
-            Rows::None | Rows::Covered(_) => &[],
-            Rows::Range(pairs) => pairs.value(),
-            Rows::Under(_, _, record) => record,
+            Rows::None | Rows::Covered(_) => Ok(&[]),
+            Rows::Range(pairs) => Ok(pairs.value()),
+            Rows::Under(..) => match self.fetched.get() {
+                Some(record) => Ok(record.as_slice()),
+                None => self.fetch()?.ok_or_else(|| missing_row(&self.snapshot)),
+            },
         }
     }
 
@@ -229,7 +260,7 @@ impl RowCursor {
     /// # Errors
     /// The store's file is damaged.
     pub fn id(&self) -> Result<ValueRef<'_>, StoreError> {
-        let (key, _) = self.pair();
+        let key = self.key_bytes();
         match key.try_into() {
             Ok(bytes) if self.ids == Ids::Int => Ok(ValueRef::Int(RowKey::number(bytes))),
             _ => std::str::from_utf8(key).map(ValueRef::Text).map_err(|_| self.damaged()),
@@ -243,7 +274,7 @@ impl RowCursor {
     pub fn revision(&self) -> Result<u64, StoreError> {
         self.whole
             .as_ref()
-            .map_or_else(|| row_revision(self.snapshot.file(), self.record()), |whole| Ok(whole.1.revision))
+            .map_or_else(|| row_revision(self.snapshot.file(), self.record()?), |whole| Ok(whole.1.revision))
     }
 
     /// The row's value in the column at `column`. Reading columns in ascending order takes a single pass.
@@ -258,8 +289,11 @@ impl RowCursor {
         if let Some(whole) = &self.whole {
             return Ok(whole.1.values.get(column).map_or(ValueRef::Null, ValueRef::from));
         }
+        let columns = &self.table.columns;
+        let Some(wanted) = columns.get(column) else { return Ok(ValueRef::Null) };
+        let is_dropped = |id: u64| columns.binary_search_by_key(&id, |column| u64::from(column.id)).is_err();
         let mut place = self.place.get();
-        let found = find(self.record(), column, &mut place);
+        let found = find(self.record()?, wanted.id, &mut place, is_dropped);
         self.place.set(place);
         match found {
             Some(Some(value)) => Ok(value),
@@ -281,9 +315,8 @@ impl RowCursor {
     /// # Errors
     /// The store's file is damaged.
     pub fn row(&self) -> Result<(RowKey, Row), StoreError> {
-        let (key, record) = self.pair();
-        let key = RowKey(key.to_vec());
-        let row = decode_row(self.snapshot.file(), &self.table, &key, record)?;
+        let key = self.key();
+        let row = decode_row(self.snapshot.file(), &self.table, &key, self.record()?)?;
         Ok((key, row))
     }
 
@@ -303,4 +336,9 @@ impl RowCursor {
     fn damaged(&self) -> StoreError {
         StoreError::damaged(self.snapshot.file(), "a row in it is invalid")
     }
+}
+
+#[cold]
+fn missing_row(snapshot: &Snapshot) -> StoreError {
+    StoreError::damaged(snapshot.file(), "an entry of an index has no row")
 }

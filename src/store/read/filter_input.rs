@@ -61,7 +61,7 @@ impl View {
         let mut rows = Vec::new();
         let mut bytes = 0;
         while rows.len() < WARNING_ROWS && bytes < WARNING_BYTES && cursor.advance()? {
-            bytes += cursor.record().len();
+            bytes += cursor.record()?.len();
             let mut values = vec![Value::Null; last_column + 1];
             for place in filters.checked_columns() {
                 values[place] = shortened(cursor.value(place)?);

@@ -28,6 +28,6 @@ pub use reader::RowReader;
 pub use sample::SampleDepth;
 pub use shard_view::{decode_schema, encode_schema};
 pub use table_names::{AllSchemas, VisibleSchemas};
-pub use view::{Build, Digest, IndexScan, Scan, TableSize, View};
+pub use view::{Build, Digest, Scan, TableSize, View};
 
 pub(crate) use view::bounds;

@@ -66,7 +66,7 @@ fn add_first_values(
         if places.is_empty() || depth.is_reached(count, bytes) || !rows.advance()? {
             break;
         }
-        bytes += rows.record().len() + places.len() * VALUE_COST_BYTES;
+        bytes += rows.record()?.len() + places.len() * VALUE_COST_BYTES;
         for place in &places {
             let value = rows.value(*place)?;
             // Zero often stands for no time.

@@ -1,6 +1,6 @@
 //! Views: reading the tables at one revision.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3;
@@ -18,8 +18,8 @@ use super::viewer::Viewer;
 use crate::StoreError;
 use crate::engine::{Chunk, Merge, Snapshot};
 use crate::tables::{
-    Batch, Catalog, ExistingKeyCache, Progress, RaftMetadata, ReverseIndexScan, RowRecord, apply_write, decode,
-    idempotency, keys, limits, read_checksum, read_count, row_of, take,
+    Batch, Catalog, ExistingKeyCache, IndexScan, Progress, RaftMetadata, ReverseIndexScan, RowRecord, apply_write,
+    decode, idempotency, keys, limits, read_checksum, read_count, take,
 };
 use crate::transfer::{Export, ReplicatedPairs};
 
@@ -283,7 +283,7 @@ impl View {
     pub fn index_scan(&self, table: &Table, index: &Index, ranges: &[KeyRange]) -> IndexScan {
         let prefix = keys::index(table.id, index.id);
         let ranges = ranges.iter().map(|range| bounds(&prefix, range)).collect();
-        IndexScan { snapshot: self.snapshot.clone(), ranges, current: None }
+        IndexScan::new(self.snapshot.clone(), ranges)
     }
 
     /// The row keys that an index plan yields, in its direction.
@@ -432,33 +432,6 @@ pub struct Build {
     pub index: Option<String>,
     /// How many of the table's rows were added or checked.
     pub rows: u64,
-}
-
-/// An iterator over the entries of an index in a view.
-pub struct IndexScan {
-    snapshot: Arc<Snapshot>,
-    ranges: VecDeque<(Vec<u8>, Vec<u8>)>,
-    current: Option<Merge>,
-}
-
-impl Iterator for IndexScan {
-    type Item = Result<RowKey, StoreError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        loop {
-            if let Some(pair) = self.current.as_mut().and_then(Iterator::next) {
-                return Some(pair.and_then(|(place, value)| {
-                    row_of(place, &value)
-                        .ok_or_else(|| StoreError::damaged(self.snapshot.file(), "an entry of an index is invalid"))
-                }));
-            }
-            let (from, to) = self.ranges.pop_front()?;
-            match self.snapshot.range(from, to) {
-                Ok(range) => self.current = Some(range),
-                Err(error) => return Some(Err(error)),
-            }
-        }
-    }
 }
 
 /// An iterator over the rows of a table in a view.

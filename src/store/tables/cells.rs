@@ -12,13 +12,19 @@ pub(crate) struct CellPosition {
     column: u64,
 }
 
-/// Finds the value of the column with this id in a record whose cells are sorted by id. `None` means that the record is
-/// invalid. The search begins at `place` if possible, and updates it.
+/// Finds the value of the column with this id in a record. Its cells must be sorted by id, except those of dropped
+/// columns, which may have been retyped before. `None` means that the record is invalid. The search begins at `place` if
+/// possible, and updates it.
 ///
 /// This and what it calls is always inlined: a value that is returned through memory costs more than its decoding.
 #[inline(always)]
-pub(crate) fn find<'r>(record: &'r [u8], column: usize, place: &mut CellPosition) -> Option<Option<ValueRef<'r>>> {
-    let column = column as u64;
+pub(crate) fn find<'r>(
+    record: &'r [u8],
+    column: u32,
+    place: &mut CellPosition,
+    is_dropped: impl Fn(u64) -> bool,
+) -> Option<Option<ValueRef<'r>>> {
+    let column = u64::from(column);
     if place.at == 0 || column < place.column {
         let mut at = 0;
         let _revision = number(record, &mut at)?;
@@ -30,7 +36,7 @@ pub(crate) fn find<'r>(record: &'r [u8], column: usize, place: &mut CellPosition
     while left > 0 {
         let cell = at;
         let id = number(record, &mut at)?;
-        if id >= column {
+        if id >= column && (id == column || !is_dropped(id)) {
             if id == column {
                 found = Some(read_value(record, &mut at)?);
             }
@@ -214,14 +220,14 @@ mod tests {
         fn single_values_are_those_that_were_written(
             cells in proptest::collection::btree_map(0..300_u32, value(), 0..20),
             revision in any::<u64>(),
-            wanted in proptest::collection::vec(0..310_usize, 1..40),
+            wanted in proptest::collection::vec(0..310_u32, 1..40),
         ) {
             let pairs: Vec<(u32, Value)> = cells.clone().into_iter().collect();
             let record = encode("f", &(revision, pairs)).unwrap();
             let mut place = CellPosition::default();
             for column in wanted.into_iter().chain(0..310) {
-                let found = find(&record, column, &mut place).unwrap();
-                prop_assert_eq!(found, cells.get(&(column as u32)).map(ValueRef::from), "{}", column);
+                let found = find(&record, column, &mut place, |_| false).unwrap();
+                prop_assert_eq!(found, cells.get(&column).map(ValueRef::from), "{}", column);
             }
             for value in cells.values() {
                 let mut written = Vec::new();
@@ -234,8 +240,8 @@ mod tests {
         }
 
         #[test]
-        fn bytes_that_are_no_record_are_none(record in proptest::collection::vec(any::<u8>(), 0..60), column in 0..9_usize) {
-            let _ = find(&record, column, &mut CellPosition::default());
+        fn bytes_that_are_no_record_are_none(record in proptest::collection::vec(any::<u8>(), 0..60), column in 0..9_u32) {
+            let _ = find(&record, column, &mut CellPosition::default(), |_| false);
         }
     }
 }

@@ -26,6 +26,7 @@ pub(crate) mod users;
 mod tests;
 
 pub use cells::{read_value, write_value};
+pub use indexes::IndexScan;
 pub use records::RaftMetadata;
 pub use rows::{ExpiryPlan, IntendedRow, KeyedExecutor, ParentChange};
 pub use scripts::PieceWriter;

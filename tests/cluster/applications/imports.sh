@@ -55,6 +55,13 @@ late_misfit_gets_one_warning_with_a_hint() {
     lacks 30.01.2026
 }
 
+word_among_times_in_text_warns() {
+    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, made TEXT, note TEXT); INSERT INTO t VALUES (1, '2026-01-31 10:00:00', 'a')"
+    lines id,made,note 2,soon,later
+    exits 0 '^warning.*soon' ddb import t file
+    lacks '^warning.*later'
+}
+
 resumed_import_keeps_its_spelling() {
     exact_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME); INSERT INTO t VALUES (1, 1700000000000)'
     lines id,at 2,31.01.2026

@@ -77,6 +77,7 @@ shell_tests!("imports":
     import_writes_like_the_other_rows,
     export_with_stray_spellings_comes_back,
     late_misfit_gets_one_warning_with_a_hint,
+    word_among_times_in_text_warns,
     resumed_import_keeps_its_spelling,
     rowid_of_another_table_is_no_identity
 );

@@ -390,7 +390,36 @@ async fn join_of_hashed_tables_uses_the_more_selective_index() {
     std::fs::write(main.path().join("f.csv"), format!("id,origin,at\n{rows}")).unwrap();
     main.type_in("import f f.csv", 0);
     let query = "WITH w AS MATERIALIZED (SELECT origin, at FROM f WHERE id < 20) SELECT count(*) FROM w CROSS JOIN f USING (origin, at)";
-    assert_eq!(main.post(1, "/v1/sql?timeout=19s", json!({"query": query})).await.json["rows"], json!([[100]]));
-    let received = main.rows_received().await;
-    assert!(received < 10_000, "{received} rows");
+    let receives_at_most = async |most: u64| {
+        let before = main.rows_received().await;
+        assert_eq!(main.post(1, "/v1/sql?timeout=19s", json!({"query": query})).await.json["rows"], json!([[100]]));
+        let received = main.rows_received().await - before;
+        assert!(received <= most, "{received} rows");
+    };
+    receives_at_most(10_000).await;
+    // The samples are kept.
+    receives_at_most(220).await;
+    // Each lookup now finds half of the table, which is soon copied instead.
+    main.type_in("table index f drop at", 0);
+    receives_at_most(8_000).await;
+}
+
+#[tokio::test]
+async fn both_numberings_of_parameters_reach_their_shard_and_warn() {
+    let (main, other) = tokio::join!(Cluster::start(1), Cluster::start_with(1, json!({"shard": 1})));
+    main.type_in(&format!("shard add 1 {}", other.endpoints()), 0);
+    main.type_in("table create p id:int n:int --shards 0,1", 0);
+    for id in 1..=4 {
+        for (query, params, taken) in [
+            ("INSERT INTO p (n, id) VALUES ($2, $1) RETURNING id", [id, 9], 2),
+            ("SELECT id FROM p WHERE n = $2 AND id = $1", [9, id], 1),
+            ("SELECT sum(id) FROM p WHERE n = $2 AND n > $1", [9, 0], 1),
+            ("DELETE FROM p WHERE n = $2 AND id = $1 RETURNING id", [id, 9], 2),
+        ] {
+            let answer = main.post(1, "/v1/sql", json!({"query": query, "params": params, "write": true})).await.json;
+            assert_eq!(answer["rows"], json!([[id]]), "{query}: {answer}");
+            let warning = format!("$2 takes value {taken} here");
+            assert!(answer["warnings"].to_string().contains(&warning), "{query}: {answer}");
+        }
+    }
 }

@@ -6,6 +6,7 @@ pub(crate) mod failures;
 mod locks;
 pub(crate) mod preparations;
 pub(crate) mod random;
+pub(crate) mod read_paths;
 pub(crate) mod revocations;
 mod round_trips;
 mod scenario;

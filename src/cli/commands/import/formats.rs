@@ -7,7 +7,7 @@ use super::source::Input;
 use crate::error::{CliError, unreadable};
 use crate::rows::ROW_ID;
 use ddb_client::{Client, Search};
-use ddb_ingest::{Options, Reader, ShownRow, Target, clean_rows, needs_profile};
+use ddb_ingest::{Options, Reader, ShownRow, Target, clean_rows};
 use ddb_model::{Cell, ColumnProfile, Filter, Meaning, Op, SAMPLE_VALUES, StoredFormat, Value};
 use ddb_protocol::TableInfo;
 
@@ -68,7 +68,7 @@ pub(super) async fn of_earlier_run(
     for profile in target.profiles() {
         let is_converted = |word: &String| match profile.meaning {
             Meaning::Timestamp | Meaning::Date => converts_dates,
-            Meaning::Integer | Meaning::Uuid => needs_profile(profile, &Cell::Text(word.clone())),
+            Meaning::Integer | Meaning::Uuid => profile.applies_to(&Cell::Text(word.clone())),
             meaning => meaning == Meaning::Boolean,
         };
         let first = rows.iter().find_map(|row| Some((row, word_in(row, &profile.name).filter(is_converted)?)));

@@ -5,7 +5,7 @@ use crate::{ColumnType, Index, Table, Value};
 
 /// The positions of the leading columns of an index whose values its entries keep.
 pub fn covered_columns<'a>(table: &'a Table, index: &'a Index) -> impl Iterator<Item = usize> + 'a {
-    let is_plain = table.is_as_declared();
+    let is_plain = table.is_stored_in_order();
     index.columns.iter().map_while(|id| table.place_of(*id)).take_while(move |position| {
         let kind = table.columns[*position].kind.for_commands();
         let is_lossless = matches!(kind, ColumnType::Int | ColumnType::Bool | ColumnType::Text | ColumnType::Date);

@@ -8,9 +8,9 @@
 //!
 //! Imports detect timestamps by this grammar, so a new form would change the types that they choose.
 
+use crate::value::NANOS_PER_SECOND;
 use crate::{instant, value_from_text};
 
-const NANOS_PER_SECOND: i128 = 1_000_000_000;
 const SECONDS_PER_DAY: i64 = 86_400;
 
 /// A date and time that may lack its zone.

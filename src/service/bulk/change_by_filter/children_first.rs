@@ -2,6 +2,9 @@
 //!
 //! A deletion goes by row id until such a key refuses a batch. The remaining rows are then deleted children first. The
 //! refusal is stored under the batch's idempotency key, so a retry changes its order at the same batch.
+//!
+//! Two attempts can find different orders, so the last row of one's batch is no position in the other's order. The digest
+//! of these batches therefore covers their rows, and an attempt advances only by batches with its own rows.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,7 +14,8 @@ use tokio::time::Instant;
 use super::BulkChange;
 use crate::request::{blocking_trial, check_deadline, store_failure};
 use ddb_memory::{Priority, admit};
-use ddb_model::{Action, Answer, Applied, Condition, Effect, Failure, Link, Reason, RowKey, TableRight};
+use ddb_model::{Action, Applied, Code, Condition, Effect, Failure, Link, Reason, RowKey, TableRight};
+use ddb_protocol::idempotency_key;
 use ddb_store::View;
 
 /// The most rows that are sorted.
@@ -58,7 +62,6 @@ impl BulkChange {
         } else {
             self.writer.session.read_latest(self.writer.deadline()).await?
         };
-        let planned_at = view.revision();
         let plan = match self.sort_rows(view, after.as_ref()).await? {
             Some(plan) => plan,
             None if self.dry_run || !self.has_key => return Err(refusal),
@@ -75,13 +78,10 @@ impl BulkChange {
             } else {
                 plan.ids.len()
             };
-            let applied = self.apply_sorted(&plan.ids[start..end], plan.is_sorted && end == plan.ids.len()).await?;
-            // The plan already lacks the rows that an earlier attempt has deleted.
-            let is_before_plan = !self.dry_run
-                && applied.revision <= planned_at
-                && matches!(applied.effect, Effect::Changed { rows: 1.., .. });
+            let last = plan.is_sorted && end == plan.ids.len();
+            let (applied, has_own_rows) = self.apply_sorted(&plan.ids[start..end], last).await?;
             let Some(through) = self.count_batch(applied)? else { return Ok(()) };
-            if !is_before_plan {
+            if has_own_rows {
                 start += plan.ids[start..].iter().position(|id| *id == through).map_or(0, |at| at + 1);
             }
             if !plan.is_sorted && start == plan.ids.len() {
@@ -91,10 +91,17 @@ impl BulkChange {
         }
     }
 
-    async fn apply_sorted(&mut self, ids: &[String], last: bool) -> Answer {
+    /// The answer to the next batch, and whether that had these rows instead of those of another attempt.
+    async fn apply_sorted(&mut self, ids: &[String], last: bool) -> Result<(Applied, bool), Failure> {
         // The refused batch has used a number too.
         let number = self.changed.transactions + 2;
-        match self.apply(number, ids.to_vec(), last).await {
+        let write = self.batch(ids.to_vec(), last);
+        let digest = idempotency_key(self.writer.key.as_bytes(), &write)?.digest;
+        match self.apply(number, digest, write.clone()).await {
+            Err(failure) if failure.code == Code::IdempotencyKeyReused => {
+                let digest = self.writer.stored_digest(number).await?.ok_or(failure)?;
+                Ok((self.apply(number, digest, write).await?, false))
+            }
             // In a dry run, the children from earlier batches still exist.
             Err(failure) if self.dry_run && self.is_blocked_by_own_row(&failure) => {
                 if self.table.has_triggers() || self.view.has_actions(&self.table, true).map_err(store_failure)? {
@@ -104,9 +111,9 @@ impl BulkChange {
                     }
                 }
                 let effect = Effect::Changed { rows: ids.len() as u64, through: ids.last().cloned(), last };
-                Ok(Applied { revision: self.view.revision(), effect })
+                Ok((Applied { revision: self.view.revision(), effect }, true))
             }
-            answer => answer,
+            answer => Ok((answer?, true)),
         }
     }
 
@@ -176,7 +183,6 @@ fn find_parents(
 }
 
 /// Sorts rows before their parents by Kahn's algorithm, and returns the position of those that cycles leave unsorted.
-/// The lowest row without children is always next, so an attempt that begins later finds the rest of the same order.
 fn topological_order(parents: &[Vec<usize>]) -> (Vec<usize>, usize) {
     let mut child_counts = vec![0_usize; parents.len()];
     for parent in parents.iter().flatten() {

@@ -8,7 +8,7 @@ use super::import_request::Import;
 use super::row_positions::{RowPositions, is_stored};
 use crate::bulk::batch_writer::BatchWriter;
 use crate::request::{blocking, store_failure};
-use ddb_ingest::{needs_profile, with_misfit_hint};
+use ddb_ingest::with_misfit_hint;
 use ddb_model::{
     Cell, ColumnProfile, Failure, Ids, InputSource, Meaning, OnConflict, PutRow, Row, StoredFormat, Table, Value, Write,
 };
@@ -35,10 +35,6 @@ pub(super) struct BatchConverter {
     warnings: BTreeMap<usize, String>,
 }
 
-fn text_of(cell: &Cell) -> Option<&str> {
-    if let Cell::Text(text) | Cell::Exact(Value::Text(text)) = cell { Some(text) } else { None }
-}
-
 /// Whether a table has the columns of an earlier schema at the same positions.
 fn keeps_columns(table: &Table, earlier: &Table) -> bool {
     table.columns.len() >= earlier.columns.len()
@@ -47,7 +43,7 @@ fn keeps_columns(table: &Table, earlier: &Table) -> bool {
 
 /// The warning for a text with the apostrophe by which `-o excel` keeps it from being a formula.
 fn formula_guard_warning(column: &str, cell: &Cell) -> Option<String> {
-    matches!(text_of(cell)?.as_bytes(), [b'\'', b'=' | b'+' | b'-' | b'@', ..]).then(|| {
+    matches!(cell.as_text()?.as_bytes(), [b'\'', b'=' | b'+' | b'-' | b'@', ..]).then(|| {
         let advice = "to edit and import rows, export them with -o csv";
         format!("texts of column \"{column}\" begin with the ' that -o excel adds, and keep it; {advice}")
     })
@@ -151,7 +147,7 @@ impl BatchConverter {
     }
 
     fn needs_sample(&self, place: usize, cell: &Cell) -> bool {
-        !self.is_sampled[place] && needs_profile(&self.profiles[place], cell)
+        !self.is_sampled[place] && self.profiles[place].applies_to(cell)
     }
 
     /// Whether an existing row may spell a cell differently from a new one.
@@ -161,7 +157,7 @@ impl BatchConverter {
         match profile.meaning {
             Meaning::Uuid => {
                 let has_dashes = profile.format == Some(StoredFormat::Uuid { has_dashes: true });
-                text_of(cell).is_some_and(|text| text.contains('-') != has_dashes || is_matched())
+                cell.as_text().is_some_and(|text| text.contains('-') != has_dashes || is_matched())
             }
             Meaning::Boolean => self.respells_boolean(place, cell),
             Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay => is_matched(),
@@ -217,7 +213,7 @@ impl BatchConverter {
         let word = |place: &usize| match &row.cells.iter().find(|(own, _)| *own as usize == *place)?.1 {
             Cell::Exact(Value::Int(number)) => Some(number.to_string()),
             cell => {
-                text_of(cell).filter(|text| !text.contains(',') || self.key.last() == Some(place)).map(String::from)
+                cell.as_text().filter(|text| !text.contains(',') || self.key.last() == Some(place)).map(String::from)
             }
         };
         let words: Option<Vec<String>> = self.key.iter().map(word).collect();
@@ -245,10 +241,9 @@ impl BatchConverter {
             _ if stored.is_some() && self.key.contains(&place) => true,
             Meaning::Boolean => !self.respells_boolean(place, cell),
             Meaning::Uuid => !self.needs_stored_row(place, cell),
-            Meaning::Integer | Meaning::Text => profile.format.is_none(),
             _ => false,
         };
-        if is_settled || !needs_profile(profile, cell) {
+        if is_settled || !profile.applies_to(cell) {
             return;
         }
         let written = stored.filter(|row| is_stored(&self.table, place, cell, row)).map(|_| cell.clone());

@@ -8,9 +8,9 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng as _, SeedableRng as _};
 
-use crate::values::value;
-use crate::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
-use ddb_model::{NEWEST_EDITION, Proposal, SqlContext, SqlParams, SqlQuery, Value, Write};
+use super::database::{Outcome, run_in_transaction, run_on_view, sqlite_rows, without_parameters};
+use crate::{ExecutionContext, InteractiveTransaction, NewIds, QueryCancellation, SqlError, Statements, Transaction};
+use ddb_model::{NEWEST_EDITION, Proposal, SqlContext, Value, Write};
 use ddb_store::{RaftMetadata, Store};
 
 const TYPES: &[&str] = &[
@@ -63,30 +63,22 @@ const VALUES: &[&str] = &[
 ];
 const COLUMNS: &[&str] = &["id", "a", "b", "c"];
 
-type Outcome = Result<Vec<Vec<Value>>, String>;
-
 /// A store and an SQLite database that get the same statements, as from a driver.
 struct Pair {
     store: Store,
     sqlite: rusqlite::Connection,
+    /// It repeats each statement without committing, so its queries read its own writes.
+    transaction: Option<InteractiveTransaction>,
     log: String,
 }
 
-/// Collects the rows of a query that runs outside of a transaction, where plans differ.
-struct Collector(Vec<Vec<Value>>);
-
-impl crate::Sink for Collector {
-    fn is_verbatim(&self) -> bool {
-        true
-    }
-
-    fn columns(&mut self, _: Vec<ddb_model::SqlColumn>) -> bool {
-        true
-    }
-
-    fn row(&mut self, row: &[Value]) -> bool {
-        self.0.push(row.to_vec());
-        true
+fn driver_context() -> SqlContext {
+    SqlContext {
+        is_driver: true,
+        sqlite_types: true,
+        is_exact: Some(true),
+        last_insert_rowid: Some(0),
+        ..SqlContext::default()
     }
 }
 
@@ -96,7 +88,7 @@ impl Pair {
         let (store, sqlite) =
             (Store::temporary(tempfile::tempfile().unwrap()).unwrap(), rusqlite::Connection::open_in_memory().unwrap());
         sqlite.execute_batch("PRAGMA foreign_keys = ON").unwrap();
-        let pair = Pair { store, sqlite, log: String::new() };
+        let pair = Pair { store, sqlite, transaction: None, log: String::new() };
         pair.apply(Write::RaiseEdition { to: NEWEST_EDITION });
         pair
     }
@@ -108,21 +100,15 @@ impl Pair {
     }
 
     fn in_ddb(&self, text: &str) -> Outcome {
-        let (query, view) = (SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) }, self.store.view());
+        let query = without_parameters(text);
+        let view = self.store.view();
         let cancellation = &Arc::new(QueryCancellation::new(Duration::from_secs(600)));
         let run = || -> Result<_, SqlError> {
             let mut statements = Statements::parse(&query)?;
             if statements.is_query() {
-                let mut rows = Collector(Vec::new());
-                return crate::run(&view, &query, cancellation, 0, &mut rows).map(|_| rows.0);
+                return run_on_view(&view, &query, true);
             }
-            statements.context = SqlContext {
-                is_driver: true,
-                sqlite_types: true,
-                is_exact: Some(true),
-                last_insert_rowid: Some(0),
-                ..SqlContext::default()
-            };
+            statements.context = driver_context();
             let transaction = Transaction::begin(view.clone(), NewIds::new(String::new), 0)?;
             let (output, _) = transaction.execute_all(&statements, ExecutionContext { cancellation, choices: 0 })?;
             self.apply(output.script.into_checked_write(Vec::new(), output.reads, output.guards));
@@ -134,22 +120,20 @@ impl Pair {
         })
     }
 
-    fn in_sqlite(&self, text: &str) -> Outcome {
-        let run = || -> rusqlite::Result<_> {
-            let mut statement = self.sqlite.prepare(text)?;
-            let width = statement.column_count();
-            statement
-                .query_map([], |row| (0..width).map(|at| row.get_ref(at).map(value::verbatim)).collect())?
-                .collect()
-        };
-        run().map_err(|error| crate::errors::said(&error).0.to_string())
+    /// Call it before `in_ddb`, so that a new transaction begins without the statement's changes.
+    fn in_transaction(&mut self, text: &str) -> Outcome {
+        let transaction =
+            self.transaction.get_or_insert_with(|| InteractiveTransaction::begin(self.store.view()).unwrap());
+        run_in_transaction(transaction, &without_parameters(text), driver_context()).map_err(|error| error.to_string())
     }
 
     /// Runs a statement in both, and returns whether it has succeeded.
     #[track_caller]
     fn check(&mut self, text: &str, is_ordered: bool) -> bool {
-        let [mut actual, mut expected] = [self.in_ddb(text), self.in_sqlite(text)];
-        for outcome in [&mut actual, &mut expected] {
+        let mut uncommitted = self.in_transaction(text);
+        let mut actual = self.in_ddb(text);
+        let mut expected = sqlite_rows(&self.sqlite, text);
+        for outcome in [&mut uncommitted, &mut actual, &mut expected] {
             match outcome {
                 Ok(rows) if !is_ordered => rows.sort_by_key(|row| format!("{row:?}")),
                 Err(message) if text.starts_with("ALTER") || text.starts_with("CREATE") => message.clear(),
@@ -157,6 +141,7 @@ impl Pair {
             }
         }
         assert!(actual == expected, "{}{text};\n   ddb: {actual:?}\nSQLite: {expected:?}", self.log);
+        assert_eq!(uncommitted.ok(), actual.ok(), "in a transaction: {}{text}", self.log);
         if expected.is_ok() && !text.starts_with("SELECT") {
             self.log += &format!("{text};\n");
         }
@@ -290,12 +275,16 @@ fn run_seed(seed: u64, steps: usize) {
         let bind = |text: String| {
             (text + " ").replace(" T)", " T )").replace(" T ", [" p ", " t "][table]).replace("KEY", &key)
         };
+        if step % 6 == 5 {
+            pair.transaction = None;
+        }
         if step % 15 == 7 {
             pair.check(&bind(format!("CREATE INDEX i{step} ON T ({})", generator.fill(&["$c", "a, b", "b, c"]))), true);
         }
         pair.check(&bind(generator.write()), true);
         // SQLite uses the numbers of deleted rows again, and here they never go below 1.
         pair.check(&bind(format!("DELETE FROM T WHERE {}", if key == "rowid" { "rowid < 1" } else { "0" })), true);
+        pair.in_transaction("DELETE FROM sqlite_sequence").unwrap();
         pair.in_ddb("DELETE FROM sqlite_sequence").unwrap();
         pair.check(&bind("SELECT KEY, * FROM T".into()), true);
         for query in [generator.query(), generator.query()] {
@@ -392,6 +381,18 @@ fn descending_key_orders_a_table_without_rowid() {
         SELECT * FROM t WHERE a > 1 LIMIT 2
         SELECT * FROM u WHERE a = 2
         DELETE FROM t RETURNING a",
+    );
+}
+
+#[test]
+fn pattern_finds_blobs_by_an_index() {
+    check_script(
+        "CREATE TABLE t (b BLOB UNIQUE, c TEXT COLLATE NOCASE UNIQUE)
+        INSERT INTO t VALUES (x'6162', x'4162'), ('ab', 'aB'), (x'62', x'62'), ('b', 'b')
+        SELECT b FROM t WHERE b GLOB 'a*' ORDER BY b DESC
+        SELECT c FROM t WHERE c LIKE 'ab%' ORDER BY c
+        SELECT b FROM t WHERE b > 'A' AND b GLOB 'a*' ORDER BY +b
+        SELECT count(*) FROM t WHERE b >= 'a' AND b < 'b'",
     );
 }
 

@@ -133,7 +133,9 @@ fn compare_tables(ours: &Tables, sqlite: &Connection) -> Option<String> {
 /// The seeds to run: `usual` of them, unless the environment says otherwise.
 pub(super) fn seeds(usual: u64) -> std::ops::RangeInclusive<u64> {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    number("SEED").map_or(1..=number("SEEDS").unwrap_or(usual), |seed| seed..=seed)
+    let first = number("SEED").unwrap_or(1);
+    let count = number("SEEDS").unwrap_or(if number("SEED").is_some() { 1 } else { usual });
+    first..=first + count - 1
 }
 
 #[test]

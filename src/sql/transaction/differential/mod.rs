@@ -4,13 +4,20 @@
 //! `schema` has the tables, `expressions` and `statements` are the grammar, and `harness` compares.
 //! `foreign_keys` and `checks` do the same for random constraints, `triggers` for triggers and generated columns,
 //! and `savepoints` for open transactions.
+//!
+//! `plans` runs random `queries` on a `dataset` in each mode of a `database`, and `ties` compares the order of rows.
 
 mod checks;
+mod database;
+mod dataset;
 mod exact;
 mod expressions;
 mod foreign_keys;
 mod harness;
+mod plans;
+mod queries;
 mod savepoints;
 mod schema;
 mod statements;
+mod ties;
 mod triggers;

@@ -1,19 +1,16 @@
 //! Random open transactions with savepoints, failing statements, cascades and schema changes, which move to later snapshots
 //! in between.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use rusqlite::Connection;
 
+use super::database::{run_in_transaction, without_parameters};
 use super::expressions::Generator;
 use super::harness::{run_on_sqlite, seeds};
-use crate::parse::Statements;
-use crate::query::{NOW_MS, ask, oracle};
+use crate::SqlError;
+use crate::query::{ask, oracle};
 use crate::transaction::interactive::InteractiveTransaction;
 use crate::transaction::tests::Tables;
-use crate::{QueryCancellation, SqlError};
-use ddb_model::{SqlParams, SqlQuery};
+use ddb_model::SqlContext;
 use ddb_store::View;
 
 const SCHEMA: &str = "CREATE TABLE p (id INTEGER PRIMARY KEY AUTOINCREMENT, u INT UNIQUE);
@@ -45,15 +42,7 @@ const STATEMENTS: [&str; 20] = [
 ];
 
 fn execute(transaction: &mut InteractiveTransaction, text: &str) -> Result<(), SqlError> {
-    let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) })?;
-    let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(60)));
-    let result = transaction.execute(&statements, (NOW_MS, || rand::random::<u64>().to_string()), &cancellation);
-    if result.is_ok() {
-        transaction.keep_statement()
-    } else {
-        transaction.undo_statement().unwrap()
-    }
-    result.map(drop)
+    run_in_transaction(transaction, &without_parameters(text), SqlContext::default()).map(drop)
 }
 
 fn assert_same(view: &View, sqlite: &Connection, log: &[String]) {

@@ -5,8 +5,10 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType::{self, TK_EOF, TK_SELECT, TK_SEMI, TK_VALUES, TK_WITH};
+use sqlite3_parser::dialect::TokenType::{self, TK_EOF, TK_OR, TK_SELECT, TK_SEMI, TK_VALUES, TK_WITH};
 
+use super::access::Access;
+use super::collation::COMPARED_AS_TEXT;
 use super::edits::Edits;
 use super::mismatch::has_alternatives;
 use super::scope::{Columns, Scope};
@@ -16,8 +18,7 @@ use crate::errors::{bad, ended};
 use crate::limits::{QueryCancellation, Reservation};
 use crate::query::Notes;
 use crate::text::Tokens;
-use crate::text::instants::{COLLATE, collate};
-use ddb_model::{Failure, Table, ViewDefinition};
+use ddb_model::{ColumnType, Failure, Table, ViewDefinition};
 
 /// The most levels of expressions, subqueries and views together. SQLite accepts fewer.
 const MAX_DEPTH: usize = 6_000;
@@ -44,6 +45,8 @@ pub(crate) struct ComparedColumns {
     pub(crate) with_columns: BTreeSet<ColumnRef>,
     /// Those that are compared with a numeric column, and so count as numbers where they spell one.
     pub(crate) with_numeric_columns: BTreeSet<ColumnRef>,
+    /// Those of them for which that comparison is `<`, `BETWEEN` or their like.
+    pub(crate) with_numeric_bounds: BTreeSet<ColumnRef>,
     /// Columns that are compared with a volatile value, each with whether that is for equality.
     pub(crate) with_volatile: BTreeSet<(ColumnRef, bool)>,
     /// Whether an expression was replaced by its hidden column.
@@ -92,10 +95,12 @@ pub(crate) struct Context<'a> {
     view_columns: BTreeMap<u32, Columns>,
     /// The rewritten queries of the views, by their ids.
     pub(crate) view_texts: BTreeMap<u32, String>,
-    pub(crate) compared: ComparedColumns,
+    pub(super) compared: ComparedColumns,
+    pub(super) access: Access,
     pub(crate) findings: Findings,
     /// Whether any text has edits other than collations.
     pub(crate) has_edits: bool,
+    has_collations: bool,
     /// Whether it reads only exact tables, so that no comparison is converted.
     pub(super) is_exact: bool,
     /// Whether expressions may be replaced by hidden columns.
@@ -122,6 +127,8 @@ impl<'a> Context<'a> {
             compared: ComparedColumns::default(),
             findings: Findings::default(),
             has_edits: false,
+            has_collations: false,
+            access: Access::default(),
             is_exact: !tables.is_empty() && tables.iter().all(|table| table.is_exact()),
             has_hidden_terms: notes.audit.is_none()
                 && notes.remote.is_none()
@@ -132,20 +139,15 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// The query with its conversions, and with the collation of timestamps after the tokens in `collated`; `None` if it
-    /// needs neither.
+    /// The query with its conversions and collations; `None` if it needs neither.
     ///
     /// # Errors
     /// The request has no time or memory left, or the query is nested too deeply.
-    pub(crate) fn rewrite(
-        &mut self,
-        tokens: &Tokens<'_>,
-        collated: BTreeSet<usize>,
-    ) -> Result<Option<String>, Failure> {
+    pub(crate) fn rewrite(&mut self, tokens: &Tokens<'_>) -> Result<Option<String>, Failure> {
         if self.by_name.is_empty() && !self.notes.is_trigger && !self.notes.parameters.has_ambiguous_number {
             return Ok(None);
         }
-        let (text, _) = self.analyze(tokens, collated, Usage::Statement)?;
+        let (text, _) = self.analyze(tokens, Usage::Statement)?;
         if !self.findings.numeric_parameters.is_empty() && has_alternatives(tokens) {
             self.findings.numeric_parameters.clear();
         }
@@ -158,13 +160,16 @@ impl<'a> Context<'a> {
         Ok(text)
     }
 
-    fn analyze(
-        &mut self,
-        tokens: &Tokens<'_>,
-        collated: BTreeSet<usize>,
-        usage: Usage,
-    ) -> Result<(Option<String>, Columns), Failure> {
-        let memory = self.notes.budget.reserve(collated.len() * 3 * COLLATE.len())?;
+    /// The findings. `is_rejected` says that SQLite did not accept the rewritten query.
+    pub(crate) fn into_findings(mut self, is_rejected: bool) -> Findings {
+        self.findings.warnings.extend((is_rejected && self.has_collations).then_some(COMPARED_AS_TEXT));
+        self.findings.warnings.extend((is_rejected && self.has_edits).then_some(NOT_CONVERTED));
+        self.findings
+    }
+
+    fn analyze(&mut self, tokens: &Tokens<'_>, usage: Usage) -> Result<(Option<String>, Columns), Failure> {
+        let memory = self.notes.budget.empty();
+        self.access.has_or |= tokens.indexes().any(|at| tokens.kind(at) == TK_OR);
         // After `EXPLAIN QUERY PLAN`.
         let start = tokens.indexes().find(|at| matches!(tokens.kind(*at), TK_SELECT | TK_WITH | TK_VALUES));
         let mut analyzer = Analyzer {
@@ -172,7 +177,7 @@ impl<'a> Context<'a> {
             context: self,
             tokens,
             at: start.unwrap_or_default(),
-            edits: Edits::new(tokens, collated, memory),
+            edits: Edits::new(tokens, memory),
             scopes: Vec::new(),
             common_tables: Vec::new(),
             is_negated: false,
@@ -180,13 +185,19 @@ impl<'a> Context<'a> {
         let columns = match analyzer.select(usage, None) {
             Ok(output) if tokens.is_reliable && matches!(analyzer.peek(), TK_SEMI | TK_EOF) => output.columns.into(),
             Ok(_) | Err(Stop::Syntax) => {
-                analyzer.context.findings.warnings.insert(NOT_CONVERTED);
+                analyzer.context.access.is_incomplete = true;
+                analyzer.warn(NOT_CONVERTED);
+                let tables = analyzer.context.tables;
+                if tables.iter().flat_map(|table| &table.columns).any(|column| column.kind == ColumnType::Timestamp) {
+                    analyzer.warn(COMPARED_AS_TEXT);
+                }
                 analyzer.edits.clear(tokens.indexes());
                 Columns::default()
             }
             Err(Stop::Failed(failure)) => return Err(*failure),
         };
         analyzer.context.has_edits |= analyzer.edits.has_any(tokens.indexes());
+        analyzer.context.has_collations |= !analyzer.edits.collated.is_empty();
         let text = analyzer.edits.apply().filter(|_| tokens.is_reliable);
         let memory = analyzer.edits.memory;
         self.memory.merge(memory);
@@ -201,10 +212,7 @@ impl<'a> Context<'a> {
         // SQLite reports a view that reads itself.
         self.view_columns.insert(id, Columns::default());
         let tokens = Tokens::new(&view.select, &self.notes.budget)?;
-        let names: BTreeSet<String> = tokens.indexes().map(|at| tokens.name(at).to_ascii_lowercase()).collect();
-        let is_named = |table: &&Arc<Table>| names.contains(&table.name.to_ascii_lowercase());
-        let tables: Vec<Arc<Table>> = self.tables.iter().filter(is_named).cloned().collect();
-        let (text, columns) = self.analyze(&tokens, collate(&tokens, &tables, false).after, Usage::Table)?;
+        let (text, columns) = self.analyze(&tokens, Usage::Table)?;
         let columns = renamed(&columns, view.columns.iter().map(|name| Rc::from(name.as_str())));
         self.view_texts.extend(text.map(|text| (id, text)));
         self.view_columns.insert(id, columns.clone());

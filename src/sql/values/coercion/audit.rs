@@ -80,17 +80,18 @@ fn may_be_number_as_text(text: Type, other: Type, is_equality: bool) -> bool {
 impl Analyzer<'_, '_> {
     /// The condition of a WHERE. With `keeps_plan` an audit also requires it as it was written: it then uses the same
     /// indexes, and under a LIMIT finds the same rows unless one of them is wrong.
-    pub(super) fn condition(&mut self, keeps_plan: bool) -> Step {
+    pub(super) fn condition(&mut self, keeps_plan: bool) -> Step<Type> {
         if !(self.is_audit && keeps_plan) || self.context.notes.audit.as_ref().is_some_and(|audit| audit.mixes_bytes) {
-            return self.expression().map(drop);
+            return Ok(self.expression()?.ty);
         }
         self.is_audit = false;
         let range = self.expression()?.range;
         let as_written = self.edits.copy(&range)?;
         self.edits.clear(range.clone());
         (self.at, self.is_audit) = (range.start, true);
-        self.expression()?;
-        Ok(self.edits.wrap(&range, &format!("({as_written}) AND ("), ")")?)
+        let condition = self.expression()?;
+        self.edits.wrap(&range, &format!("({as_written}) AND ("), ")")?;
+        Ok(condition.ty)
     }
 
     /// Notes a `bytes` column beside a `text` column; an audit compares both as text.
@@ -122,8 +123,8 @@ impl Analyzer<'_, '_> {
         groups: &[Group<'_>],
     ) -> Step<Option<NumericComparison>> {
         let (range, is_equality, is_negated) = match operator {
-            Operator::Equality { range, is_negated } => (Some(range), true, *is_negated),
-            Operator::Order(range) => (Some(range), false, false),
+            Operator::Equality { range, is_negated, .. } => (Some(range), true, *is_negated),
+            Operator::Order(range, _) => (Some(range), false, false),
             Operator::Implicit => (None, true, false),
         };
         let mut suspects = Vec::new();

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use sqlite3_parser::dialect::TokenType::{TK_FLOAT, TK_INTEGER, TK_STRING, TK_VARIABLE};
+use sqlite3_parser::dialect::TokenType::{self, TK_FLOAT, TK_INTEGER, TK_STRING, TK_VARIABLE};
 
 use super::analyzer::{Analyzer, NOT_CONVERTED, Step};
 use super::convert::{CONVERT, NUMBER_IF, PLAIN_NUMBER, comparand, is_converted, parse_number};
@@ -11,10 +11,10 @@ use ddb_model::{ColumnType, Value, sql_literal};
 
 /// How operands are compared. A range is that of the whole comparison.
 pub(super) enum Operator {
-    /// `=`, `IS`, `IN` and their negations.
-    Equality { range: Range<usize>, is_negated: bool },
+    /// `=`, `IS`, `IN` and their negations. `is_list` stands for an `IN` without a subquery.
+    Equality { range: Range<usize>, is_negated: bool, is_list: bool },
     /// `<`, `BETWEEN` and their like.
-    Order(Range<usize>),
+    Order(Range<usize>, TokenType),
     /// Within `CASE x WHEN`, `nullif`, `min` and `max`.
     Implicit,
 }
@@ -45,6 +45,9 @@ impl Analyzer<'_, '_> {
             [] => Group::new(left, right.iter().collect()).into_iter().collect(),
             row => row.iter().zip(0..).filter_map(|(left, position)| Group::new(left, elements(position))).collect(),
         };
+        let is_order = matches!(operator, Operator::Order(..));
+        let is_list = matches!(operator, Operator::Equality { is_list: true, .. });
+        groups.iter().try_for_each(|group| self.collate_comparison(group, is_list))?;
         let converts = !self.context.is_exact || self.context.notes.is_trigger;
         for (operand, other) in groups.iter().flat_map(Group::sides) {
             // The items of `IN (…)` and the arguments of functions lose their affinity.
@@ -60,11 +63,14 @@ impl Analyzer<'_, '_> {
             }
             self.audit_bytes(operand, other)?;
             self.check_time_arithmetic(operand, &groups);
-            if converts && matches!(operator, Operator::Order(_)) && other.kind.is_number() {
+            if converts && is_order && other.kind.is_number() {
                 self.check_text_beside_number(operand, other);
             }
             self.context.compared.with_columns.extend(operand.ty.origin.filter(|_| other.varies_by_row));
-            self.context.compared.with_numeric_columns.extend(operand.ty.origin.filter(|_| other.is_numeric_column));
+            self.note_affinity(operand.ty, other, is_order);
+            if is_order {
+                self.note_order(operand.ty);
+            }
             if let Some(column) = operand.ty.origin.filter(|_| other.is_volatile) {
                 self.context.compared.with_volatile.insert((column, matches!(operator, Operator::Equality { .. })));
             }
@@ -129,13 +135,13 @@ impl Analyzer<'_, '_> {
     /// Makes a parameter such as `'7'` count as a number in the rows in which the other side is one.
     fn convert_by_row(&mut self, operator: &Operator, group: &Group<'_>, is_scalar: bool) -> Step {
         let may_be_number =
-            |kind: Kind| kind.is_dynamic() || kind == Kind::Parameter && matches!(operator, Operator::Order(_));
+            |kind: Kind| kind.is_dynamic() || kind == Kind::Parameter && matches!(operator, Operator::Order(..));
         let sides = group.sides().filter(|(operand, other)| operand.ty.may_be_parameter && may_be_number(other.kind));
         let parameters: Vec<(&Operand, Type)> = sides.collect();
         match operator {
             _ if parameters.is_empty() => {}
             // Two comparisons with constants, so that an index still serves.
-            Operator::Equality { range, is_negated } if is_scalar => {
+            Operator::Equality { range, is_negated, .. } if is_scalar => {
                 let as_text = self.edits.copy(range)?;
                 for (parameter, other) in parameters {
                     self.edits.wrap(&parameter.range, &format!("{PLAIN_NUMBER}("), ")")?;

@@ -1,13 +1,11 @@
 //! Changes to the text of a query, by token. Everything else stays as the user wrote it.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use sqlite3_parser::dialect::TokenType::TK_VARIABLE;
-
+use super::collation::COLLATE;
 use crate::limits::Reservation;
-use crate::text::Tokens;
-use crate::text::instants::COLLATE;
+use crate::text::{ParameterTable, Tokens};
 use ddb_model::Failure;
 
 /// The memory for an edit besides its texts.
@@ -27,15 +25,15 @@ pub(super) struct Edits<'a> {
     tokens: &'a Tokens<'a>,
     by_token: BTreeMap<usize, Edit>,
     /// The tokens that get the collation of timestamps.
-    collated: BTreeSet<usize>,
+    pub(super) collated: BTreeSet<usize>,
     /// SQLite's number for each parameter, by token, once they are needed.
     numbers: Option<BTreeMap<usize, usize>>,
     pub(super) memory: Reservation,
 }
 
 impl<'a> Edits<'a> {
-    pub(super) fn new(tokens: &'a Tokens<'a>, collated: BTreeSet<usize>, memory: Reservation) -> Edits<'a> {
-        Edits { tokens, by_token: BTreeMap::new(), collated, numbers: None, memory }
+    pub(super) fn new(tokens: &'a Tokens<'a>, memory: Reservation) -> Edits<'a> {
+        Edits { tokens, by_token: BTreeMap::new(), collated: BTreeSet::new(), numbers: None, memory }
     }
 
     /// Puts texts around these tokens and their earlier edits. An empty range is ignored.
@@ -52,6 +50,11 @@ impl<'a> Edits<'a> {
         self.memory.grow(EDIT_BYTES + 2 * text.len())?;
         self.by_token.entry(token).or_default().replacement = Some(text);
         Ok(())
+    }
+
+    pub(super) fn collate(&mut self, token: usize) -> Result<(), Failure> {
+        self.collated.insert(token);
+        self.memory.grow(3 * COLLATE.len())
     }
 
     pub(super) fn has_any(&self, range: Range<usize>) -> bool {
@@ -116,15 +119,6 @@ impl<'a> Edits<'a> {
 }
 
 fn parameter_numbers(tokens: &Tokens<'_>) -> BTreeMap<usize, usize> {
-    let (mut numbers, mut names, mut highest) = (BTreeMap::new(), HashMap::new(), 0_usize);
-    for token in tokens.indexes().filter(|token| tokens.kind(*token) == TK_VARIABLE) {
-        let number = match tokens.text(token).split_at(1) {
-            ("?", "") => highest + 1,
-            ("?", number) => number.parse::<u16>().map_or(0, usize::from),
-            name => *names.entry(name).or_insert(highest + 1),
-        };
-        highest = highest.max(number);
-        numbers.insert(token, number);
-    }
-    numbers
+    let uses = ParameterTable::of(tokens).unwrap_or_default().uses;
+    uses.into_iter().map(|(token, index)| (token, index + 1)).collect()
 }

@@ -8,8 +8,9 @@ use super::analyzer::{Analyzer, Step, Stop};
 use super::comparison::Operator;
 use super::convert::{DECIMAL_AS_TEXT, is_converted, parse_number};
 use super::select::{Output, Usage};
-use super::types::{Kind, Operand, Type, result_kind};
+use super::types::{Collation, Kind, Operand, Reference, Type, result_kind};
 use crate::transaction::INPUT;
+use crate::values::moment::COLLATION;
 use ddb_model::ColumnType;
 
 /// SQLite's limit on the expressions of any list other than that of `IN`.
@@ -17,6 +18,9 @@ const MAX_EXPRESSIONS: usize = 2_000;
 
 pub(crate) const TIME_AS_NUMBER: &str = "a timestamp or date is used as a number, which is only its year; \
                               write for example unixepoch(t) + 60 or datetime(t, '+1 day')";
+
+/// The functions that return one of their arguments.
+const SELECTORS: &str = "min max coalesce ifnull nullif iif if lag lead first_value last_value nth_value";
 
 /// How tightly an operator binds, from the loosest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,6 +64,12 @@ fn computed<'o>(kind: Kind, operands: impl IntoIterator<Item = &'o Operand>) -> 
     for Operand { ty, .. } in operands {
         result.is_volatile |= ty.is_volatile;
         result.varies_by_row |= ty.varies_by_row;
+        result.is_variable |= ty.is_variable;
+        result.depends_on_time |= ty.depends_on_time;
+        result.is_clock |= ty.is_clock;
+        if ty.collation == Collation::Chosen {
+            result.collation = ty.collation;
+        }
         if ty.kind == Kind::TimeArithmetic {
             result.kind = ty.kind;
         }
@@ -90,16 +100,24 @@ impl Analyzer<'_, '_> {
                 let ty = match precedence {
                     _ if precedence <= outer => return Ok(left),
                     Precedence::Equality | Precedence::Order => this.predicate(&left, precedence)?,
-                    // The user has chosen how it compares.
-                    Precedence::Collate => {
-                        this.at += 2;
-                        computed(Kind::Opaque, [&left])
-                    }
+                    Precedence::Collate => this.collated(&left),
                     _ => this.binary(&left, precedence)?,
                 };
                 left = Operand::new(start..this.at.min(this.tokens.len()), ty);
             }
         })
+    }
+
+    /// `COLLATE` and its name. The user has chosen how the operand compares, but SQLite still applies its affinity.
+    fn collated(&mut self, operand: &Operand) -> Type {
+        let is_instant = self.tokens.is_any(self.at + 1, &[COLLATION]);
+        self.at += 2;
+        Type {
+            collation: if is_instant { Collation::Explicit } else { Collation::Chosen },
+            reference: operand.ty.reference,
+            is_numeric_column: operand.ty.is_numeric_column,
+            ..computed(Kind::Opaque, [operand])
+        }
     }
 
     fn binary(&mut self, left: &Operand, precedence: Precedence) -> Step<Type> {
@@ -125,7 +143,8 @@ impl Analyzer<'_, '_> {
                 if is_deliberate { Kind::Number } else { kind }
             }
         };
-        Ok(computed(kind, [left, &right]))
+        let rejects_matches = precedence == Precedence::And && (left.ty.rejects_matches || right.ty.rejects_matches);
+        Ok(Type { rejects_matches, ..computed(kind, [left, &right]) })
     }
 
     /// Warns about times among the operands of arithmetic; returns the kind of its result.
@@ -155,6 +174,8 @@ impl Analyzer<'_, '_> {
         if token == TK_IS {
             is_negated = self.accept(TK_NOT) != (self.accept(TK_DISTINCT) && self.accept(TK_FROM));
         }
+        let is_list = token == TK_IN && self.peek() == TK_LP && !self.is_select(self.at + 1);
+        let is_listed = is_list || self.tokens.kind(self.at + 1) == TK_VALUES;
         let right = match token {
             TK_NULL | TK_ISNULL | TK_NOTNULL => Vec::new(),
             TK_IN => self.negated(is_negated, |this| this.list(left))?,
@@ -174,21 +195,35 @@ impl Analyzer<'_, '_> {
                 self.compare_by_index(only, std::slice::from_ref(left))?;
             }
         }
+        match (token, left.ty.reference, right.first().map(|right| right.ty.reference)) {
+            (TK_IN, ..) => self.note_row_value(left, &right, is_listed),
+            (TK_LIKE_KW | TK_MATCH, ..) => self.note_search(left.ty, token == TK_MATCH),
+            (TK_LT | TK_LE | TK_GT | TK_GE | TK_BETWEEN, ..) if left.ty.has_affinity && !is_negated => {
+                self.count_use(left.ty, -1)
+            }
+            (TK_EQ, Reference::Column(first), Some(Reference::Column(second))) => {
+                self.context.access.equijoin = Some((range.clone(), [first, second]));
+            }
+            _ => {}
+        }
         match token {
             TK_LIKE_KW | TK_MATCH if self.accept(TK_ESCAPE) => drop(self.operand(precedence)?),
             TK_EQ | TK_NE | TK_IS | TK_IN if !is_truth_test => {
-                self.compare(Operator::Equality { range, is_negated }, left, &right)?;
+                self.compare(Operator::Equality { range, is_negated, is_list }, left, &right)?;
             }
-            TK_LT | TK_LE | TK_GT | TK_GE | TK_BETWEEN => self.compare(Operator::Order(range), left, &right)?,
+            TK_LT | TK_LE | TK_GT | TK_GE | TK_BETWEEN => self.compare(Operator::Order(range, token), left, &right)?,
             _ => {}
         }
-        Ok(Type { kind: Kind::Number, ..computed(Kind::Number, right.iter().chain([left])) })
+        let is_null_test = token == TK_ISNULL || token == TK_IS && !is_negated && right[0].ty.kind == Kind::Null;
+        let rejects_matches = is_null_test && self.is_set_by_match(left.ty);
+        Ok(Type { kind: Kind::Number, rejects_matches, ..computed(Kind::Number, right.iter().chain([left])) })
     }
 
     /// What follows `IN`.
     fn list(&mut self, left: &Operand) -> Step<Vec<Operand>> {
         if !self.accept(TK_LP) {
-            return Ok(vec![Operand::new(0..0, self.table_operand()?)]);
+            let ty = self.table_operand()?;
+            return Ok(vec![Operand::new(0..0, Type { collation: ty.collation.outside(Collation::Declared), ..ty })]);
         }
         let mut items = if self.is_select(self.at) { self.select(Usage::Operand, None)?.rows } else { Vec::new() };
         let converts_literals = self.is_audit || matches!(left.ty.kind, Kind::Stored(kind) if is_converted(kind));
@@ -228,7 +263,9 @@ impl Analyzer<'_, '_> {
             TK_VARIABLE => Type::new(Kind::Parameter),
             TK_NOT => computed(Kind::Number, [&self.negated(true, |this| this.operand(Precedence::Not))?]),
             TK_EXISTS => self.operand(Precedence::Collate).map(|_| Type::new(Kind::Number))?,
-            TK_PLUS => Type { has_affinity: false, ..self.operand(Precedence::Collate)?.ty },
+            TK_PLUS => {
+                Type { has_affinity: false, reference: Reference::None, ..self.operand(Precedence::Collate)?.ty }
+            }
             TK_MINUS | TK_BITNOT => {
                 let operand = self.operand(Precedence::Collate)?;
                 computed(self.use_as_numbers([&operand]), [&operand])
@@ -251,7 +288,13 @@ impl Analyzer<'_, '_> {
             if columns.len() > 1 && rows.len() == 1 {
                 rows.remove(0).elements
             } else {
-                columns.into_iter().map(|(_, ty)| Operand::new(0..0, Type { is_nocase: false, ..ty })).collect()
+                let scalar = |ty: Type| Type {
+                    is_nocase: false,
+                    reference: Reference::None,
+                    collation: ty.collation.outside(Collation::Lost),
+                    ..ty
+                };
+                columns.into_iter().map(|(_, ty)| Operand::new(0..0, scalar(ty))).collect()
             }
         } else {
             self.expressions()?
@@ -269,29 +312,39 @@ impl Analyzer<'_, '_> {
             true => self.resolve_rowid(qualifier.as_deref(), last)?,
             false => self.resolve(qualifier.as_deref(), &name),
         };
+        let is_hidden = self.note_hidden_column(qualifier.as_deref(), &name, resolved.is_some());
+        self.count_use(resolved.unwrap_or_default(), 1);
         Ok(match resolved {
             // The new row of an upsert comes as parameters, and has the types of the existing row.
-            Some(Type { kind: Kind::Opaque, .. }) if last > start && tokens.is_any(last - 2, &["excluded"]) => {
-                Type { has_affinity: false, ..self.resolve(None, &name).unwrap_or_default() }
+            Some(Type { kind: Kind::Opaque, reference, .. })
+                if last > start && tokens.is_any(last - 2, &["excluded"]) =>
+            {
+                Type { has_affinity: false, reference, ..self.resolve(None, &name).unwrap_or_default() }
             }
-            Some(ty) => Type { varies_by_row: true, ..ty },
-            None => Type::new(if tokens.is_any(last, &["true", "false"]) { Kind::Number } else { Kind::Opaque }),
+            Some(ty) => Type { varies_by_row: true, collation: ty.collation.outside(Collation::Declared), ..ty },
+            None if tokens.is_any(last, &["true", "false"]) => Type::new(Kind::Number),
+            None if is_hidden || self.context.access.selects == 1 => Type::default(),
+            // SQLite makes up names for some columns of subqueries.
+            None => Type { reference: Reference::Unknown, is_numeric_column: true, ..Type::default() },
         })
     }
 
     fn case(&mut self) -> Step<Type> {
         let base = if self.peek() == TK_WHEN { None } else { Some(self.expression()?) };
-        let (mut tests, mut result) = (Vec::new(), Type::new(Kind::Null));
+        let mut tests = Vec::new();
+        let mut branches = Vec::new();
         while self.accept(TK_WHEN) {
-            self.edits.memory.grow(size_of::<Operand>())?;
+            self.edits.memory.grow(2 * size_of::<Operand>())?;
             tests.push(self.expression()?);
             self.expect(TK_THEN)?;
-            result = result.union(self.expression()?.ty);
+            branches.push(self.expression()?);
         }
         if self.accept(TK_ELSE) {
-            result = result.union(self.expression()?.ty);
+            branches.push(self.expression()?);
         }
         self.expect(TK_END)?;
+        let collation = self.collate_choices(&mut branches)?;
+        let mut result = Type { collation, ..Type::one_of(&branches) };
         base.iter().try_for_each(|base| self.compare(Operator::Implicit, base, &tests))?;
         result.is_volatile |= tests.iter().chain(&base).any(|test| test.ty.is_volatile);
         Ok(result)
@@ -302,6 +355,7 @@ impl Analyzer<'_, '_> {
         self.at = inside.start;
         let operand = self.expression()?;
         self.expect(TK_AS)?;
+        self.context.access.hints.casts_constants |= !operand.ty.is_variable;
         let name = self.tokens.span(self.at..inside.end).to_ascii_uppercase();
         self.at = inside.end + 1;
         let is_text = !name.contains("INT") && ["CHAR", "CLOB", "TEXT", "BLOB"].iter().any(|part| name.contains(part));
@@ -313,8 +367,8 @@ impl Analyzer<'_, '_> {
     /// A call of the function with this name in lower case, after its `(`.
     fn call(&mut self, name: &str) -> Step<Type> {
         let _ = self.accept(TK_DISTINCT) || self.accept(TK_ALL) || self.accept(TK_STAR);
-        let arguments = if matches!(self.peek(), TK_RP | TK_ORDER) { Vec::new() } else { self.expressions()? };
-        self.order_by(false)?;
+        let mut arguments = if matches!(self.peek(), TK_RP | TK_ORDER) { Vec::new() } else { self.expressions()? };
+        self.order_by(false, false)?;
         self.expect(TK_RP)?;
         if self.peek() == TK_FILTER && self.tokens.kind(self.at + 1) == TK_LP {
             self.at += 3;
@@ -324,10 +378,27 @@ impl Analyzer<'_, '_> {
         match (self.peek(), self.tokens.kind(self.at + 1)) {
             (TK_OVER, TK_LP) => self.expect(TK_OVER).and_then(|()| self.window())?,
             (TK_OVER, next) if next != TK_FROM && self.tokens.is_word(self.at + 1) => self.at += 2,
+            _ => self.note_aggregate(name, arguments.len()),
+        }
+        self.context.access.has_call = true;
+        let mut inherited = computed(Kind::Opaque, &arguments);
+        match (name, &arguments[..]) {
+            ("min" | "max", [_]) => self.context.access.has_min_or_max = true,
+            ("like" | "glob" | "match", [_, subject, ..]) => self.note_search(subject.ty, name == "match"),
+            ("likely" | "unlikely" | "likelihood", [first, ..]) => inherited.reference = first.ty.reference,
             _ => {}
         }
-        let is_volatile = name.starts_with("random") || arguments.iter().any(|argument| argument.ty.is_volatile);
-        Ok(Type { is_volatile, ..self.result_type(name, &arguments)? })
+        if SELECTORS.split(' ').any(|selector| selector == name) {
+            inherited.collation = self.collate_choices(&mut arguments)?;
+        }
+        Ok(Type {
+            reference: inherited.reference,
+            collation: inherited.collation,
+            is_variable: true,
+            is_volatile: inherited.is_volatile || name.starts_with("random"),
+            is_clock: inherited.is_clock || matches!(name, "unixepoch" | "strftime"),
+            ..self.result_type(name, &arguments)?
+        })
     }
 
     fn result_type(&mut self, function: &str, arguments: &[Operand]) -> Step<Type> {

@@ -8,11 +8,15 @@
 //! Numbers that are stored as texts still compare as texts. For a write, `audit` makes a second query in which they
 //! compare as numbers, so that the write can be refused if it depends on the difference. `unlike` adds to it.
 //!
+//! The same pass adds the `collation` of timestamps, and records in `access` what plans and full-text indexes need.
+//!
 //! The analysis reads tokens because the parser's syntax tree has no positions. It reports no errors in the query, which
-//! are left to SQLite. Not here: the collation of timestamps (`instants`), and checks and indexes (`convert_constants`).
+//! are left to SQLite. Not here: checks and indexes (`convert_constants`).
 
+mod access;
 mod analyzer;
 mod audit;
+mod collation;
 mod comparison;
 mod convert;
 mod edits;
@@ -27,10 +31,13 @@ mod types;
 mod unlike;
 
 #[cfg(test)]
+mod access_tests;
+#[cfg(test)]
 mod tests;
 
 pub(crate) use analyzer::{ComparedColumns, Context, Findings, NOT_CONVERTED};
 pub(crate) use audit::Audit;
+pub(crate) use collation::COLLATE;
 pub(crate) use convert::{
     WHOLE_DECIMAL, comparand, has_ambiguous_number, is_converted, parse_number, register_functions,
 };

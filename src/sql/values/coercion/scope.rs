@@ -38,8 +38,15 @@ pub(super) struct Scope<'c> {
     pub(super) results: Vec<Column>,
     /// The first token of each `ON` condition, which may use all these names.
     pub(super) join_conditions: Vec<usize>,
+    /// That of the last join, if it is a `LEFT JOIN`.
+    pub(super) left_join: Option<usize>,
+    /// The table and the column by which that join looks for matches.
+    pub(super) left_join_column: Option<(u32, usize)>,
     /// Whether its `WHERE` is being analyzed.
     pub(super) is_filtering: bool,
+    /// Whether it aggregates its rows, and whether an aggregate lists them.
+    pub(super) is_aggregate: bool,
+    pub(super) lists_rows: bool,
     /// Whether it has a join in parentheses, whose tables lose their hidden columns.
     pub(super) has_nested_join: bool,
 }

@@ -8,7 +8,7 @@ use sqlite3_parser::dialect::TokenType::{self, *};
 
 use super::analyzer::{Analyzer, Step, Stop};
 use super::scope::{Column, Columns, ROWID_NAMES, Relation, Scope, Source, find};
-use super::types::{Kind, Operand, Type};
+use super::types::{Collation, Kind, Operand, Type};
 use crate::catalog;
 use crate::files::quoted;
 use crate::text::Tokens;
@@ -80,12 +80,14 @@ impl<'c> Analyzer<'_, 'c> {
         self.descend(|this| {
             let (outer, mut output, mut is_subtracted) = (this.common_tables.len(), Output::default(), false);
             let mut first_scope = None;
+            let is_set = usage == Usage::Operand && matches!(this.tokens.previous(this.at - 1), TK_EXISTS | TK_IN);
             if this.accept(TK_WITH) {
                 this.with()?;
             }
             loop {
                 this.scopes.push(Scope::default());
                 this.negated(is_subtracted, |this| this.select_core(usage, &mut output))?;
+                this.note_row_order(is_set && this.peek() == TK_RP);
                 first_scope = first_scope.or(this.scopes.pop());
                 // A recursive query reads the rows of its first part.
                 if let Some(table) = defined.and_then(|(level, name)| this.common_tables[level].get_mut(name)) {
@@ -144,10 +146,12 @@ impl<'c> Analyzer<'_, 'c> {
 
     /// One part of a compound query.
     fn select_core(&mut self, usage: Usage, output: &mut Output) -> Step {
+        self.context.access.selects += 1;
         if self.accept(TK_VALUES) {
             return self.values(usage, output);
         }
         self.expect(TK_SELECT)?;
+        self.context.access.hints.has_distinct |= self.peek() == TK_DISTINCT;
         let _ = self.accept(TK_DISTINCT) || self.accept(TK_ALL);
         let (tokens, results) = (self.tokens, self.at);
         let clause = |keyword| {
@@ -167,14 +171,18 @@ impl<'c> Analyzer<'_, 'c> {
         if self.peek() == TK_FROM {
             for start in std::mem::take(&mut self.scope()?.join_conditions) {
                 self.at = start;
-                self.expression()?;
+                let condition = self.expression()?;
+                if self.scope()?.left_join == Some(start) {
+                    self.scope()?.left_join_column = self.left_join_column(condition.range);
+                }
             }
             self.at = after_from;
         }
         let has_limit = clause(TK_LIMIT).is_some();
         if self.accept(TK_WHERE) {
             self.scope()?.is_filtering = true;
-            self.condition(!self.is_negated && (usage == Usage::Statement || has_limit))?;
+            let condition = self.condition(!self.is_negated && (usage == Usage::Statement || has_limit))?;
+            self.context.access.hints.anti_join = self.scope()?.left_join_column.filter(|_| condition.rejects_matches);
             self.scope()?.is_filtering = false;
         }
         if let (Some(from), [Relation { name, source: Source::Table(table), .. }]) =
@@ -184,6 +192,8 @@ impl<'c> Analyzer<'_, 'c> {
             self.seek_minimum((table, &alias), results, from + 1..after_from)?;
         }
         if self.accept(TK_GROUP) && self.accept(TK_BY) {
+            self.context.access.has_groups = true;
+            self.scope()?.is_aggregate = true;
             self.expressions()?;
         }
         if self.accept(TK_HAVING) {
@@ -202,9 +212,13 @@ impl<'c> Analyzer<'_, 'c> {
             .top_level(self.at..tokens.len())
             .map(|at| tokens.kind(at))
             .find(|kind| matches!(kind, TK_LIMIT | TK_RP));
-        self.order_by(next == Some(TK_LIMIT) || usage == Usage::Operand)?;
-        while self.accept(TK_LIMIT) || self.accept(TK_OFFSET) {
-            self.expressions()?;
+        self.order_by(true, next == Some(TK_LIMIT) || usage == Usage::Operand)?;
+        if self.accept(TK_LIMIT) {
+            let mut terms = self.expressions()?;
+            if self.accept(TK_OFFSET) {
+                terms.push(self.expression()?);
+            }
+            self.note_limit(&terms)?;
         }
         Ok(())
     }
@@ -226,7 +240,11 @@ impl<'c> Analyzer<'_, 'c> {
         names: impl Iterator<Item = Rc<str>>,
         mut row: Vec<Operand>,
     ) -> Step {
-        output.columns.iter_mut().zip(&row).for_each(|((_, ty), operand)| *ty = ty.union(operand.ty));
+        for ((_, ty), operand) in output.columns.iter_mut().zip(&row) {
+            let reference =
+                if usage == Usage::Table { self.unite(ty.reference, operand.ty.reference)? } else { ty.reference };
+            *ty = Type { reference, ..ty.union(operand.ty) };
+        }
         if output.columns.is_empty() {
             output.columns = row.iter().zip(names).map(|(operand, name)| (name, operand.ty)).collect();
         }
@@ -246,13 +264,15 @@ impl<'c> Analyzer<'_, 'c> {
         loop {
             let last = tokens.qualified_end(self.at);
             if tokens.kind(last) == TK_STAR {
+                self.context.access.has_star = true;
                 let qualifier = (last > self.at).then(|| tokens.name(last - 2));
                 for relation in &self.scope()?.relations {
                     let columns = relation.columns().into_iter().filter(|(name, _)| match &qualifier {
                         Some(qualifier) => relation.name.eq_ignore_ascii_case(qualifier),
                         None => relation.joined.is_empty() || !relation.joined.contains(&name.to_ascii_lowercase()),
                     });
-                    results.extend(columns.map(|(name, ty)| (name, Operand::new(0..0, ty))));
+                    let as_column = |ty: Type| Type { collation: ty.collation.outside(Collation::Declared), ..ty };
+                    results.extend(columns.map(|(name, ty)| (name, Operand::new(0..0, as_column(ty)))));
                 }
                 self.at = last + 1;
             } else {
@@ -304,14 +324,17 @@ impl<'c> Analyzer<'_, 'c> {
     /// The items of a FROM, which are added to the scope.
     fn joins(&mut self) -> Step {
         let (tokens, mut is_natural) = (self.tokens, false);
+        let mut is_left = false;
         loop {
             let first = self.scope()?.relations.len();
             self.descend(Self::relation)?;
             let mut joined = HashSet::new();
+            self.scope()?.left_join = None;
             if self.accept(TK_ON) {
                 let end = join_condition_end(tokens, self.at);
                 let start = std::mem::replace(&mut self.at, end);
                 self.scope()?.join_conditions.push(start);
+                self.scope()?.left_join = is_left.then_some(start);
             } else if self.accept(TK_USING) {
                 let names = tokens.inside(self.at).ok_or(Stop::Syntax)?;
                 self.at = names.end + 1;
@@ -324,14 +347,18 @@ impl<'c> Analyzer<'_, 'c> {
                 relation.joined.extend(names.filter(|name| joined.contains(name) || is_natural && is_shared(name)));
             }
             let names = right.iter().flat_map(|relation| &relation.joined);
-            let columns =
-                names.flat_map(|name| left.iter().chain(&*right).filter_map(|relation| relation.column(name)?.origin));
-            let columns: Vec<_> = columns.collect();
-            self.context.compared.with_columns.extend(columns);
+            let namesakes =
+                names.map(|name| left.iter().chain(&*right).filter_map(|relation| relation.column(name)).collect());
+            let namesakes: Vec<Vec<Type>> = namesakes.collect();
+            namesakes.iter().for_each(|columns| self.join_by_name(columns));
             is_natural = false;
+            is_left = false;
             while self.accept(TK_JOIN_KW) {
                 is_natural |= tokens.is_any(self.at - 1, &["natural"]);
+                is_left |= tokens.is_any(self.at - 1, &["left"]);
+                self.context.access.has_right_join |= tokens.is_any(self.at - 1, &["right", "full"]);
             }
+            self.context.access.hints.has_join |= self.peek() == TK_JOIN;
             if first >= MAX_RELATIONS || !(self.accept(TK_JOIN) || self.accept(TK_COMMA)) {
                 return Ok(());
             }
@@ -339,6 +366,7 @@ impl<'c> Analyzer<'_, 'c> {
     }
 
     fn relation(&mut self) -> Step {
+        self.context.access.relations += 1;
         let (name, source) = if !self.accept(TK_LP) {
             self.named_source()?
         } else if self.is_select(self.at) {
@@ -378,6 +406,8 @@ impl<'c> Analyzer<'_, 'c> {
         let (name, has_schema) = (self.tokens.name(last).to_ascii_lowercase(), last > self.at);
         self.at = last + 1;
         if self.accept(TK_LP) && !self.accept(TK_RP) {
+            let called = self.context.by_name.get(&name).map(|table| table.id);
+            self.context.access.searched.extend(called);
             self.expressions()?;
             self.expect(TK_RP)?;
         }
@@ -404,6 +434,7 @@ impl<'c> Analyzer<'_, 'c> {
 
     /// The type of the first column of the table in `x IN table`.
     pub(super) fn table_operand(&mut self) -> Step<Type> {
+        self.context.access.selects += 1;
         let (name, source) = self.named_source()?;
         Ok(Relation { name, source, joined: HashSet::new() }.columns().first().map(|(_, ty)| *ty).unwrap_or_default())
     }
@@ -416,14 +447,15 @@ impl<'c> Analyzer<'_, 'c> {
         if self.accept(TK_PARTITION) && self.accept(TK_BY) {
             self.expressions()?;
         }
-        self.order_by(true)?;
+        self.order_by(false, true)?;
         self.at = inside.end + 1;
         Ok(())
     }
 
     /// An `ORDER BY`, if one follows.
-    pub(super) fn order_by(&mut self, decides_rows: bool) -> Step {
+    pub(super) fn order_by(&mut self, is_of_select: bool, decides_rows: bool) -> Step {
         let mut has_term = self.accept(TK_ORDER) && self.accept(TK_BY);
+        self.context.access.hints.has_order_by |= has_term;
         while has_term {
             let mut term = self.expression()?;
             if term.range.len() == 1 {
@@ -431,8 +463,11 @@ impl<'c> Analyzer<'_, 'c> {
                 let numbered = name.parse().ok().and_then(|number: usize| results.get(number.checked_sub(1)?));
                 term.ty = numbered.map(|(_, ty)| *ty).or_else(|| find(results, &name)).unwrap_or(term.ty);
             }
-            if decides_rows {
+            self.note_order(term.ty);
+            if is_of_select {
                 self.order_by_index(&term)?;
+            }
+            if decides_rows {
                 self.audit_order(&term)?;
             }
             let _ = self.accept(TK_ASC) || self.accept(TK_DESC);

@@ -1,9 +1,7 @@
 //! Makes the parameters for `NEW.x` and `OLD.x` compare as their columns do.
 
-use sqlite3_parser::dialect::TokenType::TK_COLLATE;
-
 use super::analyzer::{Analyzer, Step};
-use super::types::{Kind, Operand, Type};
+use super::types::{Collation, Kind, Operand, Type};
 use crate::plan::VtabColumn;
 use crate::trigger::RowParameter;
 use ddb_model::ColumnType;
@@ -14,7 +12,7 @@ pub(super) fn input_type(token: &str) -> Type {
         return Type::new(Kind::Opaque);
     };
     let kind = if kind == ColumnType::Variant { Kind::Opaque } else { Kind::Stored(kind) };
-    Type { origin: Some((u32::MAX, VtabColumn::Revision)), is_nocase, ..Type::new(kind) }
+    Type { origin: Some((u32::MAX, VtabColumn::Revision)), is_nocase, is_variable: true, ..Type::new(kind) }
 }
 
 impl Analyzer<'_, '_> {
@@ -23,9 +21,10 @@ impl Analyzer<'_, '_> {
         RowParameter::parse(self.tokens.text(range.start).strip_prefix(':')?)
     }
 
-    /// Writes out the collation that SQLite would take from such a column, and the affinity of a rowid.
+    /// Writes out the collation that SQLite would take from such a column. The integer id of a table that is not
+    /// exact also equals a quoted number.
     pub(super) fn collate_row_parameters(&mut self, left: &Operand, right: &[&Operand]) -> Step {
-        let is_explicit = |operand: &&Operand| operand.range.clone().any(|at| self.tokens.kind(at) == TK_COLLATE);
+        let is_explicit = |operand: &&Operand| matches!(operand.ty.collation, Collation::Explicit | Collation::Chosen);
         if !self.context.notes.is_trigger || right.iter().chain([&left]).any(is_explicit) {
             return Ok(());
         }

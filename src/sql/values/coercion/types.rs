@@ -75,12 +75,57 @@ impl Kind {
 /// A column, after the id of its table.
 pub(crate) type ColumnRef = (u32, VtabColumn);
 
+/// The stored columns for which SQLite may offer a plan the conditions on an expression.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Reference {
+    #[default]
+    None,
+    Column(ColumnRef),
+    /// A column of a compound query, by its number in `Access`.
+    Compound(usize),
+    /// A name that only SQLite can resolve.
+    Unknown,
+}
+
+/// Whether SQLite compares an expression as an instant.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Collation {
+    /// It is not a timestamp.
+    #[default]
+    Other,
+    /// A timestamp that has lost its collation in a subquery.
+    Lost,
+    /// A timestamp column, whose collation yields to that of a column on its left.
+    Declared,
+    /// A timestamp with `COLLATE`.
+    Explicit,
+    /// The user has written another collation.
+    Chosen,
+}
+
+impl Collation {
+    pub(super) fn is_instant(self) -> bool {
+        matches!(self, Collation::Lost | Collation::Declared | Collation::Explicit)
+    }
+
+    /// The collation outside of its SELECT, where that of a timestamp becomes `instant`.
+    pub(super) fn outside(self, instant: Collation) -> Collation {
+        match self {
+            Collation::Declared | Collation::Explicit => instant,
+            Collation::Lost => self,
+            Collation::Other | Collation::Chosen => Collation::Other,
+        }
+    }
+}
+
 /// The inferred type of an expression.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Type {
     pub(super) kind: Kind,
     /// The column that the value comes from; the first, if there are several.
     pub(super) origin: Option<ColumnRef>,
+    pub(super) reference: Reference,
+    pub(super) collation: Collation,
     /// Whether SQLite gives it an affinity, as it does for a column or a `CAST`.
     pub(super) has_affinity: bool,
     pub(super) is_nocase: bool,
@@ -96,6 +141,14 @@ pub(super) struct Type {
     pub(super) varies_by_row: bool,
     /// Whether each evaluation may give another value.
     pub(super) is_volatile: bool,
+    /// Whether SQLite only knows its value when the query runs, as that of a stored column or a call.
+    pub(super) is_variable: bool,
+    /// Whether it is a timestamp or date, or is computed from one.
+    pub(super) depends_on_time: bool,
+    /// Whether it is computed by `unixepoch` or `strftime`.
+    pub(super) is_clock: bool,
+    /// Whether it is a condition that no row meets for which the final `LEFT JOIN` has found a match.
+    pub(super) rejects_matches: bool,
 }
 
 impl Type {
@@ -117,6 +170,10 @@ impl Type {
         Type {
             kind,
             origin: Some((table.id, column)),
+            reference: Reference::Column((table.id, column)),
+            collation: if kind == Kind::Stored(ColumnType::Timestamp) { Collation::Declared } else { Collation::Other },
+            is_variable: true,
+            depends_on_time: kind.is_time(),
             has_affinity: true,
             is_nocase,
             is_numeric_column: column.kind(table).has_numeric_affinity(),
@@ -132,6 +189,12 @@ impl Type {
         Type {
             kind,
             origin: if self.kind == kind { self.origin } else { other.origin },
+            reference: Reference::None,
+            collation: match self.collation {
+                first if first == other.collation => first,
+                first if first.is_instant() || kind == Kind::Stored(ColumnType::Timestamp) => Collation::Lost,
+                _ => Collation::Other,
+            },
             has_affinity: self.has_affinity && other.has_affinity,
             is_nocase: self.is_nocase,
             is_numeric_column: self.is_numeric_column || other.is_numeric_column,
@@ -140,6 +203,10 @@ impl Type {
             may_be_literal: self.may_be_literal || other.may_be_literal,
             varies_by_row: self.varies_by_row || other.varies_by_row,
             is_volatile: self.is_volatile || other.is_volatile,
+            is_variable: self.is_variable && other.is_variable,
+            depends_on_time: self.depends_on_time || other.depends_on_time,
+            is_clock: self.is_clock || other.is_clock,
+            rejects_matches: false,
         }
     }
 

@@ -29,7 +29,7 @@ impl Analyzer<'_, '_> {
         operator: &Operator,
         groups: &[Group<'_>],
     ) -> Step<Vec<(Range<usize>, String)>> {
-        let Operator::Order(range) = operator else { return Ok(Vec::new()) };
+        let Operator::Order(range, sign) = operator else { return Ok(Vec::new()) };
         let may_be_unlike = |column: Type, other: Type| match column.kind {
             Kind::Opaque => column.origin.is_some(),
             Kind::Stored(ColumnType::Int | ColumnType::Float) => other.kind == Kind::Text && !other.varies_by_row,
@@ -44,7 +44,8 @@ impl Analyzer<'_, '_> {
                 && !other.has_affinity
         };
         let mut checks = Vec::new();
-        for (left, right) in groups.iter().flat_map(|group| group.right.iter().map(|right| (group.left, *right))) {
+        let pairs = groups.iter().flat_map(|group| group.right.iter().map(|right| (group.left, *right)).enumerate());
+        for (position, (left, right)) in pairs {
             let (left_type, right_type) = (self.as_declared(left.ty), self.as_declared(right.ty));
             let is_computed =
                 self.context.is_exact && (is_computed_text(left.ty, right.ty) || is_computed_text(right.ty, left.ty));
@@ -66,8 +67,9 @@ impl Analyzer<'_, '_> {
                     (_, true) => OrderedAs::Text,
                     _ => self.order_of(stored.ty, bound),
                 };
-                let sign = self.tokens.kind(right.range.start.saturating_sub(1));
-                let tie = if matches!(sign, TK_LT | TK_GE | TK_BETWEEN) == is_reversed { -1 } else { 1 };
+                // The second bound of `BETWEEN` is that of a `<=`.
+                let splits_below = matches!(sign, TK_LT | TK_GE | TK_BETWEEN) && position == 0;
+                let tie = if splits_below == is_reversed { -1 } else { 1 };
                 let stored = self.edits.copy(&stored.range)?;
                 let bound = self.edits.copy(&bound.range)?;
                 checks.push((range.clone(), format!(", {}, {tie}, {stored}, {bound})", order as usize)));
@@ -79,7 +81,7 @@ impl Analyzer<'_, '_> {
     /// How a column that is not a text column orders its values.
     fn order_of(&self, ty: Type, bound: &Operand) -> OrderedAs {
         // A column that is compared with the clock holds times, whatever its declaration says.
-        if bound.range.clone().any(|at| self.tokens.is_any(at, &["unixepoch", "strftime"])) {
+        if bound.ty.is_clock {
             return OrderedAs::Time;
         }
         let Some((id, VtabColumn::Column(place))) = ty.origin else { return OrderedAs::Variant };

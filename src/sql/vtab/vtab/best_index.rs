@@ -4,7 +4,6 @@ use std::ffi::c_int;
 use std::sync::{Arc, PoisonError};
 
 use rusqlite::Result;
-use rusqlite::types::ValueRef;
 use rusqlite::vtab::{DistinctMode, IndexConstraintOp, IndexFlags, IndexInfo, OrderBy};
 
 use super::Tab;
@@ -12,96 +11,23 @@ use super::remote_plan::{most_selective, remote_plan};
 use crate::limits::spare_next_allocation;
 use crate::plan::{
     Alternative, Asked, Needs, PlanHints, ReadPlan, ScanPlan, Sign, SortTerm, VtabColumn, add_estimates, assumptions,
-    best, hidden_terms, keeps_order, serves, term_position, with_implied_indexes,
+    best, distinct_order, hidden_terms, keeps_order, tie_order, with_implied_indexes,
 };
 use crate::query::Request;
-use crate::values::{moment, value};
 use crate::vtab::{grouped, pushdown};
-use ddb_model::{ColumnType, ExactType, Expression, IndexTerm, Node, Table, Value, Walk, covered_columns};
-
-/// The most conditions that a plan considers. SQLite tests all of them anyway.
-const MAX_CONSTRAINTS: usize = 256;
+use ddb_model::{ColumnType, ExactType, Table, Walk, covered_columns};
 
 const ASSUMED_PATTERN_SELECTIVITY: f64 = 0.25;
 
-impl Tab {
-    /// The conditions that a plan may use.
-    fn constraints(&self, request: &Request, info: &IndexInfo, hints: &PlanHints) -> Result<Vec<Asked>> {
-        let table = &self.source.table;
-        let mut asked: Vec<Asked> = Vec::new();
-        for (at, constraint) in info.constraints().enumerate().take(MAX_CONSTRAINTS) {
-            let Some(place) = self.place(constraint.column()) else { continue };
-            if matches!(place, VtabColumn::Column(_)) && has_value(info, at, constraint.operator()) {
-                self.source.shared.filter(request, table, place.name(table));
-            }
-            let Some(mut sign) = sign(&constraint.operator()).filter(|_| constraint.is_usable()) else { continue };
-            let collated = if sign.is_null_test() {
-                Some(place)
-            } else {
-                self.with_collation(place, info.collation(at).unwrap_or_default())
-            };
-            let Some(collated) =
-                collated.filter(|collated| *collated == place || hints.compared.with_volatile.is_empty())
-            else {
-                continue;
-            };
-            let matches_null =
-                constraint.operator() == IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_IS && place != VtabColumn::RowId;
-            if matches_null && !hints.compared.with_volatile.is_empty() {
-                continue;
-            }
-            if sign == Sign::Equal {
-                let is_number = place.kind(table).has_numeric_affinity();
-                match info.rhs_value(at).ok().flatten() {
-                    _ if info.is_in_constraint(at)? => sign = Sign::AnyOf,
-                    Some(ValueRef::Integer(_) | ValueRef::Real(_)) if is_number || !hints.casts_constants => {
-                        sign = Sign::Literal;
-                    }
-                    None if (!is_number || hints.has_distinct) && hints.is_in_row_value(place.name(table)) => continue,
-                    _ => {}
-                }
-            }
-            // A value in a list may be a number, and an index on an untyped column does not find all that equals one.
-            let is_untyped = matches!(place, VtabColumn::Column(at) if table.columns[at].kind == ColumnType::Any);
-            if sign == Sign::AnyOf && is_untyped && !hints.compared.with_both_forms.contains(&(table.id, place)) {
-                continue;
-            }
-            let literal = info
-                .rhs_value(at)
-                .ok()
-                .flatten()
-                .and_then(value::sought)
-                .or(sign.is_null_test().then_some(Value::Null));
-            let is_join =
-                literal.is_none() && sign != Sign::AnyOf && hints.compared.with_columns.contains(&(table.id, place));
-            // Row ids are never null.
-            if !sign.is_null_test() || matches!(place, VtabColumn::Column(_)) {
-                // Beside a numeric column, a text that spells a number is less than any other.
-                let is_converted = (table.is_exact()
-                    || table.columns.len() > self.source.stored.columns.len() && !sign.is_equal()
-                    || matches!(place.kind(table), ColumnType::Exact(_)))
-                    && !place.kind(table).has_numeric_affinity()
-                    && hints.compared.with_numeric_columns.contains(&(table.id, place));
-                let is_indexable = serves(place.kind(table), sign) && !(is_converted && literal.is_none());
-                asked.push(Asked {
-                    at,
-                    place: collated,
-                    matches_null,
-                    sign,
-                    literal,
-                    is_indexable,
-                    is_join,
-                    selectivity: None,
-                });
-            }
-        }
-        Ok(asked)
-    }
+/// The ties of a remote table follow its plan, which therefore assumes this size unless the table is joined.
+const ASSUMED_REMOTE_ROWS: u64 = 1 << 20;
 
+impl Tab {
     /// The best access path, and the table as it sees it if it has a partial index.
     fn choose(&self, request: &Request, asked: &mut [Asked], needs: Needs<'_>) -> (ScanPlan, Option<Table>) {
         let (table, rows, order) = (&*self.source.table, self.source.rows, needs.order);
         if let Some(remote) = &request.notes.remote {
+            let rows = if request.notes.hints().has_one_table { ASSUMED_REMOTE_ROWS } else { rows };
             let plan =
                 remote_plan(table, rows, asked, needs, remote.tables.supports_ordered_search() && !table.is_exact());
             let selectivity = |column| remote.selectivity(table, column, &request.notes.budget);
@@ -118,27 +44,43 @@ impl Tab {
         let partial = with_implied_indexes(table, asked);
         let planned = partial.as_ref().unwrap_or(table);
         let mut way = best(planned, rows, asked, needs);
-        let is_unsorted = |index| !keeps_order(&request.view, table, index, order).unwrap_or(false);
+        let is_unsorted = |index| !keeps_order(&request.view, table, index, &way.order).unwrap_or(false);
         if way.walk.and(way.index).is_some_and(is_unsorted) {
-            way = best(planned, rows, asked, Needs::default());
+            way = best(planned, rows, asked, Needs { ties: needs.ties, ..Needs::default() });
         }
         let is_partial = way.index.is_some_and(|index| table.indexes[index].columns.is_empty());
         way.is_covering &= !is_partial;
         (way, partial.filter(|_| is_partial))
     }
 
-    /// The order that SQLite asks for, or else that of a table `WITHOUT ROWID` whose key has `DESC`.
-    fn order(&self, info: &IndexInfo, asked: &[Asked]) -> Vec<SortTerm> {
-        if info.num_of_order_by() > 0 {
-            let term = |by: OrderBy<'_>| Some((self.place(by.column())?, by.is_order_by_desc()));
-            return info.order_bys().map(term).collect::<Option<_>>().unwrap_or_default();
+    /// The order that SQLite asks for.
+    fn order(&self, info: &IndexInfo) -> Vec<SortTerm> {
+        let term = |by: OrderBy<'_>| Some(SortTerm::new(self.place(by.column())?, by.is_order_by_desc()));
+        let order: Vec<SortTerm> = info.order_bys().map(term).collect::<Option<_>>().unwrap_or_default();
+        // Only SQLite can sort by revisions, which do not matter after the id.
+        let mut deciding = order.iter().take_while(|term| term.column != VtabColumn::RowId);
+        if deciding.any(|term| term.column == VtabColumn::Revision) { Vec::new() } else { order }
+    }
+
+    /// The `tie_order` under these conditions, unless the result hides it, or the table is remote or looked up by a join.
+    fn ties(&self, (request, info): (&Request, &IndexInfo), asked: &[Asked], needs: Needs<'_>) -> Vec<SortTerm> {
+        let table = &*self.source.table;
+        let hints = request.notes.hints();
+        let is_page = needs.limit.is_some() && !needs.order.is_empty();
+        let has_descending_key = table.name_columns().any(|position| table.is_descending(position));
+        let is_lookup = asked.iter().any(|asked| asked.is_join) && !is_page && !has_descending_key;
+        if is_lookup || hints.hides_order.get(&table.id) == Some(&true) || request.notes.remote.is_some() {
+            return Vec::new();
         }
-        let table = &self.source.table;
-        let is_fixed = |place: &usize| {
-            asked.iter().any(|asked| asked.place == VtabColumn::Column(*place) && asked.sign.is_equal())
-        };
-        let first = table.name_columns().find(|place| !is_fixed(place)).filter(|place| table.is_descending(*place));
-        Vec::from_iter(first.map(|place| (VtabColumn::Column(place), true)))
+        let partial = with_implied_indexes(table, asked);
+        let planned = partial.as_ref().unwrap_or(table);
+        let order = self.order(info);
+        let is_sorted = |position: &usize| order.iter().any(|term| term.column.position() == Some(*position));
+        match info.distinct() {
+            DistinctMode::Distinct => distinct_order(planned, asked, Needs { order: &order, ties: &[], ..needs }),
+            _ if hints.ignores_duplicates && needs.columns.is_some_and(|used| used.iter().all(is_sorted)) => Vec::new(),
+            _ => tie_order(planned, asked, &order),
+        }
     }
 
     /// Offers SQLite the best plan.
@@ -146,16 +88,20 @@ impl Tab {
         let request = self.source.shared.request()?;
         let (table, hints) = (&self.source.table, request.notes.hints());
         let mut asked = self.constraints(&request, info, &hints)?;
-        let order = self.order(info, &asked);
-        let is_sortable = order.iter().all(|(column, _)| *column != VtabColumn::Revision);
-        let limit = hints.limit.filter(|_| matches!(info.distinct(), DistinctMode::Ordered) && is_sortable);
-        // A read set is made of whole rows.
-        let columns = self.stored_columns(info.col_used()).filter(|_| request.notes.reads.is_none());
-        let needs = Needs { order: &order, limit, columns: columns.as_deref() };
+        let order = self.order(info);
+        // SQLite reads all rows for an order that it does not offer.
+        let may_stop = matches!(info.distinct(), DistinctMode::Ordered) && !(order.is_empty() && hints.has_order_by);
+        let limit = hints.limit.filter(|_| may_stop);
+        let columns = self.stored_columns(info.col_used());
+        let needs = Needs { order: &order, ties: &[], limit, columns: columns.as_deref() };
+        let ties = self.ties((&request, info), &asked, needs);
+        // For `DISTINCT`, the ties are the whole order.
+        let is_distinct = matches!(info.distinct(), DistinctMode::Distinct) && !ties.is_empty();
+        let needs = Needs { order: if is_distinct { &[] } else { needs.order }, ties: &ties, ..needs };
         let (way, partial) = self.choose(&request, &mut asked, needs);
         let mut arguments = Vec::new();
         let (mut plan, cost) = self.read_plan((&request, info), (&way, partial), (&asked, needs), &mut arguments);
-        if !way.one && is_sortable && hints.compared.with_volatile.is_empty() && request.notes.remote.is_none() {
+        if !way.one && hints.compared.with_volatile.is_empty() && request.notes.remote.is_none() {
             self.add_alternatives((&request, info), &mut plan, (&asked, needs), &mut arguments);
         }
         if plan.alternatives.is_empty()
@@ -209,9 +155,15 @@ impl Tab {
         let hashed: Vec<Asked> = way.others(asked).filter(is_hashed).cloned().collect();
         let untested = hashed.iter().filter(|hashed| tested.iter().all(|tested| tested.at != hashed.at));
         let valued: Vec<&Asked> = way.taken.iter().chain(&tested).chain(untested).collect();
-        let may_group = way.walk.is_none() && request.notes.groups && !way.one;
+        let is_in_order = way.order.first().is_some_and(|term| !term.is_tie);
+        // Rows that the cursor may have to sort cannot be grouped.
+        let may_group = !is_in_order
+            && way.indexed_terms.is_none()
+            && way.walk.and(way.index).is_none()
+            && !request.notes.crowded.load(std::sync::atomic::Ordering::Relaxed)
+            && !way.one;
         let grouping = (may_group && self.groups(order, &info.distinct(), &hints)).then(|| {
-            let by: Vec<VtabColumn> = order.iter().map(|(column, _)| *column).collect();
+            let by: Vec<VtabColumn> = order.iter().map(|term| term.column).collect();
             // The mask does not tell whether the rowid is used.
             let rowid = table.has_rowid().then_some(VtabColumn::RowId);
             let kept = self.used(info.col_used()).chain(rowid).filter(|place| !by.contains(place)).collect();
@@ -221,12 +173,13 @@ impl Tab {
         let used = |is_needed: bool| self.used(info.col_used()).filter(move |_| is_needed);
         let computes = used(hints.compared.has_index_terms)
             .chain(valued.iter().map(|own| own.place))
+            .chain(way.order.iter().map(|term| term.column))
             .any(|place| self.is_hidden_term(place));
         let positions = valued.iter().zip(0..).skip(way.taken.len());
         let plan = ReadPlan {
             index: way.index,
             partial: partial.map(Arc::new),
-            order: if way.walk.is_some() { order.into() } else { Vec::new() },
+            order: way.order.clone(),
             walk: way.walk,
             covered: covered_prefix(table, way, columns).filter(|_| !computes),
             skips_duplicates: hints.ignores_duplicates,
@@ -255,20 +208,26 @@ impl Tab {
     ) {
         for index in 0..self.source.table.indexes.len() {
             let Some(mut assumed) = assumptions(&self.source.table, index, asked) else { continue };
-            let (way, partial) = self.choose(request, &mut assumed, needs);
-            if way.index == Some(index) {
+            let ties = self.ties((request, info), &assumed, needs);
+            let (way, partial) = self.choose(request, &mut assumed, Needs { ties: &ties, ..needs });
+            // An index that changes the order of ties does so whatever it costs, and so comes first.
+            let changes_ties = ties != needs.ties;
+            if way.index == Some(index) || changes_ties {
                 let changed = assumed.iter().zip(asked).filter(|(_, before)| before.literal.is_none());
                 let conditions = changed
                     .filter_map(|(own, _)| own.literal.clone().map(|value| (argument(arguments, own), value)))
                     .collect();
                 let (other, _) = self.read_plan((request, info), (&way, partial), (&assumed, needs), arguments);
-                plan.alternatives.push(Alternative { conditions, plan: other.into() });
+                let position = if changes_ties { 0 } else { plan.alternatives.len() };
+                plan.alternatives.insert(position, Alternative { conditions, plan: other.into() });
             }
         }
         // SQLite is promised the order by all of them, or by none.
+        let order = self.order(info);
         let promise_order = |plan: &mut ReadPlan| {
             if !has_order(plan) {
-                (plan.order, plan.indexed_terms, plan.covered) = (needs.order.into(), Some(0), None);
+                plan.order = [&order[..], &plan.order[..]].concat();
+                (plan.walk, plan.indexed_terms, plan.covered) = (None, Some(0), None);
             }
         };
         if has_order(plan) || needs.limit.is_some() && plan.alternatives.iter().any(|other| has_order(&other.plan)) {
@@ -301,9 +260,7 @@ impl Tab {
     fn groups(&self, order: &[SortTerm], wanted: &DistinctMode, hints: &PlanHints) -> bool {
         !hints.has_join
             && !order.is_empty()
-            && order
-                .iter()
-                .all(|(place, is_descending)| !is_descending && grouped::groups(&self.source.table, Some(*place)))
+            && order.iter().all(|term| !term.is_descending && grouped::groups(&self.source.table, Some(term.column)))
             && match wanted {
                 DistinctMode::Grouped => true,
                 DistinctMode::Ordered => hints.groups_without_limit,
@@ -322,45 +279,11 @@ impl Tab {
         let id = self.source.table.id_column().map_or(VtabColumn::RowId, VtabColumn::Column);
         self.used(mask).filter(|column| *column != id).map(VtabColumn::position).collect()
     }
-
-    /// The column with SQLite's number.
-    fn place(&self, column: c_int) -> Option<VtabColumn> {
-        let place = usize::try_from(column).ok().and_then(|column| self.places.get(column)).copied();
-        if column == self.id || column < 0 { Some(VtabColumn::RowId) } else { place }
-    }
-
-    /// The plain or hidden column that has the values of a column in this collation. Without one, a condition is useless.
-    fn with_collation(&self, place: VtabColumn, collation: &str) -> Option<VtabColumn> {
-        let table = &self.source.table;
-        if collation.eq_ignore_ascii_case(self.collation(place)) {
-            return Some(place);
-        }
-        let nocase = ["BINARY", "NOCASE"].iter().position(|known| collation.eq_ignore_ascii_case(known))? == 1;
-        let term =
-            IndexTerm { expression: Expression(vec![Node::Column(table.columns[place.position()?].id)]), nocase };
-        term_position(table, &term)
-            .map(VtabColumn::Column)
-            .filter(|hidden| self.is_hidden_term(*hidden) && *hidden != place)
-    }
-
-    fn is_hidden_term(&self, place: VtabColumn) -> bool {
-        place.position().is_some_and(|position| position >= self.source.stored.columns.len())
-    }
-
-    /// The collation with the same order as our keys.
-    fn collation(&self, place: VtabColumn) -> &'static str {
-        match place {
-            VtabColumn::Column(index) if self.source.table.columns[index].kind == ColumnType::Timestamp => {
-                moment::COLLATION
-            }
-            VtabColumn::Column(index) if self.source.table.is_nocase(index) => "NOCASE",
-            _ => "BINARY",
-        }
-    }
 }
 
+/// Whether a plan gives the order that SQLite asks for.
 fn has_order(plan: &ReadPlan) -> bool {
-    plan.walk.is_some() || plan.grouping.is_some() || plan.indexed_terms.is_some()
+    plan.grouping.is_some() || plan.order.first().is_some_and(|term| !term.is_tie)
 }
 
 /// The position of a condition's value among a cursor's arguments, to which it is added if necessary.
@@ -381,16 +304,18 @@ fn leave_bounded_unread(table: &Table, plan: &mut ReadPlan, needs: Needs<'_>, hi
     let is_time =
         matches!(last.kind(table), ColumnType::Timestamp | ColumnType::Variant | ColumnType::Exact(ExactType::Numeric));
     let is_plain = !has_order(plan)
+        && plan.walk.is_none_or(|walk| walk == Walk::Forward)
+        && plan.indexed_terms.is_none()
         && plan.partial.is_none()
         && plan.hashed.is_empty()
         && plan.computed.is_empty()
-        && table.is_as_declared();
+        && table.is_stored_in_order();
     if is_time
         && is_plain
         && !sign.is_equal()
         && !hints.casts_constants
         && plan.bounds.iter().all(|(_, sign)| *sign != Sign::NotNull)
-        && hints.only_bounded.contains(&last.name(table).to_ascii_lowercase())
+        && hints.only_bounded.contains(&(table.id, last))
         && used.iter().all(|position| fixed.contains(position) || last.position() == Some(*position))
     {
         plan.exact = (0..plan.bounds.len()).filter(|at| plan.bounds[*at].0 == last).collect();
@@ -410,28 +335,4 @@ fn pattern_selectivity(info: &IndexInfo) -> f64 {
     use IndexConstraintOp::{SQLITE_INDEX_CONSTRAINT_GLOB as GLOB, SQLITE_INDEX_CONSTRAINT_LIKE as LIKE};
     let has_pattern = info.constraints().any(|term| term.is_usable() && matches!(term.operator(), LIKE | GLOB));
     if has_pattern { ASSUMED_PATTERN_SELECTIVITY } else { 1.0 }
-}
-
-/// Whether a constraint compares a column with values, and not with another column.
-fn has_value(info: &IndexInfo, at: usize, operator: IndexConstraintOp) -> bool {
-    match operator {
-        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_LIMIT | IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_OFFSET => false,
-        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_ISNULL | IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_ISNOTNULL => {
-            true
-        }
-        _ => matches!(info.rhs_value(at), Ok(Some(_))) || info.is_in_constraint(at).unwrap_or_default(),
-    }
-}
-
-fn sign(operator: &IndexConstraintOp) -> Option<Sign> {
-    Some(match operator {
-        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ | IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_IS => Sign::Equal,
-        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_GT => Sign::Greater,
-        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_GE => Sign::AtLeast,
-        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_LT => Sign::Less,
-        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_LE => Sign::AtMost,
-        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_ISNULL => Sign::Null,
-        IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_ISNOTNULL => Sign::NotNull,
-        _ => return None,
-    })
 }

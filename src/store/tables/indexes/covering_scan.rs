@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ddb_model::{Index, KeyRange, Row, RowKey, Table, covered_columns, decode_indexed};
 
-use super::index::split_entry;
+use super::index_scan::current_entry;
 use crate::engine::{Merge, Snapshot};
 use crate::error::StoreError;
 use crate::read::bounds;
@@ -117,16 +117,25 @@ impl CoveringScan {
         }
     }
 
+    /// The key of the current entry.
+    pub(crate) fn entry_key(&self) -> Option<&[u8]> {
+        self.current.as_ref().map(Merge::key)
+    }
+
     /// Writes the next entry over the previous one. `None` at the end; false if it gives only the row's key.
     pub(crate) fn advance(
         &mut self,
         snapshot: &Arc<Snapshot>,
         (key, row): &mut (RowKey, Row),
     ) -> Result<Option<bool>, StoreError> {
+        if self.duplicates == DUPLICATES_BEFORE_SEEK
+            && let Some(entry) = self.current.take()
+        {
+            self.ranges[0].0 = keys::end(&entry.key()[..keys::INDEX_HEAD + self.decoded.len()]);
+        }
         let is_found = if self.reads_ahead { self.step_ahead(snapshot)? } else { self.step(snapshot)? };
         let Some(entry) = self.current.as_ref().filter(|_| is_found) else { return Ok(None) };
-        let (values, id) = split_entry(entry.key(), entry.value())
-            .ok_or_else(|| StoreError::damaged(snapshot.file(), "an entry of an index is invalid"))?;
+        let (values, id) = current_entry(snapshot, entry)?;
         id.clone_into(&mut key.0);
         if self.decoded.is_empty() || !values.starts_with(&self.decoded) {
             self.duplicates = 0;
@@ -139,10 +148,6 @@ impl CoveringScan {
             self.decoded.extend_from_slice(&values[..values.len() - rest.len()]);
         } else if self.skips_duplicates {
             self.duplicates += 1;
-            if self.duplicates == DUPLICATES_BEFORE_SEEK {
-                self.ranges[0].0 = keys::end(&entry.key()[..keys::INDEX_HEAD + self.decoded.len()]);
-                self.current = None;
-            }
         }
         Ok(Some(true))
     }

@@ -311,16 +311,7 @@ pub(crate) fn row_of(mut place: Vec<u8>, value: &[u8]) -> Option<RowKey> {
     Some(RowKey(place))
 }
 
-/// The values of an entry, and its row.
-pub(crate) fn values_and_row(mut place: Vec<u8>, value: &[u8]) -> Option<(Vec<u8>, RowKey)> {
-    if value.len() > 2 {
-        return Some((place, held(value)));
-    }
-    let row = place.split_off(row_start(&place, value)?);
-    Some((place, RowKey(row)))
-}
-
-/// As `values_and_row`, without copies and without the prefix of the index.
+/// The values of an entry, without the prefix of its index, and its row.
 pub(crate) fn split_entry<'e>(place: &'e [u8], value: &'e [u8]) -> Option<(&'e [u8], &'e [u8])> {
     let (values, row) = if value.len() > 2 { (place, &value[2..]) } else { place.split_at(row_start(place, value)?) };
     Some((values.get(keys::INDEX_HEAD..)?, row))

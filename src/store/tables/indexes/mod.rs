@@ -2,7 +2,10 @@
 
 mod covering_scan;
 mod index;
+mod index_scan;
 mod reverse_index_scan;
+
+pub use index_scan::IndexScan;
 
 pub(crate) use covering_scan::CoveringScan;
 pub(crate) use index::{STEP_BYTES, described, holder_value, row_of};

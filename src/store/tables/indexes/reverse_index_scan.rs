@@ -4,18 +4,17 @@
 //! are equal. If there are too many, they are read a second time, forwards, instead of being collected.
 
 use std::collections::VecDeque;
-use std::iter::Peekable;
 use std::sync::Arc;
 
 use ddb_model::RowKey;
 
-use super::index::values_and_row;
-use crate::engine::{Merge, Pair, Snapshot};
+use super::index_scan::current_entry;
+use crate::engine::{Merge, Snapshot};
 use crate::error::StoreError;
 use crate::tables::keys;
 
 /// The most collected entries with equal values; few in tests, so that they exceed it.
-const MOST_KEPT: usize = if cfg!(test) { 3 } else { 1_000 };
+const MOST_KEPT: usize = if cfg!(test) { 3 } else { 64 };
 
 /// An iterator over ranges of an index, each in reverse.
 pub(crate) struct ReverseIndexScan {
@@ -26,7 +25,11 @@ pub(crate) struct ReverseIndexScan {
     by_values: bool,
     /// The start of the current range, and the rest of it.
     from: Vec<u8>,
-    back: Option<Peekable<Merge>>,
+    back: Option<Merge>,
+    /// Whether `back` stands at an entry that has yet to be returned.
+    is_pending: bool,
+    /// The key of the current entry; with `by_values`, up to the end of its values.
+    entry_key: Vec<u8>,
     /// Collected rows with equal values, the next one on top.
     kept: Vec<RowKey>,
     /// Rows with equal values that are read a second time, as there are too many.
@@ -39,61 +42,79 @@ impl ReverseIndexScan {
         stretches: VecDeque<(Vec<u8>, Vec<u8>)>,
         by_values: bool,
     ) -> ReverseIndexScan {
-        ReverseIndexScan { snapshot, stretches, by_values, from: Vec::new(), back: None, kept: Vec::new(), again: None }
+        ReverseIndexScan {
+            snapshot,
+            stretches,
+            by_values,
+            from: Vec::new(),
+            back: None,
+            is_pending: false,
+            entry_key: Vec::new(),
+            kept: Vec::new(),
+            again: None,
+        }
     }
 
-    /// Returns the next row if one is available, or processes the next entry; `None` at the end of the ranges.
-    fn advance(&mut self) -> Result<Option<RowKey>, StoreError> {
+    /// Writes the next row's key over `key`; false at the end.
+    pub(crate) fn advance(&mut self, key: &mut RowKey) -> Result<bool, StoreError> {
         loop {
-            if let Some(key) = self.kept.pop() {
-                return Ok(Some(key));
+            if let Some(kept) = self.kept.pop() {
+                *key = kept;
+                return Ok(true);
             }
-            if let Some(pair) = self.again.as_mut().and_then(Iterator::next) {
-                return self.entry(pair).map(|(_, key)| Some(key));
+            if let Some(again) = &mut self.again {
+                if again.advance()? {
+                    current_entry(&self.snapshot, again)?.1.clone_into(&mut key.0);
+                    return Ok(true);
+                }
+                self.again = None;
             }
-            self.again = None;
             let Some(back) = &mut self.back else {
-                let Some((from, to)) = self.stretches.pop_front() else { return Ok(None) };
-                self.back = Some(self.snapshot.range_back(from.clone(), to)?.peekable());
+                let Some((from, to)) = self.stretches.pop_front() else { return Ok(false) };
+                self.back = Some(self.snapshot.range_back(from.clone(), to)?);
                 self.from = from;
                 continue;
             };
-            match back.next() {
-                Some(pair) => self.take_up(pair)?,
-                None => self.back = None,
+            if !std::mem::take(&mut self.is_pending) && !back.advance()? {
+                self.back = None;
+                continue;
+            }
+            let (values, row) = current_entry(&self.snapshot, back)?;
+            row.clone_into(&mut key.0);
+            let end = if self.by_values { keys::INDEX_HEAD + values.len() } else { back.key().len() };
+            back.key()[..end].clone_into(&mut self.entry_key);
+            if !self.by_values || self.collect_equal(key)? {
+                return Ok(true);
             }
         }
     }
 
-    /// Collects an entry's row and those of the preceding entries with equal values.
-    fn take_up(&mut self, pair: Pair) -> Result<(), StoreError> {
-        let (values, key) = self.entry(pair)?;
-        self.kept.push(key);
-        if !self.by_values {
-            return Ok(());
-        }
-        while let Some(Ok((place, _))) = self.back.as_mut().and_then(Peekable::peek)
-            && place.starts_with(&values)
-        {
+    /// Collects the rows with the values of the current entry, and leaves the first in `key`. False if they are too many.
+    fn collect_equal(&mut self, key: &mut RowKey) -> Result<bool, StoreError> {
+        let values = &self.entry_key;
+        let Some(back) = &mut self.back else { return Ok(true) };
+        while back.advance()? {
+            if !back.key().starts_with(values) {
+                self.is_pending = true;
+                return Ok(true);
+            }
             if self.kept.len() == MOST_KEPT {
                 self.kept.clear();
                 let first = self.from.clone().max(values.clone());
-                self.again = Some(self.snapshot.range(first, keys::end(&values))?);
-                self.back = Some(self.snapshot.range_back(self.from.clone(), values)?.peekable());
-                break;
+                self.again = Some(self.snapshot.range(first, keys::end(values))?);
+                *back = self.snapshot.range_back(self.from.clone(), values.clone())?;
+                return Ok(false);
             }
-            let Some(next) = self.back.as_mut().and_then(Iterator::next) else { break };
-            let (_, key) = self.entry(next)?;
-            self.kept.push(key);
+            let earlier = RowKey(current_entry(&self.snapshot, back)?.1.to_vec());
+            self.kept.push(std::mem::replace(key, earlier));
         }
-        Ok(())
+        self.back = None;
+        Ok(true)
     }
 
-    /// Splits an entry into its values and the row's key.
-    fn entry(&self, pair: Pair) -> Result<(Vec<u8>, RowKey), StoreError> {
-        let (place, value) = pair?;
-        values_and_row(place, &value)
-            .ok_or_else(|| StoreError::damaged(self.snapshot.file(), "an entry of an index is invalid"))
+    /// A lower bound of the entries that were returned from the current range.
+    pub(crate) fn entry_key(&self) -> &[u8] {
+        &self.entry_key
     }
 }
 
@@ -101,6 +122,7 @@ impl Iterator for ReverseIndexScan {
     type Item = Result<RowKey, StoreError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.advance().transpose()
+        let mut key = RowKey(Vec::new());
+        self.advance(&mut key).map(|is_found| is_found.then_some(key)).transpose()
     }
 }

@@ -1,0 +1,94 @@
+//! Tests that limits, sizes and samples do not change the order of ties, and that keeping it is cheap.
+
+use super::declared_index_tests::answer;
+use crate::transaction::Tables;
+use ddb_model::Value;
+
+fn orders(kind: &str, rows: usize) -> Tables {
+    Tables::with(&format!(
+        "PRAGMA sqlite_types = {kind};
+        CREATE TABLE o (id INTEGER PRIMARY KEY, day INT, shop INT, price INT, owner INT, note TEXT);
+        CREATE INDEX a ON o (day); CREATE INDEX b ON o (shop, price DESC, note); CREATE INDEX c ON o (owner);
+        CREATE INDEX d ON o (lower(note), day) WHERE shop = 1;
+        WITH c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT {rows})
+        INSERT INTO o SELECT n, n % 7, n % 2, nullif(n % 5, 0), n / 10, 'N' || nullif(n % 3, 0) FROM c"
+    ))
+}
+
+const QUERIES: [&str; 9] = [
+    "ORDER BY day DESC",
+    "ORDER BY shop DESC",
+    "ORDER BY day DESC, note",
+    "WHERE shop = 0",
+    "WHERE shop IN (1, 0) AND owner < 3",
+    "WHERE shop = 0 AND owner > 1 ORDER BY day DESC",
+    "WHERE shop = 1 ORDER BY lower(note) DESC",
+    "WHERE day > 0 AND owner < 3",
+    "WHERE day > 0 AND id > 9 ORDER BY -price",
+];
+
+#[test]
+fn pages_have_each_row_once() {
+    for kind in ["OFF", "ON", "EXACT"] {
+        let tables = orders(kind, 60);
+        for rest in QUERIES {
+            let ids = |limit: &str| answer(&tables, &format!("SELECT id, * FROM o {rest} {limit}"), &[]).0;
+            let pages = ["LIMIT 3", "LIMIT 7 OFFSET 3", "LIMIT 10, 45", "LIMIT 9 OFFSET 55"].map(ids);
+            assert_eq!(pages.concat(), ids(""), "{kind}: {rest}");
+        }
+    }
+}
+
+#[test]
+fn pages_of_a_query_with_or_have_each_row_once() {
+    let tables = orders("EXACT", 60);
+    for condition in ["owner = 4 OR id < 30", "owner = 4 OR id = 7", "owner = 4 OR shop = 0", "price = 1 OR id < 30"] {
+        let ids = |limit: &str| {
+            answer(&tables, &format!("SELECT * FROM o WHERE {condition} ORDER BY day DESC LIMIT {limit}"), &[]).0
+        };
+        assert_eq!(["1", "2 OFFSET 1", "3, 99"].map(ids).concat(), ids("-1"), "{condition}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn more_rows_change_neither_the_order_nor_the_cost_of_a_page() {
+    for kind in ["OFF", "EXACT"] {
+        let [small, large] = [30, 2_000].map(|rows| orders(kind, rows));
+        for rest in QUERIES {
+            let query = format!("SELECT id, * FROM o {rest}");
+            let (mut ids, _) = answer(&large, &query, &[]);
+            ids.retain(|id| matches!(id, Value::Int(..=30)));
+            assert_eq!(ids, answer(&small, &query, &[]).0, "{kind}: {rest}");
+        }
+        for rest in [
+            "ORDER BY shop DESC",
+            "WHERE shop IN (1, 0)",
+            "WHERE shop = 0 ORDER BY day DESC",
+            "WHERE owner = 7 ORDER BY shop",
+        ] {
+            let (_, read) = answer(&large, &format!("SELECT * FROM o {rest} LIMIT 5"), &[]);
+            assert!(read <= 40, "{kind}: {rest} has read {read} rows");
+        }
+    }
+}
+
+#[test]
+fn descending_index_gives_the_oldest_job_first() {
+    let tables = Tables::with(
+        "PRAGMA sqlite_types = EXACT; CREATE TABLE job (prio INT, name TEXT); CREATE INDEX i ON job (prio DESC);
+        INSERT INTO job VALUES (1, 'a'), (1, 'b'), (1, 'c'), (1, 'd')",
+    );
+    assert_eq!(tables.line("SELECT name FROM job ORDER BY prio DESC LIMIT 1"), "a");
+    assert_eq!(tables.line("SELECT name FROM job ORDER BY prio LIMIT 1"), "d");
+}
+
+#[test]
+fn small_table_gives_rows_in_the_order_of_its_index() {
+    let tables = Tables::with(
+        "PRAGMA sqlite_types = EXACT; CREATE TABLE line (doc INT NOT NULL, n INT NOT NULL, body TEXT, PRIMARY KEY (doc, n));
+        INSERT INTO line VALUES (1, 2, 'b'), (1, 1, 'a'), (1, 3, 'c'), (2, 1, 'x')",
+    );
+    assert_eq!(tables.line("SELECT body FROM line WHERE doc = 1"), "a b c");
+    assert_eq!(tables.line("SELECT group_concat(body, '') || count(*) FROM line WHERE doc = 1"), "abc3");
+}

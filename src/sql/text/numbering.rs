@@ -1,0 +1,179 @@
+//! Which value belongs to which parameter. No other module numbers parameters.
+
+use std::collections::HashMap;
+
+use sqlite3_parser::dialect::TokenType::TK_VARIABLE;
+
+use super::lexer::{Tokens, lex};
+use ddb_model::{SqlParams, SqlQuery, Value};
+
+/// SQLite's limit on the number of parameters.
+pub(super) const MAX_PARAMETERS: usize = 32_766;
+
+/// The two ways to number parameters. In both, `?2` is number 2, and `?` follows the highest number before it.
+#[derive(Clone, Copy, Default)]
+pub(crate) enum Numbering {
+    /// For drivers and single queries: `$2` is a name, and a name gets the next number at its first use.
+    #[default]
+    Sqlite,
+    /// For writes, scripts and open transactions: `$2` is number 2, and a name has no number.
+    Postgres,
+}
+
+/// Numbers the parameters of one statement, from 1.
+#[derive(Default)]
+pub(crate) struct ParameterCounter<'a> {
+    numbering: Numbering,
+    highest: usize,
+    by_name: HashMap<&'a str, usize>,
+}
+
+impl<'a> ParameterCounter<'a> {
+    pub(crate) fn new(numbering: Numbering) -> ParameterCounter<'a> {
+        ParameterCounter { numbering, ..ParameterCounter::default() }
+    }
+
+    /// Takes the next parameter in the text, and returns its number if it has one.
+    pub(crate) fn number(&mut self, token: &'a str) -> Option<usize> {
+        let next = self.highest.saturating_add(1);
+        let number = match (token.split_at(1), self.numbering) {
+            (("?", ""), _) => next,
+            (("?", digits), _) | (("$", digits), Numbering::Postgres) => digits.parse().ok()?,
+            (_, Numbering::Sqlite) => *self.by_name.entry(token).or_insert(next),
+            (_, Numbering::Postgres) => return None,
+        };
+        self.highest = self.highest.max(number);
+        Some(number)
+    }
+}
+
+/// The parameters of one statement, as SQLite numbers them.
+#[derive(Default)]
+pub(crate) struct ParameterTable<'a> {
+    counter: ParameterCounter<'a>,
+    /// The first name of each parameter, with its sign, or else `?`.
+    pub(super) names: Vec<&'a str>,
+    /// The position of each use, and its index in `names`.
+    pub(crate) uses: Vec<(usize, usize)>,
+}
+
+impl<'a> ParameterTable<'a> {
+    /// The positions are token indexes. Returns `None` if a number is out of range.
+    pub(crate) fn of(tokens: &Tokens<'a>) -> Option<ParameterTable<'a>> {
+        let mut table = ParameterTable::default();
+        for at in tokens.indexes().filter(|at| tokens.kind(*at) == TK_VARIABLE) {
+            table.add(at, tokens.text(at))?;
+        }
+        Some(table)
+    }
+
+    /// Adds the next use, and returns its index in `names`; `None` if its number is out of range.
+    pub(super) fn add(&mut self, position: usize, token: &'a str) -> Option<usize> {
+        let index = self.counter.number(token).filter(|number| (1..=MAX_PARAMETERS).contains(number))? - 1;
+        self.names.resize(self.counter.highest, "?");
+        if self.names[index] == "?" {
+            self.names[index] = token;
+        }
+        self.uses.push((position, index));
+        Some(index)
+    }
+
+    /// The position and value of each use; `None` if a value is missing.
+    pub(crate) fn bind<'p>(&self, params: &'p SqlParams) -> Option<Vec<(usize, &'p Value)>> {
+        let named: HashMap<&str, &'p Value> = match params {
+            SqlParams::Listed(_) => HashMap::new(),
+            SqlParams::Named(values) => values.iter().map(|(name, value)| (name.as_str(), value)).collect(),
+        };
+        let value = |index: usize| match params {
+            SqlParams::Listed(values) => values.get(index),
+            SqlParams::Named(_) => named.get(&self.names[index][1..]).copied(),
+        };
+        self.uses.iter().map(|&(position, index)| Some((position, value(index)?))).collect()
+    }
+}
+
+impl Numbering {
+    /// The warning for a single statement that is numbered this way, if the other way gives a `$N` another value.
+    pub(crate) fn warning(self, SqlQuery { text, params }: &SqlQuery) -> Option<String> {
+        let starts_with_digit = |rest: &str| rest.starts_with(|first: char| first.is_ascii_digit());
+        if matches!(params, SqlParams::Named(_)) || !text.split('$').skip(1).any(starts_with_digit) {
+            return None;
+        }
+        let mut sqlite = ParameterCounter::new(Numbering::Sqlite);
+        let mut postgres = ParameterCounter::new(Numbering::Postgres);
+        for (range, _) in lex(text).filter(|(_, kind)| matches!(kind, Ok(TK_VARIABLE))) {
+            let token = &text[range];
+            let counted = sqlite.number(token).filter(|number| *number <= MAX_PARAMETERS)?;
+            if let Some(written) = postgres.number(token).filter(|number| token != "?" && *number != counted) {
+                let (here, there, place) = match self {
+                    Numbering::Sqlite => (counted, written, "a write or transaction"),
+                    Numbering::Postgres => (written, counted, "a single query"),
+                };
+                return Some(format!(
+                    "{token} takes value {here} here, but value {there} in {place}; write ?1, ?2, … instead of $1, $2, …"
+                ));
+            }
+        }
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::query::{LONG, ask_within};
+    use crate::transaction::{Tables, shown};
+    use crate::{QueryCancellation, TableReferences};
+
+    fn listed() -> SqlParams {
+        SqlParams::Listed(vec![Value::Text("x".into()), Value::Text("y".into())])
+    }
+
+    #[test]
+    fn queries_and_writes_warn_if_they_number_differently() {
+        let tables = Tables::with(
+            "CREATE TABLE p (id INTEGER PRIMARY KEY, a TEXT, b TEXT); INSERT INTO p VALUES (1, 'x', 'y'), (2, 'y', 'x')",
+        );
+        for (condition, selected, deleted) in [
+            ("b = $2 AND a = $1", "2", "1"),
+            ("a = $1 AND b = $2 AND a = $1", "1", "1"),
+            ("b = ?2 AND a = ?1 AND a <> '$2'", "1", "1"),
+            ("a = ? AND b = $2", "1", "1"),
+        ] {
+            let select = format!("SELECT id FROM p WHERE {condition}");
+            let read = ask_within(&tables.store.view(), &select, listed(), QueryCancellation::new(LONG)).unwrap();
+            let write = tables.run_with(&format!("DELETE FROM p WHERE {condition} RETURNING id"), listed()).unwrap();
+            assert_eq!([shown(&read.rows), shown(&write.results[0].rows)], [selected, deleted], "{condition}");
+            assert_eq!(
+                [read.warnings.len(), write.warnings.len()],
+                [usize::from(selected != deleted); 2],
+                "{condition}"
+            );
+        }
+        assert!(tables.run_with("SELECT $2; SELECT $1", listed()).unwrap().warnings.is_empty());
+    }
+
+    #[test]
+    fn names_have_one_reading() {
+        let named = SqlParams::Named(vec![("1".into(), Value::Null), ("2".into(), Value::Null)]);
+        for (text, params) in [("SELECT $2, $1", named), ("SELECT :a, ?, '$1'", listed())] {
+            assert_eq!(Numbering::Sqlite.warning(&SqlQuery { text: text.into(), params }), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_list_is_found_after_a_repeated_name() {
+        let params = SqlParams::Listed(vec![Value::Int(1), Value::Json("[1]".into())]);
+        let tables = Tables::new();
+        let read = ask_within(&tables.store.view(), "SELECT :a WHERE :a IN (:b)", params, QueryCancellation::new(LONG));
+        assert!(read.unwrap().warnings.concat().starts_with("IN takes :b for one text"));
+    }
+
+    #[test]
+    fn a_query_is_routed_by_the_value_that_it_binds() {
+        // For SQLite, `?1` is the first parameter, whose name is `$2`.
+        let references = TableReferences::of("SELECT $2, $1 FROM t WHERE id = ?1").unwrap();
+        let named = SqlParams::Named(vec![("1".into(), Value::Int(10)), ("2".into(), Value::Int(20))]);
+        assert_eq!(references.id_filters(Some(&named))[0].text, "20");
+    }
+}
