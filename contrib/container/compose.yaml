@@ -15,6 +15,9 @@ x-environment: &environment
   DDB_NODES: http://ddb1:8080,http://ddb2:8080,http://ddb3:8080
   # Time for the proxy to notice that a node is stopping.
   DDB_DRAIN_MS: "2000"
+  # Applications want "exact" and 10000: see docs/containers.md. An empty value means the default.
+  DDB_DEFAULT_SQLITE_TYPES: ${DDB_DEFAULT_SQLITE_TYPES:-}
+  DDB_IDLE_LOCK_MS: ${DDB_IDLE_LOCK_MS:-}
 
 services:
   ddb1:

@@ -67,6 +67,8 @@ spec:
           # Replace this with the name under which you have pushed the image.
           image: localhost/ddb
           imagePullPolicy: IfNotPresent
+          # Further settings, such as DDB_DEFAULT_SQLITE_TYPES and DDB_IDLE_LOCK_MS.
+          envFrom: [{configMapRef: {name: ddb-settings, optional: true}}]
           env:
             - name: DDB_NODES
               value: https://ddb-1.ddb-nodes:8080,https://ddb-2.ddb-nodes:8080,https://ddb-3.ddb-nodes:8080

@@ -121,6 +121,7 @@ pub(crate) fn export(
 ) -> Result<bool, CliError> {
     let view = tables(file)?;
     let table = view.table(table)?;
+    table.check_exportable().map_err(Failure::from)?;
     let filters =
         view.check_filters(&table, filters, FilterContext::for_read(None)).map_err(|error| broken(&error))??;
     match view.filter_warning(&table, &filters).map_err(|error| broken(&error))? {

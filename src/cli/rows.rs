@@ -29,7 +29,7 @@ impl Shape {
     }
 
     fn new(mut columns: Vec<String>, has_row_id: bool) -> Shape {
-        if !has_row_id {
+        if !has_row_id && columns.iter().all(|name| name != ROW_ID) {
             columns.insert(0, ROW_ID.into());
         }
         Shape(columns)

@@ -9,6 +9,7 @@ mod error;
 mod explain;
 mod file;
 mod memory;
+mod node_settings;
 mod nodes;
 mod reload;
 mod settings;
@@ -20,6 +21,7 @@ mod timing;
 
 pub use error::ConfigError;
 pub use explain::Explained;
+pub use node_settings::{DEFAULT_IDLE_LOCK_MS, NodeSettings};
 pub use nodes::NodeConfig;
 pub use settings::{Config, LOCAL};
 pub use shared::{NODES, master, outdated_nodes};

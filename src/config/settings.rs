@@ -117,6 +117,10 @@ pub(super) const SETTINGS: [Setting; 19] = [
     live("log", "DDB_LOG", "info", Rule::Levels),
 ];
 
+/// The setting of `NodeSettings`. Commands show that they are alive twice a second, and no transaction may keep others
+/// waiting for more than five minutes.
+pub(super) const IDLE_LOCK: Setting = live("idle_lock_ms", "DDB_IDLE_LOCK_MS", "3000", Rule::Number(1_000, 300_000));
+
 /// A setting that changes only on a restart.
 const fn fixed(key: &'static str, variable: &'static str, default: &'static str, rule: Rule) -> Setting {
     Setting { key, variable, default, rule, live: false }
@@ -359,7 +363,8 @@ pub(super) fn read_found(explicit: Option<&Path>) -> Result<Option<File>, Config
 }
 
 fn check_keys(file: &File, entries: &[Entry<'_>]) -> Result<(), ConfigError> {
-    let known: Vec<&str> = std::iter::once("nodes").chain(SETTINGS.iter().map(|setting| setting.key)).collect();
+    let known: Vec<&str> =
+        std::iter::once("nodes").chain(SETTINGS.iter().map(|setting| setting.key)).chain([IDLE_LOCK.key]).collect();
     match entries.iter().find(|entry| entry.key != "shard" && !known.contains(&entry.key.as_str())) {
         None => Ok(()),
         Some(entry) => {
@@ -448,7 +453,7 @@ impl Setting {
 
 impl Chosen<'_> {
     /// The value as a number; it was checked before.
-    fn number(&self) -> u64 {
+    pub(super) fn number(&self) -> u64 {
         self.text.parse().unwrap_or_default()
     }
 

@@ -1,8 +1,8 @@
 //! The state that all sessions of a node share: the group, the limits and the locks. All reads of tables and all writes
 //! of sessions pass here.
 
-use std::sync::atomic::{AtomicU8, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, Once, Weak};
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
@@ -92,6 +92,9 @@ pub struct Service {
     pub(super) feeds: Arc<Feeds>,
     pub(super) slow_log: Arc<SlowLog>,
     audit_level: AtomicU8,
+    idle_lock_ms: AtomicU64,
+    /// Logs the first table that a driver creates with the SQLite types of release 0.4.
+    pub(super) legacy_table_warning: Once,
 }
 
 impl Service {
@@ -126,6 +129,8 @@ impl Service {
             feeds: Feeds::new(group.clone()),
             slow_log: SlowLog::new(group.id(), config.slow_ms, move || clock.now_ms()),
             audit_level: AtomicU8::new(AuditLevel::parse(&config.audit) as u8),
+            idle_lock_ms: AtomicU64::new(ddb_config::DEFAULT_IDLE_LOCK_MS),
+            legacy_table_warning: Once::new(),
             group,
         });
         service.accept_delegated_sql();
@@ -135,7 +140,7 @@ impl Service {
 
     async fn expire_clients(service: Weak<Service>) {
         while let Some(service) = service.upgrade() {
-            service.transactions.enforce_limits(&service.group, EXPIRY_INTERVAL);
+            service.transactions.enforce_limits(&service.group, EXPIRY_INTERVAL, service.idle_lock_timeout());
             service.report_transactions();
             service.streams.expire(|owner| {
                 let access = service.group.access();
@@ -150,6 +155,17 @@ impl Service {
     pub fn reconfigure(&self, config: &Config) {
         self.slow_log.set_limit(config.slow_ms);
         self.audit_level.store(AuditLevel::parse(&config.audit) as u8, Ordering::Relaxed);
+    }
+
+    /// Sets `idle_lock_ms`, and returns its previous value.
+    #[doc(hidden)]
+    pub fn replace_idle_lock_ms(&self, value: u64) -> u64 {
+        self.idle_lock_ms.swap(value, Ordering::Relaxed)
+    }
+
+    /// An idle transaction gives up the write lock after this long, if others wait.
+    pub(super) fn idle_lock_timeout(&self) -> Duration {
+        Duration::from_millis(self.idle_lock_ms.load(Ordering::Relaxed))
     }
 
     pub(super) fn audit_level(&self) -> AuditLevel {

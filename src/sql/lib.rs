@@ -36,10 +36,11 @@ mod trigger;
 mod values;
 mod vtab;
 
-pub use catalog::ClusterCatalog;
+pub use catalog::{ClusterCatalog, ShardUsage};
+pub use ddl::LEGACY_TABLE_WARNING;
 pub use dml::{NewIds, ReservedIds, add_defaults};
 pub use errors::{SqlError, in_sqlite_words, late, only_reading};
-pub use files::{Dump, SqliteFile, StagedDump};
+pub use files::{Dump, Skip, SqliteFile, StagedDump};
 pub use full_text::{SearchIndexes, find_words};
 pub use limits::{QueryCancellation, Reservation, is_expected_panic, thread_cpu_time, transaction_too_large};
 #[cfg(any(test, feature = "fuzzing"))]

@@ -77,6 +77,12 @@ impl Cluster {
         Cluster::start_with(size, json!({})).await
     }
 
+    /// As `start`, for writes of thousands of rows. On a busy machine, an unoptimized node can take longer for one of
+    /// those than the default election timeout.
+    pub async fn start_for_large_writes(size: u64) -> Cluster {
+        Cluster::start_with(size, json!({"election_timeout_ms": 3_000})).await
+    }
+
     /// As `start`, with more keys in `config.json`.
     pub async fn start_with(size: u64, more: Value) -> Cluster {
         Cluster::prepare(size, more).started().await

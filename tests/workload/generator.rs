@@ -55,7 +55,7 @@ pub(super) const GENERATED_IDS: Kind =
 
 pub(super) const RENAME_TABLE: &str = "rename table";
 
-pub(super) const KINDS: [Kind; 50] = [
+pub(super) const KINDS: [Kind; 51] = [
     ("put", Release::V0_1, Scope::Rows, |g| g.put()),
     ("update", Release::V0_1, Scope::Rows, |g| g.update()),
     ("delete", Release::V0_1, Scope::Rows, |g| g.delete()),
@@ -106,6 +106,7 @@ pub(super) const KINDS: [Kind; 50] = [
     ("transaction by key", Release::V0_5, Scope::Rows, |g| g.transaction_by_key()),
     ("reset ids", Release::V0_5, Scope::Schema, |g| g.alter(json!({"reset_ids": true}), "")),
     ("declared types", Release::Current, Scope::Cluster, |g| g.change_by_declared_types()),
+    ("key that is off", Release::Current, Scope::Cluster, |g| g.insert_orphan()),
 ];
 
 pub(crate) fn kind_names() -> impl Iterator<Item = &'static str> {

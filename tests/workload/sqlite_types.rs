@@ -72,6 +72,19 @@ impl Generator<'_> {
         Operation { sql: String::new(), ..fill }
     }
 
+    /// Turns a key off, and stores an orphan in a column `row_id`. That too needs a table of its own.
+    pub(super) fn insert_orphan(&mut self) -> Operation {
+        let table = format!("{}_orphans", self.table.name);
+        let mut steps = sql(format!(
+            "PRAGMA sqlite_types = EXACT; CREATE TABLE IF NOT EXISTS {table} (id INTEGER PRIMARY KEY, row_id INT REFERENCES {table})"
+        ));
+        steps
+            .requests
+            .push(Request::new("PATCH", format!("/v1/tables/{table}")).json(json!({"changes": [{"enforce": false}]})));
+        steps.requests.extend(sql(format!("REPLACE INTO {table} VALUES ({}, 99)", self.below(4))).requests);
+        Operation { sql: String::new(), ..steps }
+    }
+
     pub(super) fn add_variant_column(&self) -> Operation {
         let name = format!("x{}", self.serial);
         self.alter(json!({"add": format!("{name}:variant")}), &format!("ADD COLUMN {name} NUMERIC"))

@@ -10,7 +10,7 @@ use futures::stream;
 use super::rows::bulk::RowSelector;
 use super::rows::condition::{If, bare, unmet};
 use super::rows::primary_key::{PrimaryKey, key_hint, suggest_key};
-use super::rows::show::column_list;
+use super::rows::show::printed_columns;
 use super::rows::written;
 use super::rows::written::meant_by;
 use crate::context::Context;
@@ -63,7 +63,7 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let Args { table, row_ids, key, if_exists, condition, mut which } = args;
-    which.returning = column_list(&table, &which.returning, context).await;
+    which.returning = printed_columns(&table, &which.returning, context).await?;
     if which.is_given() {
         return which.change(&table, Change::Delete, context).await;
     }

@@ -208,7 +208,7 @@ async fn into(file: &str, args: &Args, filters: &[Filter], context: &Context) ->
     let mut rows = source.rows(filters, context).await?;
     let is_key = |name: &&str| match &source {
         // SQLite would number the nulls of any other integer key.
-        Source::Table(table) if table.exact && *name != ROW_ID => {
+        Source::Table(table) if table.exact && table.columns.iter().any(|column| column.name == *name) => {
             table.primary_key == [*name]
                 && table
                     .columns

@@ -3,7 +3,7 @@
 use super::history::as_of;
 use super::rows::condition::send;
 use super::rows::primary_key::{PrimaryKey, suggest_key};
-use super::rows::show::{check_columns, column_list, show_rows};
+use super::rows::show::{check_columns, printed_columns, show_rows};
 use super::rows::written::meant_by;
 use crate::context::Context;
 use crate::error::CliError;
@@ -42,7 +42,7 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
     let client = as_of(context.client()?, args.at.as_deref(), context).await?;
-    args.columns = column_list(&args.table, &args.columns, context).await;
+    args.columns = printed_columns(&args.table, &args.columns, context).await?;
     let row = match PrimaryKey::of(&client, &args.table, args.key && context.transaction.is_none()).await? {
         None if context.transaction.is_some() => Ok(get_in_transaction(&client, &args, context).await?),
         Some(key) => key.row(&client, &args.row_id).await,

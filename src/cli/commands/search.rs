@@ -1,7 +1,7 @@
 //! `ddb search`: shows the rows that pass all filters, as they arrive.
 
 use super::history::as_of;
-use super::rows::show::{column_list, default_shape};
+use super::rows::show::{ambiguous_row_id, default_shape, has_row_id_column, printed_columns};
 use super::views::{SqlView, ViewRows};
 use crate::arguments::{Assertions, filters};
 use crate::context::Context;
@@ -80,7 +80,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
-    args.columns = column_list(&args.table, &args.columns, context).await;
+    args.columns = printed_columns(&args.table, &args.columns, context).await?;
     let filters = filters(&[&args.filters[..], &args.wheres].concat(), context)?;
     let columns = args.columns.iter().filter(|name| ![ROW_ID, REVISION].contains(&name.as_str())).cloned().collect();
     args.order.as_deref().map_or(Ok(()), check_order)?;
@@ -224,6 +224,7 @@ struct Listing<'a> {
     shape: Option<Shape>,
     /// Whether people see plain values, one row per line.
     bare: bool,
+    keys_only: bool,
     printer: Option<Printer>,
     json: Option<JsonColumns>,
     highlighter: Option<Highlighter>,
@@ -232,12 +233,13 @@ struct Listing<'a> {
 }
 
 impl<'a> Listing<'a> {
-    fn new(context: &'a Context, shape: Option<Shape>, bare: bool) -> Listing<'a> {
-        let bare = bare && context.wants_plain_values();
+    fn new(context: &'a Context, shape: Option<Shape>, keys_only: bool) -> Listing<'a> {
+        let bare = keys_only && context.wants_plain_values();
         Listing {
             context,
             shape,
             bare,
+            keys_only,
             printer: None,
             json: None,
             highlighter: None,
@@ -257,12 +259,19 @@ impl<'a> Listing<'a> {
             }
             let shape = match self.shape.clone() {
                 Some(shape) => shape,
+                None if has_row_id_column(&page.rows)
+                    && !client.schema_then(&search.table).await?.has_name_columns() =>
+                {
+                    return Err(ambiguous_row_id(&search.table));
+                }
                 None => self.shape.insert(default_shape(client, &search.table, &page.rows, self.context).await).clone(),
             };
             if self.json.is_none() && !self.bare {
                 self.json = Some(JsonColumns::of(client, &search.table, self.context.format, &shape).await?);
             }
-            self.print(&shape, page.rows.into_iter().map(|row| shape.flat(row)).collect())?;
+            let rows =
+                page.rows.into_iter().map(|row| if self.keys_only { vec![row.id] } else { shape.flat(row) }).collect();
+            self.print(&shape, rows)?;
         }
         let shape = match self.shape.take() {
             Some(shape) => shape,

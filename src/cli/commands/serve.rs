@@ -11,9 +11,9 @@ use crate::error::{CliError, exit, usage};
 use crate::process::{log, runtime};
 use crate::terminal::output;
 use ddb_client::{BadEndpoint, ClientError, Endpoint};
-use ddb_config::{Config, ConfigError};
+use ddb_config::{Config, ConfigError, NodeSettings};
 use ddb_model::{Level, without_scheme};
-use ddb_server::{Ended, ServeError, StartError, inspect, serve};
+use ddb_server::{Ended, ServeError, StartError, inspect, serve_with};
 
 /// The timeout for getting the name of the cluster to join.
 const JOIN_TIME: Duration = Duration::from_secs(30);
@@ -67,12 +67,14 @@ pub(crate) fn run(args: Args, global: &Global, context: &Context) -> Result<(), 
     let bad = |bad: BadEndpoint| CliError::Usage { message: bad.to_string(), hint: None };
     let place = NodeIdentity { id, address: url(&args.address).map_err(bad)?, join: url(&args.join).map_err(bad)? };
     if let Some(join) = &place.join {
-        let cluster = cluster_at(join, &read(explicit.as_deref(), &flags, &place)?.0, id.unwrap_or_default(), context)?;
+        let (settings, _) = read(explicit.as_deref(), &flags, &place)?;
+        let cluster = cluster_at(join, &settings.config, id.unwrap_or_default(), context)?;
         flags.push(("cluster", cluster));
     }
     let read = move || read(explicit.as_deref(), &flags, &place);
-    let (config, is_alone) = read()?;
-    let id = args.id.map_or_else(|| own_id(&config), Ok)?;
+    let (settings, is_alone) = read()?;
+    let config = &settings.config;
+    let id = args.id.map_or_else(|| own_id(config), Ok)?;
     let runtime = runtime::with_threads(config.threads).map_err(CliError::Runtime)?;
     let (log, levels) = log::start(global.verbose, global.quiet, context.style.color, &config.log)?;
     if args.until_stdin_closes {
@@ -99,16 +101,17 @@ pub(crate) fn run(args: Args, global: &Global, context: &Context) -> Result<(), 
     let is_tls = config.node(id).is_some_and(|node| node.address.starts_with("https://"));
     let scheme = if is_tls { "https" } else { "http" };
     let reader = move || {
-        let (config, _) = read().map_err(|error| error.to_string())?;
-        levels.follow(&config.log).map_err(|error| error.to_string())?;
-        Ok(config)
+        let (settings, _) = read().map_err(|error| error.to_string())?;
+        levels.follow(&settings.config.log).map_err(|error| error.to_string())?;
+        Ok(settings)
     };
     crate::process::ctrl_c::record();
-    let ended = runtime.block_on(serve(config, id, args.listen, Box::new(reader), |address| {
+    let on_ready = |address: SocketAddr| {
         // On a thread, so that the node does not wait if nobody reads its output.
         std::thread::spawn(move || output::result(&format!("ddb node {id} listening on {scheme}://{address}\n")));
         warn_if_unreachable(id, address, others);
-    }));
+    };
+    let ended = runtime.block_on(serve_with(settings, id, args.listen, Box::new(reader), Box::new(on_ready)));
     runtime.shutdown_background();
     let exit = match ended {
         Ok(Ended::Interrupted) => exit::INTERRUPTED,
@@ -136,7 +139,7 @@ fn read(
     explicit: Option<&Path>,
     flags: &[(&str, String)],
     place: &NodeIdentity,
-) -> Result<(Config, bool), ConfigError> {
+) -> Result<(NodeSettings, bool), ConfigError> {
     let config = match place {
         NodeIdentity { id: Some(id), address: Some(address), join: Some(join) } => {
             Config::joining(explicit, flags, *id, address.as_str(), join.as_str())?
@@ -148,11 +151,11 @@ fn read(
         // one.
         NodeIdentity { id: Some(_), .. } => Config::load(explicit, flags)?,
         _ => match Config::alone(explicit, flags)? {
-            Some(alone) => return Ok((alone, true)),
+            Some(alone) => return Ok((NodeSettings::load(alone, explicit)?, true)),
             None => Config::load(explicit, flags)?,
         },
     };
-    Ok((config, false))
+    Ok((NodeSettings::load(config, explicit)?, false))
 }
 
 /// The name of the cluster that node `id` joins: from its data directory, else from the node `join`.

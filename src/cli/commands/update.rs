@@ -3,7 +3,7 @@
 use super::rows::bulk::RowSelector;
 use super::rows::condition::{If, unmet};
 use super::rows::primary_key::{PrimaryKey, suggest_key};
-use super::rows::show::column_list;
+use super::rows::show::printed_columns;
 use super::rows::upsert::Upsert;
 use super::rows::written::{self, meant_by};
 use crate::arguments::values;
@@ -59,7 +59,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
-    args.which.returning = column_list(&args.table, &args.which.returning, context).await;
+    args.which.returning = printed_columns(&args.table, &args.which.returning, context).await?;
     let nothing = || {
         let form =
             "ddb update TABLE ROW_ID COLUMN=VALUE…, or for many rows ddb update TABLE --where FILTER COLUMN=VALUE…";

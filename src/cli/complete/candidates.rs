@@ -249,6 +249,7 @@ fn changes(place: &CursorContext<'_>, table: &str, current: &str, cluster: &dyn 
         ("drop", "a column with its values"),
         ("type", "COLUMN TYPE"),
         ("enforce", "the foreign keys that are only recorded"),
+        ("no-enforce", "the foreign keys, which stay recorded"),
         ("reset-ids", "to the highest that exists"),
     ];
     let mut found: Vec<Candidate> = words.map(|(word, help)| Candidate::new(word, help)).into();

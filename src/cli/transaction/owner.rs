@@ -10,7 +10,7 @@ use crate::error::{CliError, exit};
 use ddb_client::{Client, ClientError};
 use ddb_model::{Code, Failure, TransactionMode, WriteOutcome};
 
-/// Together they stay below the three seconds after which an idle transaction gives up its lock.
+/// Together they stay below the default `idle_lock_ms`, after which an idle transaction gives up its lock.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(500);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -165,6 +165,7 @@ impl CheckedFilters {
         };
         let mut checked = CheckedFilters::default();
         for (position, typed) in filters.iter().enumerate() {
+            table.check_unambiguous(&typed.column)?;
             let format = formats.get(position).copied().flatten();
             let filter = typed.normalized(table, format, context.edition);
             let condition = bind(&filter)?;

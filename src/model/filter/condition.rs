@@ -100,6 +100,7 @@ impl Filter {
     /// not work on it.
     pub fn bind(&self, table: &Table) -> Result<Condition, Refusal> {
         let place = match self.column.as_str() {
+            "row_id" if table.has_ordinary_row_id() => Operand::Column(table.column("row_id")?),
             "row_id" => self.name_column(table).map_or(Operand::RowId, Operand::Column),
             name if name == table.id_name() => Operand::RowId,
             name => Operand::Column(table.column(name)?),

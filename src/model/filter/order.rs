@@ -87,7 +87,7 @@ impl Order {
                 return Err(bad("the order names no column".into()));
             }
             let name = &*table.column_named(name);
-            let is_id = name == "row_id" || name == table.id_name();
+            let is_id = if name == "row_id" { !table.has_ordinary_row_id() } else { name == table.id_name() };
             let column = if is_id { None } else { Some(table.column(name)?) };
             if by.iter().any(|other| other.column == column) {
                 return Err(bad(format!("the order names column \"{name}\" twice")));

@@ -84,6 +84,7 @@ impl Alteration {
                 definition.expressions().map(crate::Expression::needs).fold(THIRD_EDITION, u32::max)
             }
             Alteration::Constrain(Constraint::ResetIds) => crate::FIFTH_EDITION,
+            Alteration::Constrain(Constraint::NoEnforce | Constraint::AllowSqlNames) => crate::SIXTH_EDITION,
             Alteration::Constrain(_) => THIRD_EDITION,
         }
     }
@@ -127,7 +128,10 @@ impl Table {
         }
         let mut names = None;
         for change in changes {
-            if !matches!(change, Alteration::Constrain(Constraint::SetFullText(_) | Constraint::ResetIds)) {
+            if !matches!(
+                change,
+                Alteration::Constrain(Constraint::SetFullText(_) | Constraint::ResetIds | Constraint::AllowSqlNames)
+            ) {
                 self.refuse_if_full_text("be altered or indexed")?;
             }
             // Other changes may free a name.
@@ -152,7 +156,9 @@ impl Table {
                         Constraint::AddIndex(_)
                             | Constraint::FillIndex { .. }
                             | Constraint::Enforce
+                            | Constraint::NoEnforce
                             | Constraint::RaiseLimits
+                            | Constraint::AllowSqlNames
                             | Constraint::SetFullText(_)
                             | Constraint::ResetIds
                     )

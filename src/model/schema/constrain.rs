@@ -71,6 +71,12 @@ pub enum Constraint {
     /// Makes a new exact table an FTS5 table, or replaces the declaration of one.
     #[doc(hidden)]
     SetFullText(std::sync::Arc<super::FullText>),
+    /// Stops enforcing all foreign keys. Since edition 6.
+    #[doc(hidden)]
+    NoEnforce,
+    /// Gives an exact table the option `SqlNames`. Since edition 6.
+    #[doc(hidden)]
+    AllowSqlNames,
 }
 
 impl Table {
@@ -91,6 +97,7 @@ impl Table {
             }
             Constraint::SetFullText(declaration) => self.set_full_text(declaration),
             Constraint::RaiseLimits => self.options.push(TableOption::RaisedLimits),
+            Constraint::AllowSqlNames => self.options.push(TableOption::SqlNames),
             Constraint::Auto(column) => self.set_auto(column, empty)?,
             Constraint::NoCase(column) => self.set_nocase(column, context)?,
             Constraint::AddStamped(spec, form) => {
@@ -135,6 +142,7 @@ impl Table {
             // The store has the counters.
             Constraint::ResetIds => {}
             Constraint::Drop(name) => self.drop_constraint(name)?,
+            Constraint::NoEnforce => *self = self.with_keys(|key| key.is_enforced = false),
             Constraint::Enforce => {
                 unchecked.extend(
                     self.foreign_keys()

@@ -91,6 +91,11 @@ impl Table {
         self.is_exact() || self.options.contains(&TableOption::RaisedLimits)
     }
 
+    /// Whether it has the option `SqlNames`.
+    pub fn allows_sql_names(&self) -> bool {
+        self.options.contains(&TableOption::SqlNames)
+    }
+
     pub(crate) fn refuse_if_exact(&self, what: &str) -> Result<(), Reason> {
         if self.is_exact() { Err(Reason::NotForExact { table: self.name.clone(), what: what.into() }) } else { Ok(()) }
     }

@@ -58,7 +58,13 @@ impl Table {
     /// The rules for its own name, and for those of its parents.
     #[doc(hidden)]
     pub fn table_naming(&self) -> Naming {
-        if self.has_raised_limits() { Naming::Long } else { Naming::Wide }
+        if self.allows_sql_names() {
+            Naming::Sql
+        } else if self.has_raised_limits() {
+            Naming::Long
+        } else {
+            Naming::Wide
+        }
     }
 
     /// The same schema with the index limit of edition 4.

@@ -31,6 +31,9 @@ pub enum Naming {
     Internal,
     /// Since edition 5, for the names of some tables with `sqlite_types`: as `Wide`, with up to 255 bytes.
     Long,
+    /// Since edition 6, for the names of some exact tables: as `Long`, and also a digit in front.
+    #[doc(hidden)]
+    Sql,
 }
 
 impl Naming {
@@ -42,14 +45,14 @@ impl Naming {
         let is_outer = |c: char| c.is_ascii_alphanumeric() || c == '_' || !c.is_ascii();
         let is_wide = || {
             name.len()
-                <= if self == Naming::Long {
+                <= if matches!(self, Naming::Long | Naming::Sql) {
                     255
                 } else if matches!(what, "index" | "constraint") {
                     128
                 } else {
                     63
                 }
-                && name.starts_with(|first: char| is_outer(first) && !first.is_ascii_digit())
+                && name.starts_with(|first: char| is_outer(first) && (self == Naming::Sql || !first.is_ascii_digit()))
                 && name.ends_with(is_outer)
                 && name.chars().all(|c| is_outer(c) || matches!(c, ' ' | '-'))
         };
@@ -64,9 +67,12 @@ impl Naming {
             {
                 Ok(())
             }
-            Naming::Wide | Naming::Long if is_wide() && !is_reserved() => Ok(()),
+            Naming::Wide | Naming::Long | Naming::Sql if is_wide() && !is_reserved() => Ok(()),
             Naming::Wide if name.len() > 63 && !name.is_ascii() => {
                 Err(Reason::NameTooLong { what: what.into(), name: excerpt(name, 80) }.into())
+            }
+            Naming::Sql if name.len() <= 255 && name.starts_with(|first: char| first.is_ascii_digit()) => {
+                Err(Reason::NameCharacter { what: what.into(), name: excerpt(name, 80) }.into())
             }
             _ => check_ascii_name(what, name),
         }
@@ -85,7 +91,7 @@ pub fn check_name(what: &str, name: &str) -> Result<(), Refusal> {
 /// As `check_name`, for a table that may have been created with `sqlite_types`.
 #[doc(hidden)]
 pub fn check_table_name(name: &str) -> Result<(), Refusal> {
-    check_letters(Naming::Long, "table", name)
+    check_letters(Naming::Sql, "table", name)
 }
 
 fn check_letters(naming: Naming, what: &str, name: &str) -> Result<(), Refusal> {

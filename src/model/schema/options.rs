@@ -53,6 +53,9 @@ pub enum TableOption {
     /// It has the documents of an FTS5 table.
     #[doc(hidden)]
     FullText(std::sync::Arc<super::FullText>),
+    /// It may have a column `row_id`, and its name and those of its parents may begin with a digit. Since edition 6.
+    #[doc(hidden)]
+    SqlNames,
 }
 
 /// The `ON CONFLICT` of a key.
@@ -255,13 +258,14 @@ impl Table {
             TableOption::ForeignKey(key) => {
                 !key.columns.is_empty()
                     && key.columns.iter().all(|id| is_known(*id))
-                    && Naming::Long.check("table", &key.table).is_ok()
+                    && Naming::Sql.check("table", &key.table).is_ok()
             }
             TableOption::View(_) => self.view().is_some() && self.rules().count() == 1,
             TableOption::Flags(flags) => self.flags() == Some(*flags),
             TableOption::Generated(generated) => is_known(generated.column) && is_sound(&generated.expression),
             TableOption::FullText(_) => self.full_text().is_some() && self.has_rowid() && self.prints_row_id(),
             TableOption::Exact(exact) => self.exact_options_are_sound(exact),
+            TableOption::SqlNames => self.is_exact(),
             TableOption::Temporary
             | TableOption::RaisedLimits
             | TableOption::Trigger(_)

@@ -41,6 +41,26 @@ impl Table {
         self.id_column().is_none() && !self.has_named_rows()
     }
 
+    /// Whether it declares a column `row_id` that is not its rowid. Since edition 6.
+    pub fn has_ordinary_row_id(&self) -> bool {
+        self.allows_sql_names()
+            && !self.is_id_column("row_id")
+            && self.columns.iter().any(|column| column.name == "row_id")
+    }
+
+    /// Refuses a column in a command if that could also mean the name of a row.
+    pub fn check_unambiguous(&self, column: &str) -> Result<(), Refusal> {
+        if self.has_ordinary_row_id() && self.column_named(column) == "row_id" && !self.is_named_by("row_id") {
+            return Err(Reason::AmbiguousRowId { table: self.name.clone() }.into());
+        }
+        Ok(())
+    }
+
+    /// Refuses an export that would have two columns `row_id`.
+    pub fn check_exportable(&self) -> Result<(), Refusal> {
+        if self.prints_row_id() { self.check_unambiguous("row_id") } else { Ok(()) }
+    }
+
     /// The type of the names of its rows.
     pub fn name_type(&self) -> Ids {
         let kinds = self.name_columns().map(|place| self.columns[place].kind);

@@ -97,7 +97,10 @@ impl Table {
             if table.columns.iter().any(|other| other.name == spec.name) {
                 return Err(Reason::ColumnTwice { column: spec.name.clone() }.into());
             }
-            check_id_column(&table, spec)?;
+            // An exact table gets its options, and so its row id, afterwards.
+            if naming != Naming::Sql {
+                check_id_column(&table, spec)?;
+            }
             table.put_column(spec, revision, true)?;
         }
         Ok(table)
@@ -255,7 +258,7 @@ impl Table {
 
 /// Checks the declaration of a column called `id` or `row_id`.
 pub(crate) fn check_id_column(table: &Table, spec: &ColumnSpec) -> Result<(), Refusal> {
-    if spec.name == "row_id" {
+    if spec.name == "row_id" && !table.allows_sql_names() {
         return Err(Reason::ColumnRowId {}.into());
     }
     if table.is_id_column(&spec.name) && !spec.kind.may_be_row_id() {

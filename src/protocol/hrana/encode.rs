@@ -200,7 +200,8 @@ pub fn write_error(out: &mut Vec<u8>, failure: &Failure) {
         "SQLITE_BUSY" if failure.cause() != LOCKED => (&format!("{LOCKED}: {}", failure.message), None),
         // Drivers drop the hint, which here is the only way forward.
         _ if let Some(hint) = &failure.hint
-            && failure.reason().is_some_and(Reason::is_over_budget) =>
+            && (failure.reason().is_some_and(Reason::is_over_budget)
+                || matches!(failure.detail(), Some(ddb_model::Detail::Sql(ddb_model::SqlErrorKind::Unsupported)))) =>
         {
             (&format!("{}; {hint}", failure.message), None)
         }

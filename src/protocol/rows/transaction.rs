@@ -415,7 +415,7 @@ mod tests {
             (condition(r#","filter":["a>1"]"#), Code::BadFilter, "conditions[0]: \"a>1\" is not a filter"),
             (condition(r#","filter":"a=1""#), Code::BadJson, "expected a sequence"),
             (condition(r#","is":1"#), Code::BadJson, "unknown field `is`"),
-            (operation(r#"{"get":{"table":"1t","row_id":1}}"#), Code::BadName, "operations[1]: \"1t\""),
+            (operation(r#"{"get":{"table":"t.","row_id":1}}"#), Code::BadName, "operations[1]: \"t.\""),
             (operation(r#"{"update":{"table":"t","row_id":""}}"#), Code::BadName, "operations[1]: "),
             (operation(r#"{"update":{"table":"t","row_id":1}}"#), Code::BadJson, "operations[1]: "),
             (operation(r#"{"upsert":{}}"#), Code::BadJson, "unknown variant `upsert`, expected one of `insert`"),

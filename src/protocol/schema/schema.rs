@@ -66,7 +66,7 @@ pub fn parse_alter_table(table: &str, body: &[u8]) -> Result<Write, Failure> {
             Told::Add(declared) => Alteration::Add(declared.spec()?),
             Told::Rename(Rename { from, to }) => Alteration::Rename { from, to: new_name("column", &to)? },
             Told::Enforce(true) => Alteration::Constrain(Constraint::Enforce),
-            Told::Enforce(false) => return Err(Failure::new(Code::BadRequest, "\"enforce\" can only be true")),
+            Told::Enforce(false) => Alteration::Constrain(Constraint::NoEnforce),
             Told::ResetIds(true) => Alteration::Constrain(Constraint::ResetIds),
             Told::ResetIds(false) => return Err(Failure::new(Code::BadRequest, "\"reset_ids\" can only be true")),
             Told::RenameTable(_) => {
@@ -117,6 +117,7 @@ pub fn encode_alter_table(changes: &[Alteration]) -> Vec<u8> {
         Alteration::Retype { column, kind } => Change::Type(Retype { column, to: kind.to_string() }),
         Alteration::Ttl { column } => Change::Ttl(column),
         Alteration::Constrain(Constraint::Enforce) => Change::Enforce(true),
+        Alteration::Constrain(Constraint::NoEnforce) => Change::Enforce(false),
         Alteration::Constrain(Constraint::ResetIds) => Change::ResetIds(true),
         Alteration::Constrain(_) => Change::Sql,
     };

@@ -1,8 +1,8 @@
 //! The rules of edition 6 for an application's columns: exact sums, boolean letters and typed filters.
 
 use ddb_model::{
-    Cell, Change, FIFTH_EDITION, Filter, FilterType, OnConflict, Op, Operation, Precondition, Proposal, PutMode,
-    PutRow, TimeOp, Value, Write,
+    Alteration, Cell, Change, Constraint, FIFTH_EDITION, Filter, FilterType, OnConflict, Op, Operation, Precondition,
+    Proposal, PutMode, PutRow, TimeOp, Value, Write,
 };
 
 use super::triggers::Recorder;
@@ -138,6 +138,11 @@ pub(super) fn filter_writes() -> Vec<Vec<Proposal>> {
     }
     // The rows that pass `flag=true`.
     recorder.assert_rows("SELECT rowid FROM mixed WHERE hits & (1 << 21)", &[12, 14]);
+    recorder.apply_sql("PRAGMA sqlite_types = EXACT; CREATE TABLE [2fa] (row_id INT); INSERT INTO [2fa] VALUES (7)");
+    recorder.assert_rows("SELECT row_id FROM [2fa]", &[7]);
+    recorder.apply_sql("CREATE TABLE staff (id INTEGER PRIMARY KEY, boss INT REFERENCES staff)");
+    recorder.apply(Write::alter_table("staff".into(), vec![Alteration::Constrain(Constraint::NoEnforce)])).unwrap();
+    recorder.apply_sql("INSERT INTO staff VALUES (1, 9)");
     recorder.batches
 }
 

@@ -322,7 +322,9 @@ impl WriteGate {
         // Boxed, because it would make the future of every write larger.
         if !Box::pin(self.wait(&self.for_writes, is_admitted, deadline)).await {
             let message = "a long transaction held back this write until the time was up; nothing was written";
-            return Err(Failure::new(Code::Timeout, message).hint("send it again, or give it more time: --timeout 30s"));
+            let failure =
+                Failure::new(Code::Timeout, message).hint("send it again, or give it more time: --timeout 30s");
+            return Err(self.name_lock_holder(failure));
         }
         Ok(permit)
     }
@@ -364,6 +366,16 @@ impl WriteGate {
         let queue = self.queue();
         let lock = queue.first_lock()?.1.lock.as_ref()?;
         Some((lock.owner.clone(), lock.granted_at?.elapsed()))
+    }
+
+    /// Names the holder of the lock, if there is one, in the hint of a request that has waited in vain.
+    pub(super) fn name_lock_holder(&self, failure: Failure) -> Failure {
+        let Some((LockOwner { node, user }, age)) = self.lock_holder() else { return failure };
+        let owner = user.map_or(String::new(), |user| format!(" of user \"{user}\""));
+        failure.hint(format!(
+            "a transaction{owner} on node {node} has held the write lock for {} s; see it with ddb txn list, or wait longer: --timeout 30s",
+            age.as_secs()
+        ))
     }
 
     pub(crate) fn record(&self, revision: u64) {

@@ -21,7 +21,7 @@ use super::write_gate::{LockOwner, LockRequest, LockState, WRITER, Writer};
 use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::peer::{Request, Response};
-use ddb_model::LockHolder;
+use ddb_model::{Failure, LockHolder};
 use ddb_world::random_u64;
 
 /// The most transactions of one node in the queue; others wait for a place. Each takes a request slot of a peer connection.
@@ -124,6 +124,12 @@ impl Group {
             .then(|| self.core.metrics())
             .filter(|metrics| metrics.state.is_leader())
             .map(|metrics| metrics.current_term)
+    }
+
+    /// Names the transaction that has the write lock in the hint of an error. The status shows it to every user.
+    #[doc(hidden)]
+    pub fn name_lock_holder(&self, failure: Failure) -> Failure {
+        self.core.write_gate.name_lock_holder(failure)
     }
 
     /// The transaction that has the write lock, and for how long it has had it.

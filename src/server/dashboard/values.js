@@ -68,6 +68,7 @@ export const isBase64 = (raw) => raw.length % 4 === 2 && /^"[A-Za-z0-9+/]*=*"$/.
 
 /** The name of a table's row id. @param {Table} table */
 export function idName(table) {
+  if (table.columns.some((column) => column.name === 'row_id')) return 'rowid';
   return !table.exact && !table.ordinary_id && table.columns.some((column) => column.name === 'id') ? 'id' : 'row_id';
 }
 
@@ -96,7 +97,7 @@ export function keyText(table, id, data) {
 
 /** All columns with the row id, the key first. @param {Table} table @returns {Column[]} */
 export function orderedColumns(table) {
-  const all = idName(table) === 'id' || isNamedByKey(table) ? table.columns : [...table.columns, { name: 'row_id', type: table.exact ? 'int' : 'text' }];
+  const all = idName(table) === 'id' || isNamedByKey(table) ? table.columns : [...table.columns, { name: idName(table), type: table.exact ? 'int' : 'text' }];
   return [...new Set([...keyNames(table).flatMap((name) => all.filter((column) => column.name === name)), ...all])];
 }
 

@@ -12,4 +12,4 @@ pub use live_settings::Reader;
 pub use run::run;
 #[cfg(test)]
 pub(crate) use run::{Listeners, run_by};
-pub use serve::{Ended, ServeError, serve};
+pub use serve::{Ended, ServeError, serve, serve_with};

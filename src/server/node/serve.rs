@@ -8,7 +8,7 @@ use futures::future::LocalBoxFuture;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 
-use super::live_settings::LiveSettings;
+use super::live_settings::{LiveSettings, SettingsReader};
 use super::memory_limit;
 use super::run::{Listeners, run_by};
 use super::systemd::{notify, tell_leader};
@@ -16,7 +16,7 @@ use super::tls_files::TlsFiles;
 use crate::Reader;
 use crate::connection::bind::bind;
 use crate::connection::local_socket;
-use ddb_config::Config;
+use ddb_config::{Config, NodeSettings};
 use ddb_model::without_scheme;
 use ddb_replication::{DirectoryError, Group, StartError};
 use ddb_service::Service;
@@ -82,25 +82,28 @@ pub async fn serve(
     reader: Reader,
     on_ready: impl FnOnce(SocketAddr),
 ) -> Result<Ended, ServeError> {
-    boxed_node(config, id, listen, reader, Box::new(on_ready)).await
+    let reader = Box::new(move || reader().map(NodeSettings::from));
+    serve_with(config.into(), id, listen, reader, Box::new(on_ready)).await
 }
 
+/// As `serve`, with all settings.
+///
 /// An async function is compiled in each crate that polls it. This box keeps the code of the node in this crate.
-fn boxed_node(
-    config: Config,
+pub fn serve_with(
+    settings: NodeSettings,
     id: u64,
     listen: Option<String>,
-    reader: Reader,
+    reader: SettingsReader,
     on_ready: Box<dyn FnOnce(SocketAddr) + '_>,
 ) -> LocalBoxFuture<'_, Result<Ended, ServeError>> {
-    Box::pin(run_node(config, id, listen, reader, on_ready))
+    Box::pin(run_node(settings, id, listen, reader, on_ready))
 }
 
 async fn run_node(
-    config: Config,
+    NodeSettings { config, idle_lock_ms }: NodeSettings,
     id: u64,
     listen: Option<String>,
-    reader: Reader,
+    reader: SettingsReader,
     on_ready: Box<dyn FnOnce(SocketAddr) + '_>,
 ) -> Result<Ended, ServeError> {
     let node = config.node(id).ok_or_else(|| unknown_node(&config, id))?;
@@ -119,6 +122,7 @@ async fn run_node(
     let security = TlsFiles::load(&config, id, bound.ip())?;
     let group = Group::start_in(security.world(), config, id).await?;
     let service = Service::start(group.clone(), limits.answers);
+    service.replace_idle_lock_ms(idle_lock_ms);
     let live = LiveSettings::new(&group, service, listeners.is_loopback(), limits.connections, Some(reader));
     let listeners = Listeners {
         network: Box::new(listeners),
@@ -148,11 +152,7 @@ async fn run_node(
     };
     if ended.is_ok() {
         let drain = live.drain();
-        tracing::info!("stopping");
-        notify("STOPPING=1");
-        if !drain.is_zero() {
-            tracing::info!("serving for {} ms more, unless a second signal comes", drain.as_millis());
-        }
+        announce_stop(drain);
         let drained = tokio::select! {
             biased;
             _ = terminate.recv() => false,
@@ -176,6 +176,14 @@ async fn run_node(
     // Nobody is there any more who would answer.
     let _ = std::fs::remove_file(directory.join(local_socket::LOCAL_SOCKET));
     ended
+}
+
+fn announce_stop(drain: std::time::Duration) {
+    tracing::info!("stopping");
+    notify("STOPPING=1");
+    if !drain.is_zero() {
+        tracing::info!("serving for {} ms more, unless a second signal comes", drain.as_millis());
+    }
 }
 
 fn unknown_node(config: &Config, id: u64) -> ServeError {

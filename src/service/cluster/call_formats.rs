@@ -12,7 +12,7 @@ use ddb_shards::Call;
 use crate::bulk::{ChangeArchives, OpenStore, ReadLog};
 use crate::history::ListAllCommands;
 use crate::request::Route;
-use crate::sql::ListSchemas;
+use crate::sql::{GetUsage, ListSchemas};
 use crate::transactions::ExecuteSql;
 
 fn hex(message: &impl serde::Serialize) -> String {
@@ -71,4 +71,10 @@ fn calls_for_archives_and_history_keep_their_bytes() {
         line(&ListAllCommands { actor: actor(), since: Some("1h".into()), limit: 20, cursor: Some(7) }, &"[]".into()),
     ];
     assert_pinned("protocol-7-calls.txt", &lines.concat());
+}
+
+#[test]
+fn call_for_usage_keeps_its_bytes() {
+    let call = GetUsage { actor: Actor::Trusted, counts_pages: true };
+    assert_pinned("protocol-8-calls.txt", &line(&call, &ddb_sql::ShardUsage { revision: 300, pages: 7 }));
 }

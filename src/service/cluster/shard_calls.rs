@@ -11,7 +11,7 @@ use crate::routing::HasAnswer;
 use crate::rows::GetRow;
 use crate::scatter::{AggregateRows, DescribeParts, FetchRows, ListCommands, SearchRows};
 use crate::session::Session;
-use crate::sql::ListSchemas;
+use crate::sql::{GetUsage, ListSchemas};
 use crate::tables::ListDrops;
 use crate::transactions::{CallTransaction, ExecuteSql};
 use ddb_model::{Code, Failure, Level};
@@ -92,6 +92,7 @@ impl Session {
             OpenStore::NAME => serve(body, |call| self.open_store(call)).await,
             ChangeArchives::NAME => serve(body, |call| self.change_archives(call, deadline)).await,
             OpenTables::NAME => serve(body, |call| self.open_tables(call)).await,
+            GetUsage::NAME => serve(body, |call| self.shard_usage(call, deadline)).await,
             ListSchemas::NAME => serve(body, |call| self.list_schemas(call, deadline)).await,
             ListTables::NAME => serve(body, |call| self.list_own_tables(call, deadline)).await,
             _ => match ddb_watch::answer_call((shards, &self.service.feeds), name, body, deadline).await {

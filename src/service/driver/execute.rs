@@ -118,10 +118,13 @@ impl Connection {
                 reply => executed = Some(reply?.into_executed()),
             }
         }
-        let (revision, results, _) = match executed {
+        let (revision, results, warnings) = match executed {
             Some(executed) => (executed.revision, executed.results, executed.warnings),
             None => session.execute_for_driver(&query, &statements, deadline).await?.into_parts(),
         };
+        if let Some(warning) = warnings.iter().find(|warning| warning.starts_with(ddb_sql::LEGACY_TABLE_WARNING)) {
+            session.service.legacy_table_warning.call_once(|| tracing::warn!("{warning}"));
+        }
         self.baton.context.key_mode.is_deferred &= !self.is_autocommit();
         let mut result = self.record_write(&statements, results.0);
         statement.restore_names(&mut result.columns);

@@ -93,6 +93,7 @@ pub(crate) fn expand_names(
     let (mut tables, mut seen) = (references.defined_views.clone(), BTreeSet::new());
     let mut pending: Vec<String> = references.tables.iter().cloned().collect();
     while let Some(name) = pending.pop() {
+        let name = ddb_sql::SearchIndexes::docsize_owner(view, &name).filter(|_| !references.creates).unwrap_or(name);
         match view.view_named(&name) {
             Some(own) if seen.insert(own.id) => {
                 pending.extend(TableReferences::of(own.view().map_or("", |view| &view.select))?.tables.iter().cloned());
@@ -313,10 +314,17 @@ impl Session {
                 let mut seen = BTreeSet::new();
                 rows.iter().map(|(table, _)| table).filter(|table| seen.insert(*table)).cloned().collect()
             }
-            Target::Sql(references, ..) if needs_owners(references) => {
-                self.with_owners(expand_views(view, references)?, references, deadline).await?
+            Target::Sql(references, ..) => {
+                let mut tables = expand_views(view, references)?;
+                // Declaring external content needs no right on it, so the result must not depend on where a hidden one is.
+                if references.declares_content()
+                    && let Ok(seen) = view.clone().seen_by(&self.requester)
+                {
+                    tables
+                        .retain(|name| seen.may_see(name) || seen.check(Need::Table(TableRight::Insert, name)).is_ok());
+                }
+                if needs_owners(references) { self.with_owners(tables, references, deadline).await? } else { tables }
             }
-            Target::Sql(references, ..) => expand_views(view, references)?,
             _ => Vec::new(),
         })
     }

@@ -90,6 +90,7 @@ impl Session {
             shape,
         };
         let (scan, first) = self.start_scan(&search, Encoding::Export(format), options).await?;
+        scan.plan.table.check_exportable()?;
         // The first chunk is made before the answer begins, so that an early error gets its own status.
         let (scan, more) = if scan.done || first.len() >= CHUNK_BYTES {
             (scan, Vec::new())

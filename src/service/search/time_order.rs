@@ -17,6 +17,9 @@ pub(super) async fn search_order(
     order: Option<&str>,
     cursor: Option<&str>,
 ) -> Result<Option<Order>, Failure> {
+    for term in order.into_iter().flat_map(ddb_model::column_name::split_list) {
+        table.check_unambiguous(term.strip_prefix('-').unwrap_or(term))?;
+    }
     let Some(order) = order.map(|order| Order::parse(table, order)).transpose()?.flatten() else { return Ok(None) };
     let columns = order.time_columns(table);
     // The parts of a hashed table have to agree on their order.

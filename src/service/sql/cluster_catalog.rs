@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ddb_model::{Actor, Code, FOURTH_EDITION, Failure, SqlQuery};
+use ddb_model::{Actor, Code, FOURTH_EDITION, Failure, SIXTH_EDITION, SqlQuery};
 
 use ddb_shards::calls;
-use ddb_sql::{ClusterCatalog, TableReferences};
+use ddb_sql::{ClusterCatalog, ShardUsage, TableReferences};
 use ddb_store::{decode_schema, encode_schema};
 use futures::future::try_join_all;
 use tokio::time::Instant;
@@ -19,6 +19,8 @@ const RETRY_PAUSE: std::time::Duration = std::time::Duration::from_millis(20);
 calls! {
     /// Asks for the layout of the shard's map, and for its readable tables with their sequences. Since protocol 6.
     pub(crate) ListSchemas = "schemas" { actor: Actor } -> Schemas;
+    /// Asks for the shard's revision and size. Since protocol 8.
+    pub(crate) GetUsage = "usage" { actor: Actor, counts_pages: bool } -> ShardUsage;
 }
 
 type Schemas = (u64, Vec<(Bytes, i64)>);
@@ -30,14 +32,19 @@ impl Session {
         query: &SqlQuery,
         deadline: Instant,
     ) -> Result<Option<Arc<ClusterCatalog>>, Failure> {
-        if !self.is_sharded() || !TableReferences::of(&query.text)?.reads_catalog {
+        if !self.is_sharded() {
             return Ok(None);
         }
-        self.fetch_catalog(deadline).await
+        let references = TableReferences::of(&query.text)?;
+        if references.reads_catalog { self.fetch_catalog(references, deadline).await } else { Ok(None) }
     }
 
     #[crate::boxed]
-    async fn fetch_catalog(&self, deadline: Instant) -> Result<Option<Arc<ClusterCatalog>>, Failure> {
+    async fn fetch_catalog(
+        &self,
+        references: Arc<TableReferences>,
+        deadline: Instant,
+    ) -> Result<Option<Arc<ClusterCatalog>>, Failure> {
         let (shards, call) = (&self.service.shards, ListSchemas { actor: self.requester.actor.clone() });
         while Instant::now() < deadline {
             // This also brings the newest views.
@@ -48,12 +55,19 @@ impl Session {
             }
             self.group().await_edition(FOURTH_EDITION, deadline).await?;
             let active: Vec<_> = local.map.active().collect();
-            let replies = try_join_all(active.into_iter().map(|shard| shards.call(shard, &call, deadline))).await?;
+            let replies =
+                try_join_all(active.clone().into_iter().map(|shard| shards.call(shard, &call, deadline))).await?;
             // Otherwise a table is moving, and may be in no reply.
             if replies.iter().all(|(layout, _)| *layout == local.map.layout) {
                 let mut catalog = ClusterCatalog::default();
                 for (schema, sequence) in replies.into_iter().flat_map(|(_, tables)| tables) {
                     catalog.add(decode_schema(&schema).map_err(store_failure)?, sequence);
+                }
+                if references.reads_usage {
+                    self.group().await_edition(SIXTH_EDITION, deadline).await?;
+                    let call = GetUsage { actor: call.actor.clone(), counts_pages: references.counts_pages };
+                    let calls = active.into_iter().map(|shard| shards.call(shard, &call, deadline));
+                    catalog.set_usage(try_join_all(calls).await?);
                 }
                 return Ok(Some(Arc::new(catalog)));
             }
@@ -61,6 +75,11 @@ impl Session {
             tokio::time::sleep(RETRY_PAUSE).await;
         }
         Err(Failure::new(Code::Timeout, "a move did not end in time; nothing was read"))
+    }
+
+    pub(crate) async fn shard_usage(&self, call: GetUsage, deadline: Instant) -> Result<ShardUsage, Failure> {
+        let view = self.on_behalf_of(call.actor).read_latest(deadline).await?;
+        self.group().read_blocking(move || ShardUsage::of(&view, call.counts_pages)).await
     }
 
     pub(crate) async fn list_schemas(&self, call: ListSchemas, deadline: Instant) -> Result<Schemas, Failure> {

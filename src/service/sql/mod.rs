@@ -8,7 +8,7 @@ mod sql;
 
 pub use sql::RowEncoder;
 
-pub(crate) use cluster_catalog::ListSchemas;
+pub(crate) use cluster_catalog::{GetUsage, ListSchemas};
 pub(crate) use inline_sql::{Behavior, Behaviors, TextHash};
 pub(crate) use memory_backoff::{wait_for_index, wait_for_memory};
 pub(crate) use sql::{CancelOnDrop, sql_failure};

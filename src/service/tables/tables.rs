@@ -181,7 +181,10 @@ fn name_references(view: &View, table: &Arc<Table>, info: &mut TableInfo) {
         let link = view.link(table, key);
         if let Some(parent) = link.parent.as_ref().filter(|parent| view.may_see(&parent.name)) {
             (described.table, described.references) = (parent.name.clone(), link.referenced_names());
-            described.ordinary_id = !parent.is_id_column("id") && described.references.iter().any(|name| name == "id");
+            described.ordinary_id = described
+                .references
+                .iter()
+                .any(|name| name == "id" && !parent.is_id_column("id") || parent.check_unambiguous(name).is_err());
         }
     }
 }

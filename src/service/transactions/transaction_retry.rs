@@ -89,7 +89,10 @@ impl Runs {
         let is_blocked = || group.is_any_locked(tables) || needs_hold && group.lock_holder().is_some();
         let run = async {
             match scope {
-                Some(scope) => group.holding_writes(scope, deadline, run).await.ok_or_else(retries_exhausted)?,
+                Some(scope) => group
+                    .holding_writes(scope, deadline, run)
+                    .await
+                    .ok_or_else(|| group.name_lock_holder(retries_exhausted()))?,
                 None => run.await,
             }
         };

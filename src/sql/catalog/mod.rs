@@ -4,20 +4,27 @@
 //! `scope`. SQLite itself describes a table, after creating it in a `scratch` database from the user's text, or else from
 //! one that `generate` writes. A database for each table keeps the time linear in their number.
 
+mod capabilities;
+mod constants;
 pub(crate) mod generate;
 mod pragma;
 mod relation;
 mod rows;
 mod scope;
 mod scratch;
+mod usage;
 pub(crate) mod vtab;
 
+#[cfg(test)]
+mod pragma_tests;
 #[cfg(test)]
 mod tests;
 
 pub use scope::ClusterCatalog;
+pub use usage::ShardUsage;
 
 pub(crate) use pragma::{Pragma, select_for};
-pub(crate) use relation::{Kind, RELATIONS, Relation, with_module_names, without_module_names};
+pub(crate) use relation::{Kind, Relation, with_module_names, without_module_names};
 pub(crate) use scope::Scope;
 pub(crate) use scratch::Scratch;
+pub(crate) use usage::Measure;

@@ -1,8 +1,9 @@
 //! Parses a PRAGMA, and turns one that has an answer into a SELECT.
 
-use ddb_model::{SqlContext, Value, sql_literal};
+use ddb_model::{SqlContext, Value, excerpt, sql_literal};
 use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_EQ, TK_LP, TK_MINUS, TK_PLUS, TK_PRAGMA, TK_RP, TK_SEMI};
 
+use super::constants::Constant;
 use super::relation::{Kind, Relation};
 use crate::text::{lex, unquote};
 use crate::transaction::Setting;
@@ -10,39 +11,8 @@ use crate::transaction::Setting;
 /// No PRAGMA has more tokens.
 const MAX_TOKENS: usize = 8;
 
-/// The settings of SQLite's files: the value that describes ddb best, and whether setting one has an answer.
-const FILE_SETTINGS: [(&str, &str, bool); 19] = [
-    ("journal_mode", "'wal'", true),
-    ("journal_size_limit", "-1", true),
-    ("synchronous", "2", false),
-    ("cache_size", "-2000", false),
-    ("temp_store", "2", false),
-    ("analysis_limit", "0", true),
-    ("auto_vacuum", "0", false),
-    ("automatic_index", "1", false),
-    ("cache_spill", "0", false),
-    ("cell_size_check", "0", false),
-    ("checkpoint_fullfsync", "0", false),
-    ("freelist_count", "0", true),
-    ("fullfsync", "0", false),
-    ("mmap_size", "0", true),
-    ("page_size", "4096", false),
-    ("soft_heap_limit", "0", true),
-    ("threads", "0", true),
-    ("trusted_schema", "0", false),
-    ("wal_autocheckpoint", "1000", true),
-];
-
-/// Settings that promise something, and so take no other value: the value, its spellings, and whether setting it has an
-/// answer.
-const FIXED_SETTINGS: [(&str, &str, &[&str], bool); 5] = [
-    ("encoding", "'UTF-8'", &["utf-8", "utf8"], false),
-    ("locking_mode", "'normal'", &["normal"], true),
-    ("query_only", "0", OFF, false),
-    ("recursive_triggers", "0", OFF, false),
-    ("secure_delete", "0", OFF, true),
-];
-const OFF: &[&str] = &["off", "0", "no", "false"];
+/// The PRAGMAs that tidy SQLite's files.
+pub(super) const MAINTENANCE: [&str; 4] = ["incremental_vacuum", "optimize", "shrink_memory", "wal_checkpoint"];
 
 #[derive(Debug)]
 pub(crate) struct Pragma {
@@ -85,22 +55,28 @@ impl Pragma {
     }
 
     pub(crate) fn has_no_effect(&self) -> bool {
-        ["incremental_vacuum", "optimize", "shrink_memory", "wal_checkpoint"].contains(&self.name.as_str())
-            || self.constant().is_some()
+        MAINTENANCE.contains(&self.name.as_str()) || self.constant().is_some()
     }
 
-    /// The value of a setting that never changes, and whether setting it has an answer.
-    fn constant(&self) -> Option<(&'static str, bool)> {
-        let is_kept =
-            |spellings: &[&str]| self.value.iter().all(|word| spellings.contains(&word.to_ascii_lowercase().as_str()));
-        let fixed = FIXED_SETTINGS
-            .into_iter()
-            .filter_map(|(name, value, spellings, answers)| is_kept(spellings).then_some((name, value, answers)));
-        FILE_SETTINGS
-            .into_iter()
-            .chain(fixed)
-            .find_map(|(name, value, answers)| (name == self.name).then_some((value, answers)))
+    /// The setting that never changes, unless this assigns a value that it does not accept.
+    fn constant(&self) -> Option<Constant> {
+        match self.relation()?.kind {
+            Kind::Constant(constant) if self.value.iter().all(|value| constant.accepts(value)) => Some(constant),
+            _ => None,
+        }
     }
+
+    /// The message for a PRAGMA that ddb does not run. It omits the value, which may be a key.
+    pub(crate) fn refusal(&self) -> String {
+        let name = excerpt(&self.name, 80);
+        match self.relation().map(|relation| relation.kind) {
+            Some(Kind::Constant(constant)) => format!("PRAGMA {name} is always {}", sql_literal(&constant.value())),
+            Some(_) if self.is_of_main() => format!("PRAGMA {name} cannot be set"),
+            Some(_) => format!("PRAGMA {name} exists only for the schema main"),
+            None => format!("ddb has no PRAGMA {name}"),
+        }
+    }
+
     pub(crate) fn relation(&self) -> Option<&'static Relation> {
         Relation::named(&format!("pragma_{}", self.name))
     }
@@ -116,8 +92,10 @@ impl Pragma {
             return self.value.is_none().then(|| format!("SELECT {} AS {}", setting.get(context), setting.column()));
         } else if self.name == "wal_checkpoint" {
             return Some("SELECT 0 AS busy, 0 AS log, 0 AS checkpointed".into());
-        } else if let Some((value, answers)) = self.constant() {
-            return (self.value.is_none() || answers).then(|| format!("SELECT {value} AS {}", self.name));
+        } else if let Some(constant) = self.constant() {
+            let (column, _) = self.relation()?.columns().next()?;
+            let select = format!("SELECT {} AS {column}", sql_literal(&constant.value()));
+            return constant.has_answer(self.value.is_some()).then_some(select);
         }
         let Relation { name, kind, .. } = self.relation()?;
         let [schema, value] =
@@ -125,8 +103,13 @@ impl Pragma {
         Some(match kind {
             // It is a statement of its own, whose rows are streamed.
             Kind::KeyCheck if self.is_of_main() => return None,
-            Kind::UserVersion | Kind::DefaultTypes if self.value.is_some() || !self.is_of_main() => return None,
-            Kind::UserVersion | Kind::DefaultTypes | Kind::DatabaseList => format!("SELECT * FROM {name}"),
+            Kind::Constant(_) => return None,
+            Kind::UserVersion | Kind::DefaultTypes | Kind::Usage(_) if self.value.is_some() || !self.is_of_main() => {
+                return None;
+            }
+            Kind::UserVersion | Kind::DefaultTypes | Kind::Usage(_) | Kind::DatabaseList | Kind::Capability(_) => {
+                format!("SELECT * FROM {name}")
+            }
             Kind::TableList => format!("SELECT * FROM {name}({value}) WHERE schema = coalesce({schema}, schema)"),
             _ => format!("SELECT * FROM {name}({value}, {schema})"),
         })

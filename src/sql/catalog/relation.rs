@@ -4,7 +4,11 @@ use std::borrow::Cow;
 
 use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_FROM, TK_ID, TK_JOIN, TK_STRING};
 
+use super::capabilities::Capability;
+use super::constants::{CONSTANTS, Constant};
+use super::usage::Measure;
 use crate::text::{lex, unquote};
+use crate::transaction::Setting;
 
 /// No virtual table can hide these tables of SQLite, so they get other names. The same length keeps errors in place.
 const RENAMED: [&str; 4] = ["sqlite_master", "sqlite_schema", "sqlite_temp_master", "sqlite_temp_schema"];
@@ -27,23 +31,34 @@ pub(crate) enum Kind {
     UserVersion,
     DefaultTypes,
     Integrity,
+    Usage(Measure),
+    Constant(Constant),
+    Setting(Setting),
+    Capability(Capability),
+}
+
+impl Kind {
+    /// Whether its rows depend on anything that the cluster stores.
+    pub(crate) fn reads_store(self) -> bool {
+        !matches!(self, Kind::Constant(_) | Kind::Setting(_) | Kind::Capability(_))
+    }
 }
 
 #[derive(Debug)]
 pub(crate) struct Relation {
     pub(crate) name: &'static str,
     pub(crate) kind: Kind,
-    /// Their names, each perhaps with `:` and a type.
-    columns: &'static str,
+    /// Their names, each perhaps with `:` and a type. If empty, the only column is named after the PRAGMA.
+    pub(super) columns: &'static str,
 }
 
 const MASTER: &str = "type:text name:text tbl_name:text rootpage:int sql:text";
 
-const fn relation(name: &'static str, kind: Kind, columns: &'static str) -> Relation {
+pub(super) const fn relation(name: &'static str, kind: Kind, columns: &'static str) -> Relation {
     Relation { name, kind, columns }
 }
 
-pub(crate) static RELATIONS: [Relation; 18] = [
+static RELATIONS: &[Relation] = &[
     relation("sqlite_master", Kind::Master, MASTER),
     relation("sqlite_schema", Kind::Master, MASTER),
     relation("sqlite_temp_master", Kind::TempMaster, MASTER),
@@ -62,16 +77,43 @@ pub(crate) static RELATIONS: [Relation; 18] = [
     relation("pragma_default_sqlite_types", Kind::DefaultTypes, "default_sqlite_types"),
     relation("pragma_integrity_check", Kind::Integrity, "integrity_check"),
     relation("pragma_quick_check", Kind::Integrity, "quick_check"),
+    relation("pragma_data_version", Kind::Usage(Measure::DataVersion), ""),
+    relation("pragma_schema_version", Kind::Usage(Measure::SchemaVersion), ""),
+    relation("pragma_page_count", Kind::Usage(Measure::PageCount), ""),
+    relation("pragma_busy_timeout", Kind::Setting(Setting::BusyTimeout), "timeout"),
+    relation("pragma_defer_foreign_keys", Kind::Setting(Setting::DeferForeignKeys), ""),
+    relation("pragma_foreign_keys", Kind::Setting(Setting::ForeignKeys), ""),
+    relation("pragma_legacy_alter_table", Kind::Setting(Setting::LegacyAlterTable), ""),
+    relation("pragma_read_uncommitted", Kind::Setting(Setting::ReadUncommitted), ""),
+    relation("pragma_collation_list", Kind::Capability(Capability::Collations), "seq name"),
+    relation("pragma_compile_options", Kind::Capability(Capability::CompileOptions), ""),
+    relation("pragma_function_list", Kind::Capability(Capability::Functions), "name builtin type enc narg flags"),
+    relation("pragma_module_list", Kind::Capability(Capability::Modules), "name"),
+    relation("pragma_pragma_list", Kind::Capability(Capability::Pragmas), "name"),
 ];
 
 impl Relation {
+    pub(crate) fn all() -> impl Iterator<Item = &'static Relation> {
+        RELATIONS.iter().chain(CONSTANTS)
+    }
+
     pub(crate) fn named(name: &str) -> Option<&'static Relation> {
-        RELATIONS.iter().find(|relation| relation.name.eq_ignore_ascii_case(name))
+        // Each word of a statement is looked up, and both prefixes end at this byte.
+        if name.as_bytes().get(SQLITE_PREFIX.len() - 1) != Some(&b'_') {
+            return None;
+        }
+        Relation::all().find(|relation| relation.name.eq_ignore_ascii_case(name))
+    }
+
+    /// The name of its PRAGMA.
+    pub(super) fn pragma(&self) -> Option<&'static str> {
+        self.name.strip_prefix("pragma_")
     }
 
     /// The name and the type of each column.
     pub(crate) fn columns(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
-        self.columns.split(' ').map(|column| column.split_once(':').unwrap_or((column, "")))
+        let columns = self.pragma().filter(|_| self.columns.is_empty()).unwrap_or(self.columns);
+        columns.split(' ').map(|column| column.split_once(':').unwrap_or((column, "")))
     }
 
     /// The hidden columns that take the arguments of a table function.
@@ -84,7 +126,11 @@ impl Relation {
             | Kind::Sequence
             | Kind::DatabaseList
             | Kind::UserVersion
-            | Kind::DefaultTypes => &[],
+            | Kind::DefaultTypes
+            | Kind::Usage(_)
+            | Kind::Constant(_)
+            | Kind::Setting(_)
+            | Kind::Capability(_) => &[],
         }
     }
 

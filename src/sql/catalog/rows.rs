@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use ddb_model::{Code, Failure, Table, Value};
 
+use super::capabilities::Capability;
 use super::generate::{has_autoincrement, index_sql, table_sql};
 use super::relation::{Kind, Relation};
 use super::scope::Scope;
@@ -42,6 +43,10 @@ fn text(text: &str) -> Value {
     Value::Text(text.into())
 }
 
+fn cross_shard() -> Failure {
+    Failure::new(Code::CrossShard, "a view cannot read the catalog of several shards")
+}
+
 fn type_of(table: &Table) -> &'static str {
     if table.view().is_some() { "view" } else { "table" }
 }
@@ -56,12 +61,15 @@ impl Reader {
             (Rows { all: Vec::new(), memory: self.request.notes.budget.empty() }, arguments[0].as_deref());
         let (view, is_local) = (&self.scope.view, self.request.notes.cluster_catalog.is_none());
         if is_local
+            && relation.kind.reads_store()
             && !matches!(relation.kind, Kind::UserVersion | Kind::DefaultTypes)
             && view.shard().is_some_and(|local| local.map.active().count() > 1)
         {
-            return Err(Failure::new(Code::CrossShard, "a view cannot read the catalog of several shards").into());
+            return Err(cross_shard().into());
         }
-        self.request.notes.reads.iter().for_each(|reads| reads.note_catalog(relation.kind));
+        if let Some(reads) = self.request.notes.reads.as_ref().filter(|_| relation.kind.reads_store()) {
+            reads.note_catalog(relation.kind);
+        }
         match arguments[1].as_ref().filter(|_| !matches!(relation.kind, Kind::Master | Kind::TempMaster)) {
             Some(schema) if !["main", "temp"].iter().any(|known| schema.eq_ignore_ascii_case(known)) => {
                 return Err(bad(&format!("unknown database {schema}")).into());
@@ -101,6 +109,14 @@ impl Reader {
             Kind::DefaultTypes => rows.push(vec![Value::Int(view.default_table_kind() as i64)])?,
             Kind::DatabaseList => rows.push(vec![Value::Int(0), text("main"), text("")])?,
             Kind::UserVersion => rows.push(vec![Value::Int(self.scope.view.user_version().into())])?,
+            Kind::Usage(measure) => {
+                rows.push(vec![Value::Int(self.scope.measure(measure)?.ok_or_else(cross_shard)? as i64)])?
+            }
+            Kind::Constant(constant) => rows.push(vec![constant.value()])?,
+            Kind::Setting(setting) => {
+                rows.push(vec![Value::Int(setting.get(&self.request.notes.settings()).into())])?
+            }
+            Kind::Capability(capability) => self.list(capability)?.into_iter().try_for_each(|row| rows.push(row))?,
         }
         Ok(rows)
     }
@@ -109,6 +125,12 @@ impl Reader {
     fn ask(&self, statements: &[String], query: &str, name: &str) -> Result<Vec<Vec<Value>>, SqlError> {
         let limits = (&self.request.gate, &self.request.notes.budget);
         Ok(Scratch::with(statements, limits, |scratch| scratch.rows(query, name))?.unwrap_or_default())
+    }
+
+    fn list(&self, capability: Capability) -> Result<Vec<Vec<Value>>, SqlError> {
+        let Request { gate, notes, .. } = &self.request;
+        let rows = Scratch::with(&[] as &[&str], (gate, &notes.budget), |scratch| capability.rows(&scratch.0, gate))?;
+        rows.map_err(|error| bad(&error.to_string()).into())
     }
 
     fn index_owner(&self, name: &str) -> Option<Arc<Table>> {

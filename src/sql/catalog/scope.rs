@@ -8,17 +8,28 @@ use ddb_model::{Distribution, Index, KeyRange, Row, Table, Value};
 use ddb_store::{StoreError, View, VisibleSchemas};
 
 use super::generate::{free_index_name, has_autoincrement, separate_indexes};
+use super::usage::{Measure, ShardUsage};
 use crate::query::Notes;
 
 /// The readable tables of all shards, each with its row in `sqlite_sequence`.
 #[derive(Default)]
-pub struct ClusterCatalog(BTreeMap<String, (Arc<Table>, i64)>);
+pub struct ClusterCatalog {
+    tables: BTreeMap<String, (Arc<Table>, i64)>,
+    /// Empty unless the statement asks for it.
+    usage: Vec<ShardUsage>,
+}
 
 impl ClusterCatalog {
     /// Adds a table, or another part of a hashed one.
     pub fn add(&mut self, table: Table, sequence: i64) {
-        let (_, highest) = self.0.entry(table.name.clone()).or_insert((Arc::new(table), sequence));
+        let (_, highest) = self.tables.entry(table.name.clone()).or_insert((Arc::new(table), sequence));
         *highest = sequence.max(*highest);
+    }
+
+    /// Sets the usage of each shard.
+    #[doc(hidden)]
+    pub fn set_usage(&mut self, usage: Vec<ShardUsage>) {
+        self.usage = usage;
     }
 
     /// The highest key that a table with `AUTOINCREMENT` has had; otherwise 0.
@@ -93,7 +104,7 @@ impl Scope {
     fn remote(&self) -> impl Iterator<Item = &Arc<Table>> {
         self.cluster
             .iter()
-            .flat_map(|cluster| cluster.0.values())
+            .flat_map(|cluster| cluster.tables.values())
             .map(|(table, _)| table)
             .filter(|table| !self.is_local(table))
     }
@@ -115,7 +126,8 @@ impl Scope {
         };
         let local =
             self.view.named_ignoring_case(name).into_iter().filter(is_shown).min_by_key(|table| table.name != name);
-        let exact = || self.cluster.as_ref()?.0.get(name).map(|(table, _)| table).filter(|table| !self.is_local(table));
+        let exact =
+            || self.cluster.as_ref()?.tables.get(name).map(|(table, _)| table).filter(|table| !self.is_local(table));
         local.or_else(|| exact().or_else(|| self.remote().find(|table| table.name.eq_ignore_ascii_case(name))).cloned())
     }
 
@@ -150,9 +162,19 @@ impl Scope {
 
     pub(super) fn sequence(&self, table: &Arc<Table>) -> Result<i64, StoreError> {
         match self.cluster.as_ref().filter(|_| !self.is_local(table)) {
-            Some(cluster) => Ok(cluster.0.get(&table.name).map_or(0, |(_, sequence)| *sequence)),
+            Some(cluster) => Ok(cluster.tables.get(&table.name).map_or(0, |(_, sequence)| *sequence)),
             None => ClusterCatalog::sequence(&self.view, table),
         }
+    }
+
+    /// A measure of all shards; `None` if they were not asked for it.
+    pub(super) fn measure(&self, measure: Measure) -> Result<Option<u64>, StoreError> {
+        Ok(match &self.cluster {
+            // Programs recognize a new database by this.
+            _ if measure == Measure::SchemaVersion && self.all().is_empty() => Some(0),
+            Some(cluster) => cluster.usage.iter().map(|usage| usage.get(measure)).reduce(u64::wrapping_add),
+            None => Some(ShardUsage::of(&self.view, measure == Measure::PageCount)?.get(measure)),
+        })
     }
 
     /// A view in which queries of all tables can be prepared.

@@ -125,7 +125,7 @@ fn rowid_names_the_integer_key_of_the_innermost_table() {
         SELECT -Id AS oid FROM posts ORDER BY oid; SELECT rowid FROM posts ORDER BY rowid DESC",
     );
     let refused = both.ddb.write("DELETE FROM users WHERE id IN (SELECT rowid FROM tags)").unwrap_err();
-    assert!(refused.hint.unwrap().contains("row_id"));
+    assert!(refused.hint.unwrap().contains("default_sqlite_types"));
     let (orders, query) = (
         "CREATE TABLE orders (oid INTEGER); INSERT INTO orders VALUES (1), (3)",
         "SELECT oid FROM orders WHERE EXISTS (SELECT 1 FROM users WHERE id = oid)",

@@ -15,7 +15,7 @@ use crate::parse::{Dml, Insert};
 use crate::text::Tokens;
 use crate::transaction::Executor;
 use crate::values::ROWID_NAMES;
-use ddb_model::{ColumnSpec, Failure, TableFlags, TableKind, check_name, check_table_name, quote_if_needed};
+use ddb_model::{ColumnSpec, Failure, TableFlags, TableKind, check_name, quote_if_needed};
 
 /// The statement that begins on this line, if it is of this form.
 pub(crate) fn parse(tokens: &Tokens<'_>, line: usize) -> Result<Option<NewTable>, Failure> {
@@ -28,7 +28,7 @@ pub(crate) fn parse(tokens: &Tokens<'_>, line: usize) -> Result<Option<NewTable>
     }
     (last > first).then(|| check_schema(&tokens.name(first))).transpose()?;
     let (name, query) = (tokens.name(last).into_owned(), tokens.span(last + 2..tokens.len()));
-    check_table_name(&name)?;
+    let name = super::translate_ddl::table_name(name, TableKind::Exact)?;
     check_syntax(&format!("CREATE TABLE t AS {query}"), line)?;
     let is_temporary = keyword == 2 || names_temp_schema(tokens.source);
     Ok(Some(NewTable { name, if_not_exists, is_temporary, query: Some(query.into()), ..NewTable::default() }))

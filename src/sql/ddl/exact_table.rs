@@ -75,6 +75,16 @@ pub(super) fn translate(
     Ok(NewTable { hides_ids: exact.rowid_alias.is_none(), flags, exact: Some(exact), ..table })
 }
 
+pub(super) fn begins_with_digit(name: &str) -> bool {
+    name.starts_with(|first: char| first.is_ascii_digit())
+}
+
+/// Whether a new table is exact, and has names that need edition 6.
+pub(super) fn needs_sql_names(table: &NewTable) -> bool {
+    let has_row_id = table.columns.iter().any(|column| column.name == "row_id");
+    table.exact.is_some() && (has_row_id || begins_with_digit(&table.name) || table.constraints.need_sql_names())
+}
+
 fn is_descending_key(column: &ColumnDefinition<'_>) -> bool {
     column
         .constraints
@@ -142,6 +152,12 @@ impl Executor<'_> {
             Err(error) if !said(&error).0.starts_with("no such function") => Err(bad(&said(&error).0).into()),
             _ => Ok(()),
         }
+    }
+
+    /// Allows an exact table the names of edition 6, if it needs them. Other tables stay readable by older releases.
+    pub(super) fn allow_sql_names(&mut self, table: &Table, is_needed: bool) -> Result<(), SqlError> {
+        let is_missing = is_needed && table.is_exact() && !table.allows_sql_names();
+        self.alter(&table.name, Vec::from_iter(is_missing.then_some(Alteration::Constrain(Constraint::AllowSqlNames))))
     }
 
     /// Gives a table with release 0.4's SQLite types the limits of an exact one, if it needs them.

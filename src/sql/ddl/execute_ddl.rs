@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::exact_table::{begins_with_digit, needs_sql_names};
 use super::translate_columns::Constraints;
 use super::translate_ddl::{Declared, NewTable};
 use crate::errors::{SqlError, bad};
@@ -143,6 +144,7 @@ impl Executor<'_> {
                 table.exact.clone().map(Box::new).map(Constraint::SetExact).or(raised).map(Alteration::Constrain),
             );
             changes.extend(table.full_text.clone().map(Constraint::SetFullText).map(Alteration::Constrain));
+            changes.extend(needs_sql_names(table).then_some(Alteration::Constrain(Constraint::AllowSqlNames)));
         }
         if table.is_temporary { self.create_temporary(&name, write) } else { self.step(&name, write) }?;
         table.full_text.iter().try_for_each(|_| self.follow_view(&name))?;
@@ -173,6 +175,7 @@ impl Executor<'_> {
         let to = if alike(&table.name, to) { to.into() } else { self.free_name(to) };
         self.check_successor(&table, &to)?;
         self.raise_limits(&table, check_name("table", &to).is_err())?;
+        self.allow_sql_names(&table, begins_with_digit(&to))?;
         let rename = match (table.name.clone(), to.clone()) {
             (name, to) if self.keys_follow_renames() => Definition::RenameTable { name, to },
             (name, to) => Definition::RenameTableOnly { name, to },
@@ -195,6 +198,11 @@ impl Executor<'_> {
         let table = self.altered(name)?;
         let name = &table.name;
         self.raise_limits(&table, constraints.exceed_limits())?;
+        let new_column = match change {
+            Some(Alteration::Add(ColumnSpec { name, .. }) | Alteration::Rename { to: name, .. }) => Some(name.as_str()),
+            _ => None,
+        };
+        self.allow_sql_names(&table, new_column == Some("row_id") || constraints.need_sql_names())?;
         let Some(change) = change else { return self.add_constraints(name, constraints, key_mode) };
         let (mut change, mut key) = (spelled(&table, change)?, None);
         match &mut change {

@@ -14,6 +14,9 @@ use ddb_model::{ColumnType, Failure, SqlContext, Table, TableKind};
 /// How many statements a rebuild may span. Each `CREATE TABLE` of a script looks at that many.
 const MAX_STATEMENTS: usize = 1_000;
 
+/// How the warning about a driver's new table begins. The node logs it, as drivers have no warnings.
+pub const LEGACY_TABLE_WARNING: &str = "a driver has created a table with the SQLite types of release 0.4";
+
 /// The table that a statement fills from a query, and that query.
 fn copy(statement: &Statement) -> Option<(&str, &str)> {
     match statement {
@@ -48,7 +51,7 @@ fn is_scratch_name(name: &str, original: &str) -> bool {
 fn no_longer_exact(table: &str) -> Failure {
     refused(
         format!("this rebuild would turn the exact table \"{table}\" into one of another kind"),
-        "set PRAGMA default_sqlite_types = EXACT, or use --sqlite-types=exact; to convert it to ddb's types, begin with PRAGMA sqlite_types = OFF",
+        "set PRAGMA default_sqlite_types = EXACT, or use --sqlite-types=exact, and upgrade a client of release 0.4; to convert it to ddb's types, begin with PRAGMA sqlite_types = OFF",
     )
 }
 
@@ -71,7 +74,7 @@ impl Executor<'_> {
             return Ok(settings);
         }
         match self.replaced_by(index, new) {
-            Some((_, TableKind::Legacy)) | None if is_chosen => {}
+            Some((_, TableKind::Legacy)) | None if is_chosen => self.warn_of_legacy_table(new, &settings),
             Some((name, _)) if is_chosen => return Err(no_longer_exact(name)),
             Some((name, kind)) => {
                 settings.set_table_kind(kind);
@@ -85,6 +88,24 @@ impl Executor<'_> {
             None => {}
         }
         Ok(settings)
+    }
+
+    /// Warns of a new table with release 0.4's types, if it is a driver's or the default is exact.
+    fn warn_of_legacy_table(&self, new: &NewTable, settings: &SqlContext) {
+        let view = self.draft.view();
+        let name = &new.name;
+        if new.is_temporary || name == ddb_model::MIGRATIONS_TABLE || !view.tables_ignoring_case(name).is_empty() {
+            return;
+        }
+        if settings.is_driver {
+            self.notes.warn(format!(
+                "{LEGACY_TABLE_WARNING}: \"{name}\"; for tables that behave as in SQLite, first run: ddb sql --write 'PRAGMA default_sqlite_types = EXACT'"
+            ));
+        } else if view.default_table_kind() == TableKind::Exact {
+            self.notes.warn(format!(
+                "table \"{name}\" gets the SQLite types of release 0.4, although default_sqlite_types is EXACT; upgrade a client of release 0.4, or write PRAGMA sqlite_types = EXACT"
+            ));
+        }
     }
 
     /// Refuses the step of a rebuild in which an exact table would be lost, if the rebuild comes statement by statement.

@@ -139,8 +139,9 @@ impl Executor<'_> {
 
     fn record_creation(&mut self, table: &Table, text: &str) -> Result<(), SqlError> {
         let tokens = Tokens::new(text, &self.notes.budget)?;
-        // ddb shows `row_id` first, wherever it is declared.
-        let is_in_order = ColumnText::all(&tokens).iter().skip(1).all(|column| column.name() != "row_id");
+        // Other tables than exact ones show `row_id` first, wherever it is declared.
+        let is_in_order =
+            table.is_exact() || ColumnText::all(&tokens).iter().skip(1).all(|column| column.name() != "row_id");
         let mut source = TableSource {
             name: table.name.clone(),
             sql: self.texts_after(&[text], &[&table.name])?.and_then(|mut texts| texts.pop()).filter(|_| is_in_order),

@@ -95,6 +95,11 @@ impl Constraints {
                 .any(|key| key.columns.len() > MAX_INDEX_COLUMNS || check_name("table", &key.table).is_err())
     }
 
+    /// Whether the name of a parent begins with a digit.
+    pub(super) fn need_sql_names(&self) -> bool {
+        self.foreign_keys.iter().any(|key| super::exact_table::begins_with_digit(&key.table))
+    }
+
     /// Translates a column, and adds its constraints. `has_row_id` says that its table declares `row_id`.
     pub(super) fn add_column(
         &mut self,

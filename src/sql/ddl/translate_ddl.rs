@@ -124,7 +124,7 @@ pub(crate) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, kind: TableKin
         Stmt::DropTrigger { if_exists, trigger_name } => {
             Declared::DropTrigger { name: own_name(trigger_name)?, if_exists: *if_exists }
         }
-        other => return Err(unknown(other)),
+        other => return Err(unknown(other, tokens.source)),
     };
     Ok(Statement::declaring(what, tokens.source, kind))
 }
@@ -150,19 +150,28 @@ pub(crate) fn full_text_table(tokens: &Tokens<'_>, line: usize) -> Result<Declar
 
 /// Checks the name of a new table.
 pub(super) fn table_name(name: String, kind: TableKind) -> Result<String, Failure> {
-    if kind == TableKind::Ddb { check_name("table", &name) } else { check_table_name(&name) }?;
+    let is_long =
+        kind == TableKind::Exact || kind == TableKind::Legacy && !super::exact_table::begins_with_digit(&name);
+    let checked = if is_long { check_table_name(&name) } else { check_name("table", &name) };
+    checked.map_err(|refusal| {
+        Failure::from(refusal).hint(match check_table_name(&name) {
+            Ok(()) => "an exact table can have this name: --sqlite-types=exact",
+            Err(_) => "use letters, digits and _, but not _revision or _ddb_…; before an import, run ALTER TABLE … RENAME TO in the file",
+        })
+    })?;
     Ok(name)
 }
 
-fn unknown(statement: &Stmt<'_>) -> Failure {
+fn unknown(statement: &Stmt<'_>, text: &str) -> Failure {
     let (what, instead) = match statement {
         Stmt::Savepoint(_) | Stmt::Release(_) | Stmt::Rollback { .. } => {
             ("savepoints within one request", "send each statement alone, in ddb txn -- COMMAND or through a driver")
         }
         Stmt::Pragma(..) => {
-            ("such PRAGMA", "leave it out; it has those that describe tables, those of foreign keys, and user_version")
+            let refusal = crate::catalog::Pragma::parse(text).map(|pragma| pragma.refusal());
+            return refused(refusal.as_deref().unwrap_or("invalid PRAGMA"), "leave it out");
         }
-        Stmt::Attach { .. } | Stmt::Detach(_) => ("other databases to attach", "read the file with: ddb import"),
+        Stmt::Attach { .. } | Stmt::Detach(_) => ("other databases to attach", crate::errors::ATTACH_HINT),
         _ => ("VACUUM INTO", "copy the database with: ddb backup"),
     };
     refused(format!("ddb has no {what}"), instead)

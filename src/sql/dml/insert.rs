@@ -12,6 +12,7 @@ use crate::ddl::alike;
 use crate::ddl::check_settable;
 use crate::errors::{SqlError, bad};
 use crate::parse::{Insert, OnClash};
+use crate::plan::VtabColumn;
 use crate::transaction::Executor;
 use crate::values::convert_value;
 use ddb_model::{
@@ -126,9 +127,10 @@ impl Executor<'_> {
         if let Some(index) = table.auto_column().and_then(|place| targets.index_of(place)) {
             self.number_rows(table, rows.iter_mut().map(|row| &mut row[index]))?;
         }
-        let is_plain = self.on_clash(table) == OnClash::Refuse && upserts.is_empty();
-        // In an exact table, a row that is not inserted takes no number.
-        let numbered = if is_plain || !table.is_exact() { &rows[..] } else { &[] };
+        let is_plain = self.on_clash(table) == OnClash::Refuse && upserts.is_empty() && !returning.is_row_by_row;
+        // In an exact table, a row that is not inserted takes no number. A document without a rowid is always inserted.
+        let numbered =
+            if is_plain || !table.is_exact() || table.external_content().is_some() { &rows[..] } else { &[] };
         let ids = self.with_ids(table, numbered.iter().map(|row| given_id(table, targets, row)).collect())?;
         if is_plain {
             self.write_each(table, ids.iter().zip(drain(rows, memory)), |run, (id, values)| {
@@ -306,7 +308,7 @@ impl Executor<'_> {
     ) -> Result<Option<(Vec<String>, String)>, SqlError> {
         Ok(match refusal.reason() {
             Reason::RowExists { table: own, row_id } if *own == table.name => {
-                Some((vec![table.id_name().into()], row_id.clone()))
+                Some((vec![VtabColumn::RowId.name(table).into()], row_id.clone()))
             }
             Reason::NotUnique { table: own, index, other, .. } if *own == table.name => {
                 let columns = table

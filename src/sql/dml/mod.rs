@@ -4,11 +4,12 @@
 //! is written, `returning` for what is answered. `new_ids` generates row ids, `generated_values` numbers and times, and
 //! `last_write` has the functions that tell about earlier statements. `check_comparisons` refuses rows that were found
 //! by mistake. `insert`, `upsert`, `update_delete` and `take_next` write to the draft. `command_defaults` computes
-//! defaults for writes other than SQL.
+//! defaults for writes other than SQL. `external_content` has the rules for FTS5 tables that index another table.
 
 mod check_comparisons;
 mod command_defaults;
 mod declared_conflicts;
+mod external_content;
 mod generated_values;
 mod insert;
 mod last_write;

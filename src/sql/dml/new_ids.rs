@@ -51,7 +51,8 @@ impl Executor<'_> {
     /// The ids of new rows: those that are given, and generated ones for the others.
     pub(super) fn with_ids(&mut self, table: &Arc<Table>, rows: Vec<Option<String>>) -> Result<Vec<String>, SqlError> {
         // The next id to generate, once it is known, and the first one after all given ids: generated ones are higher.
-        let (mut next, mut above): (Option<i64>, Option<i64>) = (None, None);
+        let mut next = self.reused_rowid(table, &rows)?;
+        let mut above: Option<i64> = None;
         let mut needed = 0;
         let mut all = Vec::with_capacity(rows.len());
         let (distribution, shard) = (self.draft.view().distribution(&table.name), self.draft.view().shard_id());
@@ -208,7 +209,7 @@ impl Executor<'_> {
         Ok(rows.len() as u64)
     }
 
-    fn next_id(&mut self, table: &Arc<Table>) -> Result<i64, SqlError> {
+    pub(super) fn next_id(&mut self, table: &Arc<Table>) -> Result<i64, SqlError> {
         Ok(self.draft.next_id(table)?.map_err(Failure::from)?)
     }
 }

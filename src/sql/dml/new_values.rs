@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use rusqlite::types::ValueRef;
 
 use super::update_delete::{row_id, text_of};
+use crate::plan::VtabColumn;
 use crate::transaction::{Executor, Input, place};
 
 use crate::errors::SqlError;
@@ -63,7 +64,7 @@ pub(super) fn places(table: &Table, names: &[String]) -> Result<Vec<Option<usize
     for (position, column) in table.columns.iter().enumerate() {
         known.entry(column.name.to_ascii_lowercase()).and_modify(|twice| *twice = None).or_insert(Some(position));
     }
-    known.remove(&table.id_name().to_ascii_lowercase());
+    known.remove(&VtabColumn::RowId.name(table).to_ascii_lowercase());
     let find = |name: &String| match known.get(&name.to_ascii_lowercase()) {
         Some(Some(position)) => Ok(Some(*position)),
         _ => place(table, name),

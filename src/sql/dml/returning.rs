@@ -1,12 +1,14 @@
 //! The rows that statements answer with: those of a SELECT, and those of RETURNING.
 
 use rusqlite::types::ValueRef;
+use sqlite3_parser::dialect::TokenType::TK_SELECT;
 
 use super::validate::misused_aggregate;
 use crate::errors::SqlError;
 use crate::files::quoted;
 use crate::parse::Dml;
 use crate::query::{Query, Session};
+use crate::text::lex;
 use crate::transaction::{Executor, Input, by_id, target};
 use crate::values::value;
 use ddb_model::{Code, ColumnType, Failure, MAX_TRANSACTION_BYTES, SqlResult, Table, Value};
@@ -23,6 +25,8 @@ pub(crate) struct Returning<'s> {
     query: Option<Query<'s>>,
     rows: Vec<Vec<Value>>,
     changed: u64,
+    /// Whether each row has to be added before the next is written, which a subquery would see.
+    pub(super) is_row_by_row: bool,
 }
 
 impl Returning<'_> {
@@ -57,7 +61,9 @@ impl Executor<'_> {
         {
             return Err(misused_aggregate());
         }
-        Ok(Returning { query, rows: Vec::new(), changed: 0 })
+        let has_subquery = |text: &str| lex(text).any(|(_, kind)| matches!(kind, Ok(TK_SELECT)));
+        let is_row_by_row = table.is_exact() && dml.returning.as_deref().is_some_and(has_subquery);
+        Ok(Returning { query, rows: Vec::new(), changed: 0, is_row_by_row })
     }
 
     /// The SELECT of RETURNING for one row. Until an id is bound, it only has a row if it aggregates.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use sqlite3_parser::dialect::TokenType::{TK_SELECT, TK_VALUES};
 
-use super::new_values::{Layout, Targets, ValueQuery, drain, given_id, places};
+use super::new_values::{Layout, Rows, Targets, ValueQuery, drain, given_id, places};
 use super::returning::has_rows;
 use super::row_order::{in_key_order, integer_key, key_column};
 use super::validate::{Verdict, misused_aggregate};
@@ -41,10 +41,7 @@ impl Executor<'_> {
         let is_valid = self.check_update(&table, own)?;
         let mut source = self.update_query(&session, &table, (own, &own.set.values), &own.selection.text)?;
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
-        let (rows, memory) = self.compute(&table, &mut source, &[])?;
-        if !rows.is_empty() {
-            Self::check_contentless(&table, Some(&own.set.columns))?;
-        }
+        let (rows, memory) = self.updated_rows(&table, own, &mut source)?;
         let has_several = rows.len() > 1;
         let mut rows: Vec<_> = rows.into_iter().filter_map(|values| Some((text_of(&values[0])?, values))).collect();
         // The actions of one row may reach a later one.
@@ -59,7 +56,7 @@ impl Executor<'_> {
         if has_several && (!is_plain || table.is_exact() || key_column(&table).is_some()) {
             rows = in_key_order(&self.draft.view(), &table, &own.selection, rows)?;
         }
-        if is_plain {
+        if is_plain && !returning.is_row_by_row {
             let mut ids = Vec::new();
             self.write_each(&table, drain(rows, memory), |run, (id, values)| {
                 let (id, write) = run.changing(&table, id, &source.targets, values)?;
@@ -110,10 +107,22 @@ impl Executor<'_> {
         Ok(returning.take())
     }
 
+    /// The ids and new values of the rows that an UPDATE changes.
+    fn updated_rows(&mut self, table: &Table, own: &Update, source: &mut ValueQuery<'_>) -> Result<Rows, SqlError> {
+        let mut found = self.compute(table, source, &[])?;
+        if !found.0.is_empty() {
+            Self::check_contentless(table, Some(&own.set.columns))?;
+        }
+        self.add_unindexed_rows(table, own, source, &mut found)?;
+        Ok(found)
+    }
+
     /// Refuses an invalid UPDATE; returns whether SQLite has accepted it.
     pub(super) fn check_update(&self, table: &Table, own: &Update) -> Result<bool, SqlError> {
         let is_valid = self.validate(&own.dml, table)?.into_result()?;
-        let select = |results: &str, selection: &str| self.joined_query(&self.session, table, own, results, selection);
+        let select = |results: &str, selection: &str| {
+            self.joined_query(&self.session, &target(table, &own.dml.alias), own, results, selection)
+        };
         if is_valid && own.from.is_none() || !has_rows(&mut select(&own.set.values, " WHERE 0")?)? {
             return Ok(is_valid);
         }
@@ -154,10 +163,22 @@ impl Executor<'_> {
         (own, values): (&Update, &str),
         selection: &str,
     ) -> Result<ValueQuery<'s>, SqlError> {
+        self.update_query_on(session, table, &target(table, &own.dml.alias), (own, values), selection)
+    }
+
+    /// As `update_query`, with `target` for the table in its FROM.
+    pub(super) fn update_query_on<'s>(
+        &self,
+        session: &'s Session,
+        table: &Table,
+        target: &str,
+        (own, values): (&Update, &str),
+        selection: &str,
+    ) -> Result<ValueQuery<'s>, SqlError> {
         let Update { dml, set, .. } = own;
         let targets = Targets::new((1..).zip(check_settable(table, "UPDATE", places(table, &set.columns)?)?));
         let results = format!("{}.{}, {}", dml.alias, id_of(table), values);
-        let query = self.joined_query(session, table, own, &results, selection)?;
+        let query = self.joined_query(session, target, own, &results, selection)?;
         Ok(ValueQuery { query, layout: Layout::Keyed, widths: [&[1], &set.widths[..]].concat(), targets })
     }
 
@@ -165,15 +186,15 @@ impl Executor<'_> {
     fn joined_query<'s>(
         &self,
         session: &'s Session,
-        table: &Table,
+        target: &str,
         own: &Update,
         results: &str,
         selection: &str,
     ) -> Result<Query<'s>, SqlError> {
-        let (with, target) = (&own.dml.with, target(table, &own.dml.alias));
+        let with = &own.dml.with;
         let prepare = |from: String| self.prepare(session, &format!("{with} SELECT {results} FROM {from}{selection}"));
         match &own.from {
-            None => prepare(target),
+            None => prepare(target.into()),
             Some((from, Joins::None)) => prepare(format!("{target}, {from}")),
             // The joins bind first. But within parentheses they lose their hidden columns, and cannot see the target.
             Some((from, joins)) => prepare(format!("{target}, ({from})")).or_else(|_| {
@@ -245,7 +266,7 @@ impl Executor<'_> {
         let table = self.table(TableRight::Write, &own.dml.table)?;
         self.check_delete(&table, own)?;
         let (columns, mut rows) = self.deleted_rows(&table, &own.dml, &own.selection.text)?;
-
+        rows.retain(|(row_id, _)| !self.lacks_document(&table, row_id));
         if !rows.is_empty() {
             Self::check_contentless(&table, None)?;
         }

@@ -11,6 +11,15 @@ fn numbers() -> Tables {
 }
 
 #[test]
+fn subquery_in_returning_sees_no_later_rows() {
+    let tables = Tables::with("PRAGMA sqlite_types = EXACT; CREATE TABLE t (a)");
+    for (write, sums) in [("INSERT INTO t VALUES (1), (2), (3)", "1 3 6"), ("UPDATE t SET a = 0", "5 3 0")] {
+        let results = tables.write(&format!("{write} RETURNING (SELECT sum(a) FROM t)")).unwrap();
+        assert_eq!(shown(&results[0].rows), sums);
+    }
+}
+
+#[test]
 fn a_row_keeps_its_values_under_its_new_id_or_stays() {
     for (update, changed, left) in [
         ("UPDATE m SET id = 9 WHERE id = 1", 1, "2,b 3,c 9,a"),

@@ -10,6 +10,7 @@ use crate::ddl::{check_settable, convert_index};
 use crate::errors::SqlError;
 use crate::files::quoted;
 use crate::parse::{Assignments, Insert, OnClash, UpsertClause, refused};
+use crate::plan::VtabColumn;
 use crate::query::{Notes, Query, Session};
 use crate::text::words::spelled;
 use crate::transaction::place;
@@ -251,11 +252,12 @@ fn find_target(table: &Table, clause: &UpsertClause) -> Result<Target, Failure> 
     let unique =
         || table.indexes.iter().enumerate().filter(|(_, index)| index.unique && index.state == IndexState::Ready);
     let own_name = |name: &str| {
-        if table.is_exact() && matches!(place(table, name), Ok(None)) { table.id_name() } else { name }.to_string()
+        if table.is_exact() && matches!(place(table, name), Ok(None)) { VtabColumn::RowId.name(table) } else { name }
+            .to_string()
     };
     let names: Option<Vec<String>> = target.terms.iter().map(|(term, _)| term.as_name().map(own_name)).collect();
     let is_plain = |names: &&Vec<String>| {
-        same(names, &[table.id_name().into()])
+        same(names, &[VtabColumn::RowId.name(table).into()])
             || unique().any(|(_, index)| !index.columns.is_empty() && same(names, &table.index_terms(index)))
     };
     let plain = names.as_ref().filter(is_plain).cloned().map(Target::Columns);

@@ -2,23 +2,42 @@
 
 use sqlite3_parser::dialect::TokenType::TK_ID;
 
+use super::error::{EXACT_HINT, rowid_hint};
 use super::sqlite_messages::{in_sqlite_words, not_unique};
 use crate::ddl::translate_ddl::Declared;
 use crate::parse::{Statement, Syntax};
 use crate::text::{lex, unquote};
-use ddb_model::{Alteration, Code, Detail, Failure, Reason};
+use ddb_model::{Alteration, Code, Detail, Failure, Reason, TableKind};
 use ddb_store::View;
+
+/// Whether a write has failed for a key or a rowid that a table with release 0.4's types cannot have.
+fn needs_exact_table(statement: &Statement, failure: &Failure, view: &View) -> bool {
+    let table = match statement {
+        Statement::Insert(insert) => &insert.dml.table,
+        Statement::Update(update) => &update.dml.table,
+        _ => return false,
+    };
+    let is_about_key = match failure.reason() {
+        Some(Reason::UnknownColumn { column, .. } | Reason::UnknownColumnNear { column, .. }) => {
+            rowid_hint(column).is_some()
+        }
+        _ => failure.code == Code::BadName,
+    };
+    is_about_key && view.readable_ignoring_case(table).iter().any(|table| table.kind() == TableKind::Legacy)
+}
 
 impl Syntax {
     /// The error of its only statement, as a driver expects it.
     #[doc(hidden)]
     pub fn driver_error(&self, failure: Failure, view: &View) -> Failure {
         let message = self.all.first().and_then(|statement| self.sqlite_message(statement, &failure, view));
+        let needs_exact = self.all.first().is_some_and(|statement| needs_exact_table(statement, &failure, view));
         let failure = in_sqlite_words(failure, Some(view));
-        match message {
+        let failure = match message {
             Some(message) => Failure { message, hint: failure.hint.or(Some(failure.message)), detail: None, ..failure },
             None => failure,
-        }
+        };
+        if needs_exact { failure.hint(EXACT_HINT) } else { failure }
     }
 
     fn sqlite_message(&self, statement: &Statement, failure: &Failure, view: &View) -> Option<String> {

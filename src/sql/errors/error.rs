@@ -41,6 +41,10 @@ impl ErrorContext<'_> {
             return failure.into();
         }
         if let Some(what) = self.denied.lock().unwrap_or_else(PoisonError::into_inner).take() {
+            // SQLite's `dbstat` begins by reading the schema.
+            if what.starts_with(SCHEMA) && self.notes.spelled.contains("dbstat") {
+                return bad("no such table: dbstat").hint("PRAGMA page_count estimates the size of all tables").into();
+            }
             return only_reading(&what).into();
         }
         match error.sqlite_error_code() {
@@ -69,6 +73,9 @@ impl ErrorContext<'_> {
         if let Some(name) = said.strip_prefix("no such column: ") {
             return self.no_such_column(name, &said, location).into();
         }
+        if said.starts_with("no such function: ") {
+            return located(bad(&said), location).hint(FUNCTION_HINT).into();
+        }
         if let Some(name) = said.strip_prefix("near \"").and_then(|rest| rest.strip_suffix("\": syntax error"))
             && self.is_reserved(name)
         {
@@ -92,6 +99,9 @@ impl ErrorContext<'_> {
         let failure = located(Failure::new(Code::UnknownColumn, shown(said)), location);
         let tables = self.notes.tables.lock().unwrap_or_else(PoisonError::into_inner);
         let last = name.rsplit('.').next().unwrap_or(name);
+        if rowid_hint(last).is_some() && tables.iter().any(|table| table.kind() == ddb_model::TableKind::Legacy) {
+            return failure.hint(EXACT_HINT);
+        }
         match rowid_hint(last).or_else(|| {
             suggestion(last, tables.iter().flat_map(|table| &table.columns).map(|column| column.name.as_str()))
         }) {
@@ -226,7 +236,11 @@ pub fn only_reading(what: &str) -> Failure {
             .hint("ddb table list shows the tables, and ddb table show NAME the columns of one");
     }
     let message = format!("SQL only reads, and the query would {}; nothing was changed", shown(what));
-    bad_sql(SqlErrorKind::ReadOnly, message).hint("to write: ddb sql --write '…', or \"write\": true over HTTP")
+    bad_sql(SqlErrorKind::ReadOnly, message).hint(match what {
+        authorizer::ATTACH => ATTACH_HINT,
+        authorizer::LOAD_EXTENSION => FUNCTION_HINT,
+        _ => "to write: ddb sql --write '…', or \"write\": true over HTTP",
+    })
 }
 
 /// The error of a query that was ended from outside.
@@ -263,6 +277,10 @@ fn too_long() -> Failure {
     )
 }
 
-/// The hint for a value that only a table with release 0.4's SQLite types refuses.
-pub(crate) const EXACT_HINT: &str =
-    "an exact table stores any value: --sqlite-types=exact, or PRAGMA default_sqlite_types = EXACT";
+pub(crate) const ATTACH_HINT: &str = "a cluster is one database; add the file's tables with: ddb import --all FILE";
+
+const FUNCTION_HINT: &str = "PRAGMA function_list shows the functions; ddb runs none of the client or of extensions, such \
+                             as those for vectors, so compute the value in your program";
+
+/// The hint for what only a table with release 0.4's SQLite types refuses.
+pub(crate) const EXACT_HINT: &str = "only an exact table allows this: create it after PRAGMA default_sqlite_types = EXACT, or with --sqlite-types=exact";

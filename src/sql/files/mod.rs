@@ -4,7 +4,7 @@ mod dump;
 mod read_sqlite_file;
 mod write_sqlite_file;
 
-pub use dump::{Dump, StagedDump};
+pub use dump::{Dump, Skip, StagedDump};
 pub use read_sqlite_file::SqliteFile;
 pub use write_sqlite_file::SqliteTable;
 

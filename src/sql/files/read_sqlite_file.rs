@@ -89,6 +89,12 @@ impl SqliteFile {
         texts.map_while(Result::ok).find_map(|text| crate::Dump::first_variant_column(&text))
     }
 
+    /// A warning if Prisma has stored times in it as milliseconds.
+    #[doc(hidden)]
+    pub fn prisma_warning(&self) -> Option<String> {
+        prisma_warning(&self.connection)
+    }
+
     /// The names of its tables.
     ///
     /// # Errors
@@ -169,6 +175,27 @@ impl SqliteFile {
         });
         Ok(Rows { rows, piece: Cursor::default() })
     }
+}
+
+/// Prisma's own driver stores milliseconds, but its adapter sends texts, which SQLite orders after every number.
+pub(super) fn prisma_warning(connection: &Connection) -> Option<String> {
+    // The records of migrations have milliseconds with either driver.
+    let times = "SELECT t.name, c.name FROM sqlite_schema AS t, pragma_table_info(t.name) AS c
+        WHERE t.type = 'table' AND t.rootpage > 0 AND t.name <> '_prisma_migrations'
+        AND (c.type LIKE 'date%' OR c.type LIKE 'timestamp%')
+        AND EXISTS (SELECT 1 FROM sqlite_schema WHERE name = '_prisma_migrations')";
+    let mut times = connection.prepare(times).ok()?;
+    let columns = times.query_map([], |row| Ok((row.get::<_, String>(0)?, row.get::<_, String>(1)?))).ok()?;
+    let (table, column) = columns.map_while(Result::ok).find(|(table, column)| {
+        let integers = format!("SELECT 1 FROM {} WHERE typeof({}) = 'integer'", quoted(table), quoted(column));
+        connection.query_row(&integers, [], |_| Ok(())).is_ok()
+    })?;
+    Some(format!(
+        "Prisma has stored times as milliseconds, as in column \"{}\" of table \"{}\"; give its adapter the option \
+         timestampFormat: \"unixepoch-ms\", or filters on times can find and delete the wrong rows",
+        excerpt(&column, 80),
+        excerpt(&table, 80)
+    ))
 }
 
 type Piece = io::Result<Vec<u8>>;

@@ -11,6 +11,7 @@ use rusqlite::limits::Limit;
 use super::content::{self, Content};
 use super::declaration::check_content;
 use super::index::{Index, is_same_in};
+use super::kept_changes::Difference;
 use super::registry::{SearchIndexes, building};
 use super::usage::SHADOW_SUFFIXES;
 use crate::SqlError;
@@ -51,6 +52,8 @@ pub(crate) struct Attachments {
     all: RefCell<BTreeMap<u32, Attachment>>,
     /// Whether the running statement has the lock of one, and so must not wait for its client.
     pub(crate) is_locked: Cell<bool>,
+    /// The indexes that stay locked between two searches.
+    pub(super) kept: RefCell<Vec<Difference>>,
 }
 
 impl Attachments {
@@ -64,6 +67,10 @@ impl Attachments {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.all.borrow().is_empty()
+    }
+
+    pub(crate) fn has_room_for(&self, other: &Attachments) -> bool {
+        self.len() + other.all.borrow().keys().filter(|table| self.get(**table).is_none()).count() <= MAX_ATTACHED
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -91,12 +98,13 @@ impl Attachments {
 
 impl Session {
     /// Refuses external content that a table cannot have.
-    pub(super) fn check_content(&self, table: &Table) -> Result<(), Failure> {
+    pub(crate) fn check_content(&self, table: &Table) -> Result<(), Failure> {
         let Some(content) = table.external_content() else { return Ok(()) };
         let view = self.view();
         if view.shard().is_some() {
             let used = crate::trigger::used_tables(&view, &format!("SELECT 1 FROM {}", crate::files::quoted(content)))?;
-            if used.iter().any(|name| {
+            // The query itself refuses a hidden table, wherever that is.
+            if used.iter().filter(|name| view.may_see(name)).any(|name| {
                 view.view_named(name).is_none() && view.distribution(name) != view.distribution(&table.name)
             }) {
                 return Err(Refusal::from(Reason::ContentAcrossShards {
@@ -130,6 +138,7 @@ impl Session {
     }
 
     fn replace_attachment(&self, index: Arc<Index>, is_private: bool) -> Result<Attachment, SqlError> {
+        self.release_indexes();
         let (sqlite, indexes, schema) =
             (&self.connection.sqlite, SearchIndexes::of(&self.view()), schema_of(&index.table));
         let (known, all) = (self.connection.attachments.get(index.table.id), &self.connection.attachments.all);

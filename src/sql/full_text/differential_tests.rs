@@ -74,7 +74,7 @@ fn random_write(table: &str, rng: &mut StdRng) -> String {
     }
 }
 
-fn rows_in(sqlite: &Connection, query: &str) -> Vec<Vec<Value>> {
+pub(super) fn rows_in(sqlite: &Connection, query: &str) -> Vec<Vec<Value>> {
     let mut statement = sqlite.prepare(query).unwrap();
     let count = statement.column_count();
     statement

@@ -3,7 +3,7 @@
 //! An FTS5 table is an exact table with a `declaration`. `commands` turns FTS5's commands into ordinary writes. The `registry`
 //! has an `index` file for each table, whose `layout` says what it contains. A statement whose `usage` needs an index gets it as
 //! an `attachment`, and then runs in a `search`, which makes the index equal to its view. FTS5 reads texts from the `content`.
-//! `words` searches any table.
+//! `kept_changes` carries a search's work over to the next statement. `words` searches any table.
 
 mod attachment;
 mod checksum_vfs;
@@ -11,6 +11,7 @@ mod commands;
 mod content;
 mod declaration;
 mod index;
+pub(crate) mod kept_changes;
 mod layout;
 mod registry;
 mod search;
@@ -22,6 +23,8 @@ mod words;
 mod differential_tests;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod write_tests;
 
 pub use registry::SearchIndexes;
 pub use words::find_words;

@@ -1,16 +1,17 @@
 //! Makes the attached indexes equal to the view of a statement while that runs.
 //!
 //! Mostly an index is current, and a read transaction keeps it so. Otherwise the statement takes its lock and brings it forward.
-//! If the view is a draft or older than the index, it writes the difference, keeps the lock, and rolls back at its end.
+//! If the view is a draft or older than the index, it writes the difference, keeps the lock, and rolls back at its end,
+//! or leaves that to `kept_changes`.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use rusqlite::ErrorCode;
 
 use super::attachment::{Attachment, schema_of};
-use super::index::{Index, IndexLock};
+use super::index::Index;
+use super::kept_changes::{self, Difference};
 use super::registry::{SearchIndexes, building};
 use crate::SqlError;
 use crate::errors::{bad, said};
@@ -28,20 +29,24 @@ const MAX_DIFFERENCE: usize = 100_000;
 /// The memory for the key of a differing row.
 const KEY_BYTES: usize = 64;
 
-/// A transaction on the indexes of a statement, which ends when this is dropped.
+/// A transaction on the indexes of a statement.
 pub(crate) struct Search<'s> {
     session: &'s Session,
     attachments: Vec<Attachment>,
-    locks: Vec<IndexLock>,
+    /// Empty if no index had to be changed; otherwise all are locked.
+    differences: Vec<Difference>,
+    /// Whether the transaction stays open when this is dropped.
+    is_kept: bool,
 }
-
-/// A locked index, the view whose rows it has, and the keys of those that may differ for the statement.
-type Difference = (IndexLock, View, BTreeSet<RowKey>);
 
 impl Drop for Search<'_> {
     fn drop(&mut self) {
         self.attachments.iter().flat_map(|attachment| &attachment.content).for_each(|content| content.close());
-        self.roll_back();
+        if self.is_kept {
+            self.session.connection.attachments.kept.replace(std::mem::take(&mut self.differences));
+        } else {
+            self.session.roll_back();
+        }
         self.session.connection.attachments.is_locked.set(false);
     }
 }
@@ -61,32 +66,61 @@ impl Session {
             request.note_table(table);
             self.notes.reads.iter().for_each(|reads| reads.add_whole(table));
         }
-        let mut search = Search { session: self, attachments, locks: Vec::new() };
-        if !search.begin_if_current(&request.view)? {
-            search.roll_back();
-            search.begin_with_locks(&request.view)?;
+        let differences = self.connection.attachments.kept.take();
+        let mut search = Search { session: self, attachments, differences, is_kept: false };
+        if !search.can_resume() {
+            search.begin(&request.view)?;
+        }
+        if !search.differences.is_empty() {
+            self.connection.attachments.is_locked.set(true);
+            self.unrestricted(|| search.write_differences(&request.view))?;
+            search.is_kept = kept_changes::is_registered(self);
         }
         Ok(Some(search))
+    }
+
+    fn execute(&self, text: &str) -> rusqlite::Result<()> {
+        self.unrestricted(|| self.connection.sqlite.prepare_cached(text)?.raw_execute().map(drop))
+    }
+
+    /// Ends the transaction on the indexes, if there is one.
+    pub(super) fn roll_back(&self) {
+        if !self.connection.sqlite.is_autocommit() && unsupervised(|| self.execute("ROLLBACK")).is_err() {
+            self.connection.shared.is_single_use.store(true, Relaxed);
+        }
     }
 }
 
 impl Search<'_> {
-    fn execute(&self, text: &str) -> rusqlite::Result<()> {
-        self.session.unrestricted(|| self.session.connection.sqlite.prepare_cached(text)?.raw_execute().map(drop))
+    /// Whether the transaction of an earlier search is still open, and has all indexes of this one.
+    fn can_resume(&self) -> bool {
+        let is_locked = |table: u32| self.differences.iter().any(|kept| kept.lock.index.table.id == table);
+        !self.session.connection.sqlite.is_autocommit()
+            && self.attachments.iter().all(|attachment| is_locked(attachment.index.table.id))
     }
 
-    fn roll_back(&self) {
-        let connection = &self.session.connection;
-        if !connection.sqlite.is_autocommit() && unsupervised(|| self.execute("ROLLBACK")).is_err() {
-            connection.shared.is_single_use.store(true, Relaxed);
+    /// Begins a new transaction. It includes the indexes of the kept one, as statements may search their tables by turns.
+    fn begin(&mut self, view: &View) -> Result<(), SqlError> {
+        let session = self.session;
+        session.roll_back();
+        for kept in self.differences.drain(..) {
+            self.attachments.extend(session.connection.attachments.get(kept.lock.index.table.id));
         }
+        self.attachments.sort_by_key(|attachment| attachment.index.table.id);
+        self.attachments.dedup_by_key(|attachment| attachment.index.table.id);
+        if self.begin_if_current(view)? {
+            return Ok(());
+        }
+        session.roll_back();
+        kept_changes::release();
+        self.begin_with_locks(view)
     }
 
     /// The revision of an index, which it keeps for the rest of the transaction.
     fn pin(&self, index: &Index) -> Result<Option<u64>, SqlError> {
         let sqlite = &self.session.connection.sqlite;
         let read = || {
-            sqlite.is_autocommit().then(|| self.execute("BEGIN")).transpose()?;
+            sqlite.is_autocommit().then(|| self.session.execute("BEGIN")).transpose()?;
             sqlite
                 .prepare_cached(&format!("SELECT revision FROM {}._ddb_state", schema_of(&index.table)))?
                 .query_row([], |row| row.get::<_, Option<i64>>(0))
@@ -112,31 +146,39 @@ impl Search<'_> {
 
     fn begin_with_locks(&mut self, view: &View) -> Result<(), SqlError> {
         let session = self.session;
-        let differences: Vec<Difference> = self
-            .attachments
-            .iter_mut()
-            .map(|attachment| catch_up(session, attachment, view))
-            .collect::<Result<_, _>>()?;
-        for (lock, indexed, mut keys) in differences {
-            let (index, mut memory) = (lock.index.clone(), session.notes.budget.empty());
-            self.pin(&index)?;
-            view.drafted_keys(&index.table)
-                .try_for_each(|key| memory.grow(KEY_BYTES + key.0.len()).map(|()| _ = keys.insert(key)))?;
-            if keys.is_empty() {
-                continue;
+        let mut memory = session.notes.budget.empty();
+        for attachment in &mut self.attachments {
+            let mut difference = catch_up(session, attachment, view)?;
+            for key in view.drafted_keys(&attachment.index.table) {
+                memory.grow(KEY_BYTES + key.0.len())?;
+                difference.keys.insert(key);
             }
-            self.locks.push(lock);
-            session.connection.attachments.is_locked.set(true);
-            session.unrestricted(|| {
-                let failed = |error| session.index_error(&index, error);
-                let mut write =
-                    index.layout.writer(&session.connection.sqlite, &schema_of(&index.table)).map_err(failed)?;
-                keys.iter().try_for_each(|key| {
-                    let values = |view: &View| view.row(&index.table, key).map(|row| row.map(|row| row.values));
-                    session.check_cancelled()?;
-                    write(key, &[values(&indexed)?, values(view)?]).map_err(failed)
-                })
-            })?;
+            self.differences.push(difference);
+        }
+        for difference in &self.differences {
+            self.pin(&difference.lock.index)?;
+        }
+        if self.differences.iter().all(|difference| difference.keys.is_empty()) {
+            self.differences.clear();
+        }
+        Ok(())
+    }
+
+    fn write_differences(&mut self, view: &View) -> Result<(), SqlError> {
+        let session = self.session;
+        for Difference { lock, indexed, keys } in &mut self.differences {
+            let index = &lock.index;
+            let before = std::mem::replace(indexed, view.clone());
+            let failed = |error| session.index_error(index, error);
+            let mut write =
+                index.layout.writer(&session.connection.sqlite, &schema_of(&index.table)).map_err(failed)?;
+            #[cfg(test)]
+            COMPARED_ROWS.set(COMPARED_ROWS.get() + keys.len());
+            for key in std::mem::take(keys) {
+                let values = |view: &View| view.row(&index.table, &key).map(|row| row.map(|row| row.values));
+                session.check_cancelled()?;
+                write(&key, &[values(&before)?, values(view)?]).map_err(failed)?;
+            }
         }
         Ok(())
     }
@@ -217,9 +259,15 @@ fn catch_up(session: &Session, attachment: &mut Attachment, view: &View) -> Resu
                 if let Some(target) = target
                     && let Some(keys) = target.keys_changed_since(&table, view.revision(), MAX_DIFFERENCE)? =>
             {
-                return Ok((lock, target, keys));
+                return Ok(Difference { lock, indexed: target, keys });
             }
             Ok(Some(true)) => *attachment = session.attach_private(&table)?,
         }
     }
+}
+
+#[cfg(test)]
+thread_local! {
+    /// The number of rows that searches have compared with their indexes.
+    pub(super) static COMPARED_ROWS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
 }

@@ -1,22 +1,36 @@
 //! Decides from the analysis of a statement which of its FTS5 tables need their index.
 //!
-//! In a connection, `main.t` is the table of documents. Once the index is attached, a bare `t` is SQLite's FTS5 table.
+//! In a connection, `main.t` is the table of documents. Once the index is attached, a bare `t` is SQLite's FTS5 table, and
+//! `t_docsize` its shadow table.
 
 use std::sync::Arc;
 
 use sqlite3_parser::dialect::TokenType::{TK_AS, TK_DISTINCT, TK_DOT, TK_FROM, TK_JOIN};
 
 use super::declaration::Arguments;
+use super::registry::SearchIndexes;
 use crate::ddl::alike;
 use crate::errors::bad;
 use crate::query::Session;
 use crate::text::Tokens;
 use crate::values::Context;
 use crate::{SqlError, TableReferences};
-use ddb_model::{Code, Failure, Table};
+use ddb_model::{Code, Distribution, Failure, Table};
+use ddb_store::View;
 
 /// The tables in which FTS5 keeps its data.
 pub(crate) const SHADOW_SUFFIXES: [&str; 5] = ["data", "idx", "docsize", "config", "content"];
+
+impl SearchIndexes {
+    /// The name of the FTS5 table `t` if this name is `t_docsize`, and no table or view has it.
+    #[doc(hidden)]
+    pub fn docsize_owner(view: &View, name: &str) -> Option<String> {
+        let (owner, _) = name.rsplit_once('_').filter(|(_, suffix)| alike(suffix, "docsize"))?;
+        let owner = view.named_ignoring_case(owner).into_iter().find(|table| table.full_text().is_some())?;
+        let is_free = view.named_ignoring_case(name).is_empty() && view.distribution(name) == Distribution::default();
+        is_free.then(|| owner.name.clone())
+    }
+}
 
 /// How a statement uses FTS5 tables.
 #[derive(Default)]
@@ -51,6 +65,21 @@ fn is_main(tokens: &Tokens<'_>, at: usize) -> bool {
     tokens.is_any(at, &["main"]) && tokens.kind(at + 1) == TK_DOT
 }
 
+/// Refuses `FROM t(…)` for other tables. SQLite would compare the argument with a hidden column, and find nothing.
+fn check_calls(tokens: &Tokens<'_>, tables: &[Arc<Table>]) -> Result<(), Failure> {
+    let mut calls = tokens.indexes().filter(|at| {
+        tokens.inside(at + 1).is_some_and(|arguments| !arguments.is_empty())
+            && matches!(tokens.previous(*at), TK_FROM | TK_JOIN)
+            && tokens.previous(at - 1) != TK_DISTINCT
+    });
+    if let Some(table) = calls
+        .find_map(|at| tables.iter().find(|table| table.full_text().is_none() && alike(&table.name, &tokens.name(at))))
+    {
+        return Err(bad(&format!("'{}' is not a function", table.name)).hint("it is not an FTS5 table"));
+    }
+    Ok(())
+}
+
 impl Session {
     /// Attaches the indexes that a statement needs; `tokens` include its views. External and contentless tables are always read
     /// through theirs, except by a write that looks for the documents to change.
@@ -62,30 +91,27 @@ impl Session {
         is_query: bool,
     ) -> Result<Usage, SqlError> {
         let (mut usage, attachments) = (Usage::default(), &self.connection.attachments);
-        // SQLite would compare the argument with a hidden column, and find nothing.
-        let mut calls = tokens.indexes().filter(|at| {
-            tokens.inside(at + 1).is_some_and(|arguments| !arguments.is_empty())
-                && matches!(tokens.previous(*at), TK_FROM | TK_JOIN)
-                && tokens.previous(at - 1) != TK_DISTINCT
-        });
-        if let Some(table) = calls.find_map(|at| {
-            tables.iter().find(|table| table.full_text().is_none() && alike(&table.name, &tokens.name(at)))
-        }) {
-            return Err(bad(&format!("'{}' is not a function", table.name)).hint("it is not an FTS5 table").into());
-        }
+        check_calls(tokens, tables)?;
         if tables.iter().all(|table| table.full_text().is_none()) && attachments.is_empty() {
             return Ok(usage);
         }
         let read = TableReferences::of(tokens.source)?;
-        for table in tables.iter().filter(|table| read.tables.iter().any(|name| alike(name, &table.name))) {
+        let view = self.view();
+        for table in tables {
             let Some(declaration) = table.full_text() else { continue };
+            let is_docsize = |name: &&String| SearchIndexes::docsize_owner(&view, name).as_ref() == Some(&table.name);
+            let docsize = read.tables.iter().find(is_docsize);
+            if docsize.is_none() && !read.tables.iter().any(|name| alike(name, &table.name)) {
+                continue;
+            }
             let is_bare = tokens.indexes().any(|at| {
                 alike(&tokens.name(at), &table.name)
                     && tokens.kind(at + 1) != TK_DOT
                     && !is_main(tokens, at.wrapping_sub(2))
                     && tokens.previous(at) != TK_AS
             });
-            let is_needed = analysis.searches(table, Arguments::of(declaration)?.tokenizes_by("trigram"))
+            let is_needed = docsize.is_some()
+                || analysis.searches(table, Arguments::of(declaration)?.tokenizes_by("trigram"))
                 || (is_query || is_bare) && declaration.content.is_some();
             if is_needed && self.notes.remote.is_some() {
                 let message =
@@ -98,16 +124,17 @@ impl Session {
             } else if is_needed {
                 self.attach(table)?;
                 usage.redirected.push(table.name.clone());
+                usage.redirected.extend(docsize.cloned());
             }
             usage.tables.extend((is_needed || is_bare).then_some(table.id));
         }
-        if let Some(name) = read.tables.iter().find(|name| attachments.has_internal_table(name)) {
+        let mut internal = read.tables.iter().filter(|name| attachments.has_internal_table(name));
+        if let Some(name) = internal.find(|name| SearchIndexes::docsize_owner(&view, name).is_none()) {
             return Err(bad(&format!(
                 "{name} is the name of a shadow table of FTS5, and cannot be read beside a search"
             ))
             .into());
         }
-        let view = self.view();
         for own in views {
             let used = crate::trigger::used_tables(&view, own.view().map_or("", |definition| &definition.select))?;
             usage.redirected.extend(

@@ -65,7 +65,7 @@ impl Functions {
             decimal_sum::register(connection)?;
         }
         if !tokens.is_reliable {
-            return names().try_for_each(|name| self.add(connection, name));
+            return self.register_all(connection);
         }
         for at in tokens.indexes() {
             let is_needed = match tokens.inside(at + 1) {
@@ -84,6 +84,10 @@ impl Functions {
             }
         }
         Ok(())
+    }
+
+    pub(crate) fn register_all(&mut self, connection: &Connection) -> Result<()> {
+        names().try_for_each(|name| self.add(connection, name))
     }
 
     fn is_quick_pattern(&self, tokens: &Tokens<'_>, at: usize) -> bool {

@@ -31,6 +31,8 @@ pub(crate) const LONG_VALUE: usize = 16 << 10;
 
 /// What a query would do that looks for the tables where SQLite has them.
 pub(crate) const SCHEMA: &str = "read SQLite's own, empty table";
+pub(crate) const ATTACH: &str = "attach or detach a database";
+pub(crate) const LOAD_EXTENSION: &str = "load an extension";
 
 /// The first action that the query was refused, to follow "only reading is allowed: this would".
 pub(crate) type Denied = Arc<Mutex<Option<String>>>;
@@ -97,7 +99,7 @@ fn refused(action: &AuthAction<'_>) -> Option<String> {
         }
         AuthAction::Read { .. } => None,
         AuthAction::Function { function_name } if function_name.eq_ignore_ascii_case("load_extension") => {
-            Some("load an extension".into())
+            Some(LOAD_EXTENSION.into())
         }
         AuthAction::Function { .. } => None,
         AuthAction::Insert { table_name } if !own(table_name) => on("insert into", table_name),
@@ -106,7 +108,7 @@ fn refused(action: &AuthAction<'_>) -> Option<String> {
         AuthAction::DropTable { table_name } | AuthAction::DropVtable { table_name, .. } => on("drop", table_name),
         AuthAction::AlterTable { table_name, .. } => on("alter", table_name),
         AuthAction::Pragma { pragma_name, .. } => on("run the PRAGMA", pragma_name),
-        AuthAction::Attach { .. } | AuthAction::Detach { .. } => Some("attach or detach a database".into()),
+        AuthAction::Attach { .. } | AuthAction::Detach { .. } => Some(ATTACH.into()),
         AuthAction::Transaction { .. } | AuthAction::Savepoint { .. } => Some("begin or end a transaction".into()),
         _ => Some("create or change something".into()),
     }

@@ -157,6 +157,7 @@ pub(crate) struct Selection {
     /// `WHERE …`, `ORDER BY …` and `LIMIT …`, as far as they are given.
     pub(crate) text: String,
     pub(crate) is_whole: bool,
+    pub(crate) has_limit: bool,
     /// Whether it has `ORDER BY`.
     pub(crate) is_ordered: bool,
     /// Whether the row id has to equal one value.

@@ -110,7 +110,12 @@ pub(crate) fn plain(name: &Name<'_>) -> String {
 /// The name of something new; `what` is the noun for the message.
 pub(crate) fn new_name(what: &str, name: &Name<'_>, kind: TableKind) -> Result<String, Failure> {
     let name = plain(name);
-    if kind != TableKind::Ddb { Naming::Punctuated.check(what, &name) } else { check_name(what, &name) }?;
+    if kind == TableKind::Ddb {
+        check_name(what, &name)?;
+    } else {
+        let hint = "use any printable name of up to 255 bytes but _revision and _ddb_…; before an import, rename it in the file";
+        Naming::Punctuated.check(what, &name).map_err(|refusal| Failure::from(refusal).hint(hint))?;
+    }
     Ok(name)
 }
 

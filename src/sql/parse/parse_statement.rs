@@ -97,8 +97,6 @@ fn pragma(text: &str) -> Result<Option<Statement>, Failure> {
                 TableKind::Ddb,
             )
         }
-        // Dumps have it for SQLite. Checks hold nevertheless.
-        ("ignore_check_constraints", Some(_)) => Statement::Statistics,
         _ => return Ok(None),
     }))
 }
@@ -343,6 +341,7 @@ impl Cutter<'_> {
         let filter = condition.clone().map(|range| format!(" WHERE {}", tokens.span(range))).unwrap_or_default();
         Selection {
             is_whole: condition.is_none() && !has_limit,
+            has_limit,
             is_ordered: !tail.is_empty() && tokens.kind(tail.start) == TK_ORDER,
             is_by_id: condition.clone().is_some_and(|range| detect_queue::is_by_id(tokens, range)),
             next: condition.filter(|_| tail.is_empty()).and_then(|range| detect_queue::next(tokens, range, &dml.table)),

@@ -45,6 +45,14 @@ impl VtabColumn {
 
     pub(crate) fn name(self, table: &Table) -> &str {
         match self {
+            // The hidden column of an exact table yields its name to a declared one.
+            VtabColumn::RowId
+                if table.is_exact()
+                    && table.hides_ids()
+                    && table.columns.iter().any(|column| column.name.eq_ignore_ascii_case("row_id")) =>
+            {
+                "_ddb_rowid"
+            }
             VtabColumn::RowId => table.id_name(),
             VtabColumn::Column(column) => &table.columns[column].name,
             VtabColumn::Revision => "_revision",

@@ -32,6 +32,8 @@ pub(crate) struct PlanHints {
     pub(crate) ignores_duplicates: bool,
     /// The columns that occur only before `<`, `BETWEEN` and their like.
     pub(crate) only_bounded: BTreeSet<(u32, VtabColumn)>,
+    /// The columns in `a IN (SELECT b COLLATE c …)`. SQLite reports the collation of `a`, but compares by `c`.
+    pub(crate) with_collated_subquery: BTreeSet<(u32, VtabColumn)>,
     /// The columns in `(a, b) IN (SELECT …)`. If a plan takes such a condition, SQLite checks it again without the
     /// affinity and collation of the other side, and drops rows that match.
     pub(crate) row_value_columns: BTreeSet<(u32, VtabColumn)>,

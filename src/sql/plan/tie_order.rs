@@ -1,7 +1,7 @@
 //! The order of the rows that `ORDER BY` leaves tied. Without `ORDER BY`, all rows are tied.
 //!
 //! Ties come as they do from the *natural path*: the index that SQLite would choose without statistics, or else the
-//! table. That depends on the schema, the conditions and the order, and never on a limit, a size or a sample. Whichever
+//! table. That depends on the schema and the query, and never on a limit, a size or a sample. Whichever
 //! path is cheapest has to give the same order.
 
 use std::cmp::Reverse;
@@ -43,13 +43,16 @@ impl Path {
     }
 
     /// The natural path has the greatest: given row ids, then most equalities, sorted terms and bounds. Among equals it
-    /// is the table, or else the shortest and newest index.
-    fn rank(&self, table: &Table) -> impl Ord + use<> {
+    /// is the table, an exact table's index with all `used` columns, or else the shortest and newest index.
+    fn rank(&self, table: &Table, used: Option<&[usize]>) -> impl Ord + use<> {
         let equalities = self.taken.iter().filter(|taken| taken.sign.is_equal()).count();
         let bounds = self.taken.iter().filter(|taken| taken.sign != Sign::NotNull).count() - equalities;
         let has_ids = self.index.is_none() && equalities > 0;
         let is_table = self.index.map(|index| table.indexes[index].id) == table.clustered_key().map(|key| key.id);
-        (has_ids, equalities, self.sorted, bounds, is_table, Reverse(self.terms.len()), self.index)
+        let columns = self.index.and_then(|index| index_columns(table, index)).unwrap_or_default();
+        let is_covering = table.is_exact()
+            && used.is_some_and(|used| used.iter().all(|position| columns.contains(&VtabColumn::Column(*position))));
+        (has_ids, equalities, self.sorted, bounds, is_table, is_covering, Reverse(self.terms.len()), self.index)
     }
 
     fn ties(&self, order: &[SortTerm]) -> Vec<SortTerm> {
@@ -58,20 +61,22 @@ impl Path {
 }
 
 /// The terms that complete `order`. There are none if it leaves no ties, or if they would hinder a join.
-pub(crate) fn tie_order(table: &Table, asked: &[Asked], order: &[SortTerm]) -> Vec<SortTerm> {
+pub(crate) fn tie_order(table: &Table, asked: &[Asked], order: &[SortTerm], used: Option<&[usize]>) -> Vec<SortTerm> {
     if is_total(table, asked, order) {
         return Vec::new();
     }
     let varying: Vec<SortTerm> = order.iter().copied().filter(|term| !has_one_value(asked, term.column)).collect();
     let mut paths: Vec<Path> =
         access_paths(table, asked).filter_map(|index| Path::new(table, index, asked, &varying)).collect();
-    paths.sort_by_key(|path| Reverse(path.rank(table)));
+    paths.sort_by_cached_key(|path| Reverse(path.rank(table, used)));
     let Some(mut natural) = paths.first() else { return Vec::new() };
     // An index with the whole order must be able to give a first page without sorting its ties.
     if let Some(sorting) = paths.iter().find(|path| path.sorted > 0 && path.sorted == varying.len()) {
         let whole = [varying, natural.ties(order)].concat();
         let plan = plan_path(table, sorting.index, 1.0, asked, Needs { order: &whole, ..Needs::default() });
-        if plan.is_none_or(|plan| plan.walk.is_none()) {
+        // The entries of one value can be read in either direction of their row ids.
+        let only_ids_remain = table.is_exact() && natural.ties(order).len() == 1 && sorting.ties(order).len() == 1;
+        if !only_ids_remain && plan.is_none_or(|plan| plan.walk.is_none()) {
             natural = sorting;
         }
     }
@@ -86,8 +91,12 @@ pub(crate) fn distinct_order(table: &Table, asked: &[Asked], needs: Needs<'_>) -
     if plans.any(|plan| plan.walk.is_some() && (plan.is_covering || plan.index.is_none())) {
         needs.order.into()
     } else {
-        tie_order(table, asked, &[])
+        tie_order(table, asked, &[], needs.columns)
     }
+}
+
+pub(crate) fn has_descending_index(table: &Table) -> bool {
+    table.indexes.iter().any(|index| directions(table, index).contains(&true))
 }
 
 fn has_one_value(asked: &[Asked], column: VtabColumn) -> bool {

@@ -92,3 +92,36 @@ fn small_table_gives_rows_in_the_order_of_its_index() {
     assert_eq!(tables.line("SELECT body FROM line WHERE doc = 1"), "a b c");
     assert_eq!(tables.line("SELECT group_concat(body, '') || count(*) FROM line WHERE doc = 1"), "abc3");
 }
+
+#[test]
+fn covering_index_decides_among_equal_ones() {
+    let tables = Tables::with(
+        "PRAGMA sqlite_types = EXACT; CREATE TABLE r (parent, child, note, PRIMARY KEY (parent, child));
+        CREATE INDEX i ON r (parent); INSERT INTO r VALUES (1, 9, ''), (1, 8, '')",
+    );
+    assert_eq!(answer(&tables, "SELECT child FROM r WHERE parent = 1", &[]).0, [8, 9].map(Value::Int));
+    assert_eq!(answer(&tables, "SELECT child, note FROM r WHERE parent = 1", &[]).0, [9, 8].map(Value::Int));
+}
+
+#[test]
+fn equality_decides_ties_although_another_index_gives_the_page() {
+    let tables = Tables::with(
+        "PRAGMA sqlite_types = EXACT; CREATE TABLE t (id INTEGER PRIMARY KEY, forum INT, kind INT, day INT);
+        CREATE INDEX a ON t (forum); CREATE INDEX b ON t (kind, day);
+        WITH c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 1100) INSERT INTO t SELECT n, 1, 0, n % 2 FROM c",
+    );
+    let (ids, read) = answer(&tables, "SELECT id FROM t WHERE forum = 1 ORDER BY kind DESC, day DESC LIMIT 2", &[]);
+    assert_eq!(ids, [1, 3].map(Value::Int));
+    assert!(read <= 40, "{read}");
+}
+
+#[test]
+fn correlated_subquery_follows_a_descending_index() {
+    let tables = Tables::with(
+        "PRAGMA sqlite_types = EXACT; CREATE TABLE u (id INTEGER PRIMARY KEY); INSERT INTO u VALUES (1), (2);
+        CREATE TABLE t (owner INT, day INT, note TEXT); CREATE INDEX i ON t (owner, day DESC);
+        INSERT INTO t (owner, day) VALUES (1, 10), (1, 30), (1, 20), (2, 5), (2, NULL), (2, 6)",
+    );
+    let (days, _) = answer(&tables, "SELECT (SELECT day FROM t WHERE owner = u.id LIMIT 1) FROM u", &[]);
+    assert_eq!(days, [30, 6].map(Value::Int));
+}

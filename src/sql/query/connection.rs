@@ -116,7 +116,7 @@ pub(crate) struct Prepared {
     /// The memory of its program, and of the copies of its texts.
     pub(super) bytes: usize,
     /// The FTS5 tables that it may read through their indexes.
-    pub(super) searched: Vec<u32>,
+    pub(crate) searched: Vec<u32>,
 }
 
 /// A connection, and all that its statements depend on.
@@ -124,6 +124,7 @@ pub(crate) struct SqlConnection {
     pub(crate) sqlite: Connection,
     pub(crate) shared: Arc<Shared>,
     pub(crate) denied: Denied,
+    /// Dropped after `sqlite`, whose transaction has to end before the indexes are unlocked.
     pub(crate) attachments: crate::full_text::Attachments,
     pub(crate) functions: RefCell<Functions>,
     /// Whether it has the functions of scripts.

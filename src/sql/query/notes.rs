@@ -50,6 +50,8 @@ pub(crate) struct Notes {
     pub(crate) mismatch: Mutex<Option<Failure>>,
     /// Whether the client gets no warnings, so that a time that is compared with a number of unknown unit is an error.
     pub(crate) is_strict: bool,
+    /// The settings of the connection, for the running statement.
+    pub(crate) settings: Mutex<ddb_model::SqlContext>,
     pub(crate) quoted_text: QuotedText,
     /// Whether the statements are those of a trigger.
     pub(crate) is_trigger: bool,
@@ -67,6 +69,10 @@ pub(crate) struct Notes {
 impl Notes {
     pub(crate) fn hints(&self) -> Arc<PlanHints> {
         self.hints.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn settings(&self) -> std::sync::MutexGuard<'_, ddb_model::SqlContext> {
+        self.settings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn set_hints(&self, hints: &Arc<PlanHints>) {
@@ -120,7 +126,7 @@ impl Notes {
 }
 
 /// Whether an unknown name in double quotes is a text, as in SQLite.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum QuotedText {
     #[default]
     Refused,

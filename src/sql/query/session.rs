@@ -25,6 +25,7 @@ use super::views::definitions;
 use crate::catalog;
 use crate::catalog::{Relation, with_module_names, without_module_names};
 use crate::errors::{ErrorContext, SqlError, bad, ended, in_whole_text};
+use crate::full_text::SearchIndexes;
 use crate::limits::authorizer::{Denied, LENGTH};
 use crate::limits::{QueryCancellation, supervise, value_limit};
 use crate::plan::with_term_columns;
@@ -107,6 +108,7 @@ impl Session {
 
     /// Ends a request that has succeeded, and keeps its connection for the next one.
     pub(crate) fn finish(self) {
+        self.release_indexes();
         // On a thread that must not wait, plans may have been made without their samples.
         if let Some(key) = self.key.filter(|_| check_completed().is_ok() && !self.notes.crowded.load(Ordering::Relaxed))
         {
@@ -330,6 +332,8 @@ impl Session {
 
     /// Runs a statement of ddb's own that changes the connection's schema.
     pub(crate) fn declare(&self, text: &str) -> Result<(), SqlError> {
+        // A later rollback would undo it.
+        self.release_indexes();
         let result = self.unrestricted(|| self.connection.sqlite.prepare(&self.with_catalog(text))?.raw_execute());
         result.map(drop).map_err(|error| self.map_error(&error))
     }
@@ -356,17 +360,20 @@ impl Session {
                 kind => kind != TK_NULL && tokens.is_word(at),
             };
             let Some(name) = may_be_table.then(|| tokens.name(at).to_ascii_lowercase()) else { continue };
-            if found.contains_key(&name) {
-                continue;
-            }
-            let alike = view.readable_ignoring_case(&name);
-            if self.key.is_some() {
-                self.connection.names.borrow_mut().entry(name.clone()).or_insert_with(|| alike.clone());
-            }
-            let names: Vec<&str> = alike.iter().map(|table| table.name.as_str()).collect();
-            let meant = resolve(&names, &self.notes.spelled);
-            if let Some(table) = alike.iter().find(|table| meant.is_none_or(|meant| meant == table.name)) {
-                found.insert(name, (table.clone(), meant.is_none()));
+            let owner = SearchIndexes::docsize_owner(&view, &name).map(|owner| owner.to_ascii_lowercase());
+            for name in [name].into_iter().chain(owner) {
+                if found.contains_key(&name) {
+                    continue;
+                }
+                let alike = view.readable_ignoring_case(&name);
+                if self.key.is_some() {
+                    self.connection.names.borrow_mut().entry(name.clone()).or_insert_with(|| alike.clone());
+                }
+                let names: Vec<&str> = alike.iter().map(|table| table.name.as_str()).collect();
+                let meant = resolve(&names, &self.notes.spelled);
+                if let Some(table) = alike.iter().find(|table| meant.is_none_or(|meant| meant == table.name)) {
+                    found.insert(name, (table.clone(), meant.is_none()));
+                }
             }
         }
         Ok(found.into_values().collect())

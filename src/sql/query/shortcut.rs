@@ -121,7 +121,8 @@ fn path_to_end(table: &Arc<Table>, name: &str, greatest: bool) -> Option<(Option
     let by = |index: usize| {
         let columns = table.index_columns(&table.indexes[index]);
         let order = columns.iter().map(|column| format!("{sign}{column},")).collect::<String>() + sign + "row_id";
-        let order = if table.has_named_rows() { order.rsplit_once(',')?.0 } else { &order };
+        let order =
+            if table.has_named_rows() || table.has_ordinary_row_id() { order.rsplit_once(',')?.0 } else { &order };
         let order = Order::parse(table, order).ok()??;
         IndexPlan::of(table, index, &[], Some(&order)).filter(|by| by.ordered)
     };

@@ -11,6 +11,7 @@ use super::lexer::{Tokens, lex};
 use super::numbering::{MAX_PARAMETERS, ParameterTable};
 use super::text_cache::TextCache;
 use super::words::ask_for_last_write;
+use crate::catalog::{Kind, Relation};
 use crate::errors::{bad, invalid};
 use crate::limits::Budget;
 use crate::parse::Control;
@@ -35,6 +36,12 @@ pub struct DriverStatement {
 
 fn mismatch(reason: &str) -> Failure {
     invalid(SqlErrorKind::ParameterMismatch, reason)
+}
+
+/// Whether a query needs the state of its connection.
+fn reads_connection(tokens: &Tokens<'_>) -> bool {
+    let mut relations = tokens.indexes().filter_map(|at| Relation::named(&tokens.name(at)));
+    ask_for_last_write(tokens) || relations.any(|relation| matches!(relation.kind, Kind::Setting(_)))
 }
 
 impl DriverStatement {
@@ -72,7 +79,7 @@ impl DriverStatement {
             .map(|(range, _)| &text[range])
             .filter(|token| token.starts_with(['"', '`', '[', '\'']) && token.contains(['?', ':']));
         let quoted_names = quoted.map(|token| crate::parse::parse_ddl::unquoted(token).to_string()).collect();
-        let is_query = Control::is_select(text) && !ask_for_last_write(&Tokens::new(text, &Budget::default())?);
+        let is_query = Control::is_select(text) && !reads_connection(&Tokens::new(text, &Budget::default())?);
         Ok(CACHE.insert(text, DriverStatement { names, is_query, used, renumbered, quoted_names }))
     }
 

@@ -9,7 +9,7 @@ use sqlite3_parser::dialect::TokenType::{self, *};
 use super::lexer::{Boundary, Tokens, with_normalized_names};
 use super::simple_select::{IdCondition, SimpleSelect};
 use super::text_cache::TextCache;
-use crate::catalog::{Kind, Pragma, Relation};
+use crate::catalog::{Kind, Measure, Pragma, Relation};
 use crate::limits::Budget;
 use crate::remote::{FirstId, IdHint};
 use ddb_model::{EXACT_BY_DEFAULT, Failure, Filter, SqlParams, USER_VERSION, placement_key};
@@ -47,8 +47,14 @@ pub struct TableReferences {
     pub removes_table: bool,
     /// Whether they check the foreign keys of all tables.
     pub checks_all_keys: bool,
+    declares_content: bool,
     /// Whether they read `sqlite_master` or the like, which is not among the tables.
     pub reads_catalog: bool,
+    /// Whether it reads a version or the size of the database, and whether the size is among those.
+    #[doc(hidden)]
+    pub reads_usage: bool,
+    #[doc(hidden)]
+    pub counts_pages: bool,
     /// The number of statements, without those that begin and end a transaction.
     pub statements: usize,
     /// Whether a statement may return rows.
@@ -98,6 +104,12 @@ fn begins_cte(tokens: &Tokens<'_>, with: usize) -> bool {
 }
 
 impl TableReferences {
+    /// Whether a statement creates an FTS5 table with external content.
+    #[doc(hidden)]
+    pub fn declares_content(&self) -> bool {
+        self.declares_content
+    }
+
     /// Those of any text. For invalid statements they mean nothing.
     ///
     /// # Errors
@@ -126,7 +138,12 @@ impl TableReferences {
                 Some(Kind::DefaultTypes) => _ = found.defined_views.insert(EXACT_BY_DEFAULT.into()),
                 // Its rows are written in shard 0.
                 Some(Kind::Sequence) if found.writes => (found.reads_catalog, _) = (true, found.tables.insert(name)),
-                _ => found.reads_catalog = true,
+                Some(Kind::Usage(measure)) => {
+                    found.reads_catalog = true;
+                    found.reads_usage = true;
+                    found.counts_pages |= measure == Measure::PageCount;
+                }
+                kind => found.reads_catalog |= kind.is_some_and(Kind::reads_store),
             }
         }
         found.tables.retain(|name| found.temporary.is_empty() || !found.temporary.contains(&placement_key(name)));
@@ -165,9 +182,11 @@ impl TableReferences {
                 self.created_triggers.insert(object(start + 2));
                 return self.add_trigger(tokens, start, end);
             }
-            (TK_CREATE, TK_VIRTUAL) => self
-                .tables
-                .extend([object(start + 3)].into_iter().chain(crate::full_text::declared_content(tokens, start..end))),
+            (TK_CREATE, TK_VIRTUAL) => {
+                let content = crate::full_text::declared_content(tokens, start..end);
+                self.declares_content |= content.is_some();
+                self.tables.extend([object(start + 3)].into_iter().chain(content));
+            }
             (TK_DROP, TK_TRIGGER) => _ = self.dropped_triggers.insert(object(start + 2)),
             (TK_CREATE, TK_TEMP) => {
                 self.temporary.insert(placement_key(&object(start + 3)));

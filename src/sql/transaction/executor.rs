@@ -13,8 +13,10 @@ use crate::ddl::IndexOwners;
 use crate::dml::{LastWrite, NewIds};
 use crate::errors::{SqlError, at_statement, mistake};
 use crate::files::quoted;
+use crate::full_text::kept_changes;
 use crate::limits::{Budget, QueryCancellation, Reservation};
 use crate::parse::{Statement, Statements};
+use crate::plan::VtabColumn;
 use crate::query::QuotedText;
 use crate::query::{KeyCheck, Notes, PoolKey, Query, Session, SqlConnection};
 use crate::values::{ROWID_NAMES, row_value, value};
@@ -184,6 +186,7 @@ impl<'a> Executor<'a> {
 
     fn statement(&mut self, statement: &Statement, settings: SqlContext) -> Result<SqlResult, SqlError> {
         self.use_settings(settings)?;
+        *self.notes.settings() = settings;
         self.begin_statement(statement)?;
         let result = match statement {
             Statement::Read(text) => {
@@ -306,6 +309,7 @@ impl<'a> Executor<'a> {
     /// Applies writes to one table of the draft, without making them steps.
     pub(crate) fn apply(&mut self, table: &str, writes: &[Write]) -> Result<Vec<Result<Effect, Refusal>>, SqlError> {
         self.session.check_cancelled()?;
+        kept_changes::note_writes(writes);
         let effects = self.draft.apply_to(table, writes)?;
         if let Some(reads) = &self.notes.reads {
             reads.add_intermediate(self.draft.take_intermediate_tables());
@@ -395,6 +399,7 @@ impl<'a> Executor<'a> {
     /// Reopens SQLite with the current schemas.
     pub(crate) fn reopen(&mut self) -> Result<(), SqlError> {
         self.notes.tables.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clear();
+        kept_changes::release();
         self.firing.forget_programs();
         self.session = open(self.draft, self.cancellation, &self.notes, None)?;
         Ok(())
@@ -426,7 +431,9 @@ pub(crate) fn open(
             .and_then(|()| crate::trigger::register_raise(sqlite, shared))
             .map_err(|error| session.map_error(&error))?;
     }
-    Ok(Rc::new(session))
+    let session = Rc::new(session);
+    kept_changes::register(&session);
+    Ok(session)
 }
 
 /// The changed table in a FROM. With its schema, no name of a WITH can hide it.
@@ -444,7 +451,7 @@ pub(crate) fn id_of(table: &Table) -> String {
     if table.full_text().is_some() {
         "rowid".into()
     } else if table.is_exact() {
-        quoted(table.id_name())
+        quoted(VtabColumn::RowId.name(table))
     } else {
         table.id_name().into()
     }
@@ -465,7 +472,7 @@ pub(crate) fn column_of(table: &Table, name: &str) -> Result<usize, Failure> {
 
 /// The position of a column to write; `None` for the row id.
 pub(crate) fn place(table: &Table, name: &str) -> Result<Option<usize>, Failure> {
-    if name.eq_ignore_ascii_case(table.id_name()) {
+    if name.eq_ignore_ascii_case(VtabColumn::RowId.name(table)) {
         return Ok(None);
     }
     let place = match column_of(table, name) {

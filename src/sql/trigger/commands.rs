@@ -308,6 +308,7 @@ impl<'e> Runner<'_, 'e> {
             result => return result.inspect(|_| self.done += 1).map(Some),
         };
         self.executor.steps.truncate(steps);
+        crate::full_text::kept_changes::release();
         if !self.with(|executor| Ok(executor.draft.roll_back(&draft)?))? {
             return Err(Stop::Failed(Failure::from(refusal).into()));
         }

@@ -23,6 +23,7 @@ const MAX_BYTES: usize = 512 << 10;
 pub(crate) fn used_tables(view: &View, sql: &str) -> Result<BTreeSet<String>, Failure> {
     let (mut found, mut pending) = (BTreeSet::new(), Vec::from_iter(TableReferences::of(sql)?.tables.iter().cloned()));
     while let Some(name) = pending.pop() {
+        let name = crate::SearchIndexes::docsize_owner(view, &name).unwrap_or(name);
         let table = view.named_ignoring_case(&name).into_iter().min_by_key(|table| table.name != name);
         if found.insert(table.as_ref().map_or(name, |table| table.name.clone()))
             && let Some(table) = table

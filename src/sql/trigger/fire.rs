@@ -48,6 +48,8 @@ pub(crate) struct Firing {
     pub(super) action_depth: usize,
     /// Whether the last error came from a trigger.
     pub(super) has_failed: bool,
+    /// Whether a step has run in the connection of another, which then no longer suits its key in the pool.
+    has_shared_connection: bool,
 }
 
 impl Firing {
@@ -67,6 +69,9 @@ impl Firing {
 
     /// Keeps the connections for later requests.
     pub(crate) fn finish(self) {
+        if self.has_shared_connection {
+            return;
+        }
         let steps = self.programs.into_values().filter_map(Rc::into_inner).flat_map(|program| program.steps).flatten();
         steps.filter_map(|step| Rc::into_inner(step.session.into_inner()?)).for_each(Session::finish);
     }
@@ -169,9 +174,9 @@ impl Executor<'_> {
         let is_trusted = self.firing.is_clash_trusted;
         self.firing.stack.push((program.clone(), event.clone()));
         let result = supervise(program.trigger.sql.len(), self.cancellation, &program.notes.budget, || {
-            steps
-                .iter()
-                .try_fold(true, |goes_on, step| Ok::<_, SqlError>(goes_on && self.run_step(step, event, is_trusted)?))
+            steps.iter().try_fold(true, |goes_on, step| {
+                Ok::<_, SqlError>(goes_on && self.run_step(program, step, event, is_trusted)?)
+            })
         });
         self.firing.stack.pop();
         self.firing.is_clash_trusted = is_trusted;
@@ -190,7 +195,24 @@ impl Executor<'_> {
     }
 
     /// False if it is a condition that does not hold.
-    fn run_step(&mut self, step: &Step, event: &RowEvent, is_clash_trusted: bool) -> Result<bool, SqlError> {
+    fn run_step(
+        &mut self,
+        program: &Program,
+        step: &Step,
+        event: &RowEvent,
+        is_clash_trusted: bool,
+    ) -> Result<bool, SqlError> {
+        if let Some(shared) = self.shared_connection(program, step) {
+            self.firing.has_shared_connection = true;
+            self.notes = shared.notes.clone();
+            // Warnings stay with their trigger, whose tables decide who may see them.
+            let earlier = shared.notes.take_warnings();
+            let result = self.run_step_in(&shared, step, event, is_clash_trusted);
+            shared.notes.take_warnings().into_iter().for_each(|warning| program.notes.warn(warning));
+            earlier.into_iter().for_each(|warning| shared.notes.warn(warning));
+            self.notes = program.notes.clone();
+            return result;
+        }
         let session = match step.session.get() {
             Some(session) => session,
             None => {
@@ -199,6 +221,16 @@ impl Executor<'_> {
                 step.session.get_or_init(|| session)
             }
         };
+        self.run_step_in(session, step, event, is_clash_trusted)
+    }
+
+    fn run_step_in(
+        &mut self,
+        session: &Rc<Session>,
+        step: &Step,
+        event: &RowEvent,
+        is_clash_trusted: bool,
+    ) -> Result<bool, SqlError> {
         session.set_view(self.draft.view());
         session.position.set(replace(&mut self.session, session.clone()).position.get());
         let dml = step.statement.dml();

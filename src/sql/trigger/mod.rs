@@ -11,6 +11,7 @@ mod parse;
 mod privileges;
 mod program;
 mod rows;
+mod shared_connection;
 
 #[cfg(test)]
 mod tests;

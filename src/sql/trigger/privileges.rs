@@ -1,7 +1,7 @@
 //! Keeps the sender of a write from using the rights of its triggers.
 
 use super::program::Program;
-use crate::catalog::RELATIONS;
+use crate::catalog::Relation;
 use crate::errors::bad;
 use crate::text::TABLE_FUNCTIONS;
 use crate::transaction::Executor;
@@ -11,11 +11,14 @@ use ddb_store::View;
 /// Refuses a trigger that would read a table or view instead of a built-in one, since anyone may have created that.
 fn check_builtins(view: &View, trigger: &Trigger) -> Result<(), Failure> {
     let exists = |name: &str| !view.named_ignoring_case(name).is_empty();
-    let relations = RELATIONS.iter().filter(|relation| exists(relation.name) || exists(&relation.module()));
-    for name in relations.map(|relation| relation.name).chain(TABLE_FUNCTIONS.into_iter().filter(|name| exists(name))) {
-        let mentions = |text: &str| text.to_ascii_lowercase().contains(name);
-        let mut used = trigger.tables.iter().flat_map(|table| view.named_ignoring_case(table));
-        if mentions(&trigger.sql) || used.any(|table| table.view().is_some_and(|own| mentions(&own.select))) {
+    let mut text = trigger.sql.clone();
+    for table in trigger.tables.iter().flat_map(|table| view.named_ignoring_case(table)) {
+        text.extend(table.view().map(|own| own.select.as_str()));
+    }
+    text.make_ascii_lowercase();
+    for name in Relation::all().map(|relation| relation.name).chain(TABLE_FUNCTIONS).filter(|name| text.contains(name))
+    {
+        if exists(name) || Relation::named(name).is_some_and(|relation| exists(&relation.module())) {
             return Err(bad(&format!("a table or view hides the built-in {name}")).hint("rename or drop it"));
         }
     }

@@ -14,6 +14,7 @@ use crate::dml::{RowUpdate, delete, integer_key, text_of};
 use crate::errors::bad;
 use crate::limits::supervise;
 use crate::parse::OnClash;
+use crate::plan::VtabColumn;
 use crate::transaction::Executor;
 use ddb_model::{Action, Cell, Failure, Ids, MAX_SCRIPT_ROWS, Reason, Row, RowKey, Table, Value, Write};
 use ddb_store::ParentChange;
@@ -86,7 +87,7 @@ impl Executor<'_> {
             let columns = cells
                 .iter()
                 .map(|(name, _)| name.clone())
-                .chain(new_id.iter().map(|_| table.id_name().into()))
+                .chain(new_id.iter().map(|_| VtabColumn::RowId.name(table).into()))
                 .collect();
             let event = event.insert(Rc::new(RowEvent {
                 table: table.clone(),

@@ -145,7 +145,7 @@ fn mathematical_functions_are_there() {
 fn what_only_sqlite_has_is_named_with_what_ddb_has_instead() {
     let (view, _) = events(false);
     for (query, hint) in
-        [("PRAGMA page_count", "ddb table list"), ("SELECT rowid FROM (SELECT age FROM events)", "column id")]
+        [("PRAGMA show_tables", "ddb table list"), ("SELECT rowid FROM (SELECT age FROM events)", "column id")]
     {
         let hinted = ask(&view, query).err().and_then(|failure| failure.hint).unwrap_or_default();
         assert!(hinted.contains(hint), "{query}: {hinted}");

@@ -84,7 +84,9 @@ fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
                 },
                 kind,
             ) {
-                ("row_id", _) if table.is_exact() => "int hidden primary key",
+                (_, ColumnType::Text) if table.is_exact() && name == VtabColumn::RowId.name(table) => {
+                    "int hidden primary key"
+                }
                 (_, ColumnType::Exact(ExactType::Untyped)) => "exact untyped blob",
                 (_, ColumnType::Exact(exact)) => return Cow::from(format!("exact {}", exact.sql())),
                 ("row_id", _) if table.hides_ids() => "any text hidden primary key",
@@ -105,7 +107,7 @@ fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
             },
         )
     };
-    let own = table.id_column().is_none().then_some(("row_id", ColumnType::Text));
+    let own = table.id_column().is_none().then_some((VtabColumn::RowId.name(table), ColumnType::Text));
     let columns = own.into_iter().chain(table.columns.iter().map(|column| (column.name.as_str(), column.kind)));
     let (names, mut kinds): (Vec<&str>, Vec<Cow<'_, str>>) =
         columns.map(|(name, own)| (name, declared(name, own))).unzip();

@@ -92,6 +92,7 @@ kind_is_chosen_and_kept() {
     exits 8 exact app_sql "INSERT INTO old VALUES ('a', 1.5)"
     ddb doctor >out 2>err || true
     has default_sqlite_types
+    has '^WARN +tables'
     mkdir m
     echo 'CREATE TABLE a (id TEXT PRIMARY KEY, n INT)' >m/1.sql
     exits 0 'not set to EXACT.*"old"' ddb migrate m --sqlite-types=exact
@@ -100,12 +101,13 @@ kind_is_chosen_and_kept() {
     is_exact b
     rebuild='CREATE TABLE a2 (id TEXT PRIMARY KEY, n INT); INSERT INTO a2 SELECT * FROM a; DROP TABLE a; ALTER TABLE a2 RENAME TO a'
     exits 2 'exact table' app_sql "$rebuild"
+    has 'upgrade a client'
     ddb sql --write --yes "$rebuild"
     is_exact a
     ddb sql --write --yes "PRAGMA sqlite_types = OFF; $rebuild"
     is_not_exact a
     exits 0 'warning.*"old"' ddb sql --write 'PRAGMA default_sqlite_types = EXACT'
-    app_sql 'CREATE TABLE c (n); PRAGMA sqlite_types = ON; CREATE TABLE d (n)'
+    exits 0 'warning.*"d".*upgrade a client' app_sql 'CREATE TABLE c (n); PRAGMA sqlite_types = ON; CREATE TABLE d (n)'
     is_exact c && is_not_exact d
     exits 0 --sqlite-types ddb sql --write 'CREATE TABLE e (n)'
     is_not_exact e
@@ -194,6 +196,9 @@ new_cluster_can_start_exact() {
     prints 2 ddb demo --nodes 1 --sqlite-types=exact -q -- ddb sql 'PRAGMA default_sqlite_types' -o raw
     ok ddb init --sqlite-types=exact --config new.json 127.0.0.1:1
     exits 0 '"default_sqlite_types": "exact"' cat new.json
+    exits 0 '^hint: .*--sqlite-types=exact' ddb init --config plain.json 127.0.0.1:1
+    ddb demo --nodes 1 --detach --sqlite-types=exact >vars
+    prints 2 sh -c 'export $(cat vars); ddb sql "PRAGMA default_sqlite_types" -o raw; ddb demo --stop >&2'
 }
 
 keys_and_views_are_read_by_their_declared_types() {

@@ -75,6 +75,11 @@ external_content_needs_its_own_right() {
     done
     exits 9 words ddb sql --token-file reader "SELECT rowid FROM words('fox')"
     exits 9 words ddb search words --match fox --token-file reader
+    prints '1 2' csv sql --token-file indexer 'SELECT id FROM words_docsize WHERE id < 3'
+    exits 9 words ddb sql --token-file reader 'SELECT id FROM words_docsize WHERE id < 3'
+    # Without a right on the content, an UPDATE copies nothing from there.
+    ddb sql --write --token-file indexer "DELETE FROM words WHERE rowid = 1; UPDATE words SET body = body WHERE rowid < 3"
+    prints 2 csv sql --token-file indexer "SELECT rowid FROM words('fox')"
 }
 
 searches_need_one_shard() {

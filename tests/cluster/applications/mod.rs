@@ -72,6 +72,12 @@ shell_tests!("exact":
     new_cluster_can_start_exact
 );
 shell_tests!("every_table": foreign_keys_across_kinds);
+shell_tests!("names":
+    row_id_is_a_column_in_sql,
+    commands_tell_row_id_from_the_name,
+    table_name_may_begin_with_a_digit,
+    sql_names_survive_dumps_and_backups
+);
 shell_tests!("imports":
     imported_uuid_finds_its_row,
     import_writes_like_the_other_rows,
@@ -85,6 +91,8 @@ shell_tests!("untidy":
     null_keys_get_generated_ones,
     hung_transaction_is_listed_and_ended,
     key_with_orphans_stays_unenforced,
+    keys_can_be_off,
+    skipping_only_the_unsupported_keeps_fts5,
     import_names_every_table_that_does_not_fit,
     harmless_statements_succeed
 );
@@ -139,6 +147,12 @@ async fn commands_on_every_table_and_key() {
 #[ignore = "slow"]
 async fn commands_with_logins_and_triggers() {
     run(&Cluster::start(3).await, "every_table", "commands_with_logins_and_triggers");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn names_in_another_shard() {
+    run(&three_shards().await[0], "names", "names_in_another_shard");
 }
 
 #[tokio::test]

@@ -32,6 +32,36 @@ key_with_orphans_stays_unenforced() {
     done
 }
 
+keys_can_be_off() {
+    mkdir m
+    echo "CREATE TABLE p (id INTEGER PRIMARY KEY, name); INSERT INTO p VALUES (1, 'a');
+        CREATE TABLE c (p REFERENCES p /* kept */ ON DELETE CASCADE); INSERT INTO c VALUES (1);
+        CREATE TABLE loose (name REFERENCES p (name));" >m/1.sql
+    ok ddb import --all m/1.sql --sqlite-types=exact --no-enforce-keys
+    ok ddb migrate m --baseline 1.sql --sqlite-types=exact
+    ok ddb migrate m --sqlite-types=exact
+    ok app_sql "REPLACE INTO p VALUES (1, 'b'); INSERT INTO loose VALUES ('x')"
+    ok ddb table alter c enforce
+    exits 5 . app_sql 'INSERT INTO c VALUES (2)'
+    ok ddb table alter c no-enforce
+    ok app_sql 'INSERT INTO c VALUES (2); DELETE FROM p'
+    rows '1 2' 'SELECT p FROM c'
+    rows c "SELECT name FROM sqlite_schema WHERE sql LIKE '%kept%'"
+    exits 5 . ddb table alter c enforce
+}
+
+skipping_only_the_unsupported_keeps_fts5() {
+    mkdir m
+    echo "CREATE TABLE n (a TEXT); CREATE VIRTUAL TABLE f USING fts5(a); CREATE VIRTUAL TABLE v USING fts5vocab(f, row);
+        CREATE TRIGGER fill AFTER INSERT ON n BEGIN INSERT INTO f VALUES (new.a); END;" >m/1.sql
+    for command in 'import --all m/1.sql' 'migrate m'; do
+        exits 0 'left out virtual table "v"' ddb $command --skip-unsupported=only
+        app_sql "INSERT INTO n (a) VALUES ('fox')"
+        rows fox "SELECT a FROM f('fox')"
+        app_sql 'DROP TABLE n; DROP TABLE f'
+    done
+}
+
 import_names_every_table_that_does_not_fit() {
     echo "CREATE TABLE a (n INTEGER, s TEXT); INSERT INTO a VALUES ('', '');" >small.sql
     { cat small.sql && echo "CREATE TABLE fine (n INT); CREATE TABLE pages (s TEXT); INSERT INTO pages VALUES (hex(zeroblob(600000)));"; } >app.sql

@@ -62,8 +62,7 @@ async fn history_tells_commands_and_versions_and_moments_show_the_rows_of_then()
 
 #[tokio::test]
 async fn a_whole_command_is_taken_back_unless_a_row_has_changed_since() {
-    // On a busy machine, an unoptimized node can take longer than the default for one of these batches.
-    let cluster = Cluster::start_with(3, json!({"election_timeout_ms": 1_500})).await;
+    let cluster = Cluster::start_for_large_writes(3).await;
     cluster.type_in("table create t id v:int", 0);
     let rows: String = (0..3_000).map(|n| format!("{{\"id\":\"{n}\",\"v\":{n}}}\n")).collect();
     std::fs::write(cluster.path().join("rows.jsonl"), rows).expect("a file");

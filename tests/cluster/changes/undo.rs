@@ -225,7 +225,7 @@ async fn ttl_undo_and_restore_warn_of_rows_that_have_expired() {
 
 /// Reverts one column of all rows while another node counts up a second column in some of them.
 async fn merge_beside_a_writer(rows: u64, trigger: &str) {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start_for_large_writes(3).await;
     let table = "CREATE TABLE t (id INTEGER PRIMARY KEY, price INT UNIQUE, seen INT, parent INT REFERENCES t)";
     cluster.commit(1, &format!("{table}; {}; {trigger}", fill("t", rows, "n, n, 0, 1"))).await;
     let mistake = cluster.commit(1, "UPDATE t SET price = iif(id < 500, price - 1, -price) WHERE id > 0").await;

@@ -87,9 +87,19 @@ async fn catalog_has_all_shards_and_decides_none() {
                 (NAMES, "a,c,h"),
                 ("PRAGMA user_version", "2"),
                 ("SELECT count(*) FROM c, sqlite_master", "6"),
+                ("PRAGMA foreign_keys = OFF", "ok"),
+                ("SELECT * FROM pragma_foreign_keys", "0"),
+                ("PRAGMA page_count", "5"),
             ],
         )
         .await;
+    let mut versions = Vec::new();
+    for step in ["INSERT INTO a VALUES (1)", "INSERT INTO c VALUES (6)"] {
+        stream.expect(&shards[2], &[(step, "ok")]).await;
+        let reply = stream.request(&shards[2], execute("PRAGMA data_version")).await;
+        versions.push(reply["response"]["result"]["rows"][0][0]["value"].as_str().unwrap().parse::<u64>().unwrap());
+    }
+    assert!(versions[0] < versions[1], "{versions:?}");
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! The protocol of libSQL's drivers.
 
+mod defaults;
 mod hrana;
 mod hrana_catalog;
 mod hrana_oracle;

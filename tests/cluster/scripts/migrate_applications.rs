@@ -25,7 +25,7 @@ async fn unsupported_objects_stay_left_out_in_later_runs() {
     assert_eq!(
         stderr_of(&cluster, "ddb migrate m --skip-unsupported", 0).replace("warning: m/1.sql, ", ""),
         "line 2: left out trigger \"early\", which uses \"F\"; its writes to \"f_config\" will not happen\n\
-         line 3: left out virtual table \"f\" (FTS5 works without --skip-unsupported)\n\
+         line 3: left out virtual table \"f\" (--skip-unsupported=only keeps FTS5 tables)\n\
          line 4: left out view \"hits\", which uses \"f\"\n\
          line 5: left out trigger \"via\", which is INSTEAD OF\n\
          line 7: left out a statement that uses \"f_data\"\n"

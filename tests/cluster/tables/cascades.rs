@@ -11,7 +11,7 @@ async fn runs_with_logs() -> Cluster {
         CREATE TABLE logs (id INTEGER PRIMARY KEY, run INT REFERENCES runs (code) ON DELETE CASCADE ON UPDATE CASCADE)"
         ddb -q table alter runs ttl until
         (echo id,code; seq 0 5 | awk '{print $1 "," $1}') | ddb -q import runs -
-        (echo id,run; seq 15000 | awk '{print $1 "," $1 % 6}') | ddb -q import logs -"#;
+        (echo id,run; seq 15000 | awk '{print $1 "," $1 % 6}') | ddb -q import logs - --timeout 1m"#;
     stdout_of(&cluster, script);
     cluster
 }
@@ -23,7 +23,7 @@ async fn revision(cluster: &Cluster) -> u64 {
 #[tokio::test]
 async fn a_bulk_delete_is_cut_by_its_cascades_and_retried_once() {
     let cluster = runs_with_logs().await;
-    let (path, key) = ("/v1/tables/runs/rows?all=true", [("idempotency-key", "k")]);
+    let (path, key) = ("/v1/tables/runs/rows?all=true&timeout=19s", [("idempotency-key", "k")]);
     let delete = async || cluster.send(1, "DELETE", path, &key, None).await.expect("an answer").expect(200).json;
     let first = delete().await;
     assert!(first["rows"] == 6 && first["transactions"] == 2, "{first}");
@@ -44,8 +44,10 @@ async fn a_batch_is_not_cut_where_that_would_leave_an_orphan() {
 #[tokio::test]
 async fn an_import_is_cut_by_its_cascades_and_retried_once() {
     let cluster = runs_with_logs().await;
-    let (url, lines) =
-        (cluster.url(1, "/v1/tables/runs/import?on_conflict=replace"), "id,code\n0,10\n1,11\n2,12\n3,13\n4,14\n5,15\n");
+    let (url, lines) = (
+        cluster.url(1, "/v1/tables/runs/import?on_conflict=replace&timeout=19s"),
+        "id,code\n0,10\n1,11\n2,12\n3,13\n4,14\n5,15\n",
+    );
     let before = revision(&cluster).await;
     for _ in 0..2 {
         let request = cluster.http.post(&url).header("content-type", "text/csv").header("idempotency-key", "k");

@@ -16,6 +16,7 @@ use serde_json::json;
 
 use ddb_model::NODES_PER_SHARD;
 use ddb_protocol::NewShard;
+use ddb_sql::LEGACY_TABLE_WARNING;
 
 /// How the name of a demo's directory begins.
 pub(super) const DIRECTORY_PREFIX: &str = "ddb-demo-";
@@ -36,6 +37,19 @@ pub(super) fn command_for(program: impl AsRef<OsStr>, endpoints: &str) -> tokio:
         command.env_remove(name);
     }
     command
+}
+
+/// Warns if a driver has created tables of the older kind. The logs in `dir` know that even after a test has dropped them.
+pub(super) fn warn_of_legacy_tables(dir: &Path) {
+    let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+    let logs =
+        paths.filter(|path| path.extension() == Some(OsStr::new("log"))).filter_map(|path| File::open(path).ok());
+    let mut lines = logs.flat_map(|log| BufReader::new(log).lines().map_while(Result::ok));
+    if lines.any(|line| line.contains(LEGACY_TABLE_WARNING)) {
+        crate::context::warn(&format!(
+            "{LEGACY_TABLE_WARNING}; for tables that behave as in SQLite, run ddb demo --sqlite-types=exact"
+        ));
+    }
 }
 
 /// The nodes of a demo. Dropping it ends them and removes their data.
@@ -158,7 +172,7 @@ impl Cluster {
         command.args(["serve", "--until-stdin-closes", "--id", &node.to_string(), "--config"]).arg(config);
         // The environment of this shell must not configure these nodes.
         for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("DDB_")) {
-            if name != "DDB_LOG" {
+            if name != "DDB_LOG" && name != "DDB_IDLE_LOCK_MS" {
                 command.env_remove(name);
             }
         }

@@ -14,7 +14,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::Command;
 use tokio::sync::oneshot;
 
-use super::cluster::{Cluster, DIRECTORY_PREFIX, overriding_variables};
+use super::cluster::{Cluster, DIRECTORY_PREFIX, overriding_variables, warn_of_legacy_tables};
 use super::fixtures::Fixture;
 use super::load::{LoadOptions, load};
 use super::tour::failed;
@@ -46,6 +46,7 @@ pub(super) async fn detach(
     let mut command = Command::new(std::env::current_exe().map_err(failed)?);
     command
         .args(["demo", "--keeper", "--nodes", &nodes.to_string(), "--shards", &shards.to_string()])
+        .args(options.types.is_exact(context).then_some("--sqlite-types=exact"))
         .env("DDB_OUTPUT", "table");
     // It holds none of the caller's pipes, whose readers wait for their end.
     let mut keeper =
@@ -136,7 +137,10 @@ pub(super) fn stop(context: &Context) -> Result<(), CliError> {
     let is_demo = directory.file_name().is_some_and(|name| name.to_string_lossy().starts_with(DIRECTORY_PREFIX));
     let shown = directory.display().to_string();
     match File::open(directory.join(PID_FILE)) {
-        Ok(file) if is_demo => end_keeper(&file, &directory).map_err(failed)?,
+        Ok(file) if is_demo => {
+            warn_of_legacy_tables(&directory);
+            end_keeper(&file, &directory).map_err(failed)?;
+        }
         Err(error) if is_demo && error.kind() != ErrorKind::NotFound => return Err(failed(error)),
         _ => return Err(CliError::Result { exit: exit::NOT_FOUND, message: format!("there is no demo in {shown}") }),
     }

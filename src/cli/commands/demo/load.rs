@@ -34,9 +34,12 @@ pub(super) struct LoadOptions {
     /// Keep the names, types, constraints, indexes and views of SQLite files
     #[arg(long, requires = "load")]
     keep_schema: bool,
-    /// With a dump or --keep-schema: leave out triggers and virtual tables, and name each
+    /// With a dump or --keep-schema: leave out triggers and virtual tables, and name each; =only keeps those that ddb supports
+    #[arg(long, requires = "load", value_name = "WHAT", num_args = 0..=1, require_equals = true, value_parser = ["only"], hide_possible_values = true)]
+    skip_unsupported: Option<Option<String>>,
+    /// With a dump or --keep-schema: record the foreign keys without enforcing them
     #[arg(long, requires = "load")]
-    skip_unsupported: bool,
+    no_enforce_keys: bool,
     #[command(flatten)]
     pub(super) types: SqliteTypes,
 }
@@ -192,7 +195,11 @@ impl Loader<'_> {
     fn import_all(&self) -> Vec<&'static str> {
         let flags = [
             self.options.keep_schema.then_some("--keep-schema"),
-            self.options.skip_unsupported.then_some("--skip-unsupported"),
+            self.options.no_enforce_keys.then_some("--no-enforce-keys"),
+            self.options.skip_unsupported.as_ref().map(|value| match value {
+                Some(_) => "--skip-unsupported=only",
+                None => "--skip-unsupported",
+            }),
         ];
         ["import", "--all"].into_iter().chain(flags.into_iter().flatten()).collect()
     }

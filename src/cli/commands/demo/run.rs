@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::cluster::{Cluster, command_for, overriding_variables};
+use super::cluster::{Cluster, command_for, overriding_variables, warn_of_legacy_tables};
 use super::fixtures::{Fixture, find_fixtures};
 use super::load::{LoadOptions, load};
 use super::tour::{Tour, failed, until};
@@ -40,7 +40,7 @@ Examples:
   ddb demo --nodes 5 -- bash     a shell with DDB_ENDPOINTS set
   ddb demo --shards 3 -- bash    the same with three shards of three nodes
   ddb demo -- ./my-test.sh       a test with its own cluster
-  ddb demo --env DATABASE_URL -- npm test
+  ddb demo --sqlite-types=exact --env DATABASE_URL -- npm test
   ddb demo --load migrations/ --load fixtures/ -- make test
   ddb demo --detach --load schema.sql > demo.env || exit
   ddb demo --stop                ends the cluster that DDB_DEMO names";
@@ -75,6 +75,12 @@ pub(crate) struct Args {
     /// The command to run, with DDB_ENDPOINTS set; its exit code is returned
     #[arg(value_name = "CMD", last = true)]
     command: Vec<String>,
+}
+
+impl Args {
+    fn has_tour(&self) -> bool {
+        self.command.is_empty() && self.files.load.is_empty() && !self.keeper
+    }
 }
 
 pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
@@ -115,27 +121,32 @@ fn run_cluster(args: &Args, context: &Context) -> Result<(), CliError> {
         if args.keeper {
             return detach::keep(cluster, &mut signals).await;
         }
-        if let [program, words @ ..] = args.command.as_slice() {
+        let result = if let [program, words @ ..] = args.command.as_slice() {
             if std::io::stderr().is_terminal() {
                 context.note(&format!(
                     "the dashboard is at {}",
                     cluster.endpoints().rsplit(',').next().unwrap_or_default()
                 ));
             }
-            return command(program, words, &args.env, &cluster, &mut signals).await;
+            command(program, words, &args.env, &cluster, &mut signals).await
+        } else {
+            tokio::select! {
+                shown = show(&mut cluster, &client, context, args) => shown,
+                code = signals.next() => Err(CliError::Said(code)),
+            }
+        };
+        // No line may join an error object.
+        if !context.format.is_json() || matches!(result, Ok(()) | Err(CliError::Said(0))) {
+            warn_of_legacy_tables(cluster.dir());
         }
-        tokio::select! {
-            shown = show(&mut cluster, &client, context, args) => shown,
-            code = signals.next() => Err(CliError::Said(code)),
-        }
+        result
     })
 }
 
 /// Starts a cluster, waits until it is healthy, and fills it.
 async fn start(args: &Args, fixtures: &[Fixture], context: &Context) -> Result<(Cluster, Client), CliError> {
-    let cluster = Cluster::start(args.nodes.into(), args.shards.into(), args.files.types.is_exact(context))
-        .await
-        .map_err(failed)?;
+    let is_exact = args.has_tour() || args.files.types.is_exact(context);
+    let cluster = Cluster::start(args.nodes.into(), args.shards.into(), is_exact).await.map_err(failed)?;
     let client = client(&cluster.endpoints())?;
     until(&client, "the cluster is up", |status| status.healthy).await?;
     for shard in cluster.shards() {
@@ -153,8 +164,7 @@ pub(super) fn client(endpoints: &str) -> Result<Client, CliError> {
 
 /// Shows the tour, and then the status of the cluster until the user ends it.
 async fn show(cluster: &mut Cluster, client: &Client, context: &Context, args: &Args) -> Result<(), CliError> {
-    let (has_tour, somebody_reads) =
-        (args.files.load.is_empty(), !args.once && context.style.terminal && stdin().is_terminal());
+    let (has_tour, somebody_reads) = (args.has_tour(), !args.once && context.style.terminal && stdin().is_terminal());
     if has_tour {
         Tour { context, client, cluster, somebody_reads }.run().await?;
     }

@@ -43,7 +43,8 @@ impl Tour<'_> {
         self.pause().await?;
         self.say("A delete by mistake, and its undo.")?;
         self.ddb("delete students --where grade=A --yes").await?;
-        self.ddb("undo 5 --yes").await?;
+        let revision = self.client.until(STEP_TIMEOUT).tables().await?.revision;
+        self.ddb(&format!("undo {revision} --yes")).await?;
         self.pause().await?;
         if size > 2 {
             self.lose_the_master().await?;

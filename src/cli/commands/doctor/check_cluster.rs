@@ -34,10 +34,11 @@ pub(super) async fn legacy_tables(asked: &[Asked]) -> Option<Finding> {
     let table =
         client.until(client.timeout()).tables().await.ok()?.tables.into_iter().find(crate::arguments::is_legacy)?;
     let facts = format!(
-        "tables such as \"{}\" have the SQLite types of release 0.4; PRAGMA default_sqlite_types = EXACT makes new ones exact",
+        "tables such as \"{}\" have the SQLite types of release 0.4, and do not behave as in SQLite",
         table.name
     );
-    Some(Finding::pass("tables", facts))
+    let hint = "ddb sql --write 'PRAGMA default_sqlite_types = EXACT' makes new ones exact; rebuild the others";
+    Some(Finding::warn("tables", facts, hint))
 }
 
 /// Asks every endpoint separately. If `source` has named them, they have to belong to its cluster.

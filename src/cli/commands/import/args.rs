@@ -53,7 +53,7 @@ Examples:
   ddb export students | ddb import pupils -
   ddb import students new.csv --dry-run --max-errors 100
   ddb import --all school.db --keep-schema
-  ddb import --all dump.sql.gz --skip-unsupported";
+  ddb import --all dump.sql.gz --skip-unsupported=only";
 
 /// Import rows from a CSV, JSON, Excel or SQLite file, or an SQL dump.
 #[derive(Debug, clap::Args)]
@@ -83,10 +83,13 @@ pub(crate) struct Args {
     /// With --all: keep the names, types, constraints, indexes, views and triggers of an SQLite file
     #[arg(long, requires = "all")]
     pub(super) keep_schema: bool,
-    /// With a dump or --keep-schema: leave out triggers and virtual tables, and name each; with --sqlite-types, supported
-    /// triggers are kept. A foreign key with orphans stays unenforced
+    /// With a dump or --keep-schema: =only leaves out what ddb cannot take, and names it; a foreign key with orphans stays
+    /// unenforced. The bare option also leaves out FTS5 tables, and without --sqlite-types all triggers
+    #[arg(long, requires = "all", value_name = "WHAT", num_args = 0..=1, require_equals = true, value_parser = ["only"], hide_possible_values = true)]
+    pub(super) skip_unsupported: Option<Option<String>>,
+    /// With a dump or --keep-schema: record the foreign keys without enforcing them, as SQLite does by default
     #[arg(long, requires = "all")]
-    pub(super) skip_unsupported: bool,
+    pub(super) no_enforce_keys: bool,
     #[command(flatten)]
     pub(super) sqlite: SqliteTypes,
     /// Do not ask

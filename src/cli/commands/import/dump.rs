@@ -19,14 +19,19 @@ use crate::terminal::Progress;
 use ddb_backup::{About, Backup};
 use ddb_client::Restore;
 use ddb_model::{Code, Failure, SqlParams, SqlQuery, TableKind, TableRows, Value, excerpt};
-use ddb_sql::{SqlError, StagedDump};
+use ddb_sql::{Skip, SqlError, StagedDump};
 use ddb_store::{Store, StoreError};
 
 /// Imports all tables of `raw`, or none.
 pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) -> Result<(), CliError> {
     let existing = context.client()?.tables().await?;
     let kind = table_kind(&args.sqlite.settings(context.sql_settings), &context.client()?).await?;
-    let mut staged = stage(file, raw, (args.skip_unsupported, kind), context)?;
+    let skip = match args.skip_unsupported {
+        None => Skip::Nothing,
+        Some(None) => Skip::Legacy,
+        Some(Some(_)) => Skip::Unsupported,
+    };
+    let mut staged = stage(file, raw, skip, kind, context)?;
     let names = staged.names()?;
     if names.is_empty() {
         return Err(Failure::new(Code::BadLine, format!("\"{file}\" has no tables; nothing was imported")).into());
@@ -37,6 +42,7 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
         return Err(Failure::new(Code::TableExists, message).hint("drop or rename it first").into());
     }
     staged.null_words.clone_from(&args.reading.null);
+    staged.enforces_keys = !args.no_enforce_keys;
     staged.new_id = || uuid::Uuid::now_v7().to_string();
     staged.is_for_edition_3 = !context.client()?.retains_tables().await?;
     // The option may also be the remedy for an error. In JSON, that must be alone on stderr.
@@ -89,19 +95,14 @@ async fn warn_of_other_version(version: i32, context: &Context) -> Result<(), Cl
     Ok(())
 }
 
-fn stage(
-    file: &str,
-    raw: Raw,
-    (skips_unsupported, kind): (bool, TableKind),
-    context: &Context,
-) -> Result<StagedDump, CliError> {
+fn stage(file: &str, raw: Raw, skip: Skip, kind: TableKind, context: &Context) -> Result<StagedDump, CliError> {
     if raw.is_sqlite() {
         raw.check_is_plain_file()?;
-        return Ok(StagedDump::open_with(Path::new(file), skips_unsupported, kind)?);
+        return Ok(StagedDump::open_with(Path::new(file), skip, kind)?);
     }
     let source::Raw { mut bytes, size, read, .. } = raw;
     let (mut progress, mut shown) = (Progress::new(context, size), 0);
-    let staged = StagedDump::run_with(&mut bytes, skips_unsupported, kind, &mut || {
+    let staged = StagedDump::run_with(&mut bytes, skip, kind, &mut || {
         if std::mem::replace(&mut shown, read.get()) != read.get() {
             progress.show("reading the statements".into(), shown);
         }

@@ -46,6 +46,9 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
         taken.push(table);
     }
     sqlite.first_variant_column().iter().for_each(|column| context.note(&sqlite_types_hint(column)));
+    if let Some(warning) = sqlite.prisma_warning() {
+        context.warn(&warning);
+    }
     if !left_out.is_empty() {
         context.warn(&format!("the file has {left_out}, which are left out; --keep-schema keeps them"));
     }

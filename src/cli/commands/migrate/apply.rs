@@ -92,6 +92,7 @@ pub(super) struct Migrator<'a> {
     pub(super) kind: TableKind,
     pub(super) enforce_keys: bool,
     pub(super) skip_unsupported: bool,
+    pub(super) skips_fts5: bool,
 }
 
 impl Migrator<'_> {

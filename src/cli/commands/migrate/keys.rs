@@ -15,7 +15,8 @@ impl Migrator<'_> {
     async fn tables_with_unenforced_keys(&self) -> Result<Vec<TableInfo>, CliError> {
         let mut tables = self.client().tables().await?.tables;
         tables.iter_mut().for_each(|table| table.foreign_keys.retain(|key| !key.enforced));
-        tables.retain(|table| !table.foreign_keys.is_empty());
+        // Migrations always enforce the keys of an exact table, so a user has turned these off.
+        tables.retain(|table| !table.foreign_keys.is_empty() && (self.enforce_keys || !table.exact));
         Ok(tables)
     }
 

@@ -63,9 +63,9 @@ pub(crate) struct Args {
     /// Do not warn of applied files that are not in the directory
     #[arg(long)]
     ignore_missing: bool,
-    /// Leave out virtual tables (FTS5 too), INSTEAD OF and temporary triggers, and what uses them, and name each
-    #[arg(long)]
-    skip_unsupported: bool,
+    /// Leave out virtual tables, INSTEAD OF and temporary triggers, and what uses them, and name each; =only keeps FTS5 tables
+    #[arg(long, value_name = "WHAT", num_args = 0..=1, require_equals = true, value_parser = ["only"], hide_possible_values = true)]
+    skip_unsupported: Option<Option<String>>,
     /// Enforce the foreign keys that files declare after PRAGMA foreign_keys = OFF, also those of earlier runs
     #[arg(long)]
     enforce_keys: bool,
@@ -81,7 +81,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         context,
         kind: table_kind(&args.types.settings(context.sql_settings), &context.client_for(DEFAULT_TIMEOUT)?).await?,
         enforce_keys: args.enforce_keys,
-        skip_unsupported: args.skip_unsupported,
+        skip_unsupported: args.skip_unsupported.is_some(),
+        skips_fts5: args.skip_unsupported == Some(None),
     };
     let result = migrate(&args, &mut migrator, &mut remarks).await;
     if result.is_ok() && migrator.kind == TableKind::Exact && !(args.dry_run || args.check) {
@@ -116,7 +117,7 @@ async fn migrate(args: &Args, migrator: &mut Migrator<'_>, remarks: &mut Remarks
             let pending = plan.pending()?;
             remarks.warnings.extend(pending.iter().filter_map(|file| file.warning.clone()));
             remarks.warnings.extend(with_names("pending migrations are older than an applied one", plan.late()));
-            if args.skip_unsupported {
+            if migrator.skip_unsupported {
                 remarks.warnings.extend(pending.iter().flat_map(|file| unsupported::warnings(file)));
             }
             plan.ordered(pending, migrator, remarks).await?

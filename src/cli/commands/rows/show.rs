@@ -6,7 +6,7 @@ use crate::error::CliError;
 use crate::print::{Format, View, escape, value_text};
 use crate::rows::{JsonColumns, REVISION, ROW_ID, Shape};
 use ddb_client::Client;
-use ddb_model::{Code, Failure, column_name, suggestion};
+use ddb_model::{Code, Failure, Reason, Refusal, column_name, suggestion};
 use ddb_protocol::RowObject;
 
 /// Refuses a `wanted` column that is not among the `known` ones of a table.
@@ -28,9 +28,34 @@ pub(crate) async fn column_list(table: &str, words: &[String], context: &Context
     column_name::split_list(&list).into_iter().map(name).collect()
 }
 
+/// As `column_list`, for the columns to print. Refuses `row_id` if that is ambiguous.
+pub(crate) async fn printed_columns(table: &str, words: &[String], context: &Context) -> Result<Vec<String>, CliError> {
+    let columns = column_list(table, words, context).await;
+    if columns.iter().any(|name| name == ROW_ID)
+        && let Ok(schema) = context.client()?.schema(table).await
+        && schema.columns.iter().any(|column| column.name == ROW_ID)
+        && schema.primary_key != [ROW_ID]
+    {
+        return Err(ambiguous_row_id(table));
+    }
+    Ok(columns)
+}
+
+pub(crate) fn ambiguous_row_id(table: &str) -> CliError {
+    Failure::from(Refusal::from(Reason::AmbiguousRowId { table: table.into() })).into()
+}
+
+/// Whether the table of these rows declares a column `row_id`.
+pub(crate) fn has_row_id_column(rows: &[RowObject]) -> bool {
+    rows.first().is_some_and(|row| row.data.iter().any(|(name, _)| name == ROW_ID))
+}
+
 /// All columns of some rows. People at a terminal see the primary key first, in place of a row id that is no column.
 pub(crate) async fn default_shape(client: &Client, table: &str, rows: &[RowObject], context: &Context) -> Shape {
     let shape = Shape::of_all(rows);
+    if has_row_id_column(rows) {
+        return shape;
+    }
     let is_for_people = context.style.terminal && context.format == Format::Table;
     // Only an exact table has names that are made of its values. Others need no further request.
     let may_be_exact = rows.first().is_some_and(|row| {

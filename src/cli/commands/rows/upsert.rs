@@ -133,7 +133,7 @@ fn add_to_default(table: &str, column: &ColumnSpec, increment: Cell) -> Result<V
         table,
         &[ColumnSpec::plain(&column.name, column.kind)],
         0,
-        ddb_model::Naming::Punctuated,
+        if column.name == "row_id" { ddb_model::Naming::Sql } else { ddb_model::Naming::Punctuated },
     )?;
     let mut sum = column.default.clone().unwrap_or(Value::Null);
     table.fill_one(&Value::Null, 0, increment, std::slice::from_mut(&mut sum))?;

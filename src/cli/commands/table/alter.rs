@@ -23,6 +23,7 @@ Changes, done together or not at all:
                      turns it off
   enforce            checks the rows against the foreign keys that are not
                      enforced, and enforces them
+  no-enforce         keeps the table's foreign keys, without checks or actions
   reset-ids          makes new ids follow the highest one that exists
 
 Texts are converted as in an import: 007 and 3.0 are valid for int, and yes for
@@ -38,7 +39,7 @@ Examples:
 pub(crate) struct Args {
     /// The table
     table: String,
-    /// The changes: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl, enforce, reset-ids; there may be several
+    /// The changes: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl, enforce, no-enforce, reset-ids; there may be several
     #[arg(value_name = "CHANGE", required = true)]
     changes: Vec<String>,
     /// Do not ask before a column is dropped, or rows expire at once
@@ -173,7 +174,7 @@ fn checked(info: &TableInfo) -> Work {
 
 /// Parses `add email:text rename grade to mark drop notes type age int`.
 fn parse(words: &[String]) -> Result<Vec<Alteration>, CliError> {
-    let hint = "changes are: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl, enforce, reset-ids";
+    let hint = "changes are: add COLUMN, rename OLD to NEW, drop COLUMN, type COLUMN TYPE, ttl COLUMN, no-ttl, enforce, no-enforce, reset-ids";
     let mut changes = Vec::new();
     let mut words = words.iter().map(String::as_str);
     while let Some(what) = words.next() {
@@ -183,6 +184,7 @@ fn parse(words: &[String]) -> Result<Vec<Alteration>, CliError> {
             "drop" => Alteration::Drop { column: next()?.into() },
             "ttl" => Alteration::Ttl { column: Some(next()?.into()) },
             "enforce" => Alteration::Constrain(Constraint::Enforce),
+            "no-enforce" => Alteration::Constrain(Constraint::NoEnforce),
             "reset-ids" => Alteration::Constrain(Constraint::ResetIds),
             "no-ttl" => Alteration::Ttl { column: None },
             "rename" => {

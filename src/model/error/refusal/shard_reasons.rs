@@ -122,6 +122,10 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     ContentAcrossShards { table: String, content: String } CrossShard
         "FTS5 table \"{table}\" has its content in \"{content}\", so both must be in one shard" nothing changed
         hint "ddb table move {table} {content} --shards N moves them together; views are in shard 0";
+    /// A command uses `row_id` in a table with such a column. Since edition 6.
+    AmbiguousRowId { table: String } BadRequest
+        "\"row_id\" is ambiguous: it is both a column of table \"{table}\" and the name of a row"
+        hint "use ddb sql, where row_id is the column";
 } } }
 
 pub(super) use with_shard_reasons;

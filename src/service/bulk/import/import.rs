@@ -141,6 +141,7 @@ impl Import<'_> {
     }
 
     fn batches<'l>(&self, table: &Table, lines: Lines<'l>) -> Result<Batches<'l>, Failure> {
+        table.check_unambiguous("row_id")?;
         let mut reader = RowReader::new(lines.format, table.clone(), self.id_column)
             .appending(self.append || self.takes_keys(table))
             .merging(self.on_conflict == OnConflict::Update);

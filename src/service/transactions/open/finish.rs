@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::messages::{CommitReport, Reply};
-use super::open_transactions::lost;
+use super::open_transactions::{lost, lost_without_lock};
 use super::statement::Turn;
 use crate::observe::sql_details;
 use crate::request::history_lost;
@@ -29,9 +29,7 @@ impl Turn<'_> {
             return session.ending_of(self.id);
         }
         let result = self.propose().await.map_err(|failure| match (failure.fate, failure.code) {
-            (WriteOutcome::NotApplied, Code::Conflict) => {
-                lost("others changed what it had used while it was without its lock")
-            }
+            (WriteOutcome::NotApplied, Code::Conflict) => lost_without_lock(),
             (WriteOutcome::NotApplied, Code::TableMoved) => lost("its tables are moving to another shard"),
             _ => failure,
         });

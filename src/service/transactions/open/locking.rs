@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use futures::future::join;
 use tokio::time::Instant;
 
-use super::open_transactions::{OpenTransaction, busy, lock, lost};
+use super::open_transactions::{OpenTransaction, busy, lock, lost, lost_without_lock};
 use super::statement::{LeaseUse, Turn};
 use crate::request::{Route, read_error};
 use crate::session::Session;
@@ -41,7 +41,7 @@ impl Session {
 
     pub(crate) async fn acquire_write_lock(&self, deadline: Instant) -> Result<WriteLock, Failure> {
         let user = self.service.user_of(&self.requester.actor);
-        self.group().write_lock(user, deadline).await.ok_or_else(busy)
+        self.group().write_lock(user, deadline).await.ok_or_else(|| self.group().name_lock_holder(busy()))
     }
 
     /// The tables that statements use, or can reach through foreign keys and triggers.
@@ -199,7 +199,7 @@ impl Turn<'_> {
             }
         }
         Err(match self.open.mode {
-            TransactionMode::Immediate => lost("others changed what it had used while it was without its lock"),
+            TransactionMode::Immediate => lost_without_lock(),
             _ => Failure::new(Code::Conflict, "database is locked")
                 .hint("what the transaction has read has changed, so run it again; BEGIN IMMEDIATE avoids this"),
         })

@@ -32,8 +32,6 @@ const MAX_RETAINED_BYTES: usize = 256 << 20;
 const MAX_CHANGED_BYTES: u64 = 512 << 20;
 const MAX_CHANGED_BYTES_ON_FULL_DISK: u64 = 4 << 20;
 
-/// An idle holder gives up the lock after this long, if others wait.
-pub(super) const IDLE_LOCK_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 const MAX_BLOCKING_TIME: Duration = Duration::from_secs(300);
 
@@ -45,6 +43,13 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 pub(crate) fn lost(reason: &str) -> Failure {
     Failure::new(Code::TransactionLost, format!("the transaction is lost: {reason}; nothing was written"))
         .hint("roll it back, and run it again")
+}
+
+/// The error of a writer that others have overtaken. The setting is in the message, as drivers drop hints.
+pub(super) fn lost_without_lock() -> Failure {
+    lost(
+        "others changed what it had used while it was without its lock, as after a pause longer than the node's idle_lock_ms",
+    )
 }
 
 pub(crate) fn busy() -> Failure {
@@ -155,13 +160,13 @@ impl Entry {
     }
 
     /// Gives up an idle lock. Returns why the transaction has to end, if it does.
-    fn check_times(&self, elapsed: Duration) -> Option<&'static str> {
+    fn check_times(&self, elapsed: Duration, idle_lock_timeout: Duration) -> Option<&'static str> {
         let mut activity = lock(&self.activity);
         if let Ok(mut state) = self.state.try_lock() {
             let (Some(open), idle) = (state.as_mut(), activity.last_request.elapsed()) else {
                 return Some("a request was cancelled");
             };
-            open.lock.take_if(|lock| !lock.is_held() || lock.has_waiters() && idle >= IDLE_LOCK_TIMEOUT);
+            open.lock.take_if(|lock| !lock.is_held() || lock.has_waiters() && idle >= idle_lock_timeout);
             activity.update_lock(open);
             if idle >= IDLE_TIMEOUT {
                 return Some("it was idle for 10 minutes");
@@ -310,10 +315,13 @@ impl OpenTransactions {
     }
 
     /// Ends the transactions that exceed a limit; `elapsed` is the time since the last call.
-    pub(crate) fn enforce_limits(&self, group: &Group, elapsed: Duration) {
+    pub(crate) fn enforce_limits(&self, group: &Group, elapsed: Duration, idle_lock_timeout: Duration) {
         let (entries, mut snapshots) = (self.all(), Vec::new());
         for (secret, entry) in entries {
-            match entry.check_times(elapsed).or(group.is_stopping().then_some("its node is shutting down")) {
+            match entry
+                .check_times(elapsed, idle_lock_timeout)
+                .or(group.is_stopping().then_some("its node is shutting down"))
+            {
                 Some(reason) => _ = self.terminate(secret, reason),
                 None => snapshots.extend(lock(&entry.activity).snapshot.clone().map(|view| (secret, view))),
             }

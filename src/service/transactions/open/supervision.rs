@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::open_transactions::{Entry, IDLE_LOCK_TIMEOUT, lock};
+use super::open_transactions::{Entry, lock};
 use crate::state::Service;
 use ddb_model::{Actor, FIFTH_EDITION, Principal};
 use ddb_protocol::{LockStatus, TransactionInfo, TransactionList, TransactionNode};
@@ -15,6 +15,8 @@ const BLOCKING_ALARM_TIME: Duration = Duration::from_secs(30);
 /// How long a stopping node waits for its transactions, and how often it looks.
 const MAX_FINISH_TIME: Duration = Duration::from_secs(10);
 const FINISH_INTERVAL: Duration = Duration::from_millis(20);
+/// A stopping node also waits for the streams that were used this recently.
+const ACTIVE_STREAM_TIME: Duration = Duration::from_secs(3);
 
 impl Service {
     pub(crate) fn user_of(&self, actor: &Actor) -> Option<String> {
@@ -82,9 +84,9 @@ impl Service {
     }
 
     fn has_active_clients(&self) -> bool {
-        let is_active = |entry: &Entry| entry.idle().is_none_or(|idle| idle < IDLE_LOCK_TIMEOUT);
+        let is_active = |entry: &Entry| entry.idle().is_none_or(|idle| idle < self.idle_lock_timeout());
         self.transactions.all().values().any(|entry| is_active(entry))
-            || self.streams.was_used_within(IDLE_LOCK_TIMEOUT)
+            || self.streams.was_used_within(ACTIVE_STREAM_TIME)
     }
 
     /// Serves for `time` before the node stops, and longer for active transactions. Returns whether another node leads.

@@ -11,7 +11,7 @@ use super::documents::Origin;
 use super::repairs::Repairs;
 use super::stage::{StagedDump, TRIGGER, VIEW, VIRTUAL_TABLE, bad};
 use crate::dml::ID_SEQUENCE;
-use crate::files::read_sqlite_file::quoted;
+use crate::files::read_sqlite_file::{prisma_warning, quoted};
 use crate::text::lex;
 use crate::transaction::column_of;
 use crate::values::convert_value;
@@ -73,7 +73,10 @@ impl StagedDump {
         };
         let all = self.connection.prepare(query).and_then(|mut query| query.query_map([], read)?.collect());
         let mut all: Vec<Object> = all.map_err(|error| bad(&error))?;
-        for Object { kind, name, sql, .. } in all.iter_mut().filter(|_| !self.skips_unsupported) {
+        for Object { kind, name, sql, .. } in &mut all {
+            if self.skips_fts5 || *kind == VIRTUAL_TABLE && self.skip_if_unsupported(VIRTUAL_TABLE, name, sql)? {
+                continue;
+            }
             match self.full_text.get(&name.to_ascii_lowercase()) {
                 Some((declared, Origin::Shadows | Origin::Documents)) if *kind == "table" => sql.clone_from(declared),
                 _ if crate::full_text::is_fts5(sql) => {
@@ -142,26 +145,36 @@ impl StagedDump {
         self.copy_tables(&objects, &mut loader)?;
         let view = store.view();
         view.shown()
-            .filter(|table| table.foreign_keys().next().is_some())
+            .filter(|table| self.enforces_keys && table.foreign_keys().next().is_some())
             .try_for_each(|table| loader.enforce(table, self.skips_unsupported))?;
         let mut warnings = loader.conversions.warnings();
         warnings.append(&mut loader.warnings);
+        warnings.extend(prisma_warning(&self.connection));
         warnings.extend(self.create_triggers(&objects, &loader)?);
+        self.copy_settings(&loader, &mut warnings)?;
+        Ok(warnings)
+    }
+
+    /// Copies the settings of the whole database, and warns of those that are left out.
+    fn copy_settings(&self, loader: &Loader<'_>, warnings: &mut Vec<String>) -> Result<(), SqlError> {
+        let read = |pragma: &str| {
+            self.connection.query_row(pragma, [], |row| row.get::<_, i32>(0)).map_err(|error| bad(&error))
+        };
         if self.is_exact_by_default {
             loader.execute("PRAGMA default_sqlite_types = EXACT")?;
         }
-        match self
-            .connection
-            .query_row("PRAGMA user_version", [], |row| row.get::<_, i32>(0))
-            .map_err(|error| bad(&error))?
-        {
+        match read("PRAGMA application_id")? {
+            0 => {}
+            id => warnings.push(format!("left out application_id {id}; in ddb it is always 0")),
+        }
+        match read("PRAGMA user_version")? {
             0 => {}
             version if self.is_for_edition_3 => {
                 warnings.push(format!("left out user_version {version}, which needs: ddb upgrade finish"))
             }
             version => loader.execute(&format!("PRAGMA user_version = {version}"))?,
         }
-        Ok(warnings)
+        Ok(())
     }
 
     /// Copies the rows and the last ids. A refusal names every table with a row that does not fit.
@@ -228,11 +241,12 @@ impl StagedDump {
         loader: &mut Loader<'_>,
         total: &mut u64,
     ) -> Result<(), SqlError> {
-        let rowid = super::write::hidden_rowid(table).map_or(String::new(), |name| format!(", {name} AS row_id"));
-        let documents = table.full_text().map(|declaration| self.documents(name, declaration)).transpose()?;
+        let rowid = super::write::hidden_rowid(table).map_or(String::new(), |name| format!(", {name} AS _ddb_rowid"));
+        let documents =
+            table.full_text().map(|declaration| self.documents(name, declaration, &mut loader.warnings)).transpose()?;
         let mut query = self
             .connection
-            .prepare(&documents.unwrap_or_else(|| format!("SELECT *{rowid} FROM {}", quoted(name))))
+            .prepare(&documents.unwrap_or_else(|| format!("SELECT *{rowid} FROM main.{}", quoted(name))))
             .map_err(|error| bad(&error))?;
         let place =
             |name: &str| column_of(table, &normalize_name(name)).ok().filter(|place| Some(*place) != table.id_column());
@@ -384,7 +398,7 @@ impl Loader<'_> {
         let broken = |failure: Failure| {
             Failure { code: Code::ForeignKeyViolation, ..failure }
                 .with_consequence("nothing was imported")
-                .hint("--skip-unsupported leaves such a key unenforced")
+                .hint("--skip-unsupported=only leaves such a key unenforced, and --no-enforce-keys all keys")
         };
         match self.apply(Write::alter_table(name.into(), vec![Alteration::Constrain(change)])) {
             Err(SqlError::Refused(failure)) => return Err(broken(failure).into()),

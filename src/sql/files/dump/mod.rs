@@ -19,9 +19,11 @@ mod unsupported;
 mod write;
 
 #[cfg(test)]
+mod application_tests;
+#[cfg(test)]
 mod tests;
 
-pub use stage::StagedDump;
+pub use stage::{Skip, StagedDump};
 pub use write::Dump;
 
 pub(crate) use shell_text::{is_mangled, without_affinity};

@@ -12,20 +12,34 @@ use sqlite3_parser::dialect::TokenType::*;
 use super::column_types::for_staging;
 use super::documents::Origin;
 use super::split::Splitter;
-use super::unsupported::{find_used, lost_writes, shadowed_table, unsupported_trigger};
+use super::unsupported::{find_used, fts5_remark, has_shadow, lost_writes, unsupported_trigger};
 use crate::errors::said;
 use crate::files::read_sqlite_file::quoted;
-use crate::full_text::is_fts5;
+use crate::full_text::{create_statement, is_fts5, parse_create};
 use crate::limits::Budget;
 use crate::parse::parse_ddl::is_statistics;
 use crate::text::{Tokens, lex, unquote};
 use crate::{Control, Dump, SqliteFile};
 use ddb_model::{Code, Failure, TableKind, excerpt};
 
+/// What an import leaves out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Skip {
+    /// Nothing: it refuses what ddb cannot take.
+    Nothing,
+    /// Only what ddb cannot take.
+    Unsupported,
+    /// Also FTS5 tables, and without `sqlite_types` all triggers, which earlier releases lacked.
+    Legacy,
+}
+
 /// A dump that is ready to be loaded.
 pub struct StagedDump {
     pub(super) connection: Connection,
+    /// Whether it is an existing file, whose rows have their original rowids.
+    pub(super) is_file: bool,
     pub(super) skips_unsupported: bool,
+    pub(super) skips_fts5: bool,
     /// Whether all triggers are left out, as in release 0.3.
     skips_triggers: bool,
     skipped: Vec<Skipped>,
@@ -45,6 +59,9 @@ pub struct StagedDump {
     pub is_for_edition_3: bool,
     /// Whether the dump sets `PRAGMA default_sqlite_types = EXACT`.
     pub(super) is_exact_by_default: bool,
+    /// Whether foreign keys are checked and enforced.
+    #[doc(hidden)]
+    pub enforces_keys: bool,
     /// Texts that mean null in a column that would refuse them.
     #[doc(hidden)]
     pub null_words: Vec<String>,
@@ -75,12 +92,15 @@ pub(super) fn bad(error: &rusqlite::Error) -> Failure {
 }
 
 impl StagedDump {
-    fn new(connection: Connection, skips_unsupported: bool, kind: TableKind) -> StagedDump {
+    fn new(connection: Connection, skip: Skip, kind: TableKind) -> StagedDump {
         let (skipped, table_types, variant_column, is_for_edition_3) = Default::default();
         StagedDump {
             connection,
-            skips_unsupported,
-            skips_triggers: skips_unsupported && kind == TableKind::Ddb,
+            is_file: false,
+            enforces_keys: true,
+            skips_unsupported: skip != Skip::Nothing,
+            skips_fts5: skip == Skip::Legacy,
+            skips_triggers: skip == Skip::Legacy && kind == TableKind::Ddb,
             skipped,
             sqlite_types: Some(kind).filter(|kind| *kind != TableKind::Ddb),
             is_exact_by_default: false,
@@ -99,15 +119,15 @@ impl StagedDump {
     /// # Errors
     /// `bad_line`: it is not one.
     pub fn open(path: &Path, skips_unsupported: bool) -> Result<StagedDump, Failure> {
-        StagedDump::open_with(path, skips_unsupported, TableKind::Ddb)
+        StagedDump::open_with(path, if skips_unsupported { Skip::Legacy } else { Skip::Nothing }, TableKind::Ddb)
     }
 
     /// As `open`, perhaps for tables with `sqlite_types`.
     #[doc(hidden)]
-    pub fn open_with(path: &Path, skips_unsupported: bool, kind: TableKind) -> Result<StagedDump, Failure> {
+    pub fn open_with(path: &Path, skip: Skip, kind: TableKind) -> Result<StagedDump, Failure> {
         let file = SqliteFile::open(path)?;
         let variant_column = file.first_variant_column().filter(|_| kind == TableKind::Ddb);
-        Ok(StagedDump { variant_column, ..StagedDump::new(file.into_connection(), skips_unsupported, kind) })
+        Ok(StagedDump { variant_column, is_file: true, ..StagedDump::new(file.into_connection(), skip, kind) })
     }
 
     /// Runs SQL in a temporary database, which is removed with this. `progress` is called after each statement.
@@ -119,19 +139,24 @@ impl StagedDump {
         skips_unsupported: bool,
         progress: &mut dyn FnMut(),
     ) -> Result<StagedDump, Failure> {
-        StagedDump::run_with(source, skips_unsupported, TableKind::Ddb, progress)
+        StagedDump::run_with(
+            source,
+            if skips_unsupported { Skip::Legacy } else { Skip::Nothing },
+            TableKind::Ddb,
+            progress,
+        )
     }
 
     /// As `run`, perhaps with `sqlite_types` on at the start.
     #[doc(hidden)]
     pub fn run_with(
         source: &mut dyn Read,
-        skips_unsupported: bool,
+        skip: Skip,
         kind: TableKind,
         progress: &mut dyn FnMut(),
     ) -> Result<StagedDump, Failure> {
         let (connection, mut statements) = (open_temporary().map_err(|error| bad(&error))?, Splitter::new(source));
-        let mut staged = StagedDump::new(connection, skips_unsupported, kind);
+        let mut staged = StagedDump::new(connection, skip, kind);
         if statements.starts_with(Dump::START)? {
             (staged.sqlite_types, staged.is_of_ddb) = (Some(TableKind::Ddb), true);
         }
@@ -250,7 +275,7 @@ impl StagedDump {
     /// Runs a PRAGMA that affects the result, and ignores any other.
     fn pragma(&mut self, name: &str, text: &str) -> Result<(), Failure> {
         match name.to_ascii_lowercase().as_str() {
-            "foreign_keys" | "defer_foreign_keys" | "legacy_alter_table" | "user_version" => {
+            "foreign_keys" | "defer_foreign_keys" | "legacy_alter_table" | "user_version" | "application_id" => {
                 self.connection
                     .prepare(text)
                     .and_then(|mut pragma| pragma.raw_query().next().map(drop))
@@ -275,22 +300,24 @@ impl StagedDump {
 
     /// Leaves out an object that ddb cannot have, if that is allowed. Returns whether it is left out.
     pub(super) fn skip_if_unsupported(&mut self, kind: &'static str, name: &str, sql: &str) -> Result<bool, Failure> {
-        let feature = match kind {
-            VIRTUAL_TABLE if is_fts5(sql) && !self.skips_unsupported => return Ok(false),
-            VIRTUAL_TABLE => Some("virtual tables other than FTS5".into()),
-            TRIGGER => {
-                unsupported_trigger(&Tokens::new(sql, &Budget::default())?).map(|kind| format!("{kind} triggers"))
-            }
+        let obstacle = match kind {
+            VIRTUAL_TABLE if is_fts5(sql) && !self.skips_fts5 => match unsupported_fts5(sql) {
+                None => return Ok(false),
+                obstacle => obstacle,
+            },
+            VIRTUAL_TABLE => Some("ddb has no virtual tables other than FTS5".into()),
+            TRIGGER => unsupported_trigger(&Tokens::new(sql, &Budget::default())?)
+                .map(|kind| format!("ddb has no {kind} triggers")),
             VIEW => None,
             _ => return Ok(false),
         };
-        if let Some(feature) = feature.as_ref().filter(|_| !self.skips_unsupported) {
-            let message = format!("ddb has no {feature}, such as \"{}\"; nothing was imported", excerpt(name, 80));
-            let hint = "--skip-unsupported leaves out triggers and virtual tables; with --sqlite-types it keeps supported triggers";
+        if let Some(obstacle) = obstacle.as_ref().filter(|_| !self.skips_unsupported) {
+            let message = format!("{kind} \"{}\": {obstacle}; nothing was imported", excerpt(name, 80));
+            let hint = "--skip-unsupported=only leaves it out with what uses it, and keeps the rest";
             return Err(Failure::new(Code::BadLine, message).hint(hint));
         }
         let is_skipped =
-            feature.is_some() || kind == TRIGGER && self.skips_triggers || self.used_skipped_table(sql).is_some();
+            obstacle.is_some() || kind == TRIGGER && self.skips_triggers || self.used_skipped_table(sql).is_some();
         if is_skipped {
             self.skip(kind, name, sql);
         }
@@ -309,12 +336,13 @@ impl StagedDump {
 
     /// Whether a table or view is left out, or has the data of a virtual table.
     pub(super) fn is_skipped_table(&self, name: &str) -> bool {
-        let has = |kind: &str, name: &str| {
-            self.skipped.iter().any(|skipped| skipped.kind == kind && skipped.name.eq_ignore_ascii_case(name))
-        };
-        has(VIEW, name)
-            || has(VIRTUAL_TABLE, name)
-            || shadowed_table(name).is_some_and(|table| has(VIRTUAL_TABLE, table))
+        self.skipped.iter().any(|skipped| {
+            let is_shadow = |(owner, suffix): (&str, &str)| {
+                skipped.name.eq_ignore_ascii_case(owner) && has_shadow(&skipped.sql, suffix)
+            };
+            matches!(skipped.kind, VIEW | VIRTUAL_TABLE) && skipped.name.eq_ignore_ascii_case(name)
+                || skipped.kind == VIRTUAL_TABLE && name.rsplit_once('_').is_some_and(is_shadow)
+        })
     }
 
     /// What is left out, each as `trigger "name"`, perhaps with the tables that it would have written.
@@ -322,13 +350,20 @@ impl StagedDump {
         self.skipped.iter().map(|Skipped { kind, name, sql }| {
             let tokens = Tokens::new(sql, &Budget::default()).ok().filter(|_| *kind != TRIGGER || !self.skips_triggers);
             let lost = tokens.map(|tokens| lost_writes(&tokens, |name| self.is_skipped_table(name)));
-            format!(
-                "{kind} \"{}\"{}{}",
-                excerpt(name, 80),
-                lost.unwrap_or_default(),
-                super::unsupported::fts5_remark(sql)
-            )
+            let remark = if self.skips_fts5 { fts5_remark(sql) } else { "" };
+            format!("{kind} \"{}\"{}{remark}", excerpt(name, 80), lost.unwrap_or_default())
         })
+    }
+}
+
+/// Why ddb cannot create an FTS5 table, as with a tokenizer that the application provides.
+fn unsupported_fts5(sql: &str) -> Option<String> {
+    match Tokens::new(sql, &Budget::default()).and_then(|tokens| parse_create(&tokens, 1)) {
+        Ok((name, declaration, _)) => {
+            let error = open_temporary().ok()?.execute(&create_statement(&name, &declaration), []).err()?;
+            Some(excerpt(&said(&error).0, 200))
+        }
+        Err(failure) => Some(failure.message),
     }
 }
 

@@ -125,7 +125,7 @@ fn ids_and_numbers_of_one_table_both_continue() {
 
 #[test]
 fn renumbered_content_is_indexed_anew() {
-    let text = "CREATE TABLE t (nr INTEGER PRIMARY KEY, a); INSERT INTO t VALUES (1, 'fox'), (2, 'fox'); PRAGMA writable_schema=ON;
+    let text = "PRAGMA sqlite_types = EXACT; CREATE TABLE t (nr, a); INSERT INTO t VALUES (1, 'fox'), (2, 'fox'); PRAGMA writable_schema=ON;
         INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','f','f',0,'CREATE VIRTUAL TABLE f USING fts5(a, content=t)');
         CREATE TABLE IF NOT EXISTS 'f_docsize'(id INTEGER PRIMARY KEY, sz BLOB); INSERT INTO f_docsize VALUES (2, X'01');";
     for (more, found) in [("", "2"), ("INSERT INTO f_docsize VALUES (3, X'01');", "1 2")] {
@@ -133,5 +133,7 @@ fn renumbered_content_is_indexed_anew() {
             shown(&ask(&load(&format!("{text}{more}"), false).unwrap(), "SELECT rowid FROM f('fox')").unwrap().rows),
             found
         );
+        let keyed = load(&format!("{}{more}", text.replace("(nr,", "(nr INTEGER PRIMARY KEY,")), false).unwrap();
+        assert_eq!(shown(&ask(&keyed, "SELECT rowid FROM f('fox')").unwrap().rows), "2");
     }
 }

@@ -5,25 +5,43 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use sqlite3_parser::dialect::TokenType::*;
 
-use crate::full_text::is_fts5;
+use crate::full_text::{SHADOW_SUFFIXES, declared_content, is_fts5};
 use crate::limits::Budget;
 use crate::text::{Tokens, lex};
 use crate::{Dump, TableReferences, each_statement};
 use ddb_model::{excerpt, normalize_name, placement_key};
 
-/// The suffixes of the shadow tables, in which FTS and R*Tree keep their data.
-const SHADOW_SUFFIXES: [&str; 11] =
-    ["data", "idx", "content", "docsize", "config", "segments", "segdir", "stat", "node", "parent", "rowid"];
+/// The modules that keep their data in shadow tables, with the suffixes of those.
+const MODULES: [(&[&str], &[&str]); 3] = [
+    (&["fts5"], &SHADOW_SUFFIXES),
+    (&["fts3", "fts4"], &["content", "docsize", "segments", "segdir", "stat"]),
+    (&["rtree", "rtree_i32", "geopoly"], &["node", "parent", "rowid"]),
+];
 
-/// The virtual table to which a shadow table of this name would belong.
-pub(super) fn shadowed_table(name: &str) -> Option<&str> {
+/// The virtual table to which a shadow table would belong, whose name is in lower case.
+fn shadowed_table(name: &str) -> Option<&str> {
     let (table, suffix) = name.rsplit_once('_')?;
-    SHADOW_SUFFIXES.iter().any(|known| known.eq_ignore_ascii_case(suffix)).then_some(table)
+    MODULES.iter().any(|(_, suffixes)| suffixes.contains(&suffix)).then_some(table)
+}
+
+/// Whether a `CREATE VIRTUAL TABLE` makes a shadow table with this suffix.
+pub(super) fn has_shadow(sql: &str, suffix: &str) -> bool {
+    let suffix = suffix.to_ascii_lowercase();
+    Tokens::new(sql, &Budget::default()).is_ok_and(|tokens| {
+        let module = name_position(&tokens, 3) + 2;
+        // External content often has the name that the shadow table would have.
+        let is_external = suffix == "content" && declared_content(&tokens, tokens.indexes()).is_some();
+        !is_external
+            && MODULES.iter().any(|(names, suffixes)| {
+                suffixes.contains(&suffix.as_str())
+                    && names.contains(&tokens.name(module).to_ascii_lowercase().as_str())
+            })
+    })
 }
 
 /// What follows the name of an object that is left out, if it need not be.
 pub(super) fn fts5_remark(sql: &str) -> &'static str {
-    if is_fts5(sql) { " (FTS5 works without --skip-unsupported)" } else { "" }
+    if is_fts5(sql) { " (--skip-unsupported=only keeps FTS5 tables)" } else { "" }
 }
 
 /// The position of the name at `at`, after any `IF [NOT] EXISTS` and schema.

@@ -130,6 +130,10 @@ impl<'a> Checker<'a> {
         let total = expected.as_ref().map_or(0, Vec::len);
         self.counts.queries += 1;
         self.counts.queries_with_rows += usize::from(total > 0);
+        // After `doc = 'x'`, SQLite may pass that constant to a JSON function in place of the column.
+        if expected.as_ref().is_err_and(|error| error.contains("malformed JSON")) {
+            return None;
+        }
         self.expect_none(expected.as_ref().err().cloned(), &query, REFERENCE, "refused")?;
         if let Some(rows) = self.run_on_sqlite(&query.text) {
             self.expect_none(difference(&expected, &normalize(&query, rows)), &query, REFERENCE, "against SQLite")?;

@@ -52,6 +52,7 @@ impl Context<'_> {
             hints.row_value_columns = self.columns(Reference::Unknown);
             hints.compared.with_numeric_columns.extend(&hints.row_value_columns);
             hints.compared.with_numeric_bounds.extend(&hints.row_value_columns);
+            hints.with_collated_subquery.extend(&hints.row_value_columns);
             hints.hides_order.clear();
             return PlanHints { has_join: true, casts_constants: true, has_distinct: true, ..hints };
         }
@@ -139,6 +140,17 @@ impl Analyzer<'_, '_> {
     pub(super) fn note_order(&mut self, ty: Type) {
         if ty.kind == Kind::Stored(ColumnType::Any) && ty.has_affinity && self.context.notes.reads.is_none() {
             self.context.compared.with_numbers.extend(ty.origin);
+        }
+    }
+
+    /// Notes a column before `IN` if the `rows` of the subquery decide the collation.
+    pub(super) fn note_subquery_collation(&mut self, left: Type, rows: &[Operand]) {
+        let decides = |collation: Collation| {
+            collation == Collation::Chosen || collation.is_instant() && !left.collation.is_instant()
+        };
+        if rows.iter().any(|row| decides(row.ty.collation)) {
+            let columns = self.context.columns(left.reference);
+            self.context.access.hints.with_collated_subquery.extend(columns);
         }
     }
 

@@ -105,3 +105,27 @@ fn a_table_is_searched_if_the_query_says_so_or_the_analysis_stops() {
         assert!(!hints.ignores_duplicates && hints.only_bounded.is_empty(), "{text}");
     }
 }
+
+#[test]
+fn collation_of_a_subquery_holds_beside_an_index() {
+    for kind in ["OFF", "ON", "EXACT"] {
+        let tables = Tables::with(&format!(
+            "PRAGMA sqlite_types = {kind}; CREATE TABLE p (id TEXT PRIMARY KEY, s TEXT);
+            CREATE INDEX plain ON p (s); CREATE INDEX lowered ON p (lower(s));
+            WITH n(x) AS (SELECT 1 UNION SELECT x + 1 FROM n LIMIT 50) INSERT INTO p SELECT 'a' || x, 'a' || x FROM n;
+            CREATE TABLE t (s TEXT, folded TEXT COLLATE NOCASE); INSERT INTO t VALUES ('A1', 'A1')"
+        ));
+        for condition in [
+            "s IN (SELECT s COLLATE NOCASE FROM t)",
+            "id IN (SELECT s COLLATE NOCASE FROM t)",
+            "s IN (SELECT trim(s COLLATE NOCASE) || '' FROM t)",
+            "s IN (SELECT 'x' UNION ALL SELECT s COLLATE NOCASE FROM t)",
+            "s IN (VALUES ('A1' COLLATE NOCASE))",
+            "lower(s) IN (SELECT s COLLATE NOCASE FROM t)",
+            "lower(s) IN (SELECT folded FROM t)",
+        ] {
+            let answer = ask(&tables.store.view(), &format!("SELECT count(*) FROM p WHERE {condition}")).unwrap();
+            assert_eq!(shown(&answer.rows), "1", "{kind}: {condition}");
+        }
+    }
+}

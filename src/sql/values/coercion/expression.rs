@@ -196,6 +196,7 @@ impl Analyzer<'_, '_> {
             }
         }
         match (token, left.ty.reference, right.first().map(|right| right.ty.reference)) {
+            (TK_IN, ..) if !is_list && left.elements.is_empty() => self.note_subquery_collation(left.ty, &right),
             (TK_IN, ..) => self.note_row_value(left, &right, is_listed),
             (TK_LIKE_KW | TK_MATCH, ..) => self.note_search(left.ty, token == TK_MATCH),
             (TK_LT | TK_LE | TK_GT | TK_GE | TK_BETWEEN, ..) if left.ty.has_affinity && !is_negated => {
@@ -310,6 +311,9 @@ impl Analyzer<'_, '_> {
         let (qualifier, name) = ((last > start).then(|| tokens.name(last - 2)), tokens.name(last));
         let resolved = match tokens.is_any(last, &super::scope::ROWID_NAMES) {
             true => self.resolve_rowid(qualifier.as_deref(), last)?,
+            false if last == start && name.eq_ignore_ascii_case("row_id") && self.has_declared_row_id() => {
+                self.resolve_row_id(last)?
+            }
             false => self.resolve(qualifier.as_deref(), &name),
         };
         let is_hidden = self.note_hidden_column(qualifier.as_deref(), &name, resolved.is_some());

@@ -21,6 +21,7 @@ mod comparison;
 mod convert;
 mod edits;
 mod expression;
+mod from_clause;
 mod index_terms;
 mod minimum;
 mod mismatch;

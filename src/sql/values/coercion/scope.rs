@@ -1,9 +1,10 @@
 //! Resolves the names of columns, and SQLite's names for an integer primary key.
 
 use std::collections::HashSet;
+use std::ops::Range;
 use std::rc::Rc;
 
-use ddb_model::Table;
+use ddb_model::{Failure, Table};
 
 use super::analyzer::{Analyzer, Step};
 use super::types::Type;
@@ -55,6 +56,10 @@ pub(super) fn find(columns: &[Column], name: &str) -> Option<Type> {
     columns.iter().find(|(column, _)| column.eq_ignore_ascii_case(name)).map(|(_, ty)| *ty)
 }
 
+pub(super) fn ambiguous(name: &str) -> Failure {
+    bad(&format!("ambiguous column name: {name}")).hint("put the name of its table in front")
+}
+
 impl Relation<'_> {
     pub(super) fn column(&self, name: &str) -> Option<Type> {
         let table = match &self.source {
@@ -64,6 +69,11 @@ impl Relation<'_> {
         let all = (0..table.columns.len()).map(VtabColumn::Column).chain([VtabColumn::RowId, VtabColumn::Revision]);
         let namesakes = all.filter(|column| column.name(table).eq_ignore_ascii_case(name));
         namesakes.min_by_key(|column| column.name(table) != name).map(|column| Type::of_column(table, column))
+    }
+
+    /// Whether `row_id` is its hidden column, which an SQLite table would not have.
+    pub(super) fn hides_row_id(&self) -> bool {
+        matches!(self.source, Source::Table(table) if table.hides_ids() && VtabColumn::RowId.name(table) == "row_id")
     }
 
     /// The columns of `table.*`.
@@ -89,6 +99,43 @@ impl Analyzer<'_, '_> {
         })
     }
 
+    /// Whether a table of the statement declares a column `row_id`.
+    pub(super) fn has_declared_row_id(&self) -> bool {
+        self.context.tables.iter().any(|table| table.allows_sql_names() && table.column("row_id").is_ok())
+    }
+
+    /// Whether a term of `ORDER BY` names a result column `row_id`, which comes before those of tables.
+    pub(super) fn is_row_id_result(&self, term: &Range<usize>) -> bool {
+        self.tokens.is_any(term.start, &["row_id"])
+            && (term.len() == 1 || term.len() == 3 && self.tokens.text(term.start + 1).eq_ignore_ascii_case("collate"))
+            && self.has_declared_row_id()
+            && self.scopes.last().is_some_and(|scope| find(&scope.results, "row_id").is_some())
+    }
+
+    /// As `resolve`, for the unqualified `row_id` at this token. It gets the name of the table that declares it, if SQLite
+    /// would find the hidden column of another one.
+    pub(super) fn resolve_row_id(&mut self, token: usize) -> Step<Option<Type>> {
+        let mut hiding = Vec::new();
+        for scope in self.scopes.iter().rev() {
+            let namesakes = scope.relations.iter().filter(|relation| relation.column("row_id").is_some());
+            let (hidden, declared): (Vec<_>, Vec<_>) = namesakes.partition(|relation| relation.hides_row_id());
+            hiding.extend(hidden);
+            let Some((owner, others)) = declared.split_first() else { continue };
+            if hiding.is_empty() {
+                break;
+            }
+            if owner.name.is_empty()
+                || hiding.iter().any(|other| other.name.eq_ignore_ascii_case(&owner.name))
+                || others.iter().any(|other| !other.joined.contains("row_id") || self.context.access.has_right_join)
+            {
+                return Err(ambiguous("row_id").into());
+            }
+            self.edits.replace(token, format!("{}.row_id", quoted(&owner.name)))?;
+            return Ok(owner.column("row_id"));
+        }
+        Ok(self.resolve(None, "row_id"))
+    }
+
     /// As `resolve`, for the `rowid` at this token, which is replaced by its table's key. Only exact tables have a rowid, so
     /// SQLite refuses one that stays. In release 0.3 it meant a column of an outer query, so that only yields to `sqlite_types`.
     pub(super) fn resolve_rowid(&mut self, qualifier: Option<&str>, token: usize) -> Step<Option<Type>> {
@@ -107,9 +154,7 @@ impl Analyzer<'_, '_> {
             if table.has_rowid() {
                 return Ok(Some(Type::of_column(table, VtabColumn::RowId)));
             }
-            let ambiguous =
-                || bad(&format!("ambiguous column name: {word}")).hint("put the name of its table in front");
-            return column.map_or(Ok(None), |_| Err(ambiguous().into()));
+            return column.map_or(Ok(None), |_| Err(ambiguous(&word).into()));
         };
         let (key, ty) = (quoted(&table.columns[place].name), Type::of_column(table, VtabColumn::Column(place)));
         let text = if qualifier.is_some() { key } else { format!("{}.{key}", quoted(name)) };

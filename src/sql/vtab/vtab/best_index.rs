@@ -11,7 +11,7 @@ use super::remote_plan::{most_selective, remote_plan};
 use crate::limits::spare_next_allocation;
 use crate::plan::{
     Alternative, Asked, Needs, PlanHints, ReadPlan, ScanPlan, Sign, SortTerm, VtabColumn, add_estimates, assumptions,
-    best, distinct_order, hidden_terms, keeps_order, tie_order, with_implied_indexes,
+    best, distinct_order, has_descending_index, hidden_terms, keeps_order, tie_order, with_implied_indexes,
 };
 use crate::query::Request;
 use crate::vtab::{grouped, pushdown};
@@ -68,7 +68,9 @@ impl Tab {
         let hints = request.notes.hints();
         let is_page = needs.limit.is_some() && !needs.order.is_empty();
         let has_descending_key = table.name_columns().any(|position| table.is_descending(position));
-        let is_lookup = asked.iter().any(|asked| asked.is_join) && !is_page && !has_descending_key;
+        // A correlated subquery may rely on such an index for the latest row of each parent.
+        let is_descending = || has_descending_key || !hints.has_join && has_descending_index(table);
+        let is_lookup = asked.iter().any(|asked| asked.is_join) && !is_page && !is_descending();
         if is_lookup || hints.hides_order.get(&table.id) == Some(&true) || request.notes.remote.is_some() {
             return Vec::new();
         }
@@ -79,7 +81,7 @@ impl Tab {
         match info.distinct() {
             DistinctMode::Distinct => distinct_order(planned, asked, Needs { order: &order, ties: &[], ..needs }),
             _ if hints.ignores_duplicates && needs.columns.is_some_and(|used| used.iter().all(is_sorted)) => Vec::new(),
-            _ => tie_order(planned, asked, &order),
+            _ => tie_order(planned, asked, &order, needs.columns),
         }
     }
 

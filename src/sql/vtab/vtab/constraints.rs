@@ -61,6 +61,10 @@ impl Tab {
             if sign == Sign::AnyOf && is_untyped && !hints.compared.with_both_forms.contains(&(table.id, place)) {
                 continue;
             }
+            let has_texts = place.kind(table) != ColumnType::Int;
+            if sign == Sign::AnyOf && has_texts && hints.with_collated_subquery.contains(&(table.id, place)) {
+                continue;
+            }
             let literal = info.rhs_value(at).ok().flatten().and_then(value::sought);
             let literal = literal.or(sign.is_null_test().then_some(Value::Null));
             let is_join = literal.is_none()

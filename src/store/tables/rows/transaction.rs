@@ -95,6 +95,7 @@ impl WriteExecutor<'_, '_> {
     fn check(&self, check: &Check) -> Result<(), ApplyError> {
         let Check { table: name, row_id, exists, revision, filters } = check;
         let table = self.table(name)?;
+        filters.iter().try_for_each(|filter| table.check_unambiguous(&filter.column))?;
         let conditions = self.conditions(filters, &table)?;
         let row = self.located_row(&table, row_id)?.map(|(row, _)| row);
         let absent = || Reason::ConditionAbsent { table: name.clone(), row_id: row_id.clone() };

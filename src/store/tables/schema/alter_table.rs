@@ -20,7 +20,13 @@ impl WriteExecutor<'_, '_> {
                 let is_raised = |change: &Alteration| {
                     matches!(change, Alteration::Constrain(Constraint::SetExact(_) | Constraint::RaiseLimits))
                 };
-                let naming = if changes.iter().any(is_raised) { Naming::Long } else { Naming::Wide };
+                let naming = if changes.contains(&Alteration::Constrain(Constraint::AllowSqlNames)) {
+                    Naming::Sql
+                } else if changes.iter().any(is_raised) {
+                    Naming::Long
+                } else {
+                    Naming::Wide
+                };
                 let table = self.declare_table(name, columns, naming, ddb_model::TableFlags::among(changes))?;
                 let table = if *hides_ids { table.hiding_ids() } else { table };
                 let table = if changes.is_empty() {

@@ -1,0 +1,77 @@
+//! The PRAGMAs by which programs find out what their SQLite can do. They list what works in ddb, which differs from what
+//! the library was built with.
+
+use std::sync::Arc;
+
+use ddb_model::Value;
+use rusqlite::limits::Limit;
+use rusqlite::{Connection, Result};
+
+use super::pragma::MAINTENANCE;
+use super::relation::Relation;
+use crate::functions::Functions;
+use crate::limits::QueryCancellation;
+use crate::text::TABLE_FUNCTIONS;
+use crate::values::value;
+
+const FEATURES: [&str; 6] = [
+    "DEFAULT_FOREIGN_KEYS",
+    "ENABLE_FTS5",
+    "ENABLE_MATH_FUNCTIONS",
+    "ENABLE_UPDATE_DELETE_LIMIT",
+    "OMIT_LOAD_EXTENSION",
+    "THREADSAFE=1",
+];
+
+const LIMITS: [(&str, Limit); 5] = [
+    ("MAX_ATTACHED", Limit::SQLITE_LIMIT_ATTACHED),
+    ("MAX_COMPOUND_SELECT", Limit::SQLITE_LIMIT_COMPOUND_SELECT),
+    ("MAX_LENGTH", Limit::SQLITE_LIMIT_LENGTH),
+    ("MAX_LIKE_PATTERN_LENGTH", Limit::SQLITE_LIMIT_LIKE_PATTERN_LENGTH),
+    ("MAX_VARIABLE_NUMBER", Limit::SQLITE_LIMIT_VARIABLE_NUMBER),
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Capability {
+    Collations,
+    CompileOptions,
+    Functions,
+    Modules,
+    Pragmas,
+}
+
+impl Capability {
+    /// The rows of its PRAGMA. `scratch` is a new connection.
+    pub(super) fn rows(self, scratch: &Connection, cancellation: &Arc<QueryCancellation>) -> Result<Vec<Vec<Value>>> {
+        match self {
+            Capability::Collations => {
+                let collations = (0..).zip(["NOCASE", "BINARY"]);
+                Ok(collations.map(|(position, name)| vec![Value::Int(position), Value::Text(name.into())]).collect())
+            }
+            Capability::CompileOptions => {
+                let mut options = FEATURES.map(String::from).to_vec();
+                for (name, limit) in LIMITS {
+                    options.push(format!("{name}={}", scratch.limit(limit)?));
+                }
+                Ok(sorted_rows(options.iter().map(String::as_str)))
+            }
+            Capability::Functions => {
+                Functions::new(cancellation.clone(), false).register_all(scratch)?;
+                let mut statement =
+                    scratch.prepare("SELECT * FROM pragma_function_list WHERE name != 'load_extension'")?;
+                let width = statement.column_count();
+                statement
+                    .query_map([], |row| (0..width).map(|at| row.get_ref(at).map(value::verbatim)).collect())?
+                    .collect()
+            }
+            Capability::Modules => Ok(sorted_rows(TABLE_FUNCTIONS.into_iter().chain(["fts5"]))),
+            Capability::Pragmas => Ok(sorted_rows(Relation::all().filter_map(Relation::pragma).chain(MAINTENANCE))),
+        }
+    }
+}
+
+fn sorted_rows<'a>(names: impl Iterator<Item = &'a str>) -> Vec<Vec<Value>> {
+    let mut names: Vec<&str> = names.collect();
+    names.sort_unstable();
+    names.into_iter().map(|name| vec![Value::Text(name.into())]).collect()
+}
