@@ -203,7 +203,7 @@ pub fn write_error(out: &mut Vec<u8>, failure: &Failure) {
             && (failure.reason().is_some_and(Reason::is_over_budget)
                 || matches!(failure.detail(), Some(ddb_model::Detail::Sql(ddb_model::SqlErrorKind::Unsupported)))) =>
         {
-            (&format!("{}; {hint}", failure.message), None)
+            (&format!("{}; {hint}", failure.message), Some(hint.as_str()))
         }
         _ => (&failure.message, failure.hint.as_deref()),
     };

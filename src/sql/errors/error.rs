@@ -42,7 +42,7 @@ impl ErrorContext<'_> {
         }
         if let Some(what) = self.denied.lock().unwrap_or_else(PoisonError::into_inner).take() {
             // SQLite's `dbstat` begins by reading the schema.
-            if what.starts_with(SCHEMA) && self.notes.spelled.contains("dbstat") {
+            if what.starts_with(SCHEMA) && self.notes.spelled.iter().any(|word| word.eq_ignore_ascii_case("dbstat")) {
                 return bad("no such table: dbstat").hint("PRAGMA page_count estimates the size of all tables").into();
             }
             return only_reading(&what).into();

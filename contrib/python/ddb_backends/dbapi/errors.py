@@ -98,7 +98,10 @@ class UndefinedFunctionError(NotSupportedError, sqlite3.OperationalError):
 
 
 def undefined_function(message: str) -> Error:
-    return UndefinedFunctionError(f"{message}\nHINT: ddb cannot call functions written in Python.")
+    return UndefinedFunctionError(
+        f"{message}\nHINT: ddb cannot call functions written in Python, nor those of extensions or for vectors. "
+        "Compute the value in your program."
+    )
 
 
 def convert_error(cause: ServerError) -> Error:
