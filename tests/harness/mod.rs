@@ -80,7 +80,7 @@ impl Cluster {
     /// As `start`, for writes of thousands of rows. On a busy machine, an unoptimized node can take longer for one of
     /// those than the default election timeout.
     pub async fn start_for_large_writes(size: u64) -> Cluster {
-        Cluster::start_with(size, json!({"election_timeout_ms": 3_000})).await
+        Cluster::start_with(size, json!({"election_timeout_ms": 20_000})).await
     }
 
     /// As `start`, with more keys in `config.json`.

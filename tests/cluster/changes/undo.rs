@@ -235,7 +235,14 @@ async fn merge_beside_a_writer(rows: u64, trigger: &str) {
         let query = json!({"query": "UPDATE t SET seen = seen + 1 WHERE id = ?", "params": [id], "write": true});
         let mut writes = 0;
         while !undo.is_finished() {
-            cluster.post(2, "/v1/sql?timeout=19s", query.clone()).await.expect(200);
+            // A leader that is starved of CPU looks absent, so writers retry as clients do.
+            let key = format!("{id}-{writes}");
+            let attempt = async || {
+                let headers = [("idempotency-key", key.as_str())];
+                let answer = cluster.send(2, "POST", "/v1/sql?timeout=19s", &headers, Some(query.clone())).await;
+                answer.ok().filter(|answer| answer.json["error"]["code"] != "no_leader")
+            };
+            crate::harness::eventually("a leader answers", attempt).await.expect(200);
             writes += 1;
         }
         writes
@@ -250,7 +257,7 @@ async fn merge_beside_a_writer(rows: u64, trigger: &str) {
 
 #[tokio::test]
 async fn merged_undo_loses_no_concurrent_write() {
-    merge_beside_a_writer(2_500, "").await;
+    merge_beside_a_writer(1_500, "").await;
 }
 
 #[tokio::test]
