@@ -16,8 +16,9 @@ x-environment: &environment
   # Time for the proxy to notice that a node is stopping.
   DDB_DRAIN_MS: "2000"
   # Applications want "exact" and 10000: see docs/containers.md. An empty value means the default.
-  DDB_DEFAULT_SQLITE_TYPES: ${DDB_DEFAULT_SQLITE_TYPES:-}
-  DDB_IDLE_LOCK_MS: ${DDB_IDLE_LOCK_MS:-}
+  # podman-compose 1.0 does not expand a variable with an empty default after ":-".
+  DDB_DEFAULT_SQLITE_TYPES: ${DDB_DEFAULT_SQLITE_TYPES}
+  DDB_IDLE_LOCK_MS: ${DDB_IDLE_LOCK_MS}
 
 services:
   ddb1:
