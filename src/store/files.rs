@@ -97,7 +97,8 @@ fn open_disk(file: &str, open: fs::File) -> Result<Database, StoreError> {
         Err(TryLockError::WouldBlock) => return Err(StoreError::InUse { file: file.into() }),
         Err(TryLockError::Error(error)) => return Err(StoreError::io(file, error)),
     }
-    Database::open(file, Arc::new(pages(Box::new(RealFile(open)))))
+    let handle = open.try_clone().map_err(|error| StoreError::io(file, error))?;
+    Ok(Database::open(file, Arc::new(pages(Box::new(RealFile(open)))))?.with_handle(handle))
 }
 
 /// redb cannot open a file if a crash interrupted its creation, so it gets its name only when it is complete.

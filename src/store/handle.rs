@@ -12,8 +12,7 @@ use redb::backends::InMemoryBackend;
 
 use ddb_disk::{File, check_completed};
 use ddb_model::{
-    AccessControl, Actor, Answer, AuthMode, Proposal, Reason, Refusal, StagedSteps, Write, WriteBudget, WriteCost,
-    WriteLimits,
+    AccessControl, Actor, Answer, AuthMode, Proposal, Reason, Refusal, Write, WriteBudget, WriteCost, WriteLimits,
 };
 
 use super::StoreError;
@@ -477,21 +476,14 @@ impl Store {
         self.inner.engine.snapshot()
     }
 
+    /// Whether its path now names another file than the open one. During a checkpoint the answer is no.
+    #[doc(hidden)]
+    pub fn is_file_replaced(&self) -> bool {
+        self.inner.engine.is_file_replaced()
+    }
+
     /// The length of the store's file.
     pub fn disk_bytes(&self) -> u64 {
         self.inner.engine.snapshot().base.bytes()
-    }
-}
-
-#[doc(hidden)]
-impl View {
-    /// The memory that it keeps of a large transaction which was not in the file yet.
-    pub fn large_bytes(&self) -> usize {
-        self.snapshot().large_bytes()
-    }
-
-    /// Whether it has pieces of a large transaction.
-    pub fn has_pieces(&self) -> bool {
-        self.snapshot().schemas.keys().any(|name| StagedSteps::is_table(name))
     }
 }

@@ -7,9 +7,12 @@
 //! backend, and the write token of the old one is revoked, so that none of its pending writes can reach the file. Only
 //! a commit writes: closing revokes the token first.
 
+use std::fs::File;
 use std::iter::Peekable;
 use std::ops::{Bound, RangeInclusive};
+use std::os::unix::fs::MetadataExt as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
 use std::sync::Arc;
 
 use redb::{
@@ -115,6 +118,8 @@ impl Drop for Opened {
 /// The open database, which has only one writer.
 pub(crate) struct Database {
     file: Arc<str>,
+    /// The backend's file, if it has a path.
+    handle: Option<File>,
     backend: Arc<dyn StorageBackend>,
     opened: Arc<Opened>,
 }
@@ -125,7 +130,7 @@ impl Database {
     pub(crate) fn open(file: &str, backend: Arc<dyn StorageBackend>) -> Result<Database, StoreError> {
         let new = backend.len().map_err(|error| StoreError::io(file, error))? == 0;
         let opened = open_database(file, WriteToken::new(&backend))?;
-        let disk = Database { file: file.into(), backend, opened };
+        let disk = Database { file: file.into(), handle: None, backend, opened };
         if new {
             disk.write(|pairs| pairs.put(&keys::format(), &[*FORMATS.end()]))?;
         } else {
@@ -200,6 +205,16 @@ impl Database {
 
     pub(crate) fn file(&self) -> &str {
         &self.file
+    }
+
+    pub(crate) fn with_handle(self, handle: File) -> Database {
+        Database { handle: Some(handle), ..self }
+    }
+
+    /// Whether `path` is known to name another file than the open one.
+    pub(crate) fn differs_from(&self, path: &Path) -> bool {
+        let Some(Ok(open)) = self.handle.as_ref().map(File::metadata) else { return false };
+        path.metadata().is_ok_and(|named| named.dev() != open.dev() || named.ino() != open.ino())
     }
 
     pub(crate) fn set_file(&mut self, file: &str) {

@@ -147,6 +147,13 @@ impl Engine {
         self.path.as_ref()
     }
 
+    /// Whether another program has put a file in the place of the open one. It does not wait for the disk.
+    pub(crate) fn is_file_replaced(&self) -> bool {
+        // The engine replaces the file too, but only under this lock.
+        let Ok(own) = self.disk.try_lock() else { return false };
+        own.health == Health::Good && self.path.as_ref().is_some_and(|path| own.disk.differs_from(path))
+    }
+
     /// Whether a checkpoint has work even without new writes.
     pub(crate) fn is_untidy(&self) -> bool {
         self.untidy.load(Ordering::Relaxed)

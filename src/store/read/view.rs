@@ -7,7 +7,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use ddb_model::{
     Answer, Failure, History, Index, IndexPlan, IndexState, KeyRange, Need, Reason, Refusal, Restoring, Row, RowKey,
-    Table, TableRight, Walk, Write, hidden_name, hidden_parts, is_hidden,
+    StagedSteps, Table, TableRight, Walk, Write, hidden_name, hidden_parts, is_hidden,
 };
 
 use ddb_mutants::{Mutant, on};
@@ -463,4 +463,17 @@ impl Iterator for Scan {
 
 pub(super) fn decode_row(file: &str, table: &Table, key: &RowKey, record: &[u8]) -> Result<Row, StoreError> {
     RowRecord::read(file, table, record).map(|record| record.into_row(table, key))
+}
+
+#[doc(hidden)]
+impl View {
+    /// The memory that it keeps of a large transaction which was not in the file yet.
+    pub fn large_bytes(&self) -> usize {
+        self.snapshot().large_bytes()
+    }
+
+    /// Whether it has pieces of a large transaction.
+    pub fn has_pieces(&self) -> bool {
+        self.snapshot().schemas.keys().any(|name| StagedSteps::is_table(name))
+    }
 }

@@ -71,6 +71,20 @@ async fn a_leader_whose_directory_is_deleted_hands_over_and_no_longer_counts() {
 }
 
 #[tokio::test]
+async fn node_whose_store_is_replaced_or_removed_stops_taking_writes() {
+    let cluster = cluster_with_a_row().await;
+    let other = cluster.path().join("other");
+    fs::write(&other, "another file").unwrap();
+    fs::rename(other, cluster.data(2).join("store.redb")).unwrap();
+    fs::remove_file(cluster.data(3).join("store.redb")).unwrap();
+    for id in [2, 3] {
+        let hint = await_alarm(&cluster, id, ("files_lost", id), "").await;
+        cluster.request(id, "DELETE", ROW, None).await.expect(503);
+        cluster.type_in(commands(&hint, "backup")[0], 0);
+    }
+}
+
+#[tokio::test]
 async fn rows_are_saved_after_all_directories_are_deleted_and_an_empty_backup_keeps_them() {
     let mut cluster = cluster_with_a_row().await;
     fs::rename(cluster.path().join("data"), cluster.path().join("away")).unwrap();

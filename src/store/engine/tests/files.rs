@@ -91,6 +91,7 @@ fn an_installed_copy_takes_the_name_and_old_views_keep_the_old_file() {
     assert_eq!(names(directory.path()), ["store", "store.received-0", "store.received-1"]);
     drop(abandoned);
     store.install(received).unwrap();
+    assert!(!store.is_file_replaced());
     assert_eq!(names(directory.path()), ["store"]);
     assert_eq!(contents(&store.view()), contents(&source.view()));
     assert_eq!(contents(&old), before);

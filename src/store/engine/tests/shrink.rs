@@ -47,6 +47,7 @@ async fn a_file_with_much_room_for_little_becomes_small_when_little_is_written()
     assert_eq!(std::fs::metadata(&path).unwrap().len() / MIB, store.disk_bytes() / MIB);
     assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 1);
     assert!(!store.is_untidy());
+    assert!(!store.is_file_replaced());
     assert_eq!((contents(&old), contents(&store.view())), (before.clone(), before));
 
     apply(&store, [put("u", "later", &[]), drop_table("t")]);
