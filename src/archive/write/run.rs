@@ -12,7 +12,7 @@ use super::maintenance::Maintenance;
 use super::policy::Policy;
 use super::survey::Survey;
 use crate::error::{ArchiveError, Result};
-use crate::storage::Archive;
+use crate::storage::{Archive, POINTS};
 use ddb_client::{Client, ClientError};
 use ddb_model::{Code, RestorePoint};
 
@@ -23,6 +23,23 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
 impl Archive {
+    /// The time between its oldest and its newest point, which is zero in a new archive.
+    ///
+    /// # Errors
+    /// The destination fails.
+    pub async fn time_span(&self) -> Result<Duration> {
+        let mut oldest_ms = u64::MAX;
+        let mut newest_ms = u64::MIN;
+        let listing = self.list(POINTS, |object| {
+            if let Some(point) = object.point() {
+                oldest_ms = oldest_ms.min(point.time_ms);
+                newest_ms = newest_ms.max(point.time_ms);
+            }
+        });
+        listing.await.map_err(startup_error)?;
+        Ok(Duration::from_millis(newest_ms.saturating_sub(oldest_ms)))
+    }
+
     /// Archives a cluster until `stop` completes, or once. Returns the last point, which has all that was acknowledged.
     ///
     /// # Errors
@@ -49,12 +66,7 @@ impl Archive {
             next_copy,
             copied_bytes,
         };
-        archiver.start().await.map_err(|error| match error {
-            ArchiveError::Destination(cause) => {
-                ArchiveError::Unusable(cause, "check the destination and the rights to list, read and write it; SSL_CERT_FILE names a private authority")
-            }
-            error => error,
-        })?;
+        archiver.start().await.map_err(startup_error)?;
         if !settings.once {
             report(Event::Note(format!(
                 "archive {:08x} follows the cluster in \"{}\"",
@@ -66,6 +78,16 @@ impl Archive {
         }
         archiver.verify_end().await?;
         archiver.state.last.map(|(_, point)| point).ok_or_else(|| ArchiveError::NotFound(self.location.clone()))
+    }
+}
+
+/// A destination that fails from the start is more likely misconfigured than down.
+fn startup_error(error: ArchiveError) -> ArchiveError {
+    let hint =
+        "check the destination and the rights to list, read and write it; SSL_CERT_FILE names a private authority";
+    match error {
+        ArchiveError::Destination(cause) => ArchiveError::Unusable(cause, hint),
+        error => error,
     }
 }
 

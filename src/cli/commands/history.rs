@@ -1,13 +1,15 @@
 //! `ddb history`: shows the commands that changed a table or the versions of a row, and how much history is kept.
 
+use std::time::Duration;
+
 use super::rows::primary_key::suggest_key;
-use crate::arguments::{local, moment};
+use crate::arguments::{AmbiguousKeep, duration, local, moment};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Format, Layout, View, bytes, escape, number, plural, text};
 use ddb_client::Client;
 use ddb_model::{Value, utc_ms};
-use ddb_protocol::{Command, HistoryInfo, Moment, RowVersion};
+use ddb_protocol::{Command, HistoryInfo, Moment, RowVersion, format_duration};
 
 /// The most entries of one request.
 const PAGE: u64 = 1_000;
@@ -50,17 +52,15 @@ pub(crate) struct Args {
     max_mb: Option<u64>,
 }
 
-/// Asks or warns if `keep` is in minutes, because a user who means months would lose the history.
 async fn set_limits(keep: Option<&str>, max_mb: Option<u64>, context: &Context) -> Result<(), CliError> {
-    let minutes = keep.and_then(|keep| keep.strip_suffix('m')?.parse::<u64>().ok());
-    if let Some(minutes) = minutes {
-        let question = format!("erase all history that is older than {}", plural(minutes, "minute"));
-        context.confirm_if_interactive(&question, false)?;
-    }
-    context.client()?.limit_history(keep, max_mb).await?;
-    if minutes.is_some() {
-        context.warn("in --keep, m means minutes; write months as days, such as 180d");
-    }
+    let Some(ambiguous) = keep.and_then(AmbiguousKeep::parse) else {
+        return Ok(context.client()?.limit_history(keep, max_mb).await?);
+    };
+    // The setting holds for all shards, unlike the time of the oldest change.
+    let current = context.client()?.history(None).await?;
+    let (keep, warning) = ambiguous.resolve(duration(&current.keep).unwrap_or(Duration::MAX), context)?;
+    context.client()?.limit_history(Some(&format_duration(keep)), max_mb).await?;
+    context.warn(&warning);
     Ok(())
 }
 

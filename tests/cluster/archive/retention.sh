@@ -16,7 +16,8 @@ run_without_keep_follows_the_recorded_retention() {
     ddb table create t id:int -q
     once --keep forever
     archive_days 20 40 80
-    exits 0 ambiguous ddb archive run "$DEST" --once --keep 6m
+    exits 0 '186 days are kept' ddb archive run "$DEST" --once --keep 6m
+    exits 0 '1116 days are kept' ddb archive run "$DEST" --once --keep 36m
     prints 1 first_revision
     exits 0 'deleted the expired moments before' ddb archive run "$DEST" --once --keep 50d
     has "$(csv archive list "$DEST" | cut -d , -f 1)"
@@ -52,10 +53,14 @@ archive_without_a_recorded_retention_is_kept() {
 }
 
 retention_in_minutes_gets_a_warning() {
-    exits 0 '186 days are kept' ddb archive run "$DEST" --once --keep 6m
-    exits 0 'm means minutes' ddb archive run "$DEST" --once --keep 30m
+    exits 0 'm means minutes' ddb archive run "$DEST" --once --keep 6m
     once --keep 360s
+    once --keep 1440m
     exits 0 'm means minutes' ddb history --keep 6m
     has 'kept for 6m'
+    ok ddb history --keep 90d
+    exits 0 '186 days are kept' ddb history --keep 6m
+    has 'kept for 4464h'
     ok ddb history --keep 360s
+    has 'kept for 6m'
 }

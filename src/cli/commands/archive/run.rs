@@ -1,12 +1,13 @@
 //! `ddb archive run`.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use rustix::fs::Mode;
 use tokio::sync::Notify;
 
 use super::read::retry_notes;
-use crate::arguments::{duration, timeout};
+use crate::arguments::{AmbiguousKeep, duration, timeout};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Layout, View, number, text};
@@ -15,10 +16,6 @@ use ddb_archive::{Access, Archive, Event, Keys, Settings};
 use ddb_model::utc_ms;
 
 const MAX_INTERVAL: Duration = Duration::from_secs(7 * 86_400);
-
-/// Up to this number, `--keep 6m` may mean months as well as minutes.
-const MAX_MONTHS: u64 = 24;
-const MINUTES_PER_MONTH: u32 = 31 * 24 * 60;
 
 const EXAMPLES: &str = "\
 It needs the right archive, and is best run on another machine. Once started, it
@@ -56,29 +53,7 @@ pub(crate) struct RunArgs {
 #[derive(Clone, Copy, Debug)]
 enum Keep {
     Exactly(Duration),
-    /// Written with the unit `m`.
-    Minutes(Duration),
-}
-
-impl Keep {
-    /// Takes the longer of two readings, because expired moments cannot be brought back.
-    fn resolve(self, context: &Context) -> Duration {
-        match self {
-            Keep::Exactly(keep) => keep,
-            Keep::Minutes(minutes) if minutes.as_secs() > MAX_MONTHS * 60 => {
-                context.warn("in --keep, m means minutes; write months as days, such as 180d");
-                minutes
-            }
-            Keep::Minutes(minutes) => {
-                let months = minutes * MINUTES_PER_MONTH;
-                let (days, seconds) = (months.as_secs() / 86_400, minutes.as_secs());
-                context.warn(&format!(
-                    "the unit m of --keep is ambiguous, so {days} days are kept; write {days}d for months, or {seconds}s for minutes"
-                ));
-                months
-            }
-        }
-    }
+    Ambiguous(AmbiguousKeep),
 }
 
 fn parse_interval(text: &str) -> Result<Duration, String> {
@@ -89,8 +64,10 @@ fn parse_keep(text: &str) -> Result<Keep, String> {
     if text == "forever" {
         return Ok(Keep::Exactly(Duration::MAX));
     }
+    if let Some(keep) = AmbiguousKeep::parse(text) {
+        return Ok(Keep::Ambiguous(keep));
+    }
     match duration(text) {
-        Ok(keep) if text.ends_with('m') && !keep.is_zero() => Ok(Keep::Minutes(keep)),
         // Elsewhere a bare number means seconds, which here would delete nearly everything.
         Ok(keep) if text.ends_with(char::is_alphabetic) => Ok(Keep::Exactly(keep)),
         _ => Err("write it as 36h, 14d or forever".into()),
@@ -99,14 +76,34 @@ fn parse_keep(text: &str) -> Result<Keep, String> {
 
 pub(crate) async fn run_archiver(args: RunArgs, context: &Context) -> Result<(), CliError> {
     let RunArgs { dest, interval, full_every, keep, encrypt_to, once } = args;
-    let (mut signals, stop) = (Signals::listen().map_err(CliError::Runtime)?, Notify::new());
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
     let archive = Archive::open(&dest, Access::Write, Keys::new(encrypt_to, None), retry_notes(context))?;
-    let keep = keep.map(|keep| keep.resolve(context));
-    let (client, settings) = (context.lasting_client()?, Settings { interval, full_every, keep, once });
-    let report = |event| match event {
-        Event::Note(text) => context.note(&text),
-        Event::Warning(text) => context.warn(&text),
+    // It waits until the archiver has started, so that it does not join an error object.
+    let keep_warning = Cell::new(None);
+    let keep = match keep {
+        None => None,
+        Some(Keep::Exactly(keep)) => Some(keep),
+        Some(Keep::Ambiguous(ambiguous)) => {
+            let (keep, warning) = ambiguous.resolve(archive.time_span().await?, context)?;
+            keep_warning.set(Some(warning));
+            Some(keep)
+        }
+    };
+    let warn_of_keep = || {
+        if let Some(warning) = keep_warning.take() {
+            context.warn(&warning);
+        }
+    };
+    let mut signals = Signals::listen().map_err(CliError::Runtime)?;
+    let stop = Notify::new();
+    let client = context.lasting_client()?;
+    let settings = Settings { interval, full_every, keep, once };
+    let report = |event| {
+        warn_of_keep();
+        match event {
+            Event::Note(text) => context.note(&text),
+            Event::Warning(text) => context.warn(&text),
+        }
     };
     let aborted = async {
         if !once {
@@ -120,7 +117,9 @@ pub(crate) async fn run_archiver(args: RunArgs, context: &Context) -> Result<(),
         point = archive.run(&client, &settings, &report, stop.notified()) => point?,
         code = aborted => return Err(CliError::Said(code)),
     };
-    let (time, revision) = (utc_ms(point.time_ms), point.revision);
+    warn_of_keep();
+    let time = utc_ms(point.time_ms);
+    let revision = point.revision;
     let view = View::single(&["time", "revision"], vec![text(&time), number(revision)]);
     context.done(&view.layout(Layout::Sentence(format!("archived up to {time} (revision {revision})"))))
 }
