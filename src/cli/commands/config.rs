@@ -126,7 +126,8 @@ async fn pull(global: &Global, context: &Context) -> Result<(), CliError> {
 
 /// Replaces a file atomically. It keeps its owner and permissions, so that the node can still read it.
 fn replace_file(path: &Path, text: &str) -> std::io::Result<()> {
-    let (old, new) = (path.metadata()?, path.with_extension("json.new"));
+    let old = path.metadata()?;
+    let new = path.with_extension("json.new");
     std::fs::write(&new, text)?;
     // Under another owner, the old permissions could lock the node out.
     drop(
@@ -149,7 +150,8 @@ async fn reload(id: Option<u64>, context: &Context) -> Result<(), CliError> {
             vec![(endpoint.clone(), context.reach_members(&client, &[endpoint]).await?)]
         }
     };
-    let (mut count, reload) = (asked.len(), async |client: Client| client.reload_config().await);
+    let mut count = asked.len();
+    let reload = async |client: Client| client.reload_config().await;
     let mut nodes = each_node::ask(asked.clone(), context, reload).await?;
     let mut problems = String::new();
     if id.is_none() {
