@@ -65,10 +65,13 @@ impl StoredFormat {
 
     /// The format that is displayed as this text.
     pub fn parse(text: &str) -> Option<StoredFormat> {
+        StoredFormat::all().find(|format| format.to_string() == text)
+    }
+
+    fn all() -> impl Iterator<Item = StoredFormat> {
         let booleans = [false, true].map(|as_letters| StoredFormat::Boolean { as_letters });
         let uuids = [false, true].map(|has_dashes| StoredFormat::Uuid { has_dashes });
-        let mut all = booleans.into_iter().chain(uuids).chain(TimeFormat::all().map(StoredFormat::Time));
-        all.find(|format| format.to_string() == text)
+        booleans.into_iter().chain(uuids).chain(TimeFormat::all().map(StoredFormat::Time))
     }
 
     /// The format of times, if it is one.
@@ -112,7 +115,7 @@ fn formats_of(meaning: Meaning, value: &Value) -> Vec<StoredFormat> {
 }
 
 impl fmt::Display for StoredFormat {
-    /// Clients parse this text, so it never changes.
+    /// Clients and other shards parse this text, so it never changes.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             StoredFormat::Time(format) => write!(f, "{format}"),
@@ -120,6 +123,20 @@ impl fmt::Display for StoredFormat {
             StoredFormat::Boolean { as_letters: true } => f.write_str("t or f"),
             StoredFormat::Uuid { has_dashes: false } => f.write_str("hex without dashes"),
             StoredFormat::Uuid { has_dashes: true } => f.write_str("hex with dashes"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn formats_keep_their_texts() {
+        let pinned = include_str!("../../../tests/data/formats/0.6/column-formats.txt");
+        assert_eq!(pinned.lines().count(), StoredFormat::all().count());
+        for (text, format) in pinned.lines().zip(StoredFormat::all()) {
+            assert_eq!(StoredFormat::parse(text), Some(format), "{text}");
         }
     }
 }

@@ -210,3 +210,15 @@ impl Group {
         trial.await?.map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn capacity_keeps_its_field_names() {
+        let pinned = r#"{"transaction_bytes":1,"write_bytes":2,"disk_room":3,"disk_window":4,"data_bytes":5}"#;
+        let capacity: Capacity = serde_json::from_str(pinned).unwrap();
+        assert_eq!(serde_json::to_string(&capacity).unwrap(), pinned);
+    }
+}

@@ -69,3 +69,15 @@ async fn backup_of_hashed_exact_tables_restores() {
 async fn archive_of_hashed_exact_tables_restores() {
     Fixture::new("0.6/shards").assert_archive_restores(&three_shards().await[0]).await;
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn alterations_of_a_hashed_exact_table_replay_from_the_log() {
+    let fixture = Fixture::new("0.6/altered");
+    let shards = fixture.start_shards().await;
+    for shard in &shards {
+        fixture.assert_rows(shard).await;
+    }
+    fixture.assert_rules(&shards[0]);
+    shards[0].verify().await;
+}

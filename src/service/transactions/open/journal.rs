@@ -49,3 +49,27 @@ pub(super) fn outcome_of(result: &Result<Executed, Failure>) -> Option<Outcome> 
         Err(failure) => Some(Err(failure.code)),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ddb_model::{ColumnType, SqlColumn, TypedResults, Value};
+
+    #[test]
+    fn results_keep_their_digest() {
+        let column = SqlColumn { declared_type: Some("DATE".into()), ..SqlColumn::new("a", ColumnType::Variant) };
+        let result = SqlResult { columns: vec![column], rows: vec![vec![Value::Int(7)]], changed: Some(1) };
+        let executed = Executed { results: TypedResults(vec![result]), ..Executed::default() };
+        assert_eq!(outcome_of(&Ok(executed)), Some(Ok(0x1fc9_4cd2_418d_ae59_6e31_0d82_9662_918f)));
+    }
+
+    #[test]
+    fn failed_steps_keep_their_bytes() {
+        for line in include_str!("../../../../tests/data/formats/0.6/failed-steps.txt").lines() {
+            let (pinned, name) = line.split_once(' ').unwrap();
+            let outcome = outcome_of(&Err(Failure::new(Code::parse(name).unwrap(), "any message"))).unwrap();
+            let hex: String = postcard::to_stdvec(&outcome).unwrap().iter().map(|byte| format!("{byte:02x}")).collect();
+            assert_eq!(hex, pinned, "{name}");
+        }
+    }
+}
