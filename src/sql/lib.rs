@@ -48,6 +48,8 @@ pub use parse::fuzz;
 pub use parse::{Control, Statements, Syntax, each_statement};
 pub use plan::search_index;
 pub use query::{Answered, Scan, Sink, describe, run};
+#[doc(hidden)]
+pub use query::{IntegrityChecks, IntegrityProblems, check_shard_integrity};
 pub use remote::{Fetch, Groups, IdHint, OrderedSearch, RemoteRows, RemoteTables, run_remote};
 pub use text::{DriverStatement, TableReferences, Unterminated, find_semicolon, unquoted_tokens};
 pub use transaction::{

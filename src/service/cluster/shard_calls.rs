@@ -11,7 +11,7 @@ use crate::routing::HasAnswer;
 use crate::rows::{GetRow, SampleFormats, SampleIds};
 use crate::scatter::{AggregateRows, DescribeParts, FetchRows, ListCommands, SearchRows};
 use crate::session::Session;
-use crate::sql::{GetUsage, ListSchemas};
+use crate::sql::{CheckIntegrity, GetUsage, ListSchemas};
 use crate::tables::ListDrops;
 use crate::transactions::{CallTransaction, ExecuteSql};
 use ddb_model::{Code, Failure, Level};
@@ -95,6 +95,7 @@ impl Session {
             FindMigration::NAME => serve(body, |call| self.find_migration(call, deadline)).await,
             SampleFormats::NAME => serve(body, |call| self.sample_formats(call, deadline)).await,
             SampleIds::NAME => serve(body, |call| self.sample_ids(call, deadline)).await,
+            CheckIntegrity::NAME => serve(body, |call| self.check_own_integrity(call, deadline)).await,
             GetUsage::NAME => serve(body, |call| self.shard_usage(call, deadline)).await,
             ListSchemas::NAME => serve(body, |call| self.list_schemas(call, deadline)).await,
             ListTables::NAME => serve(body, |call| self.list_own_tables(call, deadline)).await,

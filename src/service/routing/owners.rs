@@ -13,7 +13,6 @@ pub(super) fn needs_owners(references: &TableReferences) -> bool {
         || !references.dropped_triggers.is_empty()
         || !references.created_triggers.is_empty()
         || references.checks_all_keys
-        || references.checks_all_tables
 }
 
 fn has_trigger(table: &TableInfo, name: &str) -> bool {
@@ -21,7 +20,7 @@ fn has_trigger(table: &TableInfo, name: &str) -> bool {
 }
 
 impl Session {
-    /// Adds the tables whose indexes and triggers are dropped, or that are checked, to the others of some statements.
+    /// Adds the tables whose indexes and triggers are dropped, or whose keys are checked, to those of some statements.
     /// Refuses a new trigger whose name is taken in another shard.
     #[crate::boxed]
     pub(super) async fn with_owners(
@@ -38,9 +37,7 @@ impl Session {
         let is_dropped = |index: &str| references.dropped_indexes.iter().any(|own| own.eq_ignore_ascii_case(index));
         let mut owners: Vec<_> =
             all.iter().filter(|table| table.indexes.iter().any(|index| is_dropped(&index.name))).collect();
-        if references.checks_all_tables {
-            owners.extend(&all);
-        } else if references.checks_all_keys {
+        if references.checks_all_keys {
             owners.extend(all.iter().filter(|table| table.foreign_keys.iter().any(|key| !key.enforced)));
         }
         let unavailable = all.iter().find(|table| table.rows == TableInfo::UNKNOWN_ROWS && !map.is_lost(&table.name));

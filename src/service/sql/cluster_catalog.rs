@@ -1,5 +1,6 @@
 //! Collects the schemas of all shards, for SQL that reads `sqlite_master` or the like.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -60,8 +61,16 @@ impl Session {
             // Otherwise a table is moving, and may be in no reply.
             if replies.iter().all(|(layout, _)| *layout == local.map.layout) {
                 let mut catalog = ClusterCatalog::default();
+                let (checks, mut checked) = (&references.integrity_checks, BTreeSet::new());
                 for (schema, sequence) in replies.into_iter().flat_map(|(_, tables)| tables) {
-                    catalog.add(decode_schema(&schema).map_err(store_failure)?, sequence);
+                    let table = decode_schema(&schema).map_err(store_failure)?;
+                    if checks.covers(&table.name) {
+                        checked.insert(table.name.clone());
+                    }
+                    catalog.add(table, sequence);
+                }
+                for problems in self.check_in_shards(&local, checked, checks.has_indexes, deadline).await? {
+                    catalog.add_problems(problems);
                 }
                 if references.reads_usage {
                     self.group().await_edition(SIXTH_EDITION, deadline).await?;

@@ -4,6 +4,7 @@ mod cluster_catalog;
 mod inline_sql;
 mod memory_backoff;
 mod query_permit;
+mod remote_integrity;
 mod remote_schemas;
 mod sql;
 
@@ -12,4 +13,5 @@ pub use sql::RowEncoder;
 pub(crate) use cluster_catalog::{GetUsage, ListSchemas};
 pub(crate) use inline_sql::{Behavior, Behaviors, TextHash};
 pub(crate) use memory_backoff::{wait_for_index, wait_for_memory};
+pub(crate) use remote_integrity::CheckIntegrity;
 pub(crate) use sql::{CancelOnDrop, sql_failure};

@@ -70,7 +70,7 @@ impl Session {
         if self.destination() == Destination::Scattered {
             self.check_visible(&self.route.tables)?;
             let message = "a query over several shards cannot use --write, MATCH, last_insert_rowid(), changes(), \
-                           an integrity check, or an unknown name in double quotes";
+                           or an unknown name in double quotes";
             return Err(self.with_query_hint(Failure::new(Code::CrossShard, message), deadline).await);
         }
         let view = self.read_latest(deadline).await?;

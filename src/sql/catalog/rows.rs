@@ -101,6 +101,7 @@ impl Reader {
             Kind::Integrity => {
                 let lines = crate::query::check_integrity(
                     &self.scope,
+                    &self.request.notes,
                     name,
                     relation.name == "pragma_integrity_check",
                     &self.request.gate,

@@ -9,7 +9,7 @@ use ddb_store::{StoreError, View, VisibleSchemas};
 
 use super::generate::{free_index_name, has_autoincrement, is_copy, separate_indexes};
 use super::usage::{Measure, ShardUsage};
-use crate::query::Notes;
+use crate::query::{IntegrityProblems, Notes};
 
 /// The readable tables of all shards, each with its row in `sqlite_sequence`.
 #[derive(Default)]
@@ -17,6 +17,8 @@ pub struct ClusterCatalog {
     tables: BTreeMap<String, (Arc<Table>, i64)>,
     /// Empty unless the statement asks for it.
     usage: Vec<ShardUsage>,
+    /// Empty unless the statement checks tables that are hashed or in other shards.
+    problems: IntegrityProblems,
 }
 
 impl ClusterCatalog {
@@ -30,6 +32,14 @@ impl ClusterCatalog {
     #[doc(hidden)]
     pub fn set_usage(&mut self, usage: Vec<ShardUsage>) {
         self.usage = usage;
+    }
+
+    /// Adds the result of one shard's integrity check.
+    #[doc(hidden)]
+    pub fn add_problems(&mut self, problems: IntegrityProblems) {
+        for (table, found) in problems {
+            self.problems.entry(table).or_default().extend(found);
+        }
     }
 
     /// The highest key that a table with `AUTOINCREMENT` has had; otherwise 0.
@@ -165,6 +175,11 @@ impl Scope {
             Some(cluster) => Ok(cluster.tables.get(&table.name).map_or(0, |(_, sequence)| *sequence)),
             None => ClusterCatalog::sequence(&self.view, table),
         }
+    }
+
+    /// The problems that a table's shards have found in it; `None` if they have not checked it.
+    pub(crate) fn remote_problems(&self, table: &Table) -> Option<&[String]> {
+        self.cluster.as_ref()?.problems.get(&table.name).map(Vec::as_slice)
     }
 
     /// A measure of all shards; `None` if they were not asked for it.

@@ -1,20 +1,51 @@
 //! `PRAGMA integrity_check` and `quick_check`. They read every row that the user may, which verifies its page and its
 //! encoding, and test its constraints. The first also compares each index with the rows.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::Notes;
 use crate::catalog::Scope;
 use crate::errors::ended;
 use crate::{QueryCancellation, SqlError};
-use ddb_model::{Code, Failure, Index, IndexState, KeyRange, Table, quote_if_needed, shell_word};
+use ddb_model::{Failure, Index, IndexState, KeyRange, Table, placement_key};
 use ddb_store::View;
 
 const DEFAULT_PROBLEMS: usize = 100;
 const MAX_PROBLEMS: usize = 10_000;
 
+/// The problems of each table that was checked, by its name.
+pub type IntegrityProblems = BTreeMap<String, Vec<String>>;
+
+/// What the integrity checks in some statements cover.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct IntegrityChecks {
+    has_all_tables: bool,
+    /// By `placement_key`.
+    tables: BTreeSet<String>,
+    /// Whether indexes are compared with the rows.
+    pub has_indexes: bool,
+}
+
+impl IntegrityChecks {
+    pub(crate) fn add(&mut self, relation: &str, argument: Option<&str>) {
+        // A number limits the problems.
+        let table = argument.filter(|word| word.parse::<usize>().is_err());
+        self.has_all_tables |= table.is_none();
+        self.tables.extend(table.map(placement_key));
+        self.has_indexes |= relation.eq_ignore_ascii_case("pragma_integrity_check");
+    }
+
+    /// Whether a table is checked.
+    pub fn covers(&self, table: &str) -> bool {
+        self.has_all_tables || self.tables.contains(&placement_key(table))
+    }
+}
+
 /// The problems, or else `ok`. The argument is the only table to check, or the most problems.
 pub(crate) fn check_integrity(
     scope: &Scope,
+    notes: &Notes,
     argument: Option<&str>,
     has_indexes: bool,
     cancellation: &QueryCancellation,
@@ -24,26 +55,44 @@ pub(crate) fn check_integrity(
         Some(Ok(most @ 1..)) => (scope.all().to_vec(), most.min(MAX_PROBLEMS)),
         _ => (scope.all().to_vec(), DEFAULT_PROBLEMS),
     };
-    if let Some(table) = tables.iter().find(|table| !scope.is_local(table)) {
-        return Err(cross_shard(&scope.view, &table.name).into());
-    }
     let mut checker = Checker { view: &scope.view, cancellation, problems: Vec::new(), most };
+    let mut skipped = 0;
     for table in tables.iter().filter(|table| table.view().is_none()) {
-        let indexes = table.indexes.iter().filter(|index| has_indexes && index.state == IndexState::Ready);
-        checker.check_table(table, indexes.map(|index| (index, 0)).collect())?;
+        if scope.is_local(table) {
+            checker.check_table(table, has_indexes)?;
+        } else if let Some(problems) = scope.remote_problems(table) {
+            problems.iter().for_each(|problem| checker.report(problem.clone()));
+        } else {
+            skipped += 1;
+        }
+    }
+    if skipped > 0 {
+        notes
+            .warn(format!("tables that are hashed or in other shards were not checked: {skipped} of {}", tables.len()));
     }
     Ok(if checker.problems.is_empty() { vec!["ok".into()] } else { checker.problems })
 }
 
-/// The error for a table whose rows are not all in this view.
-fn cross_shard(view: &View, table: &str) -> Failure {
-    let hint = if view.distribution(table).is_hashed() {
-        format!("compare the replicas with ddb verify, or first run: ddb table move {} --shards 0", shell_word(table))
-    } else {
-        let pragma = format!("PRAGMA integrity_check({})", quote_if_needed(table));
-        format!("check one table at a time: ddb sql {}", shell_word(&pragma))
-    };
-    Failure::new(Code::CrossShard, "an integrity check cannot span shards; nothing was checked").hint(hint)
+/// Checks the rows that one shard has of these tables.
+///
+/// # Errors
+/// The check was cancelled, or the store cannot be read.
+pub fn check_shard_integrity(
+    view: &View,
+    tables: &BTreeSet<String>,
+    has_indexes: bool,
+    cancellation: &QueryCancellation,
+) -> Result<IntegrityProblems, SqlError> {
+    let mut all = IntegrityProblems::new();
+    let mut room = MAX_PROBLEMS;
+    for table in view.shown().filter(|table| tables.contains(&table.name)) {
+        // A damaged table must not look sound because others have used up the room.
+        let mut checker = Checker { view, cancellation, problems: Vec::new(), most: room.max(1) };
+        checker.check_table(table, has_indexes)?;
+        room = room.saturating_sub(checker.problems.len());
+        all.insert(table.name.clone(), checker.problems);
+    }
+    Ok(all)
 }
 
 struct Checker<'a> {
@@ -62,8 +111,10 @@ impl Checker<'_> {
         self.cancellation.ended().map_or(Ok(()), |_| Err(ended(self.cancellation).into()))
     }
 
-    /// Checks the rows, and these indexes, each of which counts the entries that it should have.
-    fn check_table(&mut self, table: &Arc<Table>, mut indexes: Vec<(&Index, u64)>) -> Result<(), SqlError> {
+    fn check_table(&mut self, table: &Arc<Table>, has_indexes: bool) -> Result<(), SqlError> {
+        let ready = table.indexes.iter().filter(|index| has_indexes && index.state == IndexState::Ready);
+        // Each index counts the entries that it should have.
+        let mut indexes: Vec<(&Index, u64)> = ready.map(|index| (index, 0)).collect();
         for row in self.view.scan(table, None) {
             self.check_cancelled()?;
             let (key, row) = row?;

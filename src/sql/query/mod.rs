@@ -23,6 +23,7 @@ mod many_tests;
 mod tests;
 
 pub use describe::describe;
+pub use integrity_check::{IntegrityChecks, IntegrityProblems, check_shard_integrity};
 pub use run::{Answered, Sink, run};
 pub use scans::Scan;
 

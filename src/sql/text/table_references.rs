@@ -11,6 +11,7 @@ use super::simple_select::{IdCondition, SimpleSelect};
 use super::text_cache::TextCache;
 use crate::catalog::{Kind, Measure, Pragma, Relation};
 use crate::limits::Budget;
+use crate::query::IntegrityChecks;
 use crate::remote::{FirstId, IdHint};
 use ddb_model::{EXACT_BY_DEFAULT, Failure, Filter, SqlParams, USER_VERSION, placement_key};
 
@@ -45,9 +46,9 @@ pub struct TableReferences {
     pub writes: bool,
     /// Whether they check the foreign keys of all tables.
     pub checks_all_keys: bool,
-    /// Whether they check the integrity of all tables.
+    /// What their integrity checks cover. Those tables may be in any shard, and are not among `tables`.
     #[doc(hidden)]
-    pub checks_all_tables: bool,
+    pub integrity_checks: IntegrityChecks,
     declares_content: bool,
     /// Whether they read `sqlite_master` or the like, which is not among the tables.
     pub reads_catalog: bool,
@@ -145,6 +146,10 @@ impl TableReferences {
                     found.reads_catalog = true;
                     found.reads_usage = true;
                     found.counts_pages |= measure == Measure::PageCount;
+                }
+                Some(Kind::Integrity) => {
+                    found.reads_catalog = true;
+                    found.integrity_checks.add(&name, None);
                 }
                 kind => found.reads_catalog |= kind.is_some_and(Kind::reads_store),
             }
@@ -246,12 +251,11 @@ impl TableReferences {
     fn add_pragma(&mut self, pragma: &Pragma) {
         self.defines |= !pragma.is_query();
         let Some(relation) = pragma.relation() else { return };
-        self.tables.insert(relation.name.into());
         if relation.kind == Kind::Integrity {
-            // A number limits the problems.
-            let table = pragma.value.clone().filter(|value| value.parse::<usize>().is_err());
-            self.checks_all_tables |= table.is_none();
-            self.tables.extend(table);
+            self.reads_catalog = true;
+            self.integrity_checks.add(relation.name, pragma.value.as_deref());
+        } else {
+            self.tables.insert(relation.name.into());
         }
     }
 

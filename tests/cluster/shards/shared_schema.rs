@@ -95,16 +95,16 @@ async fn index_name_is_taken_in_all_shards() {
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn integrity_check_is_complete_or_refused() {
+async fn integrity_check_covers_all_shards() {
     let transcript = r#"exact 'CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (x); CREATE VIEW v AS SELECT 1'; move 1 a b
         for n in 0 1 2; do via $n; rows 'PRAGMA integrity_check'; driver BEGIN 'PRAGMA quick_check(5)' COMMIT; done => ok ok ok
         move 2 b
         for n in 0 1 2; do via $n; rows 'PRAGMA integrity_check(B)'; done => ok ok ok
-        rows 'PRAGMA integrity_check' ~> 8 one table at a time
-        driver 'PRAGMA quick_check' ~> 1 an integrity check
-        driver 'SELECT * FROM pragma_integrity_check' ~> 1 an integrity check
+        driver 'PRAGMA quick_check' 'SELECT * FROM pragma_integrity_check'
         move 1,2 a
-        obey driver 'PRAGMA integrity_check(a)' ~> 0 an integrity check"#;
+        driver 'PRAGMA integrity_check(a)'
+        for n in 0 1 2; do via $n; rows 'PRAGMA integrity_check' 2>&1; rows 'PRAGMA quick_check(A)' 2>&1; done => ok ok ok ok ok ok
+        rows 'SELECT *, (SELECT count(*) FROM a) FROM pragma_integrity_check' 2>&1 => ok,0"#;
     check_in_shards(transcript).await;
 }
 
