@@ -13,7 +13,7 @@ use super::transaction::Transaction;
 use crate::arguments::{ColorChoice, Explicit, Global};
 use crate::connect::{ClusterChoice, SavedContext, learned_endpoints, local_socket, logins, with_cluster_options};
 use crate::terminal::{Pages, output};
-use ddb_client::{Client, Credential, Endpoint};
+use ddb_client::{Client, Credential, Endpoint, Warnings};
 use ddb_config::Config;
 use ddb_model::{Code, Level, Value};
 
@@ -52,6 +52,8 @@ pub(crate) struct Context {
     pub(crate) sql_settings: Option<ddb_model::SqlContext>,
     /// The open transaction that SQL joins, if any.
     pub(crate) transaction: Option<Rc<Transaction>>,
+    /// Printed when the command ends, unless they would join an error object in JSON.
+    pub(crate) deferred_warnings: Warnings,
     /// Connections shared with other commands, if any.
     pool: Option<Pool>,
     /// Whether these connections are used for long, so that their client learns the members of the cluster.
@@ -87,6 +89,7 @@ impl Context {
             in_script: false,
             sql_settings: None,
             transaction: Transaction::inherited(),
+            deferred_warnings: Warnings::default(),
             pool: None,
             lasting: false,
             lasting_client: RefCell::default(),

@@ -123,7 +123,7 @@ fn block_on(streams: bool, command: impl Future<Output = Result<(), CliError>>) 
 
 /// Runs a command that uses a cluster.
 pub(super) async fn ask(command: ClientCommand, context: &Context) -> Result<(), CliError> {
-    match command {
+    let result = match command {
         ClientCommand::Status(args) => commands::status::run(args, context).await,
         ClientCommand::Wait(args) => commands::wait::run(args, context).await,
         ClientCommand::Verify(_) => commands::verify::run(context).await,
@@ -156,5 +156,10 @@ pub(super) async fn ask(command: ClientCommand, context: &Context) -> Result<(),
         ClientCommand::User(command) => commands::user::run(command, context).await,
         ClientCommand::Token(command) => commands::token::run(command, context).await,
         ClientCommand::Auth(command) => commands::auth::run(command, context).await,
+    };
+    let warnings = context.deferred_warnings.take();
+    if result.is_ok() || !context.format.is_json() {
+        warnings.iter().for_each(|warning| context.warn(warning));
     }
+    result
 }

@@ -28,5 +28,7 @@ pub use history::{Feed, Watch};
 pub use methods::{Client, Put};
 pub use rows::{ChangeRows, Pages, Search};
 pub use sql::SqlAnswer;
+#[doc(hidden)]
+pub use transport::Warnings;
 pub use transport::spool::private_temporary_file;
 pub use transport::{BadEndpoint, Credential, Endpoint, short_socket_path};

@@ -7,8 +7,8 @@ use crate::arguments::{AmbiguousKeep, duration, local, moment};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Format, Layout, View, bytes, escape, number, plural, text};
-use ddb_client::Client;
-use ddb_model::{Value, utc_ms};
+use ddb_client::{Client, ClientError};
+use ddb_model::{Code, Value, utc_ms};
 use ddb_protocol::{Command, HistoryInfo, Moment, RowVersion, format_duration};
 
 /// The most entries of one request.
@@ -225,19 +225,28 @@ fn versions(versions: Vec<RowVersion>, for_people: bool) -> View {
 pub(crate) async fn as_of(client: Client, at: Option<&str>, context: &Context) -> Result<Client, CliError> {
     let Some(at) = at else { return Ok(client) };
     let at = moment(at)?;
+    let parsed = Moment::parse(&at)?;
+    let answer = client.history_answer(Some(at.as_str())).await;
+    let sharded_now_ms = match &answer {
+        Ok(answer) => answer.sharded_now_ms,
+        // The history of another shard may reach further back than that of shard 0.
+        Err(ClientError::Failed { failure, .. }) if failure.code == Code::Compacted => {
+            client.history_answer(None).await?.sharded_now_ms
+        }
+        Err(_) => None,
+    };
     // Only a table's own shard knows its revision at a time, so the requests carry the time itself.
-    if let parsed @ (Moment::Time(_) | Moment::Ago(_)) = Moment::parse(&at)?
-        && let Some(now_ms) = client.sharded_now_ms().await?
+    if let Some(now_ms) = sharded_now_ms
         && let Some(at_ms) = parsed.time(now_ms)
     {
         let time = utc_ms(at_ms.min(now_ms));
         context.note(&format!("as of {}", local(&time)));
         return Ok(client.at(Some(time)));
     }
-    let info = client.history(Some(at.as_str())).await?;
+    let info = answer?.info;
     let time = info.time.as_deref().map(|time| format!(", written at {}", local(time))).unwrap_or_default();
     context.note(&format!("as of revision {}{time}", info.revision));
-    Ok(client.at(Some(info.revision.to_string())))
+    Ok(client.at(Some(info.revision.to_string())).collecting(context.deferred_warnings.clone()))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use reqwest::Method;
 
 use crate::Client;
 use crate::error::ClientError;
-use crate::transport::Request;
+use crate::transport::{Request, Warnings};
 use ddb_model::{Code, Failure, WriteOutcome};
 use ddb_protocol::{
     CommandList, DroppedTable, HistoryAnswer, HistoryInfo, TableInfo, Undo, UndoAnswer, UndoProgress, Undone,
@@ -19,6 +19,14 @@ impl Client {
     #[must_use]
     pub fn at(mut self, moment: Option<String>) -> Client {
         self.moment = moment;
+        self
+    }
+
+    /// The same client, which adds the warnings about its moment to `warnings`.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn collecting(mut self, warnings: Warnings) -> Client {
+        self.http.warnings = Some(warnings);
         self
     }
 
@@ -88,6 +96,12 @@ impl Client {
     /// # Errors
     /// As for every call.
     pub async fn history(&self, at: Option<&str>) -> Result<HistoryInfo, ClientError> {
+        self.history_answer(at).await.map(|answer| answer.info)
+    }
+
+    /// As `history`, with the rest of the answer.
+    #[doc(hidden)]
+    pub async fn history_answer(&self, at: Option<&str>) -> Result<HistoryAnswer, ClientError> {
         let request = self.get("/v1/history");
         self.ask(&if let Some(at) = at { request.param("at", at) } else { request }).await
     }
@@ -95,13 +109,7 @@ impl Client {
     /// Whether dropped and replaced tables are retained, unless they are hashed.
     #[doc(hidden)]
     pub async fn retains_tables(&self) -> Result<bool, ClientError> {
-        self.ask(&self.get("/v1/history")).await.map(|answer: HistoryAnswer| answer.retains_tables)
-    }
-
-    /// The cluster's time in milliseconds since 1970, if it has shards.
-    #[doc(hidden)]
-    pub async fn sharded_now_ms(&self) -> Result<Option<u64>, ClientError> {
-        self.ask(&self.get("/v1/history")).await.map(|answer: HistoryAnswer| answer.sharded_now_ms)
+        self.history_answer(None).await.map(|answer| answer.retains_tables)
     }
 
     /// As `drop_table`; with `purge`, no undo can bring the table back.

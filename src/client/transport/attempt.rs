@@ -97,7 +97,14 @@ pub(crate) async fn send(
         builder = builder.header(*name, value);
     }
     match builder.body(body).send().await {
-        Ok(response) if response.status().is_success() => AttemptResult::Done(response),
+        Ok(response) if response.status().is_success() => {
+            if let Some(warnings) = &http.warnings
+                && let Some(text) = response.headers().get("ddb-warning").and_then(|value| value.to_str().ok())
+            {
+                warnings.push(text);
+            }
+            AttemptResult::Done(response)
+        }
         Ok(response) if is_misdirected(&response) => AttemptResult::NotSent(OTHER_CLUSTER.into()),
         Ok(response) => refused(response).await,
         Err(error) if error.is_connect() || error.is_builder() => AttemptResult::NotSent(reason(&error)),

@@ -1,8 +1,9 @@
 //! The HTTP connections of a client, and the login that is sent with each request.
 
+use std::collections::BTreeSet;
 use std::error::Error as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
 use reqwest::header::{AUTHORIZATION, HeaderValue};
@@ -61,12 +62,30 @@ impl Credential {
     }
 }
 
+/// Warnings that are shown later, each once. Clones share them.
+#[derive(Clone, Default)]
+pub struct Warnings(Arc<Mutex<BTreeSet<String>>>);
+
+impl Warnings {
+    /// Adds a warning.
+    pub fn push(&self, text: &str) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(text.into());
+    }
+
+    /// Removes and returns all warnings.
+    pub fn take(&self) -> BTreeSet<String> {
+        std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
 /// The HTTP client; clones share connections.
 #[derive(Clone)]
 pub(crate) struct Http {
     client: reqwest::Client,
     credential: Option<Credential>,
     pub(crate) pinning: Arc<Pinning>,
+    /// Collects the `ddb-warning` headers of answers.
+    pub(crate) warnings: Option<Warnings>,
 }
 
 /// An endpoint that may get a request now.
@@ -92,7 +111,12 @@ impl Http {
             Some(socket) => builder.unix_socket(short_socket_path(socket)),
             None => builder,
         };
-        Ok(Http { client: builder.build()?, credential: None, pinning: Arc::new(Pinning::new(endpoints)) })
+        Ok(Http {
+            client: builder.build()?,
+            credential: None,
+            pinning: Arc::new(Pinning::new(endpoints)),
+            warnings: None,
+        })
     }
 
     /// The same client with a login.

@@ -13,7 +13,7 @@ pub(crate) use attempt::{AttemptResult, MAX_NODE_TIMEOUT, attempt, send, whole};
 pub(crate) use discovery::Endpoints;
 pub use endpoint::{BadEndpoint, Endpoint};
 pub(crate) use http::Http;
-pub use http::{Credential, short_socket_path};
+pub use http::{Credential, Warnings, short_socket_path};
 pub(crate) use identity::{OTHER_CLUSTER, is_misdirected};
 pub(crate) use request::{Answer, Request};
 pub(crate) use retry::AttemptHistory;

@@ -1,6 +1,7 @@
 //! Processing a request in a cluster with shards: the service routes it, and it is answered here or forwarded.
 
 use hyper::HeaderMap;
+use hyper::header::HeaderValue;
 use warp::reply::Response;
 
 use super::forward;
@@ -45,6 +46,37 @@ fn failure_of(response: &Response) -> Option<&Failure> {
     response.extensions().get()
 }
 
+/// The past moment of a request for rows, unless it continues an earlier one.
+fn moment_of_rows(endpoint: Endpoint, request: &RequestContext) -> Option<&str> {
+    let params = &request.params;
+    params.get("at").filter(|_| !matches!(endpoint, Endpoint::DescribeTable) && params.get("cursor").is_none())
+}
+
+/// Adds a warning if the rows at `moment` are in doubt. It is a header, because rows and exports have no place for it.
+async fn with_order_warning(
+    answer: Result<Response, Failure>,
+    session: &Session,
+    moment: &str,
+    request: &RequestContext,
+) -> Result<Response, Failure> {
+    match answer {
+        Ok(mut response) if response.status().is_success() => {
+            let warning = session.revision_order_warning(moment, request.deadline).await;
+            if let Some(value) = warning.and_then(|text| HeaderValue::try_from(text).ok()) {
+                response.headers_mut().insert("ddb-warning", value);
+            }
+            Ok(response)
+        }
+        Err(mut failure) if failure.code == Code::RowNotFound => {
+            if let Some(warning) = session.revision_order_warning(moment, request.deadline).await {
+                failure.hint = Some(warning);
+            }
+            Err(failure)
+        }
+        answer => answer,
+    }
+}
+
 impl App {
     /// Answers a request whose body has been read.
     pub(super) async fn route_in_shards(
@@ -64,7 +96,13 @@ impl App {
         let key = request.key().ok().flatten().filter(|_| is_write);
         let attempt = |session: Session| async move {
             match session.destination() {
-                Destination::Local | Destination::Scattered => self.route(endpoint, &session, request.attempt()).await,
+                Destination::Local | Destination::Scattered => {
+                    let answer = self.route(endpoint, &session, request.attempt()).await;
+                    match moment_of_rows(endpoint, request) {
+                        Some(moment) => Box::pin(with_order_warning(answer, &session, moment, request)).await,
+                        None => answer,
+                    }
+                }
                 Destination::Remote(shard) => {
                     let has_call = match target {
                         Target::Sql(references, ..) => {

@@ -4,6 +4,7 @@ mod all_commands;
 mod change_feed;
 mod history;
 mod memory;
+mod revision_order;
 mod time_travel;
 
 pub use history::PageRequest;
@@ -11,4 +12,5 @@ pub use history::PageRequest;
 pub(crate) use all_commands::ListAllCommands;
 pub(crate) use history::merge_commands;
 pub(crate) use memory::{admit_undo, plan_memory};
+pub(crate) use revision_order::GetRevisionTime;
 pub(crate) use time_travel::Scope;

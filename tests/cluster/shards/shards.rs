@@ -78,6 +78,28 @@ fn a_read_at_a_time_sees_the_writes_of_the_tables_shard() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_read_before_a_revision_of_another_shard_is_right_or_warns() {
+    run(r#"
+        before_last_write() { echo $(($(ddb history t 4 --limit 1 -o csv | tail -n 1 | cut -d, -f2) - 1)); }
+        # Row 1 is in shard 1, and row 4 in shard 2.
+        ddb table create t id:int n:int --shards 1,2
+        ddb insert t 1 n=0
+        ddb insert t 4 n=0
+        { seq -f 'update t 1 n=%g' 12; echo 'update t 4 n=1'; } | ddb shell
+        ddb get t 1 --at "$(before_last_write)" -o csv >said 2>&1
+        grep -e '^1,12$' -e '^warning: .*out of order' said
+        # A read of both shards aligns their revisions.
+        ddb search t
+        ddb update t 4 n=2
+        ddb get t 1 --at "$(before_last_write)" -o csv >said 2>&1
+        grep '^1,12$' said
+        fails 1 grep 'numbered their writes' said
+    "#);
+}
+
+#[test]
+#[ignore = "slow"]
 fn an_archive_warns_if_it_stops_before_the_moment() {
     run(r#"
         ddb table create t id:int --shards 1
@@ -87,6 +109,9 @@ fn an_archive_warns_if_it_stops_before_the_moment() {
         ddb insert t 2
         ddb archive run archive --once
         ddb archive extract archive then.ddb --at "$written" -q 2>&1 | grep 'are left out'
+        ddb restore --archive archive --at "$written" --table t --replace --yes -o json 2>said
+        grep 'are left out' said
+        test -z "$(ddb restore --archive archive --at "$written" --table none -o json 2>&1 | grep 'are left out')"
         test -z "$(ddb archive extract archive last.ddb -q 2>&1 | grep 'are left out')"
     "#);
 }

@@ -118,9 +118,10 @@ pub(crate) async fn extract(
             ),
         };
         backup.warnings.drain(..).for_each(|warning| context.warn(&warning));
-        // With JSON, it would join the error object of a restore that fails.
-        if let Some(warning) = backup.earlier_point.take().filter(|_| !context.format.is_json()) {
-            context.warn(&warning);
+        match backup.earlier_point.take() {
+            Some(warning) if context.format.is_json() => context.deferred_warnings.push(&warning),
+            Some(warning) => context.warn(&warning),
+            None => {}
         }
         steps.show("writing the backup", written, 0);
         Ok(backup.next_piece()?.inspect(|piece| written += piece.len() as u64))
