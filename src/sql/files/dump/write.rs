@@ -277,7 +277,7 @@ fn insert(table: &Table, settled: &Table, shows_row_id: bool, row: &Row) -> Stri
 }
 
 /// Keeps the highest of `Dump::sequences` for each table. Each shard of a hashed table sends its own, and SQLite would
-/// only read the first.
+/// only read the first. They arrive as SQL, which the released protocols prescribe.
 fn highest_sequences(statements: &str) -> String {
     let mut kept: Vec<(Option<i64>, &str)> = Vec::new();
     let mut places: HashMap<&str, usize> = HashMap::new();
