@@ -9,7 +9,7 @@ use futures::stream;
 
 use super::rows::bulk::RowSelector;
 use super::rows::condition::{If, bare, unmet};
-use super::rows::key_actions::DisabledActions;
+use super::rows::key_actions::{DisabledActions, Edit};
 use super::rows::primary_key::{PrimaryKey, key_hint, suggest_key};
 use super::rows::show::printed_columns;
 use super::rows::written;
@@ -65,12 +65,16 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let Args { table, row_ids, key, if_exists, condition, mut which } = args;
     which.returning = printed_columns(&table, &which.returning, context).await?;
-    DisabledActions::of(context).await?.check_delete(&table)?;
     if which.is_given() {
         return which.change(&table, Change::Delete, context).await;
     }
     which.check_single()?;
     let from_stdin = matches!(row_ids.as_slice(), [dash] if dash == "-");
+    let actions = DisabledActions::of(context).await?;
+    if !from_stdin {
+        let names: Vec<&str> = row_ids.iter().map(String::as_str).collect();
+        actions.check_named(&table, &names, key, Edit::Delete).await?;
+    }
     if condition.is_given() || context.transaction.is_some() || !which.returning.is_empty() {
         return match row_ids.as_slice() {
             [row_id] if !from_stdin => {
@@ -86,7 +90,18 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         return Err(usage("confirmation is needed to delete the rows that stdin names", "add --yes"));
     }
     context.confirm(&format!("delete the rows of {table} that stdin names"), true)?;
-    named(&table, std::io::stdin().lock(), key, if_exists, context).await
+    if actions.parent(&table, Edit::Delete).is_none() {
+        return named(&table, std::io::stdin().lock(), key, if_exists, context).await;
+    }
+    // All rows are checked before the first is deleted.
+    let input = std::io::read_to_string(std::io::stdin()).map_err(unreadable_stdin)?;
+    let names: Vec<&str> = input.lines().filter(|line| !line.is_empty()).collect();
+    actions.check_named(&table, &names, key, Edit::Delete).await?;
+    named(&table, input.as_bytes(), key, if_exists, context).await
+}
+
+fn unreadable_stdin(error: std::io::Error) -> CliError {
+    CliError::Usage { message: format!("cannot read stdin: {error}"), hint: None }
 }
 
 /// Deletes one row if the conditions hold.
@@ -207,8 +222,7 @@ async fn named(
     let (mut lines, mut pending, mut most) = (lines.lines(), Vec::with_capacity(MAX_OPERATIONS), MAX_OPERATIONS);
     loop {
         while let Some(line) = if pending.len() < most { lines.next() } else { None } {
-            let row_id =
-                line.map_err(|error| CliError::Usage { message: format!("cannot read stdin: {error}"), hint: None })?;
+            let row_id = line.map_err(unreadable_stdin)?;
             if !row_id.is_empty() {
                 pending.push(Operation::Delete { table: table.into(), row_id, if_exists: true });
             }

@@ -86,8 +86,9 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         return Err(usage(format!("\"{file}\" has no operations"), "see: ddb txn --help"));
     }
     check_transaction(checks.len(), operations.len())?;
-    let actions = DisabledActions::of(context).await?;
-    operations.iter().try_for_each(|operation| actions.check_operation(operation))?;
+    if !args.dry_run {
+        DisabledActions::of(context).await?.check_operations(&operations).await?;
+    }
     let write = async |client: &Client| -> Result<(), CliError> {
         let done = client.transact(&checks, &operations, args.dry_run).await;
         let done = done.map_err(|error| by_line(error, &check_lines, &operation_lines))?;

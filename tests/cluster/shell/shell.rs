@@ -328,9 +328,32 @@ async fn commands_run_no_actions_after_foreign_keys_off() {
         "txn --file delete.jsonl",
         "update p 1 code=8",
         "insert p 1 code=8 --upsert",
+        "insert p 1 n=1 --upsert",
     ] {
         run(commands).code(2).stderr(contains("foreign keys are off"));
         assert_eq!(cluster.csv("c"), "id,code\n1,7\n", "{commands}");
     }
     run("update p 1 n=1\ndelete c 1\ndelete p 1").success();
+}
+
+#[tokio::test]
+async fn commands_that_start_no_action_run_after_foreign_keys_off() {
+    let cluster = Cluster::start(1).await;
+    let operations = [r#"{"delete":{"table":"c","row_id":"2"}}"#, r#"{"delete":{"table":"p","row_id":"2"}}"#];
+    std::fs::write(cluster.path().join("both.jsonl"), operations.join("\n")).unwrap();
+    let script = "CREATE TABLE p (id INTEGER PRIMARY KEY, code INT UNIQUE);
+        CREATE TABLE c (id INTEGER PRIMARY KEY, code INT REFERENCES p (code) ON DELETE CASCADE ON UPDATE CASCADE);
+        INSERT INTO p VALUES (1, 1), (2, 2), (3, 3), (4, 4), (5, 5);
+        INSERT INTO c VALUES (1, 1), (2, 2), (3, 3);
+        PRAGMA foreign_keys = OFF;
+        delete p --all --dry-run
+        insert p 1 code=1 --upsert
+        txn --file both.jsonl
+        BEGIN; delete c 3; delete p 3; COMMIT;
+        update p 4 code=9
+        delete p --where code=9 --yes
+        delete p 5 6 --if-exists";
+    cluster.pipe("shell", script).success();
+    assert_eq!(cluster.csv("p"), "id,code\n1,1\n");
+    assert_eq!(cluster.csv("c"), "id,code\n1,1\n");
 }

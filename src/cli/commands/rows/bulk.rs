@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::key_actions::{DisabledActions, Edit};
 use super::show::{default_shape, show_rows};
 use super::take::take;
 use crate::arguments::{duration, filters};
@@ -14,7 +15,7 @@ use ddb_model::Change;
 use ddb_protocol::Changed;
 
 /// The timeout of the whole change, unless one is given.
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
+pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// How many rows a dry run shows.
 const ROWS_SHOWN: u64 = 10;
@@ -102,10 +103,20 @@ impl RowSelector {
     /// Makes the change after it was confirmed.
     pub(crate) async fn change(self, table: &str, change: Change, context: &Context) -> Result<(), CliError> {
         let filters = filters(&self.filters, context)?;
-        let (verb, done) = match change {
-            Change::Update(_) => ("update", "updated"),
-            Change::Delete => ("delete", "deleted"),
+        let (verb, done, edit) = match &change {
+            Change::Update(cells) => ("update", "updated", Edit::Update(cells)),
+            Change::Delete => ("delete", "deleted", Edit::Delete),
         };
+        if !self.dry_run {
+            let search = Search {
+                table: table.into(),
+                filters: filters.clone(),
+                order: self.order.clone(),
+                limit: self.limit,
+                ..Search::default()
+            };
+            DisabledActions::of(context).await?.check_found(&search, edit).await?;
+        }
         if let Some(limit) = self.limit {
             let rows = ChangeRows { table: table.into(), filters, change, dry_run: self.dry_run };
             let client = if self.wait.is_some() { context.lasting_client()? } else { context.client()? };
