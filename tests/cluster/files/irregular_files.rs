@@ -124,3 +124,16 @@ async fn merging_by_line_numbers_gets_a_warning() {
     assert!(merge("name,n\nbolt,6\n", "").contains("matched 1 row by line number"));
     assert_eq!(merge("name,n\nbolt,6\n", "--generate-ids"), "");
 }
+
+#[tokio::test]
+async fn merging_by_line_numbers_is_refused_if_moved_lines_would_spoil_the_table() {
+    let cluster = Cluster::start(1).await;
+    import(&cluster, "name,n\nx,1\ny,2\n", "t --create", 0);
+    for (text, way) in [("name,n\nq,0\nx,1\ny,2\n", "skip"), ("name,n\ny,2\n", "replace"), ("name\ny\nx\n", "update")] {
+        assert!(import(&cluster, text, &format!("t --create --on-conflict {way}"), 5).contains("has moved"), "{way}");
+        assert_eq!(cluster.csv("t"), "id,name,n\n2,x,1\n3,y,2\n");
+    }
+    import(&cluster, "name,n\nx,1\ny,2\nx,1\n", "t --create --on-conflict skip", 0);
+    import(&cluster, "name,n\nq,0\nx,1\ny,2\n", "t --create --on-conflict update", 0);
+    assert_eq!(cluster.csv("t"), "id,name,n\n2,q,0\n3,x,1\n4,y,2\n");
+}

@@ -5,8 +5,8 @@ use std::io::Read;
 use std::time::Duration;
 
 use super::args::Args;
-use super::create;
 use super::source::{Input, Source};
+use super::{create, moved_lines};
 use crate::context::Context;
 use crate::error::{CliError, exit, exit_code, unreadable};
 use crate::print::{escape, plural};
@@ -130,10 +130,29 @@ impl<'a> Sender<'a> {
         Ok(Imported::new(&self.import.table, self.counts, self.rejected, self.revision))
     }
 
-    /// The warning if `--on-conflict` had only the ids that `--create` gave the lines.
-    fn numbering_warning(&self) -> Option<String> {
+    /// Whether `--on-conflict` has only the ids that `--create` gives to lines without one.
+    fn merges_without_ids(&self) -> bool {
         let merges = !matches!(self.import.on_conflict, OnConflict::Error | OnConflict::Same);
-        if !merges || !self.args.numbers_rows() || self.args.replace_table || self.args.generate_ids.is_some() {
+        merges && self.args.numbers_rows() && !self.args.replace_table && self.args.generate_ids.is_none()
+    }
+
+    /// Refuses to match by line number if the table shows that lines have moved.
+    async fn check_line_numbers(&self, piece: &Piece, is_last: bool) -> Result<(), CliError> {
+        if !self.merges_without_ids() || self.import.generate_ids.is_none() {
+            return Ok(());
+        }
+        let moved = moved_lines::find(&self.next_client(), &self.import, piece, is_last).await?;
+        let Some((new, old)) = moved else { return Ok(()) };
+        let unit = piece.unit;
+        let message = format!("cannot match rows by position: {unit} {old} has moved to {unit} {new}");
+        let hint = "the file has no ids; --replace-table replaces all rows, --append adds all lines, \
+                    and --generate-ids matches by position anyway";
+        Err(self.refuse_rest(Failure::new(Code::RowExists, message).hint(hint)))
+    }
+
+    /// The warning for a merge without ids.
+    fn numbering_warning(&self) -> Option<String> {
+        if !self.merges_without_ids() {
             return None;
         }
         if self.import.append {
@@ -195,6 +214,7 @@ impl<'a> Sender<'a> {
             if self.counts.rows() == 0 && self.import.dry_run {
                 create::show_rows(&first_rows(piece.format, &piece.body), self.context)?;
             }
+            self.check_line_numbers(&piece, pieces.has_ended()).await?;
             self.check_misfits(&piece, target, progress)?;
             let unit = piece.unit;
             for BadLine { line, message, .. } in self.send_piece(piece, target).await? {
@@ -307,12 +327,15 @@ impl<'a> Sender<'a> {
     fn next(&self, pieces: &mut Pieces<impl Read>, file: &str) -> Result<Option<Piece>, CliError> {
         pieces.next_piece().map_err(|error| match error {
             PieceError::Unreadable(error) => unreadable(file, &error),
-            PieceError::Refused(failure) => {
-                let is_partial = self.counts.rows() > 0 && self.import.replacement.is_none();
-                let rest = if is_partial { "the rest was not imported" } else { "nothing was imported" };
-                refused(Failure { message: format!("{}; {rest}", failure.message), ..failure })
-            }
+            PieceError::Refused(failure) => self.refuse_rest(failure),
         })
+    }
+
+    /// The error for a piece that is not sent.
+    fn refuse_rest(&self, failure: Failure) -> CliError {
+        let is_partial = self.counts.rows() > 0 && self.import.replacement.is_none();
+        let rest = if is_partial { "the rest was not imported" } else { "nothing was imported" };
+        refused(Failure { message: format!("{}; {rest}", failure.message), ..failure })
     }
 
     /// The error that ends the import. After earlier pieces, "not applied" would be wrong for the whole.
