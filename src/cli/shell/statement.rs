@@ -153,7 +153,8 @@ pub(super) fn is_sql(text: &str) -> bool {
         "set" => word().starts_with("foreign_keys"),
         // There is a command update, and a row may be called set.
         "update" => {
-            let (second, third) = (word(), word());
+            let second = word();
+            let third = word();
             let begins = statement.lines().next().unwrap_or_default().split_whitespace().count();
             let sets =
                 |at: usize| statement.split_whitespace().nth(at).is_some_and(|own| own.eq_ignore_ascii_case("set"));
@@ -297,11 +298,13 @@ fn has_last_argument(words: &[String]) -> bool {
     let arguments = words.iter().map(String::as_str).skip_while(|word| *word == "ddb");
     let mut root = grammar();
     let Ok(matches) = root.try_get_matches_from_mut(std::iter::once("ddb").chain(arguments)) else { return false };
-    let (mut command, mut matches) = (&root, &matches);
+    let mut command = &root;
+    let mut matches = &matches;
     while let Some((name, below)) = matches.subcommand()
         && let Some(subcommand) = command.find_subcommand(name)
     {
-        (command, matches) = (subcommand, below);
+        command = subcommand;
+        matches = below;
     }
     let is_given = |id: &str| {
         matches.ids().any(|own| own.as_str() == id) && matches.value_source(id) == Some(ValueSource::CommandLine)
@@ -381,7 +384,8 @@ pub(super) fn unfinished_transaction(text: &str) -> Option<usize> {
 
 /// The start of what follows the complete statements of `text`, and how much of that was read.
 fn incomplete_statement(text: &str) -> (usize, Progress) {
-    let (mut start, mut progress) = (0, Progress::default());
+    let mut start = 0;
+    let mut progress = Progress::default();
     while let Next::Whole { rest, .. } = next_after(&text[start..], false, &mut progress) {
         start += rest;
     }

@@ -12,7 +12,7 @@ use super::fixtures::{Fixture, Kind, is_dump};
 use super::run::client;
 use super::tour::failed;
 use crate::arguments::text_file::TextError;
-use crate::arguments::{SQLITE_TYPES_VARIABLE, SkipUnsupported, SqliteTypes, sqlite_types_hint};
+use crate::arguments::{SQLITE_TYPES_VARIABLE, SkipUnsupported, SqliteTypes, grammar, sqlite_types_hint};
 use crate::commands::import::decompressed;
 use crate::commands::migrate::{Forward, unmarked_rollback};
 use crate::context::Context;
@@ -83,7 +83,7 @@ pub(super) async fn load(
         if !status.success() && context.format.is_json() {
             loader.messages.clear();
         }
-        let suggests_options = fixture.kind == Kind::Data && String::from_utf8_lossy(&stderr).contains(" --");
+        let suggests_options = fixture.kind == Kind::Data && names_import_option(&String::from_utf8_lossy(&stderr));
         loader.messages.extend(stderr);
         if suggests_options && !context.format.is_json() {
             loader.messages.extend(IMPORT_HINT.bytes());
@@ -99,6 +99,15 @@ pub(super) async fn load(
         }
     }
     Ok(())
+}
+
+/// Whether a message names one of the options that `ddb import` declares.
+fn names_import_option(message: &str) -> bool {
+    let root = grammar();
+    let Some(import) = root.find_subcommand("import") else { return false };
+    let words = message.split(|c: char| c != '-' && !c.is_ascii_alphanumeric());
+    let mut names = words.filter_map(|word| word.strip_prefix("--"));
+    names.any(|name| import.get_arguments().any(|option| option.get_long() == Some(name)))
 }
 
 struct Loader<'a> {
