@@ -13,9 +13,6 @@ use ddb_model::{Code, Failure, excerpt};
 /// The largest workbook that is read: its sheet is held in memory.
 const MAX_WORKBOOK_BYTES: usize = 256 << 20;
 
-/// How many rows are searched for formulas without a result.
-const FORMULA_ROWS: u32 = 1_000;
-
 /// The most rows and columns of a sheet, in any spreadsheet.
 const MAX_ROWS: u32 = 1 << 24;
 const MAX_COLUMNS: u32 = 1 << 14;
@@ -56,8 +53,9 @@ pub fn sheet(file: Vec<u8>, name: Option<&str>) -> Result<Sheet, Failure> {
         1 => "a workbook".into(),
         many => format!("sheet \"{}\" of a workbook with {many}", excerpt(found, 80)),
     };
-    let open = uncalculated(&mut workbook, found);
-    let open = open.iter().filter_map(|column| rows.header(*column));
+    let open = if rows.has_empty_cells { uncalculated(&mut workbook, found) } else { BTreeSet::new() };
+    let open =
+        open.iter().map(|column| rows.header(*column).unwrap_or_else(|| format!("column {}", u64::from(*column) + 1)));
     let open = open.collect::<Vec<_>>().join(", ");
     let formulas = (!open.is_empty()).then(|| {
         let columns = excerpt(&open, 200);
@@ -122,9 +120,7 @@ fn uncalculated(workbook: &mut Sheets<Cursor<Bytes>>, sheet: &str) -> BTreeSet<u
     if let Sheets::Xlsx(workbook) = workbook
         && let Ok(mut cells) = workbook.worksheet_cells_reader(sheet)
     {
-        while let Ok(Some(cell)) = cells.next_cell_with_formula_metadata()
-            && cell.pos.0 < FORMULA_ROWS
-        {
+        while let Ok(Some(cell)) = cells.next_cell_with_formula_metadata() {
             if cell.formula.is_some() && cell.value == DataRef::Empty {
                 columns.insert(cell.pos.1);
             }
@@ -161,6 +157,8 @@ struct Rows {
     fields: Vec<u8>,
     /// The first cell that is formatted as a date but is none: its row and its number.
     bad_date: Option<(u32, f64)>,
+    /// Whether the file lists a cell without a value, which may have a formula.
+    has_empty_cells: bool,
     columns: Range<u32>,
     /// The next row.
     row: u32,
@@ -173,7 +171,9 @@ impl Rows {
         if let Err(number) = write_cell(&mut self.fields, cell, width) {
             self.bad_date.get_or_insert((position.0, number));
         }
-        if *cell != Data::Empty {
+        if *cell == Data::Empty {
+            self.has_empty_cells = true;
+        } else {
             self.cells.push_back((position, start..self.fields.len()));
         }
     }
@@ -324,6 +324,13 @@ mod tests {
             ("content.xml", &content),
             ("META-INF/manifest.xml", manifest),
         ])
+    }
+
+    #[test]
+    fn a_formula_without_a_result_is_found_in_any_row_and_column() {
+        let book = book_with(r#"<row r="5000"><c r="C5000"><f>A3</f></c><c r="D5000"><f>A3</f><v/></c></row>"#);
+        let warning = sheet(book, None).unwrap().warning.unwrap();
+        assert!(warning.contains("without a result in born, column 4:"), "{warning}");
     }
 
     #[test]
