@@ -3,11 +3,13 @@
 use std::collections::{BTreeSet, HashMap};
 use std::io::Read;
 use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use rusqlite::config::DbConfig;
+use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::limits::Limit;
 use rusqlite::{Connection, ffi};
-use sqlite3_parser::dialect::TokenType::{self, *};
+use sqlite3_parser::dialect::TokenType::*;
 
 use super::column_types::for_staging;
 use super::documents::Origin;
@@ -42,8 +44,8 @@ pub struct StagedDump {
     /// Whether all triggers are left out, as in release 0.3.
     skips_triggers: bool,
     skipped: Vec<Skipped>,
-    /// Whether a statement has created a trigger.
-    has_triggers: bool,
+    /// The tables that the current statement may write. SQLite reports them from the first trigger on.
+    written: Arc<Mutex<BTreeSet<String>>>,
     /// The tables that statements have written after they got a trigger.
     pub(super) written_without_triggers: BTreeSet<String>,
     /// The FTS5 tables with their declarations, by their names in lower case.
@@ -104,7 +106,7 @@ impl StagedDump {
             skip,
             skips_triggers: skip == Skip::Legacy && kind == TableKind::Ddb,
             skipped,
-            has_triggers: false,
+            written: Arc::default(),
             written_without_triggers: BTreeSet::new(),
             sqlite_types: Some(kind).filter(|kind| *kind != TableKind::Ddb),
             is_exact_by_default: false,
@@ -168,6 +170,7 @@ impl StagedDump {
             staged
                 .execute(text)
                 .map_err(|failure| if failure.code == Code::BadLine { failure.at_line(line) } else { failure })?;
+            staged.record_unfired_triggers();
             progress();
         }
         if !staged.connection.is_autocommit() {
@@ -195,7 +198,6 @@ impl StagedDump {
             head.get(at).map(|(_, name)| name.to_string()).unwrap_or_default()
         };
         let is_internal = |name: String| name.eq_ignore_ascii_case("sqlite_sequence") || is_statistics(&name);
-        self.record_write(&kinds, name);
         match kinds[..] {
             [TK_CREATE, TK_TRIGGER, ..] => self.create(TRIGGER, &name(2), text),
             [TK_CREATE, TK_TEMP, TK_TRIGGER, ..] => self.create(TRIGGER, &name(3), text),
@@ -244,19 +246,28 @@ impl StagedDump {
         }
     }
 
-    /// Records the table that a statement writes, if it has a trigger. `name` gives the name after some tokens.
-    fn record_write(&mut self, kinds: &[TokenType], name: impl Fn(usize) -> String) {
-        let table = match kinds {
-            _ if !self.has_triggers => return,
-            [TK_INSERT, TK_OR, ..] => name(4),
-            [TK_UPDATE, TK_OR, ..] => name(3),
-            [TK_INSERT | TK_REPLACE | TK_DELETE, ..] => name(2),
-            [TK_UPDATE, ..] => name(1),
-            _ => return,
-        };
+    /// Makes SQLite fill `written`, also for the actions of foreign keys.
+    fn watch_writes(&mut self) -> rusqlite::Result<()> {
+        let written = Arc::clone(&self.written);
+        self.connection.authorizer(Some(move |asked: AuthContext<'_>| {
+            if let AuthAction::Insert { table_name }
+            | AuthAction::Update { table_name, .. }
+            | AuthAction::Delete { table_name } = asked.action
+            {
+                written.lock().unwrap_or_else(PoisonError::into_inner).insert(table_name.to_string());
+            }
+            Authorization::Allow
+        }))
+    }
+
+    /// Records the tables that the last statement has written, if they have triggers.
+    fn record_unfired_triggers(&mut self) {
+        let written = std::mem::take(&mut *self.written.lock().unwrap_or_else(PoisonError::into_inner));
         let query = "SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE";
-        if self.connection.query_row(query, [table.as_str()], |_| Ok(())).is_ok() {
-            self.written_without_triggers.insert(table);
+        for table in written {
+            if self.connection.query_row(query, [table.as_str()], |_| Ok(())).is_ok() {
+                self.written_without_triggers.insert(table);
+            }
         }
     }
 
@@ -270,7 +281,9 @@ impl StagedDump {
     }
 
     fn create(&mut self, kind: &'static str, name: &str, text: &str) -> Result<(), Failure> {
-        self.has_triggers |= kind == TRIGGER;
+        if kind == TRIGGER {
+            self.watch_writes().map_err(|error| bad(&error))?;
+        }
         if self.skip_if_unsupported(kind, name, text)? { Ok(()) } else { self.run_statement(text) }
     }
 

@@ -161,7 +161,8 @@ fn renumbered_content_is_indexed_anew() {
 #[test]
 fn a_write_after_its_trigger_gets_a_warning() {
     let (trigger, write) = ("CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; END", "INSERT INTO t VALUES (1)");
-    for (first, second, warns) in [(trigger, write, true), (write, trigger, false)] {
+    let with = "WITH one AS (SELECT 1) INSERT INTO t SELECT * FROM one";
+    for (first, second, warns) in [(trigger, write, true), (trigger, with, true), (write, trigger, false)] {
         let text = format!("CREATE TABLE t (a); {first}; {second};");
         let mut staged = StagedDump::run(&mut text.as_bytes(), false, &mut || ()).unwrap();
         let warnings = staged.load(&Store::in_memory().unwrap(), 0, &mut drop).unwrap();
