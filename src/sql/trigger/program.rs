@@ -11,7 +11,7 @@ use rusqlite::functions::FunctionFlags;
 use sqlite3_parser::dialect::TokenType::*;
 
 use super::parse::{Timing, TriggerParts};
-use super::row_names::table_columns;
+use super::row_names::{is_qualifier, table_columns};
 
 use crate::dml::text_of;
 use crate::errors::{SqlError, rowid_hint};
@@ -103,11 +103,12 @@ impl Program {
             };
             Ok(Step { text, statement, is_condition, session: OnceCell::new() })
         };
+        let view = run.draft.view();
         let mut steps = Vec::new();
         let condition = condition.into_iter().map(|range| (range, true));
         for (range, is_condition) in condition.chain(body.into_iter().map(|range| (range, false))) {
             let tokens = Tokens::new(tokens.span(range), &outer.budget)?;
-            let columns = table_columns(&tokens, table, &run.draft.view(), (run.cancellation, &outer.budget))?;
+            let columns = table_columns(&tokens, table, &view, (run.cancellation, &outer.budget))?;
             steps.push(step(&tokens, &columns, is_condition));
         }
         let notes = Arc::new(Notes {
@@ -136,11 +137,11 @@ fn substitute(
     let (mut replaced_until, mut unknown) = (0, None);
     let is_raise = |at: usize| tokens.kind(at) == TK_RAISE && tokens.kind(at + 1) == TK_LP;
     let text = tokens.rewrite(tokens.len(), |at| {
-        let is_new = event != TriggerEvent::Delete && tokens.is_any(at, &["new"]);
-        let is_row = is_new || event != TriggerEvent::Insert && tokens.is_any(at, &["old"]);
+        let is_new = tokens.is_any(at, &["new"]);
+        let has_row = if is_new { event != TriggerEvent::Delete } else { event != TriggerEvent::Insert };
         if at < replaced_until {
             Some(String::new())
-        } else if is_row && tokens.kind(at + 1) == TK_DOT && tokens.previous(at) != TK_DOT && !columns.contains(&at) {
+        } else if has_row && is_qualifier(tokens, at) && !columns.contains(&at) {
             replaced_until = at + 3;
             let parameter = RowParameter::of(table, is_new, &tokens.name(at + 2));
             unknown = unknown.or(parameter.is_none().then_some(at));

@@ -66,7 +66,8 @@ pub(super) fn table_columns(
     Ok(found)
 }
 
-fn is_qualifier(tokens: &Tokens<'_>, at: usize) -> bool {
+/// Whether the token is the `old` or `new` of `old.x` or `new.x`.
+pub(super) fn is_qualifier(tokens: &Tokens<'_>, at: usize) -> bool {
     tokens.is_any(at, ROW_NAMES) && tokens.kind(at + 1) == TK_DOT && tokens.previous(at) != TK_DOT
 }
 
