@@ -9,7 +9,7 @@ use crate::errors::{SqlError, ended};
 use crate::limits::{Budget, QueryCancellation, authorizer, supervise};
 use crate::values::value;
 
-pub(crate) struct Scratch(pub(super) Connection);
+pub(crate) struct Scratch(pub(crate) Connection);
 
 impl Scratch {
     /// Runs statements in a new database, and then `read`. The inner error is SQLite's refusal of one.

@@ -129,6 +129,7 @@ impl Executor<'_> {
             parameters: self.notes.parameters,
             budget: self.notes.budget.clone(),
             last: self.last.clone(),
+            computed: self.notes.computed.clone(),
             is_trigger: self.notes.is_trigger,
             quoted_text: self.notes.quoted_text,
             ..Notes::default()

@@ -1,26 +1,18 @@
 //! The common tables of RETURNING and DO UPDATE. SQLite computes them once, whereas ddb runs each clause as a query of
-//! its own, for each row. So their rows are written into the WITH: before the first change if the statement also
+//! its own, for each row. So the WITH gets their `computed_rows`: before the first change if the statement also
 //! materializes them to find its rows, and otherwise when the clause first runs.
 
 use std::collections::{HashMap, HashSet};
 
-use sqlite3_parser::dialect::TokenType::{TK_AS, TK_NOT, TK_RECURSIVE};
-
-use super::new_values::Layout;
+use super::computed_rows::COMPUTED;
 use super::set_subqueries::has_random;
-use crate::errors::{SqlError, bad};
+use crate::errors::SqlError;
 use crate::files::quoted;
 use crate::parse::{Dml, Insert, Selection, Update};
-use crate::text::Tokens;
 use crate::transaction::{Executor, target};
 use crate::trigger::used_tables;
 use crate::values::row_value::PACK;
 use ddb_model::Table;
-
-/// The name of computed rows in a plan.
-const COMPUTED: &str = "_ddb_computed";
-/// The most memory for the rows of one common table. SQLite needs many times as much to parse them.
-const MAX_ROWS_BYTES: usize = 1 << 20;
 
 /// The tables of a query that SQLite cannot flatten, each with whether it is materialized.
 pub(super) type IntermediateResults = HashMap<String, bool>;
@@ -98,31 +90,6 @@ impl Executor<'_> {
         Ok(Dml { with, deferred_tables: Vec::new(), ..dml.clone() })
     }
 
-    /// The WITH with the current rows of these tables, except for those that are `NOT MATERIALIZED`.
-    fn with_rows(&self, with: &str, names: &[String], is_written: bool) -> Result<String, SqlError> {
-        let names: HashSet<&str> = names.iter().map(String::as_str).collect();
-        let tokens = Tokens::new(with, &self.notes.budget)?;
-        let start = if tokens.kind(1) == TK_RECURSIVE { 2 } else { 1 };
-        let mut memory = self.notes.budget.empty();
-        let mut result = with.to_string();
-        for item in tokens.items(start..tokens.len()).filter(|item| names.contains(&*tokens.name(item.start))) {
-            let Some(keyword) = tokens.top_level(item.clone()).find(|at| tokens.kind(*at) == TK_AS) else { continue };
-            let Some(open) = tokens.enclosing(item.end - 1) else { continue };
-            if tokens.kind(keyword + 1) == TK_NOT {
-                continue;
-            }
-            let name = quoted(&tokens.name(item.start));
-            let Some(rows) = self.current_rows(&result, &name, is_written)? else { continue };
-            memory.grow(2 * rows.len())?;
-            let (head, body) = (tokens.span(item.start..keyword), tokens.span(open..item.end));
-            let definition = format!("{name} AS NOT MATERIALIZED (WITH {head} AS NOT MATERIALIZED {body}, {rows})");
-            // Only the text before it has changed.
-            let position = result.len() - (with.len() - tokens.bytes(item.start).start);
-            result.replace_range(position..position + tokens.span(item).len(), &definition);
-        }
-        Ok(result)
-    }
-
     /// Those of a statement's queries. A mistake is left to be reported when its clause is prepared.
     fn intermediate_results_of(&self, dml: &Dml, queries: &[String]) -> Result<IntermediateResults, SqlError> {
         let mut found = IntermediateResults::new();
@@ -133,32 +100,8 @@ impl Executor<'_> {
         Ok(found)
     }
 
-    /// The result of `typed_rows` for a common table; `None` if each clause has to compute it.
-    fn current_rows(&self, with: &str, name: &str, is_written: bool) -> Result<Option<String>, SqlError> {
-        // One that is not valid alone is correlated, and so is computed for each row.
-        let query = self.prepare(&self.session, &format!("{with} SELECT * FROM {name}"));
-        let Some(mut query) = self.unless_refused(query)? else { return Ok(None) };
-        self.notes.probe.next_query();
-        let rows = self.as_constant(&mut query, MAX_ROWS_BYTES).and_then(|rows| {
-            if is_written {
-                if self.notes.probe.has_lost_a_type() {
-                    return Err(bad("a literal would lose its JSON type").into());
-                }
-                self.check_comparisons(&mut query, Layout::Plain, &[])?;
-            }
-            Ok(typed_rows(name, query.columns.len(), &rows))
-        });
-        let rows = self.unless_refused(rows)?;
-        if rows.is_none() {
-            self.notes.warn(format!(
-                "common table {name} is computed again for RETURNING or DO UPDATE; to keep its rows, use a temporary table"
-            ));
-        }
-        Ok(rows)
-    }
-
     /// `None` for a failure that is due to the query rather than to the node.
-    fn unless_refused<T>(&self, result: Result<T, SqlError>) -> Result<Option<T>, SqlError> {
+    pub(super) fn unless_refused<T>(&self, result: Result<T, SqlError>) -> Result<Option<T>, SqlError> {
         match result {
             Err(SqlError::Refused(failure)) if !failure.retryable => self.session.check_cancelled().map(|()| None),
             result => result.map(Some),
@@ -191,19 +134,4 @@ fn returning_queries(table: &Table, dml: &Dml) -> Vec<String> {
     let mut queries = vec![query(&dml.alias), query(&quoted(&table.name))];
     queries.dedup();
     queries
-}
-
-/// The rest of a WITH, and its SELECT, which gives these literal rows the columns of the common table `name`.
-///
-/// A compound takes its names and collations from its first SELECT. As a value, it has the affinity and type of its last.
-fn typed_rows(name: &str, width: usize, rows: &str) -> String {
-    let columns: Vec<String> = (0..width).map(|at| format!("_ddb_{at}")).collect();
-    let typed = |column: &String| format!("(SELECT {column} UNION ALL SELECT {column} FROM _ddb_types)");
-    let values = columns.iter().map(typed).collect::<Vec<_>>().join(", ");
-    let columns = columns.join(", ");
-    format!(
-        "_ddb_types({columns}) AS NOT MATERIALIZED (SELECT * FROM {name} WHERE 0), _ddb_rows({columns}) AS ({rows}), \
-         {COMPUTED} AS MATERIALIZED (SELECT * FROM {name} WHERE 0 UNION ALL SELECT {values} FROM _ddb_rows) \
-         SELECT * FROM {COMPUTED}"
-    )
 }

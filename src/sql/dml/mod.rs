@@ -9,6 +9,7 @@
 mod check_comparisons;
 mod command_defaults;
 mod common_tables;
+mod computed_rows;
 mod declared_conflicts;
 mod excluded;
 mod external_content;
@@ -19,6 +20,7 @@ mod new_ids;
 mod new_values;
 mod returning;
 mod row_order;
+mod scan_order;
 mod sequence_shards;
 mod set_subqueries;
 mod take_next;
@@ -34,6 +36,7 @@ mod update_delete_tests;
 pub use command_defaults::add_defaults;
 pub use new_ids::{NewIds, ReservedIds};
 
+pub(crate) use computed_rows::ComputedRows;
 pub(crate) use last_write::LastWrite;
 pub(crate) use new_ids::{ID_SEQUENCE, UNGUARDED_ID};
 pub(crate) use new_values::Layout;

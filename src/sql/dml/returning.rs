@@ -3,12 +3,13 @@
 use rusqlite::types::ValueRef;
 use sqlite3_parser::dialect::TokenType::TK_SELECT;
 
+use super::set_subqueries::{has_random, selects_from};
 use super::validate::misused_aggregate;
 use crate::errors::SqlError;
 use crate::files::quoted;
 use crate::parse::Dml;
 use crate::query::{Query, Session};
-use crate::text::lex;
+use crate::text::{Tokens, lex};
 use crate::transaction::{Executor, Input, by_id, target};
 use crate::values::value;
 use ddb_model::{Code, ColumnType, Failure, MAX_TRANSACTION_BYTES, SqlResult, Table, Value};
@@ -23,7 +24,7 @@ const READ_HINT: &str = "read the rows in pages";
 pub(crate) struct Returning<'s> {
     /// The SELECT for one row.
     query: Option<Query<'s>>,
-    /// What prepares it again for the first row, if it has common tables to compute then.
+    /// What prepares it again for the first row, if it has common tables or random subqueries to compute then.
     deferred: Option<(&'s Session, Dml)>,
     rows: Vec<Vec<Value>>,
     changed: u64,
@@ -35,8 +36,14 @@ impl Returning<'_> {
     /// Counts a written row, and adds what RETURNING gives for its current state.
     pub(super) fn add(&mut self, run: &mut Executor<'_>, table: &Table, row_id: &str) -> Result<(), SqlError> {
         self.changed += 1;
-        if let Some((session, dml)) = self.deferred.take() {
-            self.query = run.returning_query(session, &run.compute_deferred(&dml, false)?, table)?;
+        if let Some((session, dml)) = self.deferred.as_ref().filter(|_| self.changed == 1) {
+            let dml = run.compute_random(table, run.compute_deferred(dml, false)?)?;
+            // The names of the columns come from the text as it was written.
+            let columns = self.query.take().map(|query| query.columns).unwrap_or_default();
+            self.query = run.returning_query(session, &dml, table)?;
+            if let Some(query) = &mut self.query {
+                query.columns = columns;
+            }
         }
         if let Some(query) = &mut self.query {
             self.rows.extend(run.answer(query, &[(ColumnType::Text, &table.ids().value(row_id))])?);
@@ -66,11 +73,23 @@ impl Executor<'_> {
         {
             return Err(misused_aggregate());
         }
-        let has_subquery = |text: &str| lex(text).any(|(_, kind)| matches!(kind, Ok(TK_SELECT)));
-        let deferred = (query.is_some() && !dml.deferred_tables.is_empty()).then(|| (session, dml.clone()));
-        let is_row_by_row =
-            deferred.is_some() || table.is_exact() && dml.returning.as_deref().is_some_and(has_subquery);
+        let text = dml.returning.as_deref().unwrap_or_default();
+        let has_subquery = lex(text).any(|(_, kind)| matches!(kind, Ok(TK_SELECT)));
+        let has_tables = query.is_some() && !dml.deferred_tables.is_empty();
+        let is_random = has_subquery && (has_random(text) || has_random(&dml.with));
+        let deferred = (has_tables || is_random).then(|| (session, dml.clone()));
+        let is_row_by_row = has_tables || table.is_exact() && has_subquery;
         Ok(Returning { query, deferred, rows: Vec::new(), changed: 0, is_row_by_row })
+    }
+
+    /// The statement with the results of the random subqueries in its RETURNING. SQLite runs an uncorrelated one only
+    /// once, unless it selects from the changed table.
+    fn compute_random(&self, table: &Table, dml: Dml) -> Result<Dml, SqlError> {
+        let Some(text) = dml.returning.clone() else { return Ok(dml) };
+        let tokens = Tokens::new(&text, &self.notes.budget)?;
+        let found = self.random_subqueries(table, &dml, &tokens, |query| selects_from(&tokens, query, table))?;
+        let returning = Some(self.with_constants(&dml.with, &text, &found)?);
+        Ok(Dml { returning, ..dml })
     }
 
     /// The SELECT of RETURNING for one row. Until an id is bound, it only has a row if it aggregates.
@@ -156,4 +175,28 @@ fn answers_too_much(read_limit: Option<usize>) -> SqlError {
     Failure::new(Code::TooLarge, "the statements answer too much at once; nothing was written")
         .hint("send the SELECT alone: then its rows come as they are read")
         .into()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::transaction::Tables;
+
+    #[test]
+    fn only_an_uncorrelated_random_subquery_runs_once() {
+        for kind in ["OFF", "EXACT"] {
+            let tables =
+                Tables::with(&format!("PRAGMA sqlite_types = {kind}; CREATE TABLE t (id INTEGER PRIMARY KEY, a INT)"));
+            for statement in [
+                "INSERT INTO t VALUES (1, 0), (2, 0)",
+                "INSERT INTO t VALUES (1, 0), (2, 0) ON CONFLICT DO UPDATE SET a = (SELECT random())",
+                "UPDATE t SET a = 1",
+            ] {
+                let results = "a, (SELECT random()), (SELECT random() WHERE id), (SELECT random() FROM t)";
+                let result = tables.write(&format!("{statement} RETURNING {results}")).unwrap().remove(0);
+                let same = [0_usize, 1, 2, 3].map(|at| result.rows[0][at] == result.rows[1][at]);
+                assert_eq!(same, [true, true, false, false], "{kind}: {statement}");
+                assert_eq!(result.columns[1].name, "(SELECT random())");
+            }
+        }
+    }
 }

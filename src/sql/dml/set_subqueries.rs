@@ -7,7 +7,6 @@ use std::sync::Arc;
 use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_FROM, TK_IN, TK_SELECT, TK_WITH};
 
 use crate::SqlError;
-use crate::errors::bad;
 use crate::parse::{Assignments, Dml, Update, refused};
 use crate::query::Query;
 use crate::text::{Tokens, lex};
@@ -115,6 +114,36 @@ impl Executor<'_> {
         Ok(found)
     }
 
+    /// The uncorrelated subqueries with random results in some expressions, except those that are `repeated` for each row.
+    pub(super) fn random_subqueries(
+        &self,
+        table: &Table,
+        dml: &Dml,
+        tokens: &Tokens<'_>,
+        repeated: impl Fn(Range<usize>) -> bool,
+    ) -> Result<Subqueries, SqlError> {
+        let with = &dml.with;
+        let mut found = Subqueries::default();
+        let mut end = 0;
+        let whole = format!("{with} SELECT {} FROM {}", tokens.source, target(table, &dml.alias));
+        for query in tokens.indexes().filter_map(|at| tokens.inside(at)) {
+            if query.start < end || !matches!(tokens.kind(query.start), TK_SELECT | TK_WITH) {
+                continue;
+            }
+            let text = format!("{with} SELECT EXISTS ({})", tokens.span(query.clone()));
+            self.session.check_cancelled()?;
+            let is_value = !tokens.is_derived_table(query.start - 1);
+            if is_value && has_random(&text) && !repeated(query.clone()) && !self.is_correlated(&text, &whole)? {
+                end = query.end;
+                found.constants.push(query);
+            } else if tokens.kind(query.start) == TK_WITH {
+                // Its subqueries may mean other tables when they stand alone.
+                end = query.end;
+            }
+        }
+        Ok(found)
+    }
+
     /// The expressions with the current results of their uncorrelated subqueries.
     pub(super) fn with_constants(&self, with: &str, text: &str, found: &Subqueries) -> Result<String, SqlError> {
         let tokens = Tokens::new(text, &self.notes.budget)?;
@@ -122,7 +151,7 @@ impl Executor<'_> {
         for query in found.constants.iter().rev() {
             let limit = if tokens.previous(query.start - 1) == TK_IN { "" } else { " LIMIT 1" };
             let select = format!("{with} SELECT * FROM ({}){limit}", tokens.span(query.clone()));
-            let rows = self.as_constant(&mut self.prepare(&self.session, &select)?, usize::MAX)?;
+            let rows = self.as_constant(&mut self.prepare(&self.session, &select)?)?;
             // The last SELECT of a compound gives it its affinity and collation.
             let rows =
                 format!("SELECT * FROM ({rows}) UNION ALL SELECT * FROM ({}) WHERE 0", tokens.span(query.clone()));
@@ -154,8 +183,8 @@ impl Executor<'_> {
         Ok(false)
     }
 
-    /// A query for the rows that another has now, if they fit into this much memory.
-    pub(super) fn as_constant(&self, query: &mut Query<'_>, max_bytes: usize) -> Result<String, SqlError> {
+    /// A query for the rows that another has now.
+    fn as_constant(&self, query: &mut Query<'_>) -> Result<String, SqlError> {
         let mut rows = Vec::new();
         let mut memory = self.notes.budget.empty();
         self.bind(query, &[])?;
@@ -167,7 +196,7 @@ impl Executor<'_> {
             let values = (0..columns.len()).map(literal).collect::<Result<Vec<_>, _>>()?.join(", ");
             memory.grow(size_of::<String>() + 2 * values.len())?;
             rows.push(values);
-            if memory.bytes() > max_bytes { Err(bad("a subquery has too many rows").into()) } else { Ok(()) }
+            Ok(())
         })?;
         Ok(match rows.is_empty() {
             true => format!("SELECT {} WHERE 0", vec!["NULL"; query.columns.len()].join(", ")),
@@ -195,10 +224,15 @@ fn reads_indirectly(view: &View, table: &Table, with: &str, query: &str) -> Resu
     Ok(used_tables(view, &format!("{with} SELECT 1"))?.contains(&table.name))
 }
 
-/// Whether a subquery has `table` in its own FROM, and names one of these columns.
-fn reads_columns(tokens: &Tokens<'_>, mut query: Range<usize>, table: &Table, columns: &[String]) -> bool {
-    let has_table = tokens.top_level(query.clone()).any(|at| {
+/// Whether a subquery has `table` in its own FROM.
+pub(super) fn selects_from(tokens: &Tokens<'_>, query: Range<usize>, table: &Table) -> bool {
+    tokens.top_level(query).any(|at| {
         tokens.is_any(at, &[table.name.as_str()]) && tokens.kind(at + 1) != TK_DOT && tokens.clause(at) == Some(TK_FROM)
-    });
-    has_table && query.any(|at| columns.iter().any(|column| tokens.is_any(at, &[column.as_str()])))
+    })
+}
+
+/// Whether a subquery selects from `table`, and names one of these columns.
+fn reads_columns(tokens: &Tokens<'_>, mut query: Range<usize>, table: &Table, columns: &[String]) -> bool {
+    selects_from(tokens, query.clone(), table)
+        && query.any(|at| columns.iter().any(|column| tokens.is_any(at, &[column.as_str()])))
 }

@@ -67,7 +67,7 @@ impl Executor<'_> {
         if has_several && (!is_plain || table.is_exact() || key_column(&table).is_some()) {
             rows = in_key_order(&self.draft.view(), &table, &own.selection, rows)?;
         }
-        if subqueries.is_row_by_row && before.is_none() && !replaces {
+        if subqueries.is_row_by_row {
             self.sort_as_scanned(&table, own, &source.targets, &mut rows)?;
         }
         if is_plain && !returning.is_row_by_row {

@@ -4,9 +4,11 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use sqlite3_parser::dialect::TokenType::TK_FROM;
+
 use super::excluded::{embedded_columns, makes_json, without_collations};
 use super::new_values::{Layout, Targets, ValueQuery, places};
-use super::set_subqueries::Subqueries;
+use super::set_subqueries::{Subqueries, has_random};
 use super::update_delete::{put, row_id};
 use super::validate::misused_aggregate;
 use crate::ddl::{check_settable, convert_index};
@@ -36,7 +38,7 @@ pub(super) struct Upserts<'s> {
     /// For each clause, the search for a conflicting row, and the query for its new values.
     searches: Vec<Option<Query<'s>>>,
     updates: Vec<Option<ValueQuery<'s>>>,
-    /// For each `DO UPDATE` of an exact table, its state from the first conflict on.
+    /// For each `DO UPDATE`, its state from the first conflict on.
     states: Vec<Option<UpdateState>>,
     pub(super) has_several_rows: bool,
 }
@@ -239,6 +241,13 @@ impl<'s> Upserts<'s> {
     ) -> Result<UpdateState, SqlError> {
         let mut state = UpdateState::default();
         if !self.table.is_exact() {
+            if self.has_several_rows && has_random(&set.values) {
+                let tokens = Tokens::new(&set.values, &run.notes.budget)?;
+                // As a literal, a value from a table could lose its JSON type.
+                state.subqueries = run.random_subqueries(self.table, &self.dml, &tokens, |mut query| {
+                    query.any(|at| tokens.kind(at) == TK_FROM)
+                })?;
+            }
             return Ok(state);
         }
         let names = embedded_columns(&Tokens::new(&set.values, &run.notes.budget)?);

@@ -78,6 +78,8 @@ pub(crate) struct Dml {
     pub(crate) table: String,
     /// The quoted name that its clauses use for that table.
     pub(crate) alias: String,
+    /// `INDEXED BY …`, `NOT INDEXED`, or empty.
+    pub(crate) index_hint: String,
     pub(crate) returning: Option<String>,
 }
 

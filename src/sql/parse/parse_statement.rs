@@ -219,7 +219,8 @@ impl Cutter<'_> {
             self.name()?;
             self.omitted.extend(hint..self.at);
         }
-        Ok(Dml { with, on_clash, is_temporary, table, alias, ..Dml::default() })
+        let index_hint = self.tokens.span(hint..self.at).to_string();
+        Ok(Dml { with, on_clash, is_temporary, table, alias, index_hint, ..Dml::default() })
     }
 
     fn insert(&mut self, mut dml: Dml) -> Result<Insert, Failure> {

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use rusqlite::types::ValueRef;
 
 use crate::SqlError;
-use crate::dml::LastWrite;
+use crate::dml::{ComputedRows, LastWrite};
 use crate::limits::Budget;
 use crate::plan::PlanHints;
 use crate::remote::Remote;
@@ -61,6 +61,7 @@ pub(crate) struct Notes {
     pub(crate) is_content: bool,
     /// What the statements of a script have written so far.
     pub(crate) last: LastWrite,
+    pub(crate) computed: ComputedRows,
     pub(crate) budget: Budget,
     pub(crate) probe: TypeProbe,
     /// The hints for the statement that SQLite plans.

@@ -10,7 +10,7 @@ use super::write_set::WriteSet;
 use crate::catalog::generate::integer_key;
 use crate::catalog::{Scope, select_for};
 use crate::ddl::IndexOwners;
-use crate::dml::{LastWrite, NewIds};
+use crate::dml::{ComputedRows, LastWrite, NewIds};
 use crate::errors::{SqlError, at_statement, mistake};
 use crate::files::quoted;
 use crate::full_text::kept_changes;
@@ -215,6 +215,7 @@ impl<'a> Executor<'a> {
                 SqlResult::default()
             }
         };
+        self.notes.computed.clear();
         check_keys(self.draft, false)?;
         result.changed.iter().for_each(|rows| self.last.changed(*rows));
         let columns = result.columns.iter().map(|column| RESULT_BYTES + 2 * column.name.len());
@@ -430,6 +431,7 @@ pub(crate) fn open(
                 Ok(own.request()?.notes.probe.random())
             })
             .and_then(|()| LastWrite::add(sqlite, shared))
+            .and_then(|()| ComputedRows::register(sqlite, shared))
             .and_then(|()| row_value::register(sqlite))
             .and_then(|()| crate::trigger::register_raise(sqlite, shared))
             .map_err(|error| session.map_error(&error))?;

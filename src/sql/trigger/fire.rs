@@ -5,7 +5,7 @@ use std::mem::replace;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::parse::Timing;
+use super::parse::{Timing, TriggerParts};
 use super::program::{Program, RowParameter, Step};
 use crate::SqlError;
 use crate::ddl::alike;
@@ -14,6 +14,7 @@ use crate::errors::bad;
 use crate::limits::supervise;
 use crate::parse::{OnClash, Statement};
 use crate::query::{PoolKey, Purpose, Session};
+use crate::text::Tokens;
 use crate::transaction::{Executor, Input, open};
 use ddb_model::{Code, ColumnType, Failure, Reason, Row, ScriptStep, Table, TriggerEvent, Write};
 
@@ -104,6 +105,18 @@ impl Executor<'_> {
     /// What the current statement does about conflicts.
     pub(crate) fn on_clash(&self, table: &Table) -> OnClash {
         OnClash::of(self.firing.on_clash, table)
+    }
+
+    /// Whether the table has a trigger for an UPDATE that sets these columns.
+    pub(crate) fn has_update_trigger(&self, table: &Table, set: &[String]) -> Result<bool, SqlError> {
+        for trigger in table.triggers().filter(|trigger| trigger.event == TriggerEvent::Update) {
+            let tokens = Tokens::new(&trigger.sql, &self.notes.budget)?;
+            let columns = TriggerParts::parse(&tokens, tokens.indexes())?.columns;
+            if columns.is_empty() || columns.iter().any(|column| set.iter().any(|name| alike(name, column))) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Runs the AFTER triggers of the row that was just inserted or updated.

@@ -55,6 +55,15 @@ impl TypeProbe {
         self.lost_a_type.load(Relaxed)
     }
 
+    /// The result for the current marking, given one for each `Marking`, or a single one that has no such values.
+    pub(crate) fn choose<'r, T>(&self, results: &'r [T]) -> Option<&'r T> {
+        if let [only] = results {
+            return Some(only);
+        }
+        self.lost_a_type.store(true, Relaxed);
+        results.get(usize::from(self.marking.load(Relaxed)))
+    }
+
     /// The next value of `random()`. As in SQLite, `abs` accepts every one.
     pub(crate) fn random(&self) -> i64 {
         self.key.hash_one((self.queries.load(Relaxed), self.calls.fetch_add(1, Relaxed))).cast_signed().max(-i64::MAX)

@@ -23,6 +23,50 @@ fn common_table_keeps_its_rows_between_clauses() {
 }
 
 #[test]
+fn large_common_table_keeps_its_rows() {
+    let with = "WITH o AS MATERIALIZED (SELECT id, a, hex(zeroblob(100000)) AS padding FROM t)";
+    check_script(&format!(
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, a INT)
+        INSERT INTO t VALUES (1, 1), (2, 5), (3, 7), (4, 9)
+        {with} UPDATE t SET a = o.a + 1 FROM o WHERE o.id = t.id RETURNING (SELECT a FROM o WHERE o.id = t.id)
+        {with} INSERT INTO t SELECT id, a FROM o WHERE 1 \
+            ON CONFLICT DO UPDATE SET a = (SELECT sum(a) FROM o WHERE o.id <> t.id)
+        SELECT * FROM t"
+    ));
+}
+
+#[test]
+fn running_balance_follows_the_plan_of_sqlite() {
+    let index = "CREATE INDEX i ON t (account, day)";
+    let with_trigger = |event: &str| format!("{index}\nCREATE TRIGGER r AFTER {event} ON t BEGIN SELECT 1; END");
+    let (unrelated, related) = (with_trigger("UPDATE OF day"), with_trigger("UPDATE"));
+    for (schema, rest) in [
+        (index, ""),
+        (index, "WHERE account = 1"),
+        (index, "WHERE account = 1 RETURNING id"),
+        (index, "WHERE account = 1 OR account = 2"),
+        (index, "WHERE account = 1 OR id = 2"),
+        (index, "WHERE account = 1 AND day IS NOT NULL"),
+        (index, "WHERE account = (SELECT 1)"),
+        (unrelated.as_str(), "WHERE account = 1"),
+        (related.as_str(), "WHERE account = 1"),
+        ("CREATE INDEX i ON t (account, day, balance)", "WHERE account = 1"),
+        ("CREATE INDEX i ON t (account + 1, amount DESC)", "WHERE account + 1 = 2"),
+        ("CREATE INDEX i ON t (day) WHERE account = 1", "WHERE account = 1"),
+    ] {
+        for kind in ["", "WITHOUT ROWID"] {
+            check_script(&format!(
+                "CREATE TABLE t (id INTEGER PRIMARY KEY, account INT, day INT, amount INT, balance INT) {kind}
+                {schema}
+                INSERT INTO t VALUES (1, 1, 3, 1, 0), (2, 1, 1, 2, 0), (3, 1, 2, 4, 0)
+                UPDATE t SET balance = amount + (SELECT max(balance) FROM t x WHERE x.account = t.account) {rest}
+                SELECT * FROM t ORDER BY id"
+            ));
+        }
+    }
+}
+
+#[test]
 fn random_common_table_is_computed_once() {
     check_script(
         "CREATE TABLE t (id INTEGER PRIMARY KEY, a)
