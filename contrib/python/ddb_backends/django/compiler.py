@@ -7,7 +7,8 @@ import django
 from django.core.exceptions import FieldError
 from django.db import models
 from django.db.models import functions
-from django.db.models.expressions import CombinedExpression, DurationExpression, Expression, Ref
+from django.db.models.expressions import CombinedExpression, DurationExpression, Expression, RawSQL, Ref
+from django.db.models.fields.json import KeyTextTransform, KeyTransform
 from django.db.models.functions.datetime import TruncBase
 from django.db.models.sql import Query, compiler
 
@@ -27,6 +28,8 @@ _OVERRIDES = {
 }
 _NUMBERS = (models.DurationField, models.IntegerField, models.FloatField, models.DecimalField)
 _JSON_BUILDERS = {"JSON_ARRAY", "JSON_GROUP_ARRAY", "JSON_GROUP_OBJECT", "JSON_OBJECT"}
+_JSON_BUILDERS |= {"JSON_INSERT", "JSON_PATCH", "JSON_REMOVE", "JSON_REPLACE", "JSON_SET"}
+_QUOTED_COLUMN = "ddb_quoted"
 # These return one of their arguments.
 _CHOICES = (functions.Coalesce, functions.Greatest, functions.Least, models.Case, models.When, models.Max, models.Min)
 
@@ -80,6 +83,7 @@ def _origins(expression: Expression) -> list[Expression]:
     """The expressions whose value this one passes on unchanged, or else itself."""
     if isinstance(expression, Query):
         sources = [*expression.select, *expression.annotation_select.values()]
+        sources += [part for part in expression.combined_queries if part.selected]
     elif isinstance(expression, models.When):
         sources = [expression.result]
     elif isinstance(expression, (models.Max, models.Min)):
@@ -106,19 +110,80 @@ def _is_date(expression: Expression) -> bool:
 def _nest(member: Expression) -> Expression:
     """A document from a subquery is plain text, which an outer document would quote."""
     computed = [origin for origin in _origins(member) if not _is_json_constant(origin)]
-    if computed and all(origin is not member and _builds_document(origin) for origin in computed):
-        return models.Func(member, function="JSON", output_field=models.JSONField())
-    return member
+    if computed and all(origin is not member and _is_document(origin) for origin in computed):
+        return _json_call("JSON", member)
+    return _keep_json_type(member)
+
+
+def _keep_json_type(value: Expression) -> Expression:
+    """Passes the results of subqueries as JSON, because only they can tell the array `[1]` from the string "[1]"."""
+    if not any(map(_may_be_document, _origins(value))):
+        return value
+    if isinstance(value, Query) or type(value) is models.Subquery:
+        query = value if isinstance(value, Query) else value.query
+        return _JSONSubquery(_add_quoted_column(query)) if _can_add_column(query) else value
+    if isinstance(value, models.When):
+        value = value.copy()
+        value.result = _keep_json_type(value.result)
+    elif isinstance(value, (*_CHOICES, models.ExpressionWrapper, functions.Cast, functions.NullIf)):
+        value = value.copy()
+        value.set_source_expressions([_keep_json_type(source) for source in value.get_source_expressions()])
+    return value
+
+
+class _JSONSubquery(models.Func):
+    template = f"JSON_EXTRACT((SELECT {_QUOTED_COLUMN} FROM %(expressions)s), '$')"
+    output_field = models.JSONField()
+    empty_result_set_value = None
+
+
+def _can_add_column(query: Query) -> bool:
+    """INTERSECT and EXCEPT would compare the new column too, and `extra` has no expression to repeat."""
+    is_plain = query.combinator in (None, "union") and not query.extra_select
+    return is_plain and all(map(_can_add_column, query.combined_queries))
+
+
+def _add_quoted_column(query: Query) -> Query:
+    """Selects the value again as JSON. The first column stays, since the query may sort or group by it."""
+    value = [*query.select, *query.annotation_select.values()][0]
+    query = query.clone()
+    # Django would replace a query that matches nothing by NULL, which cannot follow FROM.
+    query.empty_result_set_value = NotImplemented
+    for part in query.combined_queries:
+        if query.selected and part.selected is None:
+            part.set_values(list(query.selected))
+    query.combined_queries = tuple(map(_add_quoted_column, query.combined_queries))
+    query.annotations[_QUOTED_COLUMN] = _json_call("JSON_QUOTE", _nest(value))
+    query.append_annotation_mask([_QUOTED_COLUMN])
+    if query.selected:
+        query.selected = {**query.selected, _QUOTED_COLUMN: _QUOTED_COLUMN}
+    return query
+
+
+def _json_call(function: str, argument: Expression) -> Expression:
+    return models.Func(argument, function=function, output_field=models.JSONField())
 
 
 def _is_json_constant(expression: Expression) -> bool:
     return isinstance(expression, models.Value) and isinstance(_output_field(expression), models.JSONField)
 
 
-def _builds_document(expression: Expression) -> bool:
+def _function_name(expression: Expression) -> str | None:
     if not isinstance(expression, models.Func):
-        return False
-    return str(expression.extra.get("function", expression.function)).upper() in _JSON_BUILDERS
+        return None
+    return str(expression.extra.get("function", expression.function)).upper()
+
+
+def _is_document(expression: Expression) -> bool:
+    return _function_name(expression) in {"JSON", *_JSON_BUILDERS}
+
+
+def _may_be_document(expression: Expression) -> bool:
+    if isinstance(expression, KeyTransform):
+        return not isinstance(expression, KeyTextTransform)
+    if isinstance(expression, (models.Func, RawSQL)) and isinstance(_output_field(expression), models.JSONField):
+        return True
+    return _is_document(expression) or _function_name(expression) == "JSON_EXTRACT"
 
 
 def _may_be_date(expression: Expression) -> bool:
@@ -141,7 +206,7 @@ class SQLCompiler(compiler.SQLCompiler):
             return self._compose("(({0} | {1}) & ~({0} & {1}))", node.lhs, node.rhs)
         elif isinstance(node, (functions.Extract, TruncBase)) and _is_date(node.lhs):
             return self._compile_date_function(node)
-        elif _builds_document(node):
+        elif _function_name(node) in _JSON_BUILDERS:
             node = node.copy()
             node.source_expressions = [_nest(member) for member in node.source_expressions]
         elif isinstance(node, models.Func):

@@ -15,3 +15,7 @@ class Event(models.Model):
 
     class Meta:
         indexes = [models.Index(TruncQuarter("day"), ExtractIsoWeekDay("day"), name="by_quarter")]
+
+
+class Setting(models.Model):
+    data = models.JSONField()
