@@ -82,13 +82,14 @@ impl Executor<'_> {
             if !sqlite_types {
                 check_name("column", &name).map_err(|refusal| Failure::from(refusal).hint("name it with AS"))?;
             }
-            if column.kind == ColumnType::Any && prepared.findings.timestamps.contains(&position) {
+            let time = prepared.findings.times.get(&position).copied().filter(|_| column.kind == ColumnType::Any);
+            if time == Some(None) {
                 self.notes.warn(format!(
-                    "column \"{name}\" gets no type, so its timestamps will be compared as text; \
+                    "column \"{name}\" gets no type, so its times will be compared as text; \
                      declare the table first, and fill it with INSERT … SELECT"
                 ));
             }
-            columns.push(ColumnSpec::plain(&name, column.kind.for_commands()));
+            columns.push(ColumnSpec::plain(&name, time.flatten().unwrap_or(column.kind).for_commands()));
         }
         let names = columns.iter().map(|column| column.name.clone()).collect();
         let hides_ids = columns.extract_if(.., |column| column.name == "row_id").count() == 0;

@@ -7,15 +7,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use rusqlite::types::ValueRef;
-use sqlite3_parser::dialect::TokenType::TK_NOT;
 
 use super::new_values::Layout;
 use crate::errors::SqlError;
 use crate::query::{Notes, PoolKey, Purpose, Query, Session};
-use crate::text::{Tokens, words};
 use crate::transaction::{Executor, Input, open};
 use crate::values::Audit;
-use ddb_model::{Code, Failure};
+use ddb_model::Failure;
 
 /// The memory for an entry of `RowCounts`.
 const ENTRY_BYTES: usize = 40;
@@ -36,25 +34,6 @@ fn has_more(rows: &RowCounts, other: &RowCounts) -> bool {
 }
 
 impl Executor<'_> {
-    /// Warns about a list that `IN (:name)` takes for one text. After `NOT` every row matches, so that is a mismatch.
-    pub(crate) fn check_lists(&self, query: &mut Query<'_>, text: &str) -> Result<(), SqlError> {
-        if !self.notes.parameters.has_list || self.settings.is_driver {
-            return Ok(());
-        }
-        let tokens = Tokens::new(text, &self.notes.budget)?;
-        for at in tokens.indexes().filter(|at| words::is_whole_list(&tokens, *at)) {
-            if self.statements.given.get(&tokens.text(at)[1..]).is_some_and(words::is_list) {
-                let message = "IN takes a parameter for one text, not for a list";
-                let hint = "pass a JSON array, and write IN (SELECT value FROM json_each(:name))";
-                self.notes.warn(format!("{message}; {hint}"));
-                if tokens.kind(at.wrapping_sub(3)) == TK_NOT {
-                    query.mismatch = Some(Failure::new(Code::TypeMismatch, message).hint(hint));
-                }
-            }
-        }
-        Ok(())
-    }
-
     /// Checks a query that has just found rows to write.
     pub(crate) fn check_comparisons(
         &self,
@@ -119,11 +98,13 @@ impl Executor<'_> {
         assumed: Option<bool>,
     ) -> Result<Option<Audited>, SqlError> {
         let checks_order = !self.settings.is_driver && !self.notes.is_trigger;
-        let is_needed = checks_order || query.prepared.findings.needs_audit;
+        let checks_fit = checks_order && query.has_misfit;
+        let findings = &query.prepared.findings;
+        let is_needed = checks_fit || checks_order && findings.may_misorder || findings.needs_audit;
         let Some(text) = query.prepared.audited_text.as_ref().filter(|_| is_needed) else { return Ok(None) };
         // It records no reads, as nothing that it finds is written.
         let notes = Arc::new(Notes {
-            audit: Some(Audit::new(checks_order, assumed, query.prepared.findings.mixes_bytes)),
+            audit: Some(Audit::new(checks_order, checks_fit, assumed, findings.mixes_bytes)),
             spelled: self.notes.spelled.clone(),
             now_ms: self.notes.now_ms,
             parameters: self.notes.parameters,
@@ -135,7 +116,7 @@ impl Executor<'_> {
             ..Notes::default()
         });
         let key = PoolKey::new(text, Purpose::Audit, notes.parameters)
-            .filter(|_| !self.statements.declare() && !notes.is_trigger);
+            .filter(|_| !self.statements.declare() && !notes.is_trigger && !checks_fit);
         let session = open(self.draft, self.cancellation, &notes, key)?;
         session.position.set(self.session.position.get());
         let rows = self.count_rows(&mut self.prepare(&session, text)?, layout, inputs)?;

@@ -115,9 +115,13 @@ impl Notes {
         }
     }
 
+    pub(crate) fn warn_of(&self, failure: &Failure) {
+        self.warn(format!("{}; {}", failure.message, failure.hint.as_deref().unwrap_or_default()));
+    }
+
     /// Warns about a comparison for which a write is refused.
     pub(crate) fn report(&self, mismatch: Failure) {
-        self.warn(format!("{}; {}", mismatch.message, mismatch.hint.as_deref().unwrap_or_default()));
+        self.warn_of(&mismatch);
         self.mismatch.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(mismatch);
     }
 

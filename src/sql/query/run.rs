@@ -127,7 +127,7 @@ pub(crate) fn run_with(
         remote: remote.cloned().map(Remote::new),
         ..Notes::default()
     });
-    warn_about_text(&analysis, query, &notes)?;
+    warn_about_text(&analysis, query, &notes);
     supervise(query.text.len(), gate, &notes.budget, || {
         let key = PoolKey::new(&query.text, Purpose::Query, flags).filter(|_| remote.is_none());
         let session = Session::open(view.clone(), gate, &notes, key)?;
@@ -201,14 +201,7 @@ fn answer(
 }
 
 /// Warns about parameters and functions that do not do what they seem to.
-fn warn_about_text(analysis: &Analysis, query: &SqlQuery, notes: &Notes) -> Result<(), Failure> {
-    if query.params.values().any(words::is_list) {
-        for name in words::lists(&Tokens::new(&query.text, &notes.budget)?, &query.params) {
-            notes.warn(format!(
-                "IN takes {name} for one text, not for a list; write IN (SELECT value FROM json_each({name}))"
-            ));
-        }
-    }
+fn warn_about_text(analysis: &Analysis, query: &SqlQuery, notes: &Notes) {
     if let Some(warning) = Numbering::Sqlite.warning(query) {
         notes.warn(warning);
     }
@@ -217,7 +210,6 @@ fn warn_about_text(analysis: &Analysis, query: &SqlQuery, notes: &Notes) -> Resu
                      write INSERT … RETURNING id";
         notes.warn(alone.into());
     }
-    Ok(())
 }
 
 /// Binds the parameters of the query.

@@ -31,6 +31,7 @@ use crate::limits::authorizer::{Denied, LENGTH};
 use crate::limits::{QueryCancellation, supervise, value_limit};
 use crate::plan::{PlanHints, with_term_columns};
 use crate::text::{Parameters, Tokens, resolve};
+use crate::values::coercion::Misfit;
 use crate::values::value::answer_bytes;
 use crate::values::{COLLATE, coercion};
 use crate::vtab::vtab;
@@ -58,6 +59,8 @@ pub(crate) struct Query<'s> {
     pub(crate) columns: Vec<SqlColumn>,
     /// A comparison that cannot mean what it says, by the text or the bound parameters.
     pub(crate) mismatch: Option<Failure>,
+    /// Whether a literal or a bound parameter does not fit its comparison, so that a write needs an audit.
+    pub(crate) has_misfit: bool,
 }
 
 /// SQLite's statement, which may stay in the connection when this is dropped.
@@ -166,11 +169,13 @@ impl Session {
         };
         prepared.findings.warnings.iter().for_each(|warning| self.notes.warn((*warning).into()));
         prepared.findings.mismatch.iter().for_each(|mismatch| self.notes.report(mismatch.clone()));
+        prepared.findings.expectations.misfit.iter().for_each(|misfit| self.notes.warn_of(misfit));
         Ok(Query {
             session: self,
             statement,
             columns: prepared.columns.clone(),
             mismatch: prepared.findings.mismatch.clone(),
+            has_misfit: prepared.findings.expectations.misfit.is_some(),
             prepared,
         })
     }
@@ -280,8 +285,8 @@ impl Session {
         let bytes = statement.get().get_status(StatementStatus::MemUsed) as usize
             + 4 * text.len()
             + 16 * expanded_bytes.unwrap_or(0);
-        let audited_text =
-            ((findings.needs_audit || findings.may_misorder) && self.notes.reads.is_some()).then(|| text.into());
+        let may_be_audited = findings.needs_audit || findings.may_misorder || findings.expectations.may_fail();
+        let audited_text = (may_be_audited && self.notes.reads.is_some()).then(|| text.into());
         let (text, searched) = (kept, usage.tables);
         let prepared = Prepared {
             text,
@@ -417,8 +422,12 @@ impl Query<'_> {
     pub(crate) fn bind<'v>(&mut self, value: impl Fn(usize, &str) -> Option<ToSqlOutput<'v>>) -> Result<(), SqlError> {
         for (slot, index) in (1..).zip(&self.prepared.parameters.slots) {
             if let Some(value) = value(*index, &self.prepared.parameters.names[*index]) {
-                if let Some(mismatch) = self.prepared.findings.check_parameter(index + 1, &value) {
-                    self.session.notes.report(self.mismatch.insert(mismatch).clone());
+                let misfit = self.prepared.findings.expectations.check(index + 1, &value);
+                self.has_misfit |= misfit.is_some();
+                match misfit {
+                    Some(Misfit::Certain(failure)) => self.session.notes.report(self.mismatch.insert(failure).clone()),
+                    Some(Misfit::Likely(failure)) => self.session.notes.warn_of(&failure),
+                    Some(Misfit::Unlikely) | None => {}
                 }
                 self.statement
                     .get_mut()

@@ -8,7 +8,6 @@ use sqlite3_parser::dialect::TokenType::TK_VARIABLE;
 
 use super::lexer::Tokens;
 use super::numbering::{MAX_PARAMETERS, ParameterTable};
-use super::words::is_list;
 use crate::functions::has_slow_pattern;
 use crate::values::has_ambiguous_number;
 use crate::values::moment::is_relative;
@@ -31,8 +30,6 @@ pub(crate) struct ParameterFlags {
     pub(crate) has_relative_time: bool,
     /// Whether one is a number that may have to be converted to or from a text.
     pub(crate) has_ambiguous_number: bool,
-    /// Whether one looks like a list.
-    pub(crate) has_list: bool,
 }
 
 impl ParameterFlags {
@@ -41,7 +38,6 @@ impl ParameterFlags {
             has_slow_pattern: has_slow_pattern(params),
             has_relative_time: any_text(params, is_relative),
             has_ambiguous_number: has_ambiguous_number(params),
-            has_list: params.values().any(is_list),
         }
     }
 }

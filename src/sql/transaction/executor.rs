@@ -193,7 +193,6 @@ impl<'a> Executor<'a> {
                 let session = self.session.clone();
                 let mut query = self
                     .with_parameters(session.prepare_as(select_for(text, &settings).as_ref().unwrap_or(text), true)?)?;
-                self.check_lists(&mut query, text)?;
                 let rows = match session.shortcut(&query.prepared)? {
                     Some(row) => {
                         self.answers.grow(row.iter().map(|value| size_of::<Value>() + value.size()).sum())?;
@@ -258,9 +257,7 @@ impl<'a> Executor<'a> {
 
     /// Prepares a SELECT, with the values of the user's parameters.
     pub(crate) fn prepare<'s>(&self, session: &'s Session, text: &str) -> Result<Query<'s>, SqlError> {
-        let mut query = self.with_parameters(session.prepare(text)?)?;
-        self.check_lists(&mut query, text)?;
-        Ok(query)
+        self.with_parameters(session.prepare(text)?)
     }
 
     fn with_parameters<'s>(&self, mut query: Query<'s>) -> Result<Query<'s>, SqlError> {

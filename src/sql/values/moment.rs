@@ -16,6 +16,9 @@ use ddb_model::{instant, is_date, relative_time, span_ms, spelling, utc};
 /// The collation of columns with the type timestamp.
 pub(crate) const COLLATION: &str = "INSTANT";
 
+/// The function that turns a midnight into its date, and the collation in which the two are equal.
+pub(crate) const MIDNIGHT: &str = "_ddb_midnight";
+
 /// In nanoseconds.
 const DAY: i128 = 86_400_000_000_000;
 
@@ -56,7 +59,7 @@ pub(crate) fn is_sortable(text: &str) -> bool {
 
 /// The date of a text that is a midnight in its own time zone.
 pub(crate) fn date_of_midnight(text: &str) -> Option<&str> {
-    let clock = text.get(11..)?.split(['+', '-']).next()?;
+    let clock = text.get(11..)?.split(['+', '-', 'Z', 'z', 'U']).next()?;
     let is_midnight = clock.bytes().all(|byte| b"0:. ".contains(&byte)) && named(text, 0).is_some();
     text.get(..10).filter(|date| is_midnight && is_date(date))
 }

@@ -51,6 +51,9 @@ impl JoinKey {
     }
 
     fn of_text(&self, text: &str) -> u64 {
+        // A midnight may equal its date.
+        let is_midnight = self.kind != ColumnType::Timestamp && text.get(11..16) == Some("00:00");
+        let text = text.get(..10).filter(|_| is_midnight).unwrap_or(text);
         match text.trim().parse() {
             _ if self.kind == ColumnType::Timestamp => xxh3_64(moment::key(text, self.now_ms).as_bytes()),
             Ok(number) => of_number(number),

@@ -125,6 +125,7 @@ impl Analyzer<'_, '_> {
 
     /// Notes columns that `USING` or `NATURAL` compares. They have no tokens to edit.
     pub(super) fn join_by_name(&mut self, columns: &[Type]) {
+        self.warn_of_midnights(columns);
         let any = columns.iter().copied().reduce(Type::union).unwrap_or_default();
         for column in columns {
             self.context.compared.with_columns.extend(column.origin);

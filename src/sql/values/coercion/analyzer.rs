@@ -10,7 +10,7 @@ use sqlite3_parser::dialect::TokenType::{self, TK_EOF, TK_OR, TK_SELECT, TK_SEMI
 use super::access::Access;
 use super::collation::COMPARED_AS_TEXT;
 use super::edits::Edits;
-use super::mismatch::has_alternatives;
+use super::misfit::Expectations;
 use super::scope::{Columns, Scope};
 use super::select::{CommonTable, Usage, renamed};
 use super::types::{ColumnRef, Kind};
@@ -59,12 +59,7 @@ pub(crate) struct Findings {
     pub(crate) warnings: BTreeSet<&'static str>,
     /// A comparison that cannot mean what it says: a warning for a query, and the error of a write.
     pub(crate) mismatch: Option<Failure>,
-    /// The numbers, from 1, of the parameters that are ordered against numbers.
-    pub(super) numeric_parameters: BTreeSet<usize>,
-    /// Those of the parameters that are ordered against times.
-    pub(super) time_parameters: BTreeSet<usize>,
-    /// Whether the query may skip the comparisons of those parameters.
-    pub(super) has_alternatives: bool,
+    pub(crate) expectations: Expectations,
     /// Whether it calls `json_set` or its like.
     pub(crate) edits_json: bool,
     /// Whether its rows may depend on numbers that are compared as texts.
@@ -73,8 +68,8 @@ pub(crate) struct Findings {
     pub(crate) may_misorder: bool,
     /// Whether it compares a `bytes` column with a `text` column, whose values are never equal.
     pub(crate) mixes_bytes: bool,
-    /// The positions of the results that are timestamps, whether stored or computed.
-    pub(crate) timestamps: BTreeSet<usize>,
+    /// By position, the type of each result that comes from timestamps or dates; `None` if it has other values too.
+    pub(crate) times: BTreeMap<usize, Option<ColumnType>>,
 }
 
 /// Why the analysis of a text ends early.
@@ -156,11 +151,15 @@ impl<'a> Context<'a> {
             return Ok(None);
         }
         let (text, columns) = self.analyze(tokens, Usage::Statement)?;
-        let is_timestamp = |position: &usize| columns[*position].1.kind == Kind::Stored(ColumnType::Timestamp);
-        self.findings.timestamps = (0..columns.len()).filter(is_timestamp).collect();
-        if !self.findings.numeric_parameters.is_empty() || !self.findings.time_parameters.is_empty() {
-            self.findings.has_alternatives = has_alternatives(tokens);
+        for (position, (_, ty)) in columns.iter().enumerate() {
+            let kind = match ty.kind {
+                Kind::Stored(ColumnType::Timestamp) => (!ty.is_mixed).then_some(ColumnType::Timestamp),
+                Kind::Stored(ColumnType::Date) => ty.is_date.then_some(ColumnType::Date),
+                _ => continue,
+            };
+            self.findings.times.insert(position, kind);
         }
+        self.findings.expectations.find_switches(tokens);
         // A view that it only seems to name is declared as well, and a later statement may read it.
         let findings = std::mem::take(&mut self.findings);
         for (id, view) in self.views.iter().filter_map(|table| Some((table.id, table.view()?))) {

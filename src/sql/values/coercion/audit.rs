@@ -40,6 +40,8 @@ pub(crate) struct Audit {
     pub(crate) difference: OnceLock<Failure>,
     /// Whether comparisons of unlike values count too.
     pub(super) checks_order: bool,
+    /// Whether those of texts that do not fit count too.
+    pub(super) checks_fit: bool,
     /// Whether bytes are compared as text, which may also find further rows.
     mixes_bytes: bool,
     /// The result that they get, and whether there was one.
@@ -174,8 +176,8 @@ impl Analyzer<'_, '_> {
 }
 
 impl Audit {
-    pub(crate) fn new(checks_order: bool, assumed: Option<bool>, mixes_bytes: bool) -> Audit {
-        let audit = Audit { checks_order, assumed, mixes_bytes, ..Audit::default() };
+    pub(crate) fn new(checks_order: bool, checks_fit: bool, assumed: Option<bool>, mixes_bytes: bool) -> Audit {
+        let audit = Audit { checks_order, checks_fit, assumed, mixes_bytes, ..Audit::default() };
         if mixes_bytes {
             let failure = Failure::new(
                 Code::TypeMismatch,
@@ -262,6 +264,7 @@ fn numeric_order(left: &str, right: &str, shared: &Shared) -> Ordering {
 
 pub(super) fn register_functions(connection: &Connection, shared: &Arc<Shared>) -> Result<()> {
     super::unlike::register_function(connection, shared.clone())?;
+    super::misfit::register_function(connection, shared.clone())?;
     let (for_function, for_collation) = (shared.clone(), shared.clone());
     connection.create_scalar_function(AUDIT, 4, PURE, move |call| {
         Ok(converted_or_argument(None, call, choose_result(call, &for_function)?))

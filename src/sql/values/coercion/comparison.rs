@@ -19,6 +19,15 @@ pub(super) enum Operator {
     Implicit,
 }
 
+impl Operator {
+    pub(super) fn range(&self) -> Option<&Range<usize>> {
+        match self {
+            Operator::Equality { range, .. } | Operator::Order(range, _) => Some(range),
+            Operator::Implicit => None,
+        }
+    }
+}
+
 /// One value and those that it is compared with. A comparison of row values has a group for each element.
 pub(super) struct Group<'o> {
     pub(super) left: &'o Operand,
@@ -47,6 +56,7 @@ impl Analyzer<'_, '_> {
         };
         let is_order = matches!(operator, Operator::Order(..));
         let is_list = matches!(operator, Operator::Equality { is_list: true, .. });
+        let fit_checks = self.fit_checks(&operator, &groups)?;
         groups.iter().try_for_each(|group| self.collate_comparison(group, is_list))?;
         let converts = !self.context.is_exact || self.context.notes.is_trigger;
         for (operand, other) in groups.iter().flat_map(Group::sides) {
@@ -64,9 +74,7 @@ impl Analyzer<'_, '_> {
             self.audit_bytes(operand, other)?;
             self.check_time_arithmetic(operand, &groups);
             if converts && is_order && other.kind.is_number() {
-                self.check_text_beside_number(operand, other);
-            } else if converts && is_order {
-                self.check_text_beside_time(operand, other);
+                self.check_text_beside_number(operand);
             }
             self.context.compared.with_columns.extend(operand.ty.origin.filter(|_| other.varies_by_row));
             self.note_affinity(operand.ty, other, is_order);
@@ -78,26 +86,30 @@ impl Analyzer<'_, '_> {
             }
         }
         groups.iter().try_for_each(|group| self.collate_row_parameters(group.left, &group.right))?;
+        let implied = groups.iter().map(|group| self.convert_midnights(&operator, group)).collect::<Step<String>>()?;
         let checks = self.order_checks(&operator, &groups)?;
         let numeric = if converts { self.numeric_comparison(&operator, &groups)? } else { None };
         if converts && self.context.notes.parameters.has_ambiguous_number {
             groups.iter().try_for_each(|group| self.convert_by_row(&operator, group, groups.len() == 1))?;
         }
         numeric.map_or(Ok(()), |numeric| self.audit_comparison(&numeric))?;
-        self.add_order_checks(&checks)
+        self.add_order_checks(&checks)?;
+        let Some(range) = operator.range() else { return Ok(()) };
+        if !implied.is_empty() {
+            self.edits.wrap(range, "(", &format!("{implied})"))?;
+        }
+        self.add_fit_checks(range, &fit_checks)
     }
 
     /// The type to which an operand is converted beside a value of the type `other`.
     fn target_type(&self, operand: &Operand, other: Type, gets_affinity: bool) -> Option<ColumnType> {
-        use ColumnType::{Any, Date, Decimal, Float, Int, Text, Timestamp};
+        use ColumnType::{Any, Decimal, Float, Int, Text, Timestamp};
         let is_ambiguous = operand.ty.may_be_parameter && self.context.notes.parameters.has_ambiguous_number;
         let is_float = operand.range.len() <= 2 && self.tokens.previous(operand.range.end) == TK_FLOAT;
         match (operand.ty.kind, other.kind) {
             (Kind::Null | Kind::Opaque, _) | (_, Kind::Null | Kind::Opaque) => None,
             (Kind::Stored(kind), _) if is_converted(kind) => Some(kind).filter(|_| operand.ty.is_mixed),
-            // As a text, a midnight would come after its date.
-            (Kind::TimeText | Kind::Text, Kind::Stored(Date)) if operand.ty.has_time_of_day => Some(Date),
-            // These compare correctly, and a conversion would keep a join from building an index on them.
+            // These are left to `collation` and `midnight`.
             (Kind::TimeText | Kind::Text, kind)
                 if kind.is_time() && !(operand.ty.may_be_literal || operand.ty.may_be_parameter) =>
             {

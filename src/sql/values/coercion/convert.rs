@@ -6,7 +6,7 @@ use rusqlite::functions::Context;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Result};
 
-use super::audit;
+use super::{audit, midnight};
 use crate::functions::{Output, PURE};
 use crate::query::Shared;
 use crate::values::{convert_value, moment, value};
@@ -159,5 +159,6 @@ pub(crate) fn register_functions(connection: &Connection, shared: &Arc<Shared>, 
         }
         Ok(converted_or_argument(None, call, 0))
     })?;
+    midnight::register(connection)?;
     if is_audit { audit::register_functions(connection, shared) } else { Ok(()) }
 }

@@ -67,7 +67,6 @@ fn computed<'o>(kind: Kind, operands: impl IntoIterator<Item = &'o Operand>) -> 
         result.is_variable |= ty.is_variable;
         result.depends_on_time |= ty.depends_on_time;
         result.is_clock |= ty.is_clock;
-        result.has_time_of_day |= ty.has_time_of_day;
         if ty.collation == Collation::Chosen {
             result.collation = ty.collation;
         }
@@ -256,14 +255,12 @@ impl Analyzer<'_, '_> {
             TK_NULL => Type::new(Kind::Null),
             TK_INTEGER | TK_FLOAT => Type::new(Kind::Number),
             TK_BLOB => Type::new(Kind::Stored(ColumnType::Bytes)),
-            TK_CTIME_KW => {
-                Type { has_time_of_day: tokens.is_any(start, &["current_timestamp"]), ..Type::new(Kind::TimeText) }
-            }
+            TK_CTIME_KW => Type { is_date: tokens.is_any(start, &["current_date"]), ..Type::new(Kind::TimeText) },
             TK_STRING if self.peek() == TK_DOT => self.column(start)?,
             TK_STRING => {
                 let kind = if parse_number(&tokens.name(start)).is_some() { Kind::Digits } else { Kind::Text };
-                let has_time_of_day = [":", "%T", "%R"].iter().any(|part| tokens.text(start).contains(part));
-                Type { may_be_literal: true, has_time_of_day, ..Type::new(kind) }
+                let is_date = ddb_model::is_date(&tokens.name(start));
+                Type { may_be_literal: true, is_date, ..Type::new(kind) }
             }
             TK_VARIABLE if tokens.text(start)[1..].starts_with(INPUT) => {
                 super::trigger_row::input_type(tokens.text(start))
@@ -411,8 +408,6 @@ impl Analyzer<'_, '_> {
             is_variable: true,
             is_volatile: inherited.is_volatile || name.starts_with("random"),
             is_clock: inherited.is_clock || matches!(name, "unixepoch" | "strftime"),
-            has_time_of_day: matches!(name, "datetime" | "convert_tz" | "timestamp_micros")
-                || inherited.has_time_of_day && name != "date",
             ..self.result_type(name, &arguments)?
         })
     }
@@ -439,6 +434,7 @@ impl Analyzer<'_, '_> {
                 self.collate_nullif(first)?;
                 Type::one_of([first])
             }
+            "date" => Type { is_date: true, ..computed(Kind::TimeText, arguments) },
             "coalesce" | "ifnull" => Type::one_of(arguments),
             "iif" | "if" => Type::one_of(arguments.chunks(2).filter_map(<[Operand]>::last)),
             "lag" | "lead" => Type::one_of(arguments.iter().step_by(2)),

@@ -6,7 +6,7 @@
 //! is replaced, and anything else is passed through a function of `convert`. `mismatch` finds what cannot be converted.
 //!
 //! Numbers that are stored as texts still compare as texts. For a write, `audit` makes a second query in which they
-//! compare as numbers, so that the write can be refused if it depends on the difference. `unlike` adds to it.
+//! compare as numbers, so that the write can be refused if it depends on the difference. `unlike` and `misfit` add to it.
 //!
 //! The same pass adds the `collation` of timestamps, and records in `access` what plans and full-text indexes need.
 //!
@@ -23,7 +23,9 @@ mod edits;
 mod expression;
 mod from_clause;
 mod index_terms;
+mod midnight;
 mod minimum;
+mod misfit;
 mod mismatch;
 mod scope;
 mod select;
@@ -43,4 +45,5 @@ pub(crate) use convert::{
     WHOLE_DECIMAL, comparand, has_ambiguous_number, is_converted, parse_number, register_functions,
 };
 pub(crate) use expression::TIME_AS_NUMBER;
+pub(crate) use misfit::Misfit;
 pub(crate) use scope::ROWID_NAMES;

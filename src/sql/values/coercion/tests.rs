@@ -117,7 +117,8 @@ fn a_date_equals_its_computed_midnight() {
 fn a_time_that_loses_its_meaning_gets_a_warning() {
     let tables = Tables::with(SESSIONS);
     assert!(query(&tables, "SELECT id FROM s WHERE day > CURRENT_DATE - 7", no_params()).1.contains("only its year"));
-    let warnings = tables.run("CREATE TABLE c AS SELECT deleted, max(expires) AS latest FROM s").unwrap().warnings;
+    let warnings =
+        tables.run("CREATE TABLE c AS SELECT deleted, coalesce(expires, 'never') AS latest FROM s").unwrap().warnings;
     assert!(matches!(&warnings[..], [only] if only.contains("\"latest\" gets no type")), "{warnings:?}");
 }
 
@@ -205,6 +206,69 @@ fn a_list_that_is_taken_for_one_text_deletes_nothing() {
         assert_eq!(run("DELETE FROM s WHERE id NOT IN (?)").unwrap_err().code, Code::TypeMismatch);
         assert!(run("DELETE FROM s WHERE id IN (?)").unwrap().warnings[0].contains("json_each"));
     }
+}
+
+#[test]
+fn a_write_is_refused_if_it_depends_on_a_text_that_does_not_fit() {
+    let tables = Tables::with(SESSIONS);
+    let delete = |rows: &str, parameter: &str| {
+        let params = if rows.contains(":p") { named(parameter) } else { no_params() };
+        tables.run_with(&format!("DELETE FROM {rows}"), params)
+    };
+    for (rows, parameter) in [
+        ("other WHERE live NOT IN (:p)", "a,t"),
+        ("other WHERE NOT live IN (:p)", "a, t"),
+        ("s WHERE live <> 'ture'", ""),
+        ("s WHERE live IS NOT :p", "ture"),
+        ("s WHERE day <> 'today'", ""),
+        ("s WHERE day < :p OR id = 3", "today"),
+        ("s WHERE :p = 'all' OR day < :p", "today"),
+        ("s WHERE id < :p OR id = 3", ""),
+    ] {
+        assert_eq!(delete(rows, parameter).expect_err(rows).code, Code::TypeMismatch, "{rows}");
+    }
+    for (rows, parameter, changed) in [
+        ("other WHERE live NOT IN (:p)", "Smith, John", 1),
+        ("s WHERE live <> :p", "yes", 1),
+        ("s WHERE live IN ('true', 'on')", "", 1),
+        ("s WHERE live <> ''", "", 2),
+        ("s WHERE day < :p OR :p = 'all'", "all", 3),
+    ] {
+        assert_eq!(delete(rows, parameter).expect(rows).results[0].changed, Some(changed), "{rows}");
+    }
+    assert!(query(&tables, "SELECT id FROM s WHERE live = 'ture'", no_params()).1.contains("not a boolean"));
+    assert!(query(&tables, "SELECT id FROM s WHERE day < :p OR id = 3", named("today")).1.contains("not a time"));
+    assert_eq!(query(&tables, "SELECT id FROM s WHERE day < :p OR :p = 'all'", named("all")).1, "");
+}
+
+#[test]
+fn a_date_equals_its_midnight_in_a_text_column() {
+    let tables = Tables::with(&format!(
+        "{SESSIONS}; CREATE TABLE t (id INTEGER PRIMARY KEY, at TEXT);
+         INSERT INTO t VALUES (1, '2024-06-01 00:00:00'), (2, '2024-06-02T00:00:00Z'), (3, '2024-06-02'),
+                              (4, '2024-06-02 00:00:01')"
+    ));
+    assert!(tables.line("EXPLAIN QUERY PLAN SELECT * FROM s LEFT JOIN t ON at = day").contains("hashed by"));
+    for schema in ["SELECT 1", "CREATE INDEX by_day ON s (day); CREATE INDEX by_at ON t (at)"] {
+        tables.write(schema).unwrap();
+        for (join, pairs) in [
+            ("s CROSS JOIN t ON at = day", "1,1 2,2 2,3"),
+            ("t CROSS JOIN s ON day = at", "1,1 2,2 2,3"),
+            ("s CROSS JOIN t ON day BETWEEN at AND at", "1,1 2,2 2,3"),
+            ("s CROSS JOIN t ON at BETWEEN '2024-06-01 00:00:00' AND day", "1,1 2,1 2,2 2,3"),
+            ("s CROSS JOIN t ON day < at", "1,2 1,3 1,4 2,4"),
+        ] {
+            assert_eq!(tables.line(&format!("SELECT s.id, t.id FROM {join} ORDER BY 1, 2")), pairs, "{join}");
+        }
+        assert_eq!(tables.line("SELECT id FROM t WHERE at NOT IN (SELECT day FROM s WHERE id < 3)"), "4");
+    }
+}
+
+#[test]
+fn computed_times_keep_their_types_in_a_new_table() {
+    let tables = Tables::with(SESSIONS);
+    tables.write("CREATE TABLE c AS SELECT min(expires) AS at, max(day) AS day FROM s").unwrap();
+    assert_eq!(tables.line("SELECT at < '2020-09-13 23:00', day = '2024-06-02 00:00:00' FROM c"), "1,1");
 }
 
 #[test]

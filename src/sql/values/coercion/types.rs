@@ -147,15 +147,16 @@ pub(super) struct Type {
     pub(super) depends_on_time: bool,
     /// Whether it is computed by `unixepoch` or `strftime`.
     pub(super) is_clock: bool,
-    /// Whether it may be a text with a time of day, as that of `datetime`.
-    pub(super) has_time_of_day: bool,
+    /// Whether it is always a date without a time of day, or null.
+    pub(super) is_date: bool,
     /// Whether it is a condition that no row meets for which the final `LEFT JOIN` has found a match.
     pub(super) rejects_matches: bool,
 }
 
 impl Type {
     pub(super) fn new(kind: Kind) -> Type {
-        Type { kind, may_be_parameter: kind == Kind::Parameter, ..Type::default() }
+        let is_date = matches!(kind, Kind::Null | Kind::Stored(ColumnType::Date));
+        Type { kind, is_date, may_be_parameter: kind == Kind::Parameter, ..Type::default() }
     }
 
     pub(super) fn of_column(table: &Table, column: VtabColumn) -> Type {
@@ -176,6 +177,7 @@ impl Type {
             collation: if kind == Kind::Stored(ColumnType::Timestamp) { Collation::Declared } else { Collation::Other },
             is_variable: true,
             depends_on_time: kind.is_time(),
+            is_date: kind == Kind::Stored(ColumnType::Date),
             has_affinity: true,
             is_nocase,
             is_numeric_column: column.kind(table).has_numeric_affinity(),
@@ -208,7 +210,7 @@ impl Type {
             is_variable: self.is_variable && other.is_variable,
             depends_on_time: self.depends_on_time || other.depends_on_time,
             is_clock: self.is_clock || other.is_clock,
-            has_time_of_day: self.has_time_of_day || other.has_time_of_day,
+            is_date: self.is_date && other.is_date,
             rejects_matches: false,
         }
     }

@@ -162,7 +162,8 @@ impl Tab {
             let is_equijoin = asked.is_join && asked.sign == Sign::Equal && asked.place != VtabColumn::Revision;
             repeats && is_equijoin && !asked.matches_null && !is_volatile(asked)
         };
-        let hashed: Vec<Asked> = way.others(asked).filter(is_hashed).cloned().collect();
+        let mut hashed: Vec<Asked> = way.others(asked).filter(is_hashed).cloned().collect();
+        hashed.extend(self.midnight_joins(info).iter().filter(is_hashed).cloned());
         let untested = hashed.iter().filter(|hashed| tested.iter().all(|tested| tested.at != hashed.at));
         let valued: Vec<&Asked> = way.taken.iter().chain(&tested).chain(untested).collect();
         let is_in_order = way.order.first().is_some_and(|term| !term.is_tie);

@@ -87,6 +87,31 @@ impl Tab {
         Ok(asked)
     }
 
+    /// The equalities of a text and a date, which only a hash index can use.
+    pub(super) fn midnight_joins(&self, info: &IndexInfo) -> Vec<Asked> {
+        let mut joins = Vec::new();
+        for (at, constraint) in info.constraints().enumerate().take(MAX_CONSTRAINTS) {
+            if constraint.is_usable()
+                && constraint.operator() == IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ
+                && info.collation(at).unwrap_or_default() == moment::MIDNIGHT
+                && let Some(place) = self.place(constraint.column())
+                && place.kind(&self.source.table) != ColumnType::Date
+            {
+                joins.push(Asked {
+                    at,
+                    place,
+                    sign: Sign::Equal,
+                    literal: None,
+                    is_indexable: false,
+                    is_join: true,
+                    matches_null: false,
+                    selectivity: None,
+                });
+            }
+        }
+        joins
+    }
+
     /// Whether a comparison may take a column's texts for numbers. A text that spells one is then less than any other.
     fn is_converted(&self, place: VtabColumn, sign: Sign, hints: &PlanHints) -> bool {
         let table = &self.source.table;
