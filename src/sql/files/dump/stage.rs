@@ -265,7 +265,8 @@ impl StagedDump {
         let written = std::mem::take(&mut *self.written.lock().unwrap_or_else(PoisonError::into_inner));
         let query = "SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE";
         for table in written {
-            if self.connection.query_row(query, [table.as_str()], |_| Ok(())).is_ok() {
+            let found = self.connection.prepare_cached(query).and_then(|mut query| query.exists([table.as_str()]));
+            if found.unwrap_or(false) {
                 self.written_without_triggers.insert(table);
             }
         }
