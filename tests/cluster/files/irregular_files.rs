@@ -137,3 +137,12 @@ async fn merging_by_line_numbers_is_refused_if_moved_lines_would_spoil_the_table
     import(&cluster, "name,n\nq,0\nx,1\ny,2\n", "t --create --on-conflict update", 0);
     assert_eq!(cluster.csv("t"), "id,name,n\n2,q,0\n3,x,1\n4,y,2\n");
 }
+
+#[tokio::test]
+async fn quotes_inside_fields_do_not_look_like_moved_lines() {
+    let cluster = Cluster::start(1).await;
+    let text = "name,n\n5\" nail,1\nbolt,2\n6\" nail,3\nnut,4\n";
+    import(&cluster, text, "t --create", 0);
+    import(&cluster, &format!("{text}screw,5\n"), "t --create --on-conflict skip", 0);
+    assert!(cluster.csv("t").ends_with("5,nut,4\n6,screw,5\n"));
+}

@@ -97,9 +97,22 @@ fn line_numbers(piece: &Piece) -> Vec<u64> {
         if !in_quotes && !matches!(line, [] | [b'\r']) {
             numbers.push(number);
         }
-        in_quotes ^= is_csv && line.iter().filter(|byte| **byte == b'"').count() % 2 == 1;
+        in_quotes = is_csv && ends_in_quotes(line, in_quotes);
     }
     numbers
+}
+
+/// Whether a line of CSV ends inside a quoted field. A quote within an unquoted field, as in `5" nail`, is text.
+fn ends_in_quotes(line: &[u8], mut in_quotes: bool) -> bool {
+    let mut in_unquoted_field = false;
+    for byte in line {
+        match byte {
+            b'"' if !in_unquoted_field => in_quotes = !in_quotes,
+            b',' => in_unquoted_field = false,
+            _ => in_unquoted_field = !in_quotes,
+        }
+    }
+    in_quotes
 }
 
 /// The rows whose ids are numbers. `columns` are those of the file.
