@@ -61,8 +61,9 @@ impl Analyzer<'_, '_> {
 
     /// Whether a filter requires `left` to be at least, and at most, its operand at `position`.
     fn direction(&self, operator: &Operator, left: &Operand, position: usize) -> Option<(bool, bool)> {
-        let range = operator.range().filter(|range| range.start == left.range.start)?;
+        let range = operator.range()?;
         let direction = match (self.tokens.kind(left.range.end), position) {
+            _ if range.start != left.range.start => self.is_row_equality(range).then_some((true, true))?,
             (TK_EQ, _) => (true, true),
             (TK_GT | TK_GE, _) | (TK_BETWEEN, 0) => (true, false),
             (TK_LT | TK_LE | TK_BETWEEN, _) => (false, true),
@@ -74,11 +75,32 @@ impl Analyzer<'_, '_> {
     /// Whether a comparison follows `WHERE` or `ON`, and is in no `CASE`, whose result would get its collation.
     fn is_filter(&self, range: &Range<usize>) -> bool {
         let tokens = self.tokens;
-        let is_start = |at: &usize| {
-            matches!(tokens.kind(*at), TK_WHERE | TK_ON | TK_SELECT | TK_CASE) || tokens.is_any(*at, &["iif", "if"])
+        let mut closed_cases = 0_usize;
+        let before = |at: &usize| match tokens.kind(*at) {
+            TK_RP => tokens.enclosing(*at)?.checked_sub(1),
+            _ => at.checked_sub(1),
         };
-        let start = (0..range.start).rev().take(MAX_CLAUSE_DISTANCE).find(is_start);
-        start.is_some_and(|at| matches!(tokens.kind(at), TK_WHERE | TK_ON))
+        for at in std::iter::successors(range.start.checked_sub(1), before).take(MAX_CLAUSE_DISTANCE) {
+            match (tokens.previous(at), tokens.kind(at)) {
+                (_, TK_WHERE | TK_ON) => return true,
+                // Unless it follows a value, `end` may be a column.
+                (TK_ID | TK_INTEGER | TK_FLOAT | TK_STRING | TK_NULL | TK_VARIABLE | TK_RP | TK_END, TK_END) => {
+                    closed_cases += 1;
+                }
+                (_, TK_CASE) if closed_cases > 0 => closed_cases -= 1,
+                (_, TK_SELECT | TK_CASE) => return false,
+                _ if tokens.is_any(at, &["iif", "if"]) && tokens.after(at + 1) > range.start => return false,
+                _ => {}
+            }
+        }
+        false
+    }
+
+    /// Whether a comparison is `(…) = (…)` without subqueries, whose results would be invalid outside them.
+    fn is_row_equality(&self, range: &Range<usize>) -> bool {
+        let tokens = self.tokens;
+        tokens.kind(tokens.after(range.start)) == TK_EQ
+            && !range.clone().any(|at| matches!(tokens.kind(at), TK_SELECT | TK_VALUES))
     }
 
     fn implied_conditions(&mut self, text: &Operand, date: &Operand, direction: (bool, bool)) -> Step<String> {

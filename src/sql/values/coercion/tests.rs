@@ -265,6 +265,24 @@ fn a_date_equals_its_midnight_in_a_text_column() {
 }
 
 #[test]
+fn a_join_of_a_date_and_a_text_is_hashed() {
+    let tables = Tables::with(
+        "CREATE TABLE d (day DATE, k INT); CREATE TABLE t (at TEXT, n INT);
+         INSERT INTO d VALUES ('2024-06-01', 1); INSERT INTO t VALUES ('2024-06-01 00:00:00', 1), ('2024-06-02', 1)",
+    );
+    for condition in [
+        "k IN (SELECT 1) AND at = day",
+        "CASE WHEN k THEN 1 END AND at = day",
+        "iif(k, 1, 0) AND at = day",
+        "(at, n + 0) = (day, k)",
+    ] {
+        let join = format!("SELECT count(n) FROM d LEFT JOIN t ON {condition}");
+        assert!(tables.line(&format!("EXPLAIN QUERY PLAN {join}")).contains("hashed by at"), "{condition}");
+        assert_eq!(tables.line(&join), "1", "{condition}");
+    }
+}
+
+#[test]
 fn computed_times_keep_their_types_in_a_new_table() {
     let tables = Tables::with(SESSIONS);
     tables.write("CREATE TABLE c AS SELECT min(expires) AS at, max(day) AS day FROM s").unwrap();
