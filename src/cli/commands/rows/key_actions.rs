@@ -68,13 +68,15 @@ impl EditedRow<'_> {
 
     /// The condition of SQL that finds this row, as `parent`, by these columns.
     fn condition(&self, columns: &[String]) -> String {
-        let equals = |column: &String| {
-            let value = self.value(column);
-            // A blob arrives as base64.
-            let blob = decode_base64(&value_text(value)).map_or(Value::Null, Value::Bytes);
-            format!("parent.{} IN ({}, {})", quote(column), sql_literal(value), sql_literal(&blob))
-        };
+        let equals = |column: &String| format!("parent.{} IN ({})", quote(column), self.literals(column));
         columns.iter().map(equals).collect::<Vec<_>>().join(" AND ")
+    }
+
+    /// The list of SQL with both readings of a value, as a blob arrives as base64.
+    fn literals(&self, column: &str) -> String {
+        let value = self.value(column);
+        let blob = decode_base64(&value_text(value)).map_or(Value::Null, Value::Bytes);
+        format!("{}, {}", sql_literal(value), sql_literal(&blob))
     }
 }
 
@@ -238,13 +240,18 @@ impl<'a> DisabledActions<'a> {
 fn children_query(child: &str, key: &ForeignKeyInfo, parents: &[&EditedRow<'_>]) -> String {
     let pairs = key.references.iter().zip(&key.columns);
     let joins: Vec<_> = pairs.map(|(to, from)| format!("parent.{} = child.{}", quote(to), quote(from))).collect();
-    let conditions: Vec<_> = parents.iter().map(|row| row.condition(&key.references)).collect();
+    let condition = if let [column] = key.references.as_slice() {
+        // One list is looked up, where many alternatives would scan the table.
+        let literals: Vec<_> = parents.iter().map(|row| row.literals(column)).collect();
+        format!("parent.{} IN ({})", quote(column), literals.join(", "))
+    } else {
+        parents.iter().map(|row| row.condition(&key.references)).collect::<Vec<_>>().join(" OR ")
+    };
     format!(
-        "SELECT count(*) FROM {} AS parent JOIN {} AS child ON {} WHERE {}",
+        "SELECT count(*) FROM {} AS parent JOIN {} AS child ON {} WHERE {condition}",
         quote(&key.table),
         quote(child),
-        joins.join(" AND "),
-        conditions.join(" OR ")
+        joins.join(" AND ")
     )
 }
 
