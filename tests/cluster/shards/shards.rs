@@ -86,10 +86,11 @@ fn a_read_before_a_revision_of_another_shard_is_right_or_warns() {
         ddb table create t id:int n:int --shards 1,2
         ddb insert t 1 n=0
         ddb insert t 4 n=0
+        # A read of both shards aligns their revisions.
+        ddb search t
         { seq -f 'update t 1 n=%g' 12; echo 'update t 4 n=1'; } | ddb shell
         ddb get t 1 --at "$(before_last_write)" -o csv >said 2>&1
         grep -e '^1,12$' -e '^warning: .*out of order' said
-        # A read of both shards aligns their revisions.
         ddb search t
         ddb update t 4 n=2
         ddb get t 1 --at "$(before_last_write)" -o csv >said 2>&1
