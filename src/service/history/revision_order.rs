@@ -74,7 +74,8 @@ impl Session {
         let Some(at_ms) = self.service.shards.call(writer, &call, deadline).await? else { return Ok(None) };
         let tables: BTreeSet<String> = self.route.tables.iter().map(|name| placement_key(name)).collect();
         let group = self.group().clone();
-        let (view, now_ms) = (group.local(), group.leaders_time_ms());
+        let view = group.local();
+        let now_ms = group.leaders_time_ms();
         let compare = move || has_changes_between(&view, tables, read_at, at_ms, now_ms).map_err(read_error(&group));
         Ok(read_history(deadline, compare).await?.then_some(at_ms))
     }

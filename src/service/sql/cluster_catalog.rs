@@ -61,7 +61,8 @@ impl Session {
             // Otherwise a table is moving, and may be in no reply.
             if replies.iter().all(|(layout, _)| *layout == local.map.layout) {
                 let mut catalog = ClusterCatalog::default();
-                let (checks, mut checked) = (&references.integrity_checks, BTreeSet::new());
+                let checks = &references.integrity_checks;
+                let mut checked = BTreeSet::new();
                 for (schema, sequence) in replies.into_iter().flat_map(|(_, tables)| tables) {
                     let table = decode_schema(&schema).map_err(store_failure)?;
                     if checks.covers(&table.name) {

@@ -58,7 +58,8 @@ impl Session {
             return Err(failure.hint("send the request again"));
         }
         let guard = CancelOnDrop::until(deadline);
-        let (group, cancellation) = (self.group().clone(), guard.0.clone());
+        let group = self.group().clone();
+        let cancellation = guard.0.clone();
         blocking(move || {
             let _permit = permit;
             check_shard_integrity(&view, &tables, has_indexes, &cancellation)

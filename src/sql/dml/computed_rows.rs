@@ -51,12 +51,14 @@ impl ComputedRows {
 
     /// Registers `ROW_COUNT` and `CELL`.
     pub(crate) fn register(connection: &Connection, shared: &Arc<Shared>) -> rusqlite::Result<()> {
-        let (for_count, for_cell) = (shared.clone(), shared.clone());
+        let for_count = shared.clone();
+        let for_cell = shared.clone();
         connection.create_scalar_function(ROW_COUNT, 1, FunctionFlags::SQLITE_UTF8, move |call| {
             read(&for_count, call, |run| i64::try_from(run.rows.len()).ok())
         })?;
         connection.create_scalar_function(CELL, 3, FunctionFlags::SQLITE_UTF8, move |call| {
-            let (row, column) = (call.get::<u32>(1)? as usize, call.get::<u32>(2)? as usize);
+            let row = call.get::<u32>(1)? as usize;
+            let column = call.get::<u32>(2)? as usize;
             read(&for_cell, call, |run| run.rows.get(row)?.get(column).cloned())
         })
     }
@@ -88,7 +90,8 @@ impl Executor<'_> {
             let name = quoted(&tokens.name(item.start));
             let Some(rows) = self.current_rows(&result, &name, is_written)? else { continue };
             memory.grow(2 * rows.len())?;
-            let (head, body) = (tokens.span(item.start..keyword), tokens.span(open..item.end));
+            let head = tokens.span(item.start..keyword);
+            let body = tokens.span(open..item.end);
             let definition = format!("{name} AS NOT MATERIALIZED (WITH {head} AS NOT MATERIALIZED {body}, {rows})");
             // Only the text before it has changed.
             let position = result.len() - (with.len() - tokens.bytes(item.start).start);

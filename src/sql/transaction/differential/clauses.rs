@@ -39,7 +39,8 @@ fn large_common_table_keeps_its_rows() {
 fn running_balance_follows_the_plan_of_sqlite() {
     let index = "CREATE INDEX i ON t (account, day)";
     let with_trigger = |event: &str| format!("{index}\nCREATE TRIGGER r AFTER {event} ON t BEGIN SELECT 1; END");
-    let (unrelated, related) = (with_trigger("UPDATE OF day"), with_trigger("UPDATE"));
+    let unrelated = with_trigger("UPDATE OF day");
+    let related = with_trigger("UPDATE");
     for (schema, rest) in [
         (index, ""),
         (index, "WHERE account = 1"),

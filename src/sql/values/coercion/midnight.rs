@@ -109,7 +109,8 @@ impl Analyzer<'_, '_> {
         if !is_searched || is_volatile || !may_be_midnight(text.ty) || !date.ty.is_date {
             return Ok(String::new());
         }
-        let (text, date) = (self.edits.copy(&text.range)?, self.edits.copy(&date.range)?);
+        let text = self.edits.copy(&text.range)?;
+        let date = self.edits.copy(&date.range)?;
         let lower = format!(" AND ({text}) >= ({date}) || ''");
         let upper = format!(" AND ({text}) <= ({date}) || '~'");
         Ok(match direction {

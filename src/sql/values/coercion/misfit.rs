@@ -116,7 +116,8 @@ impl Expectations {
     /// Checks the value of the parameter with this number.
     pub(crate) fn check(&self, number: usize, value: &ToSqlOutput<'_>) -> Option<Misfit> {
         let ToSqlOutput::Borrowed(value) = value else { return None };
-        let (all, text) = (self.parameters.get(&number)?, value.as_str().ok()?);
+        let all = self.parameters.get(&number)?;
+        let text = value.as_str().ok()?;
         let (expected, failure) = all.iter().find_map(|expected| Some((*expected, expected.check(text)?)))?;
         let has_digit = text.bytes().any(|byte| byte.is_ascii_digit());
         Some(match (&self.switches, expected) {
