@@ -68,6 +68,13 @@ fn is_listed(text: &str, message: &str, done: &ScriptOutput) -> bool {
     has_mistake_without_effect || aggregates_one_deleted_row || null_is_not_inserted
 }
 
+/// Whether the manual says that ddb refuses such a write, as it depends on a comparison of unlike values.
+fn is_listed_refusal(failure: &Failure, parameters: &[(String, Value)]) -> bool {
+    let has_word =
+        parameters.iter().any(|(_, value)| matches!(value, Value::Text(text) if text.parse::<f64>().is_err()));
+    failure.message.contains("only because") || has_word && failure.message.contains("a parameter that is not a number")
+}
+
 /// Runs the next statement on both; the error describes a difference.
 fn compare(generator: &mut Generator, ours: &Tables, sqlite: &Connection) -> Result<Outcome, String> {
     let (text, is_damaged) = (generator.statement(), generator.percent(8));
@@ -82,7 +89,7 @@ fn compare(generator: &mut Generator, ours: &Tables, sqlite: &Connection) -> Res
             _ => Ok(Outcome::NotCompared),
         };
     }
-    if actual.as_ref().is_err_and(|failure| failure.message.contains("only because")) {
+    if actual.as_ref().is_err_and(|failure| is_listed_refusal(failure, parameters)) {
         return Ok(Outcome::Listed);
     }
     match (actual, run_on_sqlite(sqlite, &text, parameters)) {
