@@ -44,8 +44,12 @@ impl Analyzer<'_, '_> {
                 implied += &self.implied_conditions(right, group.left, (is_at_most, is_at_least))?;
             }
         }
+        // The function takes an untyped column's affinity away. If the date kept its own, numbers would become texts.
+        let orders_untyped = matches!(operator, Operator::Order(..))
+            && group.sides().any(|(operand, _)| operand.ty.kind == Kind::Stored(ColumnType::Any));
         for (operand, _) in group.sides() {
-            if may_be_midnight(operand.ty) || operand.ty.kind == Kind::Parameter {
+            let kind = operand.ty.kind;
+            if may_be_midnight(operand.ty) || kind == Kind::Parameter || kind == DATE && orders_untyped {
                 self.edits.wrap(&operand.range, &format!("{MIDNIGHT}("), ")")?;
             }
         }

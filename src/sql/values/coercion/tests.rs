@@ -265,6 +265,18 @@ fn a_date_equals_its_midnight_in_a_text_column() {
 }
 
 #[test]
+fn an_untyped_number_sorts_before_any_date() {
+    let tables = Tables::with(
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, v, day DATE);
+         INSERT INTO t VALUES (1, 45444, '2024-06-01'), (2, '2024-06-01 00:00:00', '2024-06-01'),
+                              (3, '2024-06-02', '2024-06-01')",
+    );
+    for (condition, ids) in [("v < day", "1"), ("day >= v", "1 2"), ("NOT v <= day", "3"), ("v = day", "2")] {
+        assert_eq!(tables.line(&format!("SELECT id FROM t WHERE {condition} ORDER BY id")), ids, "{condition}");
+    }
+}
+
+#[test]
 fn a_join_of_a_date_and_a_text_is_hashed() {
     let tables = Tables::with(
         "CREATE TABLE d (day DATE, k INT); CREATE TABLE t (at TEXT, n INT);
