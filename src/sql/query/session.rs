@@ -421,8 +421,9 @@ impl Query<'_> {
     /// Binds each parameter for whose index and name there is a value. The others keep theirs.
     pub(crate) fn bind<'v>(&mut self, value: impl Fn(usize, &str) -> Option<ToSqlOutput<'v>>) -> Result<(), SqlError> {
         for (slot, index) in (1..).zip(&self.prepared.parameters.slots) {
-            if let Some(value) = value(*index, &self.prepared.parameters.names[*index]) {
-                let misfit = self.prepared.findings.expectations.check(index + 1, &value);
+            let name = &self.prepared.parameters.names[*index];
+            if let Some(value) = value(*index, name) {
+                let misfit = self.prepared.findings.expectations.check(index + 1, name, &value);
                 self.has_misfit |= misfit.is_some();
                 match misfit {
                     Some(Misfit::Certain(failure)) => self.session.notes.report(self.mismatch.insert(failure).clone()),

@@ -164,10 +164,9 @@ mod tests {
     #[test]
     fn a_list_is_found_after_a_repeated_name() {
         let params = SqlParams::Listed(vec![Value::Int(1), Value::Json("[1]".into())]);
-        let tables = Tables::with("CREATE TABLE t (n INT)");
-        let read =
-            ask_within(&tables.store.view(), "SELECT :a FROM t WHERE :a IN (:b)", params, QueryCancellation::new(LONG));
-        assert!(read.unwrap().warnings.concat().starts_with("IN takes a parameter for one text"));
+        let tables = Tables::new();
+        let read = ask_within(&tables.store.view(), "SELECT :a WHERE :a IN (:b)", params, QueryCancellation::new(LONG));
+        assert!(read.unwrap().warnings.concat().starts_with("IN takes :b for one text"));
     }
 
     #[test]

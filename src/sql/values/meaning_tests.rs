@@ -118,7 +118,7 @@ fn a_list_as_a_parameter_says_how_it_is_taken_apart() {
         ask_within(&view, query, params, QueryCancellation::new(LONG)).unwrap()
     };
     let found = ask("SELECT id FROM events WHERE id IN (:l)");
-    assert!(found.rows.is_empty() && found.warnings[0].ends_with("write IN (SELECT value FROM json_each(:name))"));
+    assert!(found.rows.is_empty() && found.warnings[0].ends_with("write IN (SELECT value FROM json_each(:l))"));
     let found = ask("SELECT id FROM events WHERE id IN (SELECT value FROM json_each(:l))");
     assert_eq!((found.rows.len(), found.warnings.len()), (2, 0));
 }

@@ -10,7 +10,7 @@ use sqlite3_parser::dialect::TokenType::{self, TK_EOF, TK_OR, TK_SELECT, TK_SEMI
 use super::access::Access;
 use super::collation::COMPARED_AS_TEXT;
 use super::edits::Edits;
-use super::misfit::Expectations;
+use super::misfit::{Expectations, has_parameter_as_list};
 use super::scope::{Columns, Scope};
 use super::select::{CommonTable, Usage, renamed};
 use super::types::{ColumnRef, Kind};
@@ -147,7 +147,8 @@ impl<'a> Context<'a> {
     /// # Errors
     /// The request has no time or memory left, or the query is nested too deeply.
     pub(crate) fn rewrite(&mut self, tokens: &Tokens<'_>) -> Result<Option<String>, Failure> {
-        if self.by_name.is_empty() && !self.notes.is_trigger && !self.notes.parameters.has_ambiguous_number {
+        let has_columns = !self.by_name.is_empty() || self.notes.is_trigger;
+        if !has_columns && !self.notes.parameters.has_ambiguous_number && !has_parameter_as_list(tokens) {
             return Ok(None);
         }
         let (text, columns) = self.analyze(tokens, Usage::Statement)?;

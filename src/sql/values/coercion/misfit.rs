@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Result};
-use sqlite3_parser::dialect::TokenType::{TK_CASE, TK_OR, TK_STRING, TK_VARIABLE};
+use sqlite3_parser::dialect::TokenType::{TK_CASE, TK_IN, TK_LP, TK_OR, TK_RP, TK_STRING, TK_VARIABLE};
 
 use super::analyzer::{Analyzer, Step};
 use super::comparison::{Group, Operator};
@@ -66,14 +66,26 @@ impl Expected {
                 format!("a bool is compared with {:?}, which is not a boolean", excerpt(text, 40)),
                 "write true or false",
             ),
-            Expected::SingleValue if text.contains(',') || text.starts_with('[') => (
-                "IN takes a parameter for one text, not for a list".to_string(),
-                "pass a JSON array, and write IN (SELECT value FROM json_each(:name))",
-            ),
+            Expected::SingleValue if text.contains(',') || text.starts_with('[') => return Some(list_failure("")),
             _ => return None,
         };
         Some(Failure::new(Code::TypeMismatch, message).hint(hint))
     }
+}
+
+/// The failure for a list in `IN (…)`. `name` is that of the parameter without its sign, if it is known and has one.
+fn list_failure(name: &str) -> Failure {
+    let is_named = name.starts_with(char::is_alphabetic);
+    let parameter = format!(":{}", if is_named { name } else { "name" });
+    let subject = if is_named { &parameter } else { "a parameter" };
+    Failure::new(Code::TypeMismatch, format!("IN takes {subject} for one text, not for a list"))
+        .hint(format!("pass a JSON array, and write IN (SELECT value FROM json_each({parameter}))"))
+}
+
+/// Whether a parameter is alone in an `IN (…)`.
+pub(super) fn has_parameter_as_list(tokens: &Tokens<'_>) -> bool {
+    let is_list = |at: usize| [0, 1, 2, 3].map(|offset| tokens.kind(at + offset)) == [TK_IN, TK_LP, TK_VARIABLE, TK_RP];
+    tokens.indexes().any(is_list)
 }
 
 /// What follows from a parameter that does not fit.
@@ -113,8 +125,8 @@ impl Expectations {
         }
     }
 
-    /// Checks the value of the parameter with this number.
-    pub(crate) fn check(&self, number: usize, value: &ToSqlOutput<'_>) -> Option<Misfit> {
+    /// Checks the value of the parameter with this number and name.
+    pub(crate) fn check(&self, number: usize, name: &str, value: &ToSqlOutput<'_>) -> Option<Misfit> {
         let ToSqlOutput::Borrowed(value) = value else { return None };
         let all = self.parameters.get(&number)?;
         let text = value.as_str().ok()?;
@@ -124,6 +136,7 @@ impl Expectations {
             (None, Expected::NumericBound | Expected::TimeBound) => Misfit::Certain(failure),
             (Some(switches), _) if switches.contains(text) => Misfit::Unlikely,
             (_, Expected::TimeBound) if has_digit => Misfit::Certain(failure),
+            (_, Expected::SingleValue) => Misfit::Likely(list_failure(name)),
             _ => Misfit::Likely(failure),
         })
     }
