@@ -35,7 +35,8 @@ quick: fmt lint test ## Check the format, run clippy and cargo test
 
 verify: quick test-slow lint-minimal lint-features doc ## All that must pass before a change is merged
 
-# SCALE=10 multiplies the seeds and the time under faults; SIM_PROFILE=sim then repays its build.
+# SCALE=10 multiplies the seeds and the time under faults; SIM_PROFILE=sim then repays its build. A release needs
+# SOAK_MINUTES=30.
 verify-long: ## All other checks; continues where it has stopped
 	@.ci/verify-long
 
