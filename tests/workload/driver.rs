@@ -352,7 +352,10 @@ impl<T: Transport> Workload<T> {
         if kind == RENAME_TABLE {
             self.slot().commands.clear();
         }
-        let after = self.observe(revision).await?;
+        // Some kinds write to a table of their own.
+        let is_ordered =
+            scope != Scope::Cluster || before.as_ref().is_none_or(|table| table.shares_shard_with(revision));
+        let after = self.observe(if is_ordered { revision } else { 0 }).await?;
         if after.is_none() != (kind == "drop table") {
             return Err(format!(
                 "L2: the table {} after \"{kind}\"",
@@ -389,7 +392,8 @@ impl<T: Transport> Workload<T> {
         }
         let Some(responses) = self.send_all(requests).await? else { return Ok(()) };
         self.count("concurrent writes");
-        let after = self.observe(responses.iter().map(Response::revision).max().unwrap()).await?;
+        let revisions = responses.iter().map(Response::revision).filter(|revision| before.shares_shard_with(*revision));
+        let after = self.observe(revisions.max().unwrap_or(0)).await?;
         after.map(drop).ok_or_else(|| "L2: the table is gone".into())
     }
 

@@ -89,6 +89,11 @@ impl TableState {
         Ok(Some(state))
     }
 
+    /// Whether the revisions of later reads must reach this one. They need not if it is of a shard without the table.
+    pub(super) fn shares_shard_with(&self, revision: u64) -> bool {
+        self.schema["shards"].as_array().is_none_or(|shards| shards.contains(&Value::from(revision % 16)))
+    }
+
     pub(super) fn columns(&self) -> &[Value] {
         list(&self.schema["columns"])
     }
