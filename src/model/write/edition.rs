@@ -28,8 +28,11 @@ pub const FIFTH_EDITION: u32 = 5;
 /// The edition of release 0.6.
 pub const SIXTH_EDITION: u32 = 6;
 
+/// The edition of release 0.7.
+pub const SEVENTH_EDITION: u32 = 7;
+
 /// The newest edition that this release knows.
-pub const NEWEST_EDITION: u32 = if cfg!(feature = "next-edition") { 7 } else { 6 };
+pub const NEWEST_EDITION: u32 = if cfg!(feature = "next-edition") { 8 } else { 7 };
 
 /// What an edition brings, for people.
 pub fn brought_by(edition: u32) -> &'static [&'static str] {
@@ -86,6 +89,10 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "exact tables with an INTEGER PRIMARY KEY can be hashed: ddb table move events --shards 0,1",
             "foreign keys can be turned off: ddb table alter orders no-enforce",
             "an exact table can have a column row_id, and a name that begins with a digit",
+        ],
+        7 => &[
+            "updates and deletes find times of day from 24:00:00 on, and times that a huge number puts off forever",
+            "in their filters, = and != also take a value as it was typed, such as the text true in a BOOLEAN",
         ],
         _ => &[],
     }
