@@ -26,13 +26,13 @@ pub(super) fn create_table(name: &str, shape: usize, options: Options) -> Operat
     let (mut operation, id) = match (shape, options.release) {
         (0, _) if options.is_hashed && options.seed % 4 == 3 => (hashed_exact_table(name), "id"),
         _ if options.is_hashed => (create(hashed_table(name, shape)), ["id", "id", "row_id"][shape]),
-        (0 | 1, Release::V0_5 | Release::Current) if options.seed % 4 == 3 => {
+        (0 | 1, Release::V0_5 | Release::V0_6 | Release::Current) if options.seed % 4 == 3 => {
             (exact_table(name, ["INTEGER", "TEXT NOT NULL"][shape]), "id")
         }
         (0, _) => (create(json!({"name": name, "columns": columns("id:int")})), "id"),
         (_, Release::V0_1) => (create(json!({"name": name, "columns": columns("id:text")})), "id"),
         (1, _) => (create(json!({"name": name, "columns": columns("id:text"), "ttl": "until"})), "id"),
-        (_, Release::V0_4 | Release::V0_5 | Release::Current) if options.seed % 3 != 2 => {
+        (_, Release::V0_4 | Release::V0_5 | Release::V0_6 | Release::Current) if options.seed % 3 != 2 => {
             (sqlite_table(name), "row_id")
         }
         _ => {

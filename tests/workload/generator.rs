@@ -23,6 +23,7 @@ pub(crate) enum Release {
     V0_3,
     V0_4,
     V0_5,
+    V0_6,
     Current,
 }
 
@@ -105,8 +106,8 @@ pub(super) const KINDS: [Kind; 51] = [
     ("user version", Release::V0_4, Scope::Cluster, |g| sql(format!("PRAGMA user_version = {}", g.below(3)))),
     ("transaction by key", Release::V0_5, Scope::Rows, |g| g.transaction_by_key()),
     ("reset ids", Release::V0_5, Scope::Schema, |g| g.alter(json!({"reset_ids": true}), "")),
-    ("declared types", Release::Current, Scope::Cluster, |g| g.change_by_declared_types()),
-    ("key that is off", Release::Current, Scope::Cluster, |g| g.insert_orphan()),
+    ("declared types", Release::V0_6, Scope::Cluster, |g| g.change_by_declared_types()),
+    ("key that is off", Release::V0_6, Scope::Cluster, |g| g.insert_orphan()),
 ];
 
 pub(crate) fn kind_names() -> impl Iterator<Item = &'static str> {

@@ -9,7 +9,7 @@ use super::roff::{escape, section, text, wrap};
 use super::{EXIT_CODES, Topic, topic};
 
 /// The date in the pages; fixed, so that the output is reproducible.
-const DATE: &str = "2027-01-02";
+const DATE: &str = "2027-01-03";
 
 /// The title of the manual.
 const MANUAL: &str = "ddb Manual";

@@ -19,7 +19,7 @@ pub(crate) fn before() -> PathBuf {
 
 /// Whether the earlier release lacks the newest edition, so that an upgrade from it has to be finished.
 pub(crate) fn has_older_edition() -> bool {
-    // Releases 0.1 to 0.5 have editions 1 to 5.
+    // Releases 0.1 to 0.6 have editions 1 to 6.
     release(&before()) as u32 + 1 < ddb::model::NEWEST_EDITION
 }
 
@@ -88,6 +88,7 @@ pub(crate) fn release(program: &Path) -> Release {
         Some("0.3.0") => Release::V0_3,
         Some("0.4.0") => Release::V0_4,
         Some("0.5.0") => Release::V0_5,
+        Some("0.6.0") => Release::V0_6,
         _ => Release::Current,
     }
 }
