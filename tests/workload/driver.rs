@@ -352,9 +352,7 @@ impl<T: Transport> Workload<T> {
         if kind == RENAME_TABLE {
             self.slot().commands.clear();
         }
-        // Some kinds write to a table of their own.
-        let is_ordered =
-            scope != Scope::Cluster || before.as_ref().is_none_or(|table| table.shares_shard_with(revision));
+        let is_ordered = before.as_ref().is_none_or(|table| scope.is_ordered_with(table, revision));
         let after = self.observe(if is_ordered { revision } else { 0 }).await?;
         if after.is_none() != (kind == "drop table") {
             return Err(format!(
@@ -386,13 +384,18 @@ impl<T: Transport> Workload<T> {
     async fn write_concurrently(&mut self, before: &TableState) -> Checked {
         let contests_ids = self.options.release >= Release::V0_3 && self.rng.random_ratio(1, 3);
         let mut requests = Vec::new();
+        let mut scopes = Vec::new();
         for _ in 0..self.rng.random_range(2..=5) {
             let kind = self.kinds().filter(|(_, _, scope, _)| *scope != Scope::Table).choose(&mut self.rng).unwrap();
-            requests.extend(self.generate(if contests_ids { GENERATED_IDS } else { kind }, before).requests);
+            let kind @ (_, _, scope, _) = if contests_ids { GENERATED_IDS } else { kind };
+            requests.extend(self.generate(kind, before).requests);
+            scopes.resize(requests.len(), scope);
         }
         let Some(responses) = self.send_all(requests).await? else { return Ok(()) };
         self.count("concurrent writes");
-        let revisions = responses.iter().map(Response::revision).filter(|revision| before.shares_shard_with(*revision));
+        let revisions = scopes.into_iter().zip(responses.iter().map(Response::revision));
+        let revisions = revisions.filter(|(scope, revision)| scope.is_ordered_with(before, *revision));
+        let revisions = revisions.map(|(_, revision)| revision);
         let after = self.observe(revisions.max().unwrap_or(0)).await?;
         after.map(drop).ok_or_else(|| "L2: the table is gone".into())
     }
@@ -410,5 +413,13 @@ impl<T: Transport> Workload<T> {
             return Err(format!("L3: the repetition of an acknowledged write denies its effect: {response}"));
         }
         TableState::require_same("L3, after a repetition", Some(before), self.observe(0).await?.as_ref())
+    }
+}
+
+impl Scope {
+    /// Whether a read of `table` has to reach the revision of such a write. Some kinds write to a table of their own,
+    /// which may be in another shard.
+    fn is_ordered_with(self, table: &TableState, revision: u64) -> bool {
+        self != Scope::Cluster || table.shares_shard_with(revision)
     }
 }
