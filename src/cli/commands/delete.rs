@@ -9,7 +9,6 @@ use futures::stream;
 
 use super::rows::bulk::RowSelector;
 use super::rows::condition::{If, bare, unmet};
-use super::rows::key_actions::{DisabledActions, Edit};
 use super::rows::primary_key::{PrimaryKey, key_hint, suggest_key};
 use super::rows::show::printed_columns;
 use super::rows::written;
@@ -59,7 +58,7 @@ pub(crate) struct Args {
     #[command(flatten)]
     condition: If,
     #[command(flatten)]
-    which: RowSelector,
+    pub(crate) which: RowSelector,
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
@@ -70,11 +69,6 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     which.check_single()?;
     let from_stdin = matches!(row_ids.as_slice(), [dash] if dash == "-");
-    let actions = DisabledActions::of(context).await?;
-    if !from_stdin {
-        let names: Vec<&str> = row_ids.iter().map(String::as_str).collect();
-        actions.check_named(&table, &names, key, Edit::Delete).await?;
-    }
     if condition.is_given() || context.transaction.is_some() || !which.returning.is_empty() {
         return match row_ids.as_slice() {
             [row_id] if !from_stdin => {
@@ -90,14 +84,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         return Err(usage("confirmation is needed to delete the rows that stdin names", "add --yes"));
     }
     context.confirm(&format!("delete the rows of {table} that stdin names"), true)?;
-    if actions.parent(&table, Edit::Delete).is_none() {
-        return named(&table, std::io::stdin().lock(), key, if_exists, context).await;
-    }
-    // All rows are checked before the first is deleted.
-    let input = std::io::read_to_string(std::io::stdin()).map_err(unreadable_stdin)?;
-    let names: Vec<&str> = input.lines().filter(|line| !line.is_empty()).collect();
-    actions.check_named(&table, &names, key, Edit::Delete).await?;
-    named(&table, input.as_bytes(), key, if_exists, context).await
+    named(&table, std::io::stdin().lock(), key, if_exists, context).await
 }
 
 fn unreadable_stdin(error: std::io::Error) -> CliError {

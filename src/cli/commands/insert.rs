@@ -3,7 +3,6 @@
 use uuid::Uuid;
 
 use super::rows::condition::{If, send};
-use super::rows::key_actions::{DisabledActions, Edit};
 use super::rows::primary_key::PrimaryKey;
 use super::rows::written;
 use crate::arguments::values;
@@ -98,10 +97,6 @@ async fn insert(args: &Args, row_id: &str, context: &Context) -> Result<(), CliE
             return context.confirming_misfits(&client, false, write).await;
         }
         (by_key, row_id) = (true, key_among(&schema, &cells).filter(|_| is_valid).ok_or(error)?);
-    }
-    if args.upsert {
-        let actions = DisabledActions::of(context).await?;
-        actions.check_named(&args.table, &[row_id.as_str()], by_key, Edit::Replace(&cells)).await?;
     }
     let write = async |client: &Client| put(client, args, row_id.clone(), by_key, cells.clone(), context).await;
     context.confirming_misfits(&client, false, write).await

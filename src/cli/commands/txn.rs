@@ -1,7 +1,6 @@
 //! `ddb txn`: runs operations from a JSON Lines file, all or none. `txn_script` runs a command instead.
 
 use super::open_transactions;
-use super::rows::key_actions::DisabledActions;
 use crate::arguments::text_file;
 use crate::context::Context;
 use crate::error::{CliError, usage};
@@ -50,7 +49,7 @@ pub(crate) struct Args {
     file: Option<String>,
     /// Check everything and write nothing
     #[arg(long)]
-    dry_run: bool,
+    pub(crate) dry_run: bool,
     /// The command to run in an open transaction
     #[arg(value_name = "CMD", last = true, conflicts_with_all = ["file", "dry_run"])]
     pub(crate) command: Vec<String>,
@@ -86,9 +85,6 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         return Err(usage(format!("\"{file}\" has no operations"), "see: ddb txn --help"));
     }
     check_transaction(checks.len(), operations.len())?;
-    if !args.dry_run {
-        DisabledActions::of(context).await?.check_operations(&operations).await?;
-    }
     let write = async |client: &Client| -> Result<(), CliError> {
         let done = client.transact(&checks, &operations, args.dry_run).await;
         let done = done.map_err(|error| by_line(error, &check_lines, &operation_lines))?;

@@ -50,7 +50,7 @@ pub(crate) struct Args {
     on_conflict: String,
     /// Only show what would be reverted
     #[arg(long)]
-    dry_run: bool,
+    pub(crate) dry_run: bool,
     /// Do not ask for confirmation
     #[arg(long)]
     yes: bool,

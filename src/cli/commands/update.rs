@@ -2,7 +2,6 @@
 
 use super::rows::bulk::RowSelector;
 use super::rows::condition::{If, unmet};
-use super::rows::key_actions::{DisabledActions, Edit};
 use super::rows::primary_key::{PrimaryKey, suggest_key};
 use super::rows::show::printed_columns;
 use super::rows::upsert::Upsert;
@@ -88,7 +87,6 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
     let Some(row_id) = args.row_id.as_deref().filter(|_| !args.values.is_empty()) else { return Err(nothing()) };
     let cells = values::changes(&args.values, &args.table, context).await?;
     hint_at_operators(&args.table, &cells, context).await;
-    DisabledActions::of(context).await?.check_named(&args.table, &[row_id], args.key, Edit::Update(&cells)).await?;
     let write = async |client: &Client| update_row(client, &args, row_id, &cells, context).await;
     context.confirming_misfits(&context.client()?, args.which.yes(), write).await
 }

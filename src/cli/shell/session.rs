@@ -7,7 +7,7 @@ use ddb_model::SqlContext;
 use tokio::runtime::Runtime;
 
 use super::statement::{Statement, first_word};
-use crate::arguments::{Command, Global, Options, parse};
+use crate::arguments::{ClientCommand, Command, Global, Options, parse};
 use crate::context::{Context, Pool};
 use crate::error::{CliError, exit, usage};
 use crate::process::signals::Interrupts;
@@ -15,6 +15,9 @@ use crate::run::{ask, local, report_usage_error};
 use crate::terminal::output;
 use crate::transaction::{OwnedTransaction, Transaction, check_allowed};
 use ddb_sql::{Control, Setting, each_statement};
+
+const KEYS_STAY_ON: &str =
+    "PRAGMA foreign_keys = OFF applies only to SQL; commands check foreign keys and run their actions";
 
 /// What happens after a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -177,6 +180,9 @@ impl Session {
         if let Err(error) = check_allowed(&cli.command, &context) {
             return (self.exit_code(Err(error), &context), false);
         }
+        if self.settings.key_mode.is_off && changes_rows(&cli.command) {
+            context.deferred_warnings.push(KEYS_STAY_ON);
+        }
         let result = match cli.command {
             Command::Client(command) => self.wait(ask(command, &context)),
             Command::Shell(_) => Err(usage("this is the shell already", "leave it with \\q")),
@@ -246,6 +252,19 @@ impl Session {
     /// Whether statements come from a person, and not from a script.
     pub(super) fn is_at_prompt(&self) -> bool {
         self.interrupts.is_some() && self.include_depth == 0
+    }
+}
+
+/// Whether a command writes rows.
+fn changes_rows(command: &Command) -> bool {
+    match command {
+        Command::Client(ClientCommand::Insert(_)) => true,
+        Command::Client(ClientCommand::Update(args)) => !args.which.is_dry_run(),
+        Command::Client(ClientCommand::Delete(args)) => !args.which.is_dry_run(),
+        Command::Client(ClientCommand::Txn(args)) => !args.dry_run,
+        Command::Client(ClientCommand::Import(args)) => !args.dry_run,
+        Command::Client(ClientCommand::Undo(args)) => !args.dry_run,
+        _ => false,
     }
 }
 

@@ -313,47 +313,24 @@ async fn nothing_cascades_after_foreign_keys_off() {
 }
 
 #[tokio::test]
-async fn commands_run_no_actions_after_foreign_keys_off() {
+async fn commands_ignore_foreign_keys_off_and_warn() {
     let cluster = Cluster::start(1).await;
-    let schema = "CREATE TABLE p (id INTEGER PRIMARY KEY, code INT UNIQUE, n INT); INSERT INTO p VALUES (1, 7, 0);
+    let schema = "CREATE TABLE p (id INTEGER PRIMARY KEY, code INT UNIQUE);
         CREATE TABLE c (id INTEGER PRIMARY KEY, code INT REFERENCES p (code) ON DELETE CASCADE ON UPDATE SET NULL);
-        INSERT INTO c VALUES (1, 7);";
+        INSERT INTO p VALUES (1, 1), (2, 2), (3, 3), (4, 4), (5, 5), (6, 6); INSERT INTO c SELECT * FROM p;";
     cluster.pipe("shell", schema).success();
-    std::fs::write(cluster.path().join("delete.jsonl"), r#"{"delete":{"table":"p","row_id":"1"}}"#).unwrap();
+    std::fs::write(cluster.path().join("delete.jsonl"), r#"{"delete":{"table":"p","row_id":"4"}}"#).unwrap();
     let run = |commands: &str| cluster.pipe("shell", format!("PRAGMA foreign_keys = OFF;\n{commands}\n"));
     for commands in [
         "delete p 1",
-        "delete p --all --yes",
-        "BEGIN; delete p 1; COMMIT;",
+        "delete p --where id=2 --yes",
+        "BEGIN; delete p 3; COMMIT;",
         "txn --file delete.jsonl",
-        "update p 1 code=8",
-        "insert p 1 code=8 --upsert",
-        "insert p 1 n=1 --upsert",
+        "update p 5 code=8",
+        "insert p 6 code=9 --upsert",
     ] {
-        run(commands).code(2).stderr(contains("foreign keys are off"));
-        assert_eq!(cluster.csv("c"), "id,code\n1,7\n", "{commands}");
+        run(commands).success().stderr(contains("applies only to SQL"));
     }
-    run("update p 1 n=1\ndelete c 1\ndelete p 1").success();
-}
-
-#[tokio::test]
-async fn commands_that_start_no_action_run_after_foreign_keys_off() {
-    let cluster = Cluster::start(1).await;
-    let operations = [r#"{"delete":{"table":"c","row_id":"2"}}"#, r#"{"delete":{"table":"p","row_id":"2"}}"#];
-    std::fs::write(cluster.path().join("both.jsonl"), operations.join("\n")).unwrap();
-    let script = "CREATE TABLE p (id INTEGER PRIMARY KEY, code INT UNIQUE);
-        CREATE TABLE c (id INTEGER PRIMARY KEY, code INT REFERENCES p (code) ON DELETE CASCADE ON UPDATE CASCADE);
-        INSERT INTO p VALUES (1, 1), (2, 2), (3, 3), (4, 4), (5, 5);
-        INSERT INTO c VALUES (1, 1), (2, 2), (3, 3);
-        PRAGMA foreign_keys = OFF;
-        delete p --all --dry-run
-        insert p 1 code=1 --upsert
-        txn --file both.jsonl
-        BEGIN; delete c 3; delete p 3; COMMIT;
-        update p 4 code=9
-        delete p --where code=9 --yes
-        delete p 5 6 --if-exists";
-    cluster.pipe("shell", script).success();
-    assert_eq!(cluster.csv("p"), "id,code\n1,1\n");
-    assert_eq!(cluster.csv("c"), "id,code\n1,1\n");
+    run("search p -q\ndelete p --all --dry-run -q").success().stderr("");
+    assert_eq!(cluster.csv("c"), "id,code\n5,\n6,\n");
 }

@@ -121,7 +121,7 @@ pub(crate) struct Args {
     pub(super) resume: bool,
     /// Check everything, show the first rows, and write nothing
     #[arg(long)]
-    pub(super) dry_run: bool,
+    pub(crate) dry_run: bool,
     #[command(flatten)]
     pub(super) reading: Reading,
 }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use super::key_actions::{DisabledActions, Edit};
 use super::show::{default_shape, show_rows};
 use super::take::take;
 use crate::arguments::{duration, filters};
@@ -100,23 +99,18 @@ impl RowSelector {
         show_rows(&context.client()?, &rows.table, taken, &self.returning, limit == 1, context).await
     }
 
+    /// Whether nothing is written.
+    pub(crate) fn is_dry_run(&self) -> bool {
+        self.dry_run
+    }
+
     /// Makes the change after it was confirmed.
     pub(crate) async fn change(self, table: &str, change: Change, context: &Context) -> Result<(), CliError> {
         let filters = filters(&self.filters, context)?;
-        let (verb, done, edit) = match &change {
-            Change::Update(cells) => ("update", "updated", Edit::Update(cells)),
-            Change::Delete => ("delete", "deleted", Edit::Delete),
+        let (verb, done) = match &change {
+            Change::Update(_) => ("update", "updated"),
+            Change::Delete => ("delete", "deleted"),
         };
-        if !self.dry_run {
-            let search = Search {
-                table: table.into(),
-                filters: filters.clone(),
-                order: self.order.clone(),
-                limit: self.limit,
-                ..Search::default()
-            };
-            DisabledActions::of(context).await?.check_found(&search, edit).await?;
-        }
         if let Some(limit) = self.limit {
             let rows = ChangeRows { table: table.into(), filters, change, dry_run: self.dry_run };
             let client = if self.wait.is_some() { context.lasting_client()? } else { context.client()? };

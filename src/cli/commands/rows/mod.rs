@@ -2,7 +2,6 @@
 
 pub(super) mod bulk;
 pub(super) mod condition;
-pub(super) mod key_actions;
 pub(super) mod primary_key;
 pub(super) mod show;
 mod take;
