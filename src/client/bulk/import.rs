@@ -251,12 +251,6 @@ impl<R: Read> Pieces<R> {
         self.reader.lacks_id()
     }
 
-    /// Whether the source has been read to its end, so that no piece follows.
-    #[doc(hidden)]
-    pub fn has_ended(&self) -> bool {
-        self.ended
-    }
-
     /// Whether the file has neither a header nor JSON.
     pub fn is_blank(&self) -> bool {
         self.reader.is_blank()

@@ -126,23 +126,10 @@ async fn merging_by_line_numbers_gets_a_warning() {
 }
 
 #[tokio::test]
-async fn merging_by_line_numbers_is_refused_if_moved_lines_would_spoil_the_table() {
+async fn lines_without_ids_are_matched_by_number_even_if_they_have_moved() {
     let cluster = Cluster::start(1).await;
     import(&cluster, "name,n\nx,1\ny,2\n", "t --create", 0);
-    for (text, way) in [("name,n\nq,0\nx,1\ny,2\n", "skip"), ("name,n\ny,2\n", "replace"), ("name\ny\nx\n", "update")] {
-        assert!(import(&cluster, text, &format!("t --create --on-conflict {way}"), 5).contains("has moved"), "{way}");
-        assert_eq!(cluster.csv("t"), "id,name,n\n2,x,1\n3,y,2\n");
-    }
-    import(&cluster, "name,n\nx,1\ny,2\nx,1\n", "t --create --on-conflict skip", 0);
-    import(&cluster, "name,n\nq,0\nx,1\ny,2\n", "t --create --on-conflict update", 0);
-    assert_eq!(cluster.csv("t"), "id,name,n\n2,q,0\n3,x,1\n4,y,2\n");
-}
-
-#[tokio::test]
-async fn quotes_inside_fields_do_not_look_like_moved_lines() {
-    let cluster = Cluster::start(1).await;
-    let text = "name,n\n5\" nail,1\nbolt,2\n6\" nail,3\nnut,4\n";
-    import(&cluster, text, "t --create", 0);
-    import(&cluster, &format!("{text}screw,5\n"), "t --create --on-conflict skip", 0);
-    assert!(cluster.csv("t").ends_with("5,nut,4\n6,screw,5\n"));
+    let said = import(&cluster, "name,n\nq,0\nx,1\ny,2\n", "t --create --on-conflict skip", 0);
+    assert!(said.contains("matched 2 rows by line number"), "{said}");
+    assert_eq!(cluster.csv("t"), "id,name,n\n2,x,1\n3,y,2\n4,y,2\n");
 }

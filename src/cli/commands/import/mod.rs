@@ -11,7 +11,6 @@ mod dump;
 mod follow;
 mod formats;
 mod id_column;
-mod moved_lines;
 mod replace;
 mod run;
 mod send;

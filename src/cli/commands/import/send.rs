@@ -5,8 +5,8 @@ use std::io::Read;
 use std::time::Duration;
 
 use super::args::Args;
+use super::create;
 use super::source::{Input, Source};
-use super::{create, moved_lines};
 use crate::context::Context;
 use crate::error::{CliError, exit, exit_code, unreadable};
 use crate::print::{escape, plural};
@@ -136,20 +136,6 @@ impl<'a> Sender<'a> {
         merges && self.args.numbers_rows() && !self.args.replace_table && self.args.generate_ids.is_none()
     }
 
-    /// Refuses to match by line number if the table shows that lines have moved.
-    async fn check_line_numbers(&self, piece: &Piece, is_last: bool) -> Result<(), CliError> {
-        if !self.merges_without_ids() || self.import.generate_ids.is_none() {
-            return Ok(());
-        }
-        let moved = moved_lines::find(&self.next_client(), &self.import, piece, is_last).await?;
-        let Some((new, old)) = moved else { return Ok(()) };
-        let unit = piece.unit;
-        let message = format!("cannot match rows by position: {unit} {old} has moved to {unit} {new}");
-        let hint = "the file has no ids; --replace-table replaces all rows, --append adds all lines, \
-                    and --generate-ids matches by position anyway";
-        Err(self.refuse_rest(Failure::new(Code::RowExists, message).hint(hint)))
-    }
-
     /// The warning for a merge without ids.
     fn numbering_warning(&self) -> Option<String> {
         if !self.merges_without_ids() {
@@ -214,7 +200,6 @@ impl<'a> Sender<'a> {
             if self.counts.rows() == 0 && self.import.dry_run {
                 create::show_rows(&first_rows(piece.format, &piece.body), self.context)?;
             }
-            self.check_line_numbers(&piece, pieces.has_ended()).await?;
             self.check_misfits(&piece, target, progress)?;
             let unit = piece.unit;
             for BadLine { line, message, .. } in self.send_piece(piece, target).await? {
