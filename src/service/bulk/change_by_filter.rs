@@ -110,7 +110,7 @@ impl Session {
         let table = view.table_to(TableRight::Write, name)?;
         let writer = self.change_writer(&view, name, options)?;
         let digest = idempotency_key(writer.key.as_bytes(), &template)?.digest;
-        let guard = FilterGuard::new(&self.service, &view, &table, filters, view.edition(), options.deadline).await?;
+        let guard = FilterGuard::new(&self.service, &view, &table, filters, view.edition()).await?;
         let filters = &guard.checked.filters;
         let conditions = guard.checked.conditions.clone();
         if let Write::ChangeRows { filters: own, .. } = &mut template {

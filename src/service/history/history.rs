@@ -111,7 +111,6 @@ impl Session {
         self.service.answers.check()?;
         let permit = if table.has_named_rows() || by_key { Some(self.scan_permit().await?) } else { None };
         let row_id = row_id.to_string();
-        let hashed = view.hashes_uuids(&table).then(|| (view.clone(), table.clone(), row_id.clone()));
         let body = read_history(deadline, move || {
             let (_permit, failed) = (permit, read_error(&group));
             let goes_on = &|| Instant::now() < deadline;
@@ -126,8 +125,7 @@ impl Session {
             }
             let mut history = history?;
             check_deadline(deadline)?;
-            let has_versions = history.has_more();
-            if !has_versions {
+            if !history.has_more() {
                 let holder = || view.resolve_key(&table, &table.normalize_key(&row_id)).map_err(&failed);
                 if by_key && before.is_none() && holder()??.is_none() {
                     let message = format!("the history has no row with {}", table.describe_key(&row_id));
@@ -150,14 +148,10 @@ impl Session {
             out.extend_from_slice(
                 format!("],\"cursor\":{cursor},\"complete\":{complete},\"revision\":{revision}}}").as_bytes(),
             );
-            Ok((out, has_versions))
+            Ok(out)
         })
         .await;
-        let is_missing = matches!(body, Ok((_, false)) | Err(Failure { code: Code::RowNotFound, .. }));
-        if let Some((view, table, id)) = hashed.filter(|_| is_missing) {
-            self.service.check_id_spellings(&view, &table, vec![id], deadline).await?;
-        }
-        Ok(Revisioned { value: self.hold(body?.0)?, revision })
+        Ok(Revisioned { value: self.hold(body?)?, revision })
     }
 
     /// The size and the limits of the history, and the revision and time of the moment in `options`.

@@ -102,9 +102,6 @@ impl Session {
         deadline: Instant,
     ) -> Result<Prepared, Failure> {
         let view = self.read_latest(deadline).await?;
-        if let Err(refusal) = self.service.check_ids_of(&view, &mut write, deadline).await {
-            return Ok((write, Err(refusal)));
-        }
         let original = view.input_shares_formats(&mut write).then(|| (view.clone(), write.clone()));
         let (write, outcome) = blocking(move || prepare(&view, write, now_ms, &RemoteFormats::new())).await?;
         let (Some((view, original)), Ok(warnings)) = (original, &outcome) else { return Ok((write, outcome)) };

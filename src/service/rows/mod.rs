@@ -2,14 +2,14 @@
 
 mod command_triggers;
 mod computed_defaults;
-mod id_spellings;
 mod input;
 mod key_warning;
 mod profiles;
 mod rows;
+mod sample_ids;
 mod trigger_expansion;
 
-pub(crate) use id_spellings::SampleIds;
 pub(crate) use profiles::SampleFormats;
 pub(crate) use rows::GetRow;
+pub(crate) use sample_ids::SampleIds;
 pub(crate) use trigger_expansion::{add_side_effects, dry_run_write, expand};

@@ -7,10 +7,9 @@ use tokio::time::Instant;
 
 use crate::request::{Slots, blocking, blocking_in, read_error};
 use crate::session::Session;
-use crate::state::Service;
-use ddb_model::{Actor, ColumnProfile, Failure, Level, ShardId, StoredFormat, WriteOutcome};
+use ddb_model::{Actor, ColumnProfile, Failure, Level, StoredFormat, WriteOutcome};
 use ddb_protocol::ProfileInfo;
-use ddb_shards::{Call, calls};
+use ddb_shards::calls;
 use ddb_store::{SampleDepth, View};
 
 calls! {
@@ -78,22 +77,11 @@ impl Session {
     ) -> Result<BTreeMap<String, StoredFormat>, Failure> {
         let shards = &self.service.shards;
         let call = SampleFormats { table: table.into(), whole };
-        let others: Vec<_> = view.distribution(table).shards().filter(|shard| *shard != shards.id()).collect();
-        let replies = self.service.sample_shards(others, &call, deadline).await?;
+        let others = view.distribution(table).shards().filter(|shard| *shard != shards.id());
+        let calls: Vec<_> = others.map(|shard| shards.call(shard, &call, deadline)).collect();
+        let replies =
+            try_join_all(calls).await.map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure })?;
         let formats = replies.into_iter().flatten();
         Ok(formats.filter_map(|(column, text)| Some((column, StoredFormat::parse(&text)?))).collect())
-    }
-}
-
-impl Service {
-    /// The replies of these shards to a call that only reads, in their order.
-    pub(super) async fn sample_shards<C: Call>(
-        &self,
-        shards: Vec<ShardId>,
-        call: &C,
-        deadline: Instant,
-    ) -> Result<Vec<C::Reply>, Failure> {
-        let calls: Vec<_> = shards.into_iter().map(|shard| self.shards.call(shard, call, deadline)).collect();
-        try_join_all(calls).await.map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure })
     }
 }

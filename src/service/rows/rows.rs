@@ -66,7 +66,6 @@ fn find_row(view: &View, GetRow { actor, table, row_id, .. }: &GetRow) -> Result
     let Some(table) = find() else { return Ok(Ok(None)) };
     let Ok(row) = view.row_for_command(&table, row_id)? else { return Ok(Ok(None)) };
     Ok(match row {
-        None if view.hashes_uuids(&table) => Ok(None),
         None => Err(no_row(&table, row_id)),
         Some(row) if row.values.iter().map(Value::size).sum::<usize>() > MAX_RELAYED_BYTES => Ok(None),
         Some(row) => EncodedRow::new(&table, &row, |json| Ok(json.into())).map(|row| Some((row, view.revision()))),
@@ -86,11 +85,7 @@ impl Session {
         }
         let view = self.snapshot(Scope::Row(table, row_id), options).await?;
         let table = view.table(table)?;
-
-        let Some(row) = self.read_row(&view, &table, row_id).await? else {
-            self.service.check_id_spellings(&view, &table, vec![row_id.into()], options.deadline).await?;
-            return Err(no_row(&table, row_id));
-        };
+        let row = self.read_row(&view, &table, row_id).await?.ok_or_else(|| no_row(&table, row_id))?;
         Ok(Revisioned { value: EncodedRow::new(&table, &row, |json| self.hold(json))?, revision: view.revision() })
     }
 
@@ -131,11 +126,7 @@ impl Session {
     pub async fn row_revision(&self, table: &str, row_id: &str, deadline: Instant) -> Result<Option<u64>, Failure> {
         let view = self.read_latest(deadline).await?;
         let table = view.table(table)?;
-        let row = self.read_row(&view, &table, row_id).await?;
-        if row.is_none() {
-            self.service.check_id_spellings(&view, &table, vec![row_id.into()], deadline).await?;
-        }
-        Ok(row.map(|row| row.revision))
+        Ok(self.read_row(&view, &table, row_id).await?.map(|row| row.revision))
     }
 
     /// Reads a row on this thread, unless that has to wait for the disk, or to scan a table of the past.

@@ -8,7 +8,7 @@ use super::matching_rows::Rows;
 use super::numeric_ids::{IdBounds, find_first};
 use crate::request::{read_error, run_slice};
 use crate::state::Service;
-use ddb_model::{CheckedFilters, Failure, Filter, FilterContext, Op, Table};
+use ddb_model::{CheckedFilters, Failure, Filter, FilterContext, Table};
 use ddb_store::{StoreError, View, try_nonblocking};
 
 /// The filters of a request, with the rows that they are checked against.
@@ -33,12 +33,6 @@ async fn read_sample<T: Send + 'static>(
     result.map_err(read_error(&service.group))
 }
 
-/// The ids by which filters have chosen the shards of a hashed table.
-fn named_ids(table: &Table, filters: &[Filter]) -> Vec<String> {
-    let names_ids = |filter: &&Filter| table.is_id_column(&filter.column) && matches!(filter.op, Op::Eq | Op::In);
-    filters.iter().filter(names_ids).flat_map(|filter| filter.text.split(',')).map(String::from).collect()
-}
-
 impl FilterGuard {
     /// Normalizes filters for a write in an edition, and binds them to a table.
     pub(crate) async fn new(
@@ -47,11 +41,7 @@ impl FilterGuard {
         table: &Arc<Table>,
         filters: &[Filter],
         edition: u32,
-        deadline: Instant,
     ) -> Result<FilterGuard, Failure> {
-        if view.hashes_uuids(table) {
-            service.check_id_spellings(view, table, named_ids(table, filters), deadline).await?;
-        }
         let context = FilterContext { edition, now_ms: Some(service.group.leaders_time_ms()) };
         let checked = if filters.iter().any(|filter| filter.sampled_column(table).is_some()) {
             let view = view.clone();

@@ -152,7 +152,7 @@ impl Session {
     ) -> Result<(Plan, MatchingRows), Failure> {
         let &Search { table, ref filters, columns, order, limit, cursor, explain, count, .. } = search;
         let (group, table) = (self.group(), view.table(table)?);
-        let guard = FilterGuard::new(&self.service, view, &table, filters, NEWEST_EDITION, deadline).await?;
+        let guard = FilterGuard::new(&self.service, view, &table, filters, NEWEST_EDITION).await?;
         let conditions = guard.checked.conditions.clone();
         let order = search_order(&self.service, view, &table, order, cursor, times).await?;
         let columns = columns.map(|columns| positions(&table, columns)).transpose()?;

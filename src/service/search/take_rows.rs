@@ -42,7 +42,7 @@ impl Session {
         let (service, table, limit, deadline) =
             (&self.service, view.table(take.table)?, take.limit as usize, options.deadline);
         let order = search_order(service, view, &table, take.order, None, None).await?;
-        let guard = FilterGuard::new(service, view, &table, &take.filters, view.edition(), deadline).await?;
+        let guard = FilterGuard::new(service, view, &table, &take.filters, view.edition()).await?;
         let warning = guard.warning(service, deadline).await?;
         let conditions = &guard.checked.conditions;
         let mut found = first_rows(service, view, &table, conditions, order, limit + SPARE_ROWS, deadline).await?;

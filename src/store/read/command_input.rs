@@ -213,22 +213,6 @@ impl View {
         !filters.is_empty() && !self.schema_for_write(table).is_some_and(is_plain)
     }
 
-    /// The UUIDs by which a write names rows of hashed tables.
-    pub fn hashed_uuids(&self, write: &mut Write) -> Vec<(Arc<Table>, String)> {
-        let key_kind = key_kind(write);
-        let mut ids = Vec::new();
-        for row in rows_of(write) {
-            if let Some((table, key)) = self.schema_for_write(row.table).zip(row.key)
-                && key_kind.has_spellings(table, key)
-                && self.hashes_uuids(table)
-            {
-                ids.push((table.clone(), key.clone()));
-            }
-        }
-        ids.dedup_by(|one, other| one.0.id == other.0.id && one.1 == other.1);
-        ids
-    }
-
     /// Whether `prepare_input` may need the formats of other shards.
     pub fn input_shares_formats(&self, write: &mut Write) -> bool {
         rows_of(write).iter().filter_map(|row| self.schema_for_write(row.table)).any(|table| self.shares_formats(table))

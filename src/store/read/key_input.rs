@@ -99,12 +99,6 @@ impl View {
         }
     }
 
-    /// Whether the spelling of a UUID decides in which shard a table's row is sought.
-    pub fn hashes_uuids(&self, table: &Table) -> bool {
-        self.distribution(&table.name).is_hashed()
-            && table.id_column().is_some_and(|place| table.meaning(place) == Meaning::Uuid)
-    }
-
     /// The UUIDs among this shard's first ids, and each spelling of `ids` under which it has a row.
     pub fn example_ids(&self, table: &Arc<Table>, ids: &[String]) -> Result<BTreeSet<String>, StoreError> {
         let sample = self.scan(table, None).take(SAMPLE_VALUES).map(|row| row.map(|(key, _)| key.text(table)));
@@ -116,17 +110,6 @@ impl View {
             }
         }
         Ok(examples)
-    }
-
-    /// Those of `ids` that are UUIDs, and that no row of this shard has as they are written.
-    pub fn missing_uuids(&self, table: &Arc<Table>, ids: Vec<String>) -> Result<Vec<String>, StoreError> {
-        let mut missing = Vec::new();
-        for id in ids {
-            if uuid_spellings(&id).is_some() && !self.has_key(table, &id, KeyKind::RowId)? {
-                missing.push(id);
-            }
-        }
-        Ok(missing)
     }
 
     /// As `existing_key`, for a key that may have other spellings; `None` for any other.

@@ -50,8 +50,8 @@ async fn searches_sort_the_mixed_times_of_all_shards() {
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn other_spellings_of_a_hashed_uuid_are_refused() {
-    run("other_spellings_of_a_hashed_uuid_are_refused").await;
+async fn hashed_table_takes_an_id_as_written() {
+    run("hashed_table_takes_an_id_as_written").await;
 }
 
 #[tokio::test]
@@ -59,12 +59,6 @@ async fn other_spellings_of_a_hashed_uuid_are_refused() {
 async fn backups_with_a_failed_index_are_restored() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/formats/0.5-failed-index.ddb");
     run(&format!("backups_with_a_failed_index_are_restored '{file}'")).await;
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn uuids_are_sought_in_other_shards() {
-    run("uuids_are_sought_in_other_shards").await;
 }
 
 #[tokio::test]

@@ -184,45 +184,16 @@ searches_sort_the_mixed_times_of_all_shards() {
 plain=0190a1b20000700080000000000000
 dashed=0190a1b2-0000-7000-8000-0000000000
 
-# misspelled ID STORED: each command refuses ID. A transaction begins in the shard of its node, if that has the table.
-misspelled() {
-    printf '%s\n' id "$1" >rows.csv
-    for node in $nodes; do
-        for command in "get t $1" "search t id=$1" "insert t $1 --upsert" "delete t $1 --if-exists" \
-            "delete t --where id=$1 --yes" "history t $1" 'import t rows.csv' \
-            "txn -- ddb delete t $1 --if-exists" "txn -- ddb insert t $1"; do
-            exits 8 "spellings of the id $2" at "$node" ddb $command
-        done
-    done
-}
-
-other_spellings_of_a_hashed_uuid_are_refused() {
+hashed_table_takes_an_id_as_written() {
     app_sql "CREATE TABLE t (id char(32) PRIMARY KEY); INSERT INTO t VALUES ('${plain}07')"
     ok ddb table move t --shards 1,2 --yes
-    misspelled ${dashed}07 ${plain}07
-    misspelled ${dashed}08 ${plain}08
-    ok ddb insert t --generate-id
-    ok ddb delete t ${plain}07
-    rows 1 'SELECT count(*) FROM t'
-}
-
-# The shard of the dashed id is empty at first. Then both shards begin with many dashed ids.
-uuids_are_sought_in_other_shards() {
-    app_sql "CREATE TABLE t (id UUID PRIMARY KEY); INSERT INTO t VALUES ('${plain}07')"
-    ok ddb table move t --shards 1,2 --yes
-    misspelled ${dashed}07 ${plain}07
-    app_sql "INSERT INTO t VALUES ('${dashed}10')"
-    seq -f "$dashed%g" 11 89 >more.csv
-    ok ddb import t more.csv --columns id
-    misspelled ${dashed}07 ${plain}07
     for node in $nodes; do
-        ok at "$node" ddb txn -- ddb insert t ${plain}07 --upsert
-        ok at "$node" ddb txn -- sh -c "! ddb get t ${dashed}07 && ddb get t ${plain}07"
-        ok at "$node" ddb txn -- sh -c "ddb insert t ${dashed}90 && ddb delete t ${dashed}90"
+        exits 4 'no row' at "$node" ddb get t ${dashed}07
+        ok at "$node" ddb txn -- ddb insert t ${dashed}07
+        rows "${dashed}07 ${plain}07" 'SELECT id FROM t ORDER BY id'
+        ok at "$node" ddb delete t ${dashed}07
     done
-    ok ddb delete t ${plain}07
-    ok ddb insert t ${dashed}07
-    rows 81 'SELECT count(*) FROM t'
+    rows ${plain}07 'SELECT id FROM t'
 }
 
 tables_with_sqlite_types_share_their_formats() {

@@ -117,15 +117,10 @@ impl BatchConverter {
             return Ok(());
         }
         self.now_ms = writer.session.group().leaders_time_ms();
-        let hashes_uuids = writer.session.group().local().hashes_uuids(&self.table);
-        if !hashes_uuids && !rows.iter().any(|row| self.needs_view(row)) {
+        if !rows.iter().any(|row| self.needs_view(row)) {
             return self.convert_rows(None, rows).map_err(store_failure);
         }
         let view = writer.session.read_latest(writer.deadline()).await?;
-        if let Some(table) = view.schema_for_write(&self.table.name).filter(|_| hashes_uuids) {
-            let ids: Vec<String> = rows.iter().map(|row| row.row_id.clone()).collect();
-            writer.session.service.check_id_spellings(&view, table, ids, writer.deadline()).await?;
-        }
         let command = writer.command;
         let mut converter = self.clone();
         let mut batch = std::mem::take(rows);

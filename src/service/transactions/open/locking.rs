@@ -13,7 +13,7 @@ use super::statement::{LeaseUse, Turn};
 use crate::request::{Route, read_error};
 use crate::session::Session;
 use crate::transactions::fenced_commit::with_leader;
-use ddb_model::{AuthMode, Code, FIFTH_EDITION, Failure, Need, TableRight, TransactionMode, Write, check_table_name};
+use ddb_model::{AuthMode, Code, FIFTH_EDITION, Failure, Need, TableRight, TransactionMode, check_table_name};
 use ddb_protocol::LockStatus;
 use ddb_replication::WriteLock;
 use ddb_sql::{SqlError, Statements, TableReferences};
@@ -104,10 +104,6 @@ impl Turn<'_> {
         statements: &Statements,
         route: &Route,
     ) -> Result<(), Failure> {
-        // This comes first, because a draft would tie a refused command's transaction to whichever shard it began in.
-        if let Some(write) = statements.command.as_ref().filter(|_| route.hashed_over.is_some()) {
-            self.check_ids(Write::clone(write)).await?;
-        }
         let may_write = self.session.may_write_any();
         let writes = may_write && !statements.writes_nothing();
         let locks = writes || may_write && self.open.mode == TransactionMode::Immediate;
@@ -126,19 +122,6 @@ impl Turn<'_> {
                 return Ok(());
             }
         }
-    }
-
-    /// Checks how a command spells the ids of hashed tables.
-    #[crate::boxed]
-    async fn check_ids(&mut self, mut write: Write) -> Result<(), Failure> {
-        let session = self.session;
-        let view = self.view()?;
-        let result = session.service.check_ids_of(&view, &mut write, self.deadline).await;
-        if result.is_err() {
-            // The refusal describes the table.
-            session.service.auth.check_write(&session.requester, &write).await?;
-        }
-        result
     }
 
     /// What a statement would see now.
