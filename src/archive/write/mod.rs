@@ -11,3 +11,4 @@ mod run;
 mod survey;
 
 pub use archiver::{Event, Settings};
+pub use run::CurrentRetention;

@@ -29,6 +29,17 @@ impl Policy {
         Policy { explicit, is_once, recorded: None }
     }
 
+    /// The retention that an archive records; `None` if it is empty, or release 0.5 has written it.
+    pub(super) async fn recorded_in(archive: &Archive) -> Result<Option<Duration>> {
+        let survey = Survey::take(archive).await?;
+        if survey.newest_points.is_empty() {
+            return Ok(None);
+        }
+        let mut policy = Policy::new(None, true);
+        policy.refresh(archive, &survey).await?;
+        Ok(policy.recorded.map(|recorded| Duration::from_millis(recorded.keep_ms)))
+    }
+
     /// Reads the retention that the archive records.
     pub(super) async fn refresh(&mut self, archive: &Archive, survey: &Survey) -> Result<()> {
         let points = &survey.newest_points;

@@ -1,4 +1,4 @@
-//! The unit `m` in `--keep`, which means minutes but is often typed for months.
+//! The unit `m` in `--keep`. It means minutes, but is often typed for months, so it never shortens a long retention.
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ use crate::terminal::confirm_locally;
 const MAX_AMBIGUOUS: Duration = Duration::from_secs(120 * 60);
 const MINUTES_PER_MONTH: u32 = 31 * 24 * 60;
 
-/// The longest past that is cut to minutes. It is more than the default history, which scripts purge in this way, and
-/// less than a default archive.
-const MAX_ERASED: Duration = Duration::from_secs(10 * 86_400);
+/// The longest retention that is cut to minutes. It is more than the default history, which scripts purge in this way,
+/// and less than a default archive.
+const MAX_SHORTENED: Duration = Duration::from_secs(10 * 86_400);
 
 /// A value such as `6m`.
 #[derive(Clone, Copy, Debug)]
@@ -21,27 +21,32 @@ pub(crate) struct AmbiguousKeep {
 }
 
 impl AmbiguousKeep {
-    /// `None` unless the text can mean both minutes and months.
+    /// `None` unless the text may have been typed for months.
     pub(crate) fn parse(text: &str) -> Option<AmbiguousKeep> {
         let minutes = Duration::from_millis(ddb_model::span_ms(text)?);
         (text.ends_with('m') && !minutes.is_zero() && minutes <= MAX_AMBIGUOUS).then_some(AmbiguousKeep { minutes })
     }
 
-    /// The retention and a warning about it, where `kept` is how much of the past is kept so far.
+    /// The new retention, or `None` if the `current` one stays, and the warning about that.
     ///
     /// # Errors
     /// A person does not confirm minutes.
-    pub(crate) fn resolve(self, kept: Duration, context: &Context) -> Result<(Duration, String), CliError> {
-        let months = self.minutes * MINUTES_PER_MONTH;
-        let days = months.as_secs() / 86_400;
+    pub(crate) fn resolve(self, current: Duration, context: &Context) -> Result<(Option<Duration>, String), CliError> {
+        let days = (self.minutes * MINUTES_PER_MONTH).as_secs() / 86_400;
         let seconds = self.minutes.as_secs();
-        let advice = format!("write {days}d for months, or {seconds}s for minutes");
-        if kept > MAX_ERASED {
-            return Ok((months, format!("the unit m of --keep is ambiguous, so {days} days are kept; {advice}")));
+        if current > MAX_SHORTENED {
+            let warning = format!(
+                "in --keep, m means minutes, and does not shorten a retention of more than 10 days, which is unchanged; \
+                 write {seconds}s to shorten it, or {days}d for months"
+            );
+            return Ok((None, warning));
         }
         if context.is_interactive() {
             confirm_locally(&format!("m means minutes; keep only the last {seconds} seconds"), false)?;
         }
-        Ok((self.minutes, format!("in --keep, m means minutes; {advice}")))
+        Ok((
+            Some(self.minutes),
+            format!("in --keep, m means minutes; write {days}d for months, or {seconds}s for minutes"),
+        ))
     }
 }

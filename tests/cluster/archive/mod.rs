@@ -73,6 +73,16 @@ async fn run_without_keep_follows_the_recorded_retention() {
 }
 
 #[tokio::test]
+async fn minutes_do_not_shorten_a_long_retention() {
+    run_with_clock("minutes_do_not_shorten_a_long_retention").await;
+}
+
+#[tokio::test]
+async fn minutes_stay_minutes_after_a_pause() {
+    run_with_clock("minutes_stay_minutes_after_a_pause").await;
+}
+
+#[tokio::test]
 async fn retention_set_beside_a_running_archiver_holds() {
     run_with_clock("retention_set_beside_a_running_archiver_holds").await;
 }

@@ -16,8 +16,6 @@ run_without_keep_follows_the_recorded_retention() {
     ddb table create t id:int -q
     once --keep forever
     archive_days 20 40 80
-    exits 0 '186 days are kept' ddb archive run "$DEST" --once --keep 6m
-    exits 0 '1116 days are kept' ddb archive run "$DEST" --once --keep 36m
     prints 1 first_revision
     exits 0 'deleted the expired moments before' ddb archive run "$DEST" --once --keep 50d
     has "$(csv archive list "$DEST" | cut -d , -f 1)"
@@ -58,9 +56,35 @@ retention_in_minutes_gets_a_warning() {
     once --keep 1440m
     exits 0 'm means minutes' ddb history --keep 6m
     has 'kept for 6m'
-    ok ddb history --keep 90d
-    exits 0 '186 days are kept' ddb history --keep 6m
+    # Release 0.6 has stored six months in this way.
+    ok ddb history --keep 186d
+    exits 0 'unchanged; write 300s' ddb history --keep 5m --max-mb 77
     has 'kept for 4464h'
-    ok ddb history --keep 360s
-    has 'kept for 6m'
+    has '77 MiB'
+    ok ddb history --keep 300s
+    has 'kept for 5m'
+}
+
+minutes_do_not_shorten_a_long_retention() {
+    ddb table create t id:int -q
+    # The archive spans no time yet, so only its record tells. Release 0.6 has stored six months in this way.
+    once --keep 186d
+    for day in 0 20 40 60; do
+        archive_days $day
+        exits 0 'unchanged; write 360s' ddb archive run "$DEST" --once --keep 6m
+    done
+    prints 1 first_revision
+    once --keep 360s
+    ok test "$(first_revision)" -gt 1
+}
+
+minutes_stay_minutes_after_a_pause() {
+    ddb table create t id:int -q
+    for day in 0 18 36 37; do
+        echo "+${day}d" >clock.new && mv clock.new clock
+        ddb insert t "$day" -q
+        exits 0 'm means minutes' ddb archive run "$DEST" --once --keep 30m
+        lacks unchanged
+    done
+    ok test "$(first_revision)" -gt 3
 }

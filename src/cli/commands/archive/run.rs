@@ -84,9 +84,10 @@ pub(crate) async fn run_archiver(args: RunArgs, context: &Context) -> Result<(),
         None => None,
         Some(Keep::Exactly(keep)) => Some(keep),
         Some(Keep::Ambiguous(ambiguous)) => {
-            let (keep, warning) = ambiguous.resolve(archive.time_span().await?, context)?;
+            let current = archive.current_retention().await?;
+            let (keep, warning) = ambiguous.resolve(current.length, context)?;
             keep_warning.set(Some(warning));
-            Some(keep)
+            Some(keep.unwrap_or(current.lossless_keep))
         }
     };
     let warn_of_keep = || {
