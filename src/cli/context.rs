@@ -126,7 +126,8 @@ impl Context {
     /// # Errors
     /// As `client`.
     pub(crate) fn client_for(&self, default: Duration) -> Result<Client, CliError> {
-        Ok(self.pooled_client(self.timeout.unwrap_or(default))?.with_default_timeout(self.timeout.is_none()))
+        let client = self.pooled_client(self.timeout.unwrap_or(default))?;
+        Ok(client.with_default_timeout(self.timeout.is_none()).remarking((!self.quiet).then_some(note)))
     }
 
     fn pooled_client(&self, timeout: Duration) -> Result<Client, CliError> {
@@ -384,9 +385,13 @@ impl Context {
     /// Prints a note to stderr.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
-            output::remark(&format!("{}\n", escape(text)));
+            note(text);
         }
     }
+}
+
+fn note(text: &str) {
+    output::remark(&format!("{}\n", escape(text)));
 }
 
 /// Prints a warning to stderr.

@@ -130,11 +130,6 @@ pub(crate) fn export(
     table.check_exportable().map_err(Failure::from)?;
     let filters =
         view.check_filters(&table, filters, FilterContext::for_read(None)).map_err(|error| broken(&error))??;
-    match view.filter_warning(&table, &filters).map_err(|error| broken(&error))? {
-        Ok(None) => {}
-        Ok(Some(warning)) => crate::context::warn(&warning),
-        Err(failure) => crate::context::warn(&failure.message),
-    }
     let mut out = Vec::new();
     let mut has_blobs = false;
     if format == LineFormat::Csv {
@@ -155,6 +150,9 @@ pub(crate) fn export(
             write(&out)?;
             out.clear();
         }
+    }
+    if let Some(warning) = filters.warning() {
+        crate::context::warn(&warning);
     }
     write(&out).map(|()| has_blobs)
 }

@@ -46,6 +46,8 @@ pub struct Client {
     pub(super) level: Level,
     /// Called once if a call takes long, with the reason.
     pub(super) tell: Option<fn(&str)>,
+    /// Called with each remark on what a write has converted.
+    pub(super) remark: Option<fn(&str)>,
     /// Called with each warning about a write.
     pub(super) warn: Option<fn(&str)>,
     /// The first revision of the command that writes continue.
@@ -113,6 +115,7 @@ impl Client {
             patience,
             level,
             tell: None,
+            remark: None,
             warn: None,
             command: None,
             moment: None,
@@ -150,10 +153,21 @@ impl Client {
         Client { warn: Some(warn), ..self }
     }
 
+    /// The same client. It calls `remark` with each remark on what a write of rows has converted.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn remarking(self, remark: Option<fn(&str)>) -> Client {
+        Client { remark, ..self }
+    }
+
+    /// Reports the remarks and warnings of an answer.
     pub(super) fn report_warnings(&self, body: &[u8]) {
-        if let Some(warn) = self.warn {
-            ddb_protocol::decode_warnings(body).iter().for_each(|warning| warn(warning));
+        let Some(warn) = self.warn else { return };
+        let ddb_protocol::Notices { remarks, warnings } = ddb_protocol::Notices::decode(body);
+        if let Some(remark) = self.remark {
+            remarks.iter().for_each(|text| remark(text));
         }
+        warnings.iter().for_each(|warning| warn(warning));
     }
 
     /// The same client, whose imports, transactions and writes of rows belong to the command that began at this

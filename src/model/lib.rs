@@ -48,8 +48,8 @@ pub use filter::{
 };
 pub use history::{Changed, History, HistoryLimits, RevisionChanges, RowChange, SchemaChange};
 pub use input::{
-    ColumnProfile, InputSource, InputWarnings, Meaning, OrderedAs, SAMPLE_VALUES, StoredFormat, TimeFormat,
-    TimePrecision, is_misordered, uuid_for,
+    ColumnProfile, InputNotice, InputSource, InputWarnings, Meaning, SAMPLE_VALUES, StoredFormat, TimeFormat,
+    TimePrecision, abstains, uuid_for,
 };
 pub use schema::{
     Action, AlterContext, Alteration, Awaited, CheckConstraint, Column, ColumnDefault, ColumnOptions, ColumnSpec,

@@ -67,4 +67,4 @@ pub use url::{
     decode_segment, encode_segment, format_duration, level_name, parse_duration, parse_level, replacement_path,
     row_path, table_path,
 };
-pub use warnings::{append_warnings, decode_warnings};
+pub use warnings::{Notices, append_warnings, decode_warnings};

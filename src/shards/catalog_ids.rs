@@ -16,7 +16,7 @@ use ddb_store::View;
 const OFFERED_IDS: u64 = 64;
 
 /// A field at the very end of a request or reply. Nodes of earlier releases neither send nor read it.
-#[derive(Debug, PartialEq, Serialize)]
+#[derive(Debug, Default, PartialEq, Serialize)]
 pub struct Trailing<T>(pub Option<T>);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Trailing<T> {

@@ -46,7 +46,7 @@ pub use limits::{QueryCancellation, Reservation, is_expected_panic, thread_cpu_t
 #[cfg(any(test, feature = "fuzzing"))]
 pub use parse::fuzz;
 pub use parse::{Control, Statements, Syntax, each_statement};
-pub use plan::search_index;
+pub use plan::{index_ends, search_index};
 pub use query::{Answered, Scan, Sink, describe, run};
 #[doc(hidden)]
 pub use query::{IntegrityChecks, IntegrityProblems, check_shard_integrity};
@@ -54,7 +54,7 @@ pub use remote::{Fetch, Groups, IdHint, OrderedSearch, RemoteRows, RemoteTables,
 pub use text::{DriverStatement, TableReferences, Unterminated, find_semicolon, unquoted_tokens};
 pub use transaction::{
     ExecutionContext, InteractiveTransaction, LargeLimits, Overrides, ScriptOutput, Setting, Transaction,
-    command_effect, command_footprint,
+    command_effect, command_footprint, command_remarks,
 };
 pub use trigger::{CommandOutput, run_with_triggers, stale_views};
 // The names of release 0.2.

@@ -50,7 +50,7 @@ fn misfit_in_a_hashed_table_warns_a_search_and_keeps_a_stored_answer() {
         scene.ask("the retries", async {
             let table = json!({"name": "words", "columns": ["id:int", "s:text"], "shards": [0, 1]});
             assert!(send(1, Request::new("POST", "/v1/tables").json(table)).await.is_ok());
-            let path = "/v1/tables/words/rows?filter=s.lt=m";
+            let path = "/v1/tables/words/rows?filter=s.gt=2020-1-5";
             for id in 0..6 {
                 sql(&format!("INSERT INTO words VALUES ({id}, 'a')")).await;
             }

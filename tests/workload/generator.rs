@@ -56,7 +56,7 @@ pub(super) const GENERATED_IDS: Kind =
 
 pub(super) const RENAME_TABLE: &str = "rename table";
 
-pub(super) const KINDS: [Kind; 51] = [
+pub(super) const KINDS: [Kind; 52] = [
     ("put", Release::V0_1, Scope::Rows, |g| g.put()),
     ("update", Release::V0_1, Scope::Rows, |g| g.update()),
     ("delete", Release::V0_1, Scope::Rows, |g| g.delete()),
@@ -108,6 +108,7 @@ pub(super) const KINDS: [Kind; 51] = [
     ("reset ids", Release::V0_5, Scope::Schema, |g| g.alter(json!({"reset_ids": true}), "")),
     ("declared types", Release::V0_6, Scope::Cluster, |g| g.change_by_declared_types()),
     ("key that is off", Release::V0_6, Scope::Cluster, |g| g.insert_orphan()),
+    ("filters as typed", Release::Current, Scope::Cluster, |g| g.change_by_filters_as_typed()),
 ];
 
 pub(crate) fn kind_names() -> impl Iterator<Item = &'static str> {

@@ -72,6 +72,22 @@ impl Generator<'_> {
         Operation { sql: String::new(), ..fill }
     }
 
+    /// Changes rows by each filter type of edition 7, likewise in a table of their own.
+    pub(super) fn change_by_filters_as_typed(&mut self) -> Operation {
+        let table = format!("{}_untidy", self.table.name);
+        let id = self.below(4);
+        let mut fill = sql(format!(
+            "PRAGMA sqlite_types = EXACT; \
+             CREATE TABLE IF NOT EXISTS {table} (id INTEGER PRIMARY KEY, keep BOOLEAN, dep TIME, until DATETIME, n INT, hits INT); \
+             REPLACE INTO {table} VALUES ({id}, 'true', '24:30:00', 9223372036854775807, 'true', 0), \
+             (4, 0, '10:00:00', 1500000000, 0, 0)"
+        ));
+        let filter = self.one_of(["keep=true", "keep!=true", "dep.ge=24:00", "until.gt=now", "n=true"]);
+        let change = Request::new("PATCH", format!("/v1/tables/{table}/rows?filter={filter}"));
+        fill.requests.push(change.json(json!({"increment": {"hits": 1}})));
+        Operation { sql: String::new(), ..fill }
+    }
+
     /// Turns a key off, and stores an orphan in a column `row_id`. That too needs a table of its own.
     pub(super) fn insert_orphan(&mut self) -> Operation {
         let table = format!("{}_orphans", self.table.name);

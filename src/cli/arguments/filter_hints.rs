@@ -1,10 +1,15 @@
 //! Parsing of filters on the command line, with hints for the syntax of other languages.
 
+use std::time::Duration;
+
 use crate::context::Context;
 use crate::error::CliError;
-use ddb_client::Search;
+use ddb_client::{Client, Search};
 use ddb_model::spelling::timestamp;
-use ddb_model::{Failure, Filter, Naming, NumericIdBound, Op, is_relative_time};
+use ddb_model::{ColumnProfile, Failure, Filter, Meaning, Naming, NumericIdBound, Op};
+
+/// An export has no timeout once it has begun, so the count before it gets a long one.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Operators of other languages, the longer ones first, and their equivalents.
 const ELSEWHERE: [(&str, &str); 8] = [
@@ -29,19 +34,29 @@ pub(crate) fn filters(words: &[String], context: &Context) -> Result<Vec<Filter>
 }
 
 /// Prints the node's warning about filters that may not fit their columns. An export and a feed have no place for it, so
-/// a search fetches it. Errors are left to the command's own request.
-pub(crate) async fn warn_of_misfits(table: &str, filters: &[Filter], context: &Context) -> Result<(), CliError> {
-    let may_misfit = |filter: &&Filter| {
-        let Filter { op, text, .. } = filter;
-        let is_understood = text.parse::<f64>().is_ok() || is_relative_time(text) || timestamp(text).is_some();
-        NumericIdBound::new(filter).is_some() || matches!(op, Op::Lt | Op::Le | Op::Gt | Op::Ge) && !is_understood
-    };
-    let filters: Vec<Filter> = filters.iter().filter(may_misfit).cloned().collect();
-    if !filters.is_empty() {
-        let search = Search { table: table.into(), filters, limit: Some(1), ..Search::default() };
-        drop(context.client()?.search(&search).next().await);
+/// a count of the same rows fetches it, up to `limit`. Errors are left to the command's own request.
+pub(crate) async fn warn_of_misfits(client: &Client, table: &str, filters: &[Filter], limit: Option<u64>) {
+    if filters.is_empty() {
+        return;
     }
-    Ok(())
+    let Ok(schema) = client.schema_then(table).await else { return };
+    let columns = schema.input_columns();
+    let may_misfit = |filter: &Filter| {
+        let Filter { column, op, text } = filter;
+        let is_number = text.parse::<f64>().is_ok();
+        let is_order = matches!(op, Op::Lt | Op::Le | Op::Gt | Op::Ge);
+        let spec = columns.iter().find(|spec| spec.name.eq_ignore_ascii_case(column));
+        match spec.map_or(Meaning::Plain, |spec| ColumnProfile::of(spec).meaning) {
+            Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay => *op != Op::Null,
+            Meaning::Integer => !is_number && *op != Op::Null,
+            Meaning::Number | Meaning::Boolean => is_order,
+            _ => NumericIdBound::new(filter).is_some() || is_order && !is_number && timestamp(text).is_none(),
+        }
+    };
+    if filters.iter().any(may_misfit) {
+        let count = Search { table: table.into(), filters: filters.into(), limit, count: true, ..Search::default() };
+        drop(client.until(client.timeout().max(COUNT_TIMEOUT)).search(&count).next().await);
+    }
 }
 
 /// The remark for a filter that is probably a mistake.

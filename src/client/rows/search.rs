@@ -47,6 +47,8 @@ pub struct Pages<'a> {
     left: u64,
     size: u64,
     done: bool,
+    /// Whether a page had a warning. Later ones would repeat it with other values.
+    has_warned: bool,
     /// The client's time that was left after the last page. It does not run while the caller uses that.
     time_left: Option<Duration>,
 }
@@ -56,7 +58,16 @@ impl Client {
     /// changes between two pages are visible in the later one.
     pub fn search<'a>(&'a self, search: &'a Search) -> Pages<'a> {
         let left = search.limit.unwrap_or(u64::MAX);
-        Pages { client: self, search, cursor: None, left, size: FIRST_PAGE, done: left == 0, time_left: None }
+        Pages {
+            client: self,
+            search,
+            cursor: None,
+            left,
+            size: FIRST_PAGE,
+            done: left == 0,
+            has_warned: false,
+            time_left: None,
+        }
     }
 }
 
@@ -104,7 +115,8 @@ impl Pages<'_> {
         self.time_left = Some(client.deadline.saturating_duration_since(Instant::now()));
         let page = read_page(&request, &answer)?;
         // Only a page with warnings ends in an array, so no other one is parsed twice.
-        if answer.body.trim_ascii_end().ends_with(b"]}") {
+        if !self.has_warned && answer.body.trim_ascii_end().ends_with(b"]}") {
+            self.has_warned = true;
             client.report_warnings(&answer.body);
         }
         self.left = self.left.saturating_sub(page.count);

@@ -7,7 +7,8 @@ use super::decimal::{Decimal, check_whole, has_thousands, number};
 use super::timestamps::{day, moment};
 use crate::options::Options;
 use ddb_model::{
-    ColumnProfile, ColumnType, Meaning, Value, ValueRef, relative_time, spelling, stored_instant, value_from_text,
+    ColumnProfile, ColumnType, Meaning, StoredFormat, Value, ValueRef, relative_time, spelling, stored_instant,
+    value_from_text,
 };
 
 /// Words that often stand for no value.
@@ -127,7 +128,13 @@ pub(crate) fn spelled_as_declared<'a>(
         // The node turns a time into a number if the column has such numbers, and otherwise refuses it.
         Err(hint) if profile.meaning == Meaning::Integer => {
             let time = spelled(word, quoted, ColumnType::Timestamp, decimal, options);
-            return time.map_err(|time_hint| if DateForm::of(word.trim()).is_empty() { hint } else { time_hint });
+            return match time {
+                Err(time_hint) => Err(if DateForm::of(word.trim()).is_empty() { hint } else { time_hint }),
+                // With a format of dates the user expects times, so the node need not warn of them.
+                Ok(Word::Made(time)) if options.dates.is_some() => in_column_format(time.into(), profile),
+                Ok(Word::Same) if options.dates.is_some() => in_column_format(word.into(), profile),
+                time => time,
+            };
         }
         other => return other,
     }
@@ -159,9 +166,17 @@ pub(crate) fn spelled_as_declared<'a>(
         Meaning::Date => day(word, options.dates.as_ref()).ok().flatten(),
         _ => None,
     };
-    let format = profile.time_format();
-    Ok(converted
-        .map_or(Word::Same, |made| Word::Made(format.and_then(|format| format.convert(&made)).unwrap_or(made).into())))
+    converted.map_or(Ok(Word::Same), |made| in_column_format(made, profile))
+}
+
+/// A converted value; if it is a time, in the format of its column.
+fn in_column_format(made: String, profile: &ColumnProfile) -> Result<Word<'static>, Option<String>> {
+    if profile.format == Some(StoredFormat::UnknownUnit) {
+        return Err(Some(
+            "the column's numbers can be seconds as well as milliseconds; write its times as numbers".into(),
+        ));
+    }
+    Ok(Word::Made(profile.time_format().and_then(|format| format.convert(&made)).unwrap_or(made).into()))
 }
 
 /// Converts a text typed by a person to a value of this type.

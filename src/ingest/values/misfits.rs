@@ -4,7 +4,7 @@ use super::convert_cell::{null_hint, spelled};
 use super::decimal::Decimal;
 use crate::columns::clean_rows;
 use crate::options::Options;
-use ddb_model::{Cell, ColumnProfile, ColumnType, InputSource, Meaning, NEWEST_EDITION};
+use ddb_model::{Cell, ColumnProfile, ColumnType, InputNotice, InputSource, Meaning, NEWEST_EDITION};
 use ddb_protocol::LineFormat;
 
 /// Adds to the warning about a misfit the hint that a strict column would give.
@@ -39,7 +39,8 @@ pub fn find_misfits(profiles: &[ColumnProfile], format: LineFormat, lines: &[u8]
         let profile = unchecked[at];
         let Some(mut cell) = word.map(Cell::Text).filter(|cell| profile.applies_to(cell)) else { continue };
         let misfit = if converts {
-            profile.convert(&mut cell, InputSource::File, 0, NEWEST_EDITION)
+            let notice = profile.convert(&mut cell, InputSource::File, 0, NEWEST_EDITION);
+            if let Some(InputNotice::Misfit(warning)) = notice { Some(warning) } else { None }
         } else {
             profile.misfit(&cell)
         };

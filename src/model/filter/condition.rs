@@ -1,16 +1,18 @@
 //! A filter bound to a table: its column is resolved and its value parsed for the column's type.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use super::filter::TimeOp;
+use super::filter_check::FilterCheck;
 use super::filter_type::FilterType;
 use crate::ExactType;
 use crate::schema::ROWID_PREFIX;
 use crate::value::{Literal, Number, is_relative_word, relative_time, shown, utc};
-use crate::{Column, ColumnType, Filter, Op, Reason, Refusal, Row, Table, Value, ValueRef, excerpt};
+use crate::{Column, ColumnType, Filter, Op, Reason, Refusal, Row, SEVENTH_EDITION, Table, Value, ValueRef, excerpt};
 
 /// The most values after `.in=`.
-const MAX_WORDS: usize = 1_000;
+pub(super) const MAX_WORDS: usize = 1_000;
 
 /// A filter bound to a table.
 ///
@@ -24,6 +26,8 @@ pub struct Condition {
     nocase: bool,
     /// The table, if the test is on the names of its rows.
     named: Option<Box<Table>>,
+    /// These see each value that it tests. Apply has none.
+    pub(super) checks: Vec<Arc<FilterCheck>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,7 +157,7 @@ impl Filter {
                 }
             },
         };
-        Ok(Condition { place, test, nocase, named })
+        Ok(Condition { place, test, nocase, named, checks: Vec::new() })
     }
 
     /// The test of an `Op::Typed` on a column of type `kind`.
@@ -164,6 +168,10 @@ impl Filter {
         table: &Table,
         kind: ColumnType,
     ) -> Result<Predicate, Refusal> {
+        if filter_type.edition() >= SEVENTH_EDITION && !self.op.is_order() {
+            let literals = filter_type.literals_and_texts(kind, self.text.split(','));
+            return Ok(if op == TimeOp::Ne { Predicate::NotIn(literals) } else { Predicate::In(literals) });
+        }
         let mut literals = Vec::new();
         for word in if op == TimeOp::In { self.words()? } else { vec![&*self.text] } {
             literals.extend(filter_type.literals(kind, word).ok_or_else(|| self.misfit(table, kind, word))?);
@@ -294,23 +302,28 @@ impl Condition {
 
     /// Whether this value passes.
     pub fn holds(&self, value: ValueRef<'_>) -> bool {
-        match value {
+        let outcome = match value {
             ValueRef::Text(text) if self.nocase => self.test(ValueRef::Text(&text.to_ascii_lowercase())),
             ValueRef::Json(text) if self.nocase => self.test(ValueRef::Json(&text.to_ascii_lowercase())),
             value => self.test(value),
+        };
+        for check in &self.checks {
+            check.observe(value, outcome);
         }
+        outcome == Some(true)
     }
 
+    /// `None` if a value has no order beside the bound.
     #[inline]
-    fn test(&self, value: ValueRef<'_>) -> bool {
+    fn test(&self, value: ValueRef<'_>) -> Option<bool> {
         if value == ValueRef::Null {
-            return matches!(self.test, Predicate::Null(true));
+            return Some(matches!(self.test, Predicate::Null(true)));
         }
-        match &self.test {
+        Some(match &self.test {
             Predicate::Equal(word) => word.equals(value),
             Predicate::Unequal(word) => !word.equals(value),
-            Predicate::Less(word, equal) => word.compare(value).is_some_and(|o| o.is_lt() || *equal && o.is_eq()),
-            Predicate::Greater(word, equal) => word.compare(value).is_some_and(|o| o.is_gt() || *equal && o.is_eq()),
+            Predicate::Less(word, equal) => word.compare(value).map(|o| o.is_lt() || *equal && o.is_eq())?,
+            Predicate::Greater(word, equal) => word.compare(value).map(|o| o.is_gt() || *equal && o.is_eq())?,
             Predicate::In(words) => words.iter().any(|word| word.equals(value)),
             Predicate::NotIn(words) => !words.iter().any(|word| word.equals(value)),
             // Only a `variant` column gets here with bytes.
@@ -318,7 +331,12 @@ impl Condition {
             Predicate::Prefix(text) => shown(value).starts_with(text.as_str()),
             Predicate::Contains(text) => shown(value).contains(text.as_str()),
             Predicate::Null(null) => !null,
-        }
+        })
+    }
+
+    /// Another test of the same column, without checks.
+    pub(super) fn with_test(&self, test: Predicate) -> Condition {
+        Condition { test, checks: Vec::new(), ..self.clone() }
     }
 
     /// The test, if the condition is on the column at this position.

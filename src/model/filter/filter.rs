@@ -97,7 +97,8 @@ impl Op {
     }
 
     pub(crate) fn is_on_times(self) -> bool {
-        matches!(self, Op::Time(_) | Op::Typed(FilterType::Millis | FilterType::Seconds, _))
+        use FilterType::{Millis, Seconds, UnboundedMillis, UnboundedSeconds};
+        matches!(self, Op::Time(_) | Op::Typed(Millis | Seconds | UnboundedMillis | UnboundedSeconds, _))
     }
 
     pub(crate) fn is_order(self) -> bool {

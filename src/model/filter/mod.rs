@@ -3,6 +3,7 @@
 mod checked_filters;
 mod condition;
 mod filter;
+mod filter_check;
 mod filter_type;
 mod index_span;
 mod normalize;

@@ -1,21 +1,27 @@
 //! Rewrites a filter as people type it into one that `bind` and apply take, by the meaning of its column.
 
+use super::condition::MAX_WORDS;
 use super::filter_type::FilterType;
-use crate::input::respell_uuid;
-use crate::value::{is_relative_time, uuid_spellings};
+use crate::input::{respell_uuid, with_separator};
+use crate::value::{is_relative_time, stored_elapsed_time, uuid_spellings};
 use crate::{
-    FIFTH_EDITION, Filter, Meaning, Op, SIXTH_EDITION, StoredFormat, Table, TimeFormat, ValueRef, spelling,
-    stored_instant,
+    ColumnType, FIFTH_EDITION, Filter, Meaning, Op, SEVENTH_EDITION, SIXTH_EDITION, StoredFormat, Table, TimeFormat,
+    Value, ValueRef, decode_base64, spelling, stored_instant,
 };
 
 /// A date or a timestamp, in a spelling that apply reads.
-fn time_word(word: &str) -> Option<String> {
+pub(super) fn time_word(word: &str) -> Option<String> {
     let is_normal = is_relative_time(word) || stored_instant(ValueRef::Text(word)).is_some();
     if is_normal { Some(word.into()) } else { spelling::timestamp(word.trim()) }
 }
 
 fn time_or_millis(word: &str) -> Option<String> {
     time_word(word).or_else(|| spelling::from_millis_text(word).map(|_| word.into()))
+}
+
+fn elapsed_word(word: &str) -> Option<String> {
+    let word = word.trim();
+    spelling::time_of_day(word).or_else(|| stored_elapsed_time(ValueRef::Text(word)).map(|_| word.into()))
 }
 
 #[doc(hidden)]
@@ -46,18 +52,51 @@ impl Filter {
         Some(Filter { column: self.column.clone(), op, text: words.join(",") })
     }
 
+    /// The filter with a type of edition 7, if any value can be converted. An equality keeps its words as they are typed.
+    fn converted_or_as_typed(
+        &self,
+        filter_type: FilterType,
+        convert: impl Fn(&str) -> Option<String>,
+    ) -> Option<Filter> {
+        debug_assert!(filter_type.edition() >= SEVENTH_EDITION);
+        let op = Op::Typed(filter_type, self.op.time_op()?);
+        if self.op.is_order() || self.values().count() > MAX_WORDS {
+            return self.converted(op, convert).filter(|_| self.op.is_order());
+        }
+        let mut words: Vec<String> = self.values().filter_map(&convert).collect();
+        if words.is_empty() {
+            return None;
+        }
+        words.extend(self.values().filter(|word| convert(word).as_deref() != Some(word)).map(String::from));
+        Some(Filter { column: self.column.clone(), op, text: words.join(",") })
+    }
+
+    /// Whether its bound is the beginning of a time that ends within the time of day, such as `2026-03-01T06`.
+    fn has_hour_as_bound(&self) -> bool {
+        self.op.is_order() && with_separator(&self.text, ' ').is_some() && time_word(&self.text).is_none()
+    }
+
     /// The position of its column, if `normalized` needs the format of that.
     pub fn sampled_column(&self, table: &Table) -> Option<usize> {
         let place = self.place(table).filter(|_| table.has_sqlite_types() && self.op.time_op().is_some())?;
         let needs_format = match table.meaning(place) {
-            Meaning::Timestamp | Meaning::Date | Meaning::Integer => {
-                self.values().all(|word| time_word(word).is_some())
+            Meaning::Timestamp | Meaning::Date => {
+                self.values().any(|word| time_word(word).is_some()) || self.has_hour_as_bound()
             }
-            Meaning::Boolean => table.indexes.iter().any(|index| index.columns.is_empty()),
+            Meaning::Integer => self.values().all(|word| time_word(word).is_some()),
             Meaning::Uuid => self.op.is_order() && self.names_uuid(),
             _ => false,
         };
         needs_format.then_some(place)
+    }
+
+    /// The format that it needs to know, from a sample of its `sampled_column`. A time in text is read in any format,
+    /// so among declared times only the numbers count, if there are any.
+    pub fn format_of_sample(&self, meaning: Meaning, values: &[Value]) -> Option<StoredFormat> {
+        let is_number = |value: &&Value| matches!(value, Value::Int(_) | Value::Float(_));
+        let unit = || StoredFormat::of_sample(meaning, &Vec::from_iter(values.iter().filter(is_number).cloned()));
+        let unit = (meaning.is_time() && !self.has_hour_as_bound()).then(unit).flatten();
+        unit.or_else(|| StoredFormat::of_sample(meaning, values))
     }
 
     /// The filter in the spelling that `bind` requires, for a write in this edition. `format` is that of its
@@ -78,33 +117,57 @@ impl Filter {
     /// The filter that compares what the values of an application's column stand for, if its words are understood.
     fn typed(&self, table: &Table, place: usize, format: Option<StoredFormat>, edition: u32) -> Option<Filter> {
         let op = self.op.time_op()?;
-        let times = |filter_type| self.converted(Op::Typed(filter_type, op), time_word);
+        let has_texts = edition >= SEVENTH_EDITION;
+        let times = |bounded, unbounded| match has_texts {
+            true => self.converted_or_as_typed(unbounded, time_word),
+            false => self.converted(Op::Typed(bounded, op), time_word),
+        };
+        let millis = || times(FilterType::Millis, FilterType::UnboundedMillis);
         let meaning = table.meaning(place);
+        let kind = table.columns[place].kind;
+        let normal_word = |word: &str| table.normal_word(place, word);
         match (meaning, format.and_then(StoredFormat::time)) {
             // No time equals now, but release 0.4 has stored that word.
             _ if meaning.is_time() && !self.op.is_order() && is_relative_time(&self.text) => None,
+            (_, Some(TimeFormat::Text { separator, .. })) if self.has_hour_as_bound() => {
+                self.converted(self.op, |word| with_separator(word, separator))
+            }
             // Earlier editions refuse these two, and so can only ask for an upgrade.
-            (_, Some(TimeFormat::Seconds)) => times(FilterType::Seconds),
-            (Meaning::Integer, Some(TimeFormat::Millis)) => times(FilterType::Millis),
+            (_, Some(TimeFormat::Seconds)) => times(FilterType::Seconds, FilterType::UnboundedSeconds),
+            (Meaning::Integer, _) if format.is_some() => millis(),
             (Meaning::Timestamp | Meaning::Date, _) if edition >= FIFTH_EDITION => {
-                let typed = times(FilterType::Millis).filter(|_| edition >= SIXTH_EDITION);
-                typed.or_else(|| self.converted(Op::Time(op), time_or_millis))
+                let with_numbers = self.converted(Op::Time(op), time_or_millis);
+                let has_number = with_numbers.is_some() && self.values().any(|word| time_word(word).is_none());
+                millis().filter(|_| edition >= SIXTH_EDITION && !has_number).or(with_numbers)
             }
             (Meaning::Uuid, _) if self.op.is_order() => {
                 let Some(StoredFormat::Uuid { has_dashes }) = format else { return None };
                 self.converted(self.op, |word| respell_uuid(word, has_dashes))
             }
             _ if edition < SIXTH_EDITION => None,
+            (Meaning::TimeOfDay, _) if has_texts => self.converted_or_as_typed(FilterType::Elapsed, elapsed_word),
             (Meaning::TimeOfDay, _) => {
                 self.converted(Op::Typed(FilterType::TimeOfDay, op), |word| spelling::time_of_day(word.trim()))
             }
-            // An index such as `WHERE done = 0` only serves a filter on that one spelling.
-            (Meaning::Boolean, _) if format == Some(StoredFormat::Boolean { as_letters: false }) => None,
-            (Meaning::Boolean, _) if table.columns[place].kind.is_dynamic() => {
-                self.converted(Op::Typed(FilterType::Boolean, op), |word| table.normal_word(place, word))
+            (Meaning::Boolean, _) if kind.is_dynamic() => {
+                let normal = self.converted(Op::Typed(FilterType::Boolean, op), normal_word)?;
+                let as_typed = |word: &str| Some(word.to_string());
+                let with_texts = self.converted_or_as_typed(FilterType::BooleanOrText, as_typed);
+                with_texts.filter(|_| has_texts && !self.op.is_order()).or(Some(normal))
             }
             (Meaning::Uuid, _) if self.names_uuid() => {
                 Some(Filter { op: Op::Typed(FilterType::Uuid, op), ..self.clone() })
+            }
+            _ if !has_texts || !kind.is_dynamic() || self.op.is_order() => None,
+            // SQL can store the word `true` in an `INTEGER`, and base64 as text in a `BLOB`.
+            (Meaning::Integer, _) if self.values().any(|word| word.starts_with(char::is_alphabetic)) => {
+                self.converted(self.op, normal_word)?;
+                self.converted_or_as_typed(FilterType::ValueOrText, normal_word)
+            }
+            _ if kind.for_commands() == ColumnType::Bytes
+                && self.values().all(|word| decode_base64(word).is_some()) =>
+            {
+                self.converted_or_as_typed(FilterType::ValueOrText, |word| Some(word.into()))
             }
             _ => None,
         }

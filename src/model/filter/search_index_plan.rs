@@ -9,7 +9,8 @@ use crate::ExactType;
 use crate::schema::BLOB;
 use crate::schema::{NULL, NUMBER, TEXT, begin_text, encode_value};
 use crate::value::{
-    DUMMY_DATE, Literal, MAX_SECONDS, NANOS_PER_MS, NANOS_PER_SECOND, Number, SortKey, TextOrder, TimeScale,
+    DUMMY_DATE, Literal, MAX_SECONDS, NANOS_PER_HOUR, NANOS_PER_MS, NANOS_PER_SECOND, Number, SortKey, TextOrder,
+    TimeScale,
 };
 use crate::{ColumnType, Condition, IndexState, KeyRange, Order, RowKey, SortPosition, Table, Value, Walk};
 
@@ -262,9 +263,11 @@ fn stretches(test: &Predicate, kind: ColumnType) -> Option<Vec<Span>> {
         Predicate::Equal(word) if let Some((scale, at)) = time_of(word) => Some(time_spans(scale, Some(at), Some(at))),
         Predicate::Less(word, _) if let Some((scale, at)) = time_of(word) => Some(time_spans(scale, None, Some(at))),
         Predicate::Greater(word, _) if let Some((scale, at)) = time_of(word) => Some(time_spans(scale, Some(at), None)),
-        Predicate::In(words) if let Some((scale, _)) = words.first().and_then(time_of) => {
+        Predicate::In(words) if let Some((scale, _)) = words.iter().find_map(time_of) => {
             let times = words.iter().filter_map(time_of).map(|(_, at)| at);
-            Some(time_spans(scale, times.clone().min(), times.max()))
+            let mut spans = time_spans(scale, times.clone().min(), times.max());
+            spans.extend(words.iter().filter_map(point).map(|key| (key.clone(), end(key))));
+            Some(union(spans))
         }
         Predicate::Less(Literal::Truth(_), _) | Predicate::Greater(Literal::Truth(_), _) => None,
         // Only values with the same first byte can equal an array or object.
@@ -327,15 +330,34 @@ fn time_spans(scale: TimeScale, from: Option<i128>, to: Option<i128>) -> Vec<Spa
     };
     let limit = i128::from(MAX_SECONDS);
     union(match scale {
-        TimeScale::Millis => vec![numbers(NANOS_PER_MS), dates],
-        TimeScale::Seconds => vec![
+        TimeScale::Millis | TimeScale::UnboundedMillis => vec![numbers(NANOS_PER_MS), dates],
+        TimeScale::Seconds | TimeScale::UnboundedSeconds => vec![
             within(numbers(NANOS_PER_MS), (vec![NUMBER], number(-limit))),
             within(numbers(NANOS_PER_SECOND), (number(-limit), number(limit + 1))),
             within(numbers(NANOS_PER_MS), (number(limit), vec![TEXT])),
             dates,
         ],
         TimeScale::TimeOfDay => vec![minutes(""), minutes(DUMMY_DATE)],
+        TimeScale::Elapsed => elapsed_spans(from, to),
     })
+}
+
+/// The texts that may be times of day between two others, if those can have any number of hours.
+fn elapsed_spans(from: Option<i128>, to: Option<i128>) -> Vec<Span> {
+    // Up to here, hours have two digits, and so sort as texts.
+    const LAST_SORTED: i128 = 100 * NANOS_PER_HOUR - 1;
+    let minute = |prefix: &str, nanos: i128| {
+        let minutes = nanos.min(LAST_SORTED) / (60 * NANOS_PER_SECOND);
+        beginning(format!("{prefix}{:02}:{:02}", minutes / 60, minutes % 60))
+    };
+    let to = to.unwrap_or(i128::MAX);
+    let mut spans =
+        Vec::from(["", DUMMY_DATE].map(|prefix| (minute(prefix, from.unwrap_or(0)).0, minute(prefix, to).1)));
+    if to > LAST_SORTED {
+        // A third digit sorts before the colon.
+        spans.extend((10..100).map(|start| (beginning(format!("{start}0")).0, beginning(format!("{start}:")).0)));
+    }
+    spans
 }
 
 /// The same values, in ranges that are in order and do not overlap.

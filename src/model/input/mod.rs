@@ -1,8 +1,9 @@
 //! How commands, files and the dashboard read input for a column of an application's table. SQL keeps SQLite's rules.
 //!
 //! The declaration gives a column its `Meaning`, which decides what input is understood. A sample of its rows gives its
-//! `StoredFormat`, which only decides how that is written. A `ColumnProfile` has both. All other input is a misfit: it
-//! is stored only with a warning, and selects no proper row for a write (`filter/checked_filters`).
+//! `StoredFormat`, which only decides how a time, a boolean or a UUID is written. A `ColumnProfile` has both. What
+//! fits as it was typed is taken so, and a time whose unit is unknown is refused. All other input is a misfit: it is
+//! stored only with a warning, and as a bound it selects no proper row for a write (`filter/checked_filters`).
 //!
 //! All this happens before a write is proposed, so the rules may change.
 
@@ -16,9 +17,10 @@ mod time_format;
 mod tests;
 
 pub use meaning::{Meaning, uuid_for};
-pub use ordering::{OrderedAs, is_misordered};
-pub use profile::{ColumnProfile, InputSource, InputWarnings};
-pub use stored_format::{SAMPLE_VALUES, StoredFormat};
+pub use profile::{ColumnProfile, InputNotice, InputSource, InputWarnings};
+pub use stored_format::{SAMPLE_VALUES, StoredFormat, abstains};
 pub use time_format::{TimeFormat, TimePrecision};
 
-pub(crate) use profile::respell_uuid;
+pub(crate) use ordering::{OrderedAs, is_malformed_time, is_misordered, with_separator};
+pub(crate) use profile::{respell_uuid, unknown_unit};
+pub(crate) use time_format::{MIN_SECONDS, whole_number};

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use super::meaning::{Meaning, is_char_32};
+use super::ordering::resembles_relative_time;
 use super::stored_format::{StoredFormat, is_capital_hex};
 use super::time_format::{TimeFormat, whole_number};
-use crate::value::{is_relative_time, is_relative_word, shown, stored_time_of_day, uuid_spellings, with_affinity};
+use crate::value::{is_relative_time, shown, stored_elapsed_time, stored_time_of_day, uuid_spellings, with_affinity};
 use crate::{
-    Cell, ColumnSpec, ColumnType, SIXTH_EDITION, Table, Value, ValueRef, excerpt, instant, relative_time, spelling,
-    stored_instant,
+    Cell, Code, ColumnSpec, ColumnType, Failure, SIXTH_EDITION, Table, Value, ValueRef, excerpt, instant,
+    relative_time, spelling, stored_instant,
 };
 
 /// The Julian days from the year 763 to 3501, which SQLite's functions also take for times.
@@ -39,6 +40,17 @@ pub enum InputSource {
     File,
 }
 
+/// What a user has to know about the conversion of a cell.
+#[derive(Debug)]
+pub enum InputNotice {
+    /// It stays as it is, but the application may fail to read it. This is a warning.
+    Misfit(String),
+    /// A time has become a number, or a text in a format that no other value confirms. This is a remark.
+    Converted(String),
+    /// A time would have to become a number of an unknown unit. This refuses the write.
+    UnknownUnit(Failure),
+}
+
 /// The warnings about the input of a write.
 #[derive(Debug, Default)]
 pub struct InputWarnings {
@@ -46,6 +58,10 @@ pub struct InputWarnings {
     pub misfits: Vec<String>,
     /// All others.
     pub others: Vec<String>,
+    /// What was converted. These are no warnings, so `-q` hides them.
+    pub remarks: Vec<String>,
+    /// Why the write is refused, unless the `unsampled_tables` have the missing format in another shard.
+    pub refusal: Option<Failure>,
     /// The hashed tables that were warned of because only their other shards can know the format of a column.
     pub unsampled_tables: BTreeSet<String>,
 }
@@ -53,10 +69,10 @@ pub struct InputWarnings {
 impl InputWarnings {
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
-        self.misfits.is_empty() && self.others.is_empty()
+        self.misfits.is_empty() && self.others.is_empty() && self.remarks.is_empty() && self.refusal.is_none()
     }
 
-    /// All of them.
+    /// All of them but the remarks.
     pub fn into_vec(self) -> Vec<String> {
         [self.misfits, self.others].concat()
     }
@@ -68,12 +84,6 @@ impl Cell {
     pub fn as_text(&self) -> Option<&str> {
         if let Cell::Text(text) | Cell::Exact(Value::Text(text)) = self { Some(text) } else { None }
     }
-}
-
-/// Whether a text is close enough to a time that its `TEXT` column is worth a sample.
-fn resembles_time(text: &str) -> bool {
-    let has_fields = || text.starts_with(|c: char| c.is_ascii_digit()) && text.matches(['-', '/', '.']).count() >= 2;
-    text.len() <= 40 && (is_relative_word(text) || has_fields())
 }
 
 /// The instant of a time that is written out.
@@ -152,7 +162,7 @@ impl ColumnProfile {
             Meaning::Boolean => self.kind.is_dynamic(),
             Meaning::Uuid => text.and_then(uuid_spellings).is_some(),
             Meaning::Integer => text.is_some_and(|text| is_relative_time(text) || written_instant(text).is_some()),
-            Meaning::Text => text.is_some_and(resembles_time),
+            Meaning::Text => text.is_some_and(resembles_relative_time),
             Meaning::Number | Meaning::Json | Meaning::Plain => false,
         }
     }
@@ -161,7 +171,7 @@ impl ColumnProfile {
     pub fn applies_to(&self, cell: &Cell) -> bool {
         match (self.meaning, cell) {
             (Meaning::Integer, Cell::Text(word)) if word.parse::<i64>().is_ok() => false,
-            (Meaning::Number | Meaning::Json | Meaning::Text, _) if self.can_misfit() => true,
+            (Meaning::Number | Meaning::Json, _) => true,
             _ => self.needs_format(cell),
         }
     }
@@ -191,19 +201,18 @@ impl ColumnProfile {
     }
 
     /// Turns a cell into what the application would store for it, in a table with SQLite's types and a cluster of this
-    /// edition. Returns the warning about a misfit.
-    pub fn convert(&self, cell: &mut Cell, source: InputSource, now_ms: u64, edition: u32) -> Option<String> {
+    /// edition.
+    pub fn convert(&self, cell: &mut Cell, source: InputSource, now_ms: u64, edition: u32) -> Option<InputNotice> {
         self.convert_by_declaration(cell);
         let converted = match (self.meaning, source) {
             (Meaning::Boolean, _) => self.convert_boolean(cell, edition),
             (Meaning::Uuid, _) => self.convert_uuid(cell, source),
-            (Meaning::Integer, _) => cell.as_text().and_then(|text| write_time(self.time_format()?, text, now_ms)),
-            (Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay, InputSource::Command) => {
-                cell.as_text().and_then(|text| self.convert_time(text, now_ms))
+            (Meaning::Integer, _) | (Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay, InputSource::Command) => {
+                return self.convert_time(cell, now_ms);
             }
             _ => None,
         };
-        let Some(value) = converted else { return self.misfit(cell) };
+        let Some(value) = converted else { return self.misfit(cell).map(InputNotice::Misfit) };
         *cell = Cell::Exact(value);
         None
     }
@@ -240,17 +249,29 @@ impl ColumnProfile {
         respell_uuid(text, self.has_dashes()?).map(Value::Text)
     }
 
-    /// A time that SQLite could not read, in the column's format. One that it can read stays as it is written.
-    fn convert_time(&self, text: &str, now_ms: u64) -> Option<Value> {
-        if self.is_readable(ValueRef::Text(text)) {
-            return None;
-        }
-        let default = match self.meaning {
+    /// Writes a time in the column's format. In a declared time, one that SQLite can read stays as it is written.
+    fn convert_time(&self, cell: &mut Cell, now_ms: u64) -> Option<InputNotice> {
+        let is_integer = self.meaning == Meaning::Integer;
+        let format = self.time_format().unwrap_or(match self.meaning {
             Meaning::Date => TimeFormat::Date,
             Meaning::TimeOfDay => TimeFormat::DEFAULT_TIME_OF_DAY,
             _ => TimeFormat::DEFAULT,
+        });
+        let text = cell.as_text().filter(|text| is_integer || !self.is_readable(ValueRef::Text(text)));
+        let Some((text, value)) = text.and_then(|text| Some((text, write_time(format, text, now_ms)?))) else {
+            return self.misfit(cell).map(InputNotice::Misfit);
         };
-        write_time(self.time_format().unwrap_or(default), text, now_ms)
+        let stored_as = || format!("in column \"{}\", {} is stored as {}", self.name, excerpt(text, 60), shown(&value));
+        let remark = match (self.format, format) {
+            (Some(StoredFormat::UnknownUnit), _) | (None, _) if is_integer || self.format.is_some() => {
+                return Some(InputNotice::UnknownUnit(unknown_unit(&self.name, text, self.format, now_ms)));
+            }
+            (None, _) => Some(format!("{}, a text, because the column has no value to follow", stored_as())),
+            (_, TimeFormat::Millis | TimeFormat::Seconds) => Some(format!("{}, in {format} since 1970", stored_as())),
+            _ => None,
+        };
+        *cell = Cell::Exact(value);
+        remark.map(InputNotice::Converted)
     }
 
     /// Whether a stored value is what the column is meant to hold, in any format.
@@ -262,7 +283,7 @@ impl ColumnProfile {
                     || TimeFormat::Millis.fits(value)
                     || whole_number(value).is_some_and(|day| JULIAN_DAYS.contains(&day))
             }
-            (Meaning::TimeOfDay, _) => stored_time_of_day(value).is_some(),
+            (Meaning::TimeOfDay, _) => stored_elapsed_time(value).is_some(),
             (Meaning::Number, _) => whole_number(value).is_some(),
             (Meaning::Json, ValueRef::Text(text)) => serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(),
             // Apply refuses what does not fit the other types.
@@ -292,7 +313,7 @@ impl ColumnProfile {
             let class = if matches!(value, Value::Text(_)) { "text" } else { "written" };
             return Some(format!(
                 "\"{}\" does not fit column \"{name}\", which is declared as {declared}; it is stored as {class}, \
-                 although the column holds {}",
+                 although the column is meant for {}",
                 word(),
                 self.expected()
             ));
@@ -336,6 +357,7 @@ impl ColumnProfile {
     /// What the column's rows hold and how they would spell a value, if that is not how it is spelled.
     fn usual_spelling(&self, value: &Value) -> Option<(&'static str, String)> {
         match self.format {
+            _ if self.meaning == Meaning::Text && !resembles_relative_time(&shown(value)) => None,
             Some(StoredFormat::Time(format)) if !format.fits(value.into()) => {
                 let example = || format.write_truncated(EXAMPLE_NANOS).map(|time| shown(&time).into_owned());
                 Some(("times", self.respell_time(&shown(value)).or_else(example)?))
@@ -377,6 +399,22 @@ fn write_time(format: TimeFormat, text: &str, now_ms: u64) -> Option<Value> {
         format.write(stored_time_of_day(ValueRef::Text(&spelling::time_of_day(text.trim())?))?)
     } else {
         format.write(written_instant(text)?)
+    }
+}
+
+/// The refusal of a time that a column would need as a number, if its `format` does not tell the unit.
+pub(crate) fn unknown_unit(column: &str, time: &str, format: Option<StoredFormat>, now_ms: u64) -> Failure {
+    let reason = match format {
+        Some(_) => "its numbers can be seconds as well as milliseconds",
+        None => "it has no value to follow that looks like a time",
+    };
+    let message = format!("cannot tell which number \"{}\" is in column \"{column}\": {reason}", excerpt(time, 60));
+    let failure = Failure::new(Code::TypeMismatch, message);
+    match [TimeFormat::Seconds, TimeFormat::Millis].map(|unit| write_time(unit, time, now_ms)) {
+        [Some(Value::Int(seconds)), Some(Value::Int(millis))] => {
+            failure.hint(format!("write {seconds} for seconds, or {millis} for milliseconds"))
+        }
+        _ => failure,
     }
 }
 

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::meaning::Meaning;
-use super::time_format::{TimeFormat, split_timestamp};
+use super::time_format::{TimeFormat, split_timestamp, whole_number};
 use crate::spelling::from_millis_text;
-use crate::value::{TimeScale, uuid_spellings};
-use crate::{Value, is_date};
+use crate::value::{MAX_SECONDS, MIN_MILLIS, TimeScale, is_never, uuid_spellings};
+use crate::{Value, ValueRef, is_date};
 
 /// How many values a sample has.
 pub const SAMPLE_VALUES: usize = 15;
@@ -27,17 +27,24 @@ pub enum StoredFormat {
         /// Whether they have 36 characters instead of 32.
         has_dashes: bool,
     },
+    /// Times as numbers, all of which can be seconds as well as milliseconds.
+    UnknownUnit,
 }
 
 impl StoredFormat {
     /// The format of a column, from its newest values that are not null, newest first. The most frequent one wins, so
-    /// that a stray row does not decide.
+    /// that a stray row does not decide. Nor does a value that `abstains`.
     pub fn of_sample(meaning: Meaning, values: &[Value]) -> Option<StoredFormat> {
+        let is_ambiguous = |value: &Value| formats_of(meaning, value).len() > 1 && abstains(value.into());
+        let has_ambiguous = values.iter().any(is_ambiguous);
         // Zero often stands for no time.
         let values = values.iter().filter(|value| meaning == Meaning::Boolean || **value != Value::Int(0));
+        let values = values.filter(|value| !abstains((*value).into()));
         let formats: Vec<StoredFormat> = values.clone().flat_map(|value| formats_of(meaning, value)).collect();
         let count = |format: &StoredFormat| formats.iter().filter(|other| *other == format).count();
-        let usual = formats.iter().copied().rev().max_by_key(count)?;
+        let Some(usual) = formats.iter().copied().rev().max_by_key(count) else {
+            return has_ambiguous.then_some(StoredFormat::UnknownUnit);
+        };
         let is_typical = match meaning {
             // Nothing in their declaration speaks of times.
             Meaning::Integer | Meaning::Text => 2 * count(&usual) > values.count(),
@@ -57,17 +64,19 @@ impl StoredFormat {
             .map(|(separator, _, zone)| (separator, zone))
             .collect();
         let numbers: Vec<Value> = values.iter().filter(|value| !matches!(value, Value::Text(_))).cloned().collect();
-        let unit = StoredFormat::of_sample(Meaning::Timestamp, &numbers).and_then(StoredFormat::time);
+        let unit = StoredFormat::of_sample(Meaning::Timestamp, &numbers);
         let has_texts = !shapes.is_empty() || texts.clone().any(|text| is_date(text));
-        let scale = if unit == Some(TimeFormat::Seconds) { TimeScale::Seconds } else { TimeScale::Millis };
+        let scale =
+            if unit == Some(StoredFormat::Time(TimeFormat::Seconds)) { TimeScale::Seconds } else { TimeScale::Millis };
         (shapes.len() > 1 || has_texts && unit.is_some()).then_some(scale)
     }
 
     /// The format that is displayed as this text.
     pub fn parse(text: &str) -> Option<StoredFormat> {
-        StoredFormat::all().find(|format| format.to_string() == text)
+        StoredFormat::all().chain([StoredFormat::UnknownUnit]).find(|format| format.to_string() == text)
     }
 
+    /// Those of release 0.6, which say how to write a value.
     fn all() -> impl Iterator<Item = StoredFormat> {
         let booleans = [false, true].map(|as_letters| StoredFormat::Boolean { as_letters });
         let uuids = [false, true].map(|has_dashes| StoredFormat::Uuid { has_dashes });
@@ -78,6 +87,12 @@ impl StoredFormat {
     pub fn time(self) -> Option<TimeFormat> {
         if let StoredFormat::Time(format) = self { Some(format) } else { None }
     }
+}
+
+/// Whether a number says nothing about the unit of its column: it is a time in either unit, or in neither. Most of these
+/// stand for "never", such as the last second of the year 9999.
+pub fn abstains(value: ValueRef<'_>) -> bool {
+    is_never(value) || whole_number(value).is_some_and(|number| (MIN_MILLIS..=MAX_SECONDS).contains(&number))
 }
 
 /// Whether a text has 32 hex digits with capitals among them. The format of UUIDs without dashes is in lower case.
@@ -123,6 +138,7 @@ impl fmt::Display for StoredFormat {
             StoredFormat::Boolean { as_letters: true } => f.write_str("t or f"),
             StoredFormat::Uuid { has_dashes: false } => f.write_str("hex without dashes"),
             StoredFormat::Uuid { has_dashes: true } => f.write_str("hex with dashes"),
+            StoredFormat::UnknownUnit => f.write_str("seconds or milliseconds"),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Formats, samples and the order of unlike values.
 
 use super::*;
+use crate::value::with_affinity;
 use crate::{Value, instant};
 
 fn value(word: &str) -> Value {
@@ -46,6 +47,10 @@ fn sample_finds_the_format_that_most_values_have() {
         (Meaning::Timestamp, &[fraction, "1900000000000", "soon", "1800000000000"], Some("milliseconds")),
         (Meaning::Timestamp, &["2030-03-17", "46053"], None),
         (Meaning::Integer, &["253402300799", "0", "0", "1900000000"], Some("seconds")),
+        (Meaning::Integer, &["253402300799", "253402300799", "9223372036854775807", "1900000000"], Some("seconds")),
+        (Meaning::Integer, &["253402300799", "0"], Some("seconds or milliseconds")),
+        (Meaning::Timestamp, &["253402300799", "253402300799", "1900000000000"], Some("milliseconds")),
+        (Meaning::Timestamp, &["9223372036854775807"], None),
         (Meaning::Integer, &["1900000000", "7", "12"], None),
         (Meaning::Integer, &["20260301120000"], None),
         (Meaning::Text, &[fraction, "apple", "pear"], None),
@@ -63,31 +68,39 @@ fn stored_times_are_ordered_only_by_times() {
     for (stored, bound, expected) in [
         ("20", "", [false, true, true]),
         ("20", "3.5", [false; 3]),
-        ("1900000000000", "2024-01-01", [true; 3]),
+        ("1900000000000", "2024-01-01", [false, true, true]),
         ("1900000000000", "1900000000", [false, false, true]),
         ("1900000000", "1900000000000", [false, false, true]),
         ("253402300799", "1900000000", [false; 3]),
-        (time, "2030-03-17T09:00:00Z", [true; 3]),
+        ("9223372036854775807", "1900000000", [false; 3]),
+        (time, "2030-03-17T09:00:00Z", [false, false, true]),
         (time, "2030-03-18T09:00:00Z", [false; 3]),
-        (time, "2030-03-17T18:00:00Z", [true; 3]),
+        (time, "2030-03-17T06", [false, false, true]),
         (time, "2030-03-17 18:00", [false; 3]),
         (time, "2030-03", [false; 3]),
+        (time, "2030-04-31", [false; 3]),
+        (time, "2030-03-17 24:00", [false; 3]),
+        (time, "2030-03~", [false, false, true]),
+        (time, "M", [false, false, true]),
+        (time, "3.0.0", [false, false, true]),
         (time, "2030", [false, true, true]),
         (time, "2030-1", [true; 3]),
         (time, "2030-1-5", [true; 3]),
         (time, "2030-31-01", [true; 3]),
-        (time, "2030-03-17 25:00", [true; 3]),
+        (time, "2030-03-17 9:00", [true; 3]),
         (time, "30d", [true; 3]),
         (time, "now", [true; 3]),
         ("2030-03-17", "31.01.2026", [true; 3]),
-        ("31.01.2026", "2030-03-17", [true; 3]),
+        ("31.01.2026", "2030-03-17", [false, false, true]),
         ("10:30:00", "9:00", [true; 3]),
         ("10:30:00", "09:00", [false; 3]),
         ("2030-03-17-my-post", "m", [false; 3]),
         ("apple", "now", [false; 3]),
     ] {
         let found = [OrderedAs::Text, OrderedAs::Variant, OrderedAs::Time].map(|column| {
-            is_misordered(&value(stored), &Value::Text(bound.into()), column, std::cmp::Ordering::Greater)
+            let text = Value::Text(bound.into());
+            let bound = if column == OrderedAs::Text { text } else { with_affinity(text).unwrap() };
+            is_misordered((&value(stored)).into(), &bound, column, std::cmp::Ordering::Greater)
         });
         assert_eq!(found, expected, "{stored} and {bound}");
     }

@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use crate::value::{DUMMY_DATE, MAX_SECONDS, MIN_MILLIS, NANOS_PER_MS, NANOS_PER_SECOND, stored_time_of_day};
+use crate::value::{DUMMY_DATE, MAX_SECONDS, MIN_MILLIS, NANOS_PER_MS, NANOS_PER_SECOND, stored_elapsed_time};
 use crate::{Value, ValueRef, is_date, stored_instant, utc};
 
 /// Smaller numbers would be times before March 1973, and are more likely years or the days of a spreadsheet.
-const MIN_SECONDS: i64 = 100_000_000;
+pub(crate) const MIN_SECONDS: i64 = 100_000_000;
 
 /// The ways to end a time. `+HH:MM` stands for any offset.
 const ZONES: [&str; 10] = ["", "Z", "+00:00", " +00:00", "+00", "+0000", " UTC", " +0000 UTC", "+HH:MM", " +HH:MM"];
@@ -124,7 +124,7 @@ fn zone_fits(pattern: &str, zone: &str) -> bool {
 }
 
 /// The whole part of a number.
-pub(super) fn whole_number(value: ValueRef<'_>) -> Option<i64> {
+pub(crate) fn whole_number(value: ValueRef<'_>) -> Option<i64> {
     match value {
         ValueRef::Int(number) => Some(number),
         ValueRef::Float(number) => Some(number as i64),
@@ -151,7 +151,7 @@ impl TimeFormat {
     }
 
     /// The formats of dates and timestamps that a stored value has, the most likely first.
-    pub(super) fn of_instant(value: ValueRef<'_>) -> Vec<TimeFormat> {
+    pub(crate) fn of_instant(value: ValueRef<'_>) -> Vec<TimeFormat> {
         match (value, whole_number(value)) {
             (_, Some(MIN_SECONDS..MIN_MILLIS)) => vec![TimeFormat::Seconds],
             (_, Some(MIN_MILLIS..=MAX_SECONDS)) => vec![TimeFormat::Millis, TimeFormat::Seconds],
@@ -170,9 +170,12 @@ impl TimeFormat {
 
     /// The formats of times of day that a stored value has, the most likely first.
     pub(super) fn of_time_of_day(value: ValueRef<'_>) -> Vec<TimeFormat> {
-        let (ValueRef::Text(text), Some(_)) = (value, stored_time_of_day(value)) else { return Vec::new() };
+        let (ValueRef::Text(text), Some(_)) = (value, stored_elapsed_time(value)) else { return Vec::new() };
         let has_dummy_date = text.starts_with(DUMMY_DATE);
-        let precisions = TimePrecision::all().filter(|precision| precision.fits(text.trim_start_matches(DUMMY_DATE)));
+        let time = text.trim_start_matches(DUMMY_DATE);
+        // Precisions count on two digits for the hours.
+        let time = &time[time.find(':').unwrap_or_default().saturating_sub(2)..];
+        let precisions = TimePrecision::all().filter(|precision| precision.fits(time));
         precisions.map(|precision| TimeFormat::TimeOfDay { precision, has_dummy_date }).collect()
     }
 
@@ -205,7 +208,7 @@ impl TimeFormat {
     }
 
     /// As `write`, without the digits for which the format has no place.
-    pub(super) fn write_truncated(self, nanos: i128) -> Option<Value> {
+    pub(crate) fn write_truncated(self, nanos: i128) -> Option<Value> {
         self.write(nanos - nanos.rem_euclid(self.resolution()))
     }
 

@@ -13,6 +13,9 @@ const MIN_CERTAIN_MILLIS: u64 = 100_000_000_000;
 pub(crate) const MAX_SECONDS: i64 = 253_402_300_799;
 pub(crate) const NANOS_PER_MS: i128 = 1_000_000;
 pub(crate) const NANOS_PER_SECOND: i128 = 1_000_000_000;
+pub(crate) const NANOS_PER_HOUR: i128 = 3_600 * NANOS_PER_SECOND;
+/// The most digits of the hours in a time of day.
+const MAX_HOUR_DIGITS: usize = 6;
 /// What Rails stores before a time of day.
 pub(crate) const DUMMY_DATE: &str = "2000-01-01 ";
 
@@ -41,6 +44,12 @@ pub enum TimeScale {
     Seconds,
     /// Times of day.
     TimeOfDay,
+    /// As `Millis`, and a number beyond the year 9999 is later than every time. Since edition 7.
+    UnboundedMillis,
+    /// The same for `Seconds`. Since edition 7.
+    UnboundedSeconds,
+    /// Times of day, also of 24 hours or more. Since edition 7.
+    Elapsed,
 }
 
 impl TimeScale {
@@ -48,6 +57,10 @@ impl TimeScale {
     pub fn read(self, value: ValueRef<'_>) -> Option<i128> {
         match (self, value) {
             (TimeScale::TimeOfDay, _) => stored_time_of_day(value),
+            (TimeScale::Elapsed, _) => stored_elapsed_time(value),
+            (TimeScale::UnboundedMillis | TimeScale::UnboundedSeconds, _) if is_never(value) => Some(i128::MAX),
+            (TimeScale::UnboundedMillis, _) => TimeScale::Millis.read(value),
+            (TimeScale::UnboundedSeconds, _) => TimeScale::Seconds.read(value),
             (TimeScale::Seconds, ValueRef::Int(seconds)) if (-MAX_SECONDS..=MAX_SECONDS).contains(&seconds) => {
                 Some(i128::from(seconds) * NANOS_PER_SECOND)
             }
@@ -74,4 +87,24 @@ pub(crate) fn stored_time_of_day(value: ValueRef<'_>) -> Option<i128> {
     }
     let seconds = if time.len() == 5 { ":00" } else { "" };
     instant(&format!("1970-01-01T{time}{seconds}Z"))
+}
+
+/// As `stored_time_of_day`, also with 24 hours or more, as in timetables and durations.
+pub(crate) fn stored_elapsed_time(value: ValueRef<'_>) -> Option<i128> {
+    stored_time_of_day(value).or_else(|| {
+        let ValueRef::Text(text) = value else { return None };
+        let (hours, rest) = text.split_once(':')?;
+        let is_plain = hours.bytes().all(|digit| digit.is_ascii_digit()) && !hours.starts_with('0');
+        let hours: i128 = hours.parse().ok().filter(|_| is_plain && (2..=MAX_HOUR_DIGITS).contains(&hours.len()))?;
+        Some(hours * NANOS_PER_HOUR + stored_time_of_day(ValueRef::Text(&format!("00:{rest}")))?)
+    })
+}
+
+/// Whether a number is beyond the year 9999 even as milliseconds. Applications store such numbers for "never".
+pub(crate) fn is_never(value: ValueRef<'_>) -> bool {
+    match value {
+        ValueRef::Int(number) => number > LAST_MS as i64,
+        ValueRef::Float(number) => number.floor() > LAST_MS as f64,
+        _ => false,
+    }
 }

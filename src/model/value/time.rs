@@ -22,7 +22,7 @@ pub fn utc_ms(ms: u64) -> String {
 }
 
 /// The last millisecond of the year 9999.
-pub(super) const LAST_MS: u64 = 253_402_300_799_999;
+pub(crate) const LAST_MS: u64 = 253_402_300_799_999;
 
 /// The timestamp that `now`, `+30m` or `-1d` means at `now_ms`; `None` for any other text.
 pub fn relative_time(text: &str, now_ms: u64) -> Option<String> {

@@ -218,7 +218,7 @@ impl RestoreStep {
 
 fn of_filters(filters: &[Filter]) -> u32 {
     newest(filters.iter().map(|filter| match filter.op {
-        Op::Typed(..) => SIXTH_EDITION,
+        Op::Typed(filter_type, _) => filter_type.edition(),
         Op::Time(_) => FIFTH_EDITION,
         _ => FIRST_EDITION,
     }))

@@ -1,4 +1,4 @@
-//! The rules of edition 6 for an application's columns: exact sums, boolean letters and typed filters.
+//! The rules of editions 6 and 7 for an application's columns: exact sums, boolean letters and typed filters.
 
 use ddb_model::{
     Alteration, Cell, Change, Constraint, FIFTH_EDITION, Filter, FilterType, OnConflict, Op, Operation, Precondition,
@@ -144,6 +144,42 @@ pub(super) fn filter_writes() -> Vec<Vec<Proposal>> {
     recorder.apply(Write::alter_table("staff".into(), vec![Alteration::Constrain(Constraint::NoEnforce)])).unwrap();
     recorder.apply_sql("INSERT INTO staff VALUES (1, 9)");
     recorder.batches
+}
+
+/// The filter types of edition 7. Each filter marks the rows that it passes.
+pub(super) fn as_typed_filter_writes() -> Vec<Vec<Proposal>> {
+    use FilterType::{BooleanOrText, Elapsed, UnboundedMillis, UnboundedSeconds, ValueOrText};
+    let mut recorder = Recorder::new();
+    recorder.apply_sql(
+        "PRAGMA sqlite_types = EXACT; CREATE TABLE odd (at DATETIME, n INTEGER, clock TIME, flag BOOLEAN, data BLOB, mark INT);
+         INSERT INTO odd SELECT column1, column1, column1, column1, column1, 0 FROM (VALUES
+            (1704067200), (253402300799), (9223372036854775807), ('2024-01-01 0:00'), ('23:59:59'), ('24:30:00'),
+            ('100:00'), ('true'), ('Y'), ('t'), (1), (x'b6bb9e'), (NULL))",
+    );
+    let cases: [(_, _, _, _, &[i64]); 9] = [
+        (UnboundedMillis, "at", TimeOp::Gt, "2000-01-01T00:00:00Z", &[3]),
+        (UnboundedSeconds, "n", TimeOp::Ge, "2000-01-01T00:00:00Z", &[1, 2, 3]),
+        (UnboundedSeconds, "at", TimeOp::Eq, "2024-01-01T00:00:00Z,2024-01-01 0:00", &[1, 4]),
+        (Elapsed, "clock", TimeOp::Gt, "23:00:00", &[5, 6, 7]),
+        (Elapsed, "clock", TimeOp::Le, "24:30", &[5, 6]),
+        (BooleanOrText, "flag", TimeOp::In, "Y", &[9, 10, 11]),
+        (BooleanOrText, "flag", TimeOp::Ne, "true", &[1, 2, 3, 4, 5, 6, 7, 9, 12]),
+        (ValueOrText, "n", TimeOp::Eq, "1,true", &[8, 11]),
+        (ValueOrText, "data", TimeOp::Eq, "true", &[8, 12]),
+    ];
+    for ((kind, column, op, text, expected), mark) in cases.into_iter().zip(1..) {
+        let filters = vec![Filter { column: column.into(), op: Op::Typed(kind, op), text: text.into() }];
+        let row_ids = (1..=13).map(|id: u32| id.to_string()).collect();
+        let change = Change::Update(vec![("mark".into(), Cell::Exact(Value::Int(mark)))]);
+        recorder.apply(Write::ChangeRows { table: "odd".into(), row_ids, filters, change, last: true }).unwrap();
+        recorder.assert_rows(&format!("SELECT rowid FROM odd WHERE mark = {mark}"), expected);
+    }
+    recorder.batches
+}
+
+#[test]
+fn filters_of_edition_7_pass_the_expected_rows() {
+    assert!(!as_typed_filter_writes().is_empty());
 }
 
 #[test]

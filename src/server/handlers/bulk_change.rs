@@ -3,7 +3,7 @@
 use warp::reply::Response;
 
 use crate::request::{DDB_COMMAND, RequestContext, bad};
-use crate::response::reply::{at_revision, bulk_error, encoded_with, json, with_warnings};
+use crate::response::reply::{at_revision, bulk_error, changed_rows, json, with_notices};
 use ddb_model::{Change, Failure, MAX_OPERATIONS, PutMode};
 use ddb_protocol::{encode_taken, parse_cells};
 use ddb_service::{BulkChanged, Revisioned, Session, Take};
@@ -37,8 +37,7 @@ async fn change_rows(session: &Session, request: &RequestContext, change: Change
     let options = if session.shard_filter().is_some() { request.write_options()? } else { request.keyed_options()? };
     match session.change_by_filter(&request.table, &filters, change, &options).await {
         Ok(BulkChanged { changed, command, warning }) => {
-            let mut response =
-                at_revision(encoded_with(200, &changed, &session.warnings_with(warning))?, changed.revision);
+            let mut response = changed_rows(&changed, &session.notices_with(warning))?;
             response.headers_mut().extend(command.map(|command| (DDB_COMMAND, command.into())));
             Ok(response)
         }
@@ -63,7 +62,7 @@ async fn take_rows(
     let take = Take { table: &request.table, filters, order: request.params.get("order"), limit: limit as u32, change };
     let (Revisioned { value: rows, revision }, warning) = session.take_rows(take, &options).await?;
     Ok(at_revision(
-        json(200, with_warnings(encode_taken(&request.table, &rows, revision), &session.warnings_with(warning))),
+        json(200, with_notices(encode_taken(&request.table, &rows, revision), &session.notices_with(warning))),
         revision,
     ))
 }

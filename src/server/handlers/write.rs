@@ -5,7 +5,7 @@ use warp::reply::Response;
 
 use super::transactions::check_in_transaction;
 use crate::request::{EntityTags, RequestContext, bad};
-use crate::response::reply::{at_revision, encoded_with, json, tagged, with_warnings};
+use crate::response::reply::{at_revision, encoded_with, json, tagged, with_notices};
 use ddb_model::{
     Applied, Cell, Check, Code, Effect, Failure, Ids, MAIN, Operation, Precondition, PutMode, Value, Write, check_name,
     check_row_id,
@@ -72,7 +72,7 @@ pub(crate) async fn insert_new(session: &Session, request: RequestContext) -> Re
     let Revisioned { value: id, revision } =
         session.insert_with_new_id(&table, cells, &request.keyed_options()?).await?;
     Ok(at_revision(
-        json(201, with_warnings(Written::encode(&table, Some(&id), revision), &session.warnings_with(None))),
+        json(201, with_notices(Written::encode(&table, Some(&id), revision), &session.notices_with(None))),
         revision,
     ))
 }
@@ -222,11 +222,14 @@ pub(crate) async fn transaction(session: &Session, request: RequestContext) -> R
     if let Some(id) = request.params.get("transaction") {
         check_in_transaction(&request)?;
         let (transacted, warnings) = session.transact_in(id.parse()?, write, request.deadline).await?;
-        return Ok(at_revision(json(200, with_warnings(transacted.encode(), &warnings)), transacted.revision));
+        return Ok(at_revision(
+            json(200, with_notices(transacted.encode(), &session.notices_with(warnings))),
+            transacted.revision,
+        ));
     }
     let options = if request.params.flag("dry_run")? { request.keyed_options()? } else { request.write_options()? };
     let (transacted, warning) = session.transact(write, &options).await?;
-    Ok(at_revision(json(200, with_warnings(transacted.encode(), &session.warnings_with(warning))), transacted.revision))
+    Ok(at_revision(json(200, with_notices(transacted.encode(), &session.notices_with(warning))), transacted.revision))
 }
 
 /// The answer to a write of a row; the id has the type of the table's ids.
@@ -245,7 +248,7 @@ fn written(
     };
     let body = Written::encode(table, Some(&ids.value(row_id)), applied.revision);
     let warning = warning.filter(|_| matches!(applied.effect, Effect::Inserted(_)));
-    at_revision(json(status, with_warnings(body, &session.warnings_with(warning))), applied.revision)
+    at_revision(json(status, with_notices(body, &session.notices_with(warning))), applied.revision)
 }
 
 /// The id among the cells of a new row.

@@ -76,6 +76,21 @@ pub(crate) fn with_warnings(mut object: Vec<u8>, warnings: &[String]) -> Vec<u8>
     object
 }
 
+/// A JSON object with the fields `remarks` and `warnings`, if there are any.
+pub(crate) fn with_notices(mut object: Vec<u8>, notices: &ddb_protocol::Notices) -> Vec<u8> {
+    notices.append_to(&mut object);
+    object
+}
+
+/// The answer to a change by filter.
+pub(crate) fn changed_rows(
+    changed: &ddb_protocol::Changed,
+    notices: &ddb_protocol::Notices,
+) -> Result<Response, Failure> {
+    let body = serde_json::to_vec(changed).map_err(|error| Failure::internal(error.to_string()))?;
+    Ok(at_revision(json(200, with_notices(body, notices)), changed.revision))
+}
+
 /// As `encoded`, with `warnings` if there are any.
 pub(crate) fn encoded_with(
     status: u16,

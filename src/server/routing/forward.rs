@@ -16,7 +16,7 @@ use warp::reply::Response;
 use crate::request::{DDB_COMMAND, DDB_FORMATS, IDEMPOTENCY_KEY, PREFER, RequestContext};
 use crate::response::reply;
 use ddb_model::{Code, Distribution, Failure, Level, NumericIdBound, ShardId, WriteOutcome};
-use ddb_protocol::{Changed, ProfileInfo, decode_failure, decode_profiles, decode_warnings, table_path};
+use ddb_protocol::{Changed, Notices, ProfileInfo, decode_failure, decode_profiles, decode_warnings, table_path};
 use ddb_service::{Body, BulkError, Exchange, Head, MAX_HOPS, Session, Upload};
 
 /// Within this time, a request that has met a node which has just ended is sent to another one.
@@ -98,7 +98,8 @@ pub(super) async fn to_each(
         head.caller.split_id = Some(split_id);
         head
     };
-    let (mut order, mut warnings): (Vec<ShardId>, Vec<String>) = (shards.shards().collect(), Vec::new());
+    let mut order: Vec<ShardId> = shards.shards().collect();
+    let mut notices = Notices::default();
     // A shard that would refuse a bound on untyped ids goes first, so that nothing is written.
     if request.params.get("dry_run").is_none()
         && request.params.filters()?.iter().any(|filter| NumericIdBound::new(filter).is_some())
@@ -121,7 +122,12 @@ pub(super) async fn to_each(
                 Ok(Changed { rows, transactions, revision, .. }) => {
                     (all.rows, all.transactions, all.revision) =
                         (all.rows + rows, all.transactions + transactions, all.revision.max(revision));
-                    warnings.extend(decode_warnings(&body));
+                    let Notices { remarks, warnings } = Notices::decode(&body);
+                    notices.warnings.extend(warnings);
+                    // Those of the other shards differ only by their clocks.
+                    if notices.remarks.is_empty() {
+                        notices.remarks = remarks;
+                    }
                     if let Some(own) = headers.get(DDB_COMMAND) {
                         (command, written) = (Some(own.clone()), written.max(Some(revision)));
                     }
@@ -144,8 +150,8 @@ pub(super) async fn to_each(
         return reply::bulk_error(BulkError::after(rows, request.headers.contains_key(IDEMPOTENCY_KEY), failure));
     }
     all.revision = written.unwrap_or(all.revision);
-    warnings.dedup();
-    let mut response = reply::at_revision(reply::encoded_with(200, &all, &warnings)?, all.revision);
+    notices.warnings.dedup();
+    let mut response = reply::changed_rows(&all, &notices)?;
     response.extensions_mut().insert(Forwarded);
     Ok(response)
 }

@@ -143,10 +143,12 @@ impl Session {
             Some(bounds) => bulk.check_ids(bounds, options).await?,
             None => None,
         };
+        let checked = guard.checked.clone();
         // Its view would keep the pages of deleted rows from being reused.
         drop(guard);
         let Err(mut failure) = bulk.run().await else {
-            self.trace.warnings().extend(bulk.effects.warning().into_iter().chain(bulk.selection.warning()));
+            let warnings = [checked.warning(), bulk.effects.warning(), bulk.selection.warning()];
+            self.trace.warnings().extend(warnings.into_iter().flatten());
             return Ok(BulkChanged { changed: bulk.changed, command: bulk.writer.command_to_continue(), warning });
         };
         let rows = if dry_run { 0 } else { bulk.changed.rows };
@@ -189,10 +191,13 @@ impl BulkChange {
     async fn check_bounds(&self, guard: &FilterGuard) -> Result<(), Failure> {
         let (BulkChange { view, table, conditions, .. }, session, deadline) =
             (self, &self.writer.session, self.writer.deadline());
-        let warning = guard.check_table(&session.service, deadline).await?;
+        guard.check_table(&session.service, deadline).await?;
+        guard.probe_index(&session.service, &self.path).await?;
         let rows = || self.path.rows(session.group(), view, table, None, conditions);
         guard.refusal(&session.service, rows, deadline).await?.map_or(Ok(()), Err)?;
-        session.trace.warnings().extend(warning);
+        if self.dry_run {
+            session.trace.remarks().extend_from_slice(&guard.checked.remarks);
+        }
         Ok(())
     }
 

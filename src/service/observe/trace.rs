@@ -59,6 +59,8 @@ pub(crate) struct Trace {
     has_written: AtomicBool,
     /// The warnings about the input of a command.
     warnings: Mutex<Vec<String>>,
+    /// What it has converted.
+    remarks: Mutex<Vec<String>>,
 }
 
 impl Trace {
@@ -78,6 +80,7 @@ impl Trace {
             returned: AtomicU64::new(0),
             has_written: AtomicBool::new(false),
             warnings: Mutex::default(),
+            remarks: Mutex::default(),
         })
     }
 
@@ -87,6 +90,10 @@ impl Trace {
 
     pub(crate) fn warnings(&self) -> MutexGuard<'_, Vec<String>> {
         self.warnings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn remarks(&self) -> MutexGuard<'_, Vec<String>> {
+        self.remarks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn has_written(&self) -> bool {

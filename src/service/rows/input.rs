@@ -7,6 +7,7 @@ use tokio::time::Instant;
 use crate::request::{blocking, store_failure};
 use crate::session::Session;
 use ddb_model::{Answer, Failure, IdempotencyKey, InputWarnings, Reason, Refusal, Write};
+use ddb_protocol::Notices;
 use ddb_store::{RemoteFormats, View};
 
 /// How long a write waits for the formats of other shards, which it does not need otherwise.
@@ -30,9 +31,13 @@ impl Session {
     /// The write as apply needs it, for a dry run or as the template of batches. Misfits only cause warnings.
     pub(crate) async fn prepare_input(&self, write: Write, deadline: Instant) -> Result<Write, Failure> {
         let (write, outcome) = self.prepare_here(write, deadline).await?;
-        let warnings = outcome?;
-        self.trace.warnings().extend(warnings.into_vec());
+        self.record_warnings(outcome?);
         Ok(write)
+    }
+
+    fn record_warnings(&self, mut warnings: InputWarnings) {
+        self.trace.remarks().append(&mut warnings.remarks);
+        self.trace.warnings().extend(warnings.into_vec());
     }
 
     /// Prepares and replicates a write, as a part of `command` if there is one.
@@ -49,7 +54,7 @@ impl Session {
             Ok(warnings) => return self.stored_answer_or(Failure::for_misfits(&warnings.misfits), key, deadline).await,
             Err(refusal) => return self.stored_answer_or(refusal, key, deadline).await,
         };
-        self.trace.warnings().extend(warnings.into_vec());
+        self.record_warnings(warnings);
         let write = match command {
             Some(command) => Write::Continue { command, write: Box::new(write) },
             None => write,
@@ -90,7 +95,7 @@ impl Session {
             // Refusals and warnings describe the table.
             Box::pin(self.service.auth.check_write(&self.requester, &write)).await?;
         }
-        Ok((write, outcome))
+        Ok((write, outcome.and_then(|mut warnings| warnings.refusal.take().map_or(Ok(warnings), Err))))
     }
 
     /// Prepares a write by the rows of this shard. If those lack a format, it starts over with those of the others.
@@ -120,14 +125,17 @@ impl Session {
         blocking(move || prepare(&view, original, now_ms, &remote)).await
     }
 
-    /// Takes the warnings about the input of the operation, and adds another.
+    /// Takes the remarks and warnings about the input of the operation, and adds other warnings.
     #[doc(hidden)]
-    pub fn warnings_with(&self, other: Option<String>) -> Vec<String> {
+    pub fn notices_with(&self, others: impl IntoIterator<Item = String>) -> Notices {
+        let mut remarks = std::mem::take(&mut *self.trace.remarks());
         let mut warnings = std::mem::take(&mut *self.trace.warnings());
-        warnings.extend(other);
+        warnings.extend(others);
         // An operation may have had several attempts.
-        warnings.sort_unstable();
-        warnings.dedup();
-        warnings
+        for texts in [&mut remarks, &mut warnings] {
+            texts.sort_unstable();
+            texts.dedup();
+        }
+        Notices { remarks, warnings }
     }
 }

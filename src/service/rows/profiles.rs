@@ -33,7 +33,8 @@ impl Session {
         if view.shares_formats(&table) && self.consistency.level != Level::Stale {
             let remote = self.remote_formats(&view, name, whole, deadline).await?;
             for profile in &mut profiles {
-                profile.format = profile.format.or(remote.get(&profile.name).copied());
+                let own = profile.format.filter(|format| *format != StoredFormat::UnknownUnit);
+                profile.format = own.or(remote.get(&profile.name).copied()).or(profile.format);
             }
         }
         Ok(profiles.iter().filter_map(ProfileInfo::new).collect())
@@ -82,6 +83,10 @@ impl Session {
         let replies =
             try_join_all(calls).await.map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure })?;
         let formats = replies.into_iter().flatten();
-        Ok(formats.filter_map(|(column, text)| Some((column, StoredFormat::parse(&text)?))).collect())
+        let mut formats: Vec<_> =
+            formats.filter_map(|(column, text)| Some((column, StoredFormat::parse(&text)?))).collect();
+        // Any shard that knows the unit wins over those that do not.
+        formats.sort_by_key(|(_, format)| *format != StoredFormat::UnknownUnit);
+        Ok(formats.into_iter().collect())
     }
 }

@@ -1,5 +1,6 @@
 //! The rows that one shard has for a search or a query, read from the view of a snapshot in chunks.
 
+use std::sync::Arc;
 use std::task::Poll;
 
 use bytes::Bytes;
@@ -9,7 +10,7 @@ use tokio::time::Instant;
 use crate::request::{TimeSlice, blocking, store_failure};
 use crate::search::{MatchingRows, RowChunk, Search, SentRow, TimeSamples, sample_times};
 use crate::session::Session;
-use ddb_model::{Actor, Failure, Filter, Order, Requester, Value};
+use ddb_model::{Actor, CheckedFilters, Failure, Filter, Order, Requester, Value};
 use ddb_protocol::RowShape;
 use ddb_shards::{Trailing, calls};
 use ddb_sql::Fetch;
@@ -67,6 +68,7 @@ pub(crate) struct Found {
 
 struct PartRows {
     rows: MatchingRows,
+    checked: Arc<CheckedFilters>,
     order: Option<Order>,
     columns: Option<Vec<usize>>,
     /// How many rows may still be sent; `None` if they are only counted.
@@ -98,6 +100,7 @@ impl PartRows {
             }
         }
         chunk.examined = std::mem::take(&mut self.rows.examined);
+        chunk.warning = Trailing(self.checked.warning());
         self.chunk_rows = self.chunk_rows.saturating_mul(2);
         Ok((
             postcard::to_extend(&chunk, Vec::new()).map_err(|error| Failure::internal(error.to_string()))?,
@@ -152,6 +155,7 @@ impl Session {
         };
         let rows = PartRows {
             rows,
+            checked: plan.checked.clone(),
             order: plan.order,
             columns: if count { Some(Vec::new()) } else { plan.columns.clone() },
             left: limit.map(|limit| limit.saturating_add(1)).or((!count).then_some(u64::MAX)),
@@ -175,7 +179,12 @@ impl Session {
         let (table, columns) = (view.table(&source.table)?, Some(request.columns.clone()));
         let rows = Box::new(blocking(move || request.read(&view, &table).map_err(store_failure)).await?);
         let (rows, left) = (MatchingRows::new(rows, Vec::new()), Some(u64::MAX));
-        self.send_rows(&source, PartRows { rows, order: None, columns, left, chunk_rows: FIRST_ROWS }, 0).await
+        self.send_rows(
+            &source,
+            PartRows { rows, checked: Arc::default(), order: None, columns, left, chunk_rows: FIRST_ROWS },
+            0,
+        )
+        .await
     }
 }
 

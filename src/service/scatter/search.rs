@@ -85,6 +85,7 @@ impl Session {
             key_bytes: 0,
             count,
             warning: warning.or_else(|| id_bounds.map(|bounds| bounds.warning())),
+            checked: Arc::default(),
             revision: snapshot.revision,
         };
         Ok((plan, rows))

@@ -81,6 +81,15 @@ impl AccessPath {
         }
     }
 
+    /// The position of the index that it reads.
+    pub(crate) fn index(&self) -> Option<usize> {
+        match self {
+            AccessPath::Rows(_) => None,
+            AccessPath::Index(plan) => Some(plan.index),
+            AccessPath::Keys { index, .. } => *index,
+        }
+    }
+
     /// The memory that it uses.
     pub(crate) fn bytes(&self) -> usize {
         match self {

@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
+use super::access_path::AccessPath;
 use super::matching_rows::Rows;
 use super::numeric_ids::{IdBounds, find_first};
 use crate::request::{read_error, run_slice};
 use crate::state::Service;
 use ddb_model::{CheckedFilters, Failure, Filter, FilterContext, Table};
+use ddb_sql::index_ends;
 use ddb_store::{StoreError, View, try_nonblocking};
 
 /// The filters of a request, with the rows that they are checked against.
@@ -50,18 +52,15 @@ impl FilterGuard {
             let check = move || Ok(view.check_filters(&table, &filters, context));
             Box::pin(run_slice(&service.answers.scan_permits, check)).await?.map_err(read_error(&service.group))?
         } else {
-            CheckedFilters::new(filters, table, &[], context).map_err(Failure::from)
+            CheckedFilters::new(filters, table, &[], context)
         };
         let checked = checked.map_err(|failure| with_url_hint(failure, filters, table, context))?;
         let id_bounds = IdBounds::new(&checked.filters, table);
         Ok(FilterGuard { view: view.clone(), table: table.clone(), checked: Arc::new(checked), id_bounds })
     }
 
-    /// Checks the filters against the table, whichever rows pass. Returns a warning.
-    pub(crate) async fn check_table(&self, service: &Service, deadline: Instant) -> Result<Option<String>, Failure> {
-        if self.checked.checked_columns().next().is_none() {
-            return Ok(None);
-        }
+    /// Checks the filters against the table, whichever rows pass.
+    pub(crate) async fn check_table(&self, service: &Service, deadline: Instant) -> Result<(), Failure> {
         if self.checked.orders_text_by_relative_time() {
             let checked = self.checked.clone();
             let rows = self.view.scan(&self.table, None);
@@ -70,15 +69,43 @@ impl FilterGuard {
                 return Err(refusal.into());
             }
         }
+        if self.checked.unconfirmed_columns().next().is_none() {
+            return Ok(());
+        }
         let FilterGuard { view, table, checked, .. } = self.clone();
-        read_sample(service, move || view.filter_warning(&table, &checked)).await?
+        read_sample(service, move || view.check_has_times(&table, &checked)).await?
     }
 
-    /// As `check_table`, with the warning about untyped ids.
-    pub(crate) async fn warning(&self, service: &Service, deadline: Instant) -> Result<Option<String>, Failure> {
-        let warning = self.check_table(service, deadline).await?;
-        let Some(bounds) = &self.id_bounds else { return Ok(warning) };
-        Ok(Box::pin(bounds.sampled_warning(service, &self.view)).await?.or(warning))
+    /// As `check_table`, and returns the warning about untyped ids.
+    pub(crate) async fn id_warning(&self, service: &Service, deadline: Instant) -> Result<Option<String>, Failure> {
+        self.check_table(service, deadline).await?;
+        let Some(bounds) = &self.id_bounds else { return Ok(None) };
+        Box::pin(bounds.sampled_warning(service, &self.view)).await
+    }
+
+    /// Shows the filters the extreme values of the index that a path reads, as its ranges may leave out what they cannot
+    /// judge.
+    pub(crate) async fn probe_index(&self, service: &Service, path: &AccessPath) -> Result<(), Failure> {
+        let Some(index) = path.index() else { return Ok(()) };
+        let probes = self.checked.index_probes();
+        if probes.is_empty() {
+            return Ok(());
+        }
+        let FilterGuard { view, table, checked, .. } = self.clone();
+        let probe = move || {
+            for (position, conditions) in &probes {
+                let filter = &checked.conditions[*position];
+                let Some(column) = filter.column() else { continue };
+                for key in index_ends(&view, &table, index, column, conditions)? {
+                    if let Some(row) = view.row(&table, &key)? {
+                        // Its checks note what they see.
+                        filter.passes(&row);
+                    }
+                }
+            }
+            Ok(())
+        };
+        read_sample(service, probe).await
     }
 
     /// The refusal of a write, if one of these rows passes by accident.
@@ -93,7 +120,7 @@ impl FilterGuard {
         }
         let checked = self.checked.clone();
         let refusals = rows().map(move |examined| Ok(examined?.found.and_then(|(_, row)| checked.refusal(&row))));
-        Box::pin(find_first(service, refusals, deadline)).await
+        Ok(Box::pin(find_first(service, refusals, deadline)).await?.or_else(|| self.checked.unit_refusal()))
     }
 }
 

@@ -156,11 +156,14 @@ impl Session {
         let conditions = guard.checked.conditions.clone();
         let order = search_order(&self.service, view, &table, order, cursor, times).await?;
         let columns = columns.map(|columns| positions(&table, columns)).transpose()?;
-        let warning = if cursor.is_none() { guard.warning(&self.service, deadline).await? } else { None };
+        let warning = if cursor.is_none() { guard.id_warning(&self.service, deadline).await? } else { None };
         let path = match search.words {
             Some(words) => self.path_by_words((view, &table), words, search, deadline).await?,
             None => AccessPath::choose(&self.service, view, &table, &conditions, order.as_ref(), limit).await?,
         };
+        if cursor.is_none() {
+            guard.probe_index(&self.service, &path).await?;
+        }
         let access = path.name(&table);
         let (explain, revision) = (explain.then(|| access.clone()), view.revision());
         self.trace.record_search(&table, &guard.checked.filters, access);
@@ -206,6 +209,7 @@ impl Session {
                 key_bytes,
                 count,
                 warning,
+                checked: guard.checked,
                 revision,
             },
             rows,
@@ -336,6 +340,7 @@ mod tests {
             is_sorted: false,
             key_bytes: 0,
             warning: None,
+            checked: Arc::default(),
             revision: 1,
         };
         Scan::new(plan, RowSource::Local(MatchingRows::new(rows, Vec::new())), Encoding::Page(RowShape::Page))

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::access_path::{AccessPath, index_rows};
+use super::filter_guard::FilterGuard;
 use super::matching_rows::MatchingRows;
 use super::sort::Sort;
 use crate::request::{check_deadline, run_slice};
 use crate::state::Service;
-use ddb_model::{Condition, Failure, Order, Table};
+use ddb_model::{Failure, Order, Table};
 use ddb_store::View;
 
 /// The ids of the first `limit` matching rows, by row id if there is no order.
@@ -17,12 +18,14 @@ pub(crate) async fn first_rows(
     service: &Service,
     view: &View,
     table: &Arc<Table>,
-    conditions: &[Condition],
+    guard: &FilterGuard,
     order: Option<Order>,
     limit: usize,
     deadline: Instant,
 ) -> Result<Vec<String>, Failure> {
+    let conditions = guard.checked.conditions.as_slice();
     let path = AccessPath::choose(service, view, table, conditions, order.as_ref(), Some(limit as u64)).await?;
+    guard.probe_index(service, &path).await?;
     let rows = match (&path, order) {
         (AccessPath::Index(index), _) => index_rows(&service.group, view, table, index),
         (path, None) => path.rows(&service.group, view, table, None, conditions),

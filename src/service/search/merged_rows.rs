@@ -8,7 +8,7 @@ use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 
 use ddb_model::{Failure, Row, RowKey, SortPosition, Table, Value};
-use ddb_shards::ChunkReader;
+use ddb_shards::{ChunkReader, Trailing};
 
 /// A row whose unneeded values are null.
 #[derive(Serialize, Deserialize)]
@@ -34,6 +34,8 @@ pub(crate) struct RowChunk {
     pub(crate) examined: u64,
     pub(crate) counted: u64,
     pub(crate) is_last: bool,
+    /// The warning about the rows so far. Since protocol 9.
+    pub(crate) warning: Trailing<String>,
 }
 
 struct Input {
@@ -57,6 +59,8 @@ pub(crate) struct MergedRows {
     /// How many rows the shards have looked at so far, and how many they have only counted.
     pub(crate) examined: u64,
     pub(crate) counted: u64,
+    /// The first warning about their rows.
+    pub(crate) warning: Option<String>,
 }
 
 impl MergedRows {
@@ -66,7 +70,7 @@ impl MergedRows {
         parts: Vec<(ChunkReader, Bytes)>,
         reserve: Reserve,
     ) -> Result<MergedRows, Failure> {
-        let mut merged = MergedRows { table, inputs: Vec::new(), reserve, examined: 0, counted: 0 };
+        let mut merged = MergedRows { table, inputs: Vec::new(), reserve, examined: 0, counted: 0, warning: None };
         for (input, (reader, chunk)) in parts.into_iter().enumerate() {
             merged.inputs.push(Input { rows: VecDeque::new(), bytes: 0, reader: Some(reader) });
             merged.add(input, &chunk)?;
@@ -79,6 +83,7 @@ impl MergedRows {
             .map_err(|error| Failure::internal(format!("a shard sent invalid rows: {error}")))?;
         metrics::counter!("ddb_shard_rows_received_total").increment(chunk.rows.len() as u64);
         (self.examined, self.counted) = (self.examined + chunk.examined, self.counted + chunk.counted);
+        self.warning = self.warning.take().or(chunk.warning.0);
         self.inputs[input].bytes = encoded.len() + chunk.rows.iter().map(SentRow::overhead).sum::<usize>();
         self.inputs[input].rows = chunk.rows.into();
         self.inputs[input].reader.take_if(|_| chunk.is_last);
@@ -107,5 +112,21 @@ impl MergedRows {
         let SentRow { position, key, revision, values } = first.pop_front()?;
         let row = Row { id: key.id(&self.table), values, revision };
         Some((key, row, position))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn chunk_keeps_its_bytes() {
+        let protocol_8: &[u8] = &[0, 7, 2, 1];
+        let protocol_9 = [protocol_8, &[1, 1, b'w']].concat();
+        let mut chunk: RowChunk = postcard::from_bytes(protocol_8).unwrap();
+        assert_eq!((chunk.examined, chunk.counted, chunk.is_last, &chunk.warning), (7, 2, true, &Trailing(None)));
+
+        chunk.warning = Trailing(Some("w".into()));
+        assert_eq!(postcard::to_stdvec(&chunk).unwrap(), protocol_9);
     }
 }

@@ -8,7 +8,7 @@ use super::matching_rows::MatchingRows;
 use super::merged_rows::{MergedRows, Placed};
 use crate::observe::Trace;
 use crate::request::{CHUNK_BYTES, TimeSlice};
-use ddb_model::{Failure, Order, Table};
+use ddb_model::{CheckedFilters, Failure, Order, Table};
 use ddb_protocol::{Explain, RowShape, append_warnings, encode_cursor, encode_ordered_cursor, write_row};
 
 /// The initial capacity of a piece.
@@ -48,8 +48,10 @@ pub(crate) struct Plan {
     pub(crate) key_bytes: usize,
     /// Whether only the number of rows is requested.
     pub(crate) count: bool,
-    /// The warning at the end of a page.
+    /// A warning that is known before any row is read.
     pub(crate) warning: Option<String>,
+    /// The filters, which may find a reason for another in the rows of this shard.
+    pub(crate) checked: Arc<CheckedFilters>,
     pub(crate) revision: u64,
 }
 
@@ -155,7 +157,11 @@ impl Scan {
             rows_returned: self.count,
         });
         shape.close(out, self.count, self.last.as_deref().filter(|_| has_more), self.plan.revision, explain.as_ref());
-        append_warnings(out, self.plan.warning.as_slice());
+        let of_rows = match &mut self.rows {
+            RowSource::Local(_) => self.plan.checked.warning(),
+            RowSource::Merged(rows) => rows.warning.take(),
+        };
+        append_warnings(out, &Vec::from_iter(self.plan.warning.take().into_iter().chain(of_rows)));
     }
 }
 
@@ -189,6 +195,7 @@ mod tests {
             is_sorted: false,
             key_bytes: 0,
             warning: None,
+            checked: Arc::default(),
             revision: 99,
         };
         let rows = MatchingRows::new(Box::new((1..=rows).map(row)), conditions);

@@ -43,9 +43,8 @@ impl Session {
             (&self.service, view.table(take.table)?, take.limit as usize, options.deadline);
         let order = search_order(service, view, &table, take.order, None, None).await?;
         let guard = FilterGuard::new(service, view, &table, &take.filters, view.edition()).await?;
-        let warning = guard.warning(service, deadline).await?;
-        let conditions = &guard.checked.conditions;
-        let mut found = first_rows(service, view, &table, conditions, order, limit + SPARE_ROWS, deadline).await?;
+        let warning = guard.id_warning(service, deadline).await?;
+        let mut found = first_rows(service, view, &table, &guard, order, limit + SPARE_ROWS, deadline).await?;
         let refusal = |ids: &[String]| {
             let keys: Vec<RowKey> = ids.iter().filter_map(|id| RowKey::new(&table, id).ok()).collect();
             let rows = || rows_by_key(self.group(), view, &table, keys.into_iter().map(Ok));
@@ -64,6 +63,10 @@ impl Session {
             } else if let Some(refusal) = bounds.refusal(service, view, &found[position], deadline).await? {
                 return Err(refusal);
             }
+        }
+        self.trace.warnings().extend(guard.checked.warning());
+        if options.dry_run {
+            self.trace.remarks().extend_from_slice(&guard.checked.remarks);
         }
         Ok((found, guard.checked.filters.clone(), warning))
     }

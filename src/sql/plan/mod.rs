@@ -26,7 +26,7 @@ mod plan_tests;
 #[cfg(test)]
 mod tie_tests;
 
-pub use search_plan::search_index;
+pub use search_plan::{index_ends, search_index};
 
 pub(crate) use choose_index::{Asked, Needs, ScanPlan, Sign, VtabColumn, best, by_row_id, serves, through};
 pub(crate) use hints::PlanHints;

@@ -7,7 +7,7 @@ use super::choose_index::{Asked, Needs, ScanPlan, Sign, VtabColumn, through};
 use super::partial_index::with_implied_indexes;
 use super::statistics::{MIN_ROWS, add_estimates};
 use crate::query::estimate;
-use ddb_model::{ColumnType, Condition, IndexPlan, Op, Order, Table, Value};
+use ddb_model::{ColumnType, Condition, IndexPlan, Op, Order, RowKey, Table, Value, Walk};
 use ddb_store::{StoreError, View};
 
 /// The cheapest of the indexes that serve a search. Where there is a choice, this may have to take samples.
@@ -52,6 +52,30 @@ pub fn search_index(
         Some((plan.ordered_cost(&asked, limit.map(|limit| limit.max(1) as f64)), candidate))
     });
     Ok(costs.min_by(|(left, _), (right, _)| left.total_cmp(right)).map(|(_, candidate)| candidate))
+}
+
+/// The keys of the first and the last row that a search finds in an index, if that has the column at this position.
+///
+/// # Errors
+/// The store cannot be read.
+pub fn index_ends(
+    view: &View,
+    table: &Table,
+    index: usize,
+    column: usize,
+    conditions: &[Condition],
+) -> Result<Vec<RowKey>, StoreError> {
+    let asked: Vec<Asked> = conditions.iter().enumerate().filter_map(constraint).collect();
+    let partial = with_implied_indexes(table, &asked);
+    let planned = partial.as_ref().unwrap_or(table);
+    let has_column = planned.indexes[index].columns.contains(&table.columns[column].id);
+    let Some(mut plan) = IndexPlan::of(planned, index, conditions, None).filter(|_| has_column) else {
+        return Ok(Vec::new());
+    };
+    let Some(first) = view.walk(table, &plan).next() else { return Ok(Vec::new()) };
+    plan.ranges.reverse();
+    plan.walk = Walk::Backward;
+    [first].into_iter().chain(view.walk(table, &plan).next()).collect()
 }
 
 /// The conditions with an equality for each that asks for several spellings, of which an index has only one. Only after

@@ -32,17 +32,28 @@ pub fn command_effect(results: &[SqlResult]) -> Result<Effect, Failure> {
     }
 }
 
+/// The remarks on a command, which follow its effect.
+pub fn command_remarks(results: &[SqlResult]) -> impl Iterator<Item = String> {
+    let values = results.first().and_then(|result| result.rows.first()).into_iter().flatten();
+    values.filter_map(|value| if let Value::Text(remark) = value { Some(remark.clone()) } else { None })
+}
+
 impl Executor<'_> {
     pub(super) fn command(&mut self, mut write: Write) -> Result<SqlResult, SqlError> {
         let (view, now_ms) = (self.draft.view(), self.notes.now_ms);
         self.draft.check(std::slice::from_ref(&write))?;
-        let warnings = view.prepare_input(&mut write, now_ms, &RemoteFormats::new(), &self.ids.text)??;
+        let mut warnings = view.prepare_input(&mut write, now_ms, &RemoteFormats::new(), &self.ids.text)??;
+        warnings.refusal.take().map_or(Ok(()), Err)?;
+        let remarks = std::mem::take(&mut warnings.remarks).into_iter().map(Value::Text);
         add_defaults(&view, &mut write, self.cancellation, now_ms)?;
         self.use_settings(self.statements.context)?;
         let effect = self.run_command(&write)?;
         check_keys(self.draft, false)?;
         warnings.into_vec().into_iter().for_each(|warning| self.notes.warn(warning));
         let effect = postcard::to_extend(&effect, Vec::new()).map_err(|error| Failure::internal(error.to_string()))?;
-        Ok(SqlResult { rows: vec![vec![Value::Bytes(effect)]], ..SqlResult::default() })
+        Ok(SqlResult {
+            rows: vec![[Value::Bytes(effect)].into_iter().chain(remarks).collect()],
+            ..SqlResult::default()
+        })
     }
 }

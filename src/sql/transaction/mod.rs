@@ -29,7 +29,7 @@ mod prepared_commit_tests;
 #[cfg(test)]
 mod tests;
 
-pub use command::{command_effect, command_footprint};
+pub use command::{command_effect, command_footprint, command_remarks};
 pub use interactive::InteractiveTransaction;
 pub use large::LargeLimits;
 pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};

@@ -9,8 +9,8 @@ use super::sample::SampleDepth;
 use super::view::View;
 use crate::StoreError;
 use ddb_model::{
-    Cell, Change, Check, CheckedFilters, Failure, FilterContext, InputSource, InputWarnings, Meaning, Operation,
-    PutMode, Refusal, StoredFormat, Table, Value, Write, is_relative_time, not_for_hashed,
+    Cell, Change, Check, CheckedFilters, Failure, FilterContext, InputNotice, InputSource, InputWarnings, Meaning,
+    Operation, PutMode, Refusal, StoredFormat, Table, Value, Write, is_relative_time, not_for_hashed,
 };
 
 /// What a command says about one row, or about each that passes its filters.
@@ -79,16 +79,27 @@ struct Converter<'v> {
     unsampled_tables: BTreeSet<String>,
     misfits: BTreeMap<ColumnId, String>,
     ignored: BTreeMap<ColumnId, String>,
+    remarks: BTreeMap<ColumnId, String>,
+    /// Why the write is refused.
+    refusal: Option<Failure>,
 }
 
 impl Converter<'_> {
-    /// Returns the warning about a misfit.
+    fn record(&mut self, column: ColumnId, notice: Option<InputNotice>) {
+        match notice {
+            Some(InputNotice::Misfit(warning)) => drop(self.misfits.insert(column, warning)),
+            Some(InputNotice::Converted(remark)) => drop(self.remarks.insert(column, remark)),
+            Some(InputNotice::UnknownUnit(refusal)) => self.refusal = self.refusal.take().or(Some(refusal)),
+            None => {}
+        }
+    }
+
     fn convert_cell(
         &mut self,
         table: &Arc<Table>,
         place: usize,
         cell: &mut Cell,
-    ) -> Result<Option<String>, StoreError> {
+    ) -> Result<Option<InputNotice>, StoreError> {
         let mut profile = table.profile(place);
         let mut is_guessed = false;
         if profile.needs_format(cell) {
@@ -98,21 +109,25 @@ impl Converter<'_> {
             };
             self.formats.insert((table.id, place), profile.format);
             // The format of a `TEXT` column changes no value.
-            if profile.format.is_none() && profile.meaning != Meaning::Text && self.view.shares_formats(table) {
+            let is_unknown = matches!(profile.format, None | Some(StoredFormat::UnknownUnit));
+            if is_unknown && profile.meaning != Meaning::Text && self.view.shares_formats(table) {
                 if let Some(formats) = self.remote.get(&table.name) {
-                    profile.format = formats.get(&profile.name).copied();
+                    profile.format = formats.get(&profile.name).copied().or(profile.format);
                 } else {
                     is_guessed = true;
                     self.unsampled_tables.insert(table.name.clone());
                 }
             }
         }
-        let misfit = profile.convert(cell, InputSource::Command, self.now_ms, self.view.edition());
+        let notice = profile.convert(cell, InputSource::Command, self.now_ms, self.view.edition());
         let column = &profile.name;
         let guess = || {
             format!("this row's shard has no example for column \"{column}\"; other shards may spell it differently")
         };
-        Ok(misfit.or_else(|| is_guessed.then(guess)))
+        Ok(match notice {
+            None | Some(InputNotice::Converted(_)) if is_guessed => Some(InputNotice::Misfit(guess())),
+            notice => notice,
+        })
     }
 
     /// The key of an existing row as that spells it, or else as a new row would.
@@ -123,15 +138,17 @@ impl Converter<'_> {
         let mut words = Vec::new();
         for (place, word) in self.key_kind.parts(table, key) {
             let mut cell = Cell::Text(word.into());
-            let warning = match table.meaning(place) {
+            let notice = match table.meaning(place) {
                 Meaning::Text => None,
                 // A name cannot stand for `t` or `f`.
-                Meaning::Boolean => self.view.profile(table, place, SampleDepth::Ends)?.misfit(&cell),
+                Meaning::Boolean => {
+                    self.view.profile(table, place, SampleDepth::Ends)?.misfit(&cell).map(InputNotice::Misfit)
+                }
                 // A retry has to name the same row.
-                _ if is_relative_time(word) => table.profile(place).misfit(&cell),
+                _ if is_relative_time(word) => table.profile(place).misfit(&cell).map(InputNotice::Misfit),
                 _ => self.convert_cell(table, place, &mut cell)?,
             };
-            self.misfits.extend(warning.filter(|_| may_insert).map(|warning| ((table.id, place), warning)));
+            self.record((table.id, place), notice.filter(|_| may_insert));
             words.push(match cell {
                 Cell::Exact(Value::Text(text)) => text,
                 Cell::Exact(Value::Int(number)) => number.to_string(),
@@ -173,11 +190,9 @@ impl Converter<'_> {
                 if typed != stored {
                     *cell = Cell::Text(stored.clone());
                 }
-            } else if table.has_sqlite_types()
-                && !table.is_id_column(name)
-                && let Some(warning) = self.convert_cell(table, place, cell)?
-            {
-                self.misfits.insert((table.id, place), warning);
+            } else if table.has_sqlite_types() && !table.is_id_column(name) {
+                let notice = self.convert_cell(table, place, cell)?;
+                self.record((table.id, place), notice);
             }
         }
         Ok(())
@@ -296,14 +311,18 @@ impl View {
             unsampled_tables: BTreeSet::new(),
             misfits: BTreeMap::new(),
             ignored: BTreeMap::new(),
+            remarks: BTreeMap::new(),
+            refusal: None,
         };
         for row in rows_of(write) {
             converter.convert_row(row)?;
         }
-        let Converter { misfits, ignored, unsampled_tables, .. } = converter;
+        let Converter { misfits, ignored, remarks, refusal, unsampled_tables, .. } = converter;
         Ok(InputWarnings {
             misfits: misfits.into_values().collect(),
             others: ignored.into_values().collect(),
+            remarks: remarks.into_values().collect(),
+            refusal: refusal.map(|refusal| refusal.with_consequence("nothing was written")),
             unsampled_tables,
         })
     }
@@ -317,13 +336,12 @@ impl View {
     fn prepare_check(&self, check: &mut Check, key_kind: KeyKind, now_ms: u64) -> Result<Option<Failure>, StoreError> {
         let Ok(table) = self.table(&check.table) else { return Ok(None) };
         let context = FilterContext { edition: self.edition(), now_ms: Some(now_ms) };
-        for filter in &mut check.filters {
-            // An index is of no use for one row, so a boolean is found in either spelling.
-            let format =
-                self.filter_format(&table, filter)?.filter(|format| !matches!(format, StoredFormat::Boolean { .. }));
+        let formats = check.filters.iter().map(|filter| self.filter_format(&table, filter));
+        let formats = formats.collect::<Result<Vec<_>, _>>()?;
+        let checked = CheckedFilters::new(&check.filters, &table, &formats, context);
+        for (filter, format) in check.filters.iter_mut().zip(formats) {
             *filter = filter.normalized(&table, format, context.edition);
         }
-        let checked = CheckedFilters::new(&check.filters, &table, &[], context);
         let Some(checked) = checked.ok().filter(CheckedFilters::may_refuse) else { return Ok(None) };
         let row_id = match key_kind {
             KeyKind::PrimaryKey => self.resolve_key(&table, &check.row_id)?.ok().flatten(),

@@ -10,16 +10,18 @@ use ddb_model::{
     ValueRef,
 };
 
-/// The most rows and bytes that a warning is based on, so that a search by an index stays cheap.
-const WARNING_ROWS: usize = 64;
-const WARNING_BYTES: usize = 1 << 20;
+/// The most rows and bytes that are searched for a time, so that a search by an index stays cheap.
+const FIRST_ROWS: usize = 64;
+const FIRST_BYTES: usize = 1 << 20;
 
 #[doc(hidden)]
 impl View {
     /// The format of the column that a filter needs a sample of.
     pub fn filter_format(&self, table: &Arc<Table>, filter: &Filter) -> Result<Option<StoredFormat>, StoreError> {
         let Some(place) = filter.sampled_column(table) else { return Ok(None) };
-        let format = self.stored_format(table, place, SampleDepth::for_command(table, place))?;
+        let depth = SampleDepth::for_command(table, place);
+        let format =
+            self.judge_sample(table, place, depth, |meaning, values| filter.format_of_sample(meaning, values))?;
         if format.is_none() && table.meaning(place) == Meaning::Integer && !self.has_values(table, place)? {
             // No row passes in either unit, and a clean-up must not fail once its table is empty.
             return Ok(Some(StoredFormat::Time(TimeFormat::Seconds)));
@@ -46,28 +48,28 @@ impl View {
         context: FilterContext,
     ) -> Result<Result<CheckedFilters, Failure>, StoreError> {
         let formats = filters.iter().map(|filter| self.filter_format(table, filter)).collect::<Result<Vec<_>, _>>()?;
-        Ok(CheckedFilters::new(filters, table, &formats, context).map_err(Failure::from))
+        Ok(CheckedFilters::new(filters, table, &formats, context))
     }
 
-    /// The warning or the error about filters that the first rows of their table give reason for.
-    pub fn filter_warning(
+    /// Refuses a filter with a time, if the first rows show that its column has other numbers.
+    pub fn check_has_times(
         &self,
         table: &Arc<Table>,
         filters: &CheckedFilters,
-    ) -> Result<Result<Option<String>, Failure>, StoreError> {
-        let Some(last_column) = filters.checked_columns().max() else { return Ok(Ok(None)) };
+    ) -> Result<Result<(), Failure>, StoreError> {
+        let Some(last_column) = filters.unconfirmed_columns().max() else { return Ok(Ok(())) };
         let mut cursor = self.cursor(table);
         cursor.scan(&KeyRange::default())?;
         let mut rows = Vec::new();
         let mut bytes = 0;
-        while rows.len() < WARNING_ROWS && bytes < WARNING_BYTES && cursor.advance()? {
+        while rows.len() < FIRST_ROWS && bytes < FIRST_BYTES && cursor.advance()? {
             bytes += cursor.record()?.len();
             let mut values = vec![Value::Null; last_column + 1];
-            for place in filters.checked_columns() {
+            for place in filters.unconfirmed_columns() {
                 values[place] = shortened(cursor.value(place)?);
             }
             rows.push(Row { id: Value::Null, values, revision: 0 });
         }
-        Ok(filters.check_has_times(&rows).map(|()| filters.warning(&rows)))
+        Ok(filters.check_has_times(&rows))
     }
 }

@@ -7,7 +7,7 @@ use super::view::View;
 use crate::StoreError;
 use ddb_model::{
     ColumnProfile, Filter, IndexPlan, KeyRange, Meaning, Op, SAMPLE_VALUES, SIXTH_EDITION, StoredFormat, Table,
-    TimeFormat, Value, ValueRef,
+    TimeFormat, Value, ValueRef, abstains,
 };
 
 /// After so many rows, a sample makes do with the values that it has.
@@ -52,9 +52,31 @@ pub(super) fn shortened(value: ValueRef<'_>) -> Value {
     }
 }
 
+/// The first values of a column that are neither null nor zero, which often stands for no time.
+#[derive(Clone, Default)]
+struct Sample {
+    /// Those that have a say in its format.
+    votes: Vec<Value>,
+    /// Some of the others.
+    abstentions: Vec<Value>,
+}
+
+impl Sample {
+    fn add(&mut self, value: ValueRef<'_>) {
+        let values = if abstains(value) { &mut self.abstentions } else { &mut self.votes };
+        if !matches!(value, ValueRef::Null | ValueRef::Int(0)) && values.len() < SAMPLE_VALUES {
+            values.push(shortened(value));
+        }
+    }
+
+    fn into_values(self) -> Vec<Value> {
+        [self.votes, self.abstentions].concat()
+    }
+}
+
 /// Adds the first values of the columns at `places` to their samples, in one pass.
 fn add_first_values(
-    samples: &mut [Vec<Value>],
+    samples: &mut [Sample],
     rows: &mut RowCursor,
     mut places: Vec<usize>,
     depth: SampleDepth,
@@ -62,34 +84,31 @@ fn add_first_values(
     let mut bytes = 0;
     for count in 0.. {
         let wanted = if count < NEARBY_ROWS { SAMPLE_VALUES } else { 1 };
-        places.retain(|place| samples[*place].len() < wanted);
+        places.retain(|place| samples[*place].votes.len() < wanted);
         if places.is_empty() || depth.is_reached(count, bytes) || !rows.advance()? {
             break;
         }
         bytes += rows.record()?.len() + places.len() * VALUE_COST_BYTES;
         for place in &places {
-            let value = rows.value(*place)?;
-            // Zero often stands for no time.
-            if !matches!(value, ValueRef::Null | ValueRef::Int(0)) {
-                samples[*place].push(shortened(value));
-            }
+            samples[*place].add(rows.value(*place)?);
         }
     }
     Ok(())
 }
 
-/// The first values of one column that are not null.
-fn first_values(rows: &mut RowCursor, place: usize, depth: SampleDepth) -> Result<Vec<Value>, StoreError> {
-    let mut samples = vec![Vec::new(); place + 1];
-    add_first_values(&mut samples, rows, vec![place], depth)?;
-    Ok(samples.swap_remove(place))
+/// The first values of one column.
+fn first_values(rows: &mut RowCursor, place: usize) -> Result<Vec<Value>, StoreError> {
+    let mut samples = vec![Sample::default(); place + 1];
+    add_first_values(&mut samples, rows, vec![place], SampleDepth::Ends)?;
+    Ok(samples.swap_remove(place).into_values())
 }
 
-/// The format for a declared time without one, from the formats of the columns with the same meaning.
-fn borrowed_format(table: &Table, meaning: Meaning, formats: &[Option<StoredFormat>]) -> Option<StoredFormat> {
-    let alike = formats.iter().enumerate().filter(|(place, _)| table.meaning(*place) == meaning);
+/// The format for a declared time without values, from the samples of the columns with the same meaning.
+fn borrowed_format(table: &Table, meaning: Meaning, samples: &[Vec<Value>]) -> Option<StoredFormat> {
+    let alike = samples.iter().enumerate().filter(|(place, _)| table.meaning(*place) == meaning);
+    let formats = alike.filter_map(|(_, values)| StoredFormat::of_sample(meaning, values)?.time());
     // `DEFAULT CURRENT_TIMESTAMP` writes the default format, whatever the application does.
-    alike.filter_map(|(_, format)| *format).min_by_key(|format| *format == StoredFormat::Time(TimeFormat::DEFAULT))
+    formats.min_by_key(|format| *format == TimeFormat::DEFAULT).map(StoredFormat::Time)
 }
 
 /// The entries of an index that have the values of a column, without its nulls.
@@ -114,37 +133,54 @@ impl View {
         Ok(profile)
     }
 
-    /// The format of a column. A declared time without one takes that of another column with the same meaning.
+    /// The format of a column. A declared time without values takes that of another column with the same meaning.
     pub fn stored_format(
         &self,
         table: &Arc<Table>,
         place: usize,
         depth: SampleDepth,
     ) -> Result<Option<StoredFormat>, StoreError> {
+        self.judge_sample(table, place, depth, StoredFormat::of_sample)
+    }
+
+    /// As `stored_format`, with another rule for the column's own sample.
+    pub(super) fn judge_sample(
+        &self,
+        table: &Arc<Table>,
+        place: usize,
+        depth: SampleDepth,
+        format_of: impl Fn(Meaning, &[Value]) -> Option<StoredFormat>,
+    ) -> Result<Option<StoredFormat>, StoreError> {
         let meaning = table.meaning(place);
         if !meaning.has_formats() {
             return Ok(None);
         }
-        let format = self.own_formats(table, |other| other == place, depth)?[place];
-        if format.is_some() || !meaning.is_time() {
-            return Ok(format);
+        let values = self.samples(table, |other| other == place, depth)?.swap_remove(place);
+        if values.is_empty() && meaning.is_time() {
+            let is_alike = |other: usize| other != place && table.meaning(other) == meaning;
+            return Ok(borrowed_format(table, meaning, &self.samples(table, is_alike, SampleDepth::Ends)?));
         }
-        let is_alike = |other: usize| other != place && table.meaning(other) == meaning;
-        Ok(borrowed_format(table, meaning, &self.own_formats(table, is_alike, SampleDepth::Ends)?))
+        let only_abstains = !values.is_empty() && values.iter().all(|value| abstains(value.into()));
+        if only_abstains && depth == SampleDepth::Ends && meaning.is_time() {
+            // A write is refused only if no value at all tells the unit.
+            return self.judge_sample(table, place, SampleDepth::Whole, format_of);
+        }
+        Ok(format_of(meaning, &values))
     }
 
     /// The profiles of all columns. `depth` applies only to declared times.
     pub fn profiles(&self, table: &Arc<Table>, depth: SampleDepth) -> Result<Vec<ColumnProfile>, StoreError> {
-        let times = self.own_formats(table, |place| table.meaning(place).is_time(), depth)?;
-        let others = self.own_formats(table, |place| !table.meaning(place).is_time(), SampleDepth::Ends)?;
+        let times = self.samples(table, |place| table.meaning(place).is_time(), depth)?;
+        let others = self.samples(table, |place| !table.meaning(place).is_time(), SampleDepth::Ends)?;
         let of_timestamps = borrowed_format(table, Meaning::Timestamp, &times);
         let of_dates = borrowed_format(table, Meaning::Date, &times);
         let with_format = |place: usize| {
             let mut profile = table.profile(place);
             profile.format = match profile.meaning {
-                Meaning::Timestamp => times[place].or(of_timestamps),
-                Meaning::Date => times[place].or(of_dates),
-                _ => others[place],
+                Meaning::Timestamp if times[place].is_empty() => of_timestamps,
+                Meaning::Date if times[place].is_empty() => of_dates,
+                meaning if meaning.is_time() => StoredFormat::of_sample(meaning, &times[place]),
+                meaning => StoredFormat::of_sample(meaning, &others[place]),
             };
             profile
         };
@@ -162,41 +198,44 @@ impl View {
             first.scan(&KeyRange::default())?;
             last.scan_back(&KeyRange::default())?;
         }
-        let mut values = first_values(&mut last, place, SampleDepth::Ends)?;
-        values.extend(first_values(&mut first, place, SampleDepth::Ends)?);
+        let mut values = first_values(&mut last, place)?;
+        values.extend(first_values(&mut first, place)?);
         Ok(values)
     }
 
-    /// The formats of the wanted columns, by position: from their values in the last rows; if those have none, from an
+    /// The samples of the wanted columns, by position: their values in the last rows; if none of those has a say, from an
     /// index or from other rows.
-    fn own_formats(
+    fn samples(
         &self,
         table: &Arc<Table>,
         is_wanted: impl Fn(usize) -> bool,
         depth: SampleDepth,
-    ) -> Result<Vec<Option<StoredFormat>>, StoreError> {
-        let mut samples: Vec<Vec<Value>> = vec![Vec::new(); table.columns.len()];
+    ) -> Result<Vec<Vec<Value>>, StoreError> {
+        let mut samples = vec![Sample::default(); table.columns.len()];
         let mut places: Vec<usize> =
             (0..samples.len()).filter(|place| is_wanted(*place) && table.meaning(*place).has_formats()).collect();
         let mut rows = self.cursor(table);
         rows.scan_back(&KeyRange::default())?;
         add_first_values(&mut samples, &mut rows, places.clone(), SampleDepth::Ends)?;
-        places.retain(|place| samples[*place].is_empty());
+        places.retain(|place| samples[*place].votes.is_empty());
         let mut unindexed = Vec::new();
         for place in places {
-            match index_of_values(table, place) {
-                Some(plan) => {
-                    rows.look_up_back(&table.indexes[plan.index], &plan.ranges, false);
-                    samples[place] = first_values(&mut rows, place, depth)?;
-                }
-                None => unindexed.push(place),
+            let Some(IndexPlan { index, ranges, .. }) = index_of_values(table, place) else {
+                unindexed.push(place);
+                continue;
+            };
+            rows.look_up_back(&table.indexes[index], &ranges, false);
+            add_first_values(&mut samples, &mut rows, vec![place], SampleDepth::Ends)?;
+            // Many rows may have the same large number for "never".
+            if samples[place].votes.is_empty() {
+                rows.look_up_entries(self.index_scan(table, &table.indexes[index], &ranges));
+                add_first_values(&mut samples, &mut rows, vec![place], depth)?;
             }
         }
         if !unindexed.is_empty() {
             rows.scan(&KeyRange::default())?;
             add_first_values(&mut samples, &mut rows, unindexed, depth)?;
         }
-        let format = |place: usize| StoredFormat::of_sample(table.meaning(place), &samples[place]);
-        Ok((0..samples.len()).map(format).collect())
+        Ok(samples.into_iter().map(Sample::into_values).collect())
     }
 }

@@ -69,7 +69,7 @@ misfits_and_rowids_survive() {
     stored="9,'z',1.5,'text','true' 20,'a','',7,2 30,X'00',3,X'00',1"
     prints 'z,1.5,text,true' csv get t z
     exits 8 '"n"' ddb update t z n=1.5
-    exits 8 '"n"' ddb delete t --where n.gt=5 --yes
+    exits 0 'would delete 1 row' ddb delete t --where n.gt=5 --dry-run
     exits 8 orders ddb sql --write 'DELETE FROM t WHERE n > 5'
     exits 0 'warning.*ddb dump' ddb export t -o csv
     ok ddb delete t --where n.null=false --yes

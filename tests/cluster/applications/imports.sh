@@ -25,7 +25,7 @@ import_writes_like_the_other_rows() {
     exits 8 "dates '%d.%m.%Y'" ddb import t file
     ok ddb import t file --dates %d.%m.%Y --replace-table --yes
     lines '{"id":3,"at":"2026-01-31T00:00:01Z","ok":true}'
-    ok ddb import t file
+    exits 0 '^warning.*1769817601, in seconds' ddb import t file
     rows '1769817600,f,32 1769817601,t,' 'SELECT at, ok, length(owner) FROM t'
     lines id,n 4,2026-01-31
     exits 8 '"n"' ddb import t file
@@ -57,9 +57,9 @@ late_misfit_gets_one_warning_with_a_hint() {
 
 word_among_times_in_text_warns() {
     exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, made TEXT, note TEXT); INSERT INTO t VALUES (1, '2026-01-31 10:00:00', 'a')"
-    lines id,made,note 2,soon,later
-    exits 0 '^warning.*soon' ddb import t file
-    lacks '^warning.*later'
+    lines id,made,note 2,soon,now 3,now,later
+    exits 0 '^warning.*"made".* now is stored' ddb import t file
+    lacks '^warning.*(soon|"note")'
 }
 
 resumed_import_keeps_its_spelling() {

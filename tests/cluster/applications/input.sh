@@ -9,20 +9,19 @@ mistyped_filter_changes_no_row() {
     exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, made TEXT, slot time, ms DATETIME, price DECIMAL, n INT);
         INSERT INTO t VALUES (1, '2026-03-01 10:00:00', '2030-01-01 00:00:00', '10:30:00', 1500000000000, 4.5, 1500000000000);
         CREATE VIEW v AS SELECT * FROM t"
-    for filter in at.lt=2026-1-5 at.lt=2026-31-01 at!=2026-3-1 made.lt=30d slot.lt=9h ms.gt=1800000000 price!=4,50; do
+    for filter in at.lt=2026-1-5 at.lt=2026-31-01 made.lt=30d slot.lt=9h ms.gt=1800000000; do
         exits 8 'cannot compare' ddb delete t --where $filter --yes
     done
     exits 8 'cannot compare' ddb delete t --where at.lt=2026-1-5 --limit 1
     exits 8 'cannot compare' ddb delete t 1 --if at.lt=2026-1-5
-    for condition in "at < '2026-1-5'" "'30d' > made" "slot < '9:00'" 'ms > unixepoch()' 'n > unixepoch()' \
-        "at < '2026-03-01T10:00:00Z'" "strftime('%Y', at) > 2030" "n / 1000 < strftime('%s', '2001-01-01')"; do
+    for condition in "strftime('%Y', at) > 2030" "n / 1000 < strftime('%s', '2001-01-01')"; do
         exits 8 orders ddb sql --write "DELETE FROM t WHERE $condition"
     done
     for command in 'search t' 'search v' 'export t' 'watch t --initial --no-follow'; do
         exits 0 '^warning: cannot compare' ddb $command at.lt=2026-1-5
     done
     ok ddb sql --write "UPDATE t SET price = 5 WHERE at BETWEEN '2026-03-01 10:00' AND '2026-04-31' AND made > ''"
-    exits 0 '^warning.*looks like seconds' ddb search t n.gt=1800000000
+    for filter in at!=2026-3-1 price!=4,50; do exits 0 '^warning.*unequal' ddb delete t --where $filter --dry-run; done
     ok ddb delete t --where slot.lt=9:00 --yes
     finds 1 t at.ge=2026-03 made.lt=2031 'slot=10:30 AM'
     ddb table create untyped id at && ddb insert untyped 1 at=2026-03-01
@@ -49,12 +48,13 @@ filters_judge_each_row_of_a_mixed_column() {
     prints 2 ddb delete zones --all --order at --limit 1 --keys-only
 }
 
-boolean_filter_keeps_its_indexes() {
+boolean_filter_finds_the_same_rows_with_any_index() {
     exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, done boolean, n INT); CREATE INDEX next ON t (done, n);
         INSERT INTO t SELECT value, 0, -value FROM json_each('[1, 2, 3, 4, 5, 6, 7, 8]')"
     prints 'index next,false,2,1' csv search t done=false --order n --limit 1 --explain
     exact_sql 'DROP INDEX next; CREATE INDEX waiting ON t (n) WHERE done = 0'
-    exits 0 'index waiting' ddb search t done=false n=-3 --explain
+    exact_sql "INSERT INTO t VALUES (9, 'f', -3); INSERT INTO t SELECT id + 10, 0, 0 FROM t"
+    finds '3 9' t done=false n=-3
 }
 
 times_are_converted_for_numbers_that_look_like_them() {

@@ -51,9 +51,19 @@ shell_tests!("values":
 shell_tests!("input":
     mistyped_filter_changes_no_row,
     filters_judge_each_row_of_a_mixed_column,
-    boolean_filter_keeps_its_indexes,
+    boolean_filter_finds_the_same_rows_with_any_index,
     times_are_converted_for_numbers_that_look_like_them,
     edit_is_written_as_the_rows_spell_it
+);
+shell_tests!("as_typed":
+    time_of_day_may_exceed_24_hours,
+    number_of_either_unit_never_decides,
+    conversion_of_a_time_is_told,
+    text_is_compared_as_text,
+    usual_bounds_are_accepted,
+    file_of_one_column_warns_of_empty_lines,
+    json_takes_whole_numbers_and_dates,
+    shell_warns_of_arguments_in_a_comment
 );
 shell_tests!("exact":
     rows_are_named_by_their_key,
@@ -128,6 +138,25 @@ shell_tests!("migrations":
     row_of_the_past_is_found_by_its_name,
     update_is_reverted_by_its_columns
 );
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn unreadable_row_warns_wherever_it_is() {
+    run(&Cluster::start(1).await, "as_typed", "unreadable_row_warns_wherever_it_is");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn unreadable_row_warns_in_any_shard() {
+    run(&three_shards().await[0], "as_typed", "unreadable_row_warns_in_any_shard");
+}
+
+/// The second sentence of law L10.
+#[tokio::test]
+#[ignore = "slow"]
+async fn printed_value_finds_and_spares_its_cell() {
+    run(&Cluster::start(1).await, "as_typed", "printed_value_finds_and_spares_its_cell");
+}
 
 #[tokio::test]
 #[ignore = "slow"]

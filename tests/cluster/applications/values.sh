@@ -4,7 +4,7 @@ create_table() { app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, p
 
 write_that_orders_unlike_values_is_refused() {
     create_table "INSERT INTO t VALUES (1, 3793456800000, 20, NULL, NULL), (2, '2090-03-17 18:00:00', 20, '2090-03-17 18:00:00', NULL)"
-    for condition in "at < datetime('now')" "id = 2 AND at < 'now'" "s < 'now'" "id = 2 AND at < '2090-03-17T09:00:00Z'" \
+    for condition in "at < datetime('now')" "id = 2 AND at < 'now'" \
         "at BETWEEN 0 AND date('now')" "id IN (SELECT id FROM t WHERE price <= '')" \
         "id NOT IN (SELECT id FROM t WHERE at > datetime('now') AND at < '3000-01-01')"; do
         exits 8 hint ddb sql --write "DELETE FROM t WHERE $condition"
@@ -22,7 +22,7 @@ write_that_orders_unlike_values_is_refused() {
     ok ddb sql --write "DELETE FROM t WHERE at < 1700000000000"
     rows 2 'SELECT count(*) FROM t'
     exits 8 orders ddb sql --write "DELETE FROM t WHERE id < '2020-01-01'"
-    exits 0 refused ddb sql --write "DELETE FROM t WHERE s < '31/12/2020'" --dry-run
+    exits 0 refused ddb sql --write "DELETE FROM t WHERE at < date('now')" --dry-run
     exits 8 '"s"' ddb delete t --where s.lt=31/12/2020 --yes
     app_sql 'UPDATE t SET at = 3793456800'
     exits 0 'deleted 0 rows' ddb delete t --where at.lt=now --yes

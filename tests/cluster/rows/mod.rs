@@ -1,6 +1,7 @@
 //! Rows and search.
 
 mod guarantees;
+mod other_rows;
 mod row_ids;
 mod search;
 mod self_references;

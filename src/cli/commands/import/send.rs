@@ -282,10 +282,12 @@ impl<'a> Sender<'a> {
 
     /// The client for the next request. A given timeout applies to the whole import, unless that follows a pipe.
     pub(super) fn next_client(&self) -> Client {
-        match self.context.timeout {
+        let client = match self.context.timeout {
             Some(_) if !self.args.reading.follow => self.client.clone(),
             timeout => self.client.until(timeout.unwrap_or(PIECE_TIME)),
-        }
+        };
+        // `send_piece` shows the remarks, each once.
+        client.remarking(None)
     }
 
     /// Sends a piece, and returns its lines that were left out.

@@ -7,7 +7,7 @@ use ddb_client::Search;
 use ddb_model::{
     CheckedFilters, ColumnSpec, ColumnType, ExactType, Failure, Filter, FilterContext, Op, Order, Row, RowKey,
     SAMPLE_VALUES, SortPosition, StoredFormat, Table, TableFlags, TableOption, TableSource, TimeFormat, Value,
-    column_name, decode_base64, is_relative_time, uuid_spellings,
+    abstains, column_name, decode_base64, is_relative_time, uuid_spellings,
 };
 
 /// How many rows decide whether times are sorted as instants.
@@ -78,25 +78,25 @@ impl Criteria {
         Ok(criteria)
     }
 
-    /// Binds the filters with what these next rows tell about their columns, and warns if they cannot be compared.
+    /// Binds the filters with what these next rows tell about their columns.
     pub(super) fn observe(&mut self, rows: &[Row]) -> Result<(), Failure> {
         let Some(table) = &self.table else { return Ok(()) };
         let format = |(filter, sample): (&Filter, &mut Vec<Value>)| {
             let place = filter.sampled_column(table)?;
-            if sample.iter().all(|value| *value == Value::Int(0)) {
+            let says_nothing = |value: &Value| *value == Value::Int(0) || abstains(value.into());
+            if sample.iter().all(says_nothing) {
                 *sample = rows
                     .iter()
                     .rev()
                     .map(|row| row.values[place].clone())
                     .filter(|value| *value != Value::Null)
                     .collect();
-                // Zeros say nothing about a format.
-                sample.sort_by_key(|value| *value == Value::Int(0));
+                sample.sort_by_key(|value| (says_nothing(value), *value == Value::Int(0)));
                 sample.truncate(SAMPLE_VALUES);
             }
             // Nulls pass in no unit.
             let any_unit = sample.is_empty().then_some(StoredFormat::Time(TimeFormat::Seconds));
-            any_unit.or_else(|| StoredFormat::of_sample(table.meaning(place), sample))
+            any_unit.or_else(|| filter.format_of_sample(table.meaning(place), sample))
         };
         let formats: Vec<_> = self.filters.iter().zip(&mut self.samples).map(format).collect();
         self.checked = CheckedFilters::new(&self.filters, table, &formats, FilterContext::for_read(Some(self.now_ms)))?;
@@ -114,13 +114,17 @@ impl Criteria {
         }
         self.has_rows |= !rows.is_empty();
         rows.iter().try_for_each(|row| self.checked.check_relative_times(row))?;
+        Ok(())
+    }
+
+    /// Warns once if the filters could not judge a row that they have tested.
+    pub(super) fn warn_of_misfits(&mut self) {
         if !self.has_warned
-            && let Some(warning) = self.checked.warning(rows)
+            && let Some(warning) = self.checked.warning()
         {
             warn(&warning);
             self.has_warned = true;
         }
-        Ok(())
     }
 
     async fn add_operand(&mut self, view: &SqlView, column: &str) -> Result<&Operand, CliError> {

@@ -10,7 +10,8 @@ use crate::bulk::batch_writer::BatchWriter;
 use crate::request::{blocking, store_failure};
 use ddb_ingest::with_misfit_hint;
 use ddb_model::{
-    Cell, ColumnProfile, Failure, Ids, InputSource, Meaning, OnConflict, PutRow, Row, StoredFormat, Table, Value, Write,
+    Cell, ColumnProfile, Failure, Ids, InputNotice, InputSource, Meaning, OnConflict, PutRow, Row, StoredFormat, Table,
+    Value, Write,
 };
 use ddb_protocol::LineFormat;
 use ddb_store::{KeyKind, SampleDepth, StoreError, View};
@@ -27,6 +28,8 @@ pub(super) struct BatchConverter {
     /// The position of a column of UUIDs that is the row id.
     uuid_id: Option<usize>,
     on_conflict: OnConflict,
+    /// Whether the user has given a format of dates.
+    expects_dates: bool,
     positions: Option<RowPositions>,
     edition: u32,
     now_ms: u64,
@@ -77,6 +80,7 @@ impl BatchConverter {
             key: uuid_id.map_or_else(|| table.name_columns().chain(table.key_columns()).collect(), |id| vec![id]),
             uuid_id,
             on_conflict: import.on_conflict,
+            expects_dates: import.has_date_format(),
             positions: RowPositions::new(import, table),
             edition: view.edition(),
             now_ms: 0,
@@ -248,8 +252,17 @@ impl BatchConverter {
         }
         let written = stored.filter(|row| is_stored(&self.table, place, cell, row)).map(|_| cell.clone());
         // The warning must not tell what a row has: the user may lack the right to read it.
-        if let Some(warning) = profile.convert(cell, InputSource::File, self.now_ms, self.edition) {
-            self.warnings.entry(place).or_insert_with(|| with_misfit_hint(warning, profile, cell, self.format));
+        match profile.convert(cell, InputSource::File, self.now_ms, self.edition) {
+            Some(InputNotice::Misfit(warning)) => {
+                self.warnings.entry(place).or_insert_with(|| with_misfit_hint(warning, profile, cell, self.format));
+            }
+            Some(InputNotice::Converted(remark)) if !self.expects_dates => {
+                self.warnings
+                    .entry(place)
+                    .or_insert_with(|| format!("{remark}; --dates confirms that times are meant"));
+            }
+            // Apply refuses the line of a time that has not become a number.
+            Some(InputNotice::Converted(_) | InputNotice::UnknownUnit(_)) | None => {}
         }
         if let Some(written) = written {
             *cell = written;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::import_request::{Import, ImportFormat};
+use super::import_request::Import;
 use crate::bulk::earlier_attempt::first_batch_key;
 use crate::history::Scope;
 use crate::request::{RequestOptions, blocking, store_failure};
@@ -23,7 +23,7 @@ pub(super) async fn initial_formats(
     if let Some(formats) = &import.formats {
         return Ok(formats.clone());
     }
-    let has_dates = matches!(&import.format, ImportFormat::Auto(reading) if reading.dates.is_some());
+    let has_dates = import.has_date_format();
     let mut formats = BTreeMap::new();
     if view.shares_formats(table) {
         formats = session.remote_formats(view, import.table, has_dates, options.deadline).await?;

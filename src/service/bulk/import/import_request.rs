@@ -36,3 +36,10 @@ pub enum ImportFormat {
     /// Whatever `ingest` can read with these options.
     Auto(Box<Options>),
 }
+
+impl Import<'_> {
+    /// Whether the node reads the file with a format of dates.
+    pub(super) fn has_date_format(&self) -> bool {
+        matches!(&self.format, ImportFormat::Auto(reading) if reading.dates.is_some())
+    }
+}

@@ -124,6 +124,7 @@ impl Session {
         let targets = targets(&write);
         match self.send(id, Request::Command(Arc::new(write)), until(deadline), deadline).await? {
             Reply::Done(Executed { revision, results, warnings, .. }) => {
+                self.trace.remarks().extend(ddb_sql::command_remarks(&results.0));
                 Ok((transacted(targets, ddb_sql::command_effect(&results.0)?, revision)?, warnings))
             }
             _ => self.settle(id).await.and(Err(already_committed())),

@@ -24,12 +24,15 @@ pub(super) struct Trial<'a> {
 type Rule = fn(&Trial<'_>) -> Option<bool>;
 
 /// The first rule that applies takes the place of the comparison with the twin.
-const RELEASED_FORMS: [(&str, Rule); 7] = [
+const RELEASED_FORMS: [(&str, Rule); 10] = [
     ("prefix and contains read the stored text", text_operator),
     ("a beginning such as 2026-03 orders times", beginning),
     ("plain text for a TEXT column is never reinterpreted", plain_text),
     ("a number among numbers is never reinterpreted", plain_number),
     ("an INTEGER need not take other booleans than true and false", boolean_word),
+    ("a day or an hour beyond its range sorts among times", field_beyond_its_range),
+    ("= and != take a word that does not fit as it is typed", misfit_in_equality),
+    ("a file's time for an INTEGER is converted with a warning", time_in_file_for_integer),
     ("a relative time in a file may stay a word, with a warning", relative_time_in_file),
     ("a written-out time stays as written, and warns unless the rows spell it so", written_out_time),
 ];
@@ -169,7 +172,7 @@ fn beginning(trial: &Trial<'_>) -> Option<bool> {
     applies.then(|| if trial.objects() { !must_work && trial.is_guarded() } else { trial.selects_literally(spelling) })
 }
 
-/// A `TEXT` or `char(32)` may hold anything. Among times, a wrong order and the word `now` are still misfits.
+/// A `TEXT` or `char(32)` may hold anything. Among times, a malformed bound and the word `now` are still misfits.
 fn plain_text(trial: &Trial<'_>) -> Option<bool> {
     let case = trial.case;
     let is_no_uuid = case.kind() == Kind::Uuid && case.values().iter().all(|text| Spelling::Hex.decode(text).is_none());
@@ -178,8 +181,8 @@ fn plain_text(trial: &Trial<'_>) -> Option<bool> {
     }
     Some(if trial.exact.is_refused {
         case.is_time() || trial.is_declared("uuid")
-    } else if case.is_time() && case.is_ordering() {
-        trial.is_literal() && (trial.is_guarded() || trial.exact.selected.is_subset(&trial.twin.selected))
+    } else if case.is_relative() && case.is_ordering() {
+        trial.is_literal() && trial.is_guarded()
     } else if case.is_relative() && !case.is_filter() && !trial.twin.is_refused {
         trial.is_literal() && trial.exact.has_warning
     } else {
@@ -211,6 +214,37 @@ fn boolean_word(trial: &Trial<'_>) -> Option<bool> {
         .then_some(!matches!(trial.case.text.as_str(), "true" | "false"))
 }
 
+/// `2026-02-31` ends a month, and `24:30:00` follows midnight. The twin refuses both.
+fn field_beyond_its_range(trial: &Trial<'_>) -> Option<bool> {
+    let case = trial.case;
+    let shape = |text: &str| text.replace(char::is_numeric, "0").replace('T', " ");
+    let text = case.text.trim_end_matches(['-', ' ', 'T', ':']);
+    let applies = match case.kind() {
+        Kind::Clock => case.values().iter().any(|text| text.trim().split_once(':').is_some_and(|(hours, _)| hours >= "24" || hours.len() > 2)),
+        _ => case.is_time() && case.is_ordering() && text.len() >= 10 && "0000-00-00 00:00:00".starts_with(&shape(text)),
+    };
+    // The rows have no such hours, so only an order of dates can be judged.
+    let is_right = || case.kind() == Kind::Clock || trial.is_guarded() || trial.is_literal();
+    (applies && trial.twin.is_refused).then(is_right)
+}
+
+/// A row may hold such a word, as with `expires!=never`. The other words of a list keep their meaning.
+fn misfit_in_equality(trial: &Trial<'_>) -> Option<bool> {
+    let case = trial.case;
+    let is_equality = case.is_filter() && matches!(case.operator, "!=" | ".in=");
+    let takes_any_word = case.kind() != Kind::Boolean && !trial.is_declared("integer");
+    (is_equality && takes_any_word && trial.twin.is_refused && !trial.exact.is_refused)
+        .then(|| case.values().len() > 1 || trial.is_literal() || trial.is_guarded() || case.kind() == Kind::Clock)
+}
+
+/// The column may hold other numbers, so only `--dates` spares the warning.
+fn time_in_file_for_integer(trial: &Trial<'_>) -> Option<bool> {
+    let case = trial.case;
+    let is_converted = case.is_time() && trial.is_declared("integer") && !case.text.trim().is_empty();
+    (case.action == Action::Import && is_converted && !trial.twin.is_refused && !trial.exact.is_refused)
+        .then(|| trial.exact.has_warning && trial.exact.selected == trial.twin.selected && trial.has_same_values())
+}
+
 /// An export that has the word must come back unchanged, and a resumed import must not depend on the clock.
 fn relative_time_in_file(trial: &Trial<'_>) -> Option<bool> {
     (trial.case.is_import() && trial.case.is_relative() && trial.objects())
@@ -223,7 +257,7 @@ fn written_out_time(trial: &Trial<'_>) -> Option<bool> {
     let must_stay = case.is_time() && !case.is_mistyped && case.action != Action::ImportDates;
     let applies = (case.is_time() || case.kind() == Kind::Clock)
         && !(case.is_filter() || case.is_relative() || case.text.is_empty())
-        && !(trial.twin.is_refused || trial.is_declared("integer"))
+        && !(trial.twin.is_refused || trial.is_declared("integer") || trial.is_declared("text"))
         && (must_stay || (trial.is_stored_as_written() && case.action != Action::ImportDates));
     // Django writes a fraction only if there is one, which rows of a single length do not reveal.
     let has_same_length = |value: i128| trial.spelling.encode(value).len() == case.text.len();

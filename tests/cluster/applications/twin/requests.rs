@@ -136,7 +136,8 @@ impl<'a> Request<'a> {
         let status = response.status().as_u16();
         let answer: Value = serde_json::from_str(&response.text().await.expect("a body")).expect("JSON");
         assert!(matches!(status, 200 | 400 | 404 | 409 | 412 | 422), "{method} {path}: {answer}");
-        let warning = answer["warnings"][0].as_str().or(answer["remarks"][0].as_str());
+        // Only an import has its warnings among its remarks.
+        let warning = answer[if self.case.is_import() { "remarks" } else { "warnings" }][0].as_str();
         let found = answer["rows"].as_array().into_iter().flatten();
         Outcome {
             is_refused: matches!(status, 400 | 422),
