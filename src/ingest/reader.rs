@@ -278,6 +278,7 @@ impl Reader {
                         "skipped {lines} the header: to keep such rows, use --skip-lines 1 and --columns"
                     ));
                 }
+                warnings.extend(rows.empty_lines.take_warning());
                 warnings.extend(rows.stray_quote.take());
                 warnings.append(&mut rows.late_values);
                 warnings.extend(decimal_warnings(&rows.decimals()));

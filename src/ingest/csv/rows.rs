@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::fields::{Dialect, Field, Scan};
-use super::warnings::{check_not_reordered, stray_quote};
+use super::warnings::{EmptyLines, check_not_reordered, stray_quote};
 use crate::columns::{Column, ColumnPlace, Plan, check_unnamed, late_value_warning};
 use crate::input::detect_format::{Begin, line_length, without_line_end};
 use crate::input::unreadable;
@@ -30,6 +30,8 @@ pub(crate) struct Rows {
     plain: bool,
     /// How often the header was repeated.
     pub(crate) repeated: u64,
+    /// The empty lines of a file with one column, where they may have been nulls.
+    pub(crate) empty_lines: EmptyLines,
     /// A text column that contains the word NULL.
     pub(crate) null_word: Option<String>,
     /// A text column that may contain escaped line breaks or tabs.
@@ -91,6 +93,7 @@ impl Rows {
             fields: Vec::new(),
             plain,
             repeated: 0,
+            empty_lines: EmptyLines::default(),
             null_word: None,
             backslash: None,
             padded_id: None,
@@ -141,6 +144,7 @@ impl Rows {
         out: &mut Output,
     ) -> Result<Option<Taken>, Failure> {
         if let Some(length) = self.clean_length(text) {
+            self.empty_lines.see_record();
             out.begin(line);
             out.bytes.extend_from_slice(&text[..length]);
             out.wrote(1);
@@ -262,8 +266,10 @@ impl Rows {
         // A database has no blank lines, but it may have a row of nulls.
         let is_database = self.options.typed && !self.options.sheet;
         if !is_database && (first == 0 || record[0] == b' ') && fields.iter().all(bare) {
+            self.empty_lines.see_empty_line(self.plan.columns.len());
             return Ok(Row::None);
         }
+        self.empty_lines.see_record();
         if self.repeats_header(record) {
             self.repeated += 1;
             return Ok(Row::None);

@@ -76,3 +76,30 @@ pub(super) fn check_not_reordered(names: &[String], record: &[u8], fields: &[Fie
     Err(Failure::new(Code::BadLine, "it repeats the header with the columns in another order")
         .hint("import the parts as separate files; if it is a row, use --skip-lines 1 and --columns A,B,C"))
 }
+
+/// Counts the empty lines before the last record of a file with one column. They are skipped, although a null is written
+/// in just that way.
+#[derive(Default)]
+pub(crate) struct EmptyLines {
+    before_last_record: u64,
+    after_last_record: u64,
+}
+
+impl EmptyLines {
+    pub(super) fn see_empty_line(&mut self, columns: usize) {
+        self.after_last_record += u64::from(columns == 1);
+    }
+
+    pub(super) fn see_record(&mut self) {
+        self.before_last_record += std::mem::take(&mut self.after_last_record);
+    }
+
+    /// The warning about those since the last call.
+    pub(crate) fn take_warning(&mut self) -> Option<String> {
+        let count = std::mem::take(&mut self.before_last_record);
+        let lines = if count == 1 { "line" } else { "lines" };
+        (count > 0).then(|| {
+            format!("skipped {count} empty {lines}, which in a file of one column may be nulls: JSON Lines keeps those")
+        })
+    }
+}
