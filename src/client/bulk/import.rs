@@ -139,7 +139,7 @@ fn formats_header(profiles: &[ColumnProfile]) -> Option<String> {
 fn json_hint(failure: &Failure) -> Option<String> {
     match failure.detail() {
         Some(Detail::TypeMismatch { column_type: time @ (ColumnType::Timestamp | ColumnType::Date), .. }) => {
-            Some(format!("JSON is read strictly, and the column holds {}", time.about()))
+            Some(format!("the column holds {}; --dates gives the format of others", time.about()))
         }
         Some(Detail::TypeMismatch { column_type, text: Some(text) }) => {
             (!text.is_empty() && plain_word(text, *column_type).is_ok()).then(|| QUOTED.into())

@@ -270,16 +270,17 @@ fn number_kinds(word: &str, is_number: bool, options: &Options) -> u16 {
 }
 
 /// The types that fit a JSON value. A string in JSON is never a number. If the source has types, its texts may be dates
-/// or timestamps.
+/// or timestamps, and so may those that have the user's format of dates.
 fn value_kinds(value: &[u8], text: &str, options: &Options) -> u16 {
     let form = options.dates.as_ref();
+    let reads_dates = || options.typed || form.is_some_and(|form| form.read(text.trim()).is_some());
     match value.first() {
         Some(b'"') if options.typed && matches!(Value::parse_json(text), Ok(value) if value != Value::Null) => {
             TEXT | JSON | ANY
         }
         Some(b'0' | b'1') if options.typed && value.len() == 1 => INT | FLOAT | BOOL | ANY,
-        Some(b'"') if options.typed && is_day(text, form) => TEXT | DATE | MOMENT | ANY,
-        Some(b'"') if options.typed && moment(text, form).is_ok() => TEXT | MOMENT | ANY,
+        Some(b'"') if reads_dates() && is_day(text, form) => TEXT | DATE | MOMENT | ANY,
+        Some(b'"') if reads_dates() && moment(text, form).is_ok() => TEXT | MOMENT | ANY,
         Some(b'"') if is_date(text) => TEXT | DATE | ANY | ROW_ID,
         Some(b'"') if instant(text).is_some() => TEXT | MOMENT | ANY | ROW_ID,
         Some(b'"') => TEXT | ANY | ROW_ID,

@@ -4,6 +4,7 @@ mod entries;
 mod names;
 mod objects;
 mod pages;
+mod values;
 
 pub(crate) use entries::{entries, value_end};
 pub(crate) use objects::Objects;

@@ -1,11 +1,12 @@
 //! JSON objects as lines: one object per line is passed on as it is; arrays and objects over several lines are
 //! converted.
 //!
-//! Only names and the ends of values are parsed. Whether a value is valid is checked by the node.
+//! Only names and the ends of values are parsed, and the few that `values` converts. Whether a value is valid is checked by the node.
 
 use super::entries::{Entry, value_end};
 use super::names::{Meaning, ObjectNames};
 use super::pages::{Pages, Skipped};
+use super::values::{JsonValues, has_fraction_or_exponent};
 use crate::columns::Names;
 use crate::csv::Taken;
 use crate::input::unreadable;
@@ -32,6 +33,8 @@ struct Frame {
     ends: Vec<usize>,
     /// The index of a value that is a row id and has to be a number.
     number: Option<usize>,
+    /// For each value, whether its column holds integers.
+    is_integer: Vec<bool>,
 }
 
 impl Frame {
@@ -39,9 +42,11 @@ impl Frame {
         self.text.clear();
         self.ends.clear();
         self.number = None;
+        self.is_integer.clear();
     }
 
-    fn push(&mut self, before_value: &[u8]) {
+    fn push(&mut self, before_value: &[u8], is_integer: bool) {
+        self.is_integer.push(is_integer);
         self.text.extend_from_slice(before_value);
         self.ends.push(self.text.len());
     }
@@ -60,7 +65,11 @@ impl Frame {
                     _ => return false,
                 },
                 [b'0'..=b'9' | b't' | b'f' | b'n', ..] | [b'-', b'0'..=b'9', ..] => {
-                    memchr::memchr2(b',', b'}', rest).unwrap_or(rest.len())
+                    let length = memchr::memchr2(b',', b'}', rest).unwrap_or(rest.len());
+                    if self.is_integer[nth] && has_fraction_or_exponent(&rest[..length]) {
+                        return false;
+                    }
+                    length
                 }
                 _ => return false,
             };
@@ -74,6 +83,7 @@ pub(crate) struct Objects {
     pub(crate) names: ObjectNames,
     /// The row id's column if its type is a number: some programs write large numbers as strings.
     number_id: Option<String>,
+    values: JsonValues,
     longest: usize,
     encoding: Option<&'static str>,
     shape: Shape,
@@ -130,6 +140,7 @@ impl Objects {
         Objects {
             names: ObjectNames::new(names, target, options),
             number_id: number_id.map(|(name, _)| name.clone()),
+            values: JsonValues::new(target, options),
             longest: options.longest,
             encoding,
             shape,
@@ -282,7 +293,7 @@ impl Objects {
                 self.frame.number = Some(self.frame.ends.len());
             }
             // The first part of the frame includes the brace.
-            self.frame.push(&object[if at == 1 { 0 } else { at }..entry.value.start]);
+            self.frame.push(&object[if at == 1 { 0 } else { at }..entry.value.start], self.values.is_integer(key));
             at = entry.value.end;
             let name = match self.names.meaning(key, object)? {
                 Meaning::Same => None,
@@ -298,8 +309,9 @@ impl Objects {
             };
             let key = name.as_deref().map_or(key, str::as_bytes);
             let is_id = self.number_id.as_ref().is_some_and(|id| id.as_bytes() == key);
-            let plain = if is_id { number(value) } else { value };
-            if (name.is_some() || plain.len() < value.len()) && made.is_none() {
+            let converted = self.values.convert(key, value).inspect_err(|_| self.frame.clear())?;
+            let plain = converted.as_deref().map_or(if is_id { number(value) } else { value }, str::as_bytes);
+            if (name.is_some() || plain != value) && made.is_none() {
                 made = Some(object[..entry.begin].to_vec());
             }
             if let Some(made) = &mut made {
@@ -309,7 +321,7 @@ impl Objects {
                 made.extend_from_slice(&[b"\"", key, b"\":", plain].concat());
             }
         }
-        if made.is_some() || !unknown.is_empty() {
+        if made.is_some() || !unknown.is_empty() || self.values.reads_dates() {
             self.frame.clear();
         }
         if !unknown.is_empty() {

@@ -20,6 +20,7 @@ pub fn with_misfit_hint(warning: String, profile: &ColumnProfile, cell: &Cell, f
         null_hint(word).or_else(|| spelled(word, false, kind, &mut Decimal::Point, &Options::default()).err()?);
     match (hint, format) {
         (Some(hint), LineFormat::Csv) => format!("{warning}; {hint}"),
+        (Some(hint), LineFormat::Jsonl) if hint.contains("--dates") => format!("{warning}; {hint}"),
         // The rows of a workbook arrive as JSON too.
         (Some(hint), LineFormat::Jsonl) => format!("{warning}; unless the file is JSON: {hint}"),
         (None, _) => warning,

@@ -47,12 +47,7 @@ const REFUSED: [Case; 22] = [
         "",
         &["no columns \"pages\", \"data\"", "--from data takes the rows in it"],
     ),
-    (
-        "id at:date",
-        b"{\"id\":\"1\",\"at\":\"05/03/2024\"}",
-        "",
-        &["JSON is read strictly, and the column holds a date"],
-    ),
+    ("id at:date", b"{\"id\":\"1\",\"at\":\"05/03/2024\"}", "", &["the column holds a date", "--dates"]),
     ("id n:float", b"id,n\n1,9007199254740993\n", "", &["a float would keep it as 9007199254740992"]),
     ("id at:timestamp", b"id,at\n1,05/03/2024\n", "", &["day or month first? use --dates '%d/%m/%Y'"]),
     ("id n:float", b"{\"id\":\"1\",\"n\":NaN}\n", "", &["line 1: NaN is not JSON; lines from 1", "write null"]),
