@@ -11,6 +11,7 @@
 mod catalog;
 mod editor;
 mod external_editor;
+mod ignored_arguments;
 mod meta;
 mod prompt;
 mod script;

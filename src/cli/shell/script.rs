@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Seek as _};
 
+use super::ignored_arguments::IGNORED_ARGUMENTS;
 use super::session::{After, Session};
 use super::statement::{Next, Progress, next_after};
 use crate::arguments::CURLY;
@@ -111,13 +112,17 @@ impl Script<'_> {
                     return (text.len(), self.failed(source, above, exit::USAGE));
                 }
                 Next::Open(_) => return (at, true),
-                Next::Whole { statement, line, rest, curly } => {
+                Next::Whole { statement, line, rest, doubts } => {
                     at += rest;
                     self.run += 1;
-                    if curly {
+                    if doubts.curly {
                         self.session.context().note(&format!("line {}: {CURLY}", above + line));
                     }
-                    let goes_on = match self.session.run(statement) {
+                    let after = self.session.run(statement);
+                    if doubts.ignores_arguments && matches!(after, After::Goes(exit::DONE)) {
+                        self.session.context().warn(&format!("line {}: {IGNORED_ARGUMENTS}", above + line));
+                    }
+                    let goes_on = match after {
                         After::Ends => false,
                         After::Goes(exit::DONE) => true,
                         After::Goes(code) => self.failed(source, above + line, code),

@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 
 use clap::parser::ValueSource;
 
+use super::ignored_arguments::are_arguments;
 use crate::arguments::{grammar, is_curly, is_no_break};
 use crate::complete::split;
 use ddb_sql::{Control, Unterminated, find_semicolon};
@@ -66,11 +67,19 @@ pub(super) enum Next {
         line: usize,
         /// The position of the remaining text.
         rest: usize,
-        /// Whether a word of a command begins with a curly quote, which does not quote anything.
-        curly: bool,
+        doubts: Doubts,
     },
     /// An incomplete statement, with the reason.
     Open(&'static str),
+}
+
+/// What the commands of a statement may not mean as they are read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Doubts {
+    /// Whether a word begins with a curly quote, which does not quote anything.
+    pub(super) curly: bool,
+    /// Whether a comment after `--` has only words that could be arguments.
+    pub(super) ignores_arguments: bool,
 }
 
 /// How much of an incomplete statement was read before, so that a long one is not read again with each of its lines.
@@ -82,6 +91,7 @@ pub(super) struct Progress {
     at: usize,
     /// Whether that transaction has a command.
     has_command: bool,
+    doubts: Doubts,
 }
 
 /// The first statement in `text`; `all` says that there are no more lines.
@@ -98,14 +108,13 @@ pub(super) fn next_after(text: &str, all: bool, progress: &mut Progress) -> Next
     let end_of_line = body.find('\n').unwrap_or(body.len());
     if matches!(first, '\\' | '.') {
         let statement = Statement::Meta(words(&body[usize::from(first == '\\')..end_of_line]));
-        return Next::Whole { statement, line, rest: start + end_of_line, curly: false };
+        return Next::Whole { statement, line, rest: start + end_of_line, doubts: Doubts::default() };
     }
-    let mut curly = false;
-    let (read, end) = if is_sql(body) { sql(body, all, progress) } else { command(body, all, &mut curly) };
+    let (read, end) = if is_sql(body) { sql(body, all, progress) } else { command(body, all, &mut progress.doubts) };
     match read {
         Ok(statement) => {
-            *progress = Progress::default();
-            Next::Whole { statement, line, rest: start + end, curly }
+            let doubts = std::mem::take(progress).doubts;
+            Next::Whole { statement, line, rest: start + end, doubts }
         }
         Err(why) => Next::Open(why),
     }
@@ -218,7 +227,7 @@ fn line_length(text: &str) -> usize {
 type Read = (Result<Statement, &'static str>, usize);
 
 /// Reads a command up to the end of its line, or `;`; a backslash at the end joins the next line.
-fn command(body: &str, all: bool, curly: &mut bool) -> Read {
+fn command(body: &str, all: bool, doubts: &mut Doubts) -> Read {
     let mut text = String::new();
     let mut quote = None;
     let mut chars = body.char_indices().peekable();
@@ -249,9 +258,13 @@ fn command(body: &str, all: bool, curly: &mut bool) -> Read {
                 continue;
             }
             (None, c) if is_curly(c) => {
-                *curly |= text.ends_with(|before: char| before.is_whitespace() || before == '=')
+                doubts.curly |= text.ends_with(|before: char| before.is_whitespace() || before == '=')
             }
             (None, '#' | '-') if begins_comment(&text, &body[at..]) => {
+                if let Some(comment) = body[at..][..line_length(&body[at..])].strip_prefix("--") {
+                    let comment = comment.split(';').next().unwrap_or_default();
+                    doubts.ignores_arguments |= are_arguments(&words(&text), &words(comment));
+                }
                 skip_line(&mut chars);
                 continue;
             }
@@ -322,11 +335,11 @@ fn sql(body: &str, all: bool, progress: &mut Progress) -> Read {
     loop {
         let start = progress.last + skip_blanks(&body[progress.last..]);
         if begins && is_row_command(&body[start..]) {
-            let (read, end) = command(&body[start..], all, &mut false);
+            let (read, end) = command(&body[start..], all, &mut progress.doubts);
             if read.is_err() {
                 return (read, body.len());
             }
-            *progress = Progress { last: start + end, at: start + end, has_command: true };
+            *progress = Progress { last: start + end, at: start + end, has_command: true, ..*progress };
             continue;
         }
         let statement = if progress.has_command { Statement::Transaction } else { Statement::Sql };
@@ -362,7 +375,7 @@ pub(super) fn split_transaction(mut text: &str) -> Vec<Statement> {
             return statements;
         }
         let (read, end) = if is_row_command(text) {
-            command(text, true, &mut false)
+            command(text, true, &mut Doubts::default())
         } else {
             let end = find_semicolon(text).unwrap_or(text.len());
             (Ok(Statement::Sql(text[..end].into())), end)

@@ -188,3 +188,22 @@ fn a_block_comment_is_no_argument_of_a_command() {
         assert_eq!(all(line, true).0, [(0, Statement::Command(words(line)))], "{line}");
     }
 }
+
+#[test]
+fn a_comment_of_valid_arguments_is_doubted() {
+    for (text, expected) in [
+        ("update r 8 note=c -- accept=d", true),
+        ("export s a=x -- b=z c.lt=3", true),
+        ("ddb delete s 1 -- 3; get s 1", true),
+        ("delete s ann -- bob", true),
+        ("BEGIN;\ndelete s 1 -- 3\nCOMMIT;", true),
+        ("update r 8 note=c -- was note=b", false),
+        ("delete s 1 -- no longer needed", false),
+        ("get s 1 -- 3", false),
+        ("delete s 1 # 3", false),
+        ("delete s 1 --\n", false),
+    ] {
+        let Next::Whole { doubts, .. } = next(text, true) else { panic!("{text}") };
+        assert_eq!(doubts.ignores_arguments, expected, "{text}");
+    }
+}
