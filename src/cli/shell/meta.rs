@@ -72,6 +72,9 @@ impl Session {
             [".mode"] => self.say(&format!("output is {}\n", self.options.get("output").unwrap_or_default())),
             [".mode", "box" | "column"] => self.set_option("output", "table"),
             [".mode", "tabs"] => self.set_option("output", "tsv"),
+            [".mode", "list"] => {
+                self.refuse(usage("there is no mode list", "for plain lines write .mode tabs or .mode csv"))
+            }
             [".mode", format] => self.set_option("output", format),
             [".mode", ..] => self.refuse(usage("one format is required", "write: .mode FORMAT")),
             [".headers" | ".header", "on"] => self.set_option("no-header", "off"),

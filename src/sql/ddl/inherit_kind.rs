@@ -78,6 +78,9 @@ impl Executor<'_> {
             Some((name, _)) if is_chosen => return Err(no_longer_exact(name)),
             Some((name, kind)) => {
                 settings.set_table_kind(kind);
+                if kind == TableKind::Exact {
+                    return Ok(settings);
+                }
                 self.notes.warn(format!(
                 "table \"{name}\" keeps SQLite's types, as it is rebuilt; to convert its values to ddb's types, begin with PRAGMA sqlite_types = OFF"
             ));

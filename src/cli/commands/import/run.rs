@@ -186,7 +186,7 @@ async fn existing_target(
 /// SQL can store any value in any column of an exact table, and only SQL brings it back.
 fn add_dump_hint(failure: &mut Failure) {
     if failure.code == Code::TypeMismatch {
-        let dump = "to copy a table that has such values, use ddb dump --table TABLE and ddb import --all";
+        let dump = "if the file is an export of a table that has such values, use ddb dump and ddb import --all";
         failure.hint = Some(failure.hint.take().map_or(dump.into(), |hint| format!("{hint}; {dump}")));
     }
 }

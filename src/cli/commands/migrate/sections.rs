@@ -70,7 +70,7 @@ fn marker(line: &str) -> Option<Marker> {
 }
 
 /// The text with empty lines in place of its rollback sections, so that errors have the lines of the file. Also returns
-/// the line of a `-- Down` that follows no `-- Up`, and so is a comment.
+/// the line of a `-- Down` that follows no `-- Up`, and so is a comment, if statements follow it.
 pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
     use Marker::{Down, PlainDown, PlainUp, Up};
     let (mut forward, mut section, mut stray_down) = (String::with_capacity(text.len()), None, None);
@@ -80,7 +80,7 @@ pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
             (_, Some(Up | Down)) | (None | Some(PlainDown), Some(PlainUp)) | (Some(PlainUp), Some(PlainDown)) => {
                 section = found;
             }
-            (None, Some(PlainDown)) => stray_down = Some(number),
+            (None, Some(PlainDown)) => stray_down = Some((number, forward.len())),
             _ => {}
         }
         if found.is_some() || matches!(section, Some(Down | PlainDown)) {
@@ -89,7 +89,12 @@ pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
             push_line(&mut forward, line);
         }
     }
+    let stray_down = stray_down.filter(|(_, start)| has_sql(&forward[*start..])).map(|(number, _)| number);
     (forward, stray_down)
+}
+
+fn has_sql(part: &str) -> bool {
+    unquoted_tokens(part).any(|range| part[range].starts_with(char::is_alphabetic))
 }
 
 /// The line of a comment that is no known marker, but seems to begin a rollback which `forward` still has. It must be
@@ -99,7 +104,6 @@ fn doubtful_rollback(text: &str, forward: &str) -> Option<usize> {
     headings.find(|(_, found)| matches!(found, Marker::Up | Marker::PlainUp))?;
     let (index, _) = headings.last().filter(|(_, found)| *found == Marker::PlainDown)?;
     let (above, below) = forward.split_at(forward.split_inclusive('\n').take(index).map(str::len).sum());
-    let has_sql = |part: &str| unquoted_tokens(part).any(|range| part[range].starts_with(char::is_alphabetic));
     (has_sql(above) && has_sql(below) && !ends_in_quote_or_comment(above)).then_some(index + 1)
 }
 
