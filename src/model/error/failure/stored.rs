@@ -45,6 +45,13 @@ impl Failure {
             Part::of_message(&message).map(|(part, _)| Box::new(Position { part: Some(part), ..Position::default() }));
         Failure { detail, position, ..Failure::new(code, message) }
     }
+
+    /// The refusal of a password after too many wrong ones.
+    #[doc(hidden)]
+    pub fn too_many_tries(seconds: u64) -> Failure {
+        let message = format!("too many wrong passwords for this user from this address; wait {seconds} s");
+        Failure::new(Code::TooManyTries, message).with_detail(Detail::RetryAfter { seconds })
+    }
 }
 
 fn parse_detail(code: Code, message: &str) -> Option<Detail> {
@@ -108,6 +115,35 @@ mod tests {
                     (&failure, failure.detail(), failure.position())
                 );
             }
+        }
+    }
+
+    /// Released clients read these wordings in the answers of later nodes, so none may change.
+    #[test]
+    fn the_wordings_that_are_parsed_are_pinned() {
+        let kind = ColumnType::Int;
+        let value = || Cell::Text("x".into()).fit(kind).unwrap_err();
+        let said = |reason: Reason| Failure::from(Refusal::from(reason));
+        let misfit = said(Reason::ValueMisfit { table: "t".into(), column: "n".into(), kind, value: value() });
+        let unfit = said(Reason::ValueUnfit { table: "t".into(), column: "n".into(), kind, value: value() });
+        let lacks = said(Reason::UserLacks { user: "sara".into(), right: "read:t".into() });
+        assert!(misfit.cause().starts_with("text \"x\" ") && misfit.cause().ends_with(", which is int"), "{misfit}");
+        assert!(unfit.message.contains(" int, the type that column "), "{unfit}");
+        assert!(lacks.message.ends_with(" lacks read:t"), "{lacks}");
+        let failure = || Failure::new(Code::RowExists, "cause; nothing was written");
+        for (failure, expected) in [
+            (Part::Line(7).says(failure()), "line 7: cause; nothing was written"),
+            (Part::Condition(1).says(failure()), "conditions[1]: cause; nothing was written"),
+            (Part::Operation(2).says(failure()), "operations[2]: cause; nothing was written"),
+            (Part::Statement(3).says(failure()), "statements[3]: cause; nothing was written"),
+            (failure().not_imported_from(4), "cause; lines from 4 on were not imported"),
+            (failure().unknown().not_imported_from(4), "cause; it is unknown whether lines from 4 on were imported"),
+            (failure().after_changing(5), "cause; before it 5 rows were changed"),
+            (Failure::for_misfits(&["w".into()]), "nothing was written, because it would cause these warnings:\nw"),
+            (Failure::too_many_tries(6), "too many wrong passwords for this user from this address; wait 6 s"),
+            (Failure::unknown_path("/x"), "there is nothing at /x"),
+        ] {
+            assert_eq!(failure.message, expected);
         }
     }
 }

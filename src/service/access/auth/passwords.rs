@@ -12,7 +12,7 @@ use tokio::sync::{Mutex as AsyncMutex, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use crate::access::password_hashing::run_hash;
-use ddb_model::{AccessControl, Actor, Code, Detail, Failure, PasswordHash, check_account};
+use ddb_model::{AccessControl, Actor, Code, Failure, PasswordHash, check_account};
 use ddb_secrets::{dummy_hash, hmac_key, is_password, tag};
 use ddb_world::{Origin, random_bytes};
 
@@ -126,8 +126,7 @@ impl Passwords {
             return Ok(());
         }
         let seconds = left.as_secs_f64().ceil() as u64;
-        let message = format!("too many wrong passwords for this user from this address; wait {seconds} s");
-        Err(Failure::new(Code::TooManyTries, message).with_detail(Detail::RetryAfter { seconds }))
+        Err(Failure::too_many_tries(seconds))
     }
 
     fn record_failure(&self, user: &str, from: Origin) {
