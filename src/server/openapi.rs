@@ -75,13 +75,12 @@ fn described(route: &Route, mut operation: Value) -> Result<Value, String> {
         // An existing description is more specific: `/readyz` has its own 503.
         responses.entry(status.to_string()).or_insert(refusal);
     }
-    let reads_past = parameters.as_array().is_some_and(|all| all.iter().any(|parameter| parameter["name"] == "at"));
     for (status, response) in responses.iter_mut() {
         response["headers"]["ddb-node"] = json!({"$ref": "#/components/headers/Node"});
         if status == "403" || status == "200" && route.path == "/livez" {
             response["headers"]["ddb-cluster-id"] = json!({"$ref": "#/components/headers/ClusterId"});
         }
-        if status == "200" && reads_past {
+        if status == "200" && route.reads_past_rows() {
             response["headers"]["ddb-warning"] = json!({"$ref": "#/components/headers/Warning"});
         }
         if status == "405" {

@@ -331,6 +331,11 @@ pub(crate) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
 ];
 
 impl Route {
+    /// Whether its parameter `at` chooses the rows that it returns. Only then can it send the header `ddb-warning`.
+    pub(crate) fn reads_past_rows(&self) -> bool {
+        self.params.contains(&"at") && !matches!(self.endpoint, Endpoint::DescribeTable | Endpoint::History)
+    }
+
     /// Whether its answer includes the outcome of a write.
     pub(crate) fn is_write(&self) -> bool {
         let changes_nothing = matches!(

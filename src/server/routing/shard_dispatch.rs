@@ -47,9 +47,9 @@ fn failure_of(response: &Response) -> Option<&Failure> {
 }
 
 /// The past moment of a request for rows, unless it continues an earlier one.
-fn moment_of_rows(endpoint: Endpoint, request: &RequestContext) -> Option<&str> {
+fn moment_of_rows<'r>(route: &Route, request: &'r RequestContext) -> Option<&'r str> {
     let params = &request.params;
-    params.get("at").filter(|_| !matches!(endpoint, Endpoint::DescribeTable) && params.get("cursor").is_none())
+    params.get("at").filter(|_| route.reads_past_rows() && params.get("cursor").is_none())
 }
 
 /// Adds a warning if the rows at `moment` are in doubt. It is a header, because rows and exports have no place for it.
@@ -98,7 +98,7 @@ impl App {
             match session.destination() {
                 Destination::Local | Destination::Scattered => {
                     let answer = self.route(endpoint, &session, request.attempt()).await;
-                    match moment_of_rows(endpoint, request) {
+                    match moment_of_rows(route, request) {
                         Some(moment) => Box::pin(with_order_warning(answer, &session, moment, request)).await,
                         None => answer,
                     }
