@@ -1,5 +1,5 @@
-//! Refuses a write whose rows depend on a comparison that does not mean what it says: numbers that are compared as texts,
-//! or a time and a number in an unknown unit. A query with such a comparison only gets a warning, as does a dry run.
+//! Refuses a write whose rows depend on a comparison that does not mean what it says: a text beside a number or a blob,
+//! numbers that are compared as texts, or a bound that does not fit. A dry run only gets a warning.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -56,18 +56,28 @@ impl Executor<'_> {
             mismatch =
                 (has_extra_row || has_unlike && self.depends_on_unlike(query, layout, inputs)?).then_some(difference);
         }
-        match mismatch {
-            Some(mismatch) if self.is_dry_run => self.notes.report(Failure {
-                message: format!("{}, so the write would be refused", mismatch.message),
-                ..mismatch
-            }),
-            Some(mismatch) => {
-                return Err(
-                    Failure { message: format!("{}; nothing was written", mismatch.message), ..mismatch }.into()
-                );
-            }
-            None => {}
+        mismatch.map_or(Ok(()), |mismatch| self.refuse_write(mismatch))
+    }
+
+    /// Refuses a write with a bound such as `'now'` beside a time of SQLite's types, whether or not it has found rows.
+    pub(super) fn check_relative_bound(&self, query: &Query<'_>) -> Result<(), SqlError> {
+        match &query.relative_bound {
+            Some(failure) if !self.keeps_sqlite_order() => self.refuse_write(failure.clone()),
+            _ => Ok(()),
         }
+    }
+
+    /// Whether the running statement is an application's, which gets SQLite's order of any two values.
+    pub(super) fn keeps_sqlite_order(&self) -> bool {
+        self.settings.is_driver || self.notes.is_trigger
+    }
+
+    fn refuse_write(&self, mismatch: Failure) -> Result<(), SqlError> {
+        if !self.is_dry_run {
+            return Err(Failure { message: format!("{}; nothing was written", mismatch.message), ..mismatch }.into());
+        }
+        let message = format!("{}, so the write would be refused", mismatch.message);
+        self.notes.warn_of(&Failure { message, ..mismatch });
         Ok(())
     }
 
@@ -97,14 +107,13 @@ impl Executor<'_> {
         inputs: &[Input<'_>],
         assumed: Option<bool>,
     ) -> Result<Option<Audited>, SqlError> {
-        let checks_order = !self.settings.is_driver && !self.notes.is_trigger;
-        let checks_fit = checks_order && query.has_misfit;
+        let checks_order = !self.keeps_sqlite_order();
         let findings = &query.prepared.findings;
-        let is_needed = checks_fit || checks_order && findings.may_misorder || findings.needs_audit;
+        let is_needed = checks_order && findings.may_misorder || findings.needs_audit;
         let Some(text) = query.prepared.audited_text.as_ref().filter(|_| is_needed) else { return Ok(None) };
         // It records no reads, as nothing that it finds is written.
         let notes = Arc::new(Notes {
-            audit: Some(Audit::new(checks_order, checks_fit, assumed, findings.mixes_bytes)),
+            audit: Some(Audit::new(checks_order, assumed, findings.mixes_bytes)),
             spelled: self.notes.spelled.clone(),
             now_ms: self.notes.now_ms,
             parameters: self.notes.parameters,
@@ -116,7 +125,7 @@ impl Executor<'_> {
             ..Notes::default()
         });
         let key = PoolKey::new(text, Purpose::Audit, notes.parameters)
-            .filter(|_| !self.statements.declare() && !notes.is_trigger && !checks_fit);
+            .filter(|_| !self.statements.declare() && !notes.is_trigger);
         let session = open(self.draft, self.cancellation, &notes, key)?;
         session.position.set(self.session.position.get());
         let rows = self.count_rows(&mut self.prepare(&session, text)?, layout, inputs)?;

@@ -52,6 +52,7 @@ impl Executor<'_> {
             Verdict::Valid => true,
             verdict => !upserts.warn_about_mistakes(self)? && verdict.into_result()?,
         };
+        upserts.check_relative_bounds(self)?;
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
         let (mut targets, (mut rows, memory)) = self.new_rows(&table, own)?;
         upserts.has_several_rows = rows.len() > 1;

@@ -105,6 +105,7 @@ impl Executor<'_> {
         source: &mut ValueQuery<'_>,
         inputs: &[Input<'_>],
     ) -> Result<Rows, SqlError> {
+        self.check_relative_bound(&source.query)?;
         self.notes.probe.next_query();
         let (mut rows, memory) = self.collect(source, inputs)?;
         if !rows.is_empty() || source.query.prepared.findings.mixes_bytes {

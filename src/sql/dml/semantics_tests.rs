@@ -254,7 +254,7 @@ fn dates_and_relative_times_compare_as_instants() {
         }
     }
     let tables = events("+1h", "");
-    assert_eq!(tables.run("DELETE FROM e WHERE cut < 'now'").unwrap_err().code, Code::TypeMismatch);
+    assert_eq!(tables.run("DELETE FROM e WHERE cut < 'now'").unwrap().results[0].changed, Some(1));
     assert!(tables.run("DELETE FROM e WHERE at > 'yesterday'").unwrap().warnings[0].contains("not a time"));
 }
 

@@ -370,6 +370,7 @@ impl Executor<'_> {
                 self.check_not_quoted_text(&format!("{with} SELECT 1 {from}"), name)?;
             }
         }
+        self.check_relative_bound(&query)?;
         let rows = self.answer_rows(&mut query, &[], true)?;
         if !rows.is_empty() || query.prepared.findings.mixes_bytes {
             self.check_comparisons(&mut query, Layout::Keyed, &[])?;

@@ -17,10 +17,11 @@ use crate::files::quoted;
 use crate::parse::{Assignments, Dml, Insert, OnClash, UpsertClause, refused};
 use crate::plan::VtabColumn;
 use crate::query::{Notes, Query, Session};
-use crate::text::Tokens;
 use crate::text::words::spelled;
+use crate::text::{Tokens, lex};
 use crate::transaction::place;
 use crate::transaction::{Executor, INPUT, Input, by_id, id_of, target};
+use crate::values::moment::is_relative;
 use crate::values::row_value::PACK;
 use crate::values::value;
 use crate::values::{COLLATE, ROWID_NAMES};
@@ -110,6 +111,23 @@ impl<'s> Upserts<'s> {
             }
         }
         Ok(has_mistake)
+    }
+
+    /// Refuses a bound such as `'now'` in a `DO UPDATE`, even if no row conflicts.
+    pub(super) fn check_relative_bounds(&self, run: &Executor<'_>) -> Result<(), SqlError> {
+        if run.keeps_sqlite_order() {
+            return Ok(());
+        }
+        let names_one = |text: &str| lex(text).any(|(bytes, _)| is_relative(text[bytes].trim_matches('\'')));
+        for (set, condition) in self.insert.upserts.iter().filter_map(|clause| clause.update.as_ref()) {
+            let condition = condition.as_deref();
+            if (run.notes.parameters.has_relative_time || names_one(&set.values) || condition.is_some_and(names_one))
+                && let Some(update) = run.unless_refused(self.prepare_update(run, set, condition))?
+            {
+                run.check_relative_bound(&update.query)?;
+            }
+        }
+        Ok(())
     }
 
     /// Inserts a row, or resolves its conflict. Returns the id of the written row.

@@ -31,7 +31,6 @@ use crate::limits::authorizer::{Denied, LENGTH};
 use crate::limits::{QueryCancellation, supervise, value_limit};
 use crate::plan::{PlanHints, with_term_columns};
 use crate::text::{Parameters, Tokens, resolve};
-use crate::values::coercion::Misfit;
 use crate::values::value::answer_bytes;
 use crate::values::{COLLATE, coercion};
 use crate::vtab::vtab;
@@ -59,8 +58,8 @@ pub(crate) struct Query<'s> {
     pub(crate) columns: Vec<SqlColumn>,
     /// A comparison that cannot mean what it says, by the text or the bound parameters.
     pub(crate) mismatch: Option<Failure>,
-    /// Whether a literal or a bound parameter does not fit its comparison, so that a write needs an audit.
-    pub(crate) has_misfit: bool,
+    /// A bound such as `'now'` beside a time of SQLite's types, in the text or the bound parameters.
+    pub(crate) relative_bound: Option<Failure>,
 }
 
 /// SQLite's statement, which may stay in the connection when this is dropped.
@@ -169,13 +168,12 @@ impl Session {
         };
         prepared.findings.warnings.iter().for_each(|warning| self.notes.warn((*warning).into()));
         prepared.findings.mismatch.iter().for_each(|mismatch| self.notes.report(mismatch.clone()));
-        prepared.findings.expectations.misfit.iter().for_each(|misfit| self.notes.warn_of(misfit));
         Ok(Query {
             session: self,
             statement,
             columns: prepared.columns.clone(),
             mismatch: prepared.findings.mismatch.clone(),
-            has_misfit: prepared.findings.expectations.misfit.is_some(),
+            relative_bound: prepared.findings.relative_bound.clone(),
             prepared,
         })
     }
@@ -285,7 +283,7 @@ impl Session {
         let bytes = statement.get().get_status(StatementStatus::MemUsed) as usize
             + 4 * text.len()
             + 16 * expanded_bytes.unwrap_or(0);
-        let may_be_audited = findings.needs_audit || findings.may_misorder || findings.expectations.may_fail();
+        let may_be_audited = findings.needs_audit || findings.may_misorder;
         let audited_text = (may_be_audited && self.notes.reads.is_some()).then(|| text.into());
         let (text, searched) = (kept, usage.tables);
         let prepared = Prepared {
@@ -423,12 +421,14 @@ impl Query<'_> {
         for (slot, index) in (1..).zip(&self.prepared.parameters.slots) {
             let name = &self.prepared.parameters.names[*index];
             if let Some(value) = value(*index, name) {
-                let misfit = self.prepared.findings.expectations.check(index + 1, name, &value);
-                self.has_misfit |= misfit.is_some();
-                match misfit {
-                    Some(Misfit::Certain(failure)) => self.session.notes.report(self.mismatch.insert(failure).clone()),
-                    Some(Misfit::Likely(failure)) => self.session.notes.warn_of(&failure),
-                    Some(Misfit::Unlikely) | None => {}
+                if let ToSqlOutput::Borrowed(ValueRef::Text(text)) = value {
+                    let expectations = &self.prepared.findings.expectations;
+                    if let Some(failure) = expectations.misfit(index + 1, text) {
+                        self.session.notes.report(self.mismatch.insert(failure).clone());
+                    }
+                    if let Some(failure) = expectations.relative_bound(index + 1, text) {
+                        self.relative_bound = Some(failure);
+                    }
                 }
                 self.statement
                     .get_mut()

@@ -162,11 +162,12 @@ mod tests {
     }
 
     #[test]
-    fn a_list_is_found_after_a_repeated_name() {
-        let params = SqlParams::Listed(vec![Value::Int(1), Value::Json("[1]".into())]);
-        let tables = Tables::new();
-        let read = ask_within(&tables.store.view(), "SELECT :a WHERE :a IN (:b)", params, QueryCancellation::new(LONG));
-        assert!(read.unwrap().warnings.concat().starts_with("IN takes :b for one text"));
+    fn a_bound_is_found_after_a_repeated_name() {
+        let params = SqlParams::Listed(vec![Value::Int(1), Value::Text("many".into())]);
+        let tables = Tables::with("CREATE TABLE t (id INTEGER PRIMARY KEY)");
+        let text = "SELECT :a FROM t WHERE id BETWEEN :a AND :b";
+        let read = ask_within(&tables.store.view(), text, params, QueryCancellation::new(LONG));
+        assert!(read.unwrap().warnings.concat().contains("\"many\", which is not a number"));
     }
 
     #[test]

@@ -2,9 +2,8 @@
 
 use rusqlite::Connection;
 
-use crate::QueryCancellation;
-use crate::query::{LONG, Spec, ask, ask_within, tables_of};
-use ddb_model::{Failure, SqlParams, Value};
+use crate::query::{Spec, ask, tables_of};
+use ddb_model::{Failure, Value};
 use ddb_store::View;
 
 const EVENTS: Spec = (
@@ -108,19 +107,6 @@ fn who_bounds_row_ids_that_are_numbers_without_a_type_is_warned() {
     ] {
         assert_eq!(ask(&view, query).unwrap().warnings.len(), usize::from(warned), "{query}");
     }
-}
-
-#[test]
-fn a_list_as_a_parameter_says_how_it_is_taken_apart() {
-    let (view, _) = events(false);
-    let ask = |query: &str| {
-        let params = SqlParams::Named(vec![("l".into(), Value::Json("[1,3]".into()))]);
-        ask_within(&view, query, params, QueryCancellation::new(LONG)).unwrap()
-    };
-    let found = ask("SELECT id FROM events WHERE id IN (:l)");
-    assert!(found.rows.is_empty() && found.warnings[0].ends_with("write IN (SELECT value FROM json_each(:l))"));
-    let found = ask("SELECT id FROM events WHERE id IN (SELECT value FROM json_each(:l))");
-    assert_eq!((found.rows.len(), found.warnings.len()), (2, 0));
 }
 
 #[test]

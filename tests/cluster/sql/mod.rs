@@ -1,5 +1,6 @@
 //! SQL, large transactions and triggers.
 
+mod as_written;
 mod isolation;
 mod large_transaction_faults;
 mod large_transactions;

@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 
 use rusqlite::{Connection, ErrorCode};
+use sqlite3_parser::dialect::TokenType::{TK_GE, TK_GT, TK_LE, TK_LT, TK_VARIABLE};
 
 use super::expressions::Generator;
 use super::schema::{SCHEMA, TABLES, for_sqlite};
+use crate::limits::Budget;
 use crate::query::{ask, columns, oracle};
+use crate::text::Tokens;
 use crate::transaction::open_transaction::ScriptOutput;
 use crate::transaction::tests::Tables;
-use crate::values::{NOT_CONVERTED, value};
+use crate::values::{NOT_CONVERTED, parse_number, value};
 use ddb_model::{Code, Failure, SqlParams, SqlResult, Value};
 
 const STATEMENTS_PER_SEED: usize = 500;
@@ -68,11 +71,31 @@ fn is_listed(text: &str, message: &str, done: &ScriptOutput) -> bool {
     has_mistake_without_effect || aggregates_one_deleted_row || null_is_not_inserted
 }
 
-/// Whether the manual says that ddb refuses such a write, as it depends on a comparison of unlike values.
-fn is_listed_refusal(failure: &Failure, parameters: &[(String, Value)]) -> bool {
-    let has_word =
-        parameters.iter().any(|(_, value)| matches!(value, Value::Text(text) if text.parse::<f64>().is_err()));
-    failure.message.contains("only because") || has_word && failure.message.contains("a parameter that is not a number")
+/// Whether the manual says that ddb refuses such a write: it takes a row only because a text is compared with a number or
+/// a blob, or a parameter that is no number is the bound of one.
+fn is_listed_refusal(text: &str, failure: &Failure, parameters: &[(String, Value)]) -> bool {
+    let message = failure.message.as_str();
+    let orders_unlike_values = message
+        .strip_prefix("a row matches only because of how SQLite orders ")
+        .and_then(|values| values.split_once(" and "))
+        .is_some_and(|(left, right)| left.starts_with('\'') != right.starts_with('\''));
+    let has_numbers_as_text = message.starts_with("a row matches only because the numbers in ")
+        || message.starts_with("a row is chosen only because numbers without a type are sorted as text");
+    let has_word_as_bound = parameters.iter().any(|(name, value)| {
+        let Value::Text(word) = value else { return false };
+        parse_number(word).is_none()
+            && is_bound(text, name)
+            && message.starts_with(&format!("a number is compared with the parameter {word:?},"))
+    });
+    failure.code == Code::TypeMismatch && (orders_unlike_values || has_numbers_as_text || has_word_as_bound)
+}
+
+/// Whether the parameter with this name stands beside `<` or its like.
+fn is_bound(text: &str, name: &str) -> bool {
+    let tokens = Tokens::new(text, &Budget::default()).unwrap();
+    let is_order = |kind| matches!(kind, TK_LT | TK_LE | TK_GT | TK_GE);
+    let mut uses = tokens.indexes().filter(|at| tokens.kind(*at) == TK_VARIABLE && tokens.text(*at)[1..] == *name);
+    uses.any(|at| is_order(tokens.previous(at)) || is_order(tokens.kind(at + 1)))
 }
 
 /// Runs the next statement on both; the error describes a difference.
@@ -89,7 +112,7 @@ fn compare(generator: &mut Generator, ours: &Tables, sqlite: &Connection) -> Res
             _ => Ok(Outcome::NotCompared),
         };
     }
-    if actual.as_ref().is_err_and(|failure| is_listed_refusal(failure, parameters)) {
+    if actual.as_ref().is_err_and(|failure| is_listed_refusal(&text, failure, parameters)) {
         return Ok(Outcome::Listed);
     }
     match (actual, run_on_sqlite(sqlite, &text, parameters)) {

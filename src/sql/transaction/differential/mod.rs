@@ -3,10 +3,11 @@
 //!
 //! `schema` has the tables, `expressions` and `statements` are the grammar, and `harness` compares.
 //! `foreign_keys` and `checks` do the same for random constraints, `triggers` for triggers and generated columns,
-//! and `savepoints` for open transactions.
+//! and `savepoints` for open transactions. `exact` compares exact tables as drivers use them, and `as_written` as `ddb sql` does.
 //!
 //! `plans` runs random `queries` on a `dataset` in each mode of a `database`, and `ties` compares the order of rows.
 
+mod as_written;
 mod checks;
 mod clauses;
 mod database;

@@ -10,7 +10,7 @@ use sqlite3_parser::dialect::TokenType::{self, TK_EOF, TK_OR, TK_SELECT, TK_SEMI
 use super::access::Access;
 use super::collation::COMPARED_AS_TEXT;
 use super::edits::Edits;
-use super::misfit::{Expectations, has_parameter_as_list};
+use super::misfit::Expectations;
 use super::scope::{Columns, Scope};
 use super::select::{CommonTable, Usage, renamed};
 use super::types::{ColumnRef, Kind};
@@ -59,6 +59,8 @@ pub(crate) struct Findings {
     pub(crate) warnings: BTreeSet<&'static str>,
     /// A comparison that cannot mean what it says: a warning for a query, and the error of a write.
     pub(crate) mismatch: Option<Failure>,
+    /// A literal such as `'now'` that bounds a time of SQLite's types: the error of a write.
+    pub(crate) relative_bound: Option<Failure>,
     pub(crate) expectations: Expectations,
     /// Whether it calls `json_set` or its like.
     pub(crate) edits_json: bool,
@@ -148,7 +150,7 @@ impl<'a> Context<'a> {
     /// The request has no time or memory left, or the query is nested too deeply.
     pub(crate) fn rewrite(&mut self, tokens: &Tokens<'_>) -> Result<Option<String>, Failure> {
         let has_columns = !self.by_name.is_empty() || self.notes.is_trigger;
-        if !has_columns && !self.notes.parameters.has_ambiguous_number && !has_parameter_as_list(tokens) {
+        if !has_columns && !self.notes.parameters.has_ambiguous_number {
             return Ok(None);
         }
         let (text, columns) = self.analyze(tokens, Usage::Statement)?;
@@ -160,7 +162,7 @@ impl<'a> Context<'a> {
             };
             self.findings.times.insert(position, kind);
         }
-        self.findings.expectations.find_switches(tokens);
+        self.findings.expectations.allow_optional_bounds(tokens);
         // A view that it only seems to name is declared as well, and a later statement may read it.
         let findings = std::mem::take(&mut self.findings);
         for (id, view) in self.views.iter().filter_map(|table| Some((table.id, table.view()?))) {

@@ -40,11 +40,9 @@ pub(crate) struct Audit {
     pub(crate) difference: OnceLock<Failure>,
     /// Whether comparisons of unlike values count too.
     pub(super) checks_order: bool,
-    /// Whether those of texts that do not fit count too.
-    pub(super) checks_fit: bool,
     /// Whether bytes are compared as text, which may also find further rows.
     mixes_bytes: bool,
-    /// The result that they get, and whether there was one.
+    /// The result that unlike values get, and whether there was one.
     pub(super) assumed: Option<bool>,
     pub(crate) has_unlike: OnceLock<()>,
     /// By table, whether all its ids are integers.
@@ -126,7 +124,7 @@ impl Analyzer<'_, '_> {
     ) -> Step<Option<NumericComparison>> {
         let (range, is_equality, is_negated) = match operator {
             Operator::Equality { range, is_negated, .. } => (Some(range), true, *is_negated),
-            Operator::Order(range, _) => (Some(range), false, false),
+            Operator::Order(range) => (Some(range), false, false),
             Operator::Implicit => (None, true, false),
         };
         let mut suspects = Vec::new();
@@ -176,8 +174,8 @@ impl Analyzer<'_, '_> {
 }
 
 impl Audit {
-    pub(crate) fn new(checks_order: bool, checks_fit: bool, assumed: Option<bool>, mixes_bytes: bool) -> Audit {
-        let audit = Audit { checks_order, checks_fit, assumed, mixes_bytes, ..Audit::default() };
+    pub(crate) fn new(checks_order: bool, assumed: Option<bool>, mixes_bytes: bool) -> Audit {
+        let audit = Audit { checks_order, assumed, mixes_bytes, ..Audit::default() };
         if mixes_bytes {
             let failure = Failure::new(
                 Code::TypeMismatch,
@@ -264,7 +262,6 @@ fn numeric_order(left: &str, right: &str, shared: &Shared) -> Ordering {
 
 pub(super) fn register_functions(connection: &Connection, shared: &Arc<Shared>) -> Result<()> {
     super::unlike::register_function(connection, shared.clone())?;
-    super::misfit::register_function(connection, shared.clone())?;
     let (for_function, for_collation) = (shared.clone(), shared.clone());
     connection.create_scalar_function(AUDIT, 4, PURE, move |call| {
         Ok(converted_or_argument(None, call, choose_result(call, &for_function)?))

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use sqlite3_parser::dialect::TokenType::{self, TK_FLOAT, TK_INTEGER, TK_STRING, TK_VARIABLE};
+use sqlite3_parser::dialect::TokenType::{TK_FLOAT, TK_INTEGER, TK_STRING, TK_VARIABLE};
 
 use super::analyzer::{Analyzer, NOT_CONVERTED, Step};
 use super::convert::{CONVERT, NUMBER_IF, PLAIN_NUMBER, comparand, is_converted, parse_number};
@@ -14,7 +14,7 @@ pub(super) enum Operator {
     /// `=`, `IS`, `IN` and their negations. `is_list` stands for an `IN` without a subquery.
     Equality { range: Range<usize>, is_negated: bool, is_list: bool },
     /// `<`, `BETWEEN` and their like.
-    Order(Range<usize>, TokenType),
+    Order(Range<usize>),
     /// Within `CASE x WHEN`, `nullif`, `min` and `max`.
     Implicit,
 }
@@ -22,7 +22,7 @@ pub(super) enum Operator {
 impl Operator {
     pub(super) fn range(&self) -> Option<&Range<usize>> {
         match self {
-            Operator::Equality { range, .. } | Operator::Order(range, _) => Some(range),
+            Operator::Equality { range, .. } | Operator::Order(range) => Some(range),
             Operator::Implicit => None,
         }
     }
@@ -56,7 +56,6 @@ impl Analyzer<'_, '_> {
         };
         let is_order = matches!(operator, Operator::Order(..));
         let is_list = matches!(operator, Operator::Equality { is_list: true, .. });
-        let fit_checks = self.fit_checks(&operator, &groups)?;
         groups.iter().try_for_each(|group| self.collate_comparison(group, is_list))?;
         let converts = !self.context.is_exact || self.context.notes.is_trigger;
         for (operand, other) in groups.iter().flat_map(Group::sides) {
@@ -73,6 +72,9 @@ impl Analyzer<'_, '_> {
             }
             self.audit_bytes(operand, other)?;
             self.check_time_arithmetic(operand, &groups);
+            if converts && is_order {
+                self.check_bound(operand, other);
+            }
             if converts && is_order && other.kind.is_number() {
                 self.check_text_beside_number(operand);
             }
@@ -80,6 +82,7 @@ impl Analyzer<'_, '_> {
             self.note_affinity(operand.ty, other, is_order);
             if is_order {
                 self.note_order(operand.ty);
+                self.check_relative_bound(operand, other);
             }
             if let Some(column) = operand.ty.origin.filter(|_| other.is_volatile) {
                 self.context.compared.with_volatile.insert((column, matches!(operator, Operator::Equality { .. })));
@@ -94,11 +97,10 @@ impl Analyzer<'_, '_> {
         }
         numeric.map_or(Ok(()), |numeric| self.audit_comparison(&numeric))?;
         self.add_order_checks(&checks)?;
-        let Some(range) = operator.range() else { return Ok(()) };
-        if !implied.is_empty() {
+        if let Some(range) = operator.range().filter(|_| !implied.is_empty()) {
             self.edits.wrap(range, "(", &format!("{implied})"))?;
         }
-        self.add_fit_checks(range, &fit_checks)
+        Ok(())
     }
 
     /// The type to which an operand is converted beside a value of the type `other`.

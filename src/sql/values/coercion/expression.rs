@@ -66,7 +66,6 @@ fn computed<'o>(kind: Kind, operands: impl IntoIterator<Item = &'o Operand>) -> 
         result.varies_by_row |= ty.varies_by_row;
         result.is_variable |= ty.is_variable;
         result.depends_on_time |= ty.depends_on_time;
-        result.is_clock |= ty.is_clock;
         if ty.collation == Collation::Chosen {
             result.collation = ty.collation;
         }
@@ -215,7 +214,7 @@ impl Analyzer<'_, '_> {
             TK_EQ | TK_NE | TK_IS | TK_IN if !is_truth_test => {
                 self.compare(Operator::Equality { range, is_negated, is_list }, left, &right)?;
             }
-            TK_LT | TK_LE | TK_GT | TK_GE | TK_BETWEEN => self.compare(Operator::Order(range, token), left, &right)?,
+            TK_LT | TK_LE | TK_GT | TK_GE | TK_BETWEEN => self.compare(Operator::Order(range), left, &right)?,
             _ => {}
         }
         let is_null_test = token == TK_ISNULL || token == TK_IS && !is_negated && right[0].ty.kind == Kind::Null;
@@ -407,7 +406,6 @@ impl Analyzer<'_, '_> {
             collation: inherited.collation,
             is_variable: true,
             is_volatile: inherited.is_volatile || name.starts_with("random"),
-            is_clock: inherited.is_clock || matches!(name, "unixepoch" | "strftime"),
             ..self.result_type(name, &arguments)?
         })
     }

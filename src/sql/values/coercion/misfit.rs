@@ -1,237 +1,139 @@
-//! Finds texts that do not fit their comparison, such as `'ture'` beside a boolean, or the list `a,b` in `IN (:names)`.
+//! Finds bounds that do not fit their comparison, from the schema and the input alone.
 //!
-//! One may be harmless, as in `:since = 'all' OR day > :since`. So the audit of a write makes the result of its
-//! comparison unknown, and the write is refused if it then loses a row.
+//! SQLite sorts any text after every number, and a word after every date. So `n < ''` and `day < 'today'` are true for all
+//! rows. In ddb's own tables, the bound of a number or a time therefore has to be one. In a column of SQLite's types any
+//! bound may be meant, except one such as `'now'` or `'-7d'`, which is a time everywhere else in ddb.
+//!
+//! Literals are checked during the analysis, and parameters when they are bound. Equality is never checked.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
-use std::sync::Arc;
 
-use rusqlite::types::{ToSqlOutput, ValueRef};
-use rusqlite::{Connection, Result};
-use sqlite3_parser::dialect::TokenType::{TK_CASE, TK_IN, TK_LP, TK_OR, TK_RP, TK_STRING, TK_VARIABLE};
+use sqlite3_parser::dialect::TokenType::{TK_CASE, TK_OR, TK_VARIABLE};
 
-use super::analyzer::{Analyzer, Step};
-use super::comparison::{Group, Operator};
+use super::analyzer::Analyzer;
 use super::convert::parse_number;
 use super::types::{Kind, Operand, Type};
-use crate::functions::PURE;
-use crate::query::Shared;
+use crate::plan::VtabColumn;
 use crate::text::Tokens;
 use crate::values::moment;
-use ddb_model::{Code, ColumnType, Failure, Value, excerpt, value_from_text};
+use ddb_model::{Code, ColumnType, Failure, Meaning, Value, excerpt};
 
-/// `f(result, expected, value, other)` is the result, or the assumed one if the value does not fit.
-const IF_FITS: &str = "_ddb_if_fits";
+const TEXT_AS_BOUND: &str =
+    "a number column is compared with a text that is not a number; any text is greater than every number";
 
-/// The most checks around one comparison, as SQLite limits the depth of an expression.
-const MAX_CHECKS: usize = 20;
-
-/// The number and length of the quoted texts that are kept as `switches`.
-const MAX_SWITCHES: usize = 100;
-const MAX_SWITCH_BYTES: usize = 40;
-
-/// What a comparison needs a text to be.
+/// What a bound has to be in ddb's own tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Expected {
-    NumericBound,
-    TimeBound,
+    Number,
     Time,
-    Boolean,
-    SingleValue,
 }
 
 impl Expected {
-    const ALL: [Expected; 5] =
-        [Expected::NumericBound, Expected::TimeBound, Expected::Time, Expected::Boolean, Expected::SingleValue];
-
     /// The failure if a text does not fit. Numbers are judged when they are converted.
     fn check(self, text: &str) -> Option<Failure> {
         let text = text.trim();
         let (message, hint) = match self {
             _ if parse_number(text).is_some() => return None,
-            Expected::NumericBound => (
-                "a number is compared with a parameter that is not a number".to_string(),
+            Expected::Time if moment::is_sortable(text) => return None,
+            Expected::Number => (
+                format!("a number is compared with the parameter {:?}, which is not a number", excerpt(text, 40)),
                 "check that the parameter is not empty; any text is greater than every number",
             ),
-            Expected::TimeBound | Expected::Time
-                if !moment::is_sortable(text) || self == Expected::Time && text.contains(',') =>
-            {
-                (
-                    format!("a date or timestamp is compared with {:?}, which is not a time", excerpt(text, 40)),
-                    "write for example '2024-06-01', '-7d' or date('now')",
-                )
-            }
-            Expected::Boolean if value_from_text::boolean(text).is_none() => (
-                format!("a bool is compared with {:?}, which is not a boolean", excerpt(text, 40)),
-                "write true or false",
+            Expected::Time => (
+                format!("a date or timestamp is compared with {:?}, which is not a time", excerpt(text, 40)),
+                "write for example '2024-06-01', '-7d' or date('now')",
             ),
-            Expected::SingleValue if text.contains(',') || text.starts_with('[') => return Some(list_failure("")),
-            _ => return None,
         };
         Some(Failure::new(Code::TypeMismatch, message).hint(hint))
     }
 }
 
-/// The failure for a list in `IN (…)`. `name` is that of the parameter without its sign, if it is known and has one.
-fn list_failure(name: &str) -> Failure {
-    let is_named = name.starts_with(char::is_alphabetic);
-    let parameter = format!(":{}", if is_named { name } else { "name" });
-    let subject = if is_named { &parameter } else { "a parameter" };
-    Failure::new(Code::TypeMismatch, format!("IN takes {subject} for one text, not for a list"))
-        .hint(format!("pass a JSON array, and write IN (SELECT value FROM json_each({parameter}))"))
+/// The failure if a text is a relative time, which a column of SQLite's types compares letter by letter.
+fn check_not_relative(text: &str) -> Option<Failure> {
+    moment::is_relative(text).then(|| {
+        let message = format!("SQLite orders {:?} as a text, and not as a time", excerpt(text, 40));
+        Failure::new(Code::TypeMismatch, message)
+            .hint("write the time as the column stores it, such as datetime('now', '-7 days') or unixepoch()")
+    })
 }
 
-/// Whether a parameter is alone in an `IN (…)`.
-pub(super) fn has_parameter_as_list(tokens: &Tokens<'_>) -> bool {
-    let is_list = |at: usize| [0, 1, 2, 3].map(|offset| tokens.kind(at + offset)) == [TK_IN, TK_LP, TK_VARIABLE, TK_RP];
-    tokens.indexes().any(is_list)
-}
-
-/// What follows from a parameter that does not fit.
-pub(crate) enum Misfit {
-    /// A query gets a warning, and a write is refused.
-    Certain(Failure),
-    /// Both get a warning, and a write is audited.
-    Likely(Failure),
-    /// The query names this value, so it probably turns the comparison off. A write is audited.
-    Unlikely,
-}
-
-/// What the comparisons of a query need of its literals and parameters.
+/// What the comparisons of a query need of its parameters, which are numbered from 1.
 #[derive(Debug, Default)]
 pub(crate) struct Expectations {
-    /// The first literal that does not fit.
-    pub(crate) misfit: Option<Failure>,
-    /// By the numbers of the parameters, from 1.
-    parameters: BTreeMap<usize, BTreeSet<Expected>>,
-    /// If the query may skip a comparison, the quoted texts by which it may decide that.
-    switches: Option<BTreeSet<String>>,
+    bounds: BTreeMap<usize, BTreeSet<Expected>>,
+    /// The bounds of columns of SQLite's types that are declared as times.
+    absolute_times: BTreeSet<usize>,
 }
 
 impl Expectations {
-    pub(crate) fn may_fail(&self) -> bool {
-        self.misfit.is_some() || !self.parameters.is_empty()
-    }
-
-    pub(super) fn find_switches(&mut self, tokens: &Tokens<'_>) {
+    /// Accepts any bound if the query may skip its comparison, as in `:since = 'all' OR day > :since`.
+    pub(super) fn allow_optional_bounds(&mut self, tokens: &Tokens<'_>) {
         let is_alternative =
             |at: usize| matches!(tokens.kind(at), TK_OR | TK_CASE) || tokens.is_any(at, &["iif", "if"]);
-        if !self.parameters.is_empty() && tokens.indexes().any(is_alternative) {
-            let is_short_text =
-                |at: &usize| tokens.kind(*at) == TK_STRING && tokens.text(*at).len() <= MAX_SWITCH_BYTES;
-            let texts = tokens.indexes().filter(is_short_text).take(MAX_SWITCHES);
-            self.switches = Some(texts.map(|at| tokens.name(at).into_owned()).collect());
+        if !(self.bounds.is_empty() && self.absolute_times.is_empty()) && tokens.indexes().any(is_alternative) {
+            *self = Expectations::default();
         }
     }
 
-    /// Checks the value of the parameter with this number and name.
-    pub(crate) fn check(&self, number: usize, name: &str, value: &ToSqlOutput<'_>) -> Option<Misfit> {
-        let ToSqlOutput::Borrowed(value) = value else { return None };
-        let all = self.parameters.get(&number)?;
-        let text = value.as_str().ok()?;
-        let (expected, failure) = all.iter().find_map(|expected| Some((*expected, expected.check(text)?)))?;
-        let has_digit = text.bytes().any(|byte| byte.is_ascii_digit());
-        Some(match (&self.switches, expected) {
-            (None, Expected::NumericBound | Expected::TimeBound) => Misfit::Certain(failure),
-            (Some(switches), _) if switches.contains(text) => Misfit::Unlikely,
-            (_, Expected::TimeBound) if has_digit => Misfit::Certain(failure),
-            (_, Expected::SingleValue) => Misfit::Likely(list_failure(name)),
-            _ => Misfit::Likely(failure),
-        })
+    /// The failure if a parameter has to be a number or a time, and this text is none.
+    pub(crate) fn misfit(&self, number: usize, text: &[u8]) -> Option<Failure> {
+        let all = self.bounds.get(&number)?;
+        let text = str::from_utf8(text).ok()?;
+        all.iter().find_map(|expected| expected.check(text))
+    }
+
+    /// The failure if a parameter must not be a relative time, and this text is one.
+    pub(crate) fn relative_bound(&self, number: usize, text: &[u8]) -> Option<Failure> {
+        self.absolute_times.get(&number)?;
+        check_not_relative(str::from_utf8(text).ok()?)
     }
 }
 
 impl Analyzer<'_, '_> {
-    /// What a text has to be beside a value of the type `other`.
-    fn expected(&self, operator: &Operator, other: Type) -> Option<Expected> {
+    /// Checks an operand that is ordered against a number or a time of ddb's own types.
+    pub(super) fn check_bound(&mut self, operand: &Operand, other: Type) {
         let is_time = other.kind.is_time() || other.kind == Kind::TimeText && other.depends_on_time;
-        match operator {
-            _ if self.context.is_exact && !self.context.notes.is_trigger => None,
-            _ if other.kind == Kind::Stored(ColumnType::Bool) => (!other.is_mixed).then_some(Expected::Boolean),
-            Operator::Order(..) if other.kind.is_number() => Some(Expected::NumericBound),
-            _ if !is_time || other.is_mixed => None,
-            Operator::Order(..) => Some(Expected::TimeBound),
-            Operator::Equality { is_negated, .. } if *is_negated || self.is_negated => Some(Expected::Time),
-            _ => None,
-        }
-    }
-
-    /// Records what an operand has to be. Returns whether it may be something else.
-    fn note_expected(&mut self, operand: &Operand, expected: Expected) -> bool {
-        let range = self.tokens.without_parentheses(operand.range.clone());
-        if operand.ty.kind == Kind::Parameter && range.len() == 1 && self.tokens.kind(range.start) == TK_VARIABLE {
-            let number = self.edits.parameter_number(range.start);
-            self.context.findings.expectations.parameters.entry(number).or_default().insert(expected);
-            return true;
-        }
-        let Some(Value::Text(text)) = self.literal(operand) else { return false };
-        // `<> ''` is a way to ask for any value.
-        let Some(failure) = expected.check(&text).filter(|_| !text.is_empty()) else { return false };
-        let first = match expected {
-            Expected::NumericBound | Expected::SingleValue => return false,
-            Expected::TimeBound => &mut self.context.findings.mismatch,
-            Expected::Time | Expected::Boolean => &mut self.context.findings.expectations.misfit,
+        let expected = match other.kind {
+            Kind::Stored(ColumnType::Bool) => return,
+            kind if kind.is_number() => Expected::Number,
+            _ if is_time && !other.is_mixed => Expected::Time,
+            _ => return,
         };
-        first.get_or_insert(failure);
-        true
-    }
-
-    /// Notes the operands that may not fit. In an audit of those, returns the further arguments of each check.
-    pub(super) fn fit_checks(&mut self, operator: &Operator, groups: &[Group<'_>]) -> Step<Vec<String>> {
-        let is_audit = self.is_audit && self.context.notes.audit.as_ref().is_some_and(|audit| audit.checks_fit);
-        let is_list = matches!(operator, Operator::Equality { is_list: true, .. });
-        // An equality that fails only selects rows under a NOT.
-        let may_select = self.is_negated || !matches!(operator, Operator::Equality { is_negated: false, .. });
-        let mut checks = Vec::new();
-        for group in groups {
-            let is_json = group.left.ty.kind == Kind::Stored(ColumnType::Json);
-            let is_whole_list = is_list && !is_json && groups.len() == 1 && group.right.len() == 1;
-            for (operand, other) in group.sides() {
-                let single = (is_whole_list && operand.range != group.left.range).then_some(Expected::SingleValue);
-                for expected in [self.expected(operator, other), single].into_iter().flatten() {
-                    if self.note_expected(operand, expected) && is_audit && may_select && checks.len() < MAX_CHECKS {
-                        let value = self.edits.copy(&operand.range)?;
-                        let left = if single.is_some() { self.edits.copy(&group.left.range)? } else { "NULL".into() };
-                        checks.push(format!(", {}, {value}, {left})", expected as usize));
-                    }
-                }
+        if let Some(number) = self.parameter_number(operand) {
+            self.context.findings.expectations.bounds.entry(number).or_default().insert(expected);
+        } else if let Some(Value::Text(text)) = self.literal(operand)
+            && let Some(failure) = expected.check(&text)
+        {
+            match expected {
+                Expected::Time => _ = self.context.findings.mismatch.get_or_insert(failure),
+                // Whether a write is refused is left to its audit.
+                Expected::Number if other.origin.is_some() => self.warn(TEXT_AS_BOUND),
+                Expected::Number => {}
             }
         }
-        Ok(checks)
     }
 
-    pub(super) fn add_fit_checks(&mut self, range: &Range<usize>, checks: &[String]) -> Step {
-        Ok(checks.iter().try_for_each(|arguments| self.edits.wrap(range, &format!("{IF_FITS}("), arguments))?)
-    }
-}
-
-/// Whether a value may be meant by an item of a list. Any may be if that is an array, which is never meant as a text.
-fn is_listed(value: ValueRef<'_>, list: &str) -> bool {
-    let is_meant = |item: &str| match value {
-        ValueRef::Null => false,
-        ValueRef::Integer(number) => item.parse::<f64>() == Ok(number as f64),
-        ValueRef::Real(number) => item.parse::<f64>() == Ok(number),
-        ValueRef::Text(text) | ValueRef::Blob(text) => text.eq_ignore_ascii_case(item.as_bytes()),
-    };
-    let is_array = list.starts_with('[') && list != "[]" && Value::parse_json(list).is_ok();
-    let mut items = list.split(',').map(|item| item.trim().trim_matches(['(', ')', '"', '\'']));
-    is_array || items.any(is_meant)
-}
-
-pub(super) fn register_function(connection: &Connection, shared: Arc<Shared>) -> Result<()> {
-    connection.create_scalar_function(IF_FITS, 4, PURE, move |call| {
-        let value = call.get_raw(2);
-        if let Some(expected) = Expected::ALL.get(usize::from(call.get::<u8>(1)?))
-            && let Ok(text) = value.as_str()
-            && (*expected != Expected::SingleValue || is_listed(call.get_raw(3), text))
-            && let Some(failure) = expected.check(text)
-            && let Some(audit) = shared.request()?.notes.audit.as_ref()
-        {
-            audit.difference.get_or_init(|| failure);
-            audit.has_unlike.get_or_init(|| ());
-            return Ok(audit.assumed.map(i64::from));
+    /// Checks an operand that may be ordered against a column of SQLite's types that is declared as a time.
+    pub(super) fn check_relative_bound(&mut self, operand: &Operand, other: Type) {
+        let (Kind::Opaque, Some((id, VtabColumn::Column(place)))) = (other.kind, other.origin) else { return };
+        let Some(table) = self.context.tables.iter().find(|table| table.id == id) else { return };
+        if !matches!(table.meaning(place), Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay) {
+            return;
         }
-        call.get::<Option<i64>>(0)
-    })
+        if let Some(number) = self.parameter_number(operand) {
+            self.context.findings.expectations.absolute_times.insert(number);
+        } else if let Some(Value::Text(text)) = self.literal(operand)
+            && let Some(failure) = check_not_relative(&text)
+        {
+            self.context.findings.relative_bound.get_or_insert(failure);
+        }
+    }
+
+    /// The number of the user's parameter that an operand consists of.
+    fn parameter_number(&mut self, operand: &Operand) -> Option<usize> {
+        let range = self.tokens.without_parentheses(operand.range.clone());
+        let is_parameter =
+            operand.ty.kind == Kind::Parameter && range.len() == 1 && self.tokens.kind(range.start) == TK_VARIABLE;
+        is_parameter.then(|| self.edits.parameter_number(range.start))
+    }
 }

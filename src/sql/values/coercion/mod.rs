@@ -3,10 +3,11 @@
 //! SQLite knows neither ddb's types, nor that every argument from a shell is a text. So before it prepares a query, the
 //! `analyzer` infers the `types` of all operands, by following the tokens of each `select` and `expression`, also through
 //! views. `comparison` decides which operands have to be converted, and `edits` puts that into the user's text: a literal
-//! is replaced, and anything else is passed through a function of `convert`. `mismatch` finds what cannot be converted.
+//! is replaced, and anything else is passed through a function of `convert`. `mismatch` and `misfit` find what cannot
+//! be converted.
 //!
 //! Numbers that are stored as texts still compare as texts. For a write, `audit` makes a second query in which they
-//! compare as numbers, so that the write can be refused if it depends on the difference. `unlike` and `misfit` add to it.
+//! compare as numbers, so that the write can be refused if it depends on the difference. `unlike` adds to it.
 //!
 //! The same pass adds the `collation` of timestamps, and records in `access` what plans and full-text indexes need.
 //!
@@ -45,5 +46,4 @@ pub(crate) use convert::{
     WHOLE_DECIMAL, comparand, has_ambiguous_number, is_converted, parse_number, register_functions,
 };
 pub(crate) use expression::TIME_AS_NUMBER;
-pub(crate) use misfit::Misfit;
 pub(crate) use scope::ROWID_NAMES;

@@ -199,46 +199,57 @@ fn a_bound_that_is_no_time_warns_in_queries_and_refuses_writes() {
 }
 
 #[test]
-fn a_list_that_is_taken_for_one_text_deletes_nothing() {
+fn only_the_bounds_of_numbers_and_times_are_checked() {
     let tables = Tables::with(SESSIONS);
-    for list in [Value::Json("[1,2]".into()), Value::Text("1,2".into())] {
-        let run = |text: &str| tables.run_with(text, SqlParams::Listed(vec![list.clone()]));
-        assert_eq!(run("DELETE FROM s WHERE id NOT IN (?)").unwrap_err().code, Code::TypeMismatch);
-        assert!(run("DELETE FROM s WHERE id IN (?)").unwrap().warnings[0].contains("json_each"));
+    for (rows, parameter, changed) in [
+        ("other WHERE live NOT IN (:p)", "a,t", 1),
+        ("s WHERE id IN (:p)", "[1,2]", 0),
+        ("s WHERE live <> 'ture'", "", 2),
+        ("s WHERE live >= :p", "true", 1),
+        ("s WHERE day <> 'today'", "", 2),
+        ("s WHERE day < :p OR id = 3", "today", 3),
+        ("s WHERE iif(:p = '', 0, id < :p)", "", 0),
+    ] {
+        let params = if rows.contains(":p") { named(parameter) } else { no_params() };
+        let output = tables.run_with(&format!("DELETE FROM {rows}"), params).expect(rows);
+        assert_eq!((output.results[0].changed, output.warnings), (Some(changed), Vec::new()), "{rows}");
     }
+    let (rows, warnings) = query(&tables, "SELECT id FROM s WHERE id < 'two'", no_params());
+    assert!(rows == "1 2 3" && warnings.contains("not a number"), "{warnings}");
+    assert!(tables.run("DELETE FROM s WHERE id < 'two'").unwrap_err().message.contains("only because"));
+    assert_eq!(tables.run("DELETE FROM s WHERE id < 'two' OR id > 0").unwrap().results[0].changed, Some(3));
 }
 
 #[test]
-fn a_write_is_refused_if_it_depends_on_a_text_that_does_not_fit() {
-    let tables = Tables::with(SESSIONS);
-    let delete = |rows: &str, parameter: &str| {
-        let params = if rows.contains(":p") { named(parameter) } else { no_params() };
-        tables.run_with(&format!("DELETE FROM {rows}"), params)
-    };
-    for (rows, parameter) in [
-        ("other WHERE live NOT IN (:p)", "a,t"),
-        ("other WHERE NOT live IN (:p)", "a, t"),
-        ("s WHERE live <> 'ture'", ""),
-        ("s WHERE live IS NOT :p", "ture"),
-        ("s WHERE day <> 'today'", ""),
-        ("s WHERE day < :p OR id = 3", "today"),
-        ("s WHERE :p = 'all' OR day < :p", "today"),
-        ("s WHERE id < :p OR id = 3", ""),
+fn a_relative_bound_of_an_exact_time_is_refused_without_any_row() {
+    let tables = Tables::with(
+        "PRAGMA sqlite_types = EXACT; CREATE TABLE e (id INTEGER PRIMARY KEY, at DATETIME, day DATE, word TEXT)",
+    );
+    for write in [
+        "DELETE FROM e WHERE at < @",
+        "DELETE FROM e WHERE id = 1 OR @ > day",
+        "UPDATE e SET word = iif(at BETWEEN '2020-01-01' AND @, 'old', 'new')",
+        "INSERT INTO e (at) SELECT at FROM e WHERE at >= @",
+        "INSERT INTO e (id) VALUES (1) ON CONFLICT DO UPDATE SET word = 'old' WHERE at < @",
     ] {
-        assert_eq!(delete(rows, parameter).expect_err(rows).code, Code::TypeMismatch, "{rows}");
+        for bound in ["now", "-7d"] {
+            let literal = write.replace('@', &format!("'{bound}'"));
+            assert!(tables.run(&literal).expect_err(&literal).message.contains("not as a time"), "{literal}");
+            let result = tables.run_with(&write.replace('@', ":p"), named(bound));
+            let is_refused = result.is_err_and(|failure| failure.message.contains("not as a time"));
+            assert_eq!(is_refused, !write.contains(" OR ") && !write.contains("iif"), "{write}");
+            let tried = tables.run(&format!("BEGIN; {literal}; ROLLBACK")).unwrap();
+            assert!(tried.warnings.concat().contains("would be refused"), "{literal}");
+        }
     }
-    for (rows, parameter, changed) in [
-        ("other WHERE live NOT IN (:p)", "Smith, John", 1),
-        ("s WHERE live <> :p", "yes", 1),
-        ("s WHERE live IN ('true', 'on')", "", 1),
-        ("s WHERE live <> ''", "", 2),
-        ("s WHERE day < :p OR :p = 'all'", "all", 3),
-    ] {
-        assert_eq!(delete(rows, parameter).expect(rows).results[0].changed, Some(changed), "{rows}");
+    for condition in ["word < 'now'", "at = 'now'", "at < 'today'", "at < datetime('now')", "at COLLATE BINARY < 'now'"]
+    {
+        tables.run(&format!("DELETE FROM e WHERE {condition}")).expect(condition);
     }
-    assert!(query(&tables, "SELECT id FROM s WHERE live = 'ture'", no_params()).1.contains("not a boolean"));
-    assert!(query(&tables, "SELECT id FROM s WHERE day < :p OR id = 3", named("today")).1.contains("not a time"));
-    assert_eq!(query(&tables, "SELECT id FROM s WHERE day < :p OR :p = 'all'", named("all")).1, "");
+    assert_eq!(query(&tables, "SELECT id FROM e WHERE at < 'now'", no_params()), Default::default());
+    tables.write("CREATE TRIGGER t AFTER INSERT ON e BEGIN DELETE FROM e WHERE at < 'now'; END").unwrap();
+    tables.write("INSERT INTO e (at) VALUES ('2090-01-01')").unwrap();
+    assert_eq!(tables.line("SELECT count(*) FROM e"), "0");
 }
 
 #[test]

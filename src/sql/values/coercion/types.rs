@@ -145,8 +145,6 @@ pub(super) struct Type {
     pub(super) is_variable: bool,
     /// Whether it is a timestamp or date, or is computed from one.
     pub(super) depends_on_time: bool,
-    /// Whether it is computed by `unixepoch` or `strftime`.
-    pub(super) is_clock: bool,
     /// Whether it is always a date without a time of day, or null.
     pub(super) is_date: bool,
     /// Whether it is a condition that no row meets for which the final `LEFT JOIN` has found a match.
@@ -209,7 +207,6 @@ impl Type {
             is_volatile: self.is_volatile || other.is_volatile,
             is_variable: self.is_variable && other.is_variable,
             depends_on_time: self.depends_on_time || other.depends_on_time,
-            is_clock: self.is_clock || other.is_clock,
             is_date: self.is_date && other.is_date,
             rejects_matches: false,
         }
