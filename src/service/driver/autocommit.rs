@@ -13,28 +13,32 @@ use ddb_model::{Code, Failure, Level, SqlColumn, SqlContext, SqlQuery, Value, Wr
 use ddb_sql::{DriverStatement, Statements};
 
 /// Gives an encoder SQLite's own values and column names.
-impl<E: RowEncoder> RowEncoder for (Arc<DriverStatement>, E) {
+impl<E: RowEncoder> RowEncoder for (Arc<DriverStatement>, SqlContext, E) {
     const IS_FOR_DRIVER: bool = true;
+
+    fn driver_context(&self) -> Option<SqlContext> {
+        Some(self.1)
+    }
 
     fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64) {
         if self.0.names.iter().all(Option::is_none) {
-            return self.1.begin(out, columns, revision);
+            return self.2.begin(out, columns, revision);
         }
         let mut columns = columns.to_vec();
         self.0.restore_names(&mut columns);
-        self.1.begin(out, &columns, revision);
+        self.2.begin(out, &columns, revision);
     }
 
     fn row(&self, out: &mut Vec<u8>, row: &[Value], is_first: bool) {
-        self.1.row(out, row, is_first);
+        self.2.row(out, row, is_first);
     }
 
     fn end(&self, out: &mut Vec<u8>, rows: u64, revision: u64, warnings: &[String]) {
-        self.1.end(out, rows, revision, warnings);
+        self.2.end(out, rows, revision, warnings);
     }
 
     fn error(&self, failure: &Failure) -> Option<Vec<u8>> {
-        self.1.error(failure)
+        self.2.error(failure)
     }
 }
 
@@ -43,10 +47,11 @@ impl Session {
     pub(super) async fn query_for_driver(
         &self,
         query: Arc<SqlQuery>,
-        encoder: impl RowEncoder,
+        (statement, encoder): (Arc<DriverStatement>, impl RowEncoder),
         context: SqlContext,
         is_confirmed: bool,
     ) -> Result<Revisioned<Payload>, Failure> {
+        let encoder = (statement, context, encoder);
         let mut local = is_confirmed.then(|| Box::new(self.clone()));
         local.iter_mut().for_each(|session| session.consistency.level = Level::Stale);
         let session = local.as_deref().unwrap_or(self);

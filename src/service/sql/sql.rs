@@ -46,6 +46,11 @@ pub trait RowEncoder: Clone + Send + Sync + 'static {
     /// Whether it takes values as SQLite has them, and has no place for warnings.
     const IS_FOR_DRIVER: bool = false;
 
+    /// The settings of the driver's connection.
+    fn driver_context(&self) -> Option<SqlContext> {
+        None
+    }
+
     /// Writes what precedes the rows.
     fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64);
     /// Writes one row.
@@ -378,6 +383,10 @@ impl<E: RowEncoder> Sink for BufferSink<E> {
         E::IS_FOR_DRIVER
     }
 
+    fn driver_context(&self) -> Option<SqlContext> {
+        self.encoder.driver_context()
+    }
+
     fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
         self.encoder.begin(&mut self.out, &columns, self.revision);
         true
@@ -454,6 +463,10 @@ impl<E: RowEncoder> Sink for ChunkSink<E> {
 
     fn drops_warnings(&self) -> bool {
         E::IS_FOR_DRIVER
+    }
+
+    fn driver_context(&self) -> Option<SqlContext> {
+        self.buffer.driver_context()
     }
 
     fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {

@@ -121,6 +121,8 @@ impl Executor<'_> {
             last: self.last.clone(),
             computed: self.notes.computed.clone(),
             is_trigger: self.notes.is_trigger,
+            has_own_row: self.notes.has_own_row,
+            is_exact: self.notes.is_exact().into(),
             quoted_text: self.notes.quoted_text,
             ..Notes::default()
         });

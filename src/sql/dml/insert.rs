@@ -26,6 +26,7 @@ impl Executor<'_> {
             return self.raise_ids(own);
         }
         let table = self.table(TableRight::Insert, &own.dml.table)?;
+        self.notes.set_exact(table.is_exact());
         let shared = self.share_in_insert(&table, own);
         let result = shared.and_then(|shared| self.insert_into(table.clone(), shared.as_ref().unwrap_or(own)));
         result.map_err(|error| match error {

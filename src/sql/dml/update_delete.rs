@@ -40,6 +40,7 @@ pub(crate) struct RowUpdate {
 impl Executor<'_> {
     pub(crate) fn update(&mut self, own: &Update) -> Result<SqlResult, SqlError> {
         let table = self.table(TableRight::Write, &own.dml.table)?;
+        self.notes.set_exact(table.is_exact());
         let shared = self.share_in_update(&table, own)?;
         let shared = shared.as_ref().unwrap_or(own);
         // Before the first change, only random tables differ from their computed rows.
@@ -275,6 +276,7 @@ impl Executor<'_> {
 
     pub(crate) fn delete(&mut self, own: &Delete) -> Result<SqlResult, SqlError> {
         let table = self.table(TableRight::Write, &own.dml.table)?;
+        self.notes.set_exact(table.is_exact());
         self.check_delete(&table, own)?;
         let (columns, mut rows) = self.deleted_rows(&table, &own.dml, &own.selection.text)?;
         rows.retain(|(row_id, _)| !self.lacks_document(&table, row_id));

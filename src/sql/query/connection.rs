@@ -109,6 +109,8 @@ pub(crate) struct Prepared {
     pub(super) parameters: Parameters,
     pub(super) columns: Vec<SqlColumn>,
     pub(crate) findings: Findings,
+    /// The `Notes::is_exact` under which it was analyzed.
+    pub(super) is_exact: bool,
     /// Its text as it was written, if a write has to audit it.
     pub(crate) audited_text: Option<String>,
     /// With views: the length of all texts, by which its stack is sized.

@@ -32,7 +32,7 @@ pub(crate) use connection::{Request, Shared, SqlConnection, estimate};
 pub(crate) use foreign_key_check::KeyCheck;
 pub(crate) use integrity_check::check_integrity;
 pub(crate) use notes::Notes;
-pub(crate) use notes::QuotedText;
+pub(crate) use notes::{QuotedText, is_exact_driver};
 pub(crate) use pool::{PoolKey, Purpose, close_idle};
 pub(crate) use run::run_with;
 pub(crate) use scans::Scans;

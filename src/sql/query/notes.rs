@@ -1,7 +1,7 @@
 //! The state that a request shares with its virtual tables and collations, which SQLite calls.
 
 use std::collections::{BTreeSet, HashSet};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rusqlite::types::ValueRef;
@@ -57,6 +57,11 @@ pub(crate) struct Notes {
     pub(crate) quoted_text: QuotedText,
     /// Whether the statements are those of a trigger.
     pub(crate) is_trigger: bool,
+    /// Whether that trigger is on one of ddb's own tables, so that `NEW` and `OLD` have ddb's types.
+    pub(crate) has_own_row: bool,
+    /// Whether the running statement follows SQLite's rules even where it reads no table: it writes to an exact table, or
+    /// is the query of a trigger or of a driver that creates exact tables.
+    pub(crate) is_exact: AtomicBool,
     /// Whether they read the content of an FTS5 table.
     pub(crate) is_content: bool,
     /// What the statements of a script have written so far.
@@ -72,6 +77,14 @@ pub(crate) struct Notes {
 impl Notes {
     pub(crate) fn hints(&self) -> Arc<PlanHints> {
         self.hints.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn is_exact(&self) -> bool {
+        self.is_exact.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_exact(&self, is_exact: bool) {
+        self.is_exact.store(is_exact, Ordering::Relaxed);
     }
 
     pub(crate) fn settings(&self) -> std::sync::MutexGuard<'_, ddb_model::SqlContext> {
@@ -140,6 +153,11 @@ impl Notes {
         });
         loose.chain(std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))).collect()
     }
+}
+
+/// Whether these are the settings of a driver that would create exact tables.
+pub(crate) fn is_exact_driver(context: &SqlContext, view: &View) -> bool {
+    context.is_driver && context.table_kind().unwrap_or_else(|| view.default_table_kind()) == TableKind::Exact
 }
 
 /// Whether an unknown name in double quotes is a text, as in SQLite.

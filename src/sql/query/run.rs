@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use super::foreign_key_check::KeyCheck;
-use super::notes::Notes;
+use super::notes::{Notes, is_exact_driver};
 use super::pool::{PoolKey, Purpose};
 use super::session::{Query, Session};
 use crate::catalog::{Scope, select_for};
@@ -14,7 +14,7 @@ use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
 use crate::remote::{Remote, RemoteTables};
 use crate::text::{Numbering, ParameterFlags, TextCache, Tokens, with_normalized_names, words};
 use crate::values::value;
-use ddb_model::{Failure, SqlColumn, SqlErrorKind, SqlParams, SqlQuery, Value, suggestion};
+use ddb_model::{Failure, SqlColumn, SqlContext, SqlErrorKind, SqlParams, SqlQuery, Value, suggestion};
 use ddb_store::View;
 
 /// Receives an answer. Each method returns whether to continue.
@@ -31,6 +31,11 @@ pub trait Sink {
     #[doc(hidden)]
     fn drops_warnings(&self) -> bool {
         false
+    }
+    /// The settings of its client's connection, if that is a driver.
+    #[doc(hidden)]
+    fn driver_context(&self) -> Option<SqlContext> {
+        None
     }
     /// In a cluster with shards: the tables of all of them, if the query reads the catalog.
     #[doc(hidden)]
@@ -121,6 +126,7 @@ pub(crate) fn run_with(
         spelled: analysis.spelled.clone(),
         cluster_catalog: sink.cluster_catalog(),
         is_strict: sink.drops_warnings(),
+        is_exact: sink.driver_context().is_some_and(|context| is_exact_driver(&context, view)).into(),
         now_ms,
         parameters: flags,
         budget: budget.clone(),

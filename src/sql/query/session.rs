@@ -149,7 +149,7 @@ impl Session {
     /// As `prepare`; `is_query` says that it is a whole statement of the user, and no part of a write.
     pub(crate) fn prepare_as(&self, text: &str, is_query: bool) -> Result<Query<'_>, SqlError> {
         let known = self.connection.prepared.borrow().get(text).filter(|_| self.keeps_statements()).cloned();
-        let (statement, prepared) = match known {
+        let (statement, prepared) = match known.filter(|known| known.is_exact == self.notes.is_exact()) {
             Some(prepared) => {
                 self.notes.set_hints(&prepared.hints);
                 let compile = || self.compile(&prepared.text).map_err(|error| self.map_error(&error));
@@ -294,6 +294,7 @@ impl Session {
             parameters,
             columns,
             findings,
+            is_exact: self.notes.is_exact(),
             audited_text,
             expanded_bytes,
             bytes,

@@ -17,8 +17,8 @@ use crate::full_text::kept_changes;
 use crate::limits::{Budget, QueryCancellation, Reservation};
 use crate::parse::{Statement, Statements};
 use crate::plan::VtabColumn;
-use crate::query::QuotedText;
 use crate::query::{KeyCheck, Notes, PoolKey, Query, Session, SqlConnection};
+use crate::query::{QuotedText, is_exact_driver};
 use crate::values::{ROWID_NAMES, row_value, value};
 use ddb_model::{
     ColumnType, Effect, Failure, Part, Reason, Refusal, RowKey, ScriptStep, SqlContext, SqlResult, THIRD_EDITION,
@@ -187,6 +187,7 @@ impl<'a> Executor<'a> {
     fn statement(&mut self, statement: &Statement, settings: SqlContext) -> Result<SqlResult, SqlError> {
         self.use_settings(settings)?;
         *self.notes.settings() = settings;
+        self.notes.set_exact(is_exact_driver(&settings, &self.draft.view()));
         self.begin_statement(statement)?;
         let result = match statement {
             Statement::Read(text) => {

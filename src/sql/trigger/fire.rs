@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::parse::{Timing, TriggerParts};
-use super::program::{Program, RowParameter, Step};
+use super::program::{Program, RowParameter, Step, with_row_names};
 use crate::SqlError;
 use crate::ddl::alike;
 use crate::dml::Layout;
@@ -150,7 +150,7 @@ impl Executor<'_> {
                 Err(SqlError::Refused(failure)) if matches!(failure.reason(), Some(Reason::TriggerIgnored {})) => {
                     return Ok(false);
                 }
-                Err(SqlError::Refused(failure)) => return Err(self.trigger_error(&program, failure).into()),
+                Err(SqlError::Refused(failure)) => return Err(self.trigger_error(&program, table, failure).into()),
                 result => result?,
             }
         }
@@ -158,7 +158,11 @@ impl Executor<'_> {
     }
 
     /// The error of a trigger, without what it may tell about rows that the sender may not read.
-    fn trigger_error(&mut self, program: &Program, failure: Failure) -> Failure {
+    fn trigger_error(&mut self, program: &Program, table: &Table, mut failure: Failure) -> Failure {
+        if failure.code == Code::TypeMismatch {
+            failure.message = with_row_names(&failure.message, table);
+            failure.hint = failure.hint.map(|hint| with_row_names(&hint, table));
+        }
         let (name, is_first) = (&program.trigger.name, !replace(&mut self.firing.has_failed, true));
         match failure.code {
             Code::TriggerViolation => failure,
@@ -202,7 +206,7 @@ impl Executor<'_> {
             .take_warnings()
             .into_iter()
             .filter(|_| self.is_visible(program))
-            .for_each(|warning| self.notes.warn(warning));
+            .for_each(|warning| self.notes.warn(with_row_names(&warning, &event.table)));
         result.map(drop)
     }
 
@@ -259,6 +263,7 @@ impl Executor<'_> {
             Statement::Update(update) => self.update(update)?,
             Statement::Delete(delete) => self.delete(delete)?,
             _ => {
+                self.notes.set_exact(true);
                 let (mut query, mut has_row) = (session.prepare(&step.text)?, false);
                 self.bind(&mut query, &[])?;
                 query.for_each(|_, _| {

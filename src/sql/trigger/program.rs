@@ -70,6 +70,27 @@ impl fmt::Display for RowParameter {
     }
 }
 
+/// A message with `NEW.x` and `OLD.x` in place of the parameters for a row of `table`.
+pub(super) fn with_row_names(message: &str, table: &Table) -> String {
+    let prefix = format!(":{INPUT}");
+    let mut parts = message.split(&prefix);
+    let mut text = parts.next().unwrap_or_default().to_string();
+    for part in parts {
+        let end = part.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(part.len());
+        let (name, rest) = part.split_at(end);
+        // A long expression is quoted only in part, and may end within a name.
+        let Some(RowParameter { is_new, place, .. }) = RowParameter::parse(&format!("{INPUT}{name}")) else {
+            text.extend(["…", rest]);
+            continue;
+        };
+        let column = place.and_then(|place| table.columns.get(place)).map_or(table.id_name(), |column| &column.name);
+        let rest = rest.strip_prefix(COLLATE).unwrap_or(rest);
+        let rest = if rest.starts_with("  ") { &rest[1..] } else { rest };
+        text.extend([if is_new { "NEW." } else { "OLD." }, column, rest]);
+    }
+    text
+}
+
 /// A trigger within one request.
 pub(super) struct Program {
     pub(super) trigger: Arc<Trigger>,
@@ -120,6 +141,7 @@ impl Program {
             budget: outer.budget.clone(),
             last: outer.last.clone(),
             is_trigger: true,
+            has_own_row: !table.is_exact(),
             quoted_text: if table.is_exact() { QuotedText::Allowed } else { outer.quoted_text },
             ..Notes::default()
         });

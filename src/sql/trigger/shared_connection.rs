@@ -18,6 +18,7 @@ impl Executor<'_> {
             !Rc::ptr_eq(own, other)
                 && other.notes.is_trigger
                 && other.notes.audit.is_none()
+                && other.notes.has_own_row == own.notes.has_own_row
                 && other.notes.quoted_text == own.notes.quoted_text
                 && other.connection.attachments.has_room_for(&own.connection.attachments)
                 && program.trigger.tables.iter().all(|name| self.is_unambiguous(name))

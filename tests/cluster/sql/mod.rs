@@ -1,6 +1,7 @@
 //! SQL, large transactions and triggers.
 
 mod as_written;
+mod driver_parameters;
 mod isolation;
 mod large_transaction_faults;
 mod large_transactions;

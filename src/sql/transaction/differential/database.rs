@@ -72,6 +72,10 @@ impl Sink for Collector {
         self.is_driver
     }
 
+    fn driver_context(&self) -> Option<SqlContext> {
+        self.is_driver.then(super::exact::driver_context)
+    }
+
     fn columns(&mut self, _: Vec<SqlColumn>) -> bool {
         true
     }

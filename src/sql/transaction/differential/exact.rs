@@ -73,7 +73,7 @@ pub(super) struct Pair {
     log: String,
 }
 
-fn driver_context() -> SqlContext {
+pub(super) fn driver_context() -> SqlContext {
     SqlContext {
         is_driver: true,
         sqlite_types: true,

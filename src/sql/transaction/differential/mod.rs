@@ -10,6 +10,7 @@
 mod as_written;
 mod checks;
 mod clauses;
+mod comparison_rules;
 mod database;
 mod dataset;
 mod exact;

@@ -106,7 +106,7 @@ pub(crate) struct Context<'a> {
     /// Whether any text has edits other than collations.
     pub(crate) has_edits: bool,
     has_collations: bool,
-    /// Whether it reads only exact tables, so that no comparison is converted.
+    /// Whether it follows SQLite's rules, so that no comparison is converted. It then reads none of ddb's own tables.
     pub(super) is_exact: bool,
     /// Whether expressions may be replaced by hidden columns.
     pub(super) has_hidden_terms: bool,
@@ -134,7 +134,9 @@ impl<'a> Context<'a> {
             has_edits: false,
             has_collations: false,
             access: Access::default(),
-            is_exact: !tables.is_empty() && tables.iter().all(|table| table.is_exact()),
+            is_exact: (!tables.is_empty() || notes.is_exact())
+                && !notes.has_own_row
+                && tables.iter().all(|table| table.is_exact()),
             has_hidden_terms: notes.audit.is_none()
                 && notes.remote.is_none()
                 && tables.iter().any(|table| !crate::plan::hidden_terms(table).is_empty()),
@@ -150,7 +152,7 @@ impl<'a> Context<'a> {
     /// The request has no time or memory left, or the query is nested too deeply.
     pub(crate) fn rewrite(&mut self, tokens: &Tokens<'_>) -> Result<Option<String>, Failure> {
         let has_columns = !self.by_name.is_empty() || self.notes.is_trigger;
-        if !has_columns && !self.notes.parameters.has_ambiguous_number {
+        if !has_columns && (self.is_exact || !self.notes.parameters.has_ambiguous_number) {
             return Ok(None);
         }
         let (text, columns) = self.analyze(tokens, Usage::Statement)?;

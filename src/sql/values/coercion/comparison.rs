@@ -57,7 +57,7 @@ impl Analyzer<'_, '_> {
         let is_order = matches!(operator, Operator::Order(..));
         let is_list = matches!(operator, Operator::Equality { is_list: true, .. });
         groups.iter().try_for_each(|group| self.collate_comparison(group, is_list))?;
-        let converts = !self.context.is_exact || self.context.notes.is_trigger;
+        let converts = !self.context.is_exact;
         for (operand, other) in groups.iter().flat_map(Group::sides) {
             // The items of `IN (…)` and the arguments of functions lose their affinity.
             let gets_affinity =
