@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::excluded::with_subtypes;
 use super::new_values::{Layout, Rows, Targets, ValueQuery, drain, given_id, places};
 use super::returning::Returning;
 use super::text_of;
@@ -55,7 +56,7 @@ impl Executor<'_> {
         };
         upserts.check_relative_bounds(self)?;
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
-        let (mut targets, (mut rows, memory)) = self.new_rows(&table, own)?;
+        let (mut targets, (mut rows, memory)) = self.new_rows(&table, own, &upserts.subtyped)?;
         upserts.has_several_rows = rows.len() > 1;
         self.generate_values(&table, &mut targets, &mut rows)?;
         if !table.has_triggers() {
@@ -152,13 +153,14 @@ impl Executor<'_> {
                 Some(id) => id,
                 None => self.with_ids(table, vec![given_id(table, targets, &values)])?.remove(0),
             };
+            let json = targets.json_columns(&values);
             let cells = self.cells(table, targets, values);
             let written = if upserts.is_empty() {
                 let write = put(table, id.clone(), cells, PutMode::Insert);
                 let written = self.push(table, write, self.on_clash(table))?.map(|_| id);
                 written.iter().try_for_each(|id| self.inserted(table, id)).map(|()| written)?
             } else {
-                upserts.write(self, id, cells)?
+                upserts.write(self, id, cells, &json)?
             };
             written.iter().try_for_each(|id| returning.add(self, table, id))?;
             self.fire_after()?;
@@ -166,8 +168,8 @@ impl Executor<'_> {
         Ok(())
     }
 
-    /// The rows of an INSERT, and their columns.
-    fn new_rows(&self, table: &Table, own: &Insert) -> Result<(Targets, Rows), SqlError> {
+    /// The rows of an INSERT, and their columns. The values for the `subtyped` columns come with their subtypes.
+    fn new_rows(&self, table: &Table, own: &Insert, subtyped: &[usize]) -> Result<(Targets, Rows), SqlError> {
         let mut places = own.columns.as_ref().map_or_else(
             || Ok(all_places(table)),
             |names| check_settable(table, "INSERT into", places(table, names)?),
@@ -192,8 +194,19 @@ impl Executor<'_> {
         }
         // Of two values for a column SQLite takes the first, but for an integer row id the last.
         let last_id = places.iter().rposition(Option::is_none).filter(|_| table.ids() == Ids::Int);
-        let targets = Targets::new(places.into_iter().enumerate().rev().chain(last_id.map(|index| (index, None))));
-        let mut source = ValueQuery { query, layout: Layout::Plain, widths: vec![1; given], targets };
+        let mut targets = Targets::new(places.into_iter().enumerate().rev().chain(last_id.map(|index| (index, None))));
+        let (columns, indexes): (Vec<usize>, Vec<usize>) =
+            subtyped.iter().filter_map(|place| Some((*place, targets.index_of(*place)?))).unzip();
+        if let Some(text) = with_subtypes(&self.draft.view(), table, own, &indexes, given, &self.notes.budget)?
+            // The further results may exceed a limit of SQLite.
+            && let Some(extended) = self.unless_refused(self.prepare(&self.session, &text))?
+        {
+            query = extended;
+            targets.subtypes = columns.into_iter().zip(given..).collect();
+        }
+        debug_assert_eq!(query.columns.len(), given + targets.subtypes.len());
+        let widths = vec![1; query.columns.len()];
+        let mut source = ValueQuery { query, layout: Layout::Plain, widths, targets };
         let rows = self.compute(table, &mut source, &[])?;
         Ok((source.targets, rows))
     }

@@ -22,12 +22,14 @@ pub(crate) struct Targets {
     columns: BTreeMap<usize, usize>,
     /// Whether a value may be the result of `json_set` or its like.
     edits_json: bool,
+    /// The position of each column whose value comes with its subtype, and the index of that.
+    pub(super) subtypes: Vec<(usize, usize)>,
 }
 
 impl Targets {
     /// From each value's index and its column, which is `None` for the row id. Of two for a column, the later counts.
     pub(super) fn new(places: impl Iterator<Item = (usize, Option<usize>)>) -> Targets {
-        let mut targets = Targets { id: None, columns: BTreeMap::new(), edits_json: false };
+        let mut targets = Targets { id: None, columns: BTreeMap::new(), edits_json: false, subtypes: Vec::new() };
         for (index, place) in places {
             match place {
                 Some(place) => _ = targets.columns.insert(place, index),
@@ -44,6 +46,11 @@ impl Targets {
                 Some(place) => self.columns.entry(place).or_insert(index),
                 None => self.id.get_or_insert(index),
             }
+    }
+
+    /// The positions of the columns whose values in this row are known to be JSON.
+    pub(super) fn json_columns(&self, values: &[Value]) -> Vec<usize> {
+        self.subtypes.iter().filter(|(_, index)| values[*index] != Value::Int(0)).map(|(place, _)| *place).collect()
     }
 
     pub(super) fn index_of(&self, place: usize) -> Option<usize> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use sqlite3_parser::dialect::TokenType::TK_FROM;
 
-use super::excluded::{embedded_columns, makes_json, without_collations};
+use super::excluded::{as_new_values, subtyped_columns};
 use super::new_values::{Layout, Targets, ValueQuery, places};
 use super::set_subqueries::{Subqueries, has_random};
 use super::update_delete::{put, row_id};
@@ -42,6 +42,8 @@ pub(super) struct Upserts<'s> {
     /// For each `DO UPDATE`, its state from the first conflict on.
     states: Vec<Option<UpdateState>>,
     pub(super) has_several_rows: bool,
+    /// The positions of the columns for whose new values it matters whether they are JSON, in ascending order.
+    pub(super) subtyped: Vec<usize>,
 }
 
 /// SQLite runs an uncorrelated subquery once: in the condition at the first conflict, and in SET at the first update.
@@ -51,8 +53,6 @@ struct UpdateState {
     condition: Option<String>,
     subqueries: Subqueries,
     has_updated: bool,
-    /// The positions of the columns whose new values may be JSON, and go into another document.
-    embedded: Vec<usize>,
 }
 
 /// The constraint of a clause.
@@ -65,7 +65,8 @@ enum Target {
     Index(usize),
 }
 
-// The inputs of these queries: the id of the existing row, that of the new one, and then the new row's columns.
+// The inputs of these queries: the id of the existing row, that of the new one, the new row's columns, and then for
+// each `subtyped` column whether its value is JSON.
 const NEW_ID: usize = 1;
 const FIRST_COLUMN: usize = 2;
 
@@ -86,6 +87,7 @@ impl<'s> Upserts<'s> {
             updates,
             states,
             has_several_rows: false,
+            subtyped: subtyped_columns(table, insert, &session.notes.budget)?,
         })
     }
 
@@ -130,12 +132,14 @@ impl<'s> Upserts<'s> {
         Ok(())
     }
 
-    /// Inserts a row, or resolves its conflict. Returns the id of the written row.
+    /// Inserts a row, or resolves its conflict. Returns the id of the written row. `json` has the positions of the columns
+    /// whose values a JSON function has made.
     pub(super) fn write(
         &mut self,
         run: &mut Executor<'_>,
         id: String,
         cells: Vec<(String, Cell)>,
+        json: &[usize],
     ) -> Result<Option<String>, SqlError> {
         let (table, on_clash) = (self.table, run.on_clash(self.table));
         let mut write = put(table, id.clone(), cells, PutMode::Insert);
@@ -162,8 +166,12 @@ impl<'s> Upserts<'s> {
             if lacks_value && on_clash == OnClash::Ignore {
                 return Ok(None);
             }
+            // A column's affinity may have made a number of it.
+            let is_json = |place: &usize| json.contains(place) && matches!(values[*place], Value::Text(_));
+            let flags: Vec<Value> = self.subtyped.iter().map(|place| Value::Int(is_json(place).into())).collect();
             let mut inputs: Vec<Input<'_>> = vec![(ColumnType::Text, &new_id); FIRST_COLUMN];
             inputs.extend(table.columns.iter().map(|column| column.kind).zip(&values));
+            inputs.extend(flags.iter().map(|flag| (ColumnType::Int, flag)));
             // The first clause with a conflicting row applies, whichever conflict the draft has reported.
             for slot in 0..self.targets.len() {
                 let existing = match self.targets[slot].clone() {
@@ -240,13 +248,6 @@ impl<'s> Upserts<'s> {
             return self.resolve(run, slot, existing, &inputs);
         }
         state.has_updated = true;
-        for position in &state.embedded {
-            if matches!(inputs[FIRST_COLUMN + position].1, Value::Text(text) if text.starts_with(['[', '{', '"'])) {
-                let name = format!("excluded.{}", table.columns[*position].name);
-                let hint = format!("write json({name}) for JSON, or {name} || '' for text");
-                return Err(refused(format!("cannot tell whether {name} is JSON or text"), &hint).into());
-            }
-        }
         let change = run.row_update(table, existing, &query.targets, values)?;
         Ok(run.update_row(table, change, Some(OnClash::Refuse))?.map(|(id, _)| id))
     }
@@ -267,11 +268,6 @@ impl<'s> Upserts<'s> {
                 })?;
             }
             return Ok(state);
-        }
-        let names = embedded_columns(&Tokens::new(&set.values, &run.notes.budget)?);
-        let rows = self.insert.rows.as_deref().unwrap_or_default();
-        if !names.is_empty() && makes_json(&Tokens::new(rows, &run.notes.budget)?) {
-            state.embedded = places(self.table, &names)?.into_iter().flatten().collect();
         }
         if self.has_several_rows {
             let dml = &*self.dml;
@@ -298,7 +294,12 @@ impl<'s> Upserts<'s> {
             Targets::new(check_settable(table, "UPDATE", places(table, &set.columns)?)?.into_iter().enumerate());
         let (from, filter) = (target(table, &dml.alias), by_id(table, &dml.alias));
         let head = format!("{} SELECT (SELECT {PACK}({values}) FROM {from}{filter} AND ({condition}))", dml.with);
-        let head = if table.is_exact() { without_collations(&Tokens::new(&head, &run.notes.budget)?) } else { head };
+        let head = if table.is_exact() {
+            let first_flag = FIRST_COLUMN + table.columns.len();
+            as_new_values(&Tokens::new(&head, &run.notes.budget)?, table, &self.subtyped, first_flag)
+        } else {
+            head
+        };
         let exact = spelled(&head, &mut run.notes.budget.empty())?;
         let words: HashSet<String> = exact.iter().map(|word| word.to_ascii_lowercase()).collect();
         let mut columns: Vec<_> = (FIRST_COLUMN..).zip(&table.columns).collect();

@@ -394,9 +394,6 @@ fn writes_that_would_differ_from_sqlite_are_refused() {
     for set in ["id =", "a = (SELECT sum(a) FROM t x WHERE x.id < t.id) +"] {
         assert!(pair.in_ddb(&format!("UPDATE t SET {set} {rank}")).unwrap_err().contains("summary"));
     }
-    let upsert = "INSERT INTO t (id, a) VALUES (5, json('{}')) ON CONFLICT DO UPDATE SET a =";
-    assert!(pair.in_ddb(&format!("{upsert} json_array(excluded.a)")).unwrap_err().contains("JSON or text"));
-    pair.in_ddb(&format!("{upsert} json_array(json(excluded.a))")).unwrap();
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod comparison_rules;
 mod database;
 mod dataset;
 mod exact;
+mod excluded_json;
 mod expressions;
 mod foreign_keys;
 mod harness;
