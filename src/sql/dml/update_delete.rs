@@ -13,7 +13,7 @@ use super::validate::{Verdict, misused_aggregate};
 use crate::ddl::check_settable;
 use crate::parse::{Delete, Dml, Joins, OnClash, Update};
 use crate::transaction::{Executor, by_id, id_of, place, target};
-use crate::values::convert_value;
+use crate::values::{DELETED_ID, convert_value};
 
 use crate::errors::{SqlError, bad};
 use crate::files::quoted;
@@ -359,10 +359,11 @@ impl Executor<'_> {
         let returning = dml.returning.as_ref().map(|columns| format!(", {columns}")).unwrap_or_default();
         let from = format!("FROM {}{selection}", target(table, alias));
         // In RETURNING, SQLite knows the table by its own name, PostgreSQL by its alias.
-        let mut query =
-            self.prepare(&session, &format!("{with} SELECT {alias}.{id}{returning} {from}")).or_else(|error| {
+        let mut query = self
+            .prepare(&session, &format!("{with} SELECT {alias}.{id} AS {DELETED_ID}{returning} {from}"))
+            .or_else(|error| {
                 let (named, ids) = (target(table, &quoted(&table.name)), format!("SELECT {alias}.{id} {from}"));
-                let text = format!("{with} SELECT {id}{returning} FROM {named} WHERE {id} IN ({ids})");
+                let text = format!("{with} SELECT {id} AS {DELETED_ID}{returning} FROM {named} WHERE {id} IN ({ids})");
                 self.prepare(&session, &format!("{with} {ids}"))
                     .and_then(|_| self.prepare(&session, &text))
                     .or(Err(error))

@@ -74,6 +74,7 @@ impl Split {
             |range: &Range<usize>| range.clone().any(|at| tokens.name(at).to_ascii_lowercase().parse::<bool>().is_ok());
         if tokens.indexes().any(|at| tokens.name(at).to_ascii_lowercase().starts_with(PARTIAL))
             || has_truth(&select.items) && has_truth(&select.filter)
+            || table.is_exact() && select.has_row_id_alias(tokens)
         {
             return None;
         }

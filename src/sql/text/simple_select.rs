@@ -62,6 +62,16 @@ impl SimpleSelect {
         })
     }
 
+    /// Whether a result may have the alias `row_id`, which in an exact table comes before the hidden column.
+    pub(crate) fn has_row_id_alias(&self, tokens: &Tokens<'_>) -> bool {
+        let is_named = |item: Range<usize>| {
+            item.len() > 1
+                && tokens.previous(item.end - 1) != TK_DOT
+                && tokens.name(item.end - 1).eq_ignore_ascii_case("row_id")
+        };
+        tokens.items(self.items.clone()).any(is_named)
+    }
+
     /// Of the conditions that all rows pass, the first that compares `id` or `row_id` with one value, or else any column,
     /// which may be the key of an exact table.
     pub(super) fn id_condition(&self, tokens: &Tokens<'_>) -> Option<IdCondition> {
@@ -89,7 +99,8 @@ impl SimpleSelect {
             };
             Some(IdCondition { column, value })
         });
-        equalities.min_by_key(|condition| !condition.names_id())
+        let columns = equalities.filter(|condition| condition.column != "row_id" || !self.has_row_id_alias(tokens));
+        columns.min_by_key(|condition| !condition.names_id())
     }
 }
 

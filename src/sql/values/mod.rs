@@ -15,8 +15,8 @@ pub(crate) mod value;
 mod meaning_tests;
 
 pub(crate) use coercion::{
-    Audit, COLLATE, ComparedColumns, Context, Findings, NOT_CONVERTED, ROWID_NAMES, TIME_AS_NUMBER, WHOLE_DECIMAL,
-    comparand, has_ambiguous_number, is_converted, parse_number,
+    Audit, COLLATE, ComparedColumns, Context, DELETED_ID, Findings, NOT_CONVERTED, ROWID_NAMES, TIME_AS_NUMBER,
+    WHOLE_DECIMAL, comparand, has_ambiguous_number, is_converted, parse_number,
 };
 pub(crate) use type_probe::{Marking, TypeProbe, is_ambiguous, is_ambiguous_json, original};
 

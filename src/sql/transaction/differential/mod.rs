@@ -20,6 +20,7 @@ mod foreign_keys;
 mod harness;
 mod plans;
 mod queries;
+mod row_id_names;
 mod savepoints;
 mod schema;
 mod statements;

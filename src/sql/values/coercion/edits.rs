@@ -61,6 +61,10 @@ impl<'a> Edits<'a> {
         self.by_token.range(range).next().is_some()
     }
 
+    pub(super) fn is_replaced(&self, token: usize) -> bool {
+        self.by_token.get(&token).is_some_and(|edit| edit.replacement.is_some())
+    }
+
     pub(super) fn is_untouched(&self, range: Range<usize>) -> bool {
         !self.has_any(range.clone()) && self.collated.range(range).next().is_none()
     }

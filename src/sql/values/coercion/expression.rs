@@ -314,9 +314,7 @@ impl Analyzer<'_, '_> {
         let (qualifier, name) = ((last > start).then(|| tokens.name(last - 2)), tokens.name(last));
         let resolved = match tokens.is_any(last, &super::scope::ROWID_NAMES) {
             true => self.resolve_rowid(qualifier.as_deref(), last)?,
-            false if last == start && name.eq_ignore_ascii_case("row_id") && self.has_declared_row_id() => {
-                self.resolve_row_id(last)?
-            }
+            false if last == start && name.eq_ignore_ascii_case("row_id") => self.resolve_row_id(last)?,
             false => self.resolve(qualifier.as_deref(), &name),
         };
         let is_hidden = self.note_hidden_column(qualifier.as_deref(), &name, resolved.is_some());

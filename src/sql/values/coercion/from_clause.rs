@@ -47,11 +47,14 @@ impl<'c> Analyzer<'_, 'c> {
             for name in &joined {
                 self.note_hidden_column(None, name, true);
             }
-            let joins_by_row_id = joined.contains("row_id") && self.has_declared_row_id();
+            let has_declared_row_id = joined.contains("row_id") && self.has_declared_row_id();
             let (left, right) = self.scope()?.relations.split_at_mut(first);
             // SQLite takes the leftmost column of that name, even a hidden one.
-            if joins_by_row_id
-                && left.iter().find(|relation| relation.column("row_id").is_some()).is_some_and(Relation::hides_row_id)
+            let mut namesakes = left.iter().filter_map(|relation| Some((relation, relation.column("row_id")?)));
+            if joined.contains("row_id")
+                && let Some((first, ty)) = namesakes.next()
+                && first.hides_row_id()
+                && (has_declared_row_id || ty.is_hidden_row_id && namesakes.any(|(_, ty)| !ty.is_hidden_row_id))
             {
                 return Err(super::scope::ambiguous("row_id").hint("join with ON").into());
             }
@@ -110,7 +113,8 @@ impl<'c> Analyzer<'_, 'c> {
             TK_NOT => 2,
             _ => 0,
         };
-        self.scope()?.relations.push(Relation { name, source, joined: HashSet::new() });
+        let relation = Relation { name, source, joined: HashSet::new(), end: self.at };
+        self.scope()?.relations.push(relation);
         Ok(())
     }
 
@@ -153,6 +157,7 @@ impl<'c> Analyzer<'_, 'c> {
     pub(super) fn table_operand(&mut self) -> Step<Type> {
         self.context.access.selects += 1;
         let (name, source) = self.named_source()?;
-        Ok(Relation { name, source, joined: HashSet::new() }.columns().first().map(|(_, ty)| *ty).unwrap_or_default())
+        let relation = Relation { name, source, joined: HashSet::new(), end: self.at };
+        Ok(relation.columns().first().map(|(_, ty)| *ty).unwrap_or_default())
     }
 }

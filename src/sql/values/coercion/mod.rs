@@ -28,6 +28,7 @@ mod midnight;
 mod minimum;
 mod misfit;
 mod mismatch;
+mod row_id;
 mod scope;
 mod select;
 mod trigger_row;
@@ -46,4 +47,5 @@ pub(crate) use convert::{
     WHOLE_DECIMAL, comparand, has_ambiguous_number, is_converted, parse_number, register_functions,
 };
 pub(crate) use expression::TIME_AS_NUMBER;
+pub(crate) use row_id::DELETED_ID;
 pub(crate) use scope::ROWID_NAMES;

@@ -1,13 +1,12 @@
 //! Resolves the names of columns, and SQLite's names for an integer primary key.
 
 use std::collections::HashSet;
-use std::ops::Range;
 use std::rc::Rc;
 
 use ddb_model::{Failure, Table};
 
 use super::analyzer::{Analyzer, Step};
-use super::types::Type;
+use super::types::{Operand, Type};
 use crate::catalog::generate::integer_key;
 use crate::errors::bad;
 use crate::files::quoted;
@@ -30,6 +29,8 @@ pub(super) struct Relation<'c> {
     pub(super) source: Source<'c>,
     /// The lower-case columns of `USING` or `NATURAL`, which `*` leaves out.
     pub(super) joined: HashSet<String>,
+    /// The token after it.
+    pub(super) end: usize,
 }
 
 /// The names that one SELECT defines.
@@ -37,6 +38,8 @@ pub(super) struct Relation<'c> {
 pub(super) struct Scope<'c> {
     pub(super) relations: Vec<Relation<'c>>,
     pub(super) results: Vec<Column>,
+    /// The result that has the alias `row_id`.
+    pub(super) row_id_alias: Option<Operand>,
     /// The first token of each `ON` condition, which may use all these names.
     pub(super) join_conditions: Vec<usize>,
     /// That of the last join, if it is a `LEFT JOIN`.
@@ -68,7 +71,9 @@ impl Relation<'_> {
         };
         let all = (0..table.columns.len()).map(VtabColumn::Column).chain([VtabColumn::RowId, VtabColumn::Revision]);
         let namesakes = all.filter(|column| column.name(table).eq_ignore_ascii_case(name));
-        namesakes.min_by_key(|column| column.name(table) != name).map(|column| Type::of_column(table, column))
+        let column = namesakes.min_by_key(|column| column.name(table) != name)?;
+        let is_hidden_row_id = column == VtabColumn::RowId && table.is_exact() && self.hides_row_id();
+        Some(Type { is_hidden_row_id, ..Type::of_column(table, column) })
     }
 
     /// Whether `row_id` is its hidden column, which an SQLite table would not have.
@@ -97,43 +102,6 @@ impl Analyzer<'_, '_> {
             let column = scope.relations.iter().filter(is_meant).find_map(|relation| relation.column(name));
             column.or_else(|| find(&scope.results, name).filter(|_| qualifier.is_none()))
         })
-    }
-
-    /// Whether a table of the statement declares a column `row_id`.
-    pub(super) fn has_declared_row_id(&self) -> bool {
-        self.context.tables.iter().any(|table| table.allows_sql_names() && table.column("row_id").is_ok())
-    }
-
-    /// Whether a term of `ORDER BY` names a result column `row_id`, which comes before those of tables.
-    pub(super) fn is_row_id_result(&self, term: &Range<usize>) -> bool {
-        self.tokens.is_any(term.start, &["row_id"])
-            && (term.len() == 1 || term.len() == 3 && self.tokens.text(term.start + 1).eq_ignore_ascii_case("collate"))
-            && self.has_declared_row_id()
-            && self.scopes.last().is_some_and(|scope| find(&scope.results, "row_id").is_some())
-    }
-
-    /// As `resolve`, for the unqualified `row_id` at this token. It gets the name of the table that declares it, if SQLite
-    /// would find the hidden column of another one.
-    pub(super) fn resolve_row_id(&mut self, token: usize) -> Step<Option<Type>> {
-        let mut hiding = Vec::new();
-        for scope in self.scopes.iter().rev() {
-            let namesakes = scope.relations.iter().filter(|relation| relation.column("row_id").is_some());
-            let (hidden, declared): (Vec<_>, Vec<_>) = namesakes.partition(|relation| relation.hides_row_id());
-            hiding.extend(hidden);
-            let Some((owner, others)) = declared.split_first() else { continue };
-            if hiding.is_empty() {
-                break;
-            }
-            if owner.name.is_empty()
-                || hiding.iter().any(|other| other.name.eq_ignore_ascii_case(&owner.name))
-                || others.iter().any(|other| !other.joined.contains("row_id") || self.context.access.has_right_join)
-            {
-                return Err(ambiguous("row_id").into());
-            }
-            self.edits.replace(token, format!("{}.row_id", quoted(&owner.name)))?;
-            return Ok(owner.column("row_id"));
-        }
-        Ok(self.resolve(None, "row_id"))
     }
 
     /// As `resolve`, for the `rowid` at this token, which is replaced by its table's key. Only exact tables have a rowid, so

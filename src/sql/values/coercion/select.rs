@@ -7,6 +7,7 @@ use std::rc::Rc;
 use sqlite3_parser::dialect::TokenType::{self, *};
 
 use super::analyzer::{Analyzer, Step, Stop};
+use super::row_id::DELETED_ID;
 use super::scope::{Column, Columns, ROWID_NAMES, Relation, Scope, Source, find};
 use super::types::{Collation, Operand, Type};
 use crate::files::quoted;
@@ -247,7 +248,9 @@ impl<'c> Analyzer<'_, 'c> {
     }
 
     fn results(&mut self, usage: Usage) -> Step<Vec<(Rc<str>, Operand)>> {
-        let (tokens, mut results) = (self.tokens, Vec::new());
+        let tokens = self.tokens;
+        let mut results: Vec<(Rc<str>, Operand)> = Vec::new();
+        let mut row_id_alias = None;
         loop {
             let last = tokens.qualified_end(self.at);
             if tokens.kind(last) == TK_STAR {
@@ -267,11 +270,17 @@ impl<'c> Analyzer<'_, 'c> {
                 if usage != Usage::Operand {
                     self.collate_if_nocase(&operand)?;
                 }
-                results.push((self.result_name(&operand.range, usage)?, operand));
+                let name = self.result_name(&operand.range, usage)?;
+                if self.at > operand.range.end && name.eq_ignore_ascii_case("row_id") && !operand.ty.is_hidden_row_id {
+                    row_id_alias.get_or_insert_with(|| operand.clone());
+                }
+                results.push((name, operand));
             }
             if results.len() > MAX_COLUMNS {
                 return Err(Stop::Syntax);
             } else if !self.accept(TK_COMMA) {
+                let is_returning = results.first().is_some_and(|(name, _)| **name == *DELETED_ID);
+                self.scope()?.row_id_alias = row_id_alias.filter(|_| !is_returning);
                 return Ok(results);
             }
         }
@@ -295,8 +304,7 @@ impl<'c> Analyzer<'_, 'c> {
             }
         } else if last + 1 == inner.end
             && tokens.is_any(last, &["row_id"])
-            && self.has_declared_row_id()
-            && (tokens.name(last) == "row_id" || self.edits.has_any(range.clone()))
+            && (tokens.name(last) == "row_id" && self.has_declared_row_id() || self.edits.has_any(range.clone()))
         {
             self.edits.wrap(range, "", " AS row_id")?;
         } else if usage != Usage::Operand && self.edits.has_any(range.clone()) {

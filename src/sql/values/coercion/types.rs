@@ -147,6 +147,8 @@ pub(super) struct Type {
     pub(super) depends_on_time: bool,
     /// Whether it is always a date without a time of day, or null.
     pub(super) is_date: bool,
+    /// Whether it is the hidden column of an exact table, read by its name `row_id`.
+    pub(super) is_hidden_row_id: bool,
     /// Whether it is a condition that no row meets for which the final `LEFT JOIN` has found a match.
     pub(super) rejects_matches: bool,
 }
@@ -208,6 +210,7 @@ impl Type {
             is_variable: self.is_variable && other.is_variable,
             depends_on_time: self.depends_on_time || other.depends_on_time,
             is_date: self.is_date && other.is_date,
+            is_hidden_row_id: self.is_hidden_row_id && other.is_hidden_row_id,
             rejects_matches: false,
         }
     }
