@@ -193,6 +193,8 @@ pub(crate) struct Needs<'a> {
     pub(crate) ties: &'a [SortTerm],
     /// After about how many rows it may stop.
     pub(crate) limit: Option<f64>,
+    /// How many of those rows it skips.
+    pub(crate) offset: f64,
     /// The positions of the columns besides the id; `None` for whole rows.
     pub(crate) columns: Option<&'a [usize]>,
 }
@@ -230,7 +232,19 @@ impl ScanPlan {
             (Some(_), _) if !self.order.starts_with(needs.order) => {
                 self.ordered_cost(asked, None) + SORT_COST * (rows - 1.0)
             }
-            _ => self.ordered_cost(asked, needs.limit),
+            _ => self.ordered_cost(asked, needs.limit) * self.share_with_offset(asked, needs),
+        }
+    }
+
+    /// The share of its cost that remains under an `OFFSET`. A skipped row is only looked up to test a condition.
+    fn share_with_offset(&self, asked: &[Asked], needs: Needs<'_>) -> f64 {
+        let walks_index = self.index.is_some() && self.walk.is_some() && self.indexed_terms.is_none();
+        match needs.limit {
+            Some(limit) if walks_index && !self.is_covering && asked.is_empty() => {
+                let skipped = needs.offset / limit;
+                1.0 - skipped + skipped / LOOKUP_COST
+            }
+            _ => 1.0,
         }
     }
 

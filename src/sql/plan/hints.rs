@@ -14,6 +14,8 @@ pub(crate) struct PlanHints {
     pub(crate) compared: ComparedColumns,
     /// After about how many ordered rows SQLite may stop.
     pub(crate) limit: Option<f64>,
+    /// How many of those rows an `OFFSET` skips.
+    pub(crate) offset: f64,
     /// Whether the statement is a query of the user, and no part of a write.
     pub(crate) is_query: bool,
     pub(crate) has_join: bool,

@@ -431,3 +431,20 @@ fn repeated_lookups_in_a_unique_index_agree_with_sqlite() {
         same(&tables.store.view(), &sqlite, &text);
     }
 }
+
+#[test]
+fn the_last_pages_of_a_list_walk_its_index() {
+    for kind in ["OFF", "EXACT"] {
+        let tables = Tables::with(&format!(
+            "PRAGMA sqlite_types = {kind}; CREATE TABLE t (id INTEGER PRIMARY KEY, agent TEXT, body TEXT);
+             CREATE INDEX by_agent ON t (agent);
+             WITH c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 300) INSERT INTO t SELECT n, n % 7, n FROM c"
+        ));
+        for order in ["agent", "agent DESC", "agent, id"] {
+            for page in ["10 OFFSET 200", "10 OFFSET 290", "10 OFFSET 5000", "290, 10"] {
+                let plan = tables.line(&format!("EXPLAIN QUERY PLAN SELECT * FROM t ORDER BY {order} LIMIT {page}"));
+                assert!(plan.contains("index by_agent") && !plan.contains("TEMP B-TREE"), "{order} {page}: {plan}");
+            }
+        }
+    }
+}

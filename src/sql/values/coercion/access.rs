@@ -5,6 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use sqlite3_parser::dialect::TokenType::TK_COMMA;
+
 use super::analyzer::{Analyzer, Context, Step};
 use super::collation::COMPARED_AS_TEXT;
 use super::scope::{Relation, Source};
@@ -188,17 +190,24 @@ impl Analyzer<'_, '_> {
     /// Notes a limit with its offset. For `OR`, SQLite may unite several lookups, whose ties come in another order. All
     /// pages must agree on that choice, so their limits are hidden from SQLite and from plans.
     pub(super) fn note_limit(&mut self, terms: &[Operand]) -> Step {
-        let rows = terms.iter().map(|term| match self.literal(term) {
+        let count = |term: &Operand| match self.literal(term) {
             Some(Value::Int(number)) => number as f64,
             _ => ASSUMED_LIMIT,
-        });
-        let mut rows = rows.sum::<f64>().max(1.0);
+        };
+        let mut rows = terms.iter().map(count).sum::<f64>().max(1.0);
+        let mut offset = match terms {
+            [offset, limit] if self.tokens.previous(limit.range.start) == TK_COMMA => count(offset),
+            [_, offset] => count(offset),
+            _ => 0.0,
+        };
         if self.context.access.has_or {
-            rows = ASSUMED_LIMIT;
+            (rows, offset) = (ASSUMED_LIMIT, 0.0);
             terms.iter().try_for_each(|term| self.edits.wrap(&term.range, " ifnull(", ", NULL)"))?;
         }
-        let limit = &mut self.context.access.hints.limit;
-        *limit = Some(limit.map_or(rows, |least| least.min(rows)));
+        let hints = &mut self.context.access.hints;
+        if hints.limit.is_none_or(|least| rows < least) {
+            (hints.limit, hints.offset) = (Some(rows), offset);
+        }
         Ok(())
     }
 

@@ -103,7 +103,7 @@ impl Tab {
         let may_stop = matches!(info.distinct(), DistinctMode::Ordered) && !(order.is_empty() && hints.has_order_by);
         let limit = hints.limit.filter(|_| may_stop);
         let columns = self.stored_columns(info.col_used());
-        let needs = Needs { order: &order, ties: &[], limit, columns: columns.as_deref() };
+        let needs = Needs { order: &order, ties: &[], limit, offset: hints.offset, columns: columns.as_deref() };
         let ties = self.ties((&request, info), &asked, needs);
         // For `DISTINCT`, the ties are the whole order.
         let is_distinct = matches!(info.distinct(), DistinctMode::Distinct) && !ties.is_empty();
