@@ -13,7 +13,7 @@ use super::driver::OpenStreams;
 use super::jobs::run_jobs;
 use super::observe::{AuditLevel, SlowLog};
 use super::request::{AnswerLimits, blocking_trial, read_error};
-use super::sql::Behaviors;
+use super::sql::{Behaviors, SchemaCache};
 use super::tables::SizeCache;
 use super::transactions::{Contention, OpenTransactions, TableLocks};
 use ddb_config::Config;
@@ -31,6 +31,9 @@ const MAX_HISTORY_SCANS: usize = 4;
 
 /// The most concurrent searches that sort.
 const MAX_SORTS: usize = 8;
+
+/// The most statements that look for the table of an index or a trigger at once.
+const MAX_OWNER_LOOKUPS: usize = 2;
 
 /// The most first chunks that searches of several shards wait for.
 const MAX_FIRST_CHUNKS: usize = 64;
@@ -61,6 +64,8 @@ pub struct Service {
     pub(super) history_scans: Arc<Semaphore>,
     /// Limits concurrent searches that sort, as each needs memory.
     pub(super) sort_permits: Semaphore,
+    /// Limits the lookups of indexes and triggers, for each of which every shard describes all its tables.
+    pub(super) owner_lookups: Semaphore,
     /// Limits the chunks from other shards whose size is not known yet.
     pub(super) first_chunk_permits: Semaphore,
     /// Limits concurrent SQL queries.
@@ -89,6 +94,7 @@ pub struct Service {
     pub(super) transactions: OpenTransactions,
     pub(super) streams: OpenStreams,
     pub(super) sizes: SizeCache,
+    pub(super) schemas: SchemaCache,
     pub(super) feeds: Arc<Feeds>,
     pub(super) slow_log: Arc<SlowLog>,
     audit_level: AtomicU8,
@@ -110,6 +116,7 @@ impl Service {
             answers: AnswerLimits::new(answer_bytes),
             history_scans: Arc::new(Semaphore::new(ddb_memory::scaled(MAX_HISTORY_SCANS))),
             sort_permits: Semaphore::new(MAX_SORTS),
+            owner_lookups: Semaphore::new(MAX_OWNER_LOOKUPS),
             first_chunk_permits: Semaphore::new(MAX_FIRST_CHUNKS),
             query_permits: Arc::new(Semaphore::new(MAX_SQL_THREADS)),
             paused_query_permits: Arc::new(Semaphore::new(ddb_memory::scaled(MAX_PAUSED_QUERIES))),
@@ -126,6 +133,7 @@ impl Service {
             transactions: OpenTransactions::default(),
             streams: OpenStreams::new(),
             sizes: SizeCache::default(),
+            schemas: SchemaCache::default(),
             feeds: Feeds::new(group.clone()),
             slow_log: SlowLog::new(group.id(), config.slow_ms, move || clock.now_ms()),
             audit_level: AtomicU8::new(AuditLevel::parse(&config.audit) as u8),

@@ -1,6 +1,6 @@
 //! Finds the tables of the indexes, triggers and foreign keys that SQL uses, by asking all shards.
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use crate::request::Route;
 use crate::session::Session;
@@ -29,6 +29,10 @@ impl Session {
         references: &TableReferences,
         deadline: Instant,
     ) -> Result<Vec<String>, Failure> {
+        let busy = |_| Failure::new(Code::Overloaded, "too many concurrent schema changes; nothing was written");
+        // The shards need some of the time to answer.
+        let wait = deadline.saturating_duration_since(Instant::now()) * 2 / 3;
+        let _permit = timeout(wait, self.service.owner_lookups.acquire()).await.map_err(busy)?;
         let route = Route { catalog_version: self.service.shards.version(), ..Route::default() };
         let all = self.with_route(route).list_all_tables(false, deadline).await?.tables;
         let map = &self.service.shards.required()?.map;

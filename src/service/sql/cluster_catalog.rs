@@ -3,28 +3,23 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use ddb_model::{Actor, Code, FOURTH_EDITION, Failure, SIXTH_EDITION, SqlQuery};
 
 use ddb_shards::calls;
 use ddb_sql::{ClusterCatalog, ShardUsage, TableReferences};
-use ddb_store::{decode_schema, encode_schema};
+use ddb_store::encode_schema;
 use futures::future::try_join_all;
 use tokio::time::Instant;
 
-use crate::request::store_failure;
+use super::schema_cache::{ListSchemas, Schemas};
 use crate::session::Session;
 
 const RETRY_PAUSE: std::time::Duration = std::time::Duration::from_millis(20);
 
 calls! {
-    /// Asks for the layout of the shard's map, and for its readable tables with their sequences. Since protocol 6.
-    pub(crate) ListSchemas = "schemas" { actor: Actor } -> Schemas;
     /// Asks for the shard's revision and size. Since protocol 8.
     pub(crate) GetUsage = "usage" { actor: Actor, counts_pages: bool } -> ShardUsage;
 }
-
-type Schemas = (u64, Vec<(Bytes, i64)>);
 
 impl Session {
     /// The catalog for a query, if it reads that and there are shards.
@@ -46,7 +41,7 @@ impl Session {
         references: Arc<TableReferences>,
         deadline: Instant,
     ) -> Result<Option<Arc<ClusterCatalog>>, Failure> {
-        let (shards, call) = (&self.service.shards, ListSchemas { actor: self.requester.actor.clone() });
+        let (shards, actor) = (&self.service.shards, &self.requester.actor);
         while Instant::now() < deadline {
             // This also brings the newest views.
             shards.refresh(deadline).await?;
@@ -57,31 +52,31 @@ impl Session {
             self.group().await_edition(FOURTH_EDITION, deadline).await?;
             let active: Vec<_> = local.map.active().collect();
             let asked = if references.reads_only_data_version { Vec::new() } else { active.clone() };
-            let replies = try_join_all(asked.into_iter().map(|shard| shards.call(shard, &call, deadline))).await?;
+            let list = async |shard| self.service.schemas.fetch(shards, shard, actor, deadline).await?;
+            let replies = try_join_all(asked.into_iter().map(list)).await?;
             // Otherwise a table is moving, and may be in no reply.
-            if replies.iter().all(|(layout, _)| *layout == local.map.layout) {
+            if replies.iter().all(|reply| reply.layout == local.map.layout) {
                 let mut catalog = ClusterCatalog::default();
                 let checks = &references.integrity_checks;
                 let mut checked = BTreeSet::new();
-                for (schema, sequence) in replies.into_iter().flat_map(|(_, tables)| tables) {
-                    let table = decode_schema(&schema).map_err(store_failure)?;
+                for (table, sequence) in replies.iter().flat_map(|reply| &reply.tables) {
                     if checks.covers(&table.name) {
                         checked.insert(table.name.clone());
                     }
-                    catalog.add(table, sequence);
+                    catalog.add(table.clone(), *sequence);
                 }
                 for problems in self.check_in_shards(&local, checked, checks.has_indexes, deadline).await? {
                     catalog.add_problems(problems);
                 }
                 if references.reads_usage {
                     self.group().await_edition(SIXTH_EDITION, deadline).await?;
-                    let call = GetUsage { actor: call.actor.clone(), counts_pages: references.counts_pages };
+                    let call = GetUsage { actor: actor.clone(), counts_pages: references.counts_pages };
                     let calls = active.into_iter().map(|shard| shards.call(shard, &call, deadline));
                     catalog.set_usage(try_join_all(calls).await?);
                 }
                 return Ok(Some(Arc::new(catalog)));
             }
-            shards.await_layout(replies.iter().map(|(layout, _)| *layout).max().unwrap_or(0), deadline).await?;
+            shards.await_layout(replies.iter().map(|reply| reply.layout).max().unwrap_or(0), deadline).await?;
             tokio::time::sleep(RETRY_PAUSE).await;
         }
         Err(Failure::new(Code::Timeout, "a move did not end in time; nothing was read"))

@@ -6,12 +6,14 @@ mod memory_backoff;
 mod query_permit;
 mod remote_integrity;
 mod remote_schemas;
+mod schema_cache;
 mod sql;
 
 pub use sql::RowEncoder;
 
-pub(crate) use cluster_catalog::{GetUsage, ListSchemas};
+pub(crate) use cluster_catalog::GetUsage;
 pub(crate) use inline_sql::{Behavior, Behaviors, TextHash};
 pub(crate) use memory_backoff::{wait_for_index, wait_for_memory};
 pub(crate) use remote_integrity::CheckIntegrity;
+pub(crate) use schema_cache::{ListSchemas, SchemaCache};
 pub(crate) use sql::{CancelOnDrop, sql_failure};

@@ -7,12 +7,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::time::Instant;
 
-use super::cluster_catalog::ListSchemas;
-use crate::request::store_failure;
 use crate::session::Session;
 use ddb_model::{Actor, FOURTH_EDITION, Failure, MAIN, WriteOutcome};
 use ddb_sql::RemoteSchemas;
-use ddb_store::decode_schema;
 
 /// How long a shard may take to answer. The request may not need it, and then has to go on in time.
 const SCHEMAS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -27,20 +24,16 @@ impl Session {
         };
         let now = Instant::now();
         let deadline = now + SCHEMAS_TIMEOUT.min(deadline.saturating_duration_since(now) / 3);
-        let call = ListSchemas { actor: Actor::Trusted };
         let others: Vec<_> = local.map.active().filter(|shard| *shard != local.id).collect();
-        let calls: Vec<_> = others.iter().map(|shard| shards.call(*shard, &call, deadline)).collect();
+        let calls: Vec<_> =
+            others.iter().map(|shard| self.service.schemas.fetch(shards, *shard, &Actor::Trusted, deadline)).collect();
         let (refreshed, replies) = futures::join!(shards.refresh(deadline), join_all(calls));
         let mut tables = Vec::new();
         let mut failures = BTreeMap::new();
         failures.extend(refreshed.err().filter(|_| local.id != MAIN).map(|failure| (MAIN, failure)));
         for (shard, reply) in others.into_iter().zip(replies) {
-            match reply {
-                Ok((_, schemas)) => {
-                    for (schema, _) in schemas {
-                        tables.push(decode_schema(&schema).map_err(store_failure)?);
-                    }
-                }
+            match reply? {
+                Ok(schemas) => tables.extend(schemas.tables.iter().map(|(table, _)| table.clone())),
                 Err(failure) => _ = failures.insert(shard, failure),
             }
         }

@@ -1,6 +1,7 @@
 //! What a schema change has to know of other shards: the current views, and the tables there.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use crate::ddl::alike;
 use ddb_model::{Failure, MAIN, ShardId, Table};
@@ -11,7 +12,7 @@ pub struct RemoteSchemas {
     /// This shard, after it has fetched the views from shard 0.
     pub latest: View,
     /// The tables of the other shards.
-    pub tables: Vec<Table>,
+    pub tables: Vec<Arc<Table>>,
     /// The errors of the shards that did not answer. They only stop a change that needs those shards.
     pub failures: BTreeMap<ShardId, Failure>,
 }
@@ -24,9 +25,9 @@ impl RemoteSchemas {
     /// The schemas of the whole cluster, without rows. Those of this shard come from `local`, which may be a draft.
     pub fn merged_with(&self, local: &View) -> Result<View, StoreError> {
         let local = local.privileged();
-        let tables = self.tables.iter().chain(local.shown().map(|table| &**table));
+        let tables = self.tables.iter().chain(local.shown());
         let views = if local.shard_id() == MAIN { &local } else { &self.latest };
-        views.with_remote_tables(tables.map(|table| (table.clone(), 0)).collect())
+        views.with_remote_tables(tables.map(|table| (Table::clone(table), 0)).collect())
     }
 
     /// Whether an application's table that `local` lacks, and that its reader may see, has an index of this name.

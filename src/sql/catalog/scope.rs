@@ -23,8 +23,8 @@ pub struct ClusterCatalog {
 
 impl ClusterCatalog {
     /// Adds a table, or another part of a hashed one.
-    pub fn add(&mut self, table: Table, sequence: i64) {
-        let (_, highest) = self.tables.entry(table.name.clone()).or_insert((Arc::new(table), sequence));
+    pub fn add(&mut self, table: Arc<Table>, sequence: i64) {
+        let (_, highest) = self.tables.entry(table.name.clone()).or_insert((table, sequence));
         *highest = sequence.max(*highest);
     }
 

@@ -174,3 +174,38 @@ async fn a_large_transaction_fits_or_is_refused_in_time() {
     assert_eq!(run("SELECT count(*) FROM big").await.expect(200).json["rows"], json!([[5 * NEAR_LIMIT_ROWS]]));
     assert_eq!(cluster.ended(1), None);
 }
+
+#[tokio::test]
+#[ignore = "make memory-limit"]
+async fn waiting_schema_changes_share_the_schemas_of_other_shards() {
+    let main = Cluster::start(1).await;
+    let mut small = Cluster::prepare(1, json!({"shard": 1}));
+    let Some(_cgroup) = Cgroup::around(&mut small) else { return };
+    small.spawn(101);
+    small.leader().await;
+    main.type_in(&format!("shard add 1 {}", small.endpoints()), 0);
+    let columns = super::repeat("column_# TEXT", 30, ", ");
+    for batch in 0..10 {
+        main.commit(1, &super::repeat(&format!("CREATE TABLE t{batch}_# ({columns})"), 50, "; ")).await;
+    }
+    main.type_in("table create a id:int n:int --shards 1", 0);
+    small.commit(101, "CREATE INDEX i ON a (n)").await;
+    for query in [
+        "CREATE INDEX IF NOT EXISTS i ON a (n)",
+        "INSERT INTO a (n) SELECT 1 FROM sqlite_master WHERE name = 'a'",
+        "DROP INDEX IF EXISTS missing",
+    ] {
+        let steps = ["BEGIN IMMEDIATE", "INSERT INTO a (n) VALUES (0)"];
+        let requests = steps.map(|sql| json!({"type": "execute", "stmt": {"sql": sql}}));
+        // The others wait until this transaction has been idle for too long.
+        small.post(101, "/v3/pipeline", json!({"requests": requests})).await.expect(200);
+        let send = |_| small.post(101, "/v1/sql?timeout=15s", json!({"query": query, "write": true}));
+        let statuses: Vec<_> = join_all((0..150).map(send)).await.iter().map(|answer| answer.status).collect();
+        let succeeded = statuses.iter().filter(|status| **status == 200).count();
+        remark(&format!("\n{query}: {succeeded} of 150 succeeded, in {} MiB", small.memory(101)));
+        // On a slow machine, some run out of time.
+        assert!(succeeded > 10 && statuses.iter().all(|status| [200, 409, 429, 504].contains(status)), "{statuses:?}");
+        assert!(small.memory(101) < 160, "{query}");
+    }
+    drop(small);
+}

@@ -6,11 +6,9 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::restore_options::RestoreOptions;
-use crate::request::store_failure;
 use crate::session::Session;
-use crate::sql::ListSchemas;
 use ddb_model::{FOURTH_EDITION, Failure, ShardId, Table, placement_key};
-use ddb_store::{View, decode_schema};
+use ddb_store::View;
 
 /// The most names in a warning.
 const MAX_NAMED: usize = 20;
@@ -78,15 +76,15 @@ impl Session {
         shards: BTreeSet<ShardId>,
         deadline: Instant,
     ) -> Result<Vec<Arc<Table>>, Failure> {
-        let (view, call) = (self.read_latest(deadline).await?, ListSchemas { actor: self.requester.actor.clone() });
+        let view = self.read_latest(deadline).await?;
         let mut tables = local_tables_with_triggers(&view);
         for shard in shards {
             if shard != view.shard_id() && view.edition() >= FOURTH_EDITION {
-                for (schema, _) in self.service.shards.call(shard, &call, deadline).await?.1 {
-                    tables.extend(
-                        Some(decode_schema(&schema).map_err(store_failure)?).filter(Table::has_triggers).map(Arc::new),
-                    );
-                }
+                let schemas =
+                    self.service.schemas.fetch(&self.service.shards, shard, &self.requester.actor, deadline).await??;
+                tables.extend(
+                    schemas.tables.iter().map(|(table, _)| table).filter(|table| table.has_triggers()).cloned(),
+                );
             }
         }
         Ok(tables)
