@@ -36,7 +36,7 @@ impl Session {
     }
 
     #[crate::boxed]
-    async fn fetch_catalog(
+    pub(crate) async fn fetch_catalog(
         &self,
         references: Arc<TableReferences>,
         deadline: Instant,

@@ -12,13 +12,15 @@ use super::usage::{Measure, ShardUsage};
 use crate::query::{IntegrityProblems, Notes};
 
 /// The readable tables of all shards, each with its row in `sqlite_sequence`.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct ClusterCatalog {
     tables: BTreeMap<String, (Arc<Table>, i64)>,
     /// Empty unless the statement asks for it.
     usage: Vec<ShardUsage>,
     /// Empty unless the statement checks tables that are hashed or in other shards.
     problems: IntegrityProblems,
+    /// Whether the ids of views are ignored, which each shard assigns by itself.
+    is_canonical: bool,
 }
 
 impl ClusterCatalog {
@@ -26,6 +28,12 @@ impl ClusterCatalog {
     pub fn add(&mut self, table: Arc<Table>, sequence: i64) {
         let (_, highest) = self.tables.entry(table.name.clone()).or_insert((table, sequence));
         *highest = sequence.max(*highest);
+    }
+
+    /// A copy that gives the same rows in the same order, whichever shard reads it.
+    #[must_use]
+    pub fn to_canonical(&self) -> ClusterCatalog {
+        ClusterCatalog { is_canonical: true, ..self.clone() }
     }
 
     /// Sets the usage of each shard.
@@ -119,12 +127,18 @@ impl Scope {
             .filter(|table| !self.is_local(table))
     }
 
+    /// The position of a table or view among those of its shard.
+    pub(super) fn position(&self, table: &Table) -> u32 {
+        let is_canonical = self.cluster.as_ref().is_some_and(|cluster| cluster.is_canonical);
+        if is_canonical && table.view().is_some() { u32::MAX } else { table.id }
+    }
+
     /// All tables and views. Those of one shard are in the order of their creation.
     pub(crate) fn all(&self) -> &[Arc<Table>] {
         self.all.get_or_init(|| {
             let local = self.view.shown().chain(self.view.views()).filter(|table| self.is_local(table));
             let mut all: Vec<Arc<Table>> = local.chain(self.remote()).cloned().collect();
-            all.sort_by_cached_key(|table| (self.view.distribution(&table.name).first(), table.id));
+            all.sort_by_cached_key(|table| (self.view.distribution(&table.name).first(), self.position(table)));
             all
         })
     }

@@ -17,3 +17,4 @@ pub use remote_aggregates::run_remote;
 pub(crate) use first_id::FirstId;
 pub(crate) use remote::{FoundRows, Remote};
 pub(crate) use shard_keys::ShardKeys;
+pub(crate) use stable_key::calls_volatile_function;

@@ -58,11 +58,16 @@ fn first_declared_key(text: &str, view: &View) -> Option<FirstId> {
 /// Whether a text calls a volatile function, or names a view, which might.
 fn is_volatile(text: &str, view: &View) -> bool {
     let views: BTreeSet<String> = view.all_views().map(|own| own.name.to_ascii_lowercase()).collect();
+    calls_volatile_function(text)
+        || lex(text).any(|(bytes, _)| views.contains(&unquote(&text[bytes]).to_ascii_lowercase()))
+}
+
+pub(crate) fn calls_volatile_function(text: &str) -> bool {
     let mut follows_function = false;
     lex(text).any(|(bytes, kind)| {
         let name = unquote(&text[bytes]).to_ascii_lowercase();
         let is_call = follows_function && matches!(kind, Ok(TK_LP));
         follows_function = VOLATILE_FUNCTIONS.contains(&name.as_str());
-        is_call || matches!(kind, Ok(TK_CTIME_KW)) || views.contains(&name)
+        is_call || matches!(kind, Ok(TK_CTIME_KW))
     })
 }

@@ -12,7 +12,7 @@ use super::text_cache::TextCache;
 use crate::catalog::{Kind, Measure, Pragma, Relation};
 use crate::limits::Budget;
 use crate::query::IntegrityChecks;
-use crate::remote::{FirstId, IdHint};
+use crate::remote::{FirstId, IdHint, calls_volatile_function};
 use ddb_model::{EXACT_BY_DEFAULT, Failure, Filter, SqlParams, USER_VERSION, placement_key};
 
 /// SQLite refuses a statement with more open parentheses, and no cluster has this many tables.
@@ -52,6 +52,9 @@ pub struct TableReferences {
     declares_content: bool,
     /// Whether they read `sqlite_master` or the like, which is not among the tables.
     pub reads_catalog: bool,
+    /// Whether they are queries whose results depend on nothing but schemas and sequences.
+    #[doc(hidden)]
+    pub reads_only_schemas: bool,
     /// Whether it reads a version or the size of the database, and whether the size is among those.
     #[doc(hidden)]
     pub reads_usage: bool,
@@ -138,6 +141,12 @@ impl TableReferences {
             found.add_statement(&tokens, std::mem::replace(&mut start, end + 1), end);
         }
         found.reads_only_data_version = found.is_query() && found.tables.iter().eq(["pragma_data_version"]);
+        let is_about_schemas = |name: &String| {
+            Relation::named(name)
+                .is_some_and(|relation| !matches!(relation.kind, Kind::KeyCheck | Kind::Integrity | Kind::Usage(_)))
+        };
+        let names_only_schemas =
+            found.tables.iter().all(is_about_schemas) && found.integrity_checks == IntegrityChecks::default();
         for name in found.tables.extract_if(.., |name| Relation::named(name).is_some()).collect::<Vec<_>>() {
             match Relation::named(&name).map(|relation| relation.kind) {
                 Some(Kind::UserVersion) => _ = found.defined_views.insert(USER_VERSION.into()),
@@ -156,6 +165,10 @@ impl TableReferences {
         }
         found.tables.retain(|name| found.temporary.is_empty() || !found.temporary.contains(&placement_key(name)));
         found.reads_catalog |= found.checks_all_keys;
+        found.reads_only_schemas = found.reads_catalog
+            && names_only_schemas
+            && found.defined_views.is_empty()
+            && !(found.defines || found.writes || found.checks_all_keys || calls_volatile_function(text));
         found.id_condition = SimpleSelect::parse(&tokens).and_then(|select| select.id_condition(&tokens));
         Ok(found)
     }

@@ -197,3 +197,90 @@ async fn sequences_and_key_checks_restart_a_transaction() {
     assert_in_shard(&shards[0], "checked", 1);
     assert_in_shard(&shards[0], "numbered", 1);
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn second_instance_does_not_repeat_a_migration() {
+    let (shards, mut first) = with_moved_table().await;
+    run(&mut first, &shards[0], "INSERT INTO home VALUES (1)\nALTER TABLE home ADD n INT").await;
+    let openings = ["BEGIN IMMEDIATE", "BEGIN", "BEGIN IMMEDIATE\nCREATE TEMP TABLE scratch (n)"];
+    for (round, (host, opening)) in shards.iter().zip(openings).enumerate() {
+        for table in ["item", "home"] {
+            let guard = format!("SELECT count(*) FROM pragma_table_info('{table}') WHERE name = 'c{round}'");
+            let step = format!("ALTER TABLE {table} ADD c{round} INT");
+            let mut second = Stream::default();
+            run(&mut second, host, &format!("{opening}\n{guard} => 0")).await;
+            run(&mut first, &shards[0], &step).await;
+            let script = format!(
+                "UPDATE {table} SET n = n * 100 => SQLITE_BUSY
+                {step} => SQLITE_BUSY
+                ROLLBACK
+                {opening}
+                {guard} => 1
+                UPDATE {table} SET n = n + 1
+                COMMIT"
+            );
+            run(&mut second, host, &script).await;
+        }
+    }
+    run(&mut first, &shards[0], "SELECT n FROM item => 13").await;
+}
+
+#[tokio::test]
+async fn read_of_the_catalog_is_validated_in_the_shard_where_the_transaction_restarts() {
+    let (shards, mut stream) = with_moved_table().await;
+    let script = "BEGIN IMMEDIATE
+        SELECT count(*) FROM pragma_table_info('item') => 2
+        CREATE TABLE new_item (id INTEGER PRIMARY KEY, n INT)";
+    run(&mut stream, &shards[0], script).await;
+    run(&mut Stream::default(), &shards[1], "BEGIN IMMEDIATE\nALTER TABLE item ADD migrated\nCOMMIT").await;
+    run(&mut stream, &shards[0], "INSERT INTO new_item SELECT id, n * 100 FROM item => SQLITE_BUSY").await;
+    run(&mut stream, &shards[0], "COMMIT => SQLITE_BUSY\nROLLBACK").await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn two_transactions_do_not_reserve_the_same_ids() {
+    let (shards, mut first) = with_moved_table().await;
+    let script = "CREATE TABLE part (id INTEGER PRIMARY KEY AUTOINCREMENT, item INT REFERENCES item (id))
+        INSERT INTO part (item) VALUES (1)";
+    run(&mut first, &shards[0], script).await;
+    let raise = "UPDATE sqlite_sequence SET seq = seq + 100 WHERE name = 'part'";
+    for (host, last) in shards.iter().zip([1, 101, 201]) {
+        let read = format!("BEGIN IMMEDIATE\nSELECT seq FROM sqlite_sequence WHERE name = 'part' => {last}");
+        let mut second = Stream::default();
+        run(&mut second, host, &read).await;
+        run(&mut first, host, &format!("{read}\n{raise}\nCOMMIT")).await;
+        run(&mut second, host, &format!("{raise} => SQLITE_BUSY\nROLLBACK")).await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn unchanged_reads_of_the_catalog_stop_no_transaction() {
+    let (shards, mut stream) = with_moved_table().await;
+    let script = "CREATE VIEW z AS SELECT 1\nCREATE TABLE middle (n)\nCREATE VIEW a AS SELECT 2";
+    run(&mut stream, &shards[0], script).await;
+    shards[0].type_in("table create spread id:int --shards 1,2", 0);
+    let reads = "SELECT 'ok', group_concat(rowid || name || sql) FROM sqlite_master WHERE name NOT LIKE 'other%'
+        SELECT 'ok', random() FROM sqlite_master
+        SELECT 'ok', * FROM pragma_data_version
+        SELECT count(*) FROM pragma_table_info('item') => 2";
+    for (round, host) in shards.iter().enumerate() {
+        run(&mut stream, host, &format!("BEGIN IMMEDIATE\n{reads}")).await;
+        run(&mut Stream::default(), host, &format!("CREATE TABLE other{round} (n)")).await;
+        run(&mut stream, host, &format!("CREATE TABLE own (n)\n{reads}\nUPDATE item SET n = n + 1\nROLLBACK")).await;
+        for id in 0..4 {
+            let insert = format!("INSERT INTO spread VALUES ({round}{id} + 1)");
+            run(&mut stream, host, &format!("BEGIN IMMEDIATE\n{reads}\n{insert}\nCOMMIT")).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn deferred_transaction_validates_its_reads_of_the_catalog_without_shards() {
+    let (cluster, mut stream) = (Cluster::start(1).await, Stream::default());
+    run(&mut stream, &cluster, "CREATE TABLE t (n)\nBEGIN\nSELECT count(*) FROM pragma_table_info('t') => 1").await;
+    run(&mut Stream::default(), &cluster, "ALTER TABLE t ADD migrated").await;
+    run(&mut stream, &cluster, "UPDATE t SET n = n * 100 => SQLITE_BUSY\nROLLBACK").await;
+}

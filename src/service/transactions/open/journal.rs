@@ -3,7 +3,7 @@
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::messages::{Executed, Outcome, Step};
-use ddb_model::{Code, Failure, SqlResult};
+use ddb_model::{Code, Failure, SqlResult, TypedResults};
 
 /// The limit for all requests together, and for the results of each.
 const MAX_BYTES: usize = 4 << 20;
@@ -41,11 +41,15 @@ pub(super) fn is_transient(failure: &Failure) -> bool {
     failure.retryable || failure.code == Code::TransactionLost
 }
 
+pub(super) fn digest_of(results: &TypedResults) -> Option<u128> {
+    postcard::to_extend(results, Vec::new()).ok().map(|bytes| xxh3_128(&bytes))
+}
+
 /// What the client learns from a statement; `None` if that is too large to compare.
 pub(super) fn outcome_of(result: &Result<Executed, Failure>) -> Option<Outcome> {
     match result {
         Ok(Executed { results, .. }) if results.0.iter().map(SqlResult::bytes).sum::<usize>() > MAX_BYTES => None,
-        Ok(Executed { results, .. }) => postcard::to_extend(results, Vec::new()).ok().map(|bytes| Ok(xxh3_128(&bytes))),
+        Ok(Executed { results, .. }) => digest_of(results).map(Ok),
         Err(failure) => Some(Err(failure.code)),
     }
 }
@@ -53,7 +57,7 @@ pub(super) fn outcome_of(result: &Result<Executed, Failure>) -> Option<Outcome> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ddb_model::{ColumnType, SqlColumn, TypedResults, Value};
+    use ddb_model::{ColumnType, SqlColumn, Value};
 
     #[test]
     fn results_keep_their_digest() {

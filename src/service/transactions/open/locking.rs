@@ -91,6 +91,7 @@ impl Session {
 impl Turn<'_> {
     pub(super) async fn acquire_lock(&mut self) -> Result<WriteLock, Failure> {
         lock(&self.entry.activity).lock = LockStatus::Waiting;
+        self.open.catalog_reads.needs_validation = !self.open.catalog_reads.is_empty();
         self.session
             .acquire_write_lock(self.busy_deadline)
             .await
@@ -174,6 +175,9 @@ impl Turn<'_> {
     ) -> Result<View, Failure> {
         let latest = self.lock_and_read(new, locks, uses_tables).await?;
         self.check_not_moved(&latest, self.open.tables.iter().chain(new))?;
+        if self.open.lock.is_some() && self.open.catalog_reads.needs_validation {
+            self.validate_catalog_reads().await.inspect_err(|_| self.open.lock = None)?;
+        }
         let Some(draft) = &mut self.open.draft else { return self.begin_draft(latest.clone()).map(|()| latest) };
         // Rights go by name, so one that was granted for a new table would also cover its predecessor.
         if draft.snapshot().would_reveal_dropped(&latest) {

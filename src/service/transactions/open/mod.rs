@@ -4,9 +4,11 @@
 //! If its first table is in another shard, the host relays them to a node there. `statement` runs SQL in it, after `locking`
 //! has brought its lock and its snapshot up to date, and `finish` commits it. `supervision` is for operators.
 //! With shards, `placement` routes each statement, and `restart` takes a transaction to its first existing table.
+//! `validate_catalog` checks the queries of the catalog that came before the lock.
 //!
 //! Not supported: transactions across shards.
 
+mod catalog_reads;
 mod client;
 mod eviction;
 mod finish;
@@ -19,6 +21,7 @@ mod placement;
 mod restart;
 mod statement;
 mod supervision;
+mod validate_catalog;
 
 pub use messages::TransactionId;
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::catalog_reads::CatalogReads;
 use super::eviction::{Evictions, Occupant};
 use super::journal::Journal;
 use ddb_memory::scaled;
@@ -77,6 +78,7 @@ pub(crate) struct OpenTransaction {
     /// What its PRAGMAs have set, if it belongs to no connection.
     pub(crate) overrides: ddb_sql::Overrides,
     pub(crate) has_read_catalog: bool,
+    pub(super) catalog_reads: CatalogReads,
     pub(super) journal: Journal,
     /// Whether it has created or dropped a view, or used a stored setting. These are in shard 0.
     pub(super) defines_views: bool,

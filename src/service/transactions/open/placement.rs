@@ -100,7 +100,8 @@ impl Turn<'_> {
     pub(super) async fn elsewhere(&mut self, shard: ShardId, route: &Route) -> Result<Placed, Failure> {
         let has_draft = self.open.draft.is_some();
         let may_restart = self.supports_restart() && !self.open.journal.is_closed;
-        if self.is_replay || !(has_draft || self.open.is_relayed && may_restart) {
+        let needs_restart = self.open.is_relayed || !self.open.catalog_reads.is_empty();
+        if self.is_replay || !(has_draft || needs_restart && may_restart) {
             return Ok(Placed::Elsewhere(shard));
         }
         self.check_not_moved(&self.session.group().local(), &self.open.tables)?;
@@ -117,7 +118,7 @@ impl Turn<'_> {
             mode: open.mode,
             savepoints: savepoints.clone(),
             began_with_savepoint: open.began_with_savepoint,
-            steps: open.journal.steps.clone(),
+            steps: open.catalog_reads.steps().chain(&open.journal.steps).cloned().collect(),
             tables: route.tables.clone(),
         })))
     }

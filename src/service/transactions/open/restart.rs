@@ -37,7 +37,7 @@ impl Turn<'_> {
         {
             return self.open.journal.close();
         }
-        // With shards, the catalog is no part of a snapshot.
+        // Queries of the catalog are in `catalog_reads`.
         let uses_tables = references.defines || references.writes || !references.tables.is_empty();
         if uses_tables && !result.as_ref().is_err_and(is_transient) {
             match outcome_of(result) {
@@ -128,6 +128,8 @@ impl Turn<'_> {
         tokio::task::yield_now().await;
         if step.outcome.is_none() {
             return self.serve(step.request.clone()).await.map(|_| true);
+        } else if self.adopt_catalog_read(step).await? {
+            return Ok(true);
         }
         let result = match self.execute(&step.request).await {
             Ok(Placed::Here(executed)) => Ok(executed),

@@ -99,7 +99,12 @@ impl Turn<'_> {
                 Ok(()) => {
                     let result = self.run(query, &statements).await;
                     self.record_statement(request, &references, &route, &result);
-                    result
+                    match result {
+                        Ok(executed) if references.reads_only_schemas => {
+                            self.record_catalog_read(request, &statements, &executed).await.map(|()| executed)
+                        }
+                        result => result,
+                    }
                 }
                 Err(failure) => Err(failure),
             };
@@ -276,12 +281,16 @@ impl Turn<'_> {
 
     /// Counts the transaction's memory.
     pub(super) fn account(&self) -> Result<(), Failure> {
-        let OpenTransaction { draft, savepoints, tables, journal, .. } = &*self.open;
+        let OpenTransaction { draft, savepoints, tables, journal, catalog_reads, .. } = &*self.open;
         let savepoints: usize =
             savepoints.iter().map(|name| SAVEPOINT_BYTES + name.len() + tables.len() * size_of::<String>()).sum();
         self.session.service.transactions.resize(
             self.entry,
-            draft.as_ref().map_or(0, |draft| draft.bytes()) + savepoints + tables.len() * TABLE_BYTES + journal.bytes,
+            draft.as_ref().map_or(0, |draft| draft.bytes())
+                + savepoints
+                + tables.len() * TABLE_BYTES
+                + journal.bytes
+                + catalog_reads.bytes,
         )
     }
 }
