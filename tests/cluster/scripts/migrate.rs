@@ -38,6 +38,22 @@ async fn four_jobs_apply_each_file_once_while_leaders_are_killed() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
+async fn jobs_that_lose_a_race_on_exact_tables_go_on() {
+    let cluster = Cluster::start(1).await;
+    write(&cluster, "0.sql", "CREATE TABLE t (n UNIQUE)");
+    for step in 1..20 {
+        write(&cluster, &format!("{step}.sql"), &format!("ALTER TABLE t ADD c{step}"));
+    }
+    let jobs: Vec<_> =
+        (0..4).map(|_| Script::start(&cluster, "ddb migrate m --sqlite-types=exact --timeout 60s")).collect();
+    let applied: usize = jobs.into_iter().map(|job| job.finish(0).0.matches("applied ").count()).sum();
+    assert_eq!(applied, 20);
+    write(&cluster, "20.sql", "INSERT INTO t (n) VALUES (1); INSERT INTO t (n) VALUES (1)");
+    assert!(stderr_of(&cluster, "ddb migrate m", 5).contains("m/20.sql, line 1: "));
+}
+
+#[tokio::test]
 async fn a_failure_names_file_and_line_and_leaves_no_trace() {
     let cluster = Cluster::start(1).await;
     write(

@@ -108,8 +108,10 @@ impl Migrator<'_> {
 
     /// The rows that pass the filters, by name; `None` if there is no table yet.
     pub(super) async fn records(&self, filters: &[Filter]) -> Result<Option<BTreeMap<String, Record>>, CliError> {
-        let (client, search) =
-            (self.client(), Search { table: MIGRATIONS_TABLE.into(), filters: filters.to_vec(), ..Search::default() });
+        let (client, search) = (
+            self.client().linearizable(),
+            Search { table: MIGRATIONS_TABLE.into(), filters: filters.to_vec(), ..Search::default() },
+        );
         let (mut pages, mut records) = (client.search(&search), BTreeMap::new());
         loop {
             let page = match pages.next().await {
@@ -224,15 +226,14 @@ impl Migrator<'_> {
             Ok(results) => return Ok(Some(results.revision)),
             Err(error) => error.map_failure(|failure| failure.shift_column_left(line, width)),
         };
-        let failure = failure_of(&error);
-        let index = match failure.and_then(|failure| failure.position().part) {
+        if self.has_lost_race(file, &error).await {
+            return Ok(None);
+        }
+        let index = match failure_of(&error).and_then(|failure| failure.position().part) {
             Some(Part::Statement(index)) => index,
             _ if statements.count() == 1 && !error.is_outage() && error.exit() != exit::UNKNOWN => 1,
             _ => 0,
         };
-        if index == 0 && error.has_code(Code::RowExists) {
-            return Ok(None);
-        }
         // Sent alone, such a statement checks its rows in steps. That needs neither edition 4 nor much memory.
         let checks_rows = statements.created_index().is_some() || statements.checked_table().is_some();
         // The tables of the file may be in another shard than its row.
@@ -242,6 +243,16 @@ impl Migrator<'_> {
         }
         let line = index.checked_sub(1).and_then(|index| statements.start_of(index)).map(|(line, _)| line);
         Err(in_file(error, file, line))
+    }
+
+    /// Whether a write of a file's row was refused, and another job has written that row. The error alone does not tell: its
+    /// code depends on the kind of table, and the file's own statements may fail with the same.
+    async fn has_lost_race(&self, file: &Migration, error: &CliError) -> bool {
+        if error.is_outage() || error.exit() == exit::UNKNOWN {
+            return false;
+        }
+        let Ok(filter) = Filter::new("id", Op::Eq, &file.name) else { return false };
+        matches!(self.records(&[filter]).await, Ok(Some(records)) if records.contains_key(&file.name))
     }
 
     /// Claims a file by its row, sends it, and marks it done; `None` if the row exists.
@@ -262,8 +273,11 @@ impl Migrator<'_> {
             .put(MIGRATIONS_TABLE, &file.name, &cells(STARTED), PutMode::Insert, Precondition::Always)
             .await
         {
-            Err(error) if error.has_code(Code::RowExists) => return Ok(None),
-            claim => Precondition::Revision(claim.map_err(|error| open(error.into()))?.written.revision),
+            Ok(claim) => Precondition::Revision(claim.written.revision),
+            Err(error) => {
+                let error = CliError::from(error);
+                return if self.has_lost_race(file, &error).await { Ok(None) } else { Err(open(error)) };
+            }
         };
         match self.send_with(file.text.clone(), self.settings_for(file)).await {
             Ok(SqlResults { revision, results, .. }) => {
