@@ -13,5 +13,6 @@ mod shards;
 mod shared_schema;
 mod suggested_moves;
 mod trigger_shards;
+mod way_back;
 
 pub(crate) use hashed::three_shards;

@@ -15,7 +15,7 @@ const PRELUDE: &str = r#"
     shard() { for table; do ddb table show "$table" -o json | tr -d ' \n' | sed 's/.*"shards":\[\([0-9,]*\).*/\1 /'; done; }"#;
 
 /// Checks a transcript in which `via N` sends the following commands to shard N.
-async fn check_in_shards(transcript: &str) {
+pub(super) async fn check_in_shards(transcript: &str) {
     let shards = three_shards().await;
     let endpoints: Vec<String> = shards.iter().map(|shard| shard.endpoints()).collect();
     let via = format!("via() {{ export DDB_ENDPOINTS=$(echo {} | cut -d' ' -f$(($1 + 1))); }}", endpoints.join(" "));

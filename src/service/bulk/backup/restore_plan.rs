@@ -10,8 +10,8 @@ use super::restore_options::RestoreOptions;
 use crate::routing::HasAnswer;
 use crate::session::Session;
 use ddb_model::{
-    Actor, Applied, BackupHeader, Code, Distribution, Failure, IdempotencyKey, MAIN, MapChange, Reason, Refusal,
-    RestoreStep, ShardId, ShardMap, Table, TableRows, Write, placement_key,
+    Actor, Applied, BackupHeader, Code, Distribution, FOURTH_EDITION, Failure, IdempotencyKey, MAIN, MapChange, Reason,
+    Refusal, RestoreStep, ShardId, ShardMap, Table, TableRows, Write, placement_key,
 };
 use ddb_shards::{Propose, check_active};
 
@@ -164,9 +164,7 @@ impl Session {
 
     /// Refuses links to tables that are not restored. No shard can refuse the commit of a move, so that can check no key.
     pub(super) async fn check_unlinked(&self, plan: &Plan, deadline: Instant) -> Result<(), Failure> {
-        let shards = &self.service.shards;
-        let names: Vec<String> = plan.targets.keys().chain(plan.vacant.keys()).cloned().collect();
-        let linked = shards.describe(&shards.required()?.map, &names, true, deadline).await.map(drop);
+        let linked = self.check_remaining_tables(plan, deadline).await;
         let linked = plan.outside_key.as_ref().map_or(linked, |(table, parent)| Err(across(table, parent)));
         linked.map_err(|failure| match failure.code {
             Code::CrossShard => {
@@ -176,6 +174,33 @@ impl Session {
             }
             _ => failure,
         })
+    }
+
+    /// Refuses a table that stays, and is linked to a name of the plan. The links of replaced tables vanish with them.
+    async fn check_remaining_tables(&self, plan: &Plan, deadline: Instant) -> Result<(), Failure> {
+        let shards = &self.service.shards;
+        let map = &shards.required()?.map;
+        let names: Vec<String> = plan.targets.keys().chain(plan.vacant.keys()).cloned().collect();
+        // Older nodes do not list their schemas, and can only refuse links in both directions.
+        let lacks_schemas = self.group().local().edition() < FOURTH_EDITION;
+        // This also gives the shards the newest map, after which they accept no new link.
+        shards.describe(map, &names, lacks_schemas, deadline).await?;
+        if lacks_schemas {
+            return Ok(());
+        }
+        let keys: BTreeSet<String> = names.iter().map(|name| placement_key(name)).collect();
+        let is_planned = |name: &str| keys.contains(&placement_key(name));
+        let owners: BTreeSet<ShardId> = names.iter().flat_map(|name| map.distribution(name).shards()).collect();
+        for shard in owners {
+            let schemas = self.service.schemas.fetch(shards, shard, &Actor::Trusted, deadline).await??;
+            for (table, _) in schemas.tables.iter().filter(|(table, _)| !is_planned(&table.name)) {
+                if let Some(name) = linked_names(table).find(|name| is_planned(name)) {
+                    let message = format!("table \"{}\" is linked to \"{name}\"", table.name);
+                    return Err(Failure::new(Code::CrossShard, message));
+                }
+            }
+        }
+        Ok(())
     }
 
     /// The answer to an earlier attempt that has taken effect. It is in main, or has followed the tables: after a
