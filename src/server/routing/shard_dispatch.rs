@@ -92,6 +92,10 @@ impl App {
         } else if matches!(target, Target::Node) {
             return self.route(endpoint, &session.routed(&target, None, request.deadline).await?, request).await;
         }
+        let target = match request.params.get("at") {
+            Some(moment) => session.past_target(&target, moment, request.deadline).await?.unwrap_or(target),
+            None => target,
+        };
         let (request, target, is_write) = (&request, &target, route.is_write() || sql_may_write);
         let key = request.key().ok().flatten().filter(|_| is_write);
         let attempt = |session: Session| async move {

@@ -1,4 +1,4 @@
-//! Pins the bytes of the calls between shards that protocols 6 and 7 added, and of their replies.
+//! Pins the bytes of the calls between shards that protocols 6 to 9 added, and of their replies.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use ddb_replication::LogPage;
 use ddb_shards::Call;
 
 use crate::bulk::{ChangeArchives, FindMigration, OpenStore, ReadLog};
-use crate::history::ListAllCommands;
+use crate::history::{FindFormerNames, ListAllCommands};
 use crate::request::Route;
 use crate::rows::{SampleFormats, SampleIds};
 use crate::sql::{GetUsage, ListSchemas};
@@ -96,4 +96,11 @@ fn call_for_ids_keeps_its_bytes() {
 fn call_for_usage_keeps_its_bytes() {
     let call = GetUsage { actor: Actor::Trusted, counts_pages: true };
     assert_pinned("protocol-8-calls.txt", &line(&call, &ddb_sql::ShardUsage { revision: 300, pages: 7 }));
+}
+
+#[test]
+fn call_for_former_names_keeps_its_bytes() {
+    let call = FindFormerNames { actor: Actor::Trusted, keys: ["t".into()].into(), moment: "7".into() };
+    let reply = [("t".to_string(), ddb_model::Distribution::whole(1))].into();
+    assert_pinned("protocol-9-calls.txt", &line(&call, &reply));
 }

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use super::shard_reports::ListTables;
 use crate::bulk::{ChangeArchives, FindMigration, OpenStore, OpenTables, ReadLog, UndoPart};
 use crate::driver::CallStream;
-use crate::history::{GetRevisionTime, ListAllCommands};
+use crate::history::{FindFormerNames, GetRevisionTime, ListAllCommands};
 use crate::routing::HasAnswer;
 use crate::rows::{GetRow, SampleFormats, SampleIds};
 use crate::scatter::{AggregateRows, DescribeParts, FetchRows, ListCommands, SearchRows};
@@ -85,6 +85,7 @@ impl Session {
             ListDrops::NAME => serve(body, |call| self.list_drops(call, deadline)).await,
             ListAllCommands::NAME => serve(body, |call| self.list_own_commands(call, deadline)).await,
             GetRevisionTime::NAME => serve(body, |call| self.revision_time(call, deadline)).await,
+            FindFormerNames::NAME => serve(body, |call| self.find_former_names(call, deadline)).await,
             ListCommands::NAME => serve(body, |call| self.list_part_commands(call)).await,
             AggregateRows::NAME => serve(body, |call| self.aggregate_part(call, deadline)).await,
             SearchRows::NAME => serve(body, |call| self.search_part(call, deadline)).await,

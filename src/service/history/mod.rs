@@ -4,6 +4,7 @@ mod all_commands;
 mod change_feed;
 mod history;
 mod memory;
+mod past_placement;
 mod revision_order;
 mod time_travel;
 
@@ -12,5 +13,6 @@ pub use history::PageRequest;
 pub(crate) use all_commands::ListAllCommands;
 pub(crate) use history::merge_commands;
 pub(crate) use memory::{admit_undo, plan_memory};
+pub(crate) use past_placement::FindFormerNames;
 pub(crate) use revision_order::GetRevisionTime;
 pub(crate) use time_travel::Scope;

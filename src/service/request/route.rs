@@ -37,6 +37,9 @@ pub(crate) struct Route {
     pub(crate) retry_shard: Option<ShardId>,
     /// The shard that SQL needs if the first value of its INSERT is the id. Only the table's shards know its columns.
     pub(crate) likely_shard: Option<ShardId>,
+    /// Whether it reads the past of tables whose names have left its shard. No call carries such a route.
+    #[serde(skip)]
+    pub(crate) is_past: bool,
 }
 
 /// The error that sends SQL to another shard.
@@ -59,6 +62,7 @@ impl Route {
         }
         match self.destination {
             Destination::Scattered => Ok(()),
+            Destination::Local if self.is_past => Ok(()),
             Destination::Local
                 if map.first_hashed(&self.tables).is_none_or(|(_, shards)| Some(shards) == self.hashed_over) =>
             {

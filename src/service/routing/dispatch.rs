@@ -46,7 +46,10 @@ impl Session {
     ) -> Result<T, Failure> {
         let mut redirect = None;
         loop {
-            let route = self.resolve(target, key, redirect.take(), deadline).await?;
+            let route = match target {
+                Target::Past(shard, tables) => self.past_route(*shard, tables),
+                _ => self.resolve(target, key, redirect.take(), deadline).await?,
+            };
             let result = attempt(self.with_route(route.clone())).await;
             let Some(failure) = result.as_ref().map_or_else(Some, failure_of).cloned() else { return result };
             match failure.detail() {
@@ -59,6 +62,18 @@ impl Session {
                 _ if Box::pin(self.is_outdated(&route, &failure, deadline)).await => {}
                 _ => return result,
             }
+        }
+    }
+
+    fn past_route(&self, shard: ShardId, tables: &[String]) -> Route {
+        let shards = &self.service.shards;
+        let destination = if shard == shards.id() { Destination::Local } else { Destination::Remote(shard) };
+        Route {
+            destination,
+            catalog_version: shards.version(),
+            tables: tables.to_vec(),
+            is_past: true,
+            ..Route::default()
         }
     }
 

@@ -52,6 +52,8 @@ pub enum Target {
     /// The shard that has all tables of some SQL; with the filters for its id, if it is a query of one table, or else its
     /// first id.
     Sql(Arc<TableReferences>, Vec<Filter>, Option<IdHint>),
+    /// The shard that had these tables at the moment which a request reads, wherever their names are now.
+    Past(ShardId, Vec<String>),
     /// The shard that wrote a revision.
     Revision(u64),
     /// All tables, which must be in one shard; with what to do otherwise.

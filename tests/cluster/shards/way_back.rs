@@ -19,3 +19,23 @@ async fn bad_migration_of_moved_tables_is_restored() {
         sql 'DROP TABLE later'; ddb restore before.ddb --replace --yes; ddb verify"#;
     check_in_shards(transcript).await;
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn past_of_a_renamed_or_dropped_table_is_read_in_its_shard() {
+    let transcript = r#"moved; mark ddb update p 1 name=then; ddb update p 1 name=later; ddb table rename p q
+        for n in 0 1 2; do via $n; ddb search p --at $(cat revision) -o csv --no-header; done => 1,then 2,two 1,then 2,two 1,then 2,two
+        ddb search q --at $(cat revision) ~> 4 does not exist as of
+        ddb table create p id:int name:text --shards 2; ddb insert p 1 name=successor
+        ddb get p 1 --at $(cat revision) ~> 0 then
+        ddb export p --at $(cat revision) -o csv --no-header => 1,then 2,two
+        rows 'SELECT name FROM P JOIN c ON c.p = P.id' --at $(cat revision) => then
+        rows 'SELECT name FROM p, near' --at $(cat revision) ~> 8 several shards
+        ddb export p --at 0s -o csv --no-header => 1,successor
+        ddb table drop c --yes >&2; ddb export c --at $(cat revision) -o csv --no-header => 1,1
+        ddb table create h id:int --shards 0,1; for n in 1 2 3 4; do ddb insert h $n; done; date -u +%FT%T.%3NZ > moment; ddb table rename h g
+        ddb export h --at $(cat moment) ~> 8 several shards
+        for n in 0 1; do ddb export h --at $(cat moment) --shard $n -o csv --no-header; done | sort => 1 2 3 4
+        for n in 1 2 3 4; do ddb get h $n --at $(cat moment); done"#;
+    check_in_shards(transcript).await;
+}
