@@ -102,7 +102,7 @@ pub(super) fn encode_changes(
             }
             break;
         };
-        let is_dropped = selection.is_single && follow_name(&mut revision.changes, selection, view);
+        let is_dropped = selection.is_single && follow_name(&mut revision.changes, selection);
         if !revision.changes.is_empty() {
             match writer.write(&mut lines, view, &revision) {
                 Ok(false) => {}
@@ -126,21 +126,23 @@ pub(super) fn encode_changes(
     Ok(piece)
 }
 
-/// Whether the changes of a revision end the feed of one table. If the feed reports replacements, a table that takes
-/// the name in the same revision is one, and its rows are left out.
-fn follow_name(changes: &mut Vec<Changed>, selection: &Selection, view: &View) -> bool {
+/// Whether the changes of a revision end the feed of one table. A feed that reports replacements stays with the name: a
+/// table that takes it in the same revision is a replacement, and its rows are left out.
+fn follow_name(changes: &mut Vec<Changed>, selection: &Selection) -> bool {
     let Some(dropped) = changes.iter().position(|change| matches!(change, Changed::Schema(_, SchemaChange::Dropped)))
     else {
         return false;
     };
-    match changes.iter().rfind(|change| matches!(change, Changed::Schema(..))).cloned() {
-        _ if !selection.reports_replaced => true,
-        Some(Changed::Schema(table, change)) if change != SchemaChange::Dropped => {
-            changes.splice(dropped.., [Changed::Schema(table, SchemaChange::Replaced)]);
-            false
-        }
-        _ => !selection.tables.iter().any(|name| view.has_table(name)),
+    if !selection.reports_replaced {
+        return true;
     }
+    if let Some(Changed::Schema(table, change)) =
+        changes.iter().rfind(|change| matches!(change, Changed::Schema(..))).cloned()
+        && change != SchemaChange::Dropped
+    {
+        changes.splice(dropped.., [Changed::Schema(table, SchemaChange::Replaced)]);
+    }
+    false
 }
 
 /// Ends a feed before a revision that does not fit. The watcher is only told to retry if an idle node would have room.

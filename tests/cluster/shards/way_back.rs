@@ -1,6 +1,8 @@
 //! Restores, reads of the past and watches after a migration of tables outside shard 0.
 
 use super::new_tables::check_in_shards;
+use crate::harness::Cluster;
+use crate::start::check;
 
 #[tokio::test]
 #[ignore = "slow"]
@@ -38,4 +40,26 @@ async fn past_of_a_renamed_or_dropped_table_is_read_in_its_shard() {
         for n in 0 1; do ddb export h --at $(cat moment) --shard $n -o csv --no-header; done | sort => 1 2 3 4
         for n in 1 2 3 4; do ddb get h $n --at $(cat moment); done"#;
     check_in_shards(transcript).await;
+}
+
+/// Renames `w` under a running watch, and expects the rows of its successor in shard 0.
+const ROTATION: &str = concat!(
+    "ddb insert w 1\n",
+    "ddb watch w --report-replaced --since $(cat revision) --limit 4 -o jsonl > seen & watch=$!; ",
+    "await() { until grep -qs $1 seen; do kill -0 $watch; sleep 0.05; done; }; ",
+    "await insert; ddb table rename w w_old; await drop; ddb table create w id:int; ddb insert w 2; wait $watch\n",
+    r#"grep -o '"op":"[a-z]*"' seen | cut -d'"' -f4 => insert drop create insert
+    ddb watch w --report-replaced --since $(cat revision) --limit 4 -o jsonl | grep -c '"op"' => 4
+    ddb watch w --since $(cat revision) ~> 4 was dropped"#
+);
+
+#[tokio::test]
+async fn watch_waits_for_the_next_table_of_its_name() {
+    check(&Cluster::start(1).await, "", &format!("mark ddb table create w id:int\n{ROTATION}"));
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn watch_waits_for_the_next_table_of_its_name_in_another_shard() {
+    check_in_shards(&format!("mark ddb table create w id:int --shards 1\n{ROTATION}")).await;
 }

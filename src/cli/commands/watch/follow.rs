@@ -59,6 +59,12 @@ impl<'c> Follower<'c> {
             };
             let raw = match feed.next().await {
                 Ok(Some(raw)) => raw,
+                // Older nodes end the feed at a drop.
+                Ok(None) if self.awaits_successor() => {
+                    self.feed = None;
+                    sleep(PAUSE).await;
+                    continue;
+                }
                 Ok(None) => return Ok(None),
                 Err(error) => {
                     self.lose(error.to_string());
@@ -66,7 +72,9 @@ impl<'c> Follower<'c> {
                 }
             };
             match decode_feed_line(&raw)? {
-                FeedLine::Failure(failure, _) if failure.retryable => {
+                FeedLine::Failure(failure, _)
+                    if failure.retryable || failure.code == Code::TableNotFound && self.awaits_successor() =>
+                {
                     self.lose(failure.message);
                     sleep(PAUSE).await;
                 }
@@ -116,7 +124,9 @@ impl<'c> Follower<'c> {
                 self.feed = Some(feed);
                 Ok(())
             }
-            Err(error) if self.began && passes(&error) => {
+            Err(error)
+                if self.began && passes(&error) || error.has_code(Code::TableNotFound) && self.awaits_successor() =>
+            {
                 sleep(PAUSE).await;
                 Ok(())
             }
@@ -133,6 +143,11 @@ impl<'c> Follower<'c> {
                 Err(CliError::from(error).map_failure(name_options))
             }
         }
+    }
+
+    /// Whether the feed has begun, and goes on while no table has its name.
+    fn awaits_successor(&self) -> bool {
+        self.began && self.watch.reports_replaced && !self.watch.ends
     }
 
     fn lose(&mut self, why: String) {

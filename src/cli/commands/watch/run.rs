@@ -96,16 +96,6 @@ impl Args {
             reports_replaced: self.report_replaced,
         })
     }
-
-    /// Whether the watch goes on after a drop, because another table has taken the name.
-    async fn follows_successor(&self, context: &Context) -> bool {
-        let Some((table, Ok(client))) =
-            self.table.as_ref().filter(|_| self.report_replaced).map(|table| (table, context.client()))
-        else {
-            return false;
-        };
-        !client.schema(table).await.is_err_and(|error| error.has_code(ddb_model::Code::TableNotFound))
-    }
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
@@ -157,7 +147,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
         end_if_told();
         if let (true, FeedLine::Changes(record)) = (dropped, &line)
-            && !args.follows_successor(context).await
+            && !args.report_replaced
         {
             return Err(was_dropped(args.table.unwrap_or_default(), record.revision, context).await);
         }
