@@ -26,8 +26,8 @@ use ddb_shards::Shards;
 use ddb_store::{Pipeline, View};
 use ddb_watch::Feeds;
 
-/// The most concurrent scans of the history.
-const MAX_HISTORY_SCANS: usize = 4;
+/// The most concurrent readers of the history: one for each 64 MiB of a small memory limit.
+const MAX_HISTORY_READERS: usize = 16;
 
 /// The most concurrent searches that sort.
 const MAX_SORTS: usize = 8;
@@ -60,8 +60,8 @@ pub struct Service {
     pub(super) auth: Authenticator,
     /// The limits for answers to reads.
     pub(super) answers: Arc<AnswerLimits>,
-    /// Limits the scans of the history, each of which holds the keys of several MiB of changes.
-    pub(super) history_scans: Arc<Semaphore>,
+    /// Limits the readers of the history. Each holds several MiB of changes, and the allocator keeps some of what it frees.
+    pub(super) history_readers: Arc<Semaphore>,
     /// Limits concurrent searches that sort, as each needs memory.
     pub(super) sort_permits: Semaphore,
     /// Limits the lookups of indexes and triggers, for each of which every shard describes all its tables.
@@ -114,7 +114,7 @@ impl Service {
             auth: Authenticator::new(group.clone(), shards.clone()),
             shards,
             answers: AnswerLimits::new(answer_bytes),
-            history_scans: Arc::new(Semaphore::new(ddb_memory::scaled(MAX_HISTORY_SCANS))),
+            history_readers: Arc::new(Semaphore::new(ddb_memory::scaled(MAX_HISTORY_READERS))),
             sort_permits: Semaphore::new(MAX_SORTS),
             owner_lookups: Semaphore::new(MAX_OWNER_LOOKUPS),
             first_chunk_permits: Semaphore::new(MAX_FIRST_CHUNKS),

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use tokio::time::{Duration, Instant, timeout};
+use tokio::time::{Duration, Instant};
 
-use super::memory::read_history;
 use crate::request::{Destination, RequestOptions, Revisioned, check_deadline, read_error};
 use crate::session::Session;
 use ddb_model::{Changed, Code, Failure, HistoryLimits, RowChange, SchemaChange, Table, Write, utc_ms};
@@ -68,9 +67,7 @@ impl Session {
     ) -> Result<CommandList, Failure> {
         let group = self.group().clone();
         let name = table.map(String::from);
-        let permit = self.scan_permit().await?;
-        read_history(Instant::now() + MAX_SCAN_WAIT, move || {
-            let _permit = permit;
+        self.read_history(Instant::now() + MAX_SCAN_WAIT, move || {
             let table = name.as_deref();
             let hidden = view
                 .unreadable_through(0, |name| table.map_or_else(|| view.may_see(name), |table| name == table))
@@ -85,11 +82,6 @@ impl Session {
             Ok(CommandList { commands, cursor: None, complete: is_exhausted && oldest == 0, revision: view.revision() })
         })
         .await
-    }
-
-    async fn scan_permit(&self) -> Result<impl Send + use<>, Failure> {
-        let busy = |_| Failure::new(Code::Overloaded, "other requests are still searching the history on this node");
-        timeout(MAX_SCAN_WAIT, self.service.history_scans.clone().acquire_owned()).await.map_err(busy)
     }
 
     /// The versions of a row, as JSON.
@@ -109,10 +101,9 @@ impl Session {
         let since = since.map(|since| self.revision_of(&view, since)).transpose()?;
         let (group, is_part) = (self.group().clone(), since.is_some() || before.is_some());
         self.service.answers.check()?;
-        let permit = if table.has_named_rows() || by_key { Some(self.scan_permit().await?) } else { None };
         let row_id = row_id.to_string();
-        let body = read_history(deadline, move || {
-            let (_permit, failed) = (permit, read_error(&group));
+        let read = self.read_history(deadline, move || {
+            let failed = read_error(&group);
             let goes_on = &|| Instant::now() < deadline;
             let kind = if by_key { ddb_store::KeyKind::PrimaryKey } else { ddb_store::KeyKind::RowId };
             let spellings = view.key_spellings(&table, &row_id, kind).map_err(&failed)?;
@@ -149,9 +140,8 @@ impl Session {
                 format!("],\"cursor\":{cursor},\"complete\":{complete},\"revision\":{revision}}}").as_bytes(),
             );
             Ok(out)
-        })
-        .await;
-        Ok(Revisioned { value: self.hold(body?)?, revision })
+        });
+        Ok(Revisioned { value: self.hold(read.await?)?, revision })
     }
 
     /// The size and the limits of the history, and the revision and time of the moment in `options`.
@@ -162,7 +152,7 @@ impl Session {
         let view = self.read(self.consistency, options.deadline).await?;
         let revision = options.as_of.map_or(Ok(view.revision()), |moment| self.revision_of(&view, moment))?;
         let (group, limits) = (self.group().clone(), view.history().map(|history| history.limits).unwrap_or_default());
-        let info = read_history(options.deadline, move || {
+        let info = self.read_history(options.deadline, move || {
             let oldest = view.history().map_or(view.revision(), |history| history.oldest);
             let size = view.history_size().map_err(read_error(&group))?;
             let at_ms = view.time_of(revision).map_err(read_error(&group))?;

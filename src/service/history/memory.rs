@@ -1,8 +1,9 @@
 //! Admits readers of the history to the node's memory budget.
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
-use crate::request::{Slots, blocking_in};
+use crate::request::{Slots, blocking};
+use crate::session::Session;
 use ddb_memory::{Priority, admit, budget, reserve};
 use ddb_model::{Code, Failure};
 use ddb_store::PlanMemory;
@@ -10,8 +11,7 @@ use ddb_store::PlanMemory;
 /// The memory that any reader may need: a part of a large record, its page of the file, and the rows decoded from it.
 const READER_BYTES: usize = 16 << 20;
 
-/// The allocator keeps some of what a reader has freed, so their number is limited too. An undo also builds writes.
-static READERS: Slots = Slots::one_per(64 << 20);
+/// An undo also builds writes, so fewer of them run at once than readers.
 static UNDOS: Slots = Slots::one_per(128 << 20);
 
 /// Admits an undo, until the result is dropped. Its plan needs `plan_memory` in addition.
@@ -20,12 +20,22 @@ pub(crate) async fn admit_undo(deadline: Instant) -> Result<impl Send + Sync, Fa
     Ok((slot, reserve(Priority::High, READER_BYTES)?))
 }
 
-/// Reads the history on a thread that may block. What `work` keeps beyond a record needs an admission of its own.
-pub(super) async fn read_history<T: Send + 'static>(
-    deadline: Instant,
-    work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
-) -> Result<T, Failure> {
-    blocking_in(&READERS, READER_BYTES, deadline, work).await
+impl Session {
+    /// Reads the history on a thread that may block. What `work` keeps beyond a record needs an admission of its own.
+    pub(super) async fn read_history<T: Send + 'static>(
+        &self,
+        deadline: Instant,
+        work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let busy = |_| Failure::new(Code::Overloaded, "other requests are still reading the history on this node");
+        let permit = timeout_at(deadline, self.service.history_readers.clone().acquire_owned()).await.map_err(busy)?;
+        blocking(move || {
+            let _permit = permit;
+            let _reservation = reserve(Priority::High, READER_BYTES)?;
+            work()
+        })
+        .await
+    }
 }
 
 /// The memory for the plan of an undo. The client is only told to retry if an idle node might have room.

@@ -12,7 +12,6 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::time::Instant;
 
-use super::memory::read_history;
 use crate::request::read_error;
 use crate::routing::{Target, expand_names};
 use crate::session::Session;
@@ -104,7 +103,7 @@ impl Session {
         let view = self.on_behalf_of(call.actor).read_latest(deadline).await?;
         let revision = self.revision_of(&view, &call.moment)?;
         let group = self.group().clone();
-        read_history(deadline, move || lost_names(&view, call.keys, revision).map_err(read_error(&group))).await
+        self.read_history(deadline, move || lost_names(&view, call.keys, revision).map_err(read_error(&group))).await
     }
 }
 

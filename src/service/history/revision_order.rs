@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::memory::read_history;
 use crate::request::read_error;
 use crate::session::Session;
 use ddb_model::{Actor, Failure, ShardId, placement_key, utc_ms};
@@ -77,7 +76,7 @@ impl Session {
         let view = group.local();
         let now_ms = group.leaders_time_ms();
         let compare = move || has_changes_between(&view, tables, read_at, at_ms, now_ms).map_err(read_error(&group));
-        Ok(read_history(deadline, compare).await?.then_some(at_ms))
+        Ok(self.read_history(deadline, compare).await?.then_some(at_ms))
     }
 
     pub(crate) async fn revision_time(&self, call: GetRevisionTime, deadline: Instant) -> Result<Option<u64>, Failure> {
@@ -86,7 +85,7 @@ impl Session {
             return Ok(None);
         }
         let group = self.group().clone();
-        read_history(deadline, move || view.time_of(call.revision).map_err(read_error(&group))).await
+        self.read_history(deadline, move || view.time_of(call.revision).map_err(read_error(&group))).await
     }
 }
 

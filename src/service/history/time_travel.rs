@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use tokio::time::Instant;
 
-use super::memory::read_history;
 use crate::request::{RequestOptions, read_error};
 use crate::session::Session;
 use ddb_model::{Code, Failure, SECOND_EDITION};
@@ -98,14 +97,14 @@ impl Session {
         let row = if let Scope::Row(table, row_id) = scope { Some([table, row_id].map(String::from)) } else { None };
         let (group, scope, reserve) = (self.group().clone(), past_scope(&view, scope), self.service.answers.reserver());
         let current = view.clone();
-        let past = read_history(deadline, move || {
+        let read = self.read_history(deadline, move || {
             let past = match row {
                 Some([table, row_id]) => view.row_at(revision, &table, &row_id),
                 None => view.at(revision, &scope, reserve),
             };
             past.map_err(read_error(&group))?
-        })
-        .await?;
+        });
+        let past = read.await?;
         if let Some(name) = table.filter(|name| past.table(name).is_err()) {
             let message = format!("table \"{name}\" does not exist as of revision {revision}");
             let hint = "a table that was purged since is not available; a backup may have it: ddb restore --table";
