@@ -51,7 +51,7 @@ pub use query::{Answered, Scan, Sink, describe, run};
 #[doc(hidden)]
 pub use query::{IntegrityChecks, IntegrityProblems, check_shard_integrity};
 pub use remote::{Fetch, Groups, IdHint, OrderedSearch, RemoteRows, RemoteTables, run_remote};
-pub use text::{DriverStatement, TableReferences, Unterminated, find_semicolon, unquoted_tokens};
+pub use text::{DriverStatement, TableReferences, Unterminated, find_semicolon, possible_names, unquoted_tokens};
 pub use transaction::{
     ExecutionContext, InteractiveTransaction, LargeLimits, Overrides, ScriptOutput, Setting, Transaction,
     command_effect, command_footprint, command_remarks,

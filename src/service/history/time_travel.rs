@@ -8,6 +8,7 @@ use crate::request::{RequestOptions, read_error};
 use crate::session::Session;
 use ddb_model::{Code, Failure, SECOND_EDITION};
 use ddb_protocol::Moment;
+use ddb_sql::possible_names;
 use ddb_store::{PastScope, View};
 
 /// What a read needs of the past; only that is reconstructed.
@@ -117,25 +118,24 @@ impl Session {
 
 fn past_scope(view: &View, scope: Scope<'_>) -> PastScope {
     match scope {
-        Scope::Query(text) => {
-            let mut words = BTreeSet::new();
-            let mut texts = vec![text.to_string()];
-            while let Some(text) = texts.pop() {
-                let own = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').map(str::to_ascii_lowercase);
-                let known = words.len();
-                words.extend(own);
-                // The tables of the views that it may name, and external content.
-                let is_named = |name: &str| {
-                    words.contains(&name.to_ascii_lowercase())
-                        || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
-                };
-                let named =
-                    view.all_views().chain(view.shown()).filter(|own| words.len() > known && is_named(&own.name));
-                let used = named.filter_map(|own| own.external_content().or_else(|| Some(&own.view()?.select)));
-                texts.extend(Some(used.collect::<Vec<_>>().join(" ")).filter(|text| !text.is_empty()));
-            }
-            PastScope::Named(words)
-        }
+        Scope::Query(text) => PastScope::Named(reachable_names(view, text)),
         Scope::Table(name) | Scope::Row(name, _) => PastScope::Table(name.into()),
     }
+}
+
+/// In lower case, all that a query may take for a table's name, also through views and external content.
+fn reachable_names(view: &View, text: &str) -> BTreeSet<String> {
+    let whole = view.privileged();
+    let mut names = BTreeSet::new();
+    let mut pending: Vec<String> = possible_names(text).collect();
+    while let Some(name) = pending.pop() {
+        if !names.insert(name.to_ascii_lowercase()) {
+            continue;
+        }
+        for table in whole.named_ignoring_case(&name) {
+            pending.extend(table.external_content().map(String::from));
+            pending.extend(table.view().into_iter().flat_map(|view| possible_names(&view.select)));
+        }
+    }
+    names
 }

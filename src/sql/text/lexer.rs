@@ -114,6 +114,14 @@ pub fn unquoted_tokens(text: &str) -> impl Iterator<Item = Range<usize>> {
         .map(|(range, _)| range)
 }
 
+/// Each word and each quoted token without its quotes, as a name is stored. SQLite takes even a string for a table's name.
+pub fn possible_names(text: &str) -> impl Iterator<Item = String> {
+    let is_name = |token: &str, kind: TokenType| kind == TokenType::TK_STRING || is_word(token, kind);
+    lex(text)
+        .filter(move |(range, kind)| kind.as_ref().is_ok_and(|kind| is_name(&text[range.clone()], *kind)))
+        .map(|(range, _)| normalize_name(&unquote(&text[range])).into_owned())
+}
+
 /// The text with its names in NFC, as those of tables and columns are stored. Texts and parameters stay as they are.
 pub(crate) fn with_normalized_names(text: &str) -> Cow<'_, str> {
     if text.is_ascii() || normalize_name(text) == text {

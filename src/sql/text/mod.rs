@@ -15,7 +15,7 @@ mod text_cache;
 pub(crate) mod words;
 
 pub use driver_statement::DriverStatement;
-pub use lexer::{Unterminated, find_semicolon, unquoted_tokens};
+pub use lexer::{Unterminated, find_semicolon, possible_names, unquoted_tokens};
 pub use table_references::TableReferences;
 
 pub(crate) use ambiguous_names::{distinct_names, resolve};
