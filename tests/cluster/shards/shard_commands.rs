@@ -16,7 +16,8 @@ async fn migrations_change_moved_and_hashed_tables() {
     write("1.sql", "ALTER TABLE moved ADD COLUMN c TEXT; INSERT INTO moved VALUES (1, 'a');");
     write("2.sql", "BEGIN; ALTER TABLE hashed ADD COLUMN c TEXT; COMMIT;");
     write("3.sql", "INSERT INTO moved VALUES (2, 'b');\nINSERT INTO moved VALUES (1, 'b');");
-    assert!(run("migrate .", 5).contains("3.sql, line 2"));
+    let said = run("migrate .", 5);
+    assert!(said.contains("3.sql, line 2") && !said.contains("(line"), "{said}");
     write("3.sql", "DELETE FROM moved; INSERT INTO hashed VALUES (1, 'b');");
     assert!(run("migrate .", 8).contains("for each shard, or first run: ddb table move"));
     write("3.sql", "ALTER TABLE moved RENAME TO renamed;");

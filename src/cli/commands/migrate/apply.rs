@@ -378,6 +378,9 @@ fn with_record(file: &Migration, statements: &Statements) -> (String, (usize, us
 fn in_file(error: CliError, file: &Migration, line: Option<usize>) -> CliError {
     error.map_failure(|failure| {
         *failure = failure.clone().without_part();
+        if let Some(cause) = line.and_then(|line| failure.cause().strip_suffix(&format!(" (line {line})"))) {
+            *failure = failure.clone().with_cause(cause);
+        }
         let line = line.map_or(String::new(), |line| format!(", line {line}"));
         if let Some(hint) = failure.hint.as_mut().filter(|_| failure.code == Code::CrossShard) {
             hint.insert_str(0, "a file is one request and one transaction: ");
