@@ -67,6 +67,19 @@ async fn refusals_name_no_hidden_view_or_table() {
 
 #[tokio::test]
 #[ignore = "slow"]
+async fn refused_query_of_a_hidden_table_does_not_move_its_transaction() {
+    let transcript = r#"exact 'CREATE TABLE secret (x); CREATE TABLE near (x)'; move 1 secret
+        echo correct-horse-battery > password; ddb user create boss admin --password-file password
+        ddb login boss --password-file password; ddb -q token create app schema:new write:new read:near > app; ddb auth on --yes
+        @ export DDB_TOKEN=$(cat app); try() { ddb txn -- sh -c "ddb sql --write 'CREATE TABLE new (x)' -q; ddb sql 'SELECT * FROM $1'; ddb sql 'SELECT * FROM near' -o csv; exit 9"; }
+        try secret 2> of_secret ~> 9 => x
+        try absent 2> of_absent ~> 9 => x
+        sed s/secret/absent/g of_secret | diff - of_absent"#;
+    check_in_shards(transcript).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
 async fn write_to_sqlite_sequence_reaches_the_shard_of_its_tables() {
     let transcript = r#"for t in emp near; do exact "CREATE TABLE $t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO $t VALUES (504); DELETE FROM $t"; done; move 1 emp
         @ via 2; next() { sql 'INSERT INTO emp DEFAULT VALUES' >&2; rows 'SELECT max(id) FROM emp'; sql 'DELETE FROM emp' >&2; }

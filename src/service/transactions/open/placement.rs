@@ -73,6 +73,8 @@ impl Turn<'_> {
         let Turn { session, deadline, busy_deadline, .. } = *self;
         let view = self.view()?;
         references.tables.retain(|name| !view.named_ignoring_case(name).iter().any(|table| table.is_temporary()));
+        // The statement is refused here, as it would be in any shard. A route would tell whether such a table exists.
+        references.tables.retain(|name| session.check_visible(std::slice::from_ref(name)).is_ok());
         if !self.supports_restart() || self.open.tables.iter().any(|name| view.distribution(name).is_hashed()) {
             return Ok(());
         }
