@@ -30,6 +30,15 @@ impl RemoteSchemas {
         views.with_remote_tables(tables.map(|table| (Table::clone(table), 0)).collect())
     }
 
+    /// Whether a table that `local` lacks, and that its reader may see, has a trigger of this name.
+    pub(crate) fn has_trigger(&self, local: &View, name: &str) -> bool {
+        self.tables
+            .iter()
+            .filter(|table| local.may_see(&table.name) && !local.has_table(&table.name))
+            .flat_map(|table| table.triggers())
+            .any(|trigger| alike(&trigger.name, name))
+    }
+
     /// Whether an application's table that `local` lacks, and that its reader may see, has an index of this name.
     pub fn has_index(&self, local: &View, name: &str) -> bool {
         self.tables

@@ -307,13 +307,14 @@ impl Syntax {
         self.all.iter().any(|statement| matches!(statement.declared(), Some(Declared::Rename { .. })))
     }
 
-    /// Whether they create an index, whose name may be taken in another shard, or change a name that a view may use.
+    /// Whether they create an index or a trigger, whose name may be taken in another shard, or change a name that a view may use.
     #[doc(hidden)]
     pub fn need_remote_schemas(&self) -> bool {
         self.all.iter().filter_map(Statement::declared).any(|declared| match declared {
             Declared::Alter { change, .. } => {
                 matches!(change, Some(Alteration::Rename { .. } | Alteration::Drop { .. }))
             }
+            Declared::Trigger { if_not_exists, .. } => *if_not_exists,
             other => matches!(other, Declared::Index { .. } | Declared::Rename { .. }),
         })
     }

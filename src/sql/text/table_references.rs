@@ -34,7 +34,7 @@ pub struct TableReferences {
     pub dropped_indexes: BTreeSet<String>,
     /// The triggers that they drop.
     pub dropped_triggers: BTreeSet<String>,
-    /// The triggers that they create.
+    /// The triggers that they create without `IF NOT EXISTS`.
     pub created_triggers: BTreeSet<String>,
     /// The temporary tables that they create, by `placement_key`. These are not among the tables.
     temporary: BTreeSet<String>,
@@ -210,7 +210,7 @@ impl TableReferences {
             (TK_DROP, TK_TABLE | TK_VIEW) if self.temporary.contains(&placement_key(&object(start + 2))) => {}
             (TK_CREATE | TK_DROP, TK_VIEW) => _ = self.defined_views.insert(object(start + 2)),
             (TK_CREATE, TK_TRIGGER) => {
-                self.created_triggers.insert(object(start + 2));
+                self.created_triggers.extend((tokens.kind(start + 2) != TK_IF).then(|| object(start + 2)));
                 return self.add_trigger(tokens, start, end);
             }
             (TK_CREATE, TK_VIRTUAL) => {

@@ -123,9 +123,11 @@ impl Executor<'_> {
     ) -> Result<(), SqlError> {
         self.draft.view().check(Need::ALL_SCHEMAS)?;
         let table = self.altered(table)?;
+        let remote = self.statements.remote_schemas.as_ref();
+        let is_remote = remote.is_some_and(|remote| remote.has_trigger(self.draft.before(), &trigger.name));
         if table.is_temporary() {
             return Err(refused("a temporary table has no triggers", "create an ordinary table").into());
-        } else if !self.owners(|other| alike(&other.name, &trigger.name)).is_empty() {
+        } else if is_remote || !self.owners(|other| alike(&other.name, &trigger.name)).is_empty() {
             return if if_not_exists {
                 Ok(())
             } else {

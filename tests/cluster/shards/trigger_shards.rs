@@ -28,6 +28,7 @@ async fn tables_of_a_trigger_move_together_and_work_from_any_shard() {
         sql 'CREATE TRIGGER x INSERT ON t BEGIN DELETE FROM spread; END' ~> 8 several shards
         sql 'CREATE TRIGGER x INSERT ON spread BEGIN SELECT 1; END' ~> 8 trigger
         sql 'CREATE TRIGGER guard INSERT ON near BEGIN SELECT 1; END' ~> 2 already exists
+        sql 'CREATE TRIGGER IF NOT EXISTS guard INSERT ON near BEGIN SELECT 1; END' >&2; triggers near =>
         sql 'CREATE TRIGGER x INSERT ON t BEGIN SELECT 1; END'; sql 'DROP TRIGGER GUARD'; ddb txn -- ddb sql --write --yes 'DROP TRIGGER removed'
         triggers t => added changed x
         sql 'DROP TRIGGER guard' ~> 2 no such trigger
