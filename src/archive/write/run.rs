@@ -99,8 +99,8 @@ impl Archive {
 
 /// A destination that fails from the start is more likely misconfigured than down.
 fn startup_error(error: ArchiveError) -> ArchiveError {
-    let hint =
-        "check the destination and the rights to list, read and write it; SSL_CERT_FILE names a private authority";
+    let hint = "check the destination and the rights to list, read and write it; \
+        for S3 also the region, which is that of ?region= or else AWS_REGION; SSL_CERT_FILE names a private authority";
     match error {
         ArchiveError::Destination(cause) => ArchiveError::Unusable(cause, hint),
         error => error,
