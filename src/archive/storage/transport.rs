@@ -4,6 +4,7 @@ use std::error::Error;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use futures::TryFutureExt as _;
 use futures::future::BoxFuture;
 use object_store::ClientOptions;
 use object_store::client::{
@@ -38,6 +39,19 @@ pub(super) fn root_cause(error: &(dyn Error + 'static)) -> String {
 fn is_transient(status: StatusCode) -> bool {
     status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED
         || [StatusCode::TOO_MANY_REQUESTS, StatusCode::REQUEST_TIMEOUT].contains(&status)
+}
+
+/// S3 reports an idle connection with 400, which the library would not retry.
+async fn with_timeout_status(response: HttpResponse) -> Result<HttpResponse, HttpError> {
+    if response.status() != StatusCode::BAD_REQUEST {
+        return Ok(response);
+    }
+    let (mut head, body) = response.into_parts();
+    let body = body.bytes().await?;
+    if String::from_utf8_lossy(&body).contains("<Code>RequestTimeout</Code>") {
+        head.status = StatusCode::REQUEST_TIMEOUT;
+    }
+    Ok(HttpResponse::from_parts(head, body.into()))
 }
 
 impl Transport {
@@ -76,7 +90,7 @@ impl HttpService for Transport {
         's: 'f,
         Self: 'f,
     {
-        Box::pin(async move { self.observe(self.client.execute(request).await) })
+        Box::pin(async move { self.observe(self.client.execute(request).and_then(with_timeout_status).await) })
     }
 }
 

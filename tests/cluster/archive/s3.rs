@@ -26,6 +26,8 @@ struct Bucket {
     has_object_lock: bool,
     /// How many of the next requests get `SlowDown`.
     overloaded_requests: u32,
+    /// Whether the next request gets `RequestTimeout`.
+    times_out: bool,
     last_authorization: String,
 }
 
@@ -38,6 +40,8 @@ impl Bucket {
         if self.overloaded_requests > 0 {
             self.overloaded_requests -= 1;
             return error(503, "SlowDown");
+        } else if std::mem::take(&mut self.times_out) {
+            return error(400, "RequestTimeout");
         }
         self.last_authorization = request.headers["authorization"].to_str().unwrap().into();
         let key = request.uri.path().trim_start_matches("/bucket").trim_start_matches('/');
@@ -126,4 +130,13 @@ async fn reader_outwaits_an_overloaded_store() {
     run("three_uploads");
     bucket.lock().unwrap().overloaded_requests = 7;
     run("exits 0 '503.*trying again' ddb archive extract \"$DEST\" x.ddb");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn reader_retries_after_a_request_timeout() {
+    let (bucket, run) = start().await;
+    run("once");
+    bucket.lock().unwrap().times_out = true;
+    run("exits 0 'Timeout.*trying again' ddb archive extract \"$DEST\" x.ddb");
 }
