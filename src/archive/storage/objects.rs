@@ -1,7 +1,8 @@
 //! Writes, reads, lists and deletes objects. Data is compressed with LZ4, then encrypted, then hashed.
 
 use std::error::Error;
-use std::io::Read as _;
+use std::io::{ErrorKind, Read as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -70,6 +71,25 @@ impl Compressed {
 fn reclaim_before(bytes: u64) {
     if bytes > 16 << 10 {
         ddb_memory::release_free_memory();
+    }
+}
+
+/// The error for the first folder at or below `path` that this user may not list.
+fn foreign_folder(path: &Path) -> Option<ArchiveError> {
+    match std::fs::read_dir(path) {
+        Ok(entries) => {
+            let mut folders = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+            folders.find_map(|folder| foreign_folder(&folder.path()))
+        }
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+            let owner = std::fs::metadata(path).ok()?.uid();
+            Some(ArchiveError::Destination(format!(
+                "cannot list \"{}\": permission denied, and its owner has the user id {owner}; \
+                 run ddb as the archiver's user, and give that user all files with chown -R",
+                path.display()
+            )))
+        }
+        Err(_) => None,
     }
 }
 
@@ -193,6 +213,12 @@ impl Archive {
         while let Some(entry) = listing.next().await {
             match entry {
                 Ok(entry) => Object::parse(entry.location.as_ref(), entry.size).into_iter().for_each(&mut visit),
+                Err(_)
+                    if self.is_directory()
+                        && let Some(error) = foreign_folder(Path::new(&self.location)) =>
+                {
+                    return Err(error);
+                }
                 Err(error) => return Err(self.failed("list", &error)),
             }
         }
