@@ -163,8 +163,8 @@ impl Reader {
     fn master(&self, [kind, name, owner]: &Arguments, is_temporary: bool, rows: &mut Rows) -> Result<(), SqlError> {
         let is = |wanted: &Option<String>, value: &str| wanted.as_ref().is_none_or(|wanted| wanted == value);
         let is_trigger = |name: &str| {
-            self.request.notes.cluster_catalog.is_some()
-                || self.scope.view.triggers().any(|(_, trigger)| trigger.name == name)
+            let remote = self.scope.remote().flat_map(|table| table.triggers());
+            self.scope.view.triggers().map(|(_, trigger)| trigger).chain(remote).any(|trigger| trigger.name == name)
         };
         let tables: Vec<Arc<Table>> =
             match owner.as_ref().or(name.as_ref().filter(|name| !(is(kind, "trigger") && is_trigger(name)))) {

@@ -119,7 +119,7 @@ impl Scope {
             || !self.is_scattered && self.view.distribution(&table.name) == Distribution::whole(self.view.shard_id())
     }
 
-    fn remote(&self) -> impl Iterator<Item = &Arc<Table>> {
+    pub(super) fn remote(&self) -> impl Iterator<Item = &Arc<Table>> {
         self.cluster
             .iter()
             .flat_map(|cluster| cluster.tables.values())
