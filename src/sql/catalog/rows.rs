@@ -229,7 +229,12 @@ impl Reader {
                 tokens.iter().rev().take_while(|token| **token != ")").any(|token| token.eq_ignore_ascii_case(option))
             };
             let width = match table.view() {
-                Some(_) => self.view_columns(&table, 0).map_or(0, |columns| columns.len()),
+                Some(_) => match self.view_columns(&table, 0) {
+                    Ok(columns) => columns.len(),
+                    // As in SQLite, a view that cannot be read has no columns.
+                    Err(SqlError::Refused(failure)) if failure.code != Code::Timeout => 0,
+                    Err(error) => return Err(error),
+                },
                 None if table.full_text().is_some() => table.columns.len() + 2,
                 None => table.columns.len() + usize::from(table.id_column().is_none() && !table.hides_ids()),
             };
