@@ -161,6 +161,11 @@ impl Unbound {
             Expr::Unary(UnaryOperator::Not, operand) => self.apply(Operator::Not, [*operand], depth)?,
             Expr::Unary(UnaryOperator::Negative, operand) => self.apply(Operator::Negate, [*operand], depth)?,
             Expr::Unary(UnaryOperator::BitwiseNot, operand) => self.apply(Operator::BitNot, [*operand], depth)?,
+            Expr::Unary(UnaryOperator::Positive, operand) => {
+                // ORMs put it around functions, whose names say more.
+                self.push(operand, depth + 1)?;
+                return Err(unsupported("unary plus"));
+            }
             Expr::IsNull(operand) => self.apply(Operator::Compare(Comparison::Is, rule), [*operand, &null], depth)?,
             Expr::NotNull(operand) => {
                 self.apply(Operator::Compare(Comparison::IsNot, rule), [*operand, &null], depth)?

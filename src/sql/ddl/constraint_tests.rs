@@ -244,3 +244,11 @@ fn another_spelling_of_a_number_replaces_no_row() {
         refuses(&tables, &format!("{verb} INTO t VALUES ('1.10', 3) {clause}"), Code::UniqueViolation);
     }
 }
+
+#[test]
+fn refusal_names_the_function_under_a_unary_plus() {
+    for (expression, named) in [("+CAST(floor(a) || '' AS NUMERIC)", "no floor()"), ("+a", "no unary plus")] {
+        let failure = Tables::new().write(&format!("CREATE TABLE t (a INT, b INT AS ({expression}))")).unwrap_err();
+        assert!(failure.message.contains(named), "{}", failure.message);
+    }
+}
