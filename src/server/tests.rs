@@ -319,6 +319,7 @@ async fn a_large_answer_streams_and_is_whole() {
 async fn operations_have_their_routes() {
     let server = Server::with_students(0).await;
     assert_eq!(server.get("/livez").await.body, "ok\n");
+    assert_eq!(server.get("/health").await.body, "ok\n");
     assert_eq!(server.get("/readyz").await.body, "ok\n");
     let verbose = server.get("/readyz?verbose").await;
     assert!(verbose.status == 200 && verbose.body.lines().all(|line| line.starts_with("[+]")), "{}", verbose.body);

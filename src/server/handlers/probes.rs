@@ -13,7 +13,7 @@ use ddb_model::{Failure, Need, NodeVersion, excerpt};
 use ddb_replication::Check;
 use ddb_service::Session;
 
-/// `GET /livez`.
+/// `GET /livez`, and `GET /health` for the clients of libSQL.
 pub(crate) async fn livez(app: &App, session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let check = Check { name: "node", result: app.group.alive() };
     let detail = detail(session, &request).await?;

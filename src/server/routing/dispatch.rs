@@ -329,7 +329,7 @@ impl App {
             Endpoint::Load => Box::pin(activity::load(self, request)),
             Endpoint::Logs => Box::pin(activity::logs(self, request)),
             Endpoint::Reload => Box::pin(cluster::reload(self)),
-            Endpoint::Livez => Box::pin(probes::livez(self, session, request)),
+            Endpoint::Livez | Endpoint::Health => Box::pin(probes::livez(self, session, request)),
             Endpoint::Readyz => Box::pin(probes::readyz(self, session, request)),
             Endpoint::Version => at_once(probes::version(self)),
             Endpoint::Metrics => at_once(probes::metrics(self)),

@@ -101,6 +101,7 @@ pub(crate) enum Endpoint {
     ArchiveLog,
     ConfirmArchive,
     ForgetArchives,
+    Health,
     #[cfg(feature = "next-edition")]
     Truncate,
 }
@@ -186,7 +187,7 @@ const fn write(access: Access, endpoint: Endpoint, method: &'static str, path: &
 }
 
 /// The number of routes in a release. A build with the feature `next-edition` has one more, which is undocumented.
-pub(crate) const RELEASED: usize = 95;
+pub(crate) const RELEASED: usize = 96;
 
 /// Every route in the order of `Endpoint`, the most frequent first.
 pub(crate) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as usize] = [
@@ -326,6 +327,7 @@ pub(crate) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     get(Access::Archive, Endpoint::ArchiveLog, "/v1/archive/log", &["of", "after", "to"]),
     write(Access::Archive, Endpoint::ConfirmArchive, "POST", "/v1/archive", BodyKind::Json),
     write(Access::Admin, Endpoint::ForgetArchives, "DELETE", "/v1/archive", BodyKind::Nothing),
+    get(Access::Anybody, Endpoint::Health, "/health", &["verbose"]),
     #[cfg(feature = "next-edition")]
     write(WRITE, Endpoint::Truncate, "POST", "/v1/tables/{table}/truncate", BodyKind::Nothing),
 ];
@@ -431,7 +433,12 @@ impl Route {
     pub(super) fn is_vital(&self) -> bool {
         matches!(
             self.endpoint,
-            Endpoint::Peer | Endpoint::ShardCall | Endpoint::Livez | Endpoint::Readyz | Endpoint::Metrics
+            Endpoint::Peer
+                | Endpoint::ShardCall
+                | Endpoint::Livez
+                | Endpoint::Health
+                | Endpoint::Readyz
+                | Endpoint::Metrics
         )
     }
 }

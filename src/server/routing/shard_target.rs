@@ -126,7 +126,7 @@ pub(crate) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
         RemoveShard => Target::Removal,
         ListTables | TableChanges | Changes | Backup | Dump | ListShards | GetAuth => Target::Cluster,
         Status | Nodes | Verify | Upgrade | FinishUpgrade | ListTransactions | AbortTransaction | Slow | Load
-        | Logs | Reload | Livez | Readyz | Version | Metrics | OpenApi | Root | Asset | Peer | Whoami
+        | Logs | Reload | Livez | Health | Readyz | Version | Metrics | OpenApi | Root | Asset | Peer | Whoami
         | PreviewImport | ShardCall => Target::Node,
     };
     Ok((target, false))

@@ -27,7 +27,7 @@ fn case(endpoint: Endpoint) -> (&'static str, &'static str, Value) {
         E::Livez | E::Readyz | E::Root | E::Asset | E::Peer | E::ShardCall | E::Login => (NOTHING, "", none),
         E::History | E::ListTables | E::Status | E::Nodes | E::Version | E::OpenApi => (LOGIN, "", none),
         E::AllCommands | E::ListShards | E::Logout | E::Whoami | E::ListTokens => (LOGIN, "", none),
-        E::Hrana2 | E::Hrana3 => (NOTHING, "", none),
+        E::Hrana2 | E::Hrana3 | E::Health => (NOTHING, "", none),
         E::ForgetArchives | E::ListTransactions | E::AbortTransaction => ("admin", "", none),
         E::BeginTransaction => (LOGIN, "mode=deferred", none),
         E::KeepTransaction | E::CommitTransaction | E::RollBackTransaction => (LOGIN, "", none),

@@ -115,6 +115,7 @@ async fn every_route_wants_a_login_but_those_that_say_otherwise() {
     let api = ask(&cluster, 1, &sara, ("GET", "/openapi.json"), None).await.expect(200).json;
     let open = [
         "GET /livez",
+        "GET /health",
         "GET /readyz",
         "GET /",
         "GET /dashboard/{file}",

@@ -59,7 +59,7 @@ const OTHERS: &str = "
     beginTransaction listTransactions abortTransaction keepTransactionAlive commitTransaction rollBackTransaction
     status nodes changeNodes removeNode lead upgrade finish_upgrade reloadConfig peer
     listShards addShard removeShard moveTables cancelMove shardCall archivePoint confirmArchive forgetArchives
-    hrana2 hrana3 slow load logs livez readyz version metrics openapi root asset
+    hrana2 hrana3 slow load logs livez health readyz version metrics openapi root asset
     login logout whoami listUsers getUser putUser patchUser dropUser listTokens createToken revokeToken auth setAuth";
 
 /// The method and the path of each operation, after its name.
