@@ -62,8 +62,9 @@ impl Connection {
             return None;
         }
         for DriverQuery { text, listed, named } in queries {
-            let statement = DriverStatement::parse(&text).ok()?;
-            let query = statement.bind(&text, listed, &named).ok()?;
+            // `total_changes()` is only known once the statements before it have run.
+            let statement = DriverStatement::parse(&text).ok().filter(|statement| !statement.counts_changes)?;
+            let query = statement.bind(&text, listed, &named, self.baton.total_changes).ok()?;
             parts.push(Statements::parse(&query).ok()?);
             parsed.push(statement);
             bound.push(query);

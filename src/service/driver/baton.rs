@@ -17,6 +17,9 @@ pub(super) struct Baton {
     pub(super) context: SqlContext,
     pub(super) transaction: Option<(TransactionId, Attachment)>,
     pub(super) stream: Option<StreamId>,
+    /// `total_changes()`. It follows the other fields, where releases before 0.7 ignore it, and write zeros or nothing.
+    #[serde(skip)]
+    pub(super) total_changes: i64,
 }
 
 /// Whether a connection can still use its transaction.
@@ -51,7 +54,7 @@ impl Baton {
             last_insert_rowid: Some(0),
             ..SqlContext::default()
         };
-        Baton { context, transaction: None, stream: None }
+        Baton { context, transaction: None, stream: None, total_changes: 0 }
     }
 
     pub(super) fn is_attached(&self) -> bool {
@@ -59,7 +62,7 @@ impl Baton {
     }
 
     pub(super) fn encode(&self, cluster: &str) -> String {
-        let mut bytes = postcard::to_extend(&(VERSION, self), Vec::new()).unwrap_or_default();
+        let mut bytes = postcard::to_extend(&(VERSION, self, self.total_changes), Vec::new()).unwrap_or_default();
         // Whole groups of three bytes need no padding in base64.
         bytes.resize((bytes.len() + 8).next_multiple_of(3) - 8, 0);
         bytes.extend(checksum(&bytes, cluster));
@@ -70,12 +73,32 @@ impl Baton {
         let decode = || {
             let bytes = decode_base64(Some(text).filter(|text| text.len() <= MAX_BYTES)?)?;
             let (bytes, _) = bytes.split_last_chunk().filter(|(bytes, sum)| checksum(bytes, cluster) == **sum)?;
-            let (version, baton): (u8, Baton) = postcard::from_bytes(bytes).ok()?;
+            let ((version, mut baton), rest): ((u8, Baton), _) = postcard::take_from_bytes(bytes).ok()?;
+            baton.total_changes = postcard::from_bytes(rest).unwrap_or(0);
             let is_sound = baton.context.is_driver && (baton.stream.is_some() || !baton.is_attached());
             (version == VERSION && is_sound).then_some(baton)
         };
         decode().ok_or_else(|| {
             Failure::new(Code::BadRequest, "invalid baton").hint("send the baton of the last response, or null")
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn total_changes_follows_the_baton_of_earlier_releases() {
+        let baton = Baton { total_changes: 1 << 40, ..Baton::new() };
+        assert_eq!(Baton::decode(&baton.encode("c"), "c").unwrap().total_changes, 1 << 40);
+
+        let earlier = postcard::to_stdvec(&(VERSION, baton)).unwrap();
+        assert!(decode_base64(&baton.encode("c")).unwrap().starts_with(&earlier));
+        for padding in 0..3 {
+            let mut bytes = [earlier.clone(), vec![0; padding]].concat();
+            bytes.extend(checksum(&bytes, "c"));
+            assert_eq!(Baton::decode(&encode_base64(&bytes), "c").unwrap().total_changes, 0);
+        }
     }
 }

@@ -36,7 +36,7 @@ impl Connection {
         let (session, deadline, is_explain) = (self.session.clone(), self.deadline(), Control::is_explain(&text));
         let bind = session.analyze(text.len(), deadline, move || {
             let statement = DriverStatement::parse(&text)?;
-            Ok((Arc::new(statement.bind(&text, vec![Value::Null; statement.names.len()], &[])?), statement))
+            Ok((Arc::new(statement.bind(&text, vec![Value::Null; statement.names.len()], &[], 0)?), statement))
         });
         let (query, statement) = bind.await?;
         let is_read_only = session.parse(&query, deadline).await?.writes_nothing();

@@ -85,9 +85,10 @@ impl Connection {
         confirmed: Option<Instant>,
     ) -> Result<Output, Failure> {
         let (DriverQuery { text, listed, named }, deadline) = (query, self.deadline());
+        let total_changes = self.baton.total_changes;
         let bind = session.analyze(text.len(), deadline, move || {
             let statement = DriverStatement::parse(&text)?;
-            Ok((Arc::new(statement.bind(&text, listed, &named)?), statement))
+            Ok((Arc::new(statement.bind(&text, listed, &named, total_changes)?), statement))
         });
         let (query, statement) = bind.await?;
         if self.is_autocommit() && statement.is_query {
@@ -142,12 +143,13 @@ impl Connection {
         }
     }
 
-    /// Updates `changes()` and `last_insert_rowid()`, and returns the statement's own result.
+    /// Updates `changes()`, `total_changes()` and `last_insert_rowid()`, and returns the statement's own result.
     pub(super) fn record_write(&mut self, statements: &Statements, results: Vec<SqlResult>) -> SqlResult {
         let (context, mut results) = (&mut self.baton.context, results.into_iter());
         let result = results.next().unwrap_or_default();
         if let Some(changed) = result.changed.filter(|_| !statements.declare()) {
             context.changes = u32::try_from(changed).unwrap_or(u32::MAX);
+            self.baton.total_changes = self.baton.total_changes.saturating_add_unsigned(changed);
         }
         if let Some(id) = results.flat_map(|result| result.rows).flatten().next() {
             context.last_insert_rowid = if let Value::Int(id) = id { Some(id) } else { None };

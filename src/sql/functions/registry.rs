@@ -34,10 +34,10 @@ fn names() -> impl Iterator<Item = &'static str> {
         .chain([base64::NAME, regexp::NAME, "total_changes"])
 }
 
-/// Replaces SQLite's function, which sees no writes and would return 0.
+/// Replaces SQLite's function, which sees no writes and would return 0. A driver's own calls are bound as parameters.
 fn refuse_total_changes(connection: &Connection) -> Result<()> {
     connection.create_scalar_function("total_changes", 0, FunctionFlags::SQLITE_UTF8, |_| -> Result<i64> {
-        Err(Error::UserFunctionError("total_changes() is not supported; add up changes() after each write".into()))
+        Err(Error::UserFunctionError("total_changes() is not supported here, only in the queries and writes of a driver; add up changes() after each write".into()))
     })
 }
 

@@ -1,13 +1,19 @@
 //! Binds a driver's arguments by SQLite's rules: every parameter has a number, and may be given by it or by its name.
+//!
+//! A call of `total_changes()` becomes one more parameter. Its value cannot change within a statement, and only the
+//! driver's connection knows it.
 
 use super::lexer::Boundary;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType::{TK_SEMI, TK_VARIABLE};
+use sqlite3_parser::dialect::TokenType::{
+    self, TK_DELETE, TK_INSERT, TK_LP, TK_REPLACE, TK_RP, TK_SELECT, TK_SEMI, TK_UPDATE, TK_VALUES, TK_VARIABLE,
+    TK_WITH,
+};
 
-use super::lexer::{Tokens, lex};
+use super::lexer::{Tokens, lex, unquote};
 use super::numbering::{MAX_PARAMETERS, ParameterTable};
 use super::text_cache::TextCache;
 use super::words::ask_for_last_write;
@@ -19,6 +25,15 @@ use ddb_model::{Failure, SqlColumn, SqlErrorKind, SqlParams, SqlQuery, Value};
 
 static CACHE: TextCache<DriverStatement> = TextCache::new();
 
+/// What a parameter of the rewritten text stands for.
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Source {
+    /// The argument with this index in `names`.
+    Argument(usize),
+    /// A call of `total_changes()`, as it was written.
+    TotalChanges(String),
+}
+
 /// The parameters of a single statement.
 #[derive(Default)]
 pub struct DriverStatement {
@@ -26,8 +41,10 @@ pub struct DriverStatement {
     pub names: Vec<Option<String>>,
     /// Whether it only reads tables, and needs nothing of its connection.
     pub is_query: bool,
-    /// The indexes in `names` that are used, in the order of their first use.
-    used: Vec<usize>,
+    /// Whether it calls `total_changes()`.
+    pub counts_changes: bool,
+    /// In the order of their first use.
+    used: Vec<Source>,
     /// The text with the parameters numbered in that order, unless all are `?`.
     renumbered: Option<String>,
     /// The quoted names that look as if they had a parameter.
@@ -42,6 +59,25 @@ fn mismatch(reason: &str) -> Failure {
 fn reads_connection(tokens: &Tokens<'_>) -> bool {
     let mut relations = tokens.indexes().filter_map(|at| Relation::named(&tokens.name(at)));
     ask_for_last_write(tokens) || relations.any(|relation| matches!(relation.kind, Kind::Setting(_)))
+}
+
+/// The end of the call of `total_changes()` whose name is this token, if it is one.
+fn end_of_total_changes(text: &str, name: &Range<usize>) -> Option<usize> {
+    const NAME: &str = "total_changes";
+    // It may have quotes.
+    if name.len() > NAME.len() + 2 || !unquote(&text[name.clone()]).eq_ignore_ascii_case(NAME) {
+        return None;
+    }
+    let mut rest = lex(&text[name.end..]);
+    match (rest.next()?, rest.next()?) {
+        ((_, Ok(TK_LP)), (close, Ok(TK_RP))) => Some(name.end + close.end),
+        _ => None,
+    }
+}
+
+/// Whether a statement with this first token runs its expressions, instead of storing them.
+fn runs_expressions(first: Option<TokenType>) -> bool {
+    matches!(first, Some(TK_SELECT | TK_VALUES | TK_WITH | TK_INSERT | TK_REPLACE | TK_UPDATE | TK_DELETE))
 }
 
 impl DriverStatement {
@@ -60,14 +96,23 @@ impl DriverStatement {
         let mut copied = 0;
         let mut tokens =
             lex(text).map(|(range, kind)| (range, kind.ok())).skip_while(|(_, kind)| *kind == Some(TK_SEMI));
+        let may_count = runs_expressions(lex(text).filter_map(|(_, kind)| kind.ok()).find(|kind| *kind != TK_SEMI));
         let mut boundary = Boundary::default();
         let own = tokens.by_ref().take_while(|(_, kind)| !kind.is_some_and(|kind| boundary.advance(kind)));
-        for (Range { start, end }, _) in own.filter(|(_, kind)| *kind == Some(TK_VARIABLE)) {
-            let Some(index) = table.add(start, &text[start..end]) else {
-                return Err(bad(&format!("variable number must be between ?1 and ?{MAX_PARAMETERS}")));
+        for (token, kind) in own {
+            let start = token.start;
+            let (source, end) = if kind == Some(TK_VARIABLE) {
+                let Some(index) = table.add(start, &text[token.clone()]) else {
+                    return Err(bad(&format!("variable number must be between ?1 and ?{MAX_PARAMETERS}")));
+                };
+                (Source::Argument(index), token.end)
+            } else if may_count && let Some(end) = end_of_total_changes(text, &token) {
+                (Source::TotalChanges(text[start..end].into()), end)
+            } else {
+                continue;
             };
-            let number = *numbers.entry(index).or_insert_with(|| {
-                used.push(index);
+            let number = *numbers.entry(source).or_insert_with_key(|source| {
+                used.push(source.clone());
                 used.len()
             });
             renumbered.extend([&text[std::mem::replace(&mut copied, end)..start], "?", &number.to_string()]);
@@ -76,20 +121,27 @@ impl DriverStatement {
             return Err(bad("there is more than one statement").hint("send them as a batch, or as a script"));
         }
         let names: Vec<_> = table.names.into_iter().map(|name| (name != "?").then(|| name.to_string())).collect();
-        let renumbered = names.iter().any(Option::is_some).then(|| renumbered + &text[copied..]);
+        let counts_changes = used.iter().any(|source| matches!(source, Source::TotalChanges(_)));
+        let renumbered = (counts_changes || names.iter().any(Option::is_some)).then(|| renumbered + &text[copied..]);
         let quoted = lex(text)
             .map(|(range, _)| &text[range])
             .filter(|token| token.starts_with(['"', '`', '[', '\'']) && token.contains(['?', ':']));
         let quoted_names = quoted.map(|token| crate::parse::parse_ddl::unquoted(token).to_string()).collect();
         let is_query = Control::is_select(text) && !reads_connection(&Tokens::new(text, &Budget::default())?);
-        Ok(CACHE.insert(text, DriverStatement { names, is_query, used, renumbered, quoted_names }))
+        Ok(CACHE.insert(text, DriverStatement { names, is_query, counts_changes, used, renumbered, quoted_names }))
     }
 
     /// The query for the same text with these arguments. A name may lack its sign; unknown names are ignored.
     ///
     /// # Errors
     /// A parameter has no value, or there are too many values.
-    pub fn bind(&self, text: &str, listed: Vec<Value>, named: &[(String, Value)]) -> Result<SqlQuery, Failure> {
+    pub fn bind(
+        &self,
+        text: &str,
+        listed: Vec<Value>,
+        named: &[(String, Value)],
+        total_changes: i64,
+    ) -> Result<SqlQuery, Failure> {
         let (wanted, given) = (self.names.len(), listed.len());
         if given > wanted || given < wanted && (named.is_empty() || self.renumbered.is_none()) {
             return Err(mismatch(&format!("the statement has {wanted} parameters, but {given} values were supplied")));
@@ -98,7 +150,8 @@ impl DriverStatement {
             return Ok(SqlQuery { text: text.into(), params: SqlParams::Listed(listed) });
         };
         let named: HashMap<&str, &Value> = named.iter().map(|(name, value)| (name.as_str(), value)).collect();
-        let value = |index: &usize| {
+        let value = |source: &Source| {
+            let Source::Argument(index) = source else { return Ok(Value::Int(total_changes)) };
             let name = self.names[*index].as_deref();
             let by_name = name.and_then(|name| named.get(name).or_else(|| named.get(&name[1..])).copied());
             let missing = || mismatch(&format!("no value was supplied for parameter {}", name.unwrap_or("?")));
@@ -121,8 +174,12 @@ impl DriverStatement {
             let (mut restored, mut copied) = (String::new(), 0);
             for (range, _) in lex(name).filter(|(_, kind)| matches!(kind, Ok(TK_VARIABLE))) {
                 let number = name[range.clone()].trim_start_matches(":_p").trim_start_matches('?').parse::<usize>();
-                if let Some(index) = number.ok().and_then(|number| self.used.get(number.wrapping_sub(1))) {
-                    restored.extend([&name[copied..range.start], self.names[*index].as_deref().unwrap_or("?")]);
+                if let Some(source) = number.ok().and_then(|number| self.used.get(number.wrapping_sub(1))) {
+                    let written = match source {
+                        Source::Argument(index) => self.names[*index].as_deref().unwrap_or("?"),
+                        Source::TotalChanges(call) => call,
+                    };
+                    restored.extend([&name[copied..range.start], written]);
                     copied = range.end;
                 }
             }
@@ -145,7 +202,7 @@ mod tests {
                 own.names.iter().map(Option::as_deref).eq(numbers.clone().map(|at| expected.parameter_name(at))),
                 "{text}"
             );
-            let query = own.bind(text, numbers.clone().map(|at| Value::Int(at as i64)).collect(), &[]).unwrap();
+            let query = own.bind(text, numbers.clone().map(|at| Value::Int(at as i64)).collect(), &[], 0).unwrap();
             let width = expected.column_count();
             let values = |row: &rusqlite::Row<'_>| {
                 (0..width).map(|at| row.get(at)).collect::<Result<Vec<rusqlite::types::Value>, _>>()

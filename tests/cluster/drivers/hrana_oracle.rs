@@ -63,6 +63,8 @@ const STATEMENTS: &str = r#"INSERT INTO p (mail) VALUES ('b'), ('a')
     SELECT x'', x'01' || x'02', zeroblob(1), 1.5, 2.0, 9223372036854775807, 'é', NULL, * FROM p;
     UPDATE p SET n = $2 - 1 WHERE id < $1 RETURNING n, $2
     SELECT changes(), count(*) FROM v
+    SELECT total_changes(), ?, Total_Changes ( ) + :a, 'total_changes()', * FROM (SELECT total_changes())
+    UPDATE p SET n = 0 WHERE total_changes() > ? RETURNING total_changes() > 0
     PRAGMA foreign_keys"#;
 
 const TRANSACTIONS: &str = "COMMIT
@@ -104,7 +106,7 @@ fn encode(value: ValueRef<'_>) -> Value {
 }
 
 /// The names and rows, or the message and the extended code.
-fn on_sqlite(sqlite: &Connection, sql: &str) -> Value {
+pub(super) fn on_sqlite(sqlite: &Connection, sql: &str) -> Value {
     let run = || -> Result<Value, Error> {
         let mut statement = sqlite.prepare(sql)?;
         let names: Vec<String> = statement.columns().map(|column| column.name().to_string()).collect();
