@@ -2,7 +2,7 @@
 //!
 //! `translate_ddl` translates a declaration with `translate_columns`, `type_names` and `compile_expression`.
 //! `execute_ddl`, `add_constraints` and `indexes` write it to the draft. `source_text` keeps what `sqlite_master`
-//! shows.
+//! shows, and `suspended_keys` lets children outlive their parent table.
 
 mod add_constraints;
 mod compile_expression;
@@ -16,6 +16,7 @@ mod inherit_kind;
 mod redefine_column;
 mod rename_in_views;
 mod source_text;
+mod suspended_keys;
 mod temporary;
 mod translate_columns;
 pub(crate) mod translate_ddl;

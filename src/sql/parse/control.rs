@@ -92,6 +92,12 @@ impl Control {
         tokens(text).next().is_some_and(|(kind, _)| kind == TK_EXPLAIN)
     }
 
+    /// Whether a statement creates a temporary table or view.
+    pub fn creates_temporary(text: &str) -> bool {
+        let mut kinds = tokens(text).map(|(kind, _)| kind);
+        kinds.next() == Some(TK_CREATE) && (kinds.next() == Some(TK_TEMP) || crate::ddl::names_temp_schema(text))
+    }
+
     /// Whether a statement begins with `DROP`.
     pub fn is_drop(text: &str) -> bool {
         tokens(text).next().is_some_and(|(kind, _)| kind == TK_DROP)

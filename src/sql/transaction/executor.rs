@@ -188,6 +188,7 @@ impl<'a> Executor<'a> {
         self.use_settings(settings)?;
         *self.notes.settings() = settings;
         self.notes.set_exact(is_exact_driver(&settings, &self.draft.view()));
+        let may_resume_keys = matches!(statement, Statement::Declare(..)) || self.resume_keys(statement)?;
         self.begin_statement(statement)?;
         let result = match statement {
             Statement::Read(text) => {
@@ -217,6 +218,9 @@ impl<'a> Executor<'a> {
         };
         self.notes.computed.clear();
         check_keys(self.draft, false)?;
+        if may_resume_keys {
+            self.resume_keys(statement)?;
+        }
         result.changed.iter().for_each(|rows| self.last.changed(*rows));
         let columns = result.columns.iter().map(|column| RESULT_BYTES + 2 * column.name.len());
         self.answers.grow(RESULT_BYTES + columns.sum::<usize>())?;

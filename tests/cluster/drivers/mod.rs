@@ -1,9 +1,11 @@
 //! The protocol of libSQL's drivers.
 
 mod defaults;
+mod go_driver;
 mod hrana;
 mod hrana_catalog;
 mod hrana_oracle;
+mod migrations;
 mod production;
 
 pub(crate) use hrana::Stream;

@@ -1,6 +1,7 @@
-//! Runs the statements of a script one by one. Commits check foreign keys even while they are off, so the statements between
-//! off and on, by which migrations rebuild tables, are one transaction. So is the rest of a script that drops a parent before
-//! its children.
+//! Runs the statements of a script one by one, as any others of its connection.
+//!
+//! A script without transactions of its own gets some, so that a failed migration leaves nothing behind. One lasts while
+//! foreign keys are off. Another begins where the script drops a parent before its children, or creates a temporary table.
 
 use ddb_model::{Code, Failure};
 use ddb_protocol::hrana::{Sql, Statement};
@@ -39,7 +40,9 @@ impl Runner {
                     }
                     is_off = value == 0;
                 }
-                None if is_off && may_enclose => self.begin_enclosed(is_enclosed).await?,
+                None if may_enclose && (is_off || Control::creates_temporary(statement)) => {
+                    self.begin_enclosed(is_enclosed).await?
+                }
                 None if may_enclose && Control::is_drop(statement) => match self.run_silently(statement).await {
                     Ok(()) => continue,
                     Err(failure) if failure.code != Code::ForeignKeyViolation => return Err(failure),

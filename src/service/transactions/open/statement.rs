@@ -208,7 +208,7 @@ impl Turn<'_> {
         self.run_on_thread(query, statements.clone()).await
     }
 
-    async fn make_large(&mut self) {
+    pub(super) async fn make_large(&mut self) {
         let limits = self.session.large_limits(Some(self.id.secret), self.deadline).await;
         self.open.draft.iter_mut().for_each(|draft| draft.make_large(limits));
     }
