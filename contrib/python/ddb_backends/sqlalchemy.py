@@ -68,7 +68,9 @@ class DdbDialect(SQLiteDialect_pysqlite):
     def create_connect_args(self, url: URL) -> ConnectArgsType:
         if not url.host or url.username or url.database:
             raise ArgumentError(f"invalid URL: expected {URL_FORMAT}")
-        options = {name: values[-1] for name, values in url.normalized_query.items()}
+        # `URL.normalized_query` fails in SQLAlchemy 2.0.0.
+        query = {name: (values,) if isinstance(values, str) else values for name, values in url.query.items()}
+        options = {name: values[-1] for name, values in query.items()}
         options.pop("host", None)
         arguments: dict[str, Any] = {"auth_token": url.password}
         try:
@@ -83,7 +85,7 @@ class DdbDialect(SQLiteDialect_pysqlite):
         if "ca_file" in arguments and scheme == "http":
             raise ArgumentError('the URL option "ca_file" needs secure=true')
         addresses = [str(URL.create(scheme, host=url.host, port=url.port))]
-        addresses += (f"{scheme}://{host}" for host in url.normalized_query.get("host", ()))
+        addresses += (f"{scheme}://{host}" for host in query.get("host", ()))
         return [",".join(addresses)], arguments
 
     def on_connect(self) -> None:  # type: ignore[override]
