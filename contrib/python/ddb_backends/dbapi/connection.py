@@ -1,6 +1,7 @@
 """The connection, and the transactions that it begins and ends by itself."""
 
 import os
+import re
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -18,6 +19,9 @@ from .parameters import Parameters, bind
 from .statement import DML, Statement, called_functions, prepare
 
 LEGACY_TRANSACTION_CONTROL = -1
+
+# The errors that SQLite's functions raise for a value. Their code is that of a statement which cannot be prepared.
+_FUNCTION_ERROR = re.compile(r"integer overflow|malformed JSON|bad JSON path|JSON cannot|ESCAPE expression|fts5: ")
 
 
 class Connection(turso_serverless.Connection):
@@ -262,7 +266,8 @@ class Connection(turso_serverless.Connection):
                     results.append(result)
         except errors.OperationalError as error:
             # `sqlite3` begins no transaction for a statement that it cannot prepare.
-            if has_begun and not results and error.sqlite_errorname == "SQLITE_ERROR":
+            has_run = bool(results) or error.sqlite_errorname != "SQLITE_ERROR" or _FUNCTION_ERROR.match(str(error))
+            if has_begun and not has_run:
                 self._control("ROLLBACK")
             raise
         return results

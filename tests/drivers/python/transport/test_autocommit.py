@@ -65,3 +65,22 @@ def test_legacy_script_commits_first(connect, stored):
 def test_invalid_value_is_refused(connect, value):
     with pytest.raises(ValueError, match="autocommit"):
         connect().autocommit = value
+
+
+@pytest.mark.parametrize(
+    ("value", "stays_open"),
+    [
+        ("abs(-9223372036854775808)", True),
+        ("json('{')", True),
+        ("json_extract('1', 'a')", True),
+        ("json_array(x'ff')", True),
+        ("'a' LIKE 'a' ESCAPE 'ab'", True),
+        ("missing", False),
+    ],
+)
+def test_first_write_begins_a_transaction_once_it_runs(connect, stored, value, stays_open):
+    db = connect()
+    with pytest.raises(sqlite3.OperationalError):
+        db.execute(f"INSERT INTO items VALUES ({value})")
+    assert (db.in_transaction, stored()) == (stays_open, [])
+    db.close()
