@@ -208,7 +208,7 @@ upgrade-next: next ## From this program to one with another edition
 ## Applications and deployments
 
 # Also runs the examples of docs/drivers.md; needs npm, pip and haproxy. TESTS="progress python" selects tests.
-drivers: program ## The JavaScript and Python drivers and ORMs
+drivers: program ## The JavaScript, Python and Rust drivers and ORMs
 	DDB_BINARY="$(PROGRAM)" tests/drivers/run $(TESTS)
 
 # Also runs its linter and type checker; needs npm and chromium. TESTS="rows pages" selects tests.
