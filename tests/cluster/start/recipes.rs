@@ -127,6 +127,17 @@ async fn application_page_leads_from_an_sqlite_file_to_a_deploy() {
 }
 
 #[tokio::test]
+async fn libsql_page_loads_a_dump_of_that_server() {
+    let cluster = Cluster::start(1).await;
+    std::fs::write(cluster.path().join("dump.sql"), include_str!("libsql_dump.sql")).expect("a file");
+    let examples = Examples::of("docs/libsql.md");
+    examples.assert_matches(&sh(&cluster, &examples.script));
+    let query =
+        "SELECT posts.rowid, name, length(posts.body) FROM words('fox') JOIN posts ON posts.rowid = words.rowid, users";
+    assert_eq!(expect_exit(&cluster, &format!("ddb sql \"{query}\" -o raw"), 0), "7\tSara\t14\n");
+}
+
+#[tokio::test]
 async fn recipes_stop_when_the_demo_fails_to_load() {
     let cluster = project().await;
     expect_exit(&cluster, "./steps.sh; echo 'NOT SQL' > migrations/2_bad.sql", 0);
