@@ -59,9 +59,10 @@ pub struct CheckedFilters {
 fn unit_rule(filter: &Filter, table: &Table, format: Option<StoredFormat>, context: FilterContext) -> Option<Rule> {
     match format.and_then(StoredFormat::time) {
         Some(TimeFormat::Millis) => None,
-        Some(TimeFormat::Seconds) => {
-            filter.op.is_on_times().then(|| Rule::MixedUnits { has_millis: AtomicBool::new(false) })
-        }
+        Some(TimeFormat::Seconds) => filter
+            .op
+            .is_on_times()
+            .then(|| Rule::MixedUnits { has_millis: AtomicBool::new(false), never: Default::default() }),
         _ => {
             let as_seconds = context.bind(&Filter { op: as_seconds(filter.op)?, ..filter.clone() }, table).ok()?;
             Some(Rule::UnknownUnit { as_seconds, now_ms: context.now_ms.unwrap_or_default() })

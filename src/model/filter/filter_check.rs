@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use super::filter_type::FilterType;
 use crate::input::{MIN_SECONDS, OrderedAs, is_malformed_time, is_misordered, unknown_unit, whole_number};
-use crate::value::{LAST_MS, MAX_SECONDS, MIN_MILLIS, TimeScale, with_affinity};
+use crate::value::{LAST_MS, MAX_NEVER_SECONDS, MAX_SECONDS, MIN_MILLIS, TimeScale, with_affinity};
 use crate::{
     Cell, Code, ColumnProfile, ColumnType, Condition, Failure, Filter, Meaning, Op, StoredFormat, Table, TimeFormat,
     Value, ValueRef, excerpt, sql_literal,
@@ -21,7 +21,10 @@ use crate::{
 
 /// The ranges of numbers that are alike as times: of either unit, seconds, of either unit again, and milliseconds.
 const TIME_CLASSES: [RangeInclusive<i64>; 4] =
-    [-MAX_SECONDS..=-1_000, 1..=MIN_MILLIS - 1, MIN_MILLIS..=MAX_SECONDS, MAX_SECONDS + 1..=LAST_MS as i64];
+    [-MAX_SECONDS..=-1_000, 1..=MIN_MILLIS - 1, MIN_MILLIS..=MAX_NEVER_SECONDS, MAX_NEVER_SECONDS + 1..=LAST_MS as i64];
+
+/// The first second of the year 9999. Programs differ in the moment of that year that they store for "never".
+const LAST_YEAR: i64 = 253_370_764_800;
 
 /// How much of a value a message shows.
 const SHOWN_CHARS: usize = 60;
@@ -43,8 +46,9 @@ pub(super) enum Rule {
     OldEdition(Condition),
     /// Numbers that are read as milliseconds for lack of a sample, and that this condition for seconds judges otherwise.
     UnknownUnit { as_seconds: Condition, now_ms: u64 },
-    /// Numbers of either unit that are read as seconds, once the column turns out to have milliseconds too.
-    MixedUnits { has_millis: AtomicBool },
+    /// Numbers of either unit that are read as seconds, once the column turns out to have milliseconds too. So it does if
+    /// such numbers differ, because an application has only one for "never". `never` is the first of them.
+    MixedUnits { has_millis: AtomicBool, never: OnceLock<i64> },
 }
 
 impl Rule {
@@ -103,11 +107,13 @@ impl FilterCheck {
 
     /// Notes a value that the filter has tested. `outcome` is `None` if the value has no order beside its bound.
     pub(super) fn observe(&self, value: ValueRef<'_>, outcome: Option<bool>) {
-        if let Rule::MixedUnits { has_millis } = &self.rule
-            && whole_number(value).is_some_and(|number| !(-MIN_SECONDS..MIN_MILLIS).contains(&number))
-            && TimeFormat::of_instant(value) == [TimeFormat::Millis]
+        if let Rule::MixedUnits { has_millis, never } = &self.rule
+            && let Some(number) = whole_number(value).filter(|number| !(-MIN_SECONDS..MIN_MILLIS).contains(number))
         {
-            has_millis.store(true, Relaxed);
+            let is_another_never = (MIN_MILLIS..LAST_YEAR).contains(&number) && *never.get_or_init(|| number) != number;
+            if is_another_never || TimeFormat::of_instant(value) == [TimeFormat::Millis] {
+                has_millis.store(true, Relaxed);
+            }
         }
         if self.doubtful.get().is_none() && self.is_doubtful(value, outcome) {
             self.doubtful.get_or_init(|| describe(value));
@@ -183,9 +189,9 @@ impl FilterCheck {
         let value = self.doubtful.get()?;
         let Failure { message, hint, .. } = self.failure(value);
         Some(match &self.rule {
-            Rule::MixedUnits { has_millis } => has_millis.load(Relaxed).then(|| {
+            Rule::MixedUnits { has_millis, .. } => has_millis.load(Relaxed).then(|| {
                 let column = &self.filter.column;
-                format!("column \"{column}\" has both seconds and milliseconds; {value} can be either, and counts as seconds")
+                format!("column \"{column}\" seems to have both seconds and milliseconds; {value} can be either, and counts as seconds")
             })?,
             Rule::UnknownUnit { .. } => {
                 format!("{message}; {value} counts as milliseconds{}", hint.map_or(String::new(), |hint| format!(": {hint}")))

@@ -9,8 +9,8 @@ use crate::ExactType;
 use crate::schema::BLOB;
 use crate::schema::{NULL, NUMBER, TEXT, begin_text, encode_value};
 use crate::value::{
-    DUMMY_DATE, Literal, MAX_SECONDS, NANOS_PER_HOUR, NANOS_PER_MS, NANOS_PER_SECOND, Number, SortKey, TextOrder,
-    TimeScale,
+    DUMMY_DATE, Literal, MAX_NEVER_SECONDS, MAX_SECONDS, NANOS_PER_HOUR, NANOS_PER_MS, NANOS_PER_SECOND, Number,
+    SortKey, TextOrder, TimeScale,
 };
 use crate::{ColumnType, Condition, IndexState, KeyRange, Order, RowKey, SortPosition, Table, Value, Walk};
 
@@ -329,11 +329,12 @@ fn time_spans(scale: TimeScale, from: Option<i128>, to: Option<i128>) -> Vec<Spa
         (minute(from.unwrap_or(0)).0, minute(to.unwrap_or(DAY - 1)).1)
     };
     let limit = i128::from(MAX_SECONDS);
+    let last_seconds = if scale == TimeScale::UnboundedSeconds { MAX_NEVER_SECONDS.into() } else { limit };
     union(match scale {
         TimeScale::Millis | TimeScale::UnboundedMillis => vec![numbers(NANOS_PER_MS), dates],
         TimeScale::Seconds | TimeScale::UnboundedSeconds => vec![
             within(numbers(NANOS_PER_MS), (vec![NUMBER], number(-limit))),
-            within(numbers(NANOS_PER_SECOND), (number(-limit), number(limit + 1))),
+            within(numbers(NANOS_PER_SECOND), (number(-limit), number(last_seconds + 1))),
             within(numbers(NANOS_PER_MS), (number(limit), vec![TEXT])),
             dates,
         ],

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use super::time_format::whole_number;
-use crate::value::{MAX_SECONDS, MIN_MILLIS, is_never, is_relative_word, stored_elapsed_time};
+use crate::value::{MAX_NEVER_SECONDS, MIN_MILLIS, is_never, is_relative_word, stored_elapsed_time};
 use crate::{Value, ValueRef, is_date, span_ms, spelling, stored_instant};
 
 /// The digits and separators of a time in ISO 8601.
@@ -48,9 +48,9 @@ fn differ_in_unit(stored: i64, bound: i64) -> bool {
     let seconds = 100_000_000..MIN_MILLIS;
     let bound = bound.saturating_abs();
     if seconds.contains(&stored) {
-        bound > MAX_SECONDS || (2..seconds.start).contains(&bound)
+        bound > MAX_NEVER_SECONDS || (2..seconds.start).contains(&bound)
     } else {
-        stored.saturating_abs() > MAX_SECONDS && (2..seconds.end).contains(&bound)
+        stored.saturating_abs() > MAX_NEVER_SECONDS && (2..seconds.end).contains(&bound)
     }
 }
 

@@ -266,7 +266,9 @@ impl ColumnProfile {
             (Some(StoredFormat::UnknownUnit), _) | (None, _) if is_integer || self.format.is_some() => {
                 return Some(InputNotice::UnknownUnit(unknown_unit(&self.name, text, self.format, now_ms)));
             }
-            (None, _) => Some(format!("{}, a text, because the column has no value to follow", stored_as())),
+            (None, _) => {
+                Some(format!("{}, a text, because the column has no value to follow in a known format", stored_as()))
+            }
             (_, TimeFormat::Millis | TimeFormat::Seconds) => Some(format!("{}, in {format} since 1970", stored_as())),
             _ => None,
         };
@@ -361,6 +363,9 @@ impl ColumnProfile {
             Some(StoredFormat::Time(format)) if !format.fits(value.into()) => {
                 let example = || format.write_truncated(EXAMPLE_NANOS).map(|time| shown(&time).into_owned());
                 Some(("times", self.respell_time(&shown(value)).or_else(example)?))
+            }
+            Some(StoredFormat::UnknownUnit) if matches!(value, Value::Text(_)) => {
+                Some(("times", "seconds or milliseconds since 1970".into()))
             }
             Some(StoredFormat::Boolean { as_letters: true }) => Some(("booleans", "t or f".into())),
             Some(StoredFormat::Uuid { has_dashes: false }) if is_capital_hex(&shown(value)) => {

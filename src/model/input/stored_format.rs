@@ -6,7 +6,7 @@ use std::fmt;
 use super::meaning::Meaning;
 use super::time_format::{TimeFormat, split_timestamp, whole_number};
 use crate::spelling::from_millis_text;
-use crate::value::{MAX_SECONDS, MIN_MILLIS, TimeScale, is_never, uuid_spellings};
+use crate::value::{MAX_NEVER_SECONDS, MIN_MILLIS, TimeScale, is_never, uuid_spellings};
 use crate::{Value, ValueRef, is_date};
 
 /// How many values a sample has.
@@ -92,7 +92,7 @@ impl StoredFormat {
 /// Whether a number says nothing about the unit of its column: it is a time in either unit, or in neither. Most of these
 /// stand for "never", such as the last second of the year 9999.
 pub fn abstains(value: ValueRef<'_>) -> bool {
-    is_never(value) || whole_number(value).is_some_and(|number| (MIN_MILLIS..=MAX_SECONDS).contains(&number))
+    is_never(value) || whole_number(value).is_some_and(|number| (MIN_MILLIS..=MAX_NEVER_SECONDS).contains(&number))
 }
 
 /// Whether a text has 32 hex digits with capitals among them. The format of UUIDs without dashes is in lower case.

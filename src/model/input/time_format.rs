@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::value::{DUMMY_DATE, MAX_SECONDS, MIN_MILLIS, NANOS_PER_MS, NANOS_PER_SECOND, stored_elapsed_time};
+use crate::value::{DUMMY_DATE, MAX_NEVER_SECONDS, MIN_MILLIS, NANOS_PER_MS, NANOS_PER_SECOND, stored_elapsed_time};
 use crate::{Value, ValueRef, is_date, stored_instant, utc};
 
 /// Smaller numbers would be times before March 1973, and are more likely years or the days of a spreadsheet.
@@ -154,7 +154,7 @@ impl TimeFormat {
     pub(crate) fn of_instant(value: ValueRef<'_>) -> Vec<TimeFormat> {
         match (value, whole_number(value)) {
             (_, Some(MIN_SECONDS..MIN_MILLIS)) => vec![TimeFormat::Seconds],
-            (_, Some(MIN_MILLIS..=MAX_SECONDS)) => vec![TimeFormat::Millis, TimeFormat::Seconds],
+            (_, Some(MIN_MILLIS..=MAX_NEVER_SECONDS)) => vec![TimeFormat::Millis, TimeFormat::Seconds],
             (_, Some(number)) if number != 0 && stored_instant(value).is_some() => vec![TimeFormat::Millis],
             (ValueRef::Text(text), _) if is_date(text) => vec![TimeFormat::Date],
             (ValueRef::Text(text), _) if let Some((separator @ (' ' | 'T'), time, zone)) = split_timestamp(text) => {

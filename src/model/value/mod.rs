@@ -27,8 +27,8 @@ pub use value::{Cell, Misfit, Value, ValueRef};
 
 pub(crate) use compare::{Literal, Number, SortKey, TextOrder, shown};
 pub(crate) use stored_time::{
-    DUMMY_DATE, MAX_SECONDS, MIN_MILLIS, NANOS_PER_HOUR, NANOS_PER_MS, NANOS_PER_SECOND, is_never, stored_elapsed_time,
-    stored_time_of_day,
+    DUMMY_DATE, MAX_NEVER_SECONDS, MAX_SECONDS, MIN_MILLIS, NANOS_PER_HOUR, NANOS_PER_MS, NANOS_PER_SECOND, is_never,
+    stored_elapsed_time, stored_time_of_day,
 };
 pub(crate) use time::{LAST_MS, is_relative_word};
 pub(crate) use value::exact_float;

@@ -11,6 +11,8 @@ pub(crate) const MIN_MILLIS: i64 = 10_000_000_000;
 const MIN_CERTAIN_MILLIS: u64 = 100_000_000_000;
 /// The last second of the year 9999.
 pub(crate) const MAX_SECONDS: i64 = 253_402_300_799;
+/// A day later, because time zones and rounding move the last second that a program knows.
+pub(crate) const MAX_NEVER_SECONDS: i64 = MAX_SECONDS + 86_400;
 pub(crate) const NANOS_PER_MS: i128 = 1_000_000;
 pub(crate) const NANOS_PER_SECOND: i128 = 1_000_000_000;
 pub(crate) const NANOS_PER_HOUR: i128 = 3_600 * NANOS_PER_SECOND;
@@ -59,6 +61,14 @@ impl TimeScale {
             (TimeScale::TimeOfDay, _) => stored_time_of_day(value),
             (TimeScale::Elapsed, _) => stored_elapsed_time(value),
             (TimeScale::UnboundedMillis | TimeScale::UnboundedSeconds, _) if is_never(value) => Some(i128::MAX),
+            (TimeScale::UnboundedSeconds, ValueRef::Int(seconds @ MAX_SECONDS..=MAX_NEVER_SECONDS)) => {
+                Some(i128::from(seconds) * NANOS_PER_SECOND)
+            }
+            (TimeScale::UnboundedSeconds, ValueRef::Float(seconds))
+                if (MAX_SECONDS..=MAX_NEVER_SECONDS).contains(&(seconds as i64)) =>
+            {
+                Some((seconds * 1e6).round() as i128 * 1_000)
+            }
             (TimeScale::UnboundedMillis, _) => TimeScale::Millis.read(value),
             (TimeScale::UnboundedSeconds, _) => TimeScale::Seconds.read(value),
             (TimeScale::Seconds, ValueRef::Int(seconds)) if (-MAX_SECONDS..=MAX_SECONDS).contains(&seconds) => {

@@ -69,7 +69,8 @@ number_of_either_unit_never_decides() {
     for type in INTEGER DATETIME; do
         CASE=$type
         exact_sql "DROP TABLE IF EXISTS plans; CREATE TABLE plans (id INTEGER PRIMARY KEY, valid_to $type)"
-        fill plans 2 20 253402300799
+        fill plans 2 10 253402300799
+        fill plans 11 20 253402318799
         both='write [0-9]{10} for seconds, or [0-9]{13} for milliseconds'
         for write in 'delete plans --where valid_to.lt=now --yes' 'delete plans --where valid_to.gt=now --yes' \
             'delete plans --where valid_to.lt=now --limit 1' 'delete plans 2 --if valid_to.lt=now' \
@@ -77,11 +78,17 @@ number_of_either_unit_never_decides() {
             exits 8 "$both" ddb $write
         done
         exits 0 '^warning.*seconds as well as milliseconds' ddb search plans valid_to.lt=now
+        [ $type = INTEGER ] || exits 0 '^warning: other times' ddb insert plans 40 'valid_to=2026-03-01 10:00:00'
+        exact_sql 'DELETE FROM plans WHERE id = 40'
         fill plans 1 1 1500000000
+        prints 19 ddb search plans valid_to.gt=now --count && lacks ^warning
         exits 0 'compared as [0-9]{10}, in seconds' ddb delete plans --where valid_to.lt=now --dry-run
         ok ddb delete plans --where valid_to.lt=now --yes
         rows 19,2 'SELECT count(*), min(id) FROM plans'
     done
+    exact_sql 'CREATE TABLE people (id INTEGER PRIMARY KEY, born DATE);
+        INSERT INTO people VALUES (1, 2678400000), (2, 63072000000), (3, 126230400000)'
+    exits 0 '^warning.*both seconds and milliseconds' ddb search people born.gt=now
     exact_sql 'CREATE TABLE days (id INTEGER PRIMARY KEY, j DATETIME, made DATETIME);
         INSERT INTO days VALUES (1, julianday(), unixepoch())'
     exits 8 '"j"' ddb delete days --where j.lt=-30d --yes
@@ -165,5 +172,6 @@ shell_warns_of_arguments_in_a_comment() {
     ddb table create r id:int note accept -q && ddb insert r 8 -q
     exits 0 '^warning: line 1: the words after --' ddb shell -c 'update r 8 note=c -- accept=d'
     rows c, 'SELECT note, accept FROM r'
+    exits 4 row_not_found ddb shell -o json -c 'update r 9 note=c -- accept=d' && lacks ^warning
     ok ddb shell -c 'update r 8 note=d -- a better note'
 }

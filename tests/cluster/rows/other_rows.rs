@@ -18,7 +18,7 @@ const FIRST_ADDED: u64 = 100;
 
 const SECONDS: &[&str] = &["1500000000", "1772323200", "3900000000", "0", "-500000000", "50000000"];
 const MILLIS: &[&str] = &["1500000000000", "1772323200000", "3900000000000", "-500000000000"];
-const EITHER_UNIT: &[&str] = &["253402300799", "50000000000", "-50000000000"];
+const EITHER_UNIT: &[&str] = &["253402300799", "253402318799", "50000000000", "-50000000000"];
 const NEVER: &[&str] = &["9223372036854775807", "253402300799999"];
 const SIZES: &[&str] = &["7", "-1", "10737418240", "2000000000000", "NULL"];
 const TIMES: &[&str] = &["'2026-03-01 00:00:00'", "'2017-07-14T02:40:00Z'", "'2031-09-09 18:00:00'", "'2026-02-28'"];
@@ -29,7 +29,8 @@ const BOOLEAN_TEXTS: &[&str] = &["'t'", "'f'", "'true'", "'Y'"];
 
 const NUMBER_BOUNDS: &[&str] = &["0", "1772323200", "1772323200000", "10737418240", "253402300799"];
 const TIME_BOUNDS: &[&str] = &["now", "-30d", "2026-03-01", "1975-01-01", "1960-01-01", "2031-09-09T06", "2026-02-31"];
-const TEXT_BOUNDS: &[&str] = &["M", "2026-03-01", "2026-03-01T05:00:00Z", "2026-04-31", "2026-01~", "2030", "1.5.0", ""];
+const TEXT_BOUNDS: &[&str] =
+    &["M", "2026-03-01", "2026-03-01T05:00:00Z", "2026-04-31", "2026-01~", "2030", "1.5.0", ""];
 
 #[derive(Clone, Copy, PartialEq, PartialOrd, Debug)]
 enum Kind {
@@ -156,7 +157,10 @@ async fn check_table(cluster: &Cluster, rng: &mut SmallRng, table: &str, kind: K
     let outcomes = async || {
         let mut all = Vec::new();
         for (test, _) in &filters {
-            all.push([outcome(cluster, table, &format!("v{test}")).await, outcome(cluster, table, &format!("w{test}")).await]);
+            all.push([
+                outcome(cluster, table, &format!("v{test}")).await,
+                outcome(cluster, table, &format!("w{test}")).await,
+            ]);
         }
         all
     };

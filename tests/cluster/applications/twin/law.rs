@@ -220,8 +220,13 @@ fn field_beyond_its_range(trial: &Trial<'_>) -> Option<bool> {
     let shape = |text: &str| text.replace(char::is_numeric, "0").replace('T', " ");
     let text = case.text.trim_end_matches(['-', ' ', 'T', ':']);
     let applies = match case.kind() {
-        Kind::Clock => case.values().iter().any(|text| text.trim().split_once(':').is_some_and(|(hours, _)| hours >= "24" || hours.len() > 2)),
-        _ => case.is_time() && case.is_ordering() && text.len() >= 10 && "0000-00-00 00:00:00".starts_with(&shape(text)),
+        Kind::Clock => case
+            .values()
+            .iter()
+            .any(|text| text.trim().split_once(':').is_some_and(|(hours, _)| hours >= "24" || hours.len() > 2)),
+        _ => {
+            case.is_time() && case.is_ordering() && text.len() >= 10 && "0000-00-00 00:00:00".starts_with(&shape(text))
+        }
     };
     // The rows have no such hours, so only an order of dates can be judged.
     let is_right = || case.kind() == Kind::Clock || trial.is_guarded() || trial.is_literal();
