@@ -224,7 +224,7 @@ impl ScanPlan {
     }
 
     /// Its cost with the sorting that is left to the cursor or to SQLite.
-    fn total_cost(&self, asked: &[Asked], needs: Needs<'_>) -> f64 {
+    fn total_cost(&self, table: &Table, asked: &[Asked], needs: Needs<'_>) -> f64 {
         let rows = self.matching_rows(asked);
         match (self.walk, self.indexed_terms) {
             (None, Some(_)) => self.cost * (1.0 + rows / ROWS_PER_PASS) + (SORT_COST + LOOKUP_COST) * rows,
@@ -232,15 +232,22 @@ impl ScanPlan {
             (Some(_), _) if !self.order.starts_with(needs.order) => {
                 self.ordered_cost(asked, None) + SORT_COST * (rows - 1.0)
             }
-            _ => self.ordered_cost(asked, needs.limit) * self.share_with_offset(asked, needs),
+            _ => self.ordered_cost(asked, needs.limit) * self.share_with_offset(table, asked, needs),
         }
     }
 
-    /// The share of its cost that remains under an `OFFSET`. A skipped row is only looked up to test a condition.
-    fn share_with_offset(&self, asked: &[Asked], needs: Needs<'_>) -> f64 {
-        let walks_index = self.index.is_some() && self.walk.is_some() && self.indexed_terms.is_none();
+    /// The share of its cost that remains under an `OFFSET`. A skipped row is only looked up to test a condition for
+    /// which its entry in the index is not enough.
+    fn share_with_offset(&self, table: &Table, asked: &[Asked], needs: Needs<'_>) -> f64 {
+        let Some(index) = self.index.filter(|_| self.walk.is_some() && self.indexed_terms.is_none()) else {
+            return 1.0;
+        };
+        let is_in_entry = |taken: &Asked| {
+            covered_columns(table, &table.indexes[index]).any(|position| taken.place.position() == Some(position))
+        };
+        let skips_lookups = || self.others(asked).next().is_none() && self.taken.iter().all(is_in_entry);
         match needs.limit {
-            Some(limit) if walks_index && !self.is_covering && asked.is_empty() => {
+            Some(limit) if needs.offset > 0.0 && !self.is_covering && skips_lookups() => {
                 let skipped = needs.offset / limit;
                 1.0 - skipped + skipped / LOOKUP_COST
             }
@@ -330,7 +337,7 @@ pub(crate) fn best(table: &Table, all: u64, asked: &[Asked], needs: Needs<'_>) -
         };
         plans.sort_by_key(|plan| plan.index.map(rank));
     }
-    let costs = plans.into_iter().map(|plan| (plan.total_cost(asked, needs), plan));
+    let costs = plans.into_iter().map(|plan| (plan.total_cost(table, asked, needs), plan));
     let best = costs.min_by(|(left, _), (right, _)| left.total_cmp(right));
     best.map_or_else(|| by_row_id(table, all, asked, needs.order), |(_, plan)| ScanPlan { cost, ..plan })
 }

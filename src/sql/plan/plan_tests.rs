@@ -440,11 +440,32 @@ fn the_last_pages_of_a_list_walk_its_index() {
              CREATE INDEX by_agent ON t (agent);
              WITH c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 300) INSERT INTO t SELECT n, n % 7, n FROM c"
         ));
-        for order in ["agent", "agent DESC", "agent, id"] {
+        for list in ["ORDER BY agent", "ORDER BY agent DESC", "ORDER BY agent, id", "WHERE agent >= '0' ORDER BY agent"]
+        {
             for page in ["10 OFFSET 200", "10 OFFSET 290", "10 OFFSET 5000", "290, 10"] {
-                let plan = tables.line(&format!("EXPLAIN QUERY PLAN SELECT * FROM t ORDER BY {order} LIMIT {page}"));
-                assert!(plan.contains("index by_agent") && !plan.contains("TEMP B-TREE"), "{order} {page}: {plan}");
+                let plan = tables.line(&format!("EXPLAIN QUERY PLAN SELECT * FROM t {list} LIMIT {page}"));
+                assert!(plan.contains("index by_agent") && !plan.contains("TEMP B-TREE"), "{list} {page}: {plan}");
             }
         }
+    }
+}
+
+#[test]
+fn values_from_index_entries_agree_with_sqlite_under_an_offset() {
+    let schema = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INT, agent TEXT, body TEXT);
+        CREATE INDEX by_agent ON t (agent, n); CREATE INDEX by_number ON t (n, agent);
+        WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 300) INSERT INTO t
+        SELECT i, CASE i % 9 WHEN 0 THEN NULL WHEN 1 THEN i + 0.5 WHEN 2 THEN 'n' || i ELSE i % 20 END,
+            CASE i % 11 WHEN 0 THEN NULL WHEN 1 THEN 'a' || char(0) || i ELSE 'a' || (i % 7) END, i FROM c";
+    let (tables, sqlite) = (Tables::with(&format!("PRAGMA sqlite_types = EXACT; {schema}")), oracle());
+    sqlite.execute_batch(schema).unwrap();
+    for list in [
+        "agent > 'a' ORDER BY agent, n, id",
+        "agent > 'a1' ORDER BY agent DESC, n DESC, id",
+        "agent = 'a3' AND n > 2 ORDER BY n DESC, id DESC",
+        "n >= 5 ORDER BY n, agent DESC, id",
+    ] {
+        let text = format!("SELECT id, n, hex(agent), body FROM t WHERE {list} LIMIT 200 OFFSET 7");
+        same(&tables.store.view(), &sqlite, &text);
     }
 }

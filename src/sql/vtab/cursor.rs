@@ -1,5 +1,6 @@
 //! A cursor over a virtual table. Its trait is unsafe to implement for the same reason as that of the table.
 
+mod entry_values;
 mod gather;
 mod memoize;
 mod ordered_groups;
@@ -60,6 +61,9 @@ pub(super) struct Cursor {
     groups: Vec<Group>,
     /// The column that the current covering scan lacks.
     unread: Option<VtabColumn>,
+    /// Whether the query skips rows, and then the positions of the columns that the current index keeps.
+    has_offset: bool,
+    entry_columns: Vec<usize>,
     /// The conditions that rows must pass before SQLite sees them.
     tests: Vec<Test>,
     exact_bounds: Vec<ExactBound>,
@@ -113,6 +117,8 @@ impl Cursor {
             current: Arc::default(),
             groups: Vec::new(),
             unread: None,
+            has_offset: is_local_query && hints.offset > 0.0,
+            entry_columns: Vec::new(),
             tests,
             exact_bounds: Vec::new(),
             grouped,
@@ -190,6 +196,7 @@ impl Cursor {
             return Ok(());
         }
         self.track(|| reach.clone(), walk);
+        self.note_entry_columns(&reach);
         let Source { table, notes, .. } = &self.source;
         let Some(remote) = &notes.remote else {
             let opened = self.memoized(&reach, plan).and_then(|keys| {
@@ -401,6 +408,7 @@ unsafe impl VTabCursor for Cursor {
             self.note_reads();
             (self.there, self.unread, self.current) = (false, None, plan.clone());
             self.groups.clear();
+            self.entry_columns.clear();
             self.rows.compute(&plan.computed);
             let Source { table, notes, .. } = &self.source;
             let mut values = sought_values(&plan, given, &mut self.memory)?;
@@ -448,6 +456,10 @@ unsafe impl VTabCursor for Cursor {
                 self.source.table.columns[position].kind,
                 row.as_ref().map_or(&Value::Null, |row| &row.values[position]).into(),
             ));
+        }
+        if let Some((position, value)) = self.entry_value(at) {
+            let kind = self.source.table.columns[position].kind;
+            return context.set_result(self.source.notes.probe.shown(kind, (&value).into()));
         }
         let value = self.shown(at).map_err(|error| self.noted(error))?;
         if matches!(value, ToSqlOutput::Borrowed(ValueRef::Text(text) | ValueRef::Blob(text)) if text.len() > LONG_VALUE)
