@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use crate::options::{Options, Target};
 use crate::values::{Decimal, Word, spelled_as_declared};
-use ddb_model::{Code, ColumnType, Failure, Meaning};
+use ddb_model::{Code, ColumnProfile, ColumnType, Failure, Meaning};
 
 /// No integer of 64 bits has more digits.
 const MAX_DIGITS: usize = 19;
@@ -13,14 +13,19 @@ const MAX_DIGITS: usize = 19;
 pub(super) struct JsonValues {
     target: Target,
     options: Options,
-    /// The types of the columns, by name.
-    kinds: HashMap<Vec<u8>, ColumnType>,
+    /// The columns by name, each with its type and its profile.
+    columns: HashMap<Vec<u8>, (ColumnType, Option<ColumnProfile>)>,
 }
 
 impl JsonValues {
     pub(super) fn new(target: &Target, options: &Options) -> JsonValues {
-        let kinds = target.columns.iter().map(|(name, kind)| (name.clone().into_bytes(), *kind)).collect();
-        JsonValues { target: target.clone(), options: options.clone(), kinds }
+        let profiles: HashMap<&str, &ColumnProfile> =
+            target.profiles().iter().map(|profile| (profile.name.as_str(), profile)).collect();
+        let column = |(name, kind): &(String, ColumnType)| {
+            (name.clone().into_bytes(), (*kind, profiles.get(name.as_str()).copied().cloned()))
+        };
+        let columns = target.columns.iter().map(column).collect();
+        JsonValues { target: target.clone(), options: options.clone(), columns }
     }
 
     /// Whether any text may be a date that has to be converted.
@@ -29,7 +34,7 @@ impl JsonValues {
     }
 
     pub(super) fn is_integer(&self, column: &[u8]) -> bool {
-        self.kinds.get(column) == Some(&ColumnType::Int)
+        matches!(self.columns.get(column), Some((ColumnType::Int, _)))
     }
 
     /// The JSON that a column needs for a value; `None` if that is the value itself.
@@ -37,14 +42,14 @@ impl JsonValues {
     /// # Errors
     /// It is a time in the user's format that its column cannot take.
     pub(super) fn convert(&self, column: &[u8], value: &[u8]) -> Result<Option<String>, Failure> {
-        let (Some(&kind), Ok(value)) = (self.kinds.get(column), std::str::from_utf8(value)) else { return Ok(None) };
+        let Some(&(kind, ref profile)) = self.columns.get(column) else { return Ok(None) };
+        let Ok(value) = std::str::from_utf8(value) else { return Ok(None) };
         if !value.starts_with('"') {
             let is_respelled = kind == ColumnType::Int && has_fraction_or_exponent(value.as_bytes());
-            return Ok(is_respelled.then(|| whole_number(value)).flatten().map(|number| number.to_string()));
+            return Ok(is_respelled.then(|| exact_integer(value)).flatten().map(|number| number.to_string()));
         }
         let Some(form) = &self.options.dates else { return Ok(None) };
-        let name = String::from_utf8_lossy(column);
-        let profile = self.target.profiles().iter().find(|profile| profile.name == name);
+        let profile = profile.as_ref();
         let takes_times = matches!(kind, ColumnType::Date | ColumnType::Timestamp)
             || profile.is_some_and(|profile| profile.meaning.is_time() || profile.meaning == Meaning::Integer);
         let text = serde_json::from_str::<String>(value).ok();
@@ -54,6 +59,7 @@ impl JsonValues {
             Ok(Word::Made(time)) => Ok(Some(serde_json::Value::from(time).to_string())),
             Ok(Word::Same | Word::Null) => Ok(None),
             Err(hint) => {
+                let name = String::from_utf8_lossy(column);
                 Err(Failure { hint, ..Failure::new(Code::TypeMismatch, self.target.misfit(&name, kind, &text)) })
             }
         }
@@ -66,7 +72,7 @@ pub(super) fn has_fraction_or_exponent(value: &[u8]) -> bool {
 }
 
 /// The integer that a number such as `3.0` or `1.5e3` is. It goes by the digits, which a float could round.
-fn whole_number(number: &str) -> Option<i64> {
+fn exact_integer(number: &str) -> Option<i64> {
     serde_json::from_str::<serde_json::Number>(number).ok()?;
     let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
@@ -100,7 +106,7 @@ mod tests {
             ("1e999999999", None),
             ("3.", None),
         ] {
-            assert_eq!(whole_number(number), expected, "{number}");
+            assert_eq!(exact_integer(number), expected, "{number}");
         }
     }
 }

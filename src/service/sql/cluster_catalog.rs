@@ -41,7 +41,8 @@ impl Session {
         references: Arc<TableReferences>,
         deadline: Instant,
     ) -> Result<Option<Arc<ClusterCatalog>>, Failure> {
-        let (shards, actor) = (&self.service.shards, &self.requester.actor);
+        let shards = &self.service.shards;
+        let actor = &self.requester.actor;
         while Instant::now() < deadline {
             // This also brings the newest views.
             shards.refresh(deadline).await?;

@@ -193,7 +193,8 @@ impl Reader {
             } else {
                 i64::from(self.scope.view.distribution(&table.name).first())
             };
-            let (sql, first) = (table_sql(table), (shard << 32 | i64::from(self.scope.position(table))) << 10);
+            let sql = table_sql(table);
+            let first = (shard << 32 | i64::from(self.scope.position(table))) << 10;
             add(type_of(table), text(&table.name), &table.name, text(&sql), first)?;
             if is(kind, "index") && table.view().is_none() && name.as_ref() != Some(&table.name) {
                 let automatic = self.ask(&[sql], "SELECT name FROM sqlite_master WHERE type = ?1", "index")?;

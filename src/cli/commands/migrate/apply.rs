@@ -108,10 +108,8 @@ impl Migrator<'_> {
 
     /// The rows that pass the filters, by name; `None` if there is no table yet.
     pub(super) async fn records(&self, filters: &[Filter]) -> Result<Option<BTreeMap<String, Record>>, CliError> {
-        let (client, search) = (
-            self.client().linearizable(),
-            Search { table: MIGRATIONS_TABLE.into(), filters: filters.to_vec(), ..Search::default() },
-        );
+        let client = self.client().linearizable();
+        let search = Search { table: MIGRATIONS_TABLE.into(), filters: filters.to_vec(), ..Search::default() };
         let (mut pages, mut records) = (client.search(&search), BTreeMap::new());
         loop {
             let page = match pages.next().await {
