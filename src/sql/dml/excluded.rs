@@ -19,6 +19,9 @@ use crate::trigger::used_tables;
 use ddb_model::{Failure, Table, TriggerEvent};
 use ddb_store::View;
 
+/// The result for a value with a subtype. Its collation makes it equal to the empty text, so `DISTINCT` ignores it.
+pub(super) const JSON_FLAG: &str = " ";
+
 fn is_reference(tokens: &Tokens<'_>, at: usize) -> bool {
     tokens.is_any(at, &["excluded"]) && tokens.kind(at + 1) == TK_DOT && tokens.is_word(at + 2)
 }
@@ -65,7 +68,7 @@ pub(super) fn as_new_values(tokens: &Tokens<'_>, table: &Table, subtyped: &[usiz
     })
 }
 
-/// The query for the new rows, with one more result for each of the values at `indexes`: its subtype. `None` if none of
+/// The query for the new rows, with one more result for each of the values at `indexes`: whether it has a subtype. `None` if none of
 /// them can have one. A row has `width` values.
 pub(super) fn with_subtypes(
     view: &View,
@@ -95,7 +98,8 @@ pub(super) fn with_subtypes(
         for index in indexes {
             let value = expression_at(&tokens, &items, *index, width).filter(|value| !is_plain(&tokens, value));
             has_subtype |= value.is_some();
-            suffix += &value.map_or(", 0".into(), |value| format!(", subtype({})", tokens.span(value)));
+            let flag = |value| format!(", iif(subtype({}), '{JSON_FLAG}', '') COLLATE RTRIM", tokens.span(value));
+            suffix += &value.map_or(", ''".into(), flag);
         }
         memory.grow(2 * (size_of::<String>() + suffix.len()))?;
         suffixes.insert(list.end - 1, suffix);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use rusqlite::types::ValueRef;
 
+use super::excluded::JSON_FLAG;
 use super::update_delete::{row_id, text_of};
 use crate::plan::VtabColumn;
 use crate::transaction::{Executor, Input, place};
@@ -50,7 +51,8 @@ impl Targets {
 
     /// The positions of the columns whose values in this row are known to be JSON.
     pub(super) fn json_columns(&self, values: &[Value]) -> Vec<usize> {
-        self.subtypes.iter().filter(|(_, index)| values[*index] != Value::Int(0)).map(|(place, _)| *place).collect()
+        let is_json = |index: usize| matches!(&values[index], Value::Text(flag) if flag == JSON_FLAG);
+        self.subtypes.iter().filter(|(_, index)| is_json(*index)).map(|(place, _)| *place).collect()
     }
 
     pub(super) fn index_of(&self, place: usize) -> Option<usize> {

@@ -47,6 +47,7 @@ fn each_source_of_rows_keeps_or_loses_json_as_in_sqlite() {
         r#"SELECT 'a', value FROM json_each('[[1], "[2]", {"x": 3}]') WHERE 1"#,
         "SELECT k, json(last) AS doc FROM source WHERE doc <> ''",
         "SELECT DISTINCT k, iif(k = 'a', json(last), last) doc FROM source WHERE 1",
+        r#"SELECT DISTINCT 'a', value FROM json_each('[[1], "[1]"]') WHERE 1"#,
         "SELECT 'a', json_group_array(k) FROM source WHERE 1",
         "SELECT * FROM (SELECT k, json(last) FROM source) WHERE 1",
         "SELECT s.*, json('[4]') FROM (SELECT 'a') s WHERE 1",
