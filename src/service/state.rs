@@ -143,6 +143,7 @@ impl Service {
         });
         service.accept_delegated_sql();
         ddb_world::spawn(Service::expire_clients(Arc::downgrade(&service)));
+        ddb_world::spawn(Service::resume_keys(Arc::downgrade(&service)));
         service
     }
 

@@ -37,7 +37,7 @@ mod values;
 mod vtab;
 
 pub use catalog::{ClusterCatalog, LinkedTables, RemoteSchemas, ShardUsage};
-pub use ddl::LEGACY_TABLE_WARNING;
+pub use ddl::{LEGACY_TABLE_WARNING, resuming_statements};
 pub use dml::{NewIds, ReservedIds, add_defaults};
 pub use errors::{SqlError, in_sqlite_words, late, only_reading};
 pub use files::{Dump, Skip, SqliteFile, StagedDump};

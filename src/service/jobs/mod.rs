@@ -3,6 +3,7 @@
 mod abandoned_restores;
 mod expire_rows;
 mod purge_tables;
+mod resume_keys;
 mod scheduler;
 mod trim_history;
 

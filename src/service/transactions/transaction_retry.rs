@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::commit::{Committed, Prepared, changed_rows};
 use super::fenced_commit::new_secret;
 use super::table_locks::TableGuards;
-use super::wait_for_constraints::{wait_for_constraints, wait_for_redeclared_keys};
+use super::wait_for_constraints::wait_for_constraints;
 use super::wait_for_index::wait_for_index;
 use crate::request::{RequestOptions, history_lost};
 use crate::routing::{Dispatch, Target};
@@ -212,9 +212,6 @@ impl Session {
             if let Some(table) = statements.checked_table().filter(|_| self.group().local().edition() >= THIRD_EDITION)
             {
                 wait_for_constraints(self, table, committed.revision, deadline).await?;
-            }
-            if statements.declare() {
-                wait_for_redeclared_keys(self, committed.revision, deadline).await;
             }
             if let Some((table, index)) = created_index {
                 wait_for_index(self, table, index, statements.remote_schemas.as_deref(), deadline).await?;

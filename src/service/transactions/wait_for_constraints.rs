@@ -34,18 +34,3 @@ pub(super) async fn wait_for_constraints(
     let message = format!("the rows of table \"{name}\" are still being checked, and can still fail");
     Err(Failure::new(Code::Timeout, message).unknown().hint(format!("ddb table show {name} tells when that is done")))
 }
-
-/// Waits for the children whose foreign keys `revision` has declared again, when it dropped or replaced their parent. They
-/// cannot be altered meanwhile, which the next statement of a migration may need.
-pub(super) async fn wait_for_redeclared_keys(session: &Session, revision: u64, deadline: Instant) {
-    let view = session.group().local();
-    let view = if view.revision() >= revision { Ok(view) } else { session.read_latest(deadline).await };
-    let Ok(view) = view else { return };
-    let children = view.shown().filter(|table| table.revision == revision && table.foreign_keys().next().is_some());
-    let names: Vec<String> =
-        children.filter(|table| table.unchecked().next().is_some()).map(|table| table.name.clone()).collect();
-    for name in names {
-        // The statement has succeeded in any case, and the keys are known to hold.
-        let _ = wait_for_constraints(session, &name, revision, deadline).await;
-    }
-}

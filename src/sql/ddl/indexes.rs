@@ -106,6 +106,8 @@ impl Executor<'_> {
         let has_constraints = self.draft.view().edition() >= THIRD_EDITION;
         let is_plain = index.as_columns().is_some()
             && !(has_constraints && matches!(&terms[..], [only] if table.is_id_column(only)));
+        // A suspended key has to hold again when the statement returns.
+        self.is_single_statement &= !(unique && self.is_awaited(&table));
         let builds_at_once = !is_plain || !self.is_single_statement && has_constraints;
         // Nothing would tell the transaction if an unfinished index enforces nothing, so it is built anew.
         let is_unreliable = |own: &Index| own.is_failed() || own.unique && own.state != IndexState::Ready;

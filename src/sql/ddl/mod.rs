@@ -35,6 +35,7 @@ pub(crate) use execute_ddl::alike;
 pub(crate) use generated_columns::check_settable;
 pub(crate) use indexes::IndexOwners;
 pub use inherit_kind::LEGACY_TABLE_WARNING;
+pub use suspended_keys::resuming_statements;
 pub(crate) use temporary::names_temp_schema;
 pub(crate) use translate_columns::{Constraints, column_default};
 pub(crate) use type_names::exact_type;

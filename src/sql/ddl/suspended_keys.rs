@@ -1,11 +1,13 @@
 //! Lets a driver with `foreign_keys` off drop a parent in one transaction, and replace it in a later one.
 //!
 //! No commit may leave an orphan under an enforced key: backups, moves and undo rely on that. So a transaction that ends
-//! without a parent that it has removed *suspends* the keys of its orphans. Such a key is not enforced, and its name ends
-//! in `SUFFIX`, which tells it from a key that a user has turned off. The mark is a part of the schema, so it needs
-//! neither the connection nor a rule in apply. Any later statement that changes a schema, or writes to one of the two
-//! tables, *resumes* the key if its parent exists and no child is an orphan. A write also tries that beforehand, because
-//! commands such as `ddb insert` resume nothing, and neither does an index that is built in the background.
+//! without the parent table of some rows *suspends* their keys. Such a key is not enforced, and its name ends in `SUFFIX`,
+//! which tells it from a key that a user has turned off. The mark is a part of the schema, so it needs neither the
+//! connection nor a rule in apply. It waits for edition 7 only because older nodes would never remove it.
+//!
+//! A statement that changes a schema, or writes to one of the two tables, *resumes* the key if its parent exists and no
+//! child is an orphan. So the next statement of a migration finds it enforced. For all other ways in which a key comes to
+//! hold, the leader runs `resuming_statements`.
 //!
 //! A rebuild within one transaction suspends nothing, and is still refused if it leaves an orphan.
 
@@ -15,9 +17,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use super::alike;
 use crate::errors::{SqlError, ended};
+use crate::files::quoted;
 use crate::parse::Statement;
 use crate::transaction::Executor;
-use ddb_model::{Alteration, Constraint, Entry, ForeignKey, Link, Lookup, Need, RowKey, Table, TableRight, Value};
+use ddb_model::{
+    Alteration, Constraint, Entry, ForeignKey, Link, Lookup, Need, RowKey, SEVENTH_EDITION, Table, TableRight, Value,
+};
 use ddb_store::{StoreError, View};
 
 const SUFFIX: &str = "_awaits_parent";
@@ -40,6 +45,17 @@ fn may_alter(view: &View, table: &Table) -> bool {
     view.check(Need::Table(TableRight::Schema, &table.name)).is_ok()
 }
 
+/// For each table with a suspended key whose parent is back, a statement that changes no row and resumes what holds.
+pub fn resuming_statements(view: &View) -> Vec<String> {
+    let has_parent_again = |child: &Arc<Table>| {
+        child.foreign_keys().any(|key| is_suspended(key) && view.link(child, key).parents.is_some())
+    };
+    view.shown()
+        .filter(|child| has_parent_again(child))
+        .map(|child| format!("DELETE FROM {} WHERE 0", quoted(&child.name)))
+        .collect()
+}
+
 /// Whether this row of the child exists, and has no parent.
 fn is_orphan(view: &View, link: &Link, row: &RowKey) -> Result<bool, StoreError> {
     let Some(child) = view.row(&link.child, row)? else { return Ok(false) };
@@ -58,13 +74,31 @@ fn is_orphan(view: &View, link: &Link, row: &RowKey) -> Result<bool, StoreError>
 }
 
 impl Executor<'_> {
+    fn may_suspend(&self, table: &Table) -> bool {
+        let is_off = self.settings.is_driver && self.settings.key_mode.is_off;
+        is_off && table.is_exact() && self.draft.view().edition() >= SEVENTH_EDITION
+    }
+
     /// Records that a table is about to give up its name, while the keys that refer to it stay as they are.
     pub(super) fn note_removed_parent(&mut self, table: &Arc<Table>) -> Result<(), SqlError> {
-        let may_suspend = self.settings.is_driver && self.settings.key_mode.is_off && table.is_exact();
-        if may_suspend && self.draft.is_referenced(table)? {
-            self.steps.removed_parents.insert(table.name.to_ascii_lowercase());
+        if self.may_suspend(table) && self.draft.is_referenced(table)? {
+            self.steps.missing_parents.insert(table.name.to_ascii_lowercase());
         }
         Ok(())
+    }
+
+    /// Records the parents that a table lacks when it is written.
+    fn note_missing_parents(&mut self, view: &View, child: &Arc<Table>) {
+        if self.may_suspend(child) {
+            let missing = child.foreign_keys().filter(|key| key.is_enforced && view.link(child, key).parent.is_none());
+            self.steps.missing_parents.extend(missing.map(|key| key.table.to_ascii_lowercase()));
+        }
+    }
+
+    /// Whether a suspended key refers to this table, and so may be waiting for its unique index.
+    pub(super) fn is_awaited(&self, parent: &Table) -> bool {
+        let awaits = |key: &ForeignKey| is_suspended(key) && alike(&key.table, &parent.name);
+        self.draft.view().shown().any(|child| child.foreign_keys().any(awaits))
     }
 
     /// Suspends the keys whose children have lost their parent table. It is the last step of a transaction.
@@ -74,7 +108,7 @@ impl Executor<'_> {
         for child in view.shown().filter(|child| may_alter(&view, child)) {
             let mut changed = BTreeMap::new();
             for (position, key) in child.foreign_keys().enumerate() {
-                if !key.is_enforced || !self.steps.removed_parents.contains(&key.table.to_ascii_lowercase()) {
+                if !key.is_enforced || !self.steps.missing_parents.contains(&key.table.to_ascii_lowercase()) {
                     continue;
                 }
                 let link = view.link(child, key);
@@ -101,6 +135,7 @@ impl Executor<'_> {
             if !table.foreign_keys().any(is_suspended) && !view.has_keys(&table)? {
                 return Ok(false);
             }
+            self.note_missing_parents(&view, &table);
         }
         let is_concerned = |child: &Table, key: &ForeignKey| {
             is_suspended(key) && written.is_none_or(|name| alike(name, &child.name) || alike(name, &key.table))
@@ -157,7 +192,11 @@ impl Executor<'_> {
             drops.push(Constraint::Drop(old.name.clone()));
             additions.push(Constraint::AddForeignKey(new.with_columns(columns)));
         }
-        self.alter(&child.name, drops.into_iter().chain(additions).map(Alteration::Constrain).collect())?;
+        // Even a lone statement checks the rows itself. Until they are checked, the keys would run no actions.
+        let is_single_statement = std::mem::replace(&mut self.is_single_statement, false);
+        let altered = self.alter(&child.name, drops.into_iter().chain(additions).map(Alteration::Constrain).collect());
+        self.is_single_statement = is_single_statement;
+        altered?;
         // The change has discarded the text of the declaration, which is still right.
         if let Some(source) = child.source() {
             self.set_source(source.clone())?;

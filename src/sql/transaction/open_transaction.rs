@@ -155,10 +155,7 @@ impl Transaction {
             self.run_batch(statements, cancellation)?
         };
         if self.lacks_parent() {
-            self.with_executor(statements, cancellation, |executor| {
-                executor.is_single_statement = statements.count() == 1;
-                executor.suspend_keys()
-            })?;
+            self.with_executor(statements, cancellation, Executor::suspend_keys)?;
         }
         if !statements.rolls_back {
             check_keys(&mut self.workspace.draft, true)?;
@@ -173,10 +170,10 @@ impl Transaction {
         Ok((output, ids))
     }
 
-    /// Whether no table has taken the name of a parent that it has removed while foreign keys were off.
+    /// Whether no table has taken the name of a parent that was missing while foreign keys were off.
     pub(super) fn lacks_parent(&self) -> bool {
         let Workspace { draft, write_set, .. } = &self.workspace;
-        write_set.removed_parents.iter().any(|name| draft.view().tables_ignoring_case(name).is_empty())
+        write_set.missing_parents.iter().any(|name| draft.view().tables_ignoring_case(name).is_empty())
     }
 
     fn run_batch(

@@ -41,8 +41,8 @@ pub(crate) struct WriteSet {
     pub(super) rights: RightSet,
     /// Whether anything was read or written that needs no rights.
     pub(crate) is_privileged: bool,
-    /// The parents that a driver has dropped or renamed while foreign keys were off, by their old names in lower case.
-    pub(crate) removed_parents: BTreeSet<String>,
+    /// The parent tables that a driver has removed, or found missing, while foreign keys were off. Names are in lower case.
+    pub(crate) missing_parents: BTreeSet<String>,
 }
 
 /// The size of a write set between two statements.
@@ -79,7 +79,7 @@ impl WriteSet {
             effects: 0,
             rights,
             is_privileged: false,
-            removed_parents: BTreeSet::new(),
+            missing_parents: BTreeSet::new(),
         }
     }
 

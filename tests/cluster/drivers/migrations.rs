@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::hrana::{Stream, execute, series};
 use super::hrana_oracle::on_sqlite;
-use crate::harness::Cluster;
+use crate::harness::{Cluster, eventually};
 
 const FAMILY: &str = "CREATE TABLE users (id INTEGER PRIMARY KEY, mail TEXT UNIQUE);
     CREATE TABLE topics (id INTEGER PRIMARY KEY);
@@ -44,6 +44,12 @@ const PARENT_CHANGES: &[&str] = &[
      INSERT INTO topics SELECT id, 0 FROM old; PRAGMA legacy_alter_table = OFF",
     "DROP TABLE users; DROP TABLE topics; DROP TABLE posts; DROP TABLE mails",
 ];
+
+/// Rebuilds a child while its parent is missing, which needs the keys to be off.
+const CHILD_REBUILD: &str = "CREATE TABLE copy AS SELECT id, mail FROM users; DROP TABLE users;
+    CREATE TABLE new_mails (address TEXT REFERENCES users (mail)); INSERT INTO new_mails SELECT * FROM mails;
+    DROP TABLE mails; ALTER TABLE new_mails RENAME TO mails;
+    CREATE TABLE users (id INTEGER PRIMARY KEY, mail TEXT UNIQUE); INSERT INTO users SELECT * FROM copy";
 
 /// Shows whether the keys of `FAMILY` are enforced, with their actions.
 const PROBES: &str = "PRAGMA foreign_keys = ON; BEGIN; INSERT INTO posts (author) VALUES (9);
@@ -166,6 +172,7 @@ async fn schema_changes_match_sqlite_in_every_form() {
     // Two connections do not have the same time.
     let schema = SCHEMA.replace("CURRENT_TIMESTAMP", "0");
     for form in [Form::Script, Form::Batch, Form::Statements] {
+        compare_all(form, false, FAMILY, &[CHILD_REBUILD]).await;
         for has_keys in [true, false] {
             compare_all(form, has_keys, FAMILY, PARENT_CHANGES).await;
             compare_all(form, has_keys, &schema, CHANGES).await;
@@ -208,6 +215,32 @@ async fn key_is_enforced_again_once_no_child_is_an_orphan() {
     Stream::default().expect(&cluster, &on_another_connection).await;
 }
 
+fn has_suspended_key(cluster: &Cluster, table: &str) -> bool {
+    cluster.ok(&["table", "show", table]).contains("_awaits_parent")
+}
+
+#[tokio::test]
+async fn last_unique_index_of_a_rebuild_resumes_its_key() {
+    let (cluster, mut stream) = start(FAMILY).await;
+    let sql = format!("PRAGMA foreign_keys = OFF; {}", PARENT_CHANGES[1]);
+    assert!(send(&cluster, &mut stream, Form::Statements, &sql).await);
+    cluster.ddb(&["insert", "mails", "9", "address=z"]).assert().failure();
+    assert!(!has_suspended_key(&cluster, "mails"));
+}
+
+#[tokio::test]
+async fn leader_resumes_keys_after_an_undo_of_the_drop() {
+    let (cluster, mut stream) = start(FAMILY).await;
+    stream.expect(&cluster, &[("PRAGMA foreign_keys = OFF", "ok"), ("DROP TABLE users", "ok")]).await;
+    assert!(has_suspended_key(&cluster, "posts"));
+    let revision = cluster.get(1, "/v1/tables/posts/rows/1").await.header("ddb-revision").unwrap().to_string();
+    cluster.ok(&["undo", &revision, "--table", "users", "--yes"]);
+    let is_resumed = || !has_suspended_key(&cluster, "posts") && !has_suspended_key(&cluster, "mails");
+    eventually("enforced keys", async || is_resumed().then_some(())).await;
+    cluster.ok(&["delete", "users", "2"]);
+    stream.expect(&cluster, &[("SELECT count(*) FROM posts", "1")]).await;
+}
+
 #[tokio::test]
 #[ignore = "slow"]
 async fn parent_of_more_children_than_one_write_checks_is_rebuilt() {
@@ -215,7 +248,7 @@ async fn parent_of_more_children_than_one_write_checks_is_rebuilt() {
     let insert = format!("INSERT INTO mails {}", series(2_001, "'a'"));
     stream.expect(&cluster, &[(insert.as_str(), "ok"); 5]).await;
     stream.expect(&cluster, &[("ALTER TABLE mails ADD topic INT REFERENCES topics", "ok")]).await;
-    for change in [REBUILD, PARENT_CHANGES[3]] {
+    for change in &PARENT_CHANGES[..4] {
         let sql = format!("PRAGMA foreign_keys = OFF; {change}; ALTER TABLE mails ADD n; ALTER TABLE mails DROP n");
         for statement in each_statement(&sql) {
             stream.expect(&cluster, &[(statement, "ok")]).await;
