@@ -61,22 +61,9 @@ impl TimeScale {
             (TimeScale::TimeOfDay, _) => stored_time_of_day(value),
             (TimeScale::Elapsed, _) => stored_elapsed_time(value),
             (TimeScale::UnboundedMillis | TimeScale::UnboundedSeconds, _) if is_never(value) => Some(i128::MAX),
-            (TimeScale::UnboundedSeconds, ValueRef::Int(seconds @ MAX_SECONDS..=MAX_NEVER_SECONDS)) => {
-                Some(i128::from(seconds) * NANOS_PER_SECOND)
-            }
-            (TimeScale::UnboundedSeconds, ValueRef::Float(seconds))
-                if (MAX_SECONDS..=MAX_NEVER_SECONDS).contains(&(seconds as i64)) =>
-            {
-                Some((seconds * 1e6).round() as i128 * 1_000)
-            }
             (TimeScale::UnboundedMillis, _) => TimeScale::Millis.read(value),
-            (TimeScale::UnboundedSeconds, _) => TimeScale::Seconds.read(value),
-            (TimeScale::Seconds, ValueRef::Int(seconds)) if (-MAX_SECONDS..=MAX_SECONDS).contains(&seconds) => {
-                Some(i128::from(seconds) * NANOS_PER_SECOND)
-            }
-            (TimeScale::Seconds, ValueRef::Float(seconds)) if seconds.abs() <= MAX_SECONDS as f64 => {
-                Some((seconds * 1e6).round() as i128 * 1_000)
-            }
+            (TimeScale::UnboundedSeconds, _) => seconds_or_instant(value, MAX_NEVER_SECONDS),
+            (TimeScale::Seconds, _) => seconds_or_instant(value, MAX_SECONDS),
             // Small negative numbers often stand for no time.
             (TimeScale::Millis, ValueRef::Int(millis))
                 if (-MAX_SECONDS..=-1_000).contains(&millis) || (MIN_MILLIS..=MAX_SECONDS).contains(&millis) =>
@@ -85,6 +72,19 @@ impl TimeScale {
             }
             _ => stored_instant(value),
         }
+    }
+}
+
+/// The nanoseconds since 1970 of a number of seconds up to `max_seconds`, or else as `stored_instant`.
+fn seconds_or_instant(value: ValueRef<'_>, max_seconds: i64) -> Option<i128> {
+    match value {
+        ValueRef::Int(seconds) if (-MAX_SECONDS..=max_seconds).contains(&seconds) => {
+            Some(i128::from(seconds) * NANOS_PER_SECOND)
+        }
+        ValueRef::Float(seconds) if (-MAX_SECONDS as f64..=max_seconds as f64).contains(&seconds) => {
+            Some((seconds * 1e6).round() as i128 * 1_000)
+        }
+        _ => stored_instant(value),
     }
 }
 
