@@ -55,10 +55,11 @@ pub use schema::{
     Action, AlterContext, Alteration, Awaited, CheckConstraint, Column, ColumnDefault, ColumnOptions, ColumnSpec,
     ColumnType, Constraint, EXACT_BY_DEFAULT, Entry, ExactOptions, ForeignKey, FullText, GeneratedColumn, Index,
     IndexExpression, IndexSource, IndexSpec, IndexState, IndexTerm, Link, Lookup, MAX_COLUMNS, MAX_INDEX_COLUMNS,
-    MAX_INDEXED_BYTES, MAX_INDEXES, MIGRATIONS_TABLE, MigrationError, Naming, NowForm, Resolution, Retype, RowLocator,
-    RowMigration, STORED_SETTINGS, Table, TableFlags, TableKind, TableOption, TableSource, Trigger, TriggerEvent,
-    USER_VERSION, Unchecked, Unfit, ViewDefinition, check_name, check_table_name, column_name, covered_columns,
-    decode_indexed, excerpt, io_message, new_name, normalize_name, split_key,
+    MAX_INDEXED_BYTES, MAX_INDEXES, MIGRATIONS_TABLE, Metric, MigrationError, Naming, NowForm, Resolution, Retype,
+    RowLocator, RowMigration, STORED_SETTINGS, Table, TableFlags, TableKind, TableOption, TableSource, Trigger,
+    TriggerEvent, USER_VERSION, Unchecked, Unfit, VECTOR_INDEX_MARKER, VectorIndex, ViewDefinition, check_name,
+    check_table_name, column_name, covered_columns, decode_indexed, excerpt, io_message, new_name, normalize_name,
+    split_key,
 };
 pub use shard::{
     CatalogUpdate, CopiedAnswer, CopyPosition, DefineAction, Distribution, MAIN, MAX_SHARD, MapChange, Move, MoveKind,
@@ -71,9 +72,10 @@ pub use sql::{SqlColumn, SqlContext, SqlParams, SqlQuery, StatementDescription, 
 pub use value::spelling;
 pub use value::value_from_text;
 pub use value::{
-    Cell, Decimal, ExactType, Ids, MAX_ROW_ID, Misfit, Precision, Row, RowKey, TimeScale, Value, ValueRef,
-    check_row_id, compare_numbers, decode_base64, encode_base64, instant, is_date, is_relative_time, relative_time,
-    span_ms, stored_instant, utc, utc_ms, uuid_spellings,
+    Cell, DIMENSION_BYTES, Decimal, ExactType, Ids, MAX_DIMENSIONS, MAX_ROW_ID, Misfit, Precision, Row, RowKey,
+    TimeScale, Value, ValueRef, VectorError, check_row_id, compare_numbers, decode_base64, encode_base64, instant,
+    is_date, is_relative_time, parse_vector, relative_time, span_ms, stored_instant, utc, utc_ms, uuid_spellings,
+    vector_blob,
 };
 pub use write::{
     Answer, Applied, Change, Check, Choice, ComputedDefault, Counts, Definition, Effect, FIFTH_EDITION, FIRST_EDITION,

@@ -12,6 +12,7 @@ mod ordering;
 mod profile;
 mod stored_format;
 mod time_format;
+mod vector_list;
 
 #[cfg(test)]
 mod tests;

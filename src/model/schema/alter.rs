@@ -85,6 +85,7 @@ impl Alteration {
             }
             Alteration::Constrain(Constraint::ResetIds) => crate::FIFTH_EDITION,
             Alteration::Constrain(Constraint::NoEnforce | Constraint::AllowSqlNames) => crate::SIXTH_EDITION,
+            Alteration::Constrain(Constraint::AddVectorIndex { .. }) => crate::SEVENTH_EDITION,
             Alteration::Constrain(_) => THIRD_EDITION,
         }
     }
@@ -155,6 +156,7 @@ impl Table {
                     Alteration::Constrain(
                         Constraint::AddIndex(_)
                             | Constraint::FillIndex { .. }
+                            | Constraint::AddVectorIndex { .. }
                             | Constraint::Enforce
                             | Constraint::NoEnforce
                             | Constraint::RaiseLimits

@@ -77,6 +77,14 @@ pub enum Constraint {
     /// Gives an exact table the option `SqlNames`. Since edition 6.
     #[doc(hidden)]
     AllowSqlNames,
+    /// Adds a vector index. If existing rows do not fit, nothing is left of it. Since edition 7.
+    #[doc(hidden)]
+    AddVectorIndex {
+        /// Its name.
+        name: String,
+        /// Its column, length and metric.
+        definition: super::VectorIndex,
+    },
 }
 
 impl Table {
@@ -132,6 +140,9 @@ impl Table {
                 self.add_expression_index(name, *unique, definition, empty)?;
                 unchecked.extend(unique.then(|| Unchecked::Constraint(name.clone())));
             }
+            Constraint::AddVectorIndex { name, definition } => {
+                unchecked.push(self.add_vector_index(name, *definition)?)
+            }
             Constraint::SetFlags(_) | Constraint::SetExact(_) => {}
             Constraint::Generate(generated) => self.set_generated(generated)?,
             Constraint::AllowOrdinaryId => self.allow_ordinary_id(),
@@ -144,11 +155,8 @@ impl Table {
             Constraint::Drop(name) => self.drop_constraint(name)?,
             Constraint::NoEnforce => *self = self.with_keys(|key| key.is_enforced = false),
             Constraint::Enforce => {
-                unchecked.extend(
-                    self.foreign_keys()
-                        .filter(|key| !key.is_enforced)
-                        .map(|key| Unchecked::Enforcement(key.name.clone())),
-                );
+                let unenforced = self.foreign_keys().filter(|key| !key.is_enforced);
+                unchecked.extend(unenforced.map(|key| Unchecked::Enforcement(key.name.clone())));
                 *self = self.with_keys(|key| key.is_enforced = true);
             }
         }
@@ -322,6 +330,7 @@ impl Table {
                 TableOption::IndexExpression(_, definition) => {
                     definition.expressions().flat_map(|own| own.columns()).collect()
                 }
+                TableOption::VectorIndex(_, definition) => vec![definition.column],
                 _ => Vec::new(),
             }
         };
@@ -334,7 +343,7 @@ impl Table {
                     TableOption::Generated(generated) => {
                         self.place_of(generated.column).map(|place| &self.columns[place].name)
                     }
-                    TableOption::IndexExpression(id, _) => {
+                    TableOption::IndexExpression(id, _) | TableOption::VectorIndex(id, _) => {
                         self.indexes.iter().find(|index| index.id == *id).map(|index| &index.name)
                     }
                     _ => None,
@@ -381,7 +390,7 @@ impl Table {
             match option {
                 TableOption::ForeignKey(key) if is_alone || !key.is_enforced => self.remove_foreign_key(&name),
                 _ if !is_alone => return Err(self.in_use(id, &name)),
-                TableOption::IndexExpression(..) => {
+                TableOption::IndexExpression(..) | TableOption::VectorIndex(..) => {
                     self.index(&name).into_iter().for_each(|place| self.remove_index(place))
                 }
                 option => self.options.retain(|own| *own != option),
@@ -404,7 +413,9 @@ impl Table {
     pub fn without_unchecked(&self) -> Table {
         let mut table = self.checked();
         for part in self.unchecked() {
-            if !matches!(part, Unchecked::Constraint(name) if self.index(name).is_ok()) {
+            let is_index = matches!(part, Unchecked::VectorIndex(_))
+                || matches!(part, Unchecked::Constraint(name) if self.index(name).is_ok());
+            if !is_index {
                 table.edit_source(|source| source.sql = None);
             }
 
@@ -415,6 +426,12 @@ impl Table {
                 Unchecked::Enforcement(name) => {
                     table = table.with_keys(|key| key.is_enforced &= key.name != *name);
                     table.update_key_indexes(false)
+                }
+                Unchecked::VectorIndex(id) => {
+                    if let Some(place) = table.indexes.iter().position(|index| index.id == *id) {
+                        table.remove_index(place);
+                    }
+                    Ok(())
                 }
                 Unchecked::NotNull(id) => {
                     table

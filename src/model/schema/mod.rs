@@ -41,7 +41,7 @@ pub use foreign_key::{Action, ForeignKey};
 pub use generated::GeneratedColumn;
 pub use indexes::{
     Entry, Index, IndexExpression, IndexSpec, IndexState, IndexTerm, MAX_INDEX_COLUMNS, MAX_INDEXED_BYTES, MAX_INDEXES,
-    covered_columns, decode_indexed,
+    Metric, VECTOR_INDEX_MARKER, VectorIndex, covered_columns, decode_indexed,
 };
 pub use link::{Link, Lookup};
 pub use name::check_table_name;

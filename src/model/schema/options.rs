@@ -56,6 +56,9 @@ pub enum TableOption {
     /// It may have a column `row_id`, and its name and those of its parents may begin with a digit. Since edition 6.
     #[doc(hidden)]
     SqlNames,
+    /// The index with this id is a vector index. Since edition 7.
+    #[doc(hidden)]
+    VectorIndex(u32, super::VectorIndex),
 }
 
 /// The `ON CONFLICT` of a key.
@@ -98,6 +101,9 @@ pub enum Unchecked {
     NotNull(u32),
     /// The column with this id, which was added with such a part.
     Column(u32),
+    /// The vector index with this id. Since edition 7.
+    #[doc(hidden)]
+    VectorIndex(u32),
 }
 
 /// Defines a method that lists the options of one kind.
@@ -266,6 +272,7 @@ impl Table {
             TableOption::FullText(_) => self.full_text().is_some() && self.has_rowid() && self.prints_row_id(),
             TableOption::Exact(exact) => self.exact_options_are_sound(exact),
             TableOption::SqlNames => self.is_exact(),
+            TableOption::VectorIndex(_, definition) => definition.is_sound(self),
             TableOption::Temporary
             | TableOption::RaisedLimits
             | TableOption::Trigger(_)

@@ -252,6 +252,12 @@ impl Table {
         // The key of any table can follow a rename to such a name.
         let has_sql_parent = self.foreign_keys().any(|key| key.table.starts_with(|first: char| first.is_ascii_digit()));
         let waits = match &self.retype.waits {
+            _ if self.has_vector_index() => crate::SEVENTH_EDITION,
+            Waits::Refused(why)
+                if matches!(why.reason(), Reason::NotAVector { .. } | Reason::WrongDimensions { .. }) =>
+            {
+                crate::SEVENTH_EDITION
+            }
             _ if self.allows_sql_names() || has_sql_parent => crate::SIXTH_EDITION,
             _ if self.has_raised_limits() || self.stored_setting() == Some(crate::EXACT_BY_DEFAULT) => {
                 crate::FIFTH_EDITION

@@ -51,6 +51,7 @@ impl Table {
             () if self.has_ordinary_row_id() => "ordinary columns named row_id",
             () if self.computed_defaults().any(|(place, _)| Some(place) == self.id_column()) => "computed ids",
             () if self.has_triggers() => "triggers",
+            () if self.has_vector_index() => "vector indexes",
             () if self.auto_column().is_some() => "auto columns",
             () if self.indexes.iter().any(|index| index.unique) => "unique columns and indexes",
             () => return Ok(()),
@@ -89,6 +90,7 @@ fn obstacle(change: &Alteration) -> Option<&'static str> {
         Alteration::Retype { .. } | Alteration::Constrain(AddCheck(_) | Generate(_) | SetNotNull(_, true)) => {
             "changes that check existing rows"
         }
+        Alteration::Constrain(Constraint::AddVectorIndex { .. }) => "vector indexes",
         _ => return None,
     })
 }

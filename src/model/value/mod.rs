@@ -14,6 +14,7 @@ mod uuid;
 mod value;
 pub mod value_from_text;
 mod variant;
+mod vector;
 
 pub use base64::{decode_base64, encode_base64};
 pub use compare::compare_numbers;
@@ -24,6 +25,7 @@ pub use stored_time::{TimeScale, stored_instant};
 pub use time::{instant, is_date, is_relative_time, relative_time, span_ms, utc, utc_ms};
 pub use uuid::uuid_spellings;
 pub use value::{Cell, Misfit, Value, ValueRef};
+pub use vector::{DIMENSION_BYTES, MAX_DIMENSIONS, VectorError, parse_vector, vector_blob};
 
 pub(crate) use compare::{Literal, Number, SortKey, TextOrder, shown};
 pub(crate) use stored_time::{

@@ -93,6 +93,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
         7 => &[
             "updates and deletes find times of day from 24:00:00 on, and times that a huge number puts off forever",
             "in their filters, = and != also take a value as it was typed, such as the text true in a BOOLEAN",
+            "vector indexes: CREATE INDEX docs_idx ON docs (libsql_vector_idx(embedding))",
         ],
         _ => &[],
     }

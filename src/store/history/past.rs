@@ -38,11 +38,14 @@ impl PastScope {
         }
     }
 
-    fn has_rows(&self, table: &str) -> bool {
+    fn has_rows(&self, table: &Table) -> bool {
         let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
+        let name = &table.name;
         match self {
-            PastScope::Named(words) if table.bytes().all(is_word) => words.contains(&table.to_ascii_lowercase()),
-            _ => self.has_schema(table),
+            // A search names only an index, and may do so by a parameter.
+            PastScope::Named(words) if table.has_vector_index() && words.contains("vector_top_k") => true,
+            PastScope::Named(words) if name.bytes().all(is_word) => words.contains(&name.to_ascii_lowercase()),
+            _ => self.has_schema(name),
         }
     }
 
@@ -52,8 +55,8 @@ impl PastScope {
 }
 
 impl View {
-    /// The tables at a revision, without indexes. They have the names of that time; purged ones are missing. `reserve` is told how much
-    /// memory the view takes as it grows, and lives as long as the view.
+    /// The tables at a revision, without the indexes that have entries. They have the names of that time; purged ones are
+    /// missing. `reserve` is told how much memory the view takes as it grows, and lives as long as the view.
     ///
     /// # Errors
     /// The store's file cannot be read, or is damaged. The inner failure: `compacted` if the history does not reach
@@ -98,7 +101,8 @@ impl View {
             past.insert(0, [Hashed { hash: past.hash(&key), key, value: Some(encode(snapshot.file(), &count)?) }]);
         }
         let without_indexes = tables.into_values().map(|mut table| {
-            Arc::make_mut(&mut table).indexes.clear();
+            let vector_indexes = table.vector_indexes().map(|(index, _)| index.clone()).collect();
+            Arc::make_mut(&mut table).indexes = vector_indexes;
             table
         });
         Ok(Ok(self.with(revision, without_indexes, past, Arc::new(reserve))))
@@ -122,7 +126,7 @@ impl View {
             return Ok(Err(Failure::new(Code::Compacted, message).hint("a backup may have it: ddb restore --table")));
         }
         let mut tables = self.schemas_at(revision, scope)?;
-        let read: BTreeSet<u32> = tables.values().filter(|own| scope.has_rows(&own.name)).map(|own| own.id).collect();
+        let read: BTreeSet<u32> = tables.values().filter(|own| scope.has_rows(own)).map(|own| own.id).collect();
         let last_change = |table: &Arc<Table>| if self.is_current(table) { self.last_change(table) } else { u64::MAX };
         let end = tables.values().map(last_change).max().unwrap_or(0);
         let mut records = Records::new(self.snapshot(), revision)?;

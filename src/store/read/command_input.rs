@@ -9,8 +9,8 @@ use super::sample::SampleDepth;
 use super::view::View;
 use crate::StoreError;
 use ddb_model::{
-    Cell, Change, Check, CheckedFilters, Failure, FilterContext, InputNotice, InputSource, InputWarnings, Meaning,
-    Operation, PutMode, Refusal, StoredFormat, Table, Value, Write, is_relative_time, not_for_hashed,
+    Cell, Change, Check, CheckedFilters, Code, Failure, FilterContext, InputNotice, InputSource, InputWarnings,
+    Meaning, Operation, PutMode, Refusal, StoredFormat, Table, Value, Write, is_relative_time, not_for_hashed,
 };
 
 /// What a command says about one row, or about each that passes its filters.
@@ -158,6 +158,17 @@ impl Converter<'_> {
         Ok(if words.is_empty() { key.into() } else { words.join(",") })
     }
 
+    fn convert_vector_lists(&mut self, table: &Table, cells: &mut [(String, Cell)]) {
+        for (name, cell) in cells.iter_mut().filter(|(_, cell)| cell.as_list().is_some()) {
+            if let Some(place) = position(table, name)
+                && let Err(error) = table.convert_vector_list(place, cell)
+            {
+                let message = format!("invalid list for column \"{name}\" of table \"{}\": {error}", table.name);
+                self.refusal.get_or_insert(Failure::new(Code::TypeMismatch, message));
+            }
+        }
+    }
+
     fn convert_row(&mut self, row: RowInput<'_>) -> Result<(), StoreError> {
         let view = self.view;
         let Some(table) = view.schema_for_write(row.table) else { return Ok(()) };
@@ -175,6 +186,7 @@ impl Converter<'_> {
                 *key = converted;
             }
         }
+        self.convert_vector_lists(table, row.cells);
         if !table.has_sqlite_types() && table.generated_columns().next().is_none() {
             return Ok(());
         }
@@ -215,7 +227,10 @@ impl View {
                 position(table, name).is_none_or(|place| table.profile(place).needs_format(cell))
             };
             let has_spellings = |key: &&mut String| key_kind.has_spellings(table, key);
-            table.has_sqlite_types() && (row.cells.iter().any(needs_reads) || row.key.iter().any(has_spellings))
+            let is_list_for_new_column =
+                |(name, cell): &(String, Cell)| cell.as_list().is_some() && position(table, name).is_none();
+            row.cells.iter().any(is_list_for_new_column)
+                || table.has_sqlite_types() && (row.cells.iter().any(needs_reads) || row.key.iter().any(has_spellings))
         })
     }
 

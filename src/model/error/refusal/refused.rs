@@ -44,6 +44,8 @@ impl Refusal {
                 | Reason::RowHasNull { .. }
                 | Reason::ExpressionTooLarge { .. }
                 | Reason::ExpressionFailed { .. }
+                | Reason::NotAVector { .. }
+                | Reason::WrongDimensions { .. }
         )
     }
 

@@ -127,6 +127,16 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     AmbiguousRowId { table: String } BadRequest
         "\"row_id\" is ambiguous: it is both a column of table \"{table}\" and the name of a row"
         hint "use ddb sql, where row_id is the column";
+
+    // Vector indexes, from edition 7 on.
+    /// A value in the column of a vector index is no vector.
+    NotAVector { table: String, column: String, row_id: String, cause: String } CheckViolation
+        "row \"{row_id}\" of table \"{table}\" has an invalid value in column \"{column}\": {cause}" nothing written
+        hint "a column with a vector index takes null, or a vector such as vector32('[1,2,3]')";
+    /// A vector has another length than its index.
+    WrongDimensions { table: String, column: String, row_id: String, found: u64, expected: u64 } CheckViolation
+        "row \"{row_id}\" of table \"{table}\" does not fit the vector index of column \"{column}\": \
+         dimensions are different: {found} != {expected}" nothing written;
 } } }
 
 pub(super) use with_shard_reasons;

@@ -88,11 +88,15 @@ impl Index {
         matches!(self.state, IndexState::Failed(_) | IndexState::Refused(_))
     }
 
-    /// The entry of a row with these values, in the table's column order; `None` if a partial index leaves it out.
+    /// The entry of a row with these values, in the table's column order; `None` if a partial index leaves it out,
+    /// and in a vector index.
     ///
     /// # Errors
-    /// `too_large` if an expression cannot be computed for values that long.
+    /// `too_large` if an expression cannot be computed for values that long; `check_violation` for an invalid vector.
     pub fn entry(&self, table: &Table, key: &RowKey, values: &[Value]) -> Result<Option<Entry>, Refusal> {
+        if let Some(definition) = table.vector_index(self) {
+            return definition.check(table, key, values).map(|()| None);
+        }
         let mut bytes = Vec::with_capacity(32);
         let mut nulls = false;
         if let Some(definition) = table.index_expression(self) {

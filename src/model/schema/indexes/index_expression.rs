@@ -85,6 +85,9 @@ impl Table {
 
     /// The names of an index's columns, or its expressions as SQL.
     pub fn index_terms(&self, index: &Index) -> Vec<String> {
+        if let Some(definition) = self.vector_index(index) {
+            return vec![definition.to_sql(self)];
+        }
         let Some(definition) = self.index_expression(index) else {
             return self.index_columns(index).into_iter().map(String::from).collect();
         };
@@ -150,7 +153,7 @@ impl Table {
             }
         });
         self.options.retain(|option| match option {
-            TableOption::IndexExpression(own, _) => *own != id,
+            TableOption::IndexExpression(own, _) | TableOption::VectorIndex(own, _) => *own != id,
             TableOption::PrimaryKey(own) | TableOption::OnConflict(Some(own), _) => *own != name,
             _ => true,
         });

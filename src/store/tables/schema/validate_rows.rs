@@ -84,6 +84,7 @@ impl WriteExecutor<'_, '_> {
                 return Err(Reason::RowHasNull { table: name, column, row_id: self.name_of(table, &key)? }.into());
             }
             table.check_row(&key, &values)?;
+            table.check_vectors(&key, &values)?;
             for link in &links {
                 if self.batch.is_orphan(link, &key, &values)? {
                     return Err(self.violation(link, &key, false));
