@@ -166,11 +166,15 @@ pub enum Mutant {
     GroupingNotRecorded,
     /// The entry at which a cursor stops is missing from the read set.
     LastEntryNotRecorded,
+    /// The table that `vector_top_k` searches is missing from the read set.
+    SearchNotRecorded,
+    /// A transaction does not lock the table that `vector_top_k` searches.
+    SearchNotLocked,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 80] = [
+    pub const ALL: [(&str, Mutant); 82] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -251,6 +255,8 @@ impl Mutant {
         ("anti-join-not-recorded", Mutant::AntiJoinNotRecorded),
         ("grouping-not-recorded", Mutant::GroupingNotRecorded),
         ("last-entry-not-recorded", Mutant::LastEntryNotRecorded),
+        ("search-not-recorded", Mutant::SearchNotRecorded),
+        ("search-not-locked", Mutant::SearchNotLocked),
     ];
 }
 

@@ -34,6 +34,7 @@ mod text;
 mod transaction;
 mod trigger;
 mod values;
+mod vector;
 mod vtab;
 
 pub use catalog::{ClusterCatalog, LinkedTables, RemoteSchemas, ShardUsage};
@@ -57,6 +58,7 @@ pub use transaction::{
     command_effect, command_footprint, command_remarks,
 };
 pub use trigger::{CommandOutput, run_with_triggers, stale_views};
+pub use vector::{FoundIndex, find_vector_indexes};
 // The names of release 0.2.
 pub use files::SqliteTable;
 #[doc(hidden)]

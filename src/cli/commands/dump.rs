@@ -6,6 +6,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::print::escape;
 use crate::terminal::output;
+use ddb_sql::Dump;
 
 /// How long the node may send nothing, unless a timeout is given.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -13,8 +14,9 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 const EXAMPLES: &str = "\
 A dump has the tables of one revision with their rows, constraints, indexes,
 triggers and views, but neither users nor expiry. Both sqlite3 and
-ddb import --all load it. Only a complete one ends with COMMIT. --timeout limits
-how long the transfer may make no progress; here it is 30s unless you set it.
+ddb import --all load it, though sqlite3 refuses vector indexes. Only a complete
+one ends with COMMIT. --timeout limits how long the transfer may make no
+progress; here it is 30s unless you set it.
 
 Examples:
   ddb dump > school.sql
@@ -38,7 +40,9 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let mut dump = context.client_for(STALL_TIMEOUT)?.dump(&args.table, args.schema_only).await?;
     // A piece may end within a character, so a terminal gets whole lines. A dump ends with one.
     let mut line = Vec::new();
+    let mut remark = RemarkFinder::default();
     while let Some(piece) = dump.next().await? {
+        remark.read(&piece);
         if !context.style.terminal {
             output::result_bytes(&piece)?;
             continue;
@@ -54,5 +58,27 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if dump.is_partial() {
         context.warn("the dump has only the tables and views that you may read; a complete one needs the right read");
     }
+    if remark.is_found {
+        context.warn(
+            "sqlite3 will refuse the CREATE INDEX of each vector index, and load the rest; libSQL loads all of it",
+        );
+    }
     Ok(())
+}
+
+/// Looks for the line that precedes a vector index, which may lie across pieces.
+#[derive(Default)]
+struct RemarkFinder {
+    /// The last bytes so far.
+    window: Vec<u8>,
+    is_found: bool,
+}
+
+impl RemarkFinder {
+    fn read(&mut self, piece: &[u8]) {
+        let remark = Dump::VECTOR_INDEX_REMARK.as_bytes();
+        self.window.extend_from_slice(piece);
+        self.is_found |= memchr::memmem::find(&self.window, remark).is_some();
+        self.window.drain(..self.window.len().saturating_sub(remark.len()));
+    }
 }

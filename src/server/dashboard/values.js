@@ -151,7 +151,8 @@ export function typed(column, word, before = '""') {
     if (!isJson(word)) throw new Failure({ code: 'bad_json', message: `${column.name}: this is not JSON`, hint: 'a text needs double quotes: "like this"' });
     return { raw: word };
   }
-  if (column.type === 'bytes') return { text: word.replace(/\s/g, '') };
+  // In the list of a vector, a space parts two numbers.
+  if (column.type === 'bytes') return { text: word.includes('[') ? word : word.replace(/\s/g, '') };
   // A number in a column without a type remains a number.
   const kept = column.type === 'any' && before[0] !== '"' && before !== 'null' && word[0] !== '"' && isJson(word);
   return kept ? { raw: word } : { text: word };

@@ -38,7 +38,10 @@ impl Session {
         let mut all = TableReferences::default();
         (all.writes, all.statements) = (true, queries.len() + 1);
         for query in queries {
-            let references = TableReferences::of(&query.text).ok().filter(|references| !references.reads_catalog)?;
+            let references = TableReferences::of_query(&query.text, Some(&query.params))
+                .ok()
+                .filter(|references| !references.reads_catalog)?;
+            all.searched_indexes.extend(references.searched_indexes.iter().cloned());
             all.tables.extend(references.tables.iter().cloned());
         }
         let session = self.routed(&Target::Sql(Arc::new(all), Vec::new(), None), None, deadline).await.ok()?;

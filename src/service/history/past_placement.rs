@@ -49,7 +49,7 @@ impl Session {
             Target::Table(table, _) => vec![table.clone()],
             Target::Rows(rows) => rows.iter().map(|(table, _)| table.clone()).collect(),
             Target::Sql(references, ..) if references.is_query() => {
-                expand_names(&self.group().local(), references, false)?
+                expand_names(&self.group().local(), references, false)?.tables
             }
             _ => return Ok(None),
         };

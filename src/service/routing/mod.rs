@@ -10,6 +10,7 @@ mod move_hint;
 mod new_tables;
 mod owners;
 mod resolve;
+mod searched_tables;
 mod target;
 
 pub use dispatch::{Dispatch, MAX_HOPS};
@@ -18,3 +19,4 @@ pub use target::{TableUse, Target};
 pub(crate) use hashed::is_stored_error;
 pub(crate) use new_tables::HasAnswer;
 pub(crate) use resolve::expand_names;
+pub(crate) use searched_tables::searched_in;

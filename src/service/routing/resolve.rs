@@ -69,24 +69,30 @@ fn split_message(map: &ShardMap, tables: &[String]) -> String {
     format!("the tables are in several shards: {}", places.join(", "))
 }
 
-/// The tables that SQL reads or writes, also through views, and the views that it defines.
-pub(crate) fn expand_views(view: &View, references: &TableReferences) -> Result<Vec<String>, Failure> {
-    expand_names(view, references, false)
+/// What SQL names, also through views.
+pub(crate) struct UsedNames {
+    /// The tables that it reads or writes, and the views that it defines.
+    pub(crate) tables: Vec<String>,
+    /// The vector indexes that it searches.
+    pub(crate) indexes: BTreeSet<String>,
 }
 
-/// As `expand_views`, perhaps with the external content of FTS5 tables.
+/// The names that SQL uses, perhaps with the external content of FTS5 tables.
 pub(crate) fn expand_names(
     view: &View,
     references: &TableReferences,
     with_contents: bool,
-) -> Result<Vec<String>, Failure> {
+) -> Result<UsedNames, Failure> {
+    let mut indexes = references.searched_indexes.clone();
     let (mut tables, mut seen) = (references.defined_views.clone(), BTreeSet::new());
     let mut pending: Vec<String> = references.tables.iter().cloned().collect();
     while let Some(name) = pending.pop() {
         let name = ddb_sql::SearchIndexes::docsize_owner(view, &name).filter(|_| !references.creates).unwrap_or(name);
         match view.view_named(&name) {
             Some(own) if seen.insert(own.id) => {
-                pending.extend(TableReferences::of(own.view().map_or("", |view| &view.select))?.tables.iter().cloned());
+                let inner = TableReferences::of(own.view().map_or("", |view| &view.select))?;
+                pending.extend(inner.tables.iter().cloned());
+                indexes.extend(inner.searched_indexes.iter().cloned());
             }
             Some(_) => {}
             None if tables.insert(name.clone()) => {
@@ -96,7 +102,7 @@ pub(crate) fn expand_names(
             None => {}
         }
     }
-    Ok(tables.into_iter().collect())
+    Ok(UsedNames { tables: tables.into_iter().collect(), indexes })
 }
 
 impl Session {
@@ -273,7 +279,13 @@ impl Session {
             }
             Target::Sql(references, ..) => {
                 let view = self.group().local();
-                let mut tables = expand_views(&view, references)?;
+                let UsedNames { mut tables, indexes } = expand_names(&view, references, false)?;
+                if !indexes.is_empty() {
+                    let searched = self.searched_tables(&indexes, &tables, deadline).await?;
+                    tables.extend(searched);
+                    tables.sort_unstable();
+                    tables.dedup();
+                }
                 // Declaring external content needs no right on it, so the result must not depend on where a hidden one is.
                 if references.declares_content()
                     && let Ok(seen) = view.seen_by(&self.requester)

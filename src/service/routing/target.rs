@@ -63,7 +63,7 @@ pub enum Target {
 impl Target {
     /// That of SQL.
     pub fn sql(text: &str, params: Option<&SqlParams>) -> Result<Target, Failure> {
-        let references = TableReferences::of(text)?;
+        let references = TableReferences::of_query(text, params)?;
         let filters = references.key_filters(params);
         let hint = params.filter(|_| !references.is_query()).and_then(|params| references.id_hint(params));
         Ok(Target::Sql(references, filters, hint))

@@ -61,8 +61,9 @@ impl Session {
         key: Option<&IdempotencyKey>,
         &RequestOptions { deadline, dry_run, .. }: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
-        let (text, context) = (query.text.clone(), statements.context);
-        let references = self.analyze(text.len(), deadline, move || TableReferences::of(&text)).await?;
+        let (SqlQuery { text, params }, context) = (query.clone(), statements.context);
+        let references =
+            self.analyze(text.len(), deadline, move || TableReferences::of_query(&text, Some(&params))).await?;
         let busy_deadline =
             || if context.is_driver { deadline.min(Instant::now() + context.busy_timeout()) } else { deadline };
         loop {

@@ -59,7 +59,7 @@ impl Capability {
                 Functions::new(cancellation.clone(), false).register_all(&scratch.0)?;
                 scratch.rows("SELECT * FROM pragma_function_list WHERE name != ?", "load_extension")
             }
-            Capability::Modules => Ok(sorted_rows(TABLE_FUNCTIONS.into_iter().chain(["fts5"]))),
+            Capability::Modules => Ok(sorted_rows(TABLE_FUNCTIONS.into_iter().chain(["fts5", crate::vector::TOP_K]))),
             Capability::Pragmas => Ok(sorted_rows(Relation::all().filter_map(Relation::pragma).chain(MAINTENANCE))),
         }
     }

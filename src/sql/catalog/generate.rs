@@ -150,6 +150,7 @@ fn column_type(table: &Table, place: usize, layout: Layout) -> String {
         }
         ColumnType::Exact(ExactType::Untyped) if table.exact().is_some_and(|exact| exact.is_strict) => "ANY".into(),
         _ if let Some(source) = source => source.into(),
+        _ if let Some((_, index)) = table.vector_index_on(place) => format!("F32_BLOB({})", index.dimensions),
         kind if table.has_sqlite_types() => strict_name(kind),
         kind => declared(kind).into(),
     }
@@ -238,6 +239,7 @@ fn terms(table: &Table, index: &Index) -> String {
         Some(definition) => {
             without_affinity(&definition.terms.iter().map(|term| table.term_sql(term)).collect::<Vec<_>>().join(", "))
         }
+        None if let Some(definition) = table.vector_index(index) => definition.to_sql(table),
         None if table.clustered_key() == Some(index) => {
             let term = |place: usize| {
                 list([&*table.columns[place].name]) + if table.is_descending(place) { " DESC" } else { "" }

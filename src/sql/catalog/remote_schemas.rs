@@ -30,21 +30,20 @@ impl RemoteSchemas {
         views.with_remote_tables(tables.map(|table| (Table::clone(table), 0)).collect())
     }
 
-    /// Whether a table that `local` lacks, and that its reader may see, has a trigger of this name.
+    /// The tables that `local` lacks, and that its reader may see.
+    pub(crate) fn others<'s>(&'s self, local: &'s View) -> impl Iterator<Item = &'s Arc<Table>> {
+        self.tables.iter().filter(|table| local.may_see(&table.name) && !local.has_table(&table.name))
+    }
+
+    /// Whether one of the `others` has a trigger of this name.
     pub(crate) fn has_trigger(&self, local: &View, name: &str) -> bool {
-        self.tables
-            .iter()
-            .filter(|table| local.may_see(&table.name) && !local.has_table(&table.name))
-            .flat_map(|table| table.triggers())
-            .any(|trigger| alike(&trigger.name, name))
+        self.others(local).flat_map(|table| table.triggers()).any(|trigger| alike(&trigger.name, name))
     }
 
     /// Whether an application's table that `local` lacks, and that its reader may see, has an index of this name.
     pub fn has_index(&self, local: &View, name: &str) -> bool {
-        self.tables
-            .iter()
-            .filter(|table| table.has_sqlite_types() && local.may_see(&table.name) && !local.has_table(&table.name))
-            .filter(|table| !super::generate::is_copy(table))
+        self.others(local)
+            .filter(|table| table.has_sqlite_types() && !super::generate::is_copy(table))
             .flat_map(|table| table.indexes.iter().filter_map(move |index| table.declared_index_name(index)))
             .any(|declared| alike(declared, name))
     }

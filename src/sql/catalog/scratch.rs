@@ -8,6 +8,7 @@ use rusqlite::{Connection, ErrorCode, config::DbConfig};
 use crate::errors::{SqlError, ended};
 use crate::limits::{Budget, QueryCancellation, authorizer, supervise};
 use crate::values::value;
+use crate::vector;
 
 pub(crate) struct Scratch(pub(crate) Connection);
 
@@ -22,6 +23,8 @@ impl Scratch {
             let sqlite = authorizer::open()?;
             // `ALTER TABLE` parses the checks again, in which `"x"` may be a text.
             sqlite.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, true)?;
+            vector::functions::register_marker(&sqlite)?;
+            vector::top_k::add(&sqlite, None)?;
             statements.iter().try_for_each(|text| sqlite.execute(text.as_ref(), []).map(drop))?;
             read(&Scratch(sqlite))
         };

@@ -41,7 +41,10 @@ impl Executor<'_> {
             }
             Declared::DropTrigger { name, if_exists } => self.drop_trigger(name, *if_exists).map(|()| None)?,
             Declared::Table(table) => self.create_table(table, key_mode).map(|()| Some(&table.name))?,
-            Declared::Index { table, name, unique, index, if_not_exists } => {
+            Declared::Index { table, name, vector: Some(index), if_not_exists, .. } => {
+                self.create_vector_index(table, name, index, *if_not_exists).map(|()| Some(table))?
+            }
+            Declared::Index { table, name, unique, index, if_not_exists, .. } => {
                 self.create_index(table, name, *unique, index, *if_not_exists).map(|()| Some(table))?
             }
             Declared::Alter { table, change, constraints } => {
@@ -69,23 +72,23 @@ impl Executor<'_> {
             }
             Declared::DropTable { name, if_exists: true } if self.existing(name)?.is_none() => None,
             Declared::DropTable { name, .. } => self.drop_table(name).map(|()| None)?,
-            Declared::DropIndex { name, if_exists } => {
-                if let Some((table, index)) = self.find_index(name, *if_exists)? {
-                    if self.altered(&table)?.primary_key().is_some_and(|key| key.name == index) {
-                        self.notes.warn(format!(
-                            "index \"{index}\" was the primary key of table \"{table}\", which now takes duplicates"
-                        ));
-                    }
-                    self.step(&table, Write::DropIndex { table: table.clone(), index })?;
-                }
-                None
-            }
+            Declared::DropIndex { name, if_exists } => self.drop_index(name, *if_exists).map(|()| None)?,
         };
         if let (Some(table), Some(owners)) = (changed, &mut self.index_owners) {
             self.draft.view().tables_ignoring_case(table).iter().for_each(|table| owners.add(table));
         }
         self.reopen()?;
         Ok(SqlResult { changed: Some(0), ..SqlResult::default() })
+    }
+
+    fn drop_index(&mut self, name: &str, if_exists: bool) -> Result<(), SqlError> {
+        let Some((table, index)) = self.find_index(name, if_exists)? else { return Ok(()) };
+        if self.altered(&table)?.primary_key().is_some_and(|key| key.name == index) {
+            self.notes.warn(format!(
+                "index \"{index}\" was the primary key of table \"{table}\", which now takes duplicates"
+            ));
+        }
+        self.step(&table, Write::DropIndex { table: table.clone(), index })
     }
 
     fn drop_table(&mut self, name: &str) -> Result<(), SqlError> {
@@ -283,7 +286,8 @@ impl Executor<'_> {
             return Err(bad(&format!("cannot drop PRIMARY KEY column: \"{column}\"")));
         }
         for index in table.indexes.iter().filter(|index| !table.is_key_index(index)) {
-            let columns = table.index_columns(index);
+            let mut columns = table.index_columns(index);
+            columns.extend(table.vector_index(index).map(|definition| table.column_name(definition.column)));
             if !columns.contains(&column) {
                 continue;
             } else if table.has_sqlite_types() {

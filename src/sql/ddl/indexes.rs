@@ -224,7 +224,7 @@ impl Executor<'_> {
     }
 
     /// The tables with `sqlite_types` on which `CREATE INDEX` has used this name.
-    fn declaring_tables(&mut self, name: &str) -> Vec<Arc<Table>> {
+    pub(super) fn declaring_tables(&mut self, name: &str) -> Vec<Arc<Table>> {
         let mut tables = self.index_owners(name);
         tables.retain(|table| {
             let mut declared = table.indexes.iter().filter_map(|index| table.declared_index_name(index));

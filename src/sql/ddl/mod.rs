@@ -22,6 +22,7 @@ mod translate_columns;
 pub(crate) mod translate_ddl;
 mod type_names;
 mod user_version;
+mod vector_index;
 
 #[cfg(test)]
 mod constraint_tests;

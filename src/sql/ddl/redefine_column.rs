@@ -12,6 +12,7 @@ use super::execute_ddl::alike;
 use super::source_text::{add_types, current_source};
 use super::translate_columns::Constraints;
 use super::translate_ddl::Declared;
+use super::vector_index::check_keeps_type;
 use crate::ClusterCatalog;
 use crate::catalog::generate::{index_sql, separate_indexes, table_sql};
 use crate::dml::{put, row_id};
@@ -47,6 +48,13 @@ impl Executor<'_> {
         if !alike(&old.name, &new.name) {
             return Err(refused("ALTER COLUMN cannot rename a column", "write ALTER TABLE … RENAME COLUMN").into());
         }
+        let added = format!("ALTER TABLE t ADD COLUMN {definition}");
+        let added = Tokens::new(&added, &self.notes.budget)?;
+        check_keeps_type(
+            &table,
+            place,
+            ColumnText::all(&added).first().and_then(ColumnText::declared_type).as_deref(),
+        )?;
         // A generated text has these constraints after the columns.
         let is_generated = table.source_sql().is_none();
         let keeps_unique = old.unique == new.unique || is_generated && new.unique && table.spec(place).unique;
@@ -72,11 +80,7 @@ impl Executor<'_> {
         let mut source = current_source(&table);
         source.sql =
             self.texts_after(&[&sql], &[&table.name])?.and_then(|mut texts| texts.pop()).filter(|_| !is_generated);
-        add_types(
-            &mut source,
-            &table,
-            &Tokens::new(&format!("ALTER TABLE t ADD COLUMN {definition}"), &self.notes.budget)?,
-        );
+        add_types(&mut source, &table, &added);
         self.set_source(source)
     }
 

@@ -7,6 +7,7 @@ use sqlite3_parser::ast::{AlterTableBody, CreateTableBody, Stmt, TabFlags};
 use super::compile_expression::UnboundIndex;
 use super::translate_columns::Constraints;
 use super::type_names::type_name;
+use super::vector_index::UnboundVectorIndex;
 use crate::parse::parse_ddl::{new_name, own_name, plain};
 use crate::parse::{ColumnText, Statement, refused};
 use crate::text::Tokens;
@@ -24,6 +25,8 @@ pub(crate) enum Declared {
         name: String,
         unique: bool,
         index: UnboundIndex,
+        /// If it is set, `index` is empty.
+        vector: Option<UnboundVectorIndex>,
         if_not_exists: bool,
     },
     /// One change, and the constraints that come with it or alone.
@@ -107,9 +110,12 @@ pub(crate) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, kind: TableKin
             })
         }
         Stmt::CreateIndex { unique, if_not_exists, idx_name, tbl_name, columns, where_clause } => {
-            let (name, index) = (own_name(idx_name)?, UnboundIndex::new(columns, where_clause.as_ref())?);
+            let name = own_name(idx_name)?;
+            let vector = UnboundVectorIndex::new(columns, *unique || where_clause.is_some())?;
+            let index = UnboundIndex::new(if vector.is_some() { &[] } else { columns }, where_clause.as_ref())?;
             new_name("index", &idx_name.name, kind)?;
-            Declared::Index { table: plain(tbl_name), name, unique: *unique, index, if_not_exists: *if_not_exists }
+            let table = plain(tbl_name);
+            Declared::Index { table, name, unique: *unique, index, vector, if_not_exists: *if_not_exists }
         }
         Stmt::AlterTable(table, body) => alter_table(own_name(table)?, body, texts.first(), kind)?,
         Stmt::DropTable { if_exists, tbl_name } => {

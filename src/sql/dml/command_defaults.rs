@@ -103,6 +103,7 @@ impl<'a> Evaluator<'a> {
             return Err(Failure::new(Code::TooLarge, message).hint("write fewer rows at once").into());
         }
         convert_value::check_blob(name, *kind, &value)?;
+        convert_value::check_vector_text(table, place, [&value].into_iter())?;
         let value = if table.is_id_column(name) {
             row_id(table, value).map_or(Value::Null, Value::Text)
         } else {

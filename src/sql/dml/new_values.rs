@@ -123,6 +123,9 @@ impl Executor<'_> {
         if table.is_exact() {
             return self.apply_affinities(table, &source.targets, &mut rows).map(|()| (rows, memory));
         }
+        for (place, index) in &source.targets.columns {
+            convert_value::check_vector_text(table, *place, rows.iter().map(|row| &row[*index]))?;
+        }
         let id = source.targets.id.map(|index| ("id", ColumnType::Text, index));
         let columns = source.targets.columns.iter().map(|(place, index)| (&table.columns[*place], *index));
         for (name, kind, index) in columns.map(|(column, index)| (&*column.name, column.kind, index)).chain(id) {

@@ -73,8 +73,10 @@ impl ErrorContext<'_> {
         if let Some(name) = said.strip_prefix("no such column: ") {
             return self.no_such_column(name, &said, location).into();
         }
-        if said.starts_with("no such function: ") {
-            return located(bad(&said), location).hint(FUNCTION_HINT).into();
+        if let Some(name) = said.strip_prefix("no such function: ") {
+            let is_for_vectors = name.to_ascii_lowercase().starts_with("vec");
+            let hint = if is_for_vectors { crate::vector::functions::HINT } else { FUNCTION_HINT };
+            return located(bad(&said), location).hint(hint).into();
         }
         if let Some(name) = said.strip_prefix("near \"").and_then(|rest| rest.strip_suffix("\": syntax error"))
             && self.is_reserved(name)
@@ -279,5 +281,5 @@ fn too_long() -> Failure {
 
 pub(crate) const ATTACH_HINT: &str = "a cluster is one database; add the file's tables with: ddb import --all FILE";
 
-const FUNCTION_HINT: &str = "PRAGMA function_list shows the functions; ddb runs none of the client or of extensions, such \
-                             as those for vectors, so compute the value in your program";
+const FUNCTION_HINT: &str = "PRAGMA function_list shows the functions; ddb runs none of the client or of extensions, so \
+                             compute the value in your program";

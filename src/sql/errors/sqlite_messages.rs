@@ -67,6 +67,10 @@ fn of_refusal(code: Code, reason: &Reason, view: Option<&View>) -> Option<(Code,
             let expression = readable.and_then(|table| unnamed_check(&table, constraint));
             format!("CHECK constraint failed: {}", expression.as_ref().unwrap_or(constraint))
         }
+        Reason::NotAVector { cause, .. } => cause.clone(),
+        Reason::WrongDimensions { found, expected, .. } => {
+            format!("vector index(insert): dimensions are different: {found} != {expected}")
+        }
         _ => return None,
     };
     Some((code, message))

@@ -2,6 +2,7 @@
 
 mod dump;
 mod read_sqlite_file;
+mod vector_shadows;
 mod write_sqlite_file;
 
 pub use dump::{Dump, Skip, StagedDump};

@@ -9,6 +9,7 @@ use rusqlite::config::DbConfig;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags};
 
+use super::vector_shadows::vector_shadows;
 use ddb_model::{Code, ColumnType, Failure, excerpt, nearest};
 
 /// The size of the pieces, and how many of them are produced in advance.
@@ -103,7 +104,11 @@ impl SqliteFile {
         let names = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' \
                      ORDER BY name";
         let list = || -> rusqlite::Result<Vec<String>> {
-            self.connection.prepare(names)?.query_map([], |row| row.get(0))?.collect()
+            let shadows = vector_shadows(&self.connection)?;
+            let mut all: Vec<String> =
+                self.connection.prepare(names)?.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
+            all.retain(|name| !shadows.contains(&name.to_ascii_lowercase()));
+            Ok(all)
         };
         list().map_err(|error| bad(&error))
     }

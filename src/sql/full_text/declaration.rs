@@ -113,7 +113,7 @@ pub(crate) fn parse_create(tokens: &Tokens<'_>, line: usize) -> Result<(String, 
         let instead = if tokens.is_any(name + 2, &["fts3", "fts4"]) {
             "use FTS5 instead: USING fts5(…)"
         } else if tokens.is_any(name + 2, &["vec0", "vss0"]) {
-            "store vectors as blobs in an ordinary table, and compare them in your program"
+            crate::vector::functions::HINT
         } else {
             "FTS5 is the only module"
         };

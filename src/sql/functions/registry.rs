@@ -11,6 +11,7 @@ use super::builtins::Builtins;
 use super::{base64, bitwise, decimal_sum, digest, json, math, padding, pattern, regexp, text, time, variance};
 use crate::limits::QueryCancellation;
 use crate::text::Tokens;
+use crate::vector::functions as vector;
 use ddb_model::{ColumnType, Table};
 
 /// The functions of a connection.
@@ -31,6 +32,7 @@ fn names() -> impl Iterator<Item = &'static str> {
         .chain(padding::NAMES)
         .chain(time::NAMES)
         .chain(variance::NAMES)
+        .chain(vector::NAMES)
         .chain([base64::NAME, regexp::NAME, "total_changes"])
 }
 
@@ -117,6 +119,10 @@ impl Functions {
             _ if padding::NAMES.contains(&name) => padding::register(connection, name, &self.builtins),
             _ if time::NAMES.contains(&name) => time::register(connection, name, self.builtins.clone()),
             _ if variance::NAMES.contains(&name) => variance::register(connection, name),
+            _ if vector::NAMES.contains(&name) => {
+                let builtins = self.builtins.clone();
+                vector::register(connection, name, move || builtins.check_cancelled())
+            }
             _ if text::NAMES.contains(&name) => text::register(connection, name, self.builtins.clone()),
             _ if pattern::NAMES.contains(&name) => pattern::register(connection, name, &self.builtins),
             _ if name.starts_with("json") => json::register(connection, name, self.builtins.clone()),

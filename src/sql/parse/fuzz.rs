@@ -12,6 +12,8 @@ use crate::text::{ParameterFlags, Tokens, find_semicolon};
 use crate::values::{Audit, Context};
 use ddb_model::{ColumnSpec, SqlParams, SqlQuery, Table, Value};
 
+pub use crate::vector::fuzz::{vector, vectors};
+
 /// Texts to start from.
 pub fn scripts() -> Vec<Vec<u8>> {
     [

@@ -278,11 +278,11 @@ impl Syntax {
         self.rolls_back
     }
 
-    /// The index, if there is a single statement that creates one: its table and its name.
+    /// The index, if there is a single statement that creates one with entries: its table and its name.
     pub fn created_index(&self) -> Option<(&str, &str)> {
         let [only] = self.all.as_slice() else { return None };
         match only.declared()? {
-            Declared::Index { table, name, .. } => Some((table, name)),
+            Declared::Index { table, name, vector: None, .. } => Some((table, name)),
             _ => None,
         }
     }
@@ -291,7 +291,7 @@ impl Syntax {
     pub fn checked_table(&self) -> Option<&str> {
         match self.all.as_slice().first().filter(|_| self.all.len() == 1)?.declared()? {
             _ if self.rolls_back => None,
-            Declared::Redefine { table, .. } => Some(table),
+            Declared::Redefine { table, .. } | Declared::Index { table, vector: Some(_), .. } => Some(table),
             Declared::Index { table, index, unique: true, .. } if index.as_columns().is_none() => Some(table),
             Declared::Alter { table, change, constraints }
                 if !constraints.is_empty() || matches!(change, Some(Alteration::Constrain(_))) =>

@@ -21,6 +21,8 @@ pub(crate) struct PlanHints {
     pub(crate) has_join: bool,
     pub(crate) has_one_table: bool,
     pub(crate) has_order_by: bool,
+    /// Whether it calls `vector_top_k`, whose order a join by rowid has to keep.
+    pub(crate) searches_vectors: bool,
     /// By the id of a table: whether its rows only go into counts, sums, `EXISTS` and their like.
     pub(crate) hides_order: BTreeMap<u32, bool>,
     /// The table and column of `LEFT JOIN t ON t.c = u.d WHERE t.id IS NULL`. The query discards all matches, so a

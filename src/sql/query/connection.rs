@@ -133,6 +133,8 @@ pub(crate) struct SqlConnection {
     pub(crate) is_for_scripts: Cell<bool>,
     /// Whether it has the functions of `coercion`.
     pub(super) has_conversions: Cell<bool>,
+    /// Whether it has `vector_top_k`.
+    pub(super) has_top_k: Cell<bool>,
     /// The relations of the catalog that it has.
     pub(crate) relations: RefCell<BTreeSet<&'static str>>,
     /// Each word that could be a name, in lower case, with the readable tables and views that it stood for.
@@ -166,6 +168,7 @@ impl SqlConnection {
             is_for_scripts,
             attachments: Default::default(),
             has_conversions: Cell::new(false),
+            has_top_k: Cell::new(false),
             relations: RefCell::default(),
             names,
             schemas,

@@ -120,7 +120,10 @@ impl Checker<'_> {
             let (key, row) = row?;
             let name = || format!("row {} of {}", table.row_name(&key, &row.values), table.name);
             if !table.is_checking_rows()
-                && let Err(refusal) = table.check_nulls(&row.values).and_then(|()| table.check_row(&key, &row.values))
+                && let Err(refusal) = table
+                    .check_nulls(&row.values)
+                    .and_then(|()| table.check_row(&key, &row.values))
+                    .and_then(|()| table.check_vectors(&key, &row.values))
             {
                 self.report(format!("{}: {}", name(), Failure::from(refusal).cause()));
             }

@@ -15,6 +15,7 @@ pub(crate) mod run;
 mod scans;
 mod session;
 mod shortcut;
+mod vector_search;
 mod views;
 
 #[cfg(test)]

@@ -244,11 +244,12 @@ impl Session {
         }
         let (tables, whole) = (self.register_tables(named)?, expanded_tokens.as_ref().unwrap_or(&tokens));
         self.register_catalog(whole, &tables)?;
+        let searches_vectors = self.register_top_k(whole)?;
         let mut analysis = coercion::Context::new((&tables, &views), &self.notes, &self.cancellation);
         let rewritten = analysis.rewrite(&tokens)?;
         let usage = self.attach_indexes(whole, (&tables, &views), &analysis, is_query)?;
         self.register_functions(whole, &tables, analysis.has_edits).map_err(|error| self.map_error(&error))?;
-        let hints = Arc::new(PlanHints { is_query, ..analysis.take_hints() });
+        let hints = Arc::new(PlanHints { is_query, searches_vectors, ..analysis.take_hints() });
         self.notes.set_hints(&hints);
         let (is_complex, expanded_bytes) = (value_limit::is_complex(whole), expanded.as_ref().map(String::len));
         drop(expanded_tokens);

@@ -13,6 +13,7 @@ use crate::catalog::{Kind, Measure, Pragma, Relation};
 use crate::limits::Budget;
 use crate::query::IntegrityChecks;
 use crate::remote::{FirstId, IdHint, calls_volatile_function};
+use crate::vector::{bound_index_names, index_argument, is_complete_search};
 use ddb_model::{EXACT_BY_DEFAULT, Failure, Filter, SqlParams, USER_VERSION, placement_key};
 
 /// SQLite refuses a statement with more open parentheses, and no cluster has this many tables.
@@ -32,6 +33,10 @@ pub struct TableReferences {
     pub defined_views: BTreeSet<String>,
     /// The indexes that they drop.
     pub dropped_indexes: BTreeSet<String>,
+    /// The vector indexes that they search. Those of parameters are only known to `of_query` and `in_transaction`.
+    #[doc(hidden)]
+    pub searched_indexes: BTreeSet<String>,
+    has_index_parameter: bool,
     /// The triggers that they drop.
     pub dropped_triggers: BTreeSet<String>,
     /// The triggers that they create without `IF NOT EXISTS`.
@@ -123,22 +128,38 @@ impl TableReferences {
     /// # Errors
     /// There is no memory for its tokens.
     pub fn of(text: &str) -> Result<Arc<TableReferences>, Failure> {
-        CACHE.get(text).map_or_else(|| Ok(CACHE.insert(text, TableReferences::parse(text)?)), Ok)
+        CACHE.get(text).map_or_else(|| Ok(CACHE.insert(text, TableReferences::parse(text, None)?)), Ok)
+    }
+
+    /// As `of`, with the indexes that its parameters name.
+    #[doc(hidden)]
+    pub fn of_query(text: &str, params: Option<&SqlParams>) -> Result<Arc<TableReferences>, Failure> {
+        let found = TableReferences::of(text)?;
+        if found.has_index_parameter { TableReferences::parse(text, params).map(Arc::new) } else { Ok(found) }
     }
 
     /// Those of a text that is routed like one of several statements.
     #[doc(hidden)]
-    pub fn in_transaction(text: &str) -> Result<Arc<TableReferences>, Failure> {
-        TableReferences::parse(text)
+    pub fn in_transaction(text: &str, params: &SqlParams) -> Result<Arc<TableReferences>, Failure> {
+        TableReferences::parse(text, Some(params))
             .map(|found| Arc::new(TableReferences { statements: found.statements + 1, ..found }))
     }
 
-    fn parse(text: &str) -> Result<TableReferences, Failure> {
+    /// Whether they name a table, perhaps through a vector index.
+    #[doc(hidden)]
+    pub fn names_tables(&self) -> bool {
+        !self.tables.is_empty() || !self.searched_indexes.is_empty() || self.has_index_parameter
+    }
+
+    fn parse(text: &str, params: Option<&SqlParams>) -> Result<TableReferences, Failure> {
         let (normalized, mut found) = (with_normalized_names(text), TableReferences::default());
         let (tokens, mut start) = (Tokens::new(&normalized, &Budget::default())?, 0);
         let mut boundary = Boundary::default();
         for end in tokens.indexes().filter(|at| boundary.advance(tokens.kind(*at))).chain([tokens.len()]) {
             found.add_statement(&tokens, std::mem::replace(&mut start, end + 1), end);
+        }
+        if let Some(params) = params.filter(|_| found.has_index_parameter) {
+            found.searched_indexes.extend(bound_index_names(&tokens, params));
         }
         found.reads_only_data_version = found.is_query() && found.tables.iter().eq(["pragma_data_version"]);
         let is_about_schemas = |name: &String| {
@@ -167,6 +188,7 @@ impl TableReferences {
         found.reads_catalog |= found.checks_all_keys;
         found.reads_only_schemas = found.reads_catalog
             && names_only_schemas
+            && !found.names_tables()
             && found.defined_views.is_empty()
             && !(found.defines || found.writes || found.checks_all_keys || calls_volatile_function(text));
         found.id_condition = SimpleSelect::parse(&tokens).and_then(|select| select.id_condition(&tokens));
@@ -280,6 +302,7 @@ impl TableReferences {
             parts.body.into_iter().for_each(|range| inner.add_statement(tokens, range.start, range.end));
         }
         self.tables.extend(inner.tables.into_iter().filter(|name| Relation::named(name).is_none()));
+        self.searched_indexes.extend(inner.searched_indexes);
         (self.defines, self.statements) = (true, self.statements + 1);
     }
 
@@ -312,6 +335,11 @@ impl TableReferences {
                 TK_SELECT | TK_VALUES | TK_WHERE | TK_GROUP | TK_HAVING | TK_ORDER | TK_LIMIT | TK_SET
                 | TK_RETURNING | TK_INTO | TK_UPDATE => scope.clause = None,
                 TK_WINDOW if tokens.kind(at + 2) == TK_AS => scope.clause = None,
+                _ if is_table && is_complete_search(tokens, tokens.qualified_end(at)) => {
+                    let Some(index) = index_argument(tokens, tokens.qualified_end(at)) else { continue };
+                    self.has_index_parameter |= tokens.kind(index) == TK_VARIABLE;
+                    self.searched_indexes.extend((tokens.kind(index) == TK_STRING).then(|| tokens.name(index).into()));
+                }
                 _ if is_table => {
                     let last = tokens.qualified_end(at);
                     // A name with a schema is none of a WITH. Any table takes arguments for its hidden columns.

@@ -3,8 +3,10 @@
 use super::program::Program;
 use crate::catalog::Relation;
 use crate::errors::bad;
-use crate::text::TABLE_FUNCTIONS;
+use crate::limits::Budget;
+use crate::text::{TABLE_FUNCTIONS, Tokens};
 use crate::transaction::Executor;
+use crate::vector::{TOP_K, is_complete_search};
 use ddb_model::{Failure, Reason, Refusal, TableRight, Trigger};
 use ddb_store::View;
 
@@ -16,8 +18,14 @@ fn check_builtins(view: &View, trigger: &Trigger) -> Result<(), Failure> {
         text.extend(table.view().map(|own| own.select.as_str()));
     }
     text.make_ascii_lowercase();
-    for name in Relation::all().map(|relation| relation.name).chain(TABLE_FUNCTIONS).filter(|name| text.contains(name))
-    {
+    // Earlier releases let a trigger use a table of this name, which then has no such arguments.
+    let hides_search = exists(TOP_K) && {
+        let tokens = Tokens::new(&text, &Budget::default())?;
+        tokens.indexes().any(|at| is_complete_search(&tokens, at))
+    };
+    let builtins =
+        Relation::all().map(|relation| relation.name).chain(TABLE_FUNCTIONS).chain(hides_search.then_some(TOP_K));
+    for name in builtins.filter(|name| text.contains(name)) {
         if exists(name) || Relation::named(name).is_some_and(|relation| exists(&relation.module())) {
             return Err(bad(&format!("a table or view hides the built-in {name}")).hint("rename or drop it"));
         }

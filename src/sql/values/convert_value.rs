@@ -6,7 +6,7 @@
 use rusqlite::types::ValueRef;
 
 use crate::parse::refused;
-use ddb_model::{Cell, Code, ColumnType, Decimal, Failure, Value, spelling};
+use ddb_model::{Cell, Code, ColumnType, Decimal, Failure, Table, Value, spelling};
 
 /// Converts an SQL value to a `Value`.
 ///
@@ -33,6 +33,22 @@ pub(crate) fn check_blob(column: &str, kind: ColumnType, value: &Value) -> Resul
     }
     let message = format!("column \"{column}\" is of type {kind}, and keeps no bytes");
     Err(refused(message, "declare it BLOB, or write them as text: hex(…)"))
+}
+
+/// Refuses a text for a column with a vector index, in a table that is not exact. Its bytes could pass as other numbers.
+pub(crate) fn check_vector_text<'v>(
+    table: &Table,
+    place: usize,
+    mut values: impl Iterator<Item = &'v Value>,
+) -> Result<(), Failure> {
+    if table.is_exact()
+        || table.vector_index_on(place).is_none()
+        || !values.any(|value| matches!(value, Value::Text(_)))
+    {
+        return Ok(());
+    }
+    let message = format!("column \"{}\" has a vector index, and takes no text", table.columns[place].name);
+    Err(refused(message, "convert it with vector32(), as in vector32('[1,2,3]')"))
 }
 
 /// Converts a value for a column of type `kind`.

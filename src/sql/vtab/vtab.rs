@@ -6,6 +6,7 @@
 mod best_index;
 mod constraints;
 mod remote_plan;
+mod search_order;
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};

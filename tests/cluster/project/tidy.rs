@@ -292,6 +292,7 @@ fn only_the_interfaces_to_sqlite_are_unsafe() {
         "sql/vtab/vtab.rs",
         "sql/catalog/vtab.rs",
         "sql/vtab/cursor.rs",
+        "sql/vector/top_k.rs",
         "sql/full_text/checksum_vfs.rs",
         "sql/full_text/content.rs",
         "sql/full_text/snippet.rs",

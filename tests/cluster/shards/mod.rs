@@ -13,6 +13,7 @@ mod shards;
 mod shared_schema;
 mod suggested_moves;
 mod trigger_shards;
+mod vector_shards;
 mod way_back;
 
 pub(crate) use hashed::three_shards;

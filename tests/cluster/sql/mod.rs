@@ -9,5 +9,7 @@ mod sql;
 mod sql_writes;
 mod trigger_rights;
 mod triggers;
+mod vectors;
 
 pub(crate) use triggers::AUDIT;
+pub(crate) use vectors::DOCS;

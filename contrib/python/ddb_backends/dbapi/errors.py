@@ -99,7 +99,7 @@ class UndefinedFunctionError(NotSupportedError, sqlite3.OperationalError):
 
 def undefined_function(message: str) -> Error:
     return UndefinedFunctionError(
-        f"{message}\nHINT: ddb cannot call functions written in Python, nor those of extensions or for vectors. "
+        f"{message}\nHINT: ddb cannot call functions written in Python, nor those of extensions. "
         "Compute the value in your program."
     )
 

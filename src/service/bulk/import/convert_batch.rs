@@ -10,8 +10,8 @@ use crate::bulk::batch_writer::BatchWriter;
 use crate::request::{blocking, store_failure};
 use ddb_ingest::with_misfit_hint;
 use ddb_model::{
-    Cell, ColumnProfile, Failure, Ids, InputNotice, InputSource, Meaning, OnConflict, PutRow, Row, StoredFormat, Table,
-    Value, Write,
+    Cell, Code, ColumnProfile, Failure, Ids, InputNotice, InputSource, Meaning, OnConflict, PutRow, Row, StoredFormat,
+    Table, Value, VectorError, Write,
 };
 use ddb_protocol::LineFormat;
 use ddb_store::{KeyKind, SampleDepth, StoreError, View};
@@ -36,6 +36,8 @@ pub(super) struct BatchConverter {
     format: LineFormat,
     /// The first warning about each column, by its position.
     warnings: BTreeMap<usize, String>,
+    /// Why the lists in the current batch are no vectors, by their lines. Apply refuses them only as misfits.
+    invalid_lists: BTreeMap<u64, VectorError>,
 }
 
 /// Whether a table has the columns of an earlier schema at the same positions.
@@ -86,6 +88,7 @@ impl BatchConverter {
             now_ms: 0,
             format: LineFormat::Csv,
             warnings: BTreeMap::new(),
+            invalid_lists: BTreeMap::new(),
         }
     }
 
@@ -98,6 +101,7 @@ impl BatchConverter {
         let Write::PutRows { rows, .. } = write else { return };
         let has_sqlite_types = self.table.has_sqlite_types();
         self.format = format;
+        self.convert_vector_lists(rows);
         for (place, cell) in rows.iter_mut().flat_map(|row| &mut row.cells) {
             let place = *place as usize;
             if has_sqlite_types {
@@ -111,6 +115,25 @@ impl BatchConverter {
             {
                 self.warnings.entry(place).or_insert(warning);
             }
+        }
+    }
+
+    fn convert_vector_lists(&mut self, rows: &mut [PutRow]) {
+        self.invalid_lists.clear();
+        for row in rows {
+            for (place, cell) in &mut row.cells {
+                if let Err(error) = self.table.convert_vector_list(*place as usize, cell) {
+                    self.invalid_lists.entry(row.line).or_insert(error);
+                }
+            }
+        }
+    }
+
+    /// Adds to the refusal of a line what is wrong with its list.
+    pub(super) fn explain(&self, failure: Failure) -> Failure {
+        match failure.line().and_then(|(line, _)| self.invalid_lists.get(&line)) {
+            Some(error) if failure.code == Code::TypeMismatch => failure.hint(error.to_string()),
+            _ => failure,
         }
     }
 

@@ -237,6 +237,7 @@ impl Importer<'_> {
 
     /// Records a bad line, or returns the error if there are too many, or it does not concern a line.
     fn reject_line(&mut self, failure: Failure) -> Result<u64, Failure> {
+        let failure = self.converter.explain(failure);
         let concerns_batch = failure.fate == WriteOutcome::Unknown || failure.retryable;
         match BadLine::of(&failure) {
             Some(bad) if !concerns_batch && self.rejected.len() < self.import.max_errors => {

@@ -11,9 +11,11 @@ use tokio::time::Instant;
 use super::open_transactions::{OpenTransaction, busy, lock, lost, lost_without_lock};
 use super::statement::{LeaseUse, Turn};
 use crate::request::{Route, read_error};
+use crate::routing::{expand_names, searched_in};
 use crate::session::Session;
 use crate::transactions::fenced_commit::with_leader;
 use ddb_model::{AuthMode, Code, FIFTH_EDITION, Failure, Need, TableRight, TransactionMode, check_table_name};
+use ddb_mutants::{Mutant, on};
 use ddb_protocol::LockStatus;
 use ddb_replication::WriteLock;
 use ddb_sql::{SqlError, Statements, TableReferences};
@@ -61,8 +63,9 @@ impl Session {
         let mut tables: BTreeSet<String> =
             statements.written_tables().filter(|name| is_permitted(name, TableRight::Insert)).collect();
         view.add_descendants(&mut tables).map_err(read_error(group))?;
-        let read =
-            crate::routing::expand_names(view, references, true)?.into_iter().chain(references.tables.iter().cloned());
+        let used = expand_names(view, references, true)?;
+        let searched = if on(Mutant::SearchNotLocked) { Vec::new() } else { searched_in(view, &used.indexes) };
+        let read = used.tables.into_iter().chain(references.tables.iter().cloned()).chain(searched);
         tables.extend(read.filter(|name| is_permitted(name, TableRight::Read)));
         if references.checks_all_keys || !references.dropped_indexes.is_empty() {
             let is_dropped = |name: &str| references.dropped_indexes.iter().any(|own| own.eq_ignore_ascii_case(name));
@@ -109,7 +112,7 @@ impl Turn<'_> {
         let writes = may_write && !statements.writes_nothing();
         let locks = writes || may_write && self.open.mode == TransactionMode::Immediate;
         let uses_tables =
-            writes || references.reads_catalog || !references.tables.is_empty() || !references.defined_views.is_empty();
+            writes || references.reads_catalog || references.names_tables() || !references.defined_views.is_empty();
         let (mut tables, mut schemas) = self.new_tables(references, statements)?;
         loop {
             let latest = self.synchronize(tables, locks, uses_tables).await?;

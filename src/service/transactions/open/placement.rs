@@ -42,7 +42,7 @@ impl Turn<'_> {
     pub(super) async fn route(&mut self, query: &Arc<SqlQuery>) -> Result<Route, Failure> {
         let Turn { session, deadline, busy_deadline, .. } = *self;
         let shared = query.clone();
-        let parse = move || TableReferences::in_transaction(&shared.text);
+        let parse = move || TableReferences::in_transaction(&shared.text, &shared.params);
         let mut references = session.analyze(query.text.len(), deadline, parse).await?;
         if (self.open.draft.is_some() || self.is_replay)
             && let Some(references) = Arc::get_mut(&mut references)

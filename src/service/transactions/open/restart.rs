@@ -38,7 +38,7 @@ impl Turn<'_> {
             return self.open.journal.close();
         }
         // Queries of the catalog are in `catalog_reads`.
-        let uses_tables = references.defines || references.writes || !references.tables.is_empty();
+        let uses_tables = references.defines || references.writes || references.names_tables();
         if uses_tables && !result.as_ref().is_err_and(is_transient) {
             match outcome_of(result) {
                 None => self.open.journal.close(),

@@ -80,7 +80,7 @@ impl Turn<'_> {
             return Err(failure.with_detail(Detail::Sql(SqlErrorKind::ReadOnly)).hint("the transaction is READONLY"));
         }
         let (shared, is_sharded) = (query.clone(), self.session.is_sharded());
-        let parse = move || TableReferences::of(&shared.text);
+        let parse = move || TableReferences::of_query(&shared.text, Some(&shared.params));
         let references = self.session.analyze(query.text.len(), self.deadline, parse).await?;
         if references.reads_catalog && self.session.group().access().is_on() {
             self.lease = LeaseUse::Refused;

@@ -125,7 +125,8 @@ impl StagedDump {
     /// The `WHERE` for the rows of the content that the index lists. It is empty if there is no list to rely on.
     fn indexed_rows(&self, name: &str, content: &str, key: &str) -> String {
         let list = shadow(name, "docsize");
-        let keys = format!("SELECT {key} FROM {} AS c", quoted(content));
+        // To SQLite, a vector index in libSQL's file is empty.
+        let keys = format!("SELECT {key} FROM {} AS c NOT INDEXED", quoted(content));
         // A dump keeps the declared columns of a table, but renumbers hidden rowids. SQLite names a rowid by its alias.
         let is_declared = || -> rusqlite::Result<()> {
             let column = self.connection.prepare(&keys)?.column_name(0)?.to_string();

@@ -12,6 +12,7 @@ use super::repairs::Repairs;
 use super::stage::{Skip, StagedDump, TRIGGER, VIEW, VIRTUAL_TABLE, bad};
 use crate::dml::ID_SEQUENCE;
 use crate::files::read_sqlite_file::{prisma_warning, quoted};
+use crate::files::vector_shadows::vector_shadows;
 use crate::text::lex;
 use crate::transaction::column_of;
 use crate::values::convert_value;
@@ -88,7 +89,8 @@ impl StagedDump {
                 _ => {}
             }
         }
-        all.retain(|object| !self.is_shadow(&object.table));
+        let graphs = vector_shadows(&self.connection).map_err(|error| bad(&error))?;
+        all.retain(|object| !self.is_shadow(&object.table) && !graphs.contains(&object.table.to_ascii_lowercase()));
         // An object may use a later one, so each omission needs another pass.
         loop {
             let count = all.len();
@@ -273,7 +275,7 @@ impl StagedDump {
                     let value = convert_value::own(row.get_ref(*at).map_err(|error| bad(&error))?)
                         .map_err(|failure| failure.at_line(line))?;
                     convert_value::check_blob(name, kind, &value).map_err(|failure| failure.at_line(line))?;
-                    let value = repairs.apply(*place, value)?;
+                    let value = repairs.apply(*place, value).map_err(|failure| failure.at_line(line))?;
                     bytes += value.size();
                     loader.conversions.record(table, *place, &value);
                     match place {

@@ -1,9 +1,9 @@
-//! Values that SQLite tolerates and a table here cannot hold: null keys, and words that stand for null.
+//! Values that SQLite tolerates and a table here cannot hold: null keys, words that stand for null, and vectors as text.
 
 use super::stage::{StagedDump, bad};
 use crate::files::read_sqlite_file::quoted;
 use crate::values::convert_value;
-use ddb_model::{ColumnType, Failure, Ids, Table, Value};
+use ddb_model::{Code, ColumnType, Failure, Ids, Table, Value, parse_vector};
 
 /// The repairs in one table.
 pub(super) struct Repairs<'a> {
@@ -24,9 +24,14 @@ impl<'a> Repairs<'a> {
     /// The value to store for the column at `place`, or else for the row id.
     pub(super) fn apply(&mut self, place: Option<usize>, value: Value) -> Result<Value, Failure> {
         let is_refused = |kind| convert_value::constant(kind, value.clone()).fit(kind).is_err();
+        let takes_only_blobs = |place| !self.table.is_exact() && self.table.vector_index_on(place).is_some();
         Ok(match (place.map(|place| &self.table.columns[place]), &value) {
             (Some(column), Value::Text(text)) if self.dump.null_words.contains(text) && is_refused(column.kind) => {
                 Value::Null
+            }
+            (Some(column), Value::Text(text)) if place.is_some_and(takes_only_blobs) => {
+                let invalid = |error| Failure::new(Code::BadLine, format!("column \"{}\": {error}", column.name));
+                Value::Bytes(parse_vector(text.as_bytes()).map_err(invalid)?)
             }
             (Some(column), Value::Null) if column.kind == ColumnType::Int && self.key == place.as_slice() => {
                 self.next_number(&column.name)?

@@ -21,6 +21,7 @@ use crate::full_text::{create_statement, is_fts5, parse_create};
 use crate::limits::Budget;
 use crate::parse::parse_ddl::is_statistics;
 use crate::text::{Tokens, lex, unquote};
+use crate::vector::functions as vector;
 use crate::{Control, Dump, SqliteFile};
 use ddb_model::{Code, Failure, TableKind, excerpt};
 
@@ -411,6 +412,9 @@ fn open_temporary() -> rusqlite::Result<Connection> {
         "PRAGMA foreign_keys = OFF; PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF; PRAGMA ignore_check_constraints = ON;
          CREATE TABLE numbered (id INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE numbered",
     )?;
+    vector::register_marker(&connection)?;
+    vector::NAMES.into_iter().try_for_each(|name| vector::register(&connection, name, || Ok(())))?;
+    crate::vector::top_k::add(&connection, None)?;
     connection.set_limit(Limit::SQLITE_LIMIT_ATTACHED, 0)?;
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
     // Triggers follow renames and drops, but do not fire.

@@ -33,6 +33,10 @@ impl Dump {
     #[doc(hidden)]
     pub const START: &str = "-- ddb dump ";
 
+    /// The line before each vector index.
+    #[doc(hidden)]
+    pub const VECTOR_INDEX_REMARK: &str = "-- sqlite3 refuses the next statement; ddb and libSQL load it\n";
+
     /// The dump of these tables and views.
     pub fn new(view: View, all: &[Arc<Table>], schema_only: bool) -> Dump {
         let filled = if schema_only { &[] } else { all };
@@ -245,7 +249,9 @@ fn create_indexes(table: &Table, taken: &mut HashSet<String>) -> Vec<String> {
         let name = free_index_name(table, index, taken);
         let source =
             table.has_sqlite_types().then(|| generate::index_sql(table, index, &name)).filter(|sql| can_escape(sql));
-        source.map_or_else(|| generate::create_index(table, index, &name), |sql| escape(&sql)) + ";\n"
+        let statement = source.map_or_else(|| generate::create_index(table, index, &name), |sql| escape(&sql));
+        let remark = if table.vector_index(index).is_some() { Dump::VECTOR_INDEX_REMARK } else { "" };
+        format!("{remark}{statement};\n")
     };
     separate_indexes(table).map(create).collect()
 }

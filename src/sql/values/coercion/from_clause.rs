@@ -142,6 +142,9 @@ impl<'c> Analyzer<'_, 'c> {
             (None, None) if name.ends_with("_docsize") => Source::Derived(
                 ["id", "sz"].map(|name| (name.into(), Type { has_affinity: true, ..Type::new(Kind::Dynamic) })).into(),
             ),
+            (None, None) if name == crate::vector::TOP_K => {
+                Source::Derived([("id".into(), Type { has_affinity: true, ..Type::new(Kind::Number) })].into())
+            }
             // The other table functions are `json_each` and its like.
             (None, None) => {
                 let names = ["key", "value", "type", "atom", "id", "parent", "fullkey", "path"];

@@ -134,7 +134,7 @@ impl Tab {
         }
         info.set_idx_num(way.number);
         info.set_estimated_rows((way.matching_rows(&asked) * pattern_selectivity(info)).max(1.0) as i64);
-        info.set_estimated_cost(cost);
+        info.set_estimated_cost(cost * self.search_order_penalty(info, &hints));
         self.offer(plan, info);
         Ok(())
     }

@@ -1,0 +1,7 @@
+//! Texts and blobs that are taken for vectors.
+
+#![no_main]
+
+use ddb::sql::fuzz::{vector, vectors};
+
+libfuzzer_sys::fuzz_target!(init: ddb_fuzz::seed("vectors", &vectors()), |bytes: &[u8]| vector(bytes));
