@@ -147,6 +147,7 @@ async fn writes_the_log_of_this_release() {
         ("decimals and letters", declared_types::edit_writes()),
         ("typed filters", declared_types::filter_writes()),
         ("filters as typed", declared_types::as_typed_filter_writes()),
+        ("vector indexes", writes::vector_writes()),
         ("shards", writes::shard_writes()),
     ];
     let scripts = fs::read(std::env::var("STORE_WRITES").unwrap()).unwrap();

@@ -6,13 +6,15 @@ use std::time::Duration;
 
 use ddb_model::{
     Alteration, Cell, Check, ColumnSpec, ComputedDefault, Constraint, DefineAction, Definition, Distribution, Effect,
-    Filter, Guard, IdempotencyKey, IndexSpec, KeyRange, MAIN, MapChange, MoveKind, MoveStep, NEWEST_EDITION,
+    Filter, Guard, IdempotencyKey, IndexSpec, KeyRange, MAIN, MapChange, Metric, MoveKind, MoveStep, NEWEST_EDITION,
     OnConflict, Op, Operation, Piece, Precondition, Proposal, PutMode, PutRow, RangeRead, RestoreStep, RowKey,
     SchemaUpdate, SchemaVersion, Script, ShardCatalog, ShardNodes, ShardStep, SqlParams, SqlQuery, SyncPoint,
-    USER_VERSION, Undrop, UndropTable, Value, Write,
+    USER_VERSION, Undrop, UndropTable, Value, VectorIndex, Write,
 };
 use ddb_sql::{ExecutionContext, LargeLimits, NewIds, QueryCancellation, ScriptOutput, Statements, Transaction};
 use ddb_store::{RaftMetadata, Store, View};
+
+use super::triggers::Recorder;
 
 /// Writes that leave marks in the history: an undo, a clock that goes back, and a later part of a command.
 pub(super) fn history_writes() -> Vec<Vec<Proposal>> {
@@ -198,6 +200,31 @@ fn apply_refuses_stale_and_missing_defaults_without_storing_that() {
     let (view, table) = (store.view(), store.view().table("tokens").unwrap());
     let secrets: Vec<_> = view.scan(&table, None).map(|row| row.unwrap().1.values.remove(1)).collect();
     assert_eq!(secrets, ["replace", "replace", "same", "skip", "update"].map(|text| Value::Text(text.into())));
+}
+
+/// Vector indexes are created, refuse values, and are dropped. One is refused for an existing row.
+pub(super) fn vector_writes() -> Vec<Vec<Proposal>> {
+    let mut recorder = Recorder::new();
+    recorder.apply_sql(
+        "CREATE TABLE points (id INTEGER PRIMARY KEY, v F32_BLOB(1)); CREATE INDEX by_point ON points (libsql_vector_idx(v));
+         PRAGMA sqlite_types = EXACT; CREATE TABLE embeddings (id INTEGER PRIMARY KEY, v FLOAT32(2), w F32_BLOB(2));
+         INSERT INTO embeddings VALUES (1, '[3, 4e0]', '[1,'), (2, vector32('[1,1]'), NULL), (3, NULL, NULL);
+         CREATE INDEX by_embedding ON embeddings (libsql_vector_idx(v, 'metric=l2'))",
+    );
+    for (bytes, answer) in [(4, Ok(())), (8, Err("check_violation")), (5, Err("check_violation"))] {
+        let cells = vec![("v".into(), Cell::Exact(Value::Bytes(vec![1; bytes])))];
+        let (mode, when) = (PutMode::Replace, Precondition::Always);
+        assert_eq!(
+            recorder.apply(Write::Put { table: "points".into(), row_id: "1".into(), cells, mode, when }),
+            answer
+        );
+    }
+    let definition = VectorIndex { column: 2, dimensions: 2, metric: Metric::Cosine };
+    let add = Alteration::Constrain(Constraint::AddVectorIndex { name: "refused".into(), definition });
+    assert_eq!(recorder.apply(Write::alter_table("embeddings".into(), vec![add])), Err("check_violation"));
+    recorder.apply_sql("DROP INDEX by_point");
+    recorder.assert_rows("SELECT id FROM vector_top_k('by_embedding', '[0,0]', 3)", &[2, 1]);
+    recorder.batches
 }
 
 /// Each step of a cluster with shards, as main applies it: a table leaves, and comes back with another row.
