@@ -68,9 +68,9 @@ fn is_of_transactions(mutant: Mutant) -> bool {
     (Mutant::LostStatementRunsAlone as usize..=Mutant::CommitNotFenced as usize).contains(&(mutant as usize))
 }
 
-/// Whether it leaves a read out of the read set.
+/// Whether it leaves a read out of the read set, or out of the write lock.
 fn is_of_read_paths(mutant: Mutant) -> bool {
-    (Mutant::CountNotRecorded as usize..=Mutant::LastEntryNotRecorded as usize).contains(&(mutant as usize))
+    (Mutant::CountNotRecorded as usize..=Mutant::SearchNotLocked as usize).contains(&(mutant as usize))
 }
 
 /// Whether this seed can reveal it.
@@ -123,6 +123,8 @@ fn hunt() {
     }
     if is_of_read_paths(mutant) {
         crate::transactions::read_paths::each_read_path_is_serializable();
+        crate::transactions::vector_searches::a_search_depends_on_the_whole_table();
+        crate::transactions::vector_searches::a_writer_that_has_searched_keeps_others_from_the_table();
         panic!("{name}: no scenario reveals it");
     }
     if matches!(mutant, Mutant::LeaseNotAwaited) {

@@ -56,7 +56,7 @@ pub(super) const GENERATED_IDS: Kind =
 
 pub(super) const RENAME_TABLE: &str = "rename table";
 
-pub(super) const KINDS: [Kind; 52] = [
+pub(super) const KINDS: [Kind; 53] = [
     ("put", Release::V0_1, Scope::Rows, |g| g.put()),
     ("update", Release::V0_1, Scope::Rows, |g| g.update()),
     ("delete", Release::V0_1, Scope::Rows, |g| g.delete()),
@@ -109,6 +109,7 @@ pub(super) const KINDS: [Kind; 52] = [
     ("declared types", Release::V0_6, Scope::Cluster, |g| g.change_by_declared_types()),
     ("key that is off", Release::V0_6, Scope::Cluster, |g| g.insert_orphan()),
     ("filters as typed", Release::Current, Scope::Cluster, |g| g.change_by_filters_as_typed()),
+    ("vector index", Release::Current, Scope::Cluster, |g| g.change_vectors()),
 ];
 
 pub(crate) fn kind_names() -> impl Iterator<Item = &'static str> {

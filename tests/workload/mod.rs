@@ -33,6 +33,7 @@ mod table;
 mod transport;
 mod triggers;
 mod undrop;
+mod vectors;
 
 pub(crate) use background::{Background, Http};
 pub(crate) use driver::{Options, Workload};

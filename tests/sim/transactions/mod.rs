@@ -14,3 +14,4 @@ mod scenario;
 mod shards;
 mod supervision;
 pub(crate) mod triggers;
+pub(crate) mod vector_searches;
