@@ -300,6 +300,10 @@ bench-statements: ## An ORM's statements, beside the program BEFORE=path
 bench-full-text: program ## Full-text search, beside SQLite's
 	contrib/bench/full-text "$(PROGRAM)" $(if $(DOCUMENTS),--documents $(DOCUMENTS)) $(ARGS)
 
+# ARGS="--size 1000x64" is a short run. Needs pip.
+bench-vectors: program ## Vector search, beside libSQL's and sqlite-vec's
+	contrib/bench/vectors "$(PROGRAM)" $(ARGS)
+
 failover: program ## How long writes wait after a leader is killed, stopped or frozen
 	DDB_BINARY="$(PROGRAM)" $(LONG_TEST) --nocapture failover::
 
