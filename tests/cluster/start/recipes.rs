@@ -51,6 +51,11 @@ async fn full_text_page_prints_what_it_shows() {
 }
 
 #[tokio::test]
+async fn vectors_page_prints_what_it_shows() {
+    check_pages(&["docs/vectors.md"]).await;
+}
+
+#[tokio::test]
 async fn scripts_page_prints_what_it_shows() {
     check_pages(&["docs/scripts.md"]).await;
 }
