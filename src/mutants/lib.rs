@@ -72,6 +72,8 @@ pub enum Mutant {
     RangeNotChecked,
     /// A row is deleted although rows refer to it by a foreign key without an action.
     ChildrenNotChecked,
+    /// A row that was found once, such as the parent of a row, still counts as existing after it is deleted.
+    DeletedParentCached,
     /// A script takes effect although a write in flight that it has read has failed, or its ids are used.
     GuardNotChecked,
     /// A source takes writes to a table that it has closed.
@@ -174,7 +176,7 @@ pub enum Mutant {
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 82] = [
+    pub const ALL: [(&str, Mutant); 83] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -208,6 +210,7 @@ impl Mutant {
         ("default-not-backfilled", Mutant::DefaultNotBackfilled),
         ("range-not-checked", Mutant::RangeNotChecked),
         ("children-not-checked", Mutant::ChildrenNotChecked),
+        ("deleted-parent-cached", Mutant::DeletedParentCached),
         ("guard-not-checked", Mutant::GuardNotChecked),
         ("write-while-closed", Mutant::WriteWhileClosed),
         ("read-while-closed", Mutant::ReadWhileClosed),

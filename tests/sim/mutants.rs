@@ -81,7 +81,11 @@ fn may_show(mutant: Mutant, seed: u64) -> bool {
     !(is_of_backups(mutant)
         || matches!(
             mutant,
-            Mutant::ReadNotChecked | Mutant::RangeNotChecked | Mutant::ChildrenNotChecked | Mutant::GuardNotChecked
+            Mutant::ReadNotChecked
+                | Mutant::RangeNotChecked
+                | Mutant::ChildrenNotChecked
+                | Mutant::DeletedParentCached
+                | Mutant::GuardNotChecked
         ))
         || matches!(Extra::of(seed), Extra::Money(_))
 }

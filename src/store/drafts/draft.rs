@@ -11,7 +11,7 @@ use ddb_model::{
 };
 
 use crate::StoreError;
-use crate::engine::Snapshot;
+use crate::engine::{FileCursors, Snapshot};
 use crate::read::{View, bounds};
 use crate::tables::limits::MAX_TABLES;
 use crate::tables::{
@@ -24,6 +24,8 @@ pub struct Draft {
     snapshot: Arc<Snapshot>,
     pub(super) catalog: Catalog,
     known: ExistingKeyCache,
+    /// They are kept to the end of a statement.
+    cursors: FileCursors,
     /// The view that the draft started from.
     before: View,
     /// Whether a trigger is working on it, which needs no rights.
@@ -51,7 +53,14 @@ impl Draft {
         catalog.key_work.is_draft = true;
         catalog.asks = view.viewer.as_ref().and_then(|viewer| viewer.principal());
         let snapshot = Arc::new(Snapshot { draft, lower_draft: snapshot.draft.clone(), ..Snapshot::clone(snapshot) });
-        Ok(Draft { snapshot, catalog, known: ExistingKeyCache::default(), before: view.clone(), is_privileged: false })
+        Ok(Draft {
+            snapshot,
+            catalog,
+            known: ExistingKeyCache::default(),
+            cursors: FileCursors::default(),
+            before: view.clone(),
+            is_privileged: false,
+        })
     }
 
     /// A draft for whole writes from the log, with their foreign keys checked as there.
@@ -81,6 +90,7 @@ impl Draft {
     /// since, which may have rewritten the deferred checks, it does nothing and returns false.
     #[doc(hidden)]
     pub fn roll_back(&mut self, mark: &DraftMark) -> Result<bool, StoreError> {
+        self.cursors = FileCursors::default();
         if !self.snapshot.schemas.ptr_eq(&mark.snapshot.schemas) {
             return Ok(false);
         }
@@ -247,6 +257,7 @@ impl Draft {
             snapshot.schemas.keys().try_for_each(|name| self.catalog.load_table(&snapshot, name))?;
         }
         let mut batch = Batch::new(&snapshot, &mut self.known, writes.len());
+        batch.cursors = std::mem::take(&mut self.cursors).into();
         self.catalog.key_work.delegated.clear();
         let mut effects = Vec::with_capacity(writes.len());
         for write in writes {
@@ -255,6 +266,7 @@ impl Draft {
             self.catalog.counters.revision = self.before.revision();
         }
         let Finished { tip, schemas, summary } = self.catalog.finish(&mut batch, RaftMetadata::default())?;
+        self.cursors = batch.cursors.take();
         // Of the counters a draft only needs the id of the next table, and each version takes memory.
         let counters = schemas.ptr_eq(&snapshot.schemas).then(keys::counters);
         let changes = batch.into_changes().filter(|change| Some(&change.key) != counters.as_ref());
@@ -290,6 +302,7 @@ impl Draft {
     /// # Errors
     /// The store's file cannot be read, or is damaged. The inner refusal: a key does not hold.
     pub fn check_keys(&mut self, is_end: bool) -> Result<Result<(), Refusal>, StoreError> {
+        self.cursors = FileCursors::default();
         self.inspect(|executor| executor.check_keys(is_end))
     }
 

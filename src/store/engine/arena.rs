@@ -67,7 +67,8 @@ impl Chunk {
         }
         // The process ends, as it does when the allocator has no memory: a panic would leave half a batch behind.
         let none = |_| handle_alloc_error(Layout::array::<u8>(size).unwrap_or(Layout::new::<u8>()));
-        Chunk { room: Room::Mapped(MmapOptions::new().len(size).map_anon().unwrap_or_else(none)), used: 0 }
+        // One call maps all pages at less cost than a fault for each.
+        Chunk { room: Room::Mapped(MmapOptions::new().len(size).populate().map_anon().unwrap_or_else(none)), used: 0 }
     }
 
     fn put(&mut self, bytes: &[u8]) {

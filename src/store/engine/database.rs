@@ -470,12 +470,6 @@ impl ReadTransaction {
         Ok(BaseScan::new(self.clone(), from, to, backwards))
     }
 
-    /// The first key after `key`.
-    pub(crate) fn key_after(self: &Arc<Self>, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        let mut rest = self.scan(&[key, &[0]].concat(), &[u8::MAX])?;
-        Ok(rest.advance()?.then(|| rest.key().to_vec()))
-    }
-
     /// A cursor for many pairs; see `PageTree::cursor`. `None` if only redb can read them.
     pub(crate) fn pages(&self, from: &[u8], after: bool, to: Option<&[u8]>) -> Result<Option<PageCursor>, StoreError> {
         let cursor = self.current_tree().map(|tree| tree.cursor(from, after, to)).transpose();

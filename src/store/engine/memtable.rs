@@ -6,7 +6,6 @@
 //! checkpoint, whose memtable has no writers any more. Versions are freed only with the whole memtable. This happens
 //! some time after it was flushed; until then it serves as a cache of the file.
 
-use std::cmp::Ordering;
 use std::collections::VecDeque;
 use std::hash::{BuildHasher as _, RandomState};
 use std::num::NonZeroU32;
@@ -18,13 +17,14 @@ use hashbrown::HashTable;
 use super::arena::{Arena, ArenaOffset};
 use super::database::ChangeRef;
 use super::deleted_run::RunCache;
+use super::key_space::KeySpace;
 
+mod key_order;
 mod large_batch;
 mod scan;
-mod space_ends;
 
+use key_order::{KeyOrder, Ranked, ScanRange};
 pub(crate) use scan::MemTableScan;
-use space_ends::SpaceEnds;
 
 /// A key with its value; `None` for a deleted key.
 pub(crate) type Change = (Vec<u8>, Option<Vec<u8>>);
@@ -47,12 +47,6 @@ const TURN: usize = 256;
 
 /// The same for a checkpoint, which reads all changes when there are no writers.
 const STRETCH: usize = 1024;
-
-/// If more than one key in this many is not sorted yet, all keys are sorted again.
-const ANEW: usize = 8;
-
-/// A thread that must not wait sorts at most this many new keys, among at most this many.
-const QUICK_SORT: (usize, usize) = (2 << 10, 64 << 10);
 
 /// More keys come from a large transaction, and say nothing about the next memtable.
 const MAX_RESERVED_KEYS: usize = 1 << 19;
@@ -104,34 +98,7 @@ struct Map {
     older: Vec<Version>,
     /// The entries by key.
     by_key: HashTable<Slot>,
-    /// The entries in key order, except those inserted since the last sort.
-    in_order: Vec<Ranked>,
-    /// The first of those, in key order as well. Without it, scans that alternate with inserts would take quadratic time.
-    recent: Vec<Ranked>,
-    /// Only preparations have it.
-    space_ends: Option<SpaceEnds>,
-}
-
-/// The first bytes of a key, padded with zeros.
-type Head = [u8; 16];
-
-fn head(key: &[u8]) -> Head {
-    let mut head = Head::default();
-    let length = key.len().min(head.len());
-    head[..length].copy_from_slice(&key[..length]);
-    head
-}
-
-/// A number that sorts as the key's first bytes do.
-fn number(head: Head) -> u128 {
-    u128::from_be_bytes(head)
-}
-
-/// An entry in key order with the first bytes of its key: most comparisons need no more.
-#[derive(Clone, Copy, Default)]
-struct Ranked {
-    head: Head,
-    entry: u32,
+    order: KeyOrder,
 }
 
 impl Map {
@@ -157,9 +124,6 @@ impl Map {
         }
         let slot = Slot { entry: self.entries.len() as u32, key: self.arena.put(key) };
         self.entries.push(Entry { key: slot.key, half: hash as u32, newest: version });
-        if let Some(ends) = &mut self.space_ends {
-            ends.record(key, self.entries.len());
-        }
         let entries = &self.entries;
         self.by_key.insert_unique(hash, slot, |slot| whole(entries[slot.entry as usize].half));
     }
@@ -173,97 +137,17 @@ impl Map {
         Some(version)
     }
 
-    /// Whether all keys that existed at sequence number `seq` are sorted.
-    fn is_ordered(&self, seq: u64) -> bool {
-        let next = self.in_order.len() + self.recent.len();
-        next == self.entries.len() || self.at(next as u32, seq).is_none()
-    }
-
-    /// Whether the unsorted keys are so few that `recent` takes them more quickly than `in_order`.
-    fn has_few_new_keys(&self) -> bool {
-        let new = self.entries.len() - self.in_order.len();
-        new - self.recent.len() <= TURN / 4 && new <= 4 * self.in_order.len().isqrt()
-    }
-
-    fn extend_recent(&mut self) {
-        for ranked in self.sorted(self.in_order.len() + self.recent.len()) {
-            self.recent.insert(self.place(&self.recent, self.key(ranked.entry)), ranked);
-        }
-    }
-
-    /// The entries from `from` (inclusive) to `to` (exclusive) in key order, or in the reverse.
-    fn merged(&self, from: &[u8], to: &[u8], backwards: bool) -> impl Iterator<Item = &Ranked> {
-        let (mut old, mut new) = (self.range(&self.in_order, from, to), self.range(&self.recent, from, to));
-        std::iter::from_fn(move || {
-            let key = |list: &[Ranked]| {
-                if backwards { list.last() } else { list.first() }.map(|ranked| self.key(ranked.entry))
-            };
-            let is_new = key(new).is_some_and(|new| key(old).is_none_or(|old| (new < old) != backwards));
-            let list = if is_new { &mut new } else { &mut old };
-            if backwards { list.split_off_last() } else { list.split_off_first() }
-        })
-    }
-
-    /// All keys in order.
-    fn order(&self) -> Vec<Ranked> {
-        let known = self.in_order.len();
-        if (self.entries.len() - known) * ANEW > known {
-            return self.sorted(0);
-        }
-        let new = self.sorted(known);
-        let mut order = Vec::with_capacity(self.entries.len());
-        order.extend_from_slice(&self.in_order);
-        order.resize(self.entries.len(), Ranked::default());
-        let mut end = known;
-        for (before, ranked) in new.into_iter().enumerate().rev() {
-            let at = self.place(&order[..end], self.key(ranked.entry));
-            order.copy_within(at..end, at + before + 1);
-            order[at + before] = ranked;
-            end = at;
-        }
-        order
-    }
-
-    /// The entries from `first` on, in key order.
-    fn sorted(&self, first: usize) -> Vec<Ranked> {
-        let entries = first as u32..self.entries.len() as u32;
-        let mut order: Vec<Ranked> = entries.map(|entry| Ranked { head: head(self.key(entry)), entry }).collect();
-        let rest = |one: &Ranked, other: &Ranked| self.key(one.entry).cmp(self.key(other.entry));
-        order.sort_unstable_by(|one, other| number(one.head).cmp(&number(other.head)).then_with(|| rest(one, other)));
-        order
-    }
-
-    /// How many keys in `order` are less than `key`.
-    fn place(&self, order: &[Ranked], key: &[u8]) -> usize {
-        let own = number(head(key));
-        order.partition_point(|Ranked { head, entry }| match number(*head).cmp(&own) {
-            Ordering::Equal => self.key(*entry) < key,
-            unequal => unequal.is_lt(),
-        })
-    }
-
-    /// The sorted entries from `from` (inclusive) to `to` (exclusive).
-    fn range<'o>(&self, order: &'o [Ranked], from: &[u8], to: &[u8]) -> &'o [Ranked] {
-        let rest = &order[self.place(order, from)..];
-        // Usually there are few.
-        let near = &rest[..rest.len().min(PAGE.0)];
-        match self.place(near, to) {
-            few if few < near.len() => &near[..few],
-            _ => &rest[..self.place(rest, to)],
-        }
-    }
-
     /// The first of these entries that exist at `seq`, up to the size of a page, and whether these are all.
-    fn page<'a>(&self, entries: impl Iterator<Item = &'a Ranked>, seq: u64, limit: usize) -> (VecDeque<Change>, bool) {
+    fn page(&self, entries: impl Iterator<Item = u32>, seq: u64, limit: usize) -> (VecDeque<Change>, bool) {
         let (_, byte_limit) = PAGE;
         let mut page = VecDeque::new();
         let mut bytes = 0;
-        for Ranked { entry, .. } in entries {
-            let Some(version) = self.at(*entry, seq) else { continue };
+        for entry in entries {
+            let Some(version) = self.at(entry, seq) else { continue };
             if page.len() == limit || bytes > byte_limit {
                 return (page, false);
             }
-            let (key, value) = (self.key(*entry), self.value(version));
+            let (key, value) = (self.key(entry), self.value(version));
             bytes += key.len() + value.map_or(0, <[u8]>::len);
             page.push_back((key.to_vec(), value.map(<[u8]>::to_vec)));
         }
@@ -277,7 +161,7 @@ pub(crate) struct MemTable {
     /// Seeded randomly, so that nobody can choose keys that collide.
     hasher: RandomState,
     map: RwLock<Map>,
-    /// Held during a sort. Of two sorts, the quicker would wait to write `map`, and so block all its readers until the
+    /// Held while the order changes. Of two sorts, the quicker would wait to write `map`, and so block all its readers until the
     /// slower ends, which may be a checkpoint of low priority.
     sorting: Mutex<()>,
     /// Only drafts use it.
@@ -322,6 +206,7 @@ impl MemTable {
     /// Removes the versions after `seq` from the memtable of a draft. Their memory stays in use.
     pub(crate) fn truncate(&self, seq: u64) {
         *self.deleted_run() = RunCache { newest_seq: seq, run: None };
+        let _sorting = self.sorting();
         let map = &mut *self.write();
         let mut kept = 0;
         // Entries are in the order of their first versions.
@@ -331,8 +216,7 @@ impl MemTable {
         }
         map.entries.truncate(kept);
         map.by_key.retain(|slot| (slot.entry as usize) < kept);
-        map.in_order.retain(|ranked| (ranked.entry as usize) < kept);
-        map.recent.retain(|ranked| (ranked.entry as usize) < kept);
+        map.order.truncate(kept);
     }
 
     /// Adds the newest version of each key in `newer`, a later memtable that is complete. A snapshot that scans both
@@ -382,32 +266,32 @@ impl MemTable {
         &self,
         mut each: impl FnMut(&mut dyn Iterator<Item = ChangeRef<'_>>) -> Result<(), E>,
     ) -> Result<(), E> {
-        let keys = self.in_order(None, |map| map.in_order.len());
-        for first in (0..keys).step_by(STRETCH) {
-            let map = self.read();
-            let stretch = map.in_order.iter().skip(first).take(STRETCH);
-            let newest =
-                |Ranked { entry, .. }: &Ranked| (map.key(*entry), map.value(map.entries[*entry as usize].newest));
-            each(&mut stretch.map(newest))?;
+        self.sort();
+        let spaces = self.read().order.spaces();
+        for space in spaces {
+            let keys = self.read().order.sorted(space).len();
+            for first in (0..keys).step_by(STRETCH) {
+                let map = self.read();
+                let stretch = map.order.sorted(space).iter().skip(first).take(STRETCH);
+                let newest =
+                    |Ranked { entry, .. }: &Ranked| (map.key(*entry), map.value(map.entries[*entry as usize].newest));
+                each(&mut stretch.map(newest))?;
+            }
         }
         Ok(())
     }
 
-    /// Whether a scan at `seq` has to sort so many keys first that it takes milliseconds.
-    pub(crate) fn needs_long_sort(&self, seq: u64) -> bool {
+    /// Whether a scan has to sort so many keys first, or to wait for another sort, that it may take milliseconds.
+    pub(crate) fn needs_long_sort(&self, from: &[u8], to: &[u8], seq: u64) -> bool {
+        let range = ScanRange { from, to, seq };
         let map = self.read();
-        let keys = map.entries.len();
-        !map.is_ordered(seq)
-            && !map.has_few_new_keys()
-            && (keys - map.in_order.len() > QUICK_SORT.0 || keys > QUICK_SORT.1)
+        !map.is_ordered(range) && (map.has_many_new_keys(range) || self.sorting.try_lock().is_err())
     }
 
     /// Frees the sorted order, which only older snapshots still need.
     pub(crate) fn forget_order(&self) {
-        let _order = {
-            let mut map = self.write();
-            (std::mem::take(&mut map.in_order), std::mem::take(&mut map.recent))
-        };
+        let _sorting = self.sorting();
+        let _order = std::mem::take(&mut self.write().order);
     }
 
     pub(super) fn deleted_run(&self) -> std::sync::MutexGuard<'_, RunCache> {
@@ -422,51 +306,49 @@ impl MemTable {
         self.map.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sorts the keys that existed at `seq`, or else all into one list, and then calls `look`. Others can read meanwhile.
-    fn in_order<T>(&self, seq: Option<u64>, look: impl FnOnce(&Map) -> T) -> T {
-        let is_ordered = |map: &Map| seq.map_or(map.in_order.len() == map.entries.len(), |seq| map.is_ordered(seq));
-        self.sort_until(is_ordered, seq.is_some(), look)
+    fn sorting(&self) -> std::sync::MutexGuard<'_, ()> {
+        self.sorting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sorts keys until `is_ordered` holds, and then calls `look`. With `uses_recent`, they may end up in two lists.
-    fn sort_until<T>(&self, is_ordered: impl Fn(&Map) -> bool, uses_recent: bool, look: impl FnOnce(&Map) -> T) -> T {
+    /// Assigns all entries to their spaces, and returns the lock of its last turn. The caller holds `sorting`.
+    fn assign_all(&self) -> RwLockWriteGuard<'_, Map> {
         loop {
-            let map = self.read();
-            if is_ordered(&map) {
-                return look(&map);
-            }
-            drop(map);
-            let _sorting = self.sorting.lock().unwrap_or_else(PoisonError::into_inner);
-            let map = self.read();
-            if is_ordered(&map) {
-                continue;
-            } else if uses_recent && map.has_few_new_keys() {
-                drop(map);
-                Some(self.write())
-                    .into_iter()
-                    .filter(|map| map.has_few_new_keys())
-                    .for_each(|mut map| map.extend_recent());
-                continue;
-            }
-            let order = map.order();
-            drop(map);
             let mut map = self.write();
-            if order.len() > map.in_order.len() {
-                (map.in_order, map.recent) = (order, Vec::new());
+            if !map.assign() {
+                return map;
             }
         }
     }
 
-    /// The first changes from `from` (inclusive) to `to` (exclusive) at `seq`, in key order, and whether these are all.
-    fn page(&self, from: &[u8], to: &[u8], seq: u64, limit: usize) -> (VecDeque<Change>, bool) {
-        let is_ordered = |map: &Map| map.is_ordered(seq) || map.is_space_ordered(from, to);
-        self.sort_until(is_ordered, true, |map| map.page(map.merged(from, to, false), seq, limit))
+    /// Sorts each of these spaces into one list. Others can read meanwhile. The caller holds `sorting`.
+    fn merge_spaces(&self, spaces: Vec<KeySpace>) {
+        for space in spaces {
+            let sorted = self.read().merged(space);
+            if let Some(sorted) = sorted {
+                self.write().order.set_sorted(space, sorted);
+            }
+        }
     }
 
-    /// The last changes from `from` (inclusive) to `to` (exclusive) at `seq`, in reverse key order, and whether these
-    /// are all.
-    fn page_back(&self, from: &[u8], to: &[u8], seq: u64, limit: usize) -> (VecDeque<Change>, bool) {
-        self.in_order(Some(seq), |map| map.page(map.merged(from, to, true), seq, limit))
+    /// Sorts all keys.
+    pub(crate) fn sort(&self) {
+        let _sorting = self.sorting();
+        let spaces = self.assign_all().order.spaces();
+        self.merge_spaces(spaces);
+    }
+
+    /// The first changes of a range, in key order or in the reverse, and whether these are all.
+    fn page(&self, range: ScanRange<'_>, backwards: bool, limit: usize) -> (VecDeque<Change>, bool) {
+        loop {
+            let map = self.read();
+            if map.is_ordered(range) {
+                return map.page(map.scan(range, backwards), range.seq, limit);
+            }
+            drop(map);
+            let _sorting = self.sorting();
+            let spaces = self.assign_all().extend_recent(range);
+            self.merge_spaces(spaces);
+        }
     }
 }
 

@@ -5,14 +5,15 @@
 //! A crash loses the batches since the last checkpoint, each as a whole. The caller's Raft metadata says from where to
 //! replay the log.
 
-mod absent_range;
 mod arena;
 mod backend;
 mod base_scan;
 mod change_log;
 mod database;
 mod deleted_run;
+mod file_cursors;
 mod free_space;
+mod key_space;
 mod memory_budget;
 mod memtable;
 mod page_cache;
@@ -26,12 +27,13 @@ mod write_token;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use absent_range::AbsentRange;
 pub(crate) use arena::{Arena, ArenaOffset};
 pub(crate) use backend::Backend;
 pub(crate) use base_scan::Pair;
 pub(crate) use change_log::{Chunk, ChunkScan};
 pub(crate) use database::{Database, Pairs, Transaction, check_edition, check_format, unchecked};
+pub(crate) use file_cursors::FileCursors;
+pub(crate) use key_space::KeySpace;
 pub(crate) use memtable::{Change, Hashed, MemTable, MemTableScan, whole};
 pub(crate) use page_checksums::ChecksummedFile;
 pub(crate) use page_cursor::PageCursor;

@@ -106,17 +106,7 @@ impl Snapshot {
         key: &[u8],
         look: impl Fn(&[u8]) -> Result<T, StoreError>,
     ) -> Result<Option<T>, StoreError> {
-        self.look_hashed(self.hash(key), key, look)
-    }
-
-    /// As `look`, for a key with a known hash.
-    pub(crate) fn look_hashed<T>(
-        &self,
-        hash: u64,
-        key: &[u8],
-        look: impl Fn(&[u8]) -> Result<T, StoreError>,
-    ) -> Result<Option<T>, StoreError> {
-        self.look_in_memory(hash, key, &look).unwrap_or_else(|| self.base.look(key, &look))
+        self.look_in_memory(self.hash(key), key, &look).unwrap_or_else(|| self.base.look(key, &look))
     }
 
     /// As `look`, but only if the result is known without reading the file.
@@ -130,7 +120,7 @@ impl Snapshot {
     }
 
     /// As `look`, but only in memtables that are not on disk yet.
-    pub(crate) fn look_pending<T>(
+    fn look_pending<T>(
         &self,
         hash: u64,
         key: &[u8],
@@ -144,7 +134,7 @@ impl Snapshot {
     }
 
     /// As `look`, but only in flushed memtables, whose contents are also in the file.
-    pub(crate) fn look_written<T>(
+    fn look_written<T>(
         &self,
         hash: u64,
         key: &[u8],
@@ -178,7 +168,7 @@ impl Snapshot {
         let own = [self.past.as_ref(), Some(&self.active), self.sealed.as_ref()].into_iter().flatten();
         let memtables = self.drafts().chain(own.map(|memtable| (memtable, self.seq)));
         let memtables = memtables.filter(|(memtable, _)| !memtable.is_empty());
-        if is_nonblocking() && memtables.clone().any(|(memtable, seq)| memtable.needs_long_sort(seq)) {
+        if is_nonblocking() && memtables.clone().any(|(memtable, seq)| memtable.needs_long_sort(&from, &to, seq)) {
             check_may_block().map_err(|error| StoreError::io(self.file(), error))?;
         }
         let walk = |(memtable, seq): (&Arc<MemTable>, u64)| {

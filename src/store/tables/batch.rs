@@ -1,18 +1,18 @@
 //! A batch under construction: changes that become visible together.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::collections::BTreeSet;
-use std::ops::Bound::{Excluded, Included};
 use std::sync::Arc;
 
 use hashbrown::HashTable;
 
 use super::existing_keys::ExistingKeyCache;
 use super::keys;
-use crate::engine::{AbsentRange, Hashed, MemTable, Snapshot};
+use super::staged_order::StagedOrder;
+use crate::engine::{FileCursors, Hashed, MemTable, Snapshot};
 use crate::error::StoreError;
 use ddb_model::Thresholds;
+use ddb_mutants::{Mutant, on};
 
 /// Reading this many bytes counts as the work of one more row.
 const BYTES_PER_ROW: usize = 4_096;
@@ -28,12 +28,12 @@ pub(crate) struct Batch<'a> {
     /// Their positions, by key.
     by_key: HashTable<u32>,
     /// The same in key order, as far as `range` has needed that.
-    sorted: RefCell<BTreeMap<Vec<u8>, u32>>,
+    sorted: RefCell<StagedOrder>,
     undo: Option<Undo>,
     /// Keys that existed before the batch, except those that it deletes.
     known: &'a mut ExistingKeyCache,
-    /// A known gap between the keys of the file.
-    gap: AbsentRange,
+    /// A draft passes them on to its next batch.
+    pub(crate) cursors: RefCell<FileCursors>,
     /// Set while a commit is being prepared.
     pub(super) spill: Option<Box<Spill>>,
     /// The rows and index entries of a prepared commit. Reads do not include them.
@@ -83,7 +83,7 @@ impl<'a> Batch<'a> {
             sorted: RefCell::default(),
             undo: None,
             known,
-            gap: AbsentRange::default(),
+            cursors: RefCell::default(),
             spill: None,
             prepared: None,
         }
@@ -102,7 +102,7 @@ impl<'a> Batch<'a> {
             *seq,
             self.staged.extract_if(.., |change| matches!(change.key[0], keys::ROW | keys::INDEX | keys::TOMBSTONE)),
         );
-        self.sorted.get_mut().clear();
+        self.sorted.take();
         self.by_key.clear();
         for (place, change) in (0..).zip(&self.staged) {
             self.by_key.insert_unique(change.hash, place, |place| self.staged[*place as usize].hash);
@@ -129,25 +129,12 @@ impl<'a> Batch<'a> {
         let hash = self.snapshot.hash(key);
         match self.find(hash, key) {
             Some(place) => self.staged[place as usize].value.as_deref().map(look).transpose(),
-            None => self.snapshot.look_hashed(hash, key, look),
+            None => self.look_below(hash, key, look),
         }
     }
 
     /// Whether `key` exists.
     pub(crate) fn has(&mut self, key: &[u8]) -> Result<bool, StoreError> {
-        self.has_hashed(key, |batch, hash| batch.snapshot.look_hashed(hash, key, |_| Ok(())))
-    }
-
-    /// As `has`, for one of many keys that are probably new and adjacent to the last one.
-    pub(crate) fn has_new(&mut self, key: &[u8]) -> Result<bool, StoreError> {
-        self.has_hashed(key, |batch, hash| batch.look_below(hash, key, |_| Ok(())))
-    }
-
-    fn has_hashed(
-        &mut self,
-        key: &[u8],
-        below: impl FnOnce(&mut Self, u64) -> Result<Option<()>, StoreError>,
-    ) -> Result<bool, StoreError> {
         let hash = self.snapshot.hash(key);
         if let Some(place) = self.find(hash, key) {
             return Ok(self.staged[place as usize].value.is_some());
@@ -155,55 +142,29 @@ impl<'a> Batch<'a> {
         if self.known.has(hash, key) {
             return Ok(true);
         }
-        let there = below(self, hash)?.is_some();
+        let there = self.look_below(hash, key, |_| Ok(()))?.is_some();
         if there {
             self.known.add(hash, key);
         }
         Ok(there)
     }
 
-    /// As `look`, for one of many keys that are probably new and adjacent to the last one.
-    pub(crate) fn look_new<T>(
-        &mut self,
-        key: &[u8],
-        look: impl Fn(&[u8]) -> Result<T, StoreError>,
-    ) -> Result<Option<T>, StoreError> {
-        let hash = self.snapshot.hash(key);
-        match self.find(hash, key) {
-            Some(place) => self.staged[place as usize].value.as_deref().map(look).transpose(),
-            None => self.look_below(hash, key, look),
-        }
-    }
-
     /// As `look`, for a key that the batch does not change.
     fn look_below<T>(
-        &mut self,
+        &self,
         hash: u64,
         key: &[u8],
         look: impl Fn(&[u8]) -> Result<T, StoreError>,
     ) -> Result<Option<T>, StoreError> {
-        if let Some(found) = self.snapshot.look_pending(hash, key, &look) {
-            return found;
-        }
-        if self.gap.holds(key) {
-            return Ok(None);
-        }
-        let found =
-            self.snapshot.look_written(hash, key, &look).unwrap_or_else(|| self.snapshot.base.look(key, &look))?;
-        if found.is_none() {
-            self.gap.missed(&self.snapshot.base, key)?;
-        }
-        Ok(found)
+        let in_memory = self.snapshot.look_in_memory(hash, key, &look);
+        in_memory.unwrap_or_else(|| self.cursors.borrow_mut().look(&self.snapshot.base, key, &look))
     }
 
     /// The first pairs from `from` (inclusive) to `to` (exclusive), in key order, limited by number and size.
     pub(crate) fn range(&self, from: &[u8], to: &[u8], most: usize, bytes: usize) -> Result<Vec<Pair>, StoreError> {
         self.depend_on(from);
         let mut sorted = self.sorted.borrow_mut();
-        let unsorted = self.staged.iter().enumerate().skip(sorted.len());
-        sorted.extend(unsorted.map(|(place, change)| (change.key.clone(), place as u32)));
-        let inside = sorted.range::<[u8], _>((Included(from), Excluded(to.max(from))));
-        let mut staged = inside.map(|(_, place)| &self.staged[*place as usize]).peekable();
+        let mut staged = sorted.range(&self.staged, from, to).peekable();
         let mut below = self.snapshot.range(from.to_vec(), to.to_vec())?.peekable();
         let (mut found, mut size) = (Vec::new(), 0);
         while found.len() < most && size < bytes {
@@ -278,7 +239,7 @@ impl<'a> Batch<'a> {
         if let Some(undo) = &mut self.undo {
             undo.bytes += value.as_ref().map_or(0, Vec::len);
         }
-        if value.is_none() {
+        if value.is_none() && !on(Mutant::DeletedParentCached) {
             self.known.remove(hash, &key);
         }
         let Some(place) = self.find(hash, &key) else {
@@ -337,8 +298,8 @@ impl<'a> Batch<'a> {
         for (place, value) in before.into_iter().rev() {
             self.staged[place as usize].value = value;
         }
+        self.sorted.get_mut().truncate(&self.staged, staged);
         for (place, change) in self.staged.iter().enumerate().skip(staged) {
-            self.sorted.get_mut().remove(&change.key);
             if let Ok(found) = self.by_key.find_entry(change.hash, |other| *other as usize == place) {
                 found.remove();
             }

@@ -23,10 +23,6 @@ impl MemTable {
         copy
     }
 
-    pub(crate) fn sort(&self) {
-        self.in_order(None, |_| ());
-    }
-
     /// Lets `edit` change the newest values in place, given the first byte of their keys. No snapshot may have this memtable yet.
     pub(crate) fn edit_values(&self, edit: impl Fn(u8, &mut [u8])) {
         let Map { arena, entries, .. } = &mut *self.write();

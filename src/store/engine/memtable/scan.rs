@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::{Change, FIRST_PAGE, MemTable, PAGE};
+use super::{Change, FIRST_PAGE, MemTable, PAGE, ScanRange};
 
 /// An iterator over a memtable at one sequence number, which copies a page at a time.
 pub(crate) struct MemTableScan {
@@ -27,17 +27,14 @@ impl MemTableScan {
     fn turn_page(&mut self) {
         let MemTableScan { memtable, from, to, seq, backwards, page, page_size, done } = self;
         let limit = std::mem::replace(page_size, PAGE.0.min(2 * *page_size));
-        if *backwards {
-            (*page, *done) = memtable.page_back(from, to, *seq, limit);
-            if let Some((first, _)) = page.back() {
-                to.clone_from(first);
+        (*page, *done) = memtable.page(ScanRange { from, to, seq: *seq }, *backwards, limit);
+        match page.back() {
+            Some((first, _)) if *backwards => to.clone_from(first),
+            Some((last, _)) => {
+                from.clone_from(last);
+                from.push(0);
             }
-            return;
-        }
-        (*page, *done) = memtable.page(from, to, *seq, limit);
-        if let Some((last, _)) = page.back() {
-            from.clone_from(last);
-            from.push(0);
+            None => {}
         }
     }
 }

@@ -49,6 +49,9 @@ impl WriteExecutor<'_, '_> {
         after: Option<&[Value]>,
         changes: &mut Vec<Change>,
     ) -> Result<(), ApplyError> {
+        if before.zip(after).is_some_and(|(before, after)| self.keeps_entry(table, index, before, after)) {
+            return Ok(());
+        }
         // A value that was too long for the index was never in it.
         let old = before.and_then(|values| self.entry(table, index, key, values).ok()?);
         let new = after.map(|values| self.entry(table, index, key, values)).transpose()?.flatten();
@@ -80,6 +83,17 @@ impl WriteExecutor<'_, '_> {
             changes.push((place, Some(value)));
         }
         Ok(())
+    }
+
+    /// Whether an update is known to leave the entry of its row as it is, without computing that. Earlier editions refuse
+    /// even an unchanged value if it is too long. An index without columns has expressions, or checks vectors.
+    fn keeps_entry(&self, table: &Table, index: &Index, before: &[Value], after: &[Value]) -> bool {
+        // Equal floats can differ in their sign.
+        let is_same = |place: usize| before[place] == after[place] && !matches!(after[place], Value::Float(_));
+        self.catalog.edition >= THIRD_EDITION
+            && !index.columns.is_empty()
+            && table.index_expression(index).is_none()
+            && index.columns.iter().filter_map(|id| table.place_of(*id)).all(is_same)
     }
 
     /// The entry of a row, by the rules of the edition.

@@ -190,9 +190,9 @@ impl WriteExecutor<'_, '_> {
         if let Some((key, values)) = after {
             for link in &links.parents {
                 let is_same = |(old, before): RowState<'_>| {
-                    old == key && link.child_values(old, before) == link.child_values(key, values)
+                    old == key && link.child_places().flatten().all(|place| before[place] == values[place])
                 };
-                if !before.is_some_and(is_same) && self.batch.is_orphan(link, key, values)? {
+                if !before.is_some_and(is_same) && self.batch.is_new_orphan(link, key, values)? {
                     self.catalog.key_work.check_later(link, Scope::Child(key.clone()));
                 }
             }

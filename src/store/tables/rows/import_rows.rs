@@ -49,9 +49,9 @@ impl WriteExecutor<'_, '_> {
             let (there, key) = (|| (name.to_string(), target.name.clone()), &target.key);
             let place = keys::row(table.id, key);
             let before = if unread {
-                self.batch.has_new(&place)?.then(Found::default)
+                self.batch.has(&place)?.then(Found::default)
             } else {
-                self.batch.look_new(&place, |record| Found::read(file, &table, wanted, logs, record))?
+                self.batch.look(&place, |record| Found::read(file, &table, wanted, logs, record))?
             };
             match (&before, way) {
                 (None, _) => counts.inserted += 1,

@@ -104,21 +104,17 @@ impl Batch<'_> {
 
     /// Whether there is a parent with this key.
     pub(crate) fn has_parent_key(&self, link: &Link, key: Vec<u8>) -> Result<bool, StoreError> {
-        let place = match (&link.parent, &link.parents) {
-            (Some(parent), Some(Lookup::RowId)) => keys::row(parent.id, &RowKey(key)),
-            (Some(parent), Some(Lookup::Index(index, _))) => keys::entry(parent.id, *index, &key),
-            _ => return Ok(false),
-        };
-        Ok(self.look(&place, |_| Ok(()))?.is_some())
+        parent_place(link, key).map_or(Ok(false), |place| Ok(self.look(&place, |_| Ok(()))?.is_some()))
     }
 
     /// Whether a row of the child refers to a parent that does not exist.
     pub(crate) fn is_orphan(&self, link: &Link, key: &RowKey, values: &[Value]) -> Result<bool, StoreError> {
-        let values = link.child_values(key, values);
-        if values.contains(&Value::Null) {
-            return Ok(false);
-        }
-        link.key_of_parent(&values).map_or(Ok(true), |key| Ok(!self.has_parent_key(link, key)?))
+        lacks_parent(link, key, values, |place| Ok(self.look(place, |_| Ok(()))?.is_some()))
+    }
+
+    /// As `is_orphan`, and remembers the parent for the next rows, until it is deleted.
+    pub(super) fn is_new_orphan(&mut self, link: &Link, key: &RowKey, values: &[Value]) -> Result<bool, StoreError> {
+        lacks_parent(link, key, values, |place| self.has(place))
     }
 
     /// The first `most` children of a parent with these values.
@@ -213,6 +209,30 @@ impl Batch<'_> {
             }
         }
     }
+}
+
+/// The key in the store of the parent's row, or of its entry in a unique index.
+fn parent_place(link: &Link, key: Vec<u8>) -> Option<Vec<u8>> {
+    let parent = link.parent.as_ref()?;
+    Some(match link.parents.as_ref()? {
+        Lookup::RowId => keys::row(parent.id, &RowKey(key)),
+        Lookup::Index(index, _) => keys::entry(parent.id, *index, &key),
+    })
+}
+
+/// Whether a row of the child needs a parent whose key in the store does not `exist`.
+fn lacks_parent(
+    link: &Link,
+    key: &RowKey,
+    values: &[Value],
+    exists: impl FnOnce(&[u8]) -> Result<bool, StoreError>,
+) -> Result<bool, StoreError> {
+    let values = link.child_values(key, values);
+    if values.contains(&Value::Null) {
+        return Ok(false);
+    }
+    let place = link.key_of_parent(&values).and_then(|key| parent_place(link, key));
+    place.map_or(Ok(true), |place| Ok(!exists(&place)?))
 }
 
 /// Refuses a key whose parent exists without matching unique columns.

@@ -57,7 +57,7 @@ impl PreparedCommit {
         may_continue: MayContinue,
     ) -> Option<PreparedCommit> {
         let base = Some(view.snapshot()).filter(|_| view.edition() >= FIFTH_EDITION)?;
-        let rows = Arc::new(base.active.for_preparation());
+        let rows = Arc::new(base.active.sibling());
         let snapshot = Snapshot { draft: Some((rows.clone(), 0)), ..Snapshot::clone(base) };
         let (mut catalog, mut known) = (Catalog::load(&snapshot).ok()?, ExistingKeyCache::default());
         let (revision, next_table) = (catalog.next_revision(), catalog.counters.next_table);

@@ -82,7 +82,7 @@ impl WriteExecutor<'_, '_> {
             self.add_hidden(&table)?;
         }
         let (table, key) = (self.hidden_table(&name)?, RowKey::int(number.into()));
-        if !self.batch.has_new(&keys::row(table.id, &key))? {
+        if !self.batch.has(&keys::row(table.id, &key))? {
             self.write_row(&table, &key, None, Some(&[Value::Null, Value::Bytes(bytes.into())]))?;
         }
         Ok(Effect::Built)

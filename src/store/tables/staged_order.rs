@@ -1,0 +1,49 @@
+//! The changes of a batch in key order, as far as its scans have needed that.
+
+use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Included};
+
+use super::keys;
+use crate::engine::{Hashed, KeySpace};
+
+/// The positions of the changes whose keys have one prefix.
+#[derive(Default)]
+struct Positions {
+    by_key: BTreeMap<Vec<u8>, u32>,
+    /// How many of the batch's first changes were considered.
+    seen: usize,
+}
+
+/// The order for each table and index that was scanned, by its prefix. Other ranges have the empty prefix.
+#[derive(Default)]
+pub(super) struct StagedOrder(BTreeMap<Vec<u8>, Positions>);
+
+impl StagedOrder {
+    /// The changes from `from` (inclusive) to `to` (exclusive), in key order.
+    pub(super) fn range<'s>(
+        &'s mut self,
+        staged: &'s [Hashed],
+        from: &'s [u8],
+        to: &'s [u8],
+    ) -> impl Iterator<Item = &'s Hashed> {
+        let space = KeySpace::of(from);
+        let is_in_space = to.starts_with(space.prefix()) || to == keys::end(space.prefix());
+        let prefix = if is_in_space { space.prefix() } else { &[] };
+        let positions = self.0.entry(prefix.to_vec()).or_default();
+        let new = (0..).zip(staged).skip(positions.seen).filter(|(_, change)| change.key.starts_with(prefix));
+        positions.by_key.extend(new.map(|(position, change)| (change.key.clone(), position)));
+        positions.seen = staged.len();
+        let inside = positions.by_key.range::<[u8], _>((Included(from), Excluded(to.max(from))));
+        inside.map(|(_, position)| &staged[*position as usize])
+    }
+
+    /// Forgets the changes from this position on.
+    pub(super) fn truncate(&mut self, staged: &[Hashed], length: usize) {
+        for positions in self.0.values_mut().filter(|positions| positions.seen > length) {
+            for change in &staged[length..positions.seen] {
+                positions.by_key.remove(&change.key);
+            }
+            positions.seen = length;
+        }
+    }
+}
