@@ -107,7 +107,13 @@ impl Executor<'_> {
             if kind == TableKind::Exact { self.create_exact_for(table, query) } else { self.create_for(table, query) }?;
         let dml = Dml { text: format!("INSERT INTO {} DEFAULT VALUES", quoted(&name)), table: name, ..Dml::default() };
         let restore = self.last.checkpoint();
-        self.insert(&Insert { dml, columns: Some(names), rows: Some(query.into()), upserts: Vec::new() })
-            .map(|_| restore())
+        self.insert(&Insert {
+            dml,
+            columns: Some(names),
+            rows: Some(query.into()),
+            listed_width: None,
+            upserts: Vec::new(),
+        })
+        .map(|_| restore())
     }
 }

@@ -36,6 +36,7 @@ impl Executor<'_> {
         let with = if has_random(&dml.with) { &shared.with } else { &dml.with };
         Ok(Some(Insert {
             rows: Some(format!("{with}{rows}")),
+            listed_width: None,
             dml: shared,
             columns: own.columns.clone(),
             upserts: own.upserts.clone(),

@@ -176,6 +176,15 @@ impl Executor<'_> {
         )?;
         let without_values = |rows| Ok((Targets::new(std::iter::empty()), (rows, self.notes.budget.empty())));
         let Some(text) = &own.rows else { return without_values(vec![Vec::new()]) };
+        // Other kinds of table convert a value by the type of its expression.
+        if table.is_exact()
+            && own.listed_width == Some(places.len())
+            && let Some((mut rows, memory)) = self.listed_rows(text, places.len())?
+        {
+            let targets = insert_targets(table, places);
+            self.apply_affinities(table, &targets, &mut rows)?;
+            return Ok((targets, (rows, memory)));
+        }
         let mut query = self.prepare(&self.session, text)?;
         let given = query.columns.len();
         if own.columns.is_none() && table.id_column().is_none() && !table.is_exact() && given + 1 == places.len() {
@@ -192,9 +201,7 @@ impl Executor<'_> {
             self.warn_about("INSERT will fail as soon as there is a row", &bad(&said));
             return without_values(Vec::new());
         }
-        // Of two values for a column SQLite takes the first, but for an integer row id the last.
-        let last_id = places.iter().rposition(Option::is_none).filter(|_| table.ids() == Ids::Int);
-        let mut targets = Targets::new(places.into_iter().enumerate().rev().chain(last_id.map(|index| (index, None))));
+        let mut targets = insert_targets(table, places);
         let (columns, indexes): (Vec<usize>, Vec<usize>) =
             subtyped.iter().filter_map(|place| Some((*place, targets.index_of(*place)?))).unzip();
         if let Some(text) = with_subtypes(&self.draft.view(), table, own, &indexes, given, &self.notes.budget)?
@@ -351,6 +358,12 @@ fn differ_in_sql(table: &Table, old: &Value, new: &Value) -> bool {
         (Value::Text(_), _) | (_, Value::Text(_)) => table.has_sqlite_types(),
         _ => false,
     }
+}
+
+/// Of two values for a column SQLite takes the first, but for an integer row id the last.
+fn insert_targets(table: &Table, places: Vec<Option<usize>>) -> Targets {
+    let last_id = places.iter().rposition(Option::is_none).filter(|_| table.ids() == Ids::Int);
+    Targets::new(places.into_iter().enumerate().rev().chain(last_id.map(|index| (index, None))))
 }
 
 /// The columns of `SELECT *` that are not generated, in order; `None` stands for the row id.

@@ -16,6 +16,7 @@ mod external_content;
 mod generated_values;
 mod insert;
 mod last_write;
+mod listed_values;
 mod new_ids;
 mod new_values;
 mod returning;

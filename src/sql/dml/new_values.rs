@@ -106,6 +106,11 @@ pub(super) struct ValueQuery<'s> {
 /// Rows of values, and their memory.
 pub(super) type Rows = (Vec<Vec<Value>>, Reservation);
 
+/// The memory for one of their values, which is copied when it is written.
+pub(super) fn footprint(value: &Value) -> usize {
+    size_of::<Value>() + 2 * value.size()
+}
+
 impl Executor<'_> {
     /// All rows of a query, before any of them is written.
     pub(super) fn compute(
@@ -180,8 +185,6 @@ impl Executor<'_> {
         let ValueQuery { query, layout, widths, .. } = source;
         let (mut rows, mut memory): Rows = (Vec::new(), self.notes.budget.empty());
         let (mut positions, mut bytes) = (HashMap::new(), 0);
-        // They are copied when they are written.
-        let footprint = |value: &Value| size_of::<Value>() + 2 * value.size();
         self.bind(query, inputs)?;
         query.for_each(|row, _| {
             let column = |at: usize| row.get_ref(at).unwrap_or(ValueRef::Null);

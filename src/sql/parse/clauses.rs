@@ -109,6 +109,8 @@ pub(crate) struct Insert {
     pub(crate) columns: Option<Vec<String>>,
     /// The SELECT with the rows; `None` for `DEFAULT VALUES`.
     pub(crate) rows: Option<String>,
+    /// If that is a `value_list`, the number of values in each row. `Dml::text` then has only the first row.
+    pub(crate) listed_width: Option<usize>,
     pub(crate) upserts: Vec<UpsertClause>,
 }
 

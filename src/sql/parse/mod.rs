@@ -17,6 +17,7 @@ mod parse_view;
 mod split_statements;
 mod statements;
 mod unsupported;
+mod value_list;
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzz;

@@ -3,6 +3,7 @@
 //! A clause ends at a reserved word outside of all parentheses. That is only sure for valid statements, so SQLite
 //! checks the syntax of each.
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 use sqlite3_parser::dialect::TokenType;
@@ -10,6 +11,7 @@ use sqlite3_parser::dialect::TokenType::*;
 
 use super::clauses::{Assignments, Delete, Dml, Insert, Joins, OnClash, Selection, Statement, Update, UpsertClause};
 use super::unsupported::refused;
+use super::value_list::ValueList;
 use super::{detect_queue, parse_ddl, parse_view};
 use crate::catalog::Pragma;
 use crate::ddl::{UnboundIndex, translate_ddl};
@@ -60,7 +62,7 @@ pub(crate) fn cut(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure
         [TK_PRAGMA, ..] if let Some(statement) = pragma(tokens.source)? => Ok(statement),
         [TK_PRAGMA, ..] if let Some(check) = KeyCheck::parse(tokens) => Ok(Statement::CheckKeys(check)),
         [TK_INSERT | TK_REPLACE | TK_UPDATE | TK_DELETE, ..] => {
-            let mut cutter = Cutter { tokens, at: verb, omitted: Vec::new(), end: tokens.len() };
+            let mut cutter = Cutter { tokens, at: verb, omitted: Vec::new(), later_rows: 0..0, end: tokens.len() };
             let statement = cutter.statement();
             match statement.as_ref().ok().and_then(Statement::dml) {
                 Some(dml) => check_syntax(&dml.text, line)?,
@@ -114,6 +116,8 @@ struct Cutter<'t> {
     /// The tokens that are left out of `Dml::text`, and the end of that text.
     omitted: Vec<usize>,
     end: usize,
+    /// The rows of a `ValueList` after its first. Only their line breaks are in that text, for the lines of later errors.
+    later_rows: Range<usize>,
 }
 
 impl Cutter<'_> {
@@ -136,8 +140,9 @@ impl Cutter<'_> {
     /// The text for `Dml::text`.
     fn text(&self) -> String {
         self.tokens.rewrite(self.end, |at| match self.tokens.kind(at) {
-            TK_VARIABLE => Some("?1"),
-            _ => self.omitted.contains(&at).then_some(" "),
+            _ if self.later_rows.contains(&at) => Some(Cow::Owned(self.tokens.text(at).matches('\n').collect())),
+            TK_VARIABLE => Some("?1".into()),
+            _ => self.omitted.contains(&at).then_some(" ".into()),
         })
     }
 
@@ -232,6 +237,9 @@ impl Cutter<'_> {
             TK_WITH if !with.is_empty() => Some(format!("{with} SELECT * FROM ({select})")),
             _ => Some(format!("{with} {select}")),
         };
+        let list = ValueList::parse(self.tokens, source).filter(|_| with.is_empty());
+        let listed_width = list.as_ref().map(|list| list.width);
+        self.later_rows = list.map_or(0..0, |list| list.later_rows);
         let mut upserts = Vec::new();
         while self.accept(TK_ON) {
             upserts.push(self.upsert()?);
@@ -239,7 +247,7 @@ impl Cutter<'_> {
         }
         dml.returning = self.returning();
         dml.text = self.text();
-        Ok(Insert { dml, columns, rows, upserts })
+        Ok(Insert { dml, columns, rows, listed_width, upserts })
     }
 
     fn upsert(&mut self) -> Result<UpsertClause, Failure> {

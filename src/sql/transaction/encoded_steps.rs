@@ -6,6 +6,8 @@ use std::ops::Range;
 use ddb_model::{Failure, Write};
 
 const CHUNK_BYTES: usize = 256 << 10;
+/// Enough for most steps, whose buffer then need not grow.
+const STEP_BYTES: usize = 512;
 
 /// A step, and whether its table is temporary.
 type Entry = (Write, bool);
@@ -37,7 +39,8 @@ impl EncodedSteps {
 
     /// Appends a step, and returns its size.
     pub(super) fn push(&mut self, table: &str, entry: &Entry) -> Result<usize, Failure> {
-        let (encoded, offset) = (postcard::to_extend(entry, Vec::new()).map_err(broken)?, self.len());
+        let (encoded, offset) =
+            (postcard::to_extend(entry, Vec::with_capacity(STEP_BYTES)).map_err(broken)?, self.len());
         let chunk = match self.chunks.last_entry().filter(|last| last.get().len() + encoded.len() <= CHUNK_BYTES) {
             Some(last) => last.into_mut(),
             None => self.chunks.entry(offset).or_insert(Vec::with_capacity(CHUNK_BYTES)),

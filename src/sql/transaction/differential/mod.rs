@@ -26,3 +26,4 @@ mod schema;
 mod statements;
 mod ties;
 mod triggers;
+mod value_lists;
