@@ -10,14 +10,12 @@ use std::sync::{Arc, PoisonError, RwLock};
 use bytes::Bytes;
 
 use super::base_scan::BaseScan;
-use super::database::{Pairs, ReadTransaction};
+use super::database::ReadTransaction;
 use super::snapshot::Snapshot;
+use super::transaction::Transaction;
 use crate::error::StoreError;
-use crate::tables::{PART_BYTES, keys, take};
+use crate::tables::{CHUNK_BYTES, keys, take};
 use ddb_model::Thresholds;
-
-/// The most bytes of a chunk in the file, unless a single batch has more: with its key it fills 16 pages.
-const CHUNK_BYTES: usize = 65_000;
 
 /// The length of the header of a stored chunk.
 const HEAD: usize = size_of::<u64>();
@@ -127,9 +125,9 @@ impl LogTail {
     /// Appends records that begin with the revision `first`.
     pub(crate) fn push(&self, first: u64, records: Bytes) {
         let chunk = Chunk { first, is_continuation: false, offset: self.end(), records: records.clone() };
-        // Readers load whole chunks from the file.
+        // Readers load whole chunks from the file, and a larger one may leave half of its page empty.
         let parts =
-            (records.len() > PART_BYTES.min(Thresholds::current().record_bytes)).then(|| chunk.clone().split(""));
+            (records.len() > CHUNK_BYTES.min(Thresholds::current().record_bytes)).then(|| chunk.clone().split(""));
         let mut chunks = self.chunks.write().unwrap_or_else(PoisonError::into_inner);
         match parts {
             Some(Ok(parts)) => chunks.extend(parts),
@@ -148,7 +146,7 @@ impl LogTail {
     }
 
     /// Writes all chunks, merged into larger ones, and calls `pause` after each. Nothing may be appended afterwards.
-    pub(crate) fn write(&self, pairs: &mut Pairs, pause: impl Fn()) -> Result<(), StoreError> {
+    pub(crate) fn write(&self, transaction: &mut Transaction, pause: impl Fn()) -> Result<(), StoreError> {
         let chunks = self.look(<[Chunk]>::to_vec);
         let mut rest = chunks.as_slice();
         while let Some(first) = rest.first() {
@@ -160,7 +158,7 @@ impl LogTail {
             let (joined, more) = rest.split_at(fit.count().max(1));
             let mut value = first.stored();
             joined[1..].iter().for_each(|chunk| value.extend_from_slice(&chunk.records));
-            pairs.put(&first.key(), &value)?;
+            transaction.with(|pairs| pairs.put(&first.key(), &value))?;
             pause();
             rest = more;
         }

@@ -8,37 +8,44 @@
 //! a commit writes: closing revokes the token first.
 
 use std::fs::File;
-use std::iter::Peekable;
-use std::ops::{Bound, RangeInclusive};
+use std::ops::RangeInclusive;
 use std::os::unix::fs::MetadataExt as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use redb::{
-    CursorError, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata as _,
-    StorageBackend, Table, TableDefinition, TableError, TableHandle as _, WriteTransaction,
+    ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata as _, StorageBackend, TableDefinition,
+    TableError, TableHandle as _,
 };
 
 use super::base_scan::BaseScan;
 use super::page_cursor::{PageCursor, PageTree};
+use super::pairs::Pairs;
+use super::transaction::Transaction;
 use super::write_token::WriteToken;
 use crate::error::StoreError;
 use crate::tables::{CommitState, keys};
 use ddb_disk::check_may_block;
-use ddb_model::NEWEST_EDITION;
+use ddb_model::{NEWEST_EDITION, Thresholds};
 
-const PAIRS: TableDefinition<&[u8], &[u8]> = TableDefinition::new("pairs");
+pub(super) const PAIRS: TableDefinition<&[u8], &[u8]> = TableDefinition::new("pairs");
 
 /// The size of all pairs with their checksums. Releases that do not know this table do not update it, so the number may
 /// be wrong.
-const USED: TableDefinition<(), u64> = TableDefinition::new("used");
+pub(super) const USED: TableDefinition<(), u64> = TableDefinition::new("used");
 
 /// The layouts of keys and records that this release reads. It writes the last one.
 const FORMATS: RangeInclusive<u8> = 3..=3;
 
-/// The size of redb's own cache, for checkpoints and for scans in reverse order.
+/// The size of redb's own cache, of which changed pages may take half.
 const CACHE_BYTES: usize = 4 << 20;
+
+/// That size, which simulations lower so that their checkpoints exceed it too.
+pub(super) fn cache_bytes() -> usize {
+    CACHE_BYTES.min(Thresholds::current().record_bytes.saturating_mul(256))
+}
 
 /// Calls redb; a panic becomes an error that reports damage.
 pub(crate) fn guarded<T>(file: &str, call: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
@@ -59,7 +66,7 @@ fn checksum(key: &[u8], value: &[u8]) -> [u8; 4] {
 }
 
 /// The stored form of a value, in `stored`.
-fn with_checksum<'a>(stored: &'a mut Vec<u8>, key: &[u8], value: &[u8]) -> &'a [u8] {
+pub(super) fn with_checksum<'a>(stored: &'a mut Vec<u8>, key: &[u8], value: &[u8]) -> &'a [u8] {
     stored.clear();
     stored.extend_from_slice(&checksum(key, value));
     stored.extend_from_slice(value);
@@ -96,14 +103,29 @@ pub(crate) fn check_edition(file: &str, edition: u32) -> Result<(), StoreError> 
 
 /// An open database. It revokes its write token before it closes: otherwise redb would write once more, and panic on a
 /// damaged file, although the last commit is all that the next opening needs.
-struct Opened {
+pub(super) struct Opened {
     db: Option<redb::Database>,
-    lease: WriteToken,
+    pub(super) lease: WriteToken,
+    /// Whether redb's last commit is only a part of a `Transaction`.
+    is_partial: AtomicBool,
 }
 
 impl Opened {
-    fn db(&self, file: &str) -> Result<&redb::Database, StoreError> {
+    /// The database, unless it would show a part of a transaction.
+    pub(super) fn db(&self, file: &str) -> Result<&redb::Database, StoreError> {
+        let db = self.db.as_ref().filter(|_| !self.is_partial.load(Ordering::SeqCst));
+        db.ok_or_else(|| StoreError::redb(file, redb::Error::DatabaseClosed))
+    }
+
+    /// Reserves the database for the current transaction, which is about to commit a part.
+    pub(super) fn begin_partial(&self, file: &str) -> Result<&redb::Database, StoreError> {
+        self.is_partial.store(true, Ordering::SeqCst);
         self.db.as_ref().ok_or_else(|| StoreError::redb(file, redb::Error::DatabaseClosed))
+    }
+
+    /// Ends that, as the transaction is complete.
+    pub(super) fn end_partial(&self) {
+        self.is_partial.store(false, Ordering::SeqCst);
     }
 }
 
@@ -192,15 +214,7 @@ impl Database {
 
     /// Begins a transaction that spans several calls.
     pub(crate) fn begin(&self) -> Result<Transaction, StoreError> {
-        guarded(&self.file, || {
-            self.opened.lease.begin().map_err(|error| StoreError::io(&self.file, error))?;
-            let mut inner =
-                self.opened.db(&self.file)?.begin_write().map_err(|error| StoreError::redb(&self.file, error))?;
-            inner.set_durability(Durability::Immediate).map_err(|error| StoreError::redb(&self.file, error))?;
-            // After a crash the file opens at once, whatever its size.
-            inner.set_quick_repair(true);
-            Ok(Transaction { inner, file: self.file.clone(), growth: 0 })
-        })
+        Transaction::begin(self.opened.clone(), self.file.clone())
     }
 
     pub(crate) fn file(&self) -> &str {
@@ -222,7 +236,7 @@ impl Database {
     }
 }
 
-fn read_used(file: &str, table: &impl ReadableTable<(), u64>) -> Result<u64, StoreError> {
+pub(super) fn read_used(file: &str, table: &impl ReadableTable<(), u64>) -> Result<u64, StoreError> {
     let used = table.get(()).map_err(|error| StoreError::redb(file, error))?;
     Ok(used.map_or(0, |used| used.value()))
 }
@@ -230,161 +244,11 @@ fn read_used(file: &str, table: &impl ReadableTable<(), u64>) -> Result<u64, Sto
 fn open_database(file: &str, lease: WriteToken) -> Result<Arc<Opened>, StoreError> {
     let db = guarded(file, || {
         redb::Database::builder()
-            .set_cache_size(CACHE_BYTES)
+            .set_cache_size(cache_bytes())
             .create_with_backend(lease.clone())
             .map_err(|error| StoreError::redb(file, error))
     })?;
-    Ok(Arc::new(Opened { db: Some(db), lease }))
-}
-
-/// A write transaction; dropped without a commit, it has no effect.
-pub(crate) struct Transaction {
-    inner: WriteTransaction,
-    file: Arc<str>,
-    /// The growth of the pairs, in bytes.
-    growth: i64,
-}
-
-impl Transaction {
-    /// Lets `work` change the pairs.
-    pub(crate) fn with<T>(&mut self, work: impl FnOnce(&mut Pairs) -> Result<T, StoreError>) -> Result<T, StoreError> {
-        guarded(&self.file, || {
-            let table = self.inner.open_table(PAIRS).map_err(|error| StoreError::redb(&self.file, error))?;
-            let mut pairs =
-                Pairs { table, file: &self.file, stored: Vec::new(), new: 0, wanted: RUN, growth: &mut self.growth };
-            work(&mut pairs)
-        })
-    }
-
-    /// Makes the changes durable.
-    pub(crate) fn commit(self) -> Result<(), StoreError> {
-        guarded(&self.file, || {
-            if self.growth != 0 {
-                let mut table = self.inner.open_table(USED).map_err(|error| StoreError::redb(&self.file, error))?;
-                let used = read_used(&self.file, &table)?.saturating_add_signed(self.growth);
-                table.insert((), used).map_err(|error| StoreError::redb(&self.file, error))?;
-            }
-            self.inner.commit().map_err(|error| StoreError::redb(&self.file, error))
-        })
-    }
-}
-
-/// A change of a pair; `None` deletes it.
-pub(crate) type ChangeRef<'c> = (&'c [u8], Option<&'c [u8]>);
-
-/// How many consecutive new keys make a run likely, and how long a run should be.
-const RUN: usize = 8;
-/// The most new keys inserted one by one, if runs have turned out to be short.
-const LONGEST_TRIAL: usize = 1024;
-
-/// The pairs inside a write transaction.
-pub(crate) struct Pairs<'a> {
-    table: Table<'a, &'static [u8], &'static [u8]>,
-    file: &'a str,
-    /// The stored form of a value.
-    stored: Vec<u8>,
-    /// The number of consecutive new keys.
-    new: usize,
-    /// The number of consecutive new keys before a run is tried.
-    wanted: usize,
-    growth: &'a mut i64,
-}
-
-impl Pairs<'_> {
-    /// Applies changes with ascending keys. Adjacent new keys fill whole pages, which takes a third of the time and
-    /// half of the space.
-    pub(crate) fn change<'c>(&mut self, changes: impl Iterator<Item = ChangeRef<'c>>) -> Result<(), StoreError> {
-        let mut changes = changes.peekable();
-        while let Some((key, value)) = changes.next() {
-            match value {
-                Some(value) => self.put(key, value)?,
-                None => self.delete(key)?,
-            }
-            if self.new >= self.wanted && changes.peek().is_some() {
-                let run = self.fill(key, &mut changes)?;
-                self.wanted = if run < RUN { (self.wanted * 2).min(LONGEST_TRIAL) } else { RUN };
-                self.new = run;
-            }
-        }
-        Ok(())
-    }
-
-    /// Inserts the following new keys that are between `key` and its successor in the file, and returns their number.
-    fn fill<'c>(
-        &mut self,
-        key: &[u8],
-        changes: &mut Peekable<impl Iterator<Item = ChangeRef<'c>>>,
-    ) -> Result<usize, StoreError> {
-        let failed = |error| StoreError::redb(self.file, error);
-        let mut gap = self.table.upper_bound_mut(Bound::Included(key)).map_err(failed)?;
-        let mut run = 0;
-        while let Some((key, Some(value))) = changes.peek() {
-            match gap.insert_before(*key, with_checksum(&mut self.stored, key, value)) {
-                Ok(()) => {
-                    run += 1;
-                    *self.growth += (key.len() + self.stored.len()) as i64;
-                }
-                Err(CursorError::UnorderedKey) => break,
-                Err(error) => return Err(StoreError::redb(self.file, error)),
-            }
-            changes.next();
-        }
-        gap.close().map_err(failed)?;
-        Ok(run)
-    }
-
-    pub(crate) fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
-        let stored = with_checksum(&mut self.stored, key, value);
-        let before = self.table.insert(key, stored).map_err(|error| StoreError::redb(self.file, error))?;
-        *self.growth += stored.len() as i64;
-        match before {
-            None => {
-                *self.growth += key.len() as i64;
-                self.new += 1;
-            }
-            Some(before) => {
-                *self.growth -= before.value().len() as i64;
-                self.new = 0;
-            }
-        }
-        Ok(())
-    }
-
-    pub(crate) fn delete(&mut self, key: &[u8]) -> Result<(), StoreError> {
-        self.new = 0;
-        let before = self.table.remove(key).map_err(|error| StoreError::redb(self.file, error))?;
-        *self.growth -= before.map_or(0, |before| (key.len() + before.value().len()) as i64);
-        Ok(())
-    }
-
-    /// The name of the file, for messages.
-    pub(crate) fn file(&self) -> &str {
-        self.file
-    }
-
-    /// Adds to the number of used bytes.
-    pub(crate) fn count(&mut self, bytes: i64) {
-        *self.growth += bytes;
-    }
-
-    /// Calls `look` with the value of `key`, if it exists.
-    pub(crate) fn look<T>(
-        &self,
-        key: &[u8],
-        look: impl FnOnce(&[u8]) -> Result<T, StoreError>,
-    ) -> Result<Option<T>, StoreError> {
-        let found = self.table.get(key).map_err(|error| StoreError::redb(self.file, error))?;
-        found.map(|stored| check(self.file, key, stored.value()).and_then(look)).transpose()
-    }
-
-    /// The first keys from `from` (inclusive) to `to` (exclusive), at most `limit`.
-    pub(crate) fn first_keys(&self, from: &[u8], to: &[u8], limit: usize) -> Result<Vec<Vec<u8>>, StoreError> {
-        let range = self.table.range(from..to).map_err(|error| StoreError::redb(self.file, error))?;
-        range
-            .take(limit)
-            .map(|pair| pair.map(|(key, _)| key.value().to_vec()).map_err(|error| StoreError::redb(self.file, error)))
-            .collect()
-    }
+    Ok(Arc::new(Opened { db: Some(db), lease, is_partial: AtomicBool::new(false) }))
 }
 
 /// The pairs at one commit; later commits do not change it.

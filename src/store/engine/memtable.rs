@@ -15,9 +15,9 @@ use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use hashbrown::HashTable;
 
 use super::arena::{Arena, ArenaOffset};
-use super::database::ChangeRef;
 use super::deleted_run::RunCache;
 use super::key_space::KeySpace;
+use super::pairs::ChangeRef;
 
 mod key_order;
 mod large_batch;

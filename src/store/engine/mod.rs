@@ -19,9 +19,11 @@ mod memtable;
 mod page_cache;
 mod page_checksums;
 mod page_cursor;
+mod pairs;
 mod shrink;
 mod snapshot;
 mod storage_engine;
+mod transaction;
 mod write_token;
 
 #[cfg(test)]
@@ -31,11 +33,13 @@ pub(crate) use arena::{Arena, ArenaOffset};
 pub(crate) use backend::Backend;
 pub(crate) use base_scan::Pair;
 pub(crate) use change_log::{Chunk, ChunkScan};
-pub(crate) use database::{Database, Pairs, Transaction, check_edition, check_format, unchecked};
+pub(crate) use database::{Database, check_edition, check_format, unchecked};
 pub(crate) use file_cursors::FileCursors;
 pub(crate) use key_space::KeySpace;
 pub(crate) use memtable::{Change, Hashed, MemTable, MemTableScan, whole};
 pub(crate) use page_checksums::ChecksummedFile;
 pub(crate) use page_cursor::PageCursor;
+pub(crate) use pairs::Pairs;
 pub(crate) use snapshot::{Merge, Schemas, Snapshot};
 pub(crate) use storage_engine::{Engine, lock};
+pub(crate) use transaction::Transaction;

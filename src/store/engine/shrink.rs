@@ -64,6 +64,6 @@ pub(crate) fn copy(
         } else if !goes_on() {
             return Ok(Copied::Stopped);
         }
-        transaction.with(|pairs| pairs.change(piece.iter().map(|(key, value)| (&key[..], Some(&value[..])))))?;
+        transaction.change(piece.iter().map(|(key, value)| (&key[..], Some(&value[..]))))?;
     }
 }

@@ -9,12 +9,14 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, TryLockError};
 use std::time::{Duration, Instant};
 
-use super::database::{Database, Pairs, ReadTransaction};
+use super::change_log::LogTail;
+use super::database::{Database, ReadTransaction};
 use super::memory_budget::{DEFAULT_BYTES, MemoryBudget};
 use super::memtable::{Hashed, MemTable};
 use super::page_cache::SMALL_CACHE_BYTES;
 use super::shrink::{Copied, copy, is_sparse, least_used};
 use super::snapshot::Snapshot;
+use super::transaction::Transaction;
 use crate::error::StoreError;
 use crate::files::new_file_for;
 use crate::tables::{Finished, keys};
@@ -24,7 +26,7 @@ use ddb_mutants::{Mutant, on};
 use ddb_world::{is_throttled, stop_throttling, throttle};
 
 /// Removes garbage from the file; returns whether there is more.
-pub(crate) type CollectGarbage = fn(&mut Pairs) -> Result<bool, StoreError>;
+pub(crate) type CollectGarbage = fn(&mut Transaction) -> Result<bool, StoreError>;
 
 /// Flushed memtables are merged up to this size. Merging larger ones would briefly double their memory.
 const MERGED_BYTES: usize = 12 << 20;
@@ -345,23 +347,7 @@ impl Engine {
         }
         let bytes = sealed.as_ref().map_or(0, |sealed| sealed.bytes());
         self.check_flush_space(own.disk.file())?;
-        let apart = sealed.as_ref().filter(|_| on(Mutant::AppliedApart));
-        let apart = apart.map_or(Ok(()), |sealed| own.disk.write(|pairs| write_mark(sealed, pairs)));
-        let written = apart.and_then(|()| {
-            own.disk.write(|pairs| {
-                if let Some(sealed) = &sealed {
-                    self.write_overlay(sealed, pairs)?;
-                }
-                log.iter().try_for_each(|log| log.write(pairs, || self.pause(true)))?;
-                if own.dense {
-                    let base = self.snapshot().base.clone();
-                    pairs.count(least_used(base.bytes()) as i64 - base.used() as i64);
-                }
-                let has_garbage = (self.collect_garbage)(pairs)?;
-                fail_point("checkpoint-commit").map_err(|error| StoreError::io(own.disk.file(), error))?;
-                Ok(has_garbage)
-            })
-        });
+        let written = self.write_checkpoint(own, sealed.as_deref(), log.as_deref());
         let written = written.and_then(|has_garbage| match fail_point("checkpointed") {
             Ok(()) => Ok(has_garbage),
             Err(error) => Err(StoreError::io(own.disk.file(), error)),
@@ -407,12 +393,34 @@ impl Engine {
         present.unsealed_bytes() >= present.sealed_bytes()
     }
 
-    /// Writes the immutable memtable to the file.
-    fn write_overlay(&self, sealed: &MemTable, pairs: &mut Pairs) -> Result<(), StoreError> {
-        sealed.for_newest(|changes| {
-            self.pause(true);
-            pairs.change(changes.inspect(|_| self.pause(false)))
-        })
+    /// Writes the immutable memtable and its records in one transaction; returns whether there is more garbage.
+    fn write_checkpoint(
+        &self,
+        own: &Writable,
+        sealed: Option<&MemTable>,
+        log: Option<&LogTail>,
+    ) -> Result<bool, StoreError> {
+        if let Some(sealed) = sealed.filter(|_| on(Mutant::AppliedApart)) {
+            write_mark(sealed, &own.disk)?;
+        }
+        let mut transaction = own.disk.begin()?;
+        if let Some(sealed) = sealed {
+            sealed.for_newest(|changes| {
+                self.pause(true);
+                transaction.change(changes.inspect(|_| self.pause(false)))
+            })?;
+        }
+        if let Some(log) = log {
+            log.write(&mut transaction, || self.pause(true))?;
+        }
+        if own.dense {
+            let base = self.snapshot().base.clone();
+            transaction.count(least_used(base.bytes()) as i64 - base.used() as i64);
+        }
+        let has_garbage = (self.collect_garbage)(&mut transaction)?;
+        fail_point("checkpoint-commit").map_err(|error| StoreError::io(own.disk.file(), error))?;
+        transaction.commit()?;
+        Ok(has_garbage)
     }
 
     /// Throttles a checkpoint, until somebody waits for it, or the next one has as much to write. The latter is only
@@ -471,6 +479,8 @@ fn failed_before() -> std::io::Error {
 }
 
 /// The part that `Mutant::AppliedApart` writes separately.
-fn write_mark(memtable: &MemTable, pairs: &mut Pairs) -> Result<(), StoreError> {
-    memtable.for_newest(|changes| pairs.change(changes.filter(|(key, _)| *key == keys::applied())))
+fn write_mark(memtable: &MemTable, disk: &Database) -> Result<(), StoreError> {
+    let mut transaction = disk.begin()?;
+    memtable.for_newest(|changes| transaction.change(changes.filter(|(key, _)| *key == keys::applied())))?;
+    transaction.commit()
 }

@@ -3,10 +3,13 @@
 //!
 //! redb writes to a file when it opens it. These writes are held in memory, so that a file unknown to this release, or
 //! of a node that does not start, is not changed.
+//!
+//! redb ignores the failure of a write that only makes room in its cache. Such a write may have included a sync, after
+//! whose failure earlier data may be lost. So one failed write makes all later writes and syncs of the token fail.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use redb::StorageBackend;
 
@@ -23,6 +26,9 @@ struct Rights {
     held: AtomicBool,
     waiting: Mutex<Vec<(u64, Vec<u8>)>>,
     ended: AtomicBool,
+    /// The kind and the message of the first write that has failed.
+    failure: OnceLock<(io::ErrorKind, String)>,
+    written_bytes: AtomicU64,
     /// How often the file was reopened before this token, and the same for the last token that has begun to write.
     generation: u64,
     writing_generation: Arc<AtomicU64>,
@@ -49,6 +55,8 @@ impl WriteToken {
             held: true.into(),
             waiting: Mutex::default(),
             ended: false.into(),
+            failure: OnceLock::new(),
+            written_bytes: AtomicU64::new(0),
             generation,
             writing_generation,
         };
@@ -90,6 +98,17 @@ impl WriteToken {
         }
     }
 
+    /// Fails once the token is revoked, or one of its writes has failed.
+    fn check_writable(&self) -> io::Result<()> {
+        self.check()?;
+        self.rights.failure.get().map_or(Ok(()), |(kind, message)| Err(io::Error::new(*kind, message.clone())))
+    }
+
+    /// How much it has written directly.
+    pub(super) fn written_bytes(&self) -> u64 {
+        self.rights.written_bytes.load(Ordering::Relaxed)
+    }
+
     fn is_held(&self) -> bool {
         self.rights.held.load(Ordering::Acquire)
     }
@@ -119,7 +138,7 @@ impl StorageBackend for WriteToken {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.check()?;
+        self.check_writable()?;
         // Happens only for a new file, or after a crash while it grew.
         self.begin()?;
         self.backend.set_len(len)
@@ -128,15 +147,18 @@ impl StorageBackend for WriteToken {
     fn sync_data(&self) -> io::Result<()> {
         // Also while writes are held: data that redb reads may be only in the page cache, and counts as durable from
         // now on.
-        self.check().and_then(|()| self.backend.sync_data())
+        self.check_writable().and_then(|()| self.backend.sync_data())
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.check()?;
+        self.check_writable()?;
         if self.is_held() {
             self.waiting().push((offset, data.to_vec()));
             return Ok(());
         }
-        self.backend.write(offset, data)
+        self.rights.written_bytes.fetch_add(data.len() as u64, Ordering::Relaxed);
+        self.backend.write(offset, data).inspect_err(|error| {
+            self.rights.failure.get_or_init(|| (error.kind(), error.to_string()));
+        })
     }
 }

@@ -6,7 +6,7 @@
 use super::change_log::{Logged, take};
 use super::keys;
 use super::records::decode;
-use crate::engine::{Chunk, Pairs};
+use crate::engine::{Chunk, Pairs, Transaction};
 use crate::error::StoreError;
 use ddb_model::History;
 
@@ -17,31 +17,46 @@ pub(crate) const ROWS_PER_CHECKPOINT: usize = 50_000;
 const STEP: usize = 1_000;
 
 /// The most chunks of the change log removed in one checkpoint: more than are written between two checkpoints.
-const CHUNKS_PER_CHECKPOINT: usize = 1_000;
+const CHUNKS_PER_CHECKPOINT: usize = 2_500;
 
 /// Removes garbage; returns whether there is more.
-pub(crate) fn collect_garbage(pairs: &mut Pairs) -> Result<bool, StoreError> {
-    let (old, dropped) = (trim_history(pairs)?, remove_dropped(pairs)?);
+pub(crate) fn collect_garbage(transaction: &mut Transaction) -> Result<bool, StoreError> {
+    let (old, dropped) = (trim_history(transaction)?, remove_dropped(transaction)?);
     Ok(old || dropped)
 }
 
 /// Removes changes that are older than the history; returns whether there are more.
-fn trim_history(pairs: &mut Pairs) -> Result<bool, StoreError> {
-    let file = &pairs.file().to_string();
-    let history = pairs.look(&keys::history(), |record| decode::<History>(file, record))?;
+fn trim_history(transaction: &mut Transaction) -> Result<bool, StoreError> {
+    let history = transaction.with(|pairs| pairs.look(&keys::history(), |record| decode(pairs.file(), record)))?;
     let Some(History { oldest, .. }) = history else { return Ok(false) };
     // A chunk ends where the next one begins, so the last one may still be needed.
-    let chunks = pairs.first_keys(&[keys::CHANGE], &keys::changes_through(oldest + 1), CHUNKS_PER_CHECKPOINT + 1)?;
+    let end = keys::changes_through(oldest + 1);
+    let chunks = transaction.with(|pairs| pairs.first_keys(&[keys::CHANGE], &end, CHUNKS_PER_CHECKPOINT + 1))?;
     for chunk in chunks.iter().take(chunks.len().saturating_sub(1)) {
-        for Related { key, deletion } in pairs.look(chunk, |value| related(file, chunk, value))?.unwrap_or_default() {
-            // If the row was deleted again since, the tombstone belongs to that deletion.
-            if deletion.is_none() || pairs.look(&key, |record| decode(file, record))? == deletion {
-                pairs.delete(&key)?;
-            }
-        }
-        pairs.delete(chunk)?;
+        let keys = transaction.with(|pairs| keys_of_chunk(pairs, chunk))?;
+        delete_all(transaction, &keys)?;
     }
     Ok(chunks.len() > CHUNKS_PER_CHECKPOINT)
+}
+
+/// The key of a chunk and those that are removed with it, in order.
+fn keys_of_chunk(pairs: &Pairs, chunk: &[u8]) -> Result<Vec<Vec<u8>>, StoreError> {
+    let file = pairs.file();
+    let mut keys = vec![chunk.to_vec()];
+    for Related { key, deletion } in pairs.look(chunk, |value| related(file, chunk, value))?.unwrap_or_default() {
+        // If the row was deleted again since, the tombstone belongs to that deletion.
+        if deletion.is_none() || pairs.look(&key, |record| decode(file, record))? == deletion {
+            keys.push(key);
+        }
+    }
+    keys.sort_unstable();
+    keys.dedup();
+    Ok(keys)
+}
+
+/// Deletes ascending keys.
+fn delete_all(transaction: &mut Transaction, keys: &[Vec<u8>]) -> Result<(), StoreError> {
+    transaction.change(keys.iter().map(|key| (key.as_slice(), None)))
 }
 
 /// A key that was written with a change, and is removed with it: an earlier schema or a tombstone.
@@ -74,30 +89,31 @@ fn related(file: &str, key: &[u8], value: &[u8]) -> Result<Vec<Related>, StoreEr
 }
 
 /// Removes the data of dropped tables and indexes; returns whether there is more.
-fn remove_dropped(pairs: &mut Pairs) -> Result<bool, StoreError> {
+fn remove_dropped(transaction: &mut Transaction) -> Result<bool, StoreError> {
     let mut left = ROWS_PER_CHECKPOINT;
-    let space = [keys::DROPPED];
-    for marker in pairs.first_keys(&space, &keys::end(&space), STEP)? {
+    for marker in first_keys(transaction, &[keys::DROPPED], STEP)? {
         for prefix in keys::garbage_prefixes(&marker) {
-            if !remove(pairs, &prefix, &mut left)? {
+            if !remove(transaction, &prefix, &mut left)? {
                 return Ok(true);
             }
         }
-        pairs.delete(&marker)?;
+        transaction.with(|pairs| pairs.delete(&marker))?;
     }
-    Ok(!pairs.first_keys(&space, &keys::end(&space), 1)?.is_empty())
+    Ok(!first_keys(transaction, &[keys::DROPPED], 1)?.is_empty())
 }
 
 /// Returns whether everything was removed; `left` is how many keys may still be removed.
-fn remove(pairs: &mut Pairs, prefix: &[u8], left: &mut usize) -> Result<bool, StoreError> {
+fn remove(transaction: &mut Transaction, prefix: &[u8], left: &mut usize) -> Result<bool, StoreError> {
     loop {
-        let keys = pairs.first_keys(prefix, &keys::end(prefix), STEP.min(*left))?;
+        let keys = first_keys(transaction, prefix, STEP.min(*left))?;
         if keys.is_empty() {
             return Ok(*left > 0);
         }
-        for key in &keys {
-            pairs.delete(key)?;
-        }
+        delete_all(transaction, &keys)?;
         *left -= keys.len();
     }
+}
+
+fn first_keys(transaction: &mut Transaction, prefix: &[u8], limit: usize) -> Result<Vec<Vec<u8>>, StoreError> {
+    transaction.with(|pairs| pairs.first_keys(prefix, &keys::end(prefix), limit))
 }

@@ -38,7 +38,7 @@ pub(crate) use batch::Batch;
 pub(crate) use catalog::{Catalog, Finished, read_checksum, read_count};
 pub(crate) use catalog_summary::CatalogSummary;
 pub(crate) use cells::{CellPosition, find};
-pub(crate) use change_log::{Head, Logged, LoggedRow, PART_BYTES, Record, TableChange, max_record_bytes, take};
+pub(crate) use change_log::{CHUNK_BYTES, Head, Logged, LoggedRow, Record, TableChange, max_record_bytes, take};
 pub(crate) use existing_keys::ExistingKeyCache;
 pub(crate) use indexes::{CoveringScan, ReverseIndexScan, holder_value, row_of};
 pub(crate) use records::{

@@ -129,7 +129,7 @@ impl Receiver {
         }
         self.count += pairs.len() as u64;
         fail_point("snapshot-receive").map_err(|error| StoreError::io(self.disk.file(), error))?;
-        self.transaction.with(|all| all.change(pairs.iter().map(|(key, value)| (*key, Some(*value)))))
+        self.transaction.change(pairs.iter().map(|(key, value)| (*key, Some(*value))))
     }
 
     /// Checks that the stream is complete and makes the temporary file durable.

@@ -3,6 +3,7 @@
 use std::io::ErrorKind;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use super::shrink_cache;
 use crate::tests::{applied, apply, contents, create, delete, drop_table, on, plain, put};
 use crate::{RaftMetadata, Store, StoreError};
 use ddb_disk::SimDisk;
@@ -141,7 +142,7 @@ fn a_full_disk_loses_nothing_and_needs_no_restart() {
         apply(&store, [create("t", &["v"])]);
         rows(0..200, "old");
         store.checkpoint().unwrap();
-        rows(100..300, "new");
+        rows(100..300, &"new".repeat(10));
         disk.fail_after(operations, ErrorKind::StorageFull);
         let early = store.view();
         let failed = store.checkpoint();
@@ -184,7 +185,7 @@ fn after_any_other_failure_of_the_disk_no_checkpoint_is_tried_again() {
         let store = on(&disk);
         apply(&store, [create("t", &["v"])]);
         store.checkpoint().unwrap();
-        apply(&store, (0..200).map(|n| put("t", n, &[])));
+        apply(&store, (0..200).map(|n| put("t", n, &[("v", &"new".repeat(100))])));
         disk.fail_some(operations, 1, ErrorKind::Other);
         if store.checkpoint().is_ok() {
             assert!(operations > 3, "the checkpoint changed the disk only {operations} times");
@@ -193,6 +194,35 @@ fn after_any_other_failure_of_the_disk_no_checkpoint_is_tried_again() {
         assert!(matches!(store.checkpoint(), Err(StoreError::Io { .. })), "after operation {operations}");
         assert_eq!(store.durable_marks(), applied(1));
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_full_disk_between_the_commits_of_a_checkpoint_loses_nothing() {
+    shrink_cache();
+    a_full_disk_loses_nothing_and_needs_no_restart();
+}
+
+#[test]
+#[ignore = "slow"]
+fn another_failure_between_the_commits_of_a_checkpoint_is_final() {
+    shrink_cache();
+    after_any_other_failure_of_the_disk_no_checkpoint_is_tried_again();
+}
+
+#[test]
+fn the_commits_of_a_checkpoint_keep_the_pages_of_older_views() {
+    shrink_cache();
+    let store = Store::in_memory().unwrap();
+    apply(&store, [create("t", &["v"])]);
+    let mut seen = Vec::new();
+    for letter in ["a", "b", "c", "d"] {
+        apply(&store, (0..300).map(|n| put("t", n, &[("v", &letter.repeat(300))])));
+        let expected = contents(&store.view());
+        store.checkpoint_and_keep(0).unwrap();
+        seen.push((store.view(), expected));
+    }
+    assert!(seen.iter().all(|(view, expected)| contents(view) == *expected));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::io::ErrorKind;
 
+use super::shrink_cache;
 use crate::Store;
 use crate::tests::{applied, apply, contents, create, delete, drop_table, on, put};
 use ddb_disk::SimDisk;
@@ -54,6 +55,13 @@ fn a_power_cut_leaves_the_checkpoint_before_or_the_one_after() {
         }
     }
     assert!(before > 10 && after > 5, "{before} times the one before, {after} times the one after");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_power_cut_between_the_commits_of_a_checkpoint_leaves_all_or_nothing() {
+    shrink_cache();
+    a_power_cut_leaves_the_checkpoint_before_or_the_one_after();
 }
 
 #[test]

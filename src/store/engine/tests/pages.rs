@@ -24,8 +24,9 @@ fn a_page_cursor_finds_the_pairs_of_its_commit() {
             (key(n), (n % 11 != round).then(|| vec![round as u8; length]))
         });
         let changes: Vec<_> = changes.collect();
-        disk.write(|pairs| pairs.change(changes.iter().map(|(key, value)| (key.as_slice(), value.as_deref()))))
-            .unwrap();
+        let mut transaction = disk.begin().unwrap();
+        transaction.change(changes.iter().map(|(key, value)| (key.as_slice(), value.as_deref()))).unwrap();
+        transaction.commit().unwrap();
         for (key, value) in changes {
             match value {
                 Some(value) => map.insert(key, value),

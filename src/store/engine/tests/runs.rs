@@ -6,9 +6,9 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use redb::backends::InMemoryBackend;
 
-use crate::StoreError;
-use crate::engine::database::{Database, Pairs};
+use crate::engine::database::Database;
 use crate::tables::keys;
+use ddb_model::Thresholds;
 
 fn disk() -> Database {
     Database::open("in memory", Arc::new(InMemoryBackend::new())).unwrap()
@@ -46,25 +46,27 @@ fn all(disk: &Database) -> BTreeMap<Vec<u8>, Vec<u8>> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn changes_in_key_order_make_a_map(transactions in transactions()) {
+    fn changes_in_key_order_make_a_map(transactions in transactions(), has_small_cache: bool) {
+        Thresholds { record_bytes: if has_small_cache { 200 } else { usize::MAX }, ..Thresholds::NONE }.install();
         let disk = disk();
+        let empty_bytes = disk.base().unwrap().used();
         let mut map = BTreeMap::new();
         for (turn, calls) in transactions.iter().enumerate() {
-            let work = |pairs: &mut Pairs| {
-                for call in calls {
-                    let changes = changes(call, turn);
-                    pairs.change(changes.iter().map(|(key, value)| (key.as_slice(), value.as_deref())))?;
-                    for (key, value) in changes {
-                        match value {
-                            Some(value) => map.insert(key, value),
-                            None => map.remove(&key),
-                        };
-                    }
+            let mut transaction = disk.begin().unwrap();
+            for call in calls {
+                let changes = changes(call, turn);
+                transaction.change(changes.iter().map(|(key, value)| (key.as_slice(), value.as_deref()))).unwrap();
+                for (key, value) in changes {
+                    match value {
+                        Some(value) => map.insert(key, value),
+                        None => map.remove(&key),
+                    };
                 }
-                Ok::<_, StoreError>(())
-            };
-            disk.write(work).unwrap();
+            }
+            transaction.commit().unwrap();
             prop_assert_eq!(&all(&disk), &map);
+            let bytes: usize = map.iter().map(|(key, value)| key.len() + size_of::<u32>() + value.len()).sum();
+            prop_assert_eq!(disk.base().unwrap().used(), empty_bytes + bytes as u64);
         }
     }
 }
@@ -78,7 +80,9 @@ fn a_run_of_new_keys_takes_little_more_than_half_of_the_room() {
         // There is always another key after the rows.
         disk.write(|pairs| pairs.put(&[keys::COUNT], &[])).unwrap();
     }
-    in_a_run.write(|pairs| pairs.change(keys.iter().map(|key| (key.as_slice(), Some(value.as_slice()))))).unwrap();
+    let mut transaction = in_a_run.begin().unwrap();
+    transaction.change(keys.iter().map(|key| (key.as_slice(), Some(value.as_slice())))).unwrap();
+    transaction.commit().unwrap();
     one_by_one.write(|pairs| keys.iter().try_for_each(|key| pairs.put(key, &value))).unwrap();
     assert_eq!(all(&in_a_run), all(&one_by_one));
     let pages = |disk: &Database| disk.base().unwrap().leaf_pages();

@@ -6,4 +6,4 @@ mod record_layout;
 mod recorder;
 
 pub(crate) use change_record::{Head, Logged, LoggedRow, Record, TableChange, take};
-pub(crate) use recorder::{Mark, PART_BYTES, Recorder, add_to_checksum, max_record_bytes};
+pub(crate) use recorder::{CHUNK_BYTES, Mark, Recorder, add_to_checksum, max_record_bytes};

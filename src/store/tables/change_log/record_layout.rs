@@ -50,14 +50,32 @@ fn up_to_old_row(row: LoggedRow<'_>) -> Vec<u8> {
     bytes
 }
 
-/// Divides the last record into parts, each of which ends with the change that makes it longer than `part_bytes`.
-pub(super) fn split_into_parts(records: &mut Vec<u8>, start: usize, part_bytes: usize) {
+/// Where a part of a record ends.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum PartSize {
+    /// With the change that makes it longer than this.
+    Above(usize),
+    /// Before the change that would make it longer than this, unless that is its first.
+    AtMost(usize),
+}
+
+/// Divides the last record, which begins at `start`, into parts.
+pub(super) fn split_into_parts(records: &mut Vec<u8>, start: usize, size: PartSize) {
+    let (PartSize::Above(limit) | PartSize::AtMost(limit)) = size;
+    if records.len() - start <= limit {
+        return;
+    }
     let Ok(Some(record)) = take("", &mut &records[start..]) else { return };
     let (mut head, mut edits, mut starts) = (Vec::new(), Vec::<Edit>::new(), vec![start]);
     put_head(&mut head, Head { is_continuation: true, ..record.head });
-    for (span, _) in record.spans() {
+    for (index, (span, _)) in record.spans().enumerate() {
         let position = start + span.start + edits.len() * head.len();
-        if position - starts[edits.len()] > part_bytes {
+        let length = position - starts[edits.len()];
+        let is_full = match size {
+            PartSize::Above(_) => length > limit,
+            PartSize::AtMost(_) => index > 0 && length + span.len() > limit,
+        };
+        if is_full {
             starts.push(position);
             edits.push((span.start..span.start, head.clone()));
         }
@@ -99,11 +117,17 @@ mod tests {
     use crate::tables::change_log::change_record::put_row;
 
     /// Encodes rows as a record in parts, after one byte of other data.
-    fn encode(rows: &[LoggedRow<'_>], part_bytes: usize) -> Vec<u8> {
+    fn encode(rows: &[LoggedRow<'_>], size: PartSize) -> Vec<u8> {
         let (mut out, mut start) = (vec![7], 1);
         put_head(&mut out, Head::default());
-        for row in rows {
-            if out.len() - start > part_bytes {
+        for (index, row) in rows.iter().enumerate() {
+            let mut longer = out[start..].to_vec();
+            put_row(&mut longer, *row);
+            let is_full = match size {
+                PartSize::Above(limit) => out.len() - start > limit,
+                PartSize::AtMost(limit) => index > 0 && longer.len() > limit,
+            };
+            if is_full {
                 finish(&mut out, start);
                 start = out.len();
                 put_head(&mut out, Head { is_continuation: true, ..Head::default() });
@@ -118,7 +142,7 @@ mod tests {
         #[test]
         fn editing_in_place_equals_encoding_anew(
             changes in vec((0..6_u32, of(vec(any::<u8>(), 0..200)), of(vec(any::<u8>(), 0..200)), of(0..300_u64)), 0..12),
-            part_bytes in 0..600_usize,
+            size in prop_oneof![(0..600_usize).prop_map(PartSize::Above), (0..600_usize).prop_map(PartSize::AtMost)],
         ) {
             let rows = Vec::from_iter(changes.iter().map(|(table, before, after, tombstone)| {
                 let (before, after) = (before.as_deref(), after.as_deref());
@@ -133,11 +157,11 @@ mod tests {
                     None => merged.push(*row),
                 }
             }
-            let mut records = encode(&rows, usize::MAX);
+            let mut records = encode(&rows, PartSize::Above(usize::MAX));
             merge_changes(&mut records, 1);
-            prop_assert_eq!(&records, &encode(&merged, usize::MAX));
-            split_into_parts(&mut records, 1, part_bytes);
-            prop_assert_eq!(records, encode(&merged, part_bytes));
+            prop_assert_eq!(&records, &encode(&merged, PartSize::Above(usize::MAX)));
+            split_into_parts(&mut records, 1, size);
+            prop_assert_eq!(records, encode(&merged, size));
         }
     }
 }

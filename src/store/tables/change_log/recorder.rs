@@ -6,15 +6,19 @@ use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::change_record::{Head, LoggedRow, TableChange, finish, put_head, put_row, put_table};
-use super::record_layout::{merge_changes, split_into_parts};
-use ddb_model::{HistoryLimits, THIRD_EDITION, Thresholds};
+use super::record_layout::{PartSize, merge_changes, split_into_parts};
+use ddb_model::{HistoryLimits, SEVENTH_EDITION, THIRD_EDITION, Thresholds};
 
 /// The size limit of a record in edition 2, which has to fit into a frame of a snapshot. After a larger write the history
 /// starts over.
 const MAX_RECORD: usize = 12 << 20;
 
-/// Since edition 3, a record is divided into parts of about this size.
-pub(crate) const PART_BYTES: usize = 4 << 20;
+/// In editions 3 to 6, a record is divided into parts of about this size.
+const PART_BYTES: usize = 4 << 20;
+
+/// The most bytes of a chunk in the file, unless a single part has more: with its key it fills 16 pages. Since edition
+/// 7 it also bounds the parts of a record, so it must not change.
+pub(crate) const CHUNK_BYTES: usize = 65_000;
 
 /// The size limit of all parts together, even if the history may be larger.
 const MAX_PARTS_BYTES: u64 = 2 << 30;
@@ -25,6 +29,16 @@ pub(crate) fn max_record_bytes(edition: u32, limits: HistoryLimits) -> u64 {
         return MAX_RECORD.min(Thresholds::current().record_bytes) as u64;
     }
     limits.max_bytes.min(MAX_PARTS_BYTES)
+}
+
+/// How an edition divides a record, if it does. The digest covers the parts.
+fn part_size(edition: u32) -> Option<PartSize> {
+    let threshold = Thresholds::current().record_bytes;
+    match edition {
+        ..THIRD_EDITION => None,
+        THIRD_EDITION..SEVENTH_EDITION => Some(PartSize::Above(PART_BYTES.min(threshold))),
+        SEVENTH_EDITION.. => Some(PartSize::AtMost(CHUNK_BYTES.min(threshold))),
+    }
 }
 
 /// The records of a batch.
@@ -168,13 +182,13 @@ impl Recorder {
             merge_changes(&mut self.records, start);
         }
         add_to_checksum(checksum, &self.records[start..]);
-        let (bytes, part_bytes) = (self.records.len() - start, PART_BYTES.min(Thresholds::current().record_bytes));
+        let bytes = self.records.len() - start;
         if bytes as u64 > max_record_bytes(edition, limits) {
             self.records.truncate(start);
             return false;
         }
-        if edition >= THIRD_EDITION && bytes > part_bytes {
-            split_into_parts(&mut self.records, start, part_bytes);
+        if let Some(size) = part_size(edition) {
+            split_into_parts(&mut self.records, start, size);
         }
         self.first.get_or_insert(revision);
         true
@@ -269,6 +283,22 @@ mod tests {
         assert!(recorder.end(&mut None, THIRD_EDITION, HistoryLimits::default()));
         let told = [(b"b".to_vec(), Some(b"1".to_vec()), None), (b"a".to_vec(), None, Some(b"1".to_vec()))];
         assert_eq!(rows(&recorder), told);
+    }
+
+    #[test]
+    fn parts_fit_a_chunk_from_edition_7() {
+        let part_lengths = |edition| {
+            let mut recorder = Recorder::default();
+            recorder.begin(5, 0, 5);
+            (0..5_u8).for_each(|key| change(&mut recorder, &[key], b"", &[7; 30_000]));
+            assert!(recorder.end(&mut None, edition, HistoryLimits::default()));
+            let mut records = recorder.records().unwrap().1;
+            Vec::from_iter(
+                std::iter::from_fn(|| take("log", &mut records).unwrap()).map(|part| part.bytes.len() / 1_000),
+            )
+        };
+        assert_eq!(part_lengths(SEVENTH_EDITION - 1), [150]);
+        assert_eq!(part_lengths(SEVENTH_EDITION), [60, 60, 30]);
     }
 
     #[test]

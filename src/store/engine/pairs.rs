@@ -1,0 +1,182 @@
+//! The pairs inside a write transaction, and how sorted changes are applied to them.
+//!
+//! A single change searches from the root and rewrites its leaf, and ascending new keys leave their pages half empty.
+//! A *run* is a sequence of changes that leaves no key of its range as it is: each is new, replaced or deleted. Its
+//! range is removed as a whole, and its values fill new pages, so that each leaf is built once. Looking for a run costs
+//! a search, and so becomes rarer while none is found.
+
+use std::iter::Peekable;
+use std::ops::Bound;
+
+use redb::{ReadableTable as _, Table};
+
+use super::database::{check, with_checksum};
+use crate::error::StoreError;
+
+/// A change of a pair; `None` deletes it.
+pub(crate) type ChangeRef<'c> = (&'c [u8], Option<&'c [u8]>);
+
+/// Shorter runs are quicker one change at a time.
+const MIN_RUN: usize = 16;
+/// The size of the old and new pairs after which a run ends, so that a commit can follow.
+const MAX_RUN_BYTES: usize = 256 << 10;
+/// The most single changes between two searches for a run.
+const MAX_BACKOFF: usize = 64;
+
+/// What a transaction keeps between its uses of the pairs.
+#[derive(Default)]
+pub(super) struct Tally {
+    /// The growth of the pairs, in bytes.
+    pub(super) growth: i64,
+    /// The number of single changes between two searches for a run.
+    backoff: usize,
+    /// How many of them are left.
+    singles_left: usize,
+}
+
+/// Consecutive changes, between whose keys the file has no others.
+#[derive(Default)]
+struct Run<'c> {
+    changes: Vec<ChangeRef<'c>>,
+    /// The size of the pairs that they replace or delete.
+    old_bytes: usize,
+}
+
+/// The pairs inside a write transaction.
+pub(crate) struct Pairs<'a> {
+    table: Table<'a, &'static [u8], &'static [u8]>,
+    file: &'a str,
+    /// The stored form of a value.
+    stored: Vec<u8>,
+    tally: &'a mut Tally,
+}
+
+impl<'a> Pairs<'a> {
+    pub(super) fn new(table: Table<'a, &'static [u8], &'static [u8]>, file: &'a str, tally: &'a mut Tally) -> Self {
+        Pairs { table, file, stored: Vec::new(), tally }
+    }
+
+    /// Applies at least one of these changes with ascending keys, and more as long as `goes_on` returns true.
+    pub(super) fn change_while<'c>(
+        &mut self,
+        changes: &mut Peekable<impl Iterator<Item = ChangeRef<'c>>>,
+        goes_on: impl Fn() -> bool,
+    ) -> Result<(), StoreError> {
+        while let Some(&change) = changes.peek() {
+            if self.tally.singles_left > 0 {
+                self.tally.singles_left -= 1;
+                changes.next();
+                self.apply_single(change)?;
+            } else {
+                let run = self.take_run(change.0, changes)?;
+                if run.changes.len() >= MIN_RUN {
+                    self.apply_run(&run)?;
+                    self.tally.backoff = 0;
+                } else {
+                    run.changes.into_iter().try_for_each(|change| self.apply_single(change))?;
+                    self.tally.backoff = (self.tally.backoff * 2 + 1).min(MAX_BACKOFF);
+                }
+                self.tally.singles_left = self.tally.backoff;
+            }
+            if !goes_on() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the run that begins with the next change, whose key is `first`.
+    fn take_run<'c>(
+        &self,
+        first: &[u8],
+        changes: &mut Peekable<impl Iterator<Item = ChangeRef<'c>>>,
+    ) -> Result<Run<'c>, StoreError> {
+        let failed = |error| StoreError::redb(self.file, error);
+        let mut cursor = self.table.lower_bound(Bound::Included(first)).map_err(failed)?;
+        let mut next_old = cursor.next().map_err(failed)?;
+        let mut run = Run::default();
+        let mut new_bytes = 0;
+        while run.old_bytes.max(new_bytes) < MAX_RUN_BYTES
+            && let Some((key, value)) =
+                changes.next_if(|(key, _)| next_old.as_ref().is_none_or(|(old_key, _)| *key <= old_key.value()))
+        {
+            debug_assert!(run.changes.last().is_none_or(|(previous, _)| *previous < key), "keys ascend");
+            run.changes.push((key, value));
+            new_bytes += key.len() + value.map_or(0, <[u8]>::len);
+            if let Some((_, old_value)) = next_old.take_if(|(old_key, _)| old_key.value() == key) {
+                run.old_bytes += key.len() + old_value.value().len();
+                next_old = cursor.next().map_err(failed)?;
+            }
+        }
+        Ok(run)
+    }
+
+    fn apply_run(&mut self, run: &Run<'_>) -> Result<(), StoreError> {
+        let (Some(&(first, _)), Some(&(last, _))) = (run.changes.first(), run.changes.last()) else { return Ok(()) };
+        let failed = |error| StoreError::redb(self.file, error);
+        if run.old_bytes > 0 {
+            let mut removed_bytes = 0;
+            let remove = |key: &[u8], stored: &[u8]| {
+                removed_bytes += key.len() + stored.len();
+                false
+            };
+            self.table.retain_in(first..=last, remove).map_err(failed)?;
+            debug_assert_eq!(removed_bytes, run.old_bytes, "a run changes all keys of its range");
+            self.tally.growth -= removed_bytes as i64;
+        }
+        let mut gap = self.table.lower_bound_mut(Bound::Included(first)).map_err(failed)?;
+        for &(key, value) in &run.changes {
+            if let Some(value) = value {
+                let stored = with_checksum(&mut self.stored, key, value);
+                gap.insert_before(key, stored).map_err(|error| StoreError::redb(self.file, error))?;
+                self.tally.growth += (key.len() + stored.len()) as i64;
+            }
+        }
+        gap.close().map_err(failed)
+    }
+
+    fn apply_single(&mut self, (key, value): ChangeRef<'_>) -> Result<(), StoreError> {
+        match value {
+            Some(value) => self.put(key, value),
+            None => self.delete(key),
+        }
+    }
+
+    pub(crate) fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
+        let stored = with_checksum(&mut self.stored, key, value);
+        let before = self.table.insert(key, stored).map_err(|error| StoreError::redb(self.file, error))?;
+        self.tally.growth += (key.len() + stored.len()) as i64;
+        self.tally.growth -= before.map_or(0, |before| (key.len() + before.value().len()) as i64);
+        Ok(())
+    }
+
+    pub(crate) fn delete(&mut self, key: &[u8]) -> Result<(), StoreError> {
+        let before = self.table.remove(key).map_err(|error| StoreError::redb(self.file, error))?;
+        self.tally.growth -= before.map_or(0, |before| (key.len() + before.value().len()) as i64);
+        Ok(())
+    }
+
+    /// The name of the file, for messages.
+    pub(crate) fn file(&self) -> &str {
+        self.file
+    }
+
+    /// Calls `look` with the value of `key`, if it exists.
+    pub(crate) fn look<T>(
+        &self,
+        key: &[u8],
+        look: impl FnOnce(&[u8]) -> Result<T, StoreError>,
+    ) -> Result<Option<T>, StoreError> {
+        let found = self.table.get(key).map_err(|error| StoreError::redb(self.file, error))?;
+        found.map(|stored| check(self.file, key, stored.value()).and_then(look)).transpose()
+    }
+
+    /// The first keys from `from` (inclusive) to `to` (exclusive), at most `limit`.
+    pub(crate) fn first_keys(&self, from: &[u8], to: &[u8], limit: usize) -> Result<Vec<Vec<u8>>, StoreError> {
+        let range = self.table.range(from..to).map_err(|error| StoreError::redb(self.file, error))?;
+        range
+            .take(limit)
+            .map(|pair| pair.map(|(key, _)| key.value().to_vec()).map_err(|error| StoreError::redb(self.file, error)))
+            .collect()
+    }
+}
