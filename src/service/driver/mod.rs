@@ -10,6 +10,7 @@ mod connection;
 mod describe;
 mod execute;
 mod open_streams;
+mod repeated_steps;
 
 pub use batch::BatchResult;
 pub use connection::Connection;

@@ -23,7 +23,9 @@ use ddb_model::{
 
 impl Executor<'_> {
     pub(crate) fn insert(&mut self, own: &Insert) -> Result<SqlResult, SqlError> {
-        if own.dml.is_numbering() {
+        if !self.statements.repeats.is_empty() {
+            return self.insert_repeated(own);
+        } else if own.dml.is_numbering() {
             return self.raise_ids(own);
         }
         let table = self.table(TableRight::Insert, &own.dml.table)?;
@@ -170,10 +172,7 @@ impl Executor<'_> {
 
     /// The rows of an INSERT, and their columns. The values for the `subtyped` columns come with their subtypes.
     fn new_rows(&self, table: &Table, own: &Insert, subtyped: &[usize]) -> Result<(Targets, Rows), SqlError> {
-        let mut places = own.columns.as_ref().map_or_else(
-            || Ok(all_places(table)),
-            |names| check_settable(table, "INSERT into", places(table, names)?),
-        )?;
+        let mut places = insert_places(table, own)?;
         let without_values = |rows| Ok((Targets::new(std::iter::empty()), (rows, self.notes.budget.empty())));
         let Some(text) = &own.rows else { return without_values(vec![Vec::new()]) };
         // Other kinds of table convert a value by the type of its expression.
@@ -360,8 +359,14 @@ fn differ_in_sql(table: &Table, old: &Value, new: &Value) -> bool {
     }
 }
 
+/// The positions of the columns that an INSERT gives values; `None` stands for the row id.
+pub(super) fn insert_places(table: &Table, own: &Insert) -> Result<Vec<Option<usize>>, SqlError> {
+    let Some(names) = &own.columns else { return Ok(all_places(table)) };
+    Ok(check_settable(table, "INSERT into", places(table, names)?)?)
+}
+
 /// Of two values for a column SQLite takes the first, but for an integer row id the last.
-fn insert_targets(table: &Table, places: Vec<Option<usize>>) -> Targets {
+pub(super) fn insert_targets(table: &Table, places: Vec<Option<usize>>) -> Targets {
     let last_id = places.iter().rposition(Option::is_none).filter(|_| table.ids() == Ids::Int);
     Targets::new(places.into_iter().enumerate().rev().chain(last_id.map(|index| (index, None))))
 }

@@ -11,10 +11,18 @@ use crate::query::Query;
 use crate::text::{lex, unquote};
 use crate::transaction::Executor;
 use crate::values::{convert_value, value};
-use ddb_model::Value;
+use ddb_model::{Failure, Value};
 
 /// Cancellation is checked after this many rows.
 const ROWS_PER_CHECK: usize = 256;
+
+/// The value that SQLite would return for a parameter.
+pub(super) fn as_bound(given: &Value) -> Result<Value, Failure> {
+    match value::given(given) {
+        ToSqlOutput::Borrowed(bound) => convert_value::own(bound),
+        _ => Ok(given.clone()),
+    }
+}
 
 impl Executor<'_> {
     /// The rows of a list with `width` values each. `None` if it has a parameter that is not the user's.
@@ -34,9 +42,9 @@ impl Executor<'_> {
                     Value::Int(if is_negative { -number } else { number })
                 }
                 Ok(TK_FLOAT) => self.read_float(&mut cast, token, is_negative)?,
-                Ok(TK_VARIABLE) => match self.statements.given.get(&token[1..]).map(value::given) {
-                    Some(ToSqlOutput::Borrowed(given)) => convert_value::own(given)?,
-                    _ => return Ok(None),
+                Ok(TK_VARIABLE) => match self.statements.given.get(&token[1..]) {
+                    Some(given) => as_bound(given)?,
+                    None => return Ok(None),
                 },
                 Ok(TK_RP) => {
                     debug_assert_eq!(row.len(), width);

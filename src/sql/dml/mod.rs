@@ -5,6 +5,7 @@
 //! `last_write` has the functions that tell about earlier statements. `check_comparisons` refuses rows that were found
 //! by mistake. `insert`, `upsert`, `update_delete` and `take_next` write to the draft. `command_defaults` computes
 //! defaults for writes other than SQL. `external_content` has the rules for FTS5 tables that index another table.
+//! `listed_values` and `repeated_insert` are the quick paths for many rows of plain values.
 
 mod check_comparisons;
 mod command_defaults;
@@ -19,6 +20,7 @@ mod last_write;
 mod listed_values;
 mod new_ids;
 mod new_values;
+mod repeated_insert;
 mod returning;
 mod row_order;
 mod scan_order;

@@ -39,6 +39,9 @@ pub struct Statements {
     /// The command that runs in their place, if they are its footprint.
     #[doc(hidden)]
     pub command: Option<Arc<ddb_model::Write>>,
+    /// If there are any, their only `INSERT` runs once with each of these lists of arguments, and returns the rowids.
+    #[doc(hidden)]
+    pub repeats: Arc<[Vec<Value>]>,
     /// The values of the parameters, by the names in the statements.
     pub(crate) given: HashMap<String, Value>,
     pub(crate) flags: ParameterFlags,
@@ -137,6 +140,7 @@ impl Statements {
             cluster_catalog: None,
             remote_schemas: None,
             command: None,
+            repeats: Arc::default(),
             given,
             flags,
             numbering_warning,
@@ -222,6 +226,12 @@ impl Syntax {
     /// Whether there is a single statement, without BEGIN or PRAGMA, which only reads the tables.
     pub fn is_query(&self) -> bool {
         self.is_query
+    }
+
+    /// Whether there is a single statement, which is an `INSERT`.
+    #[doc(hidden)]
+    pub fn is_insert(&self) -> bool {
+        matches!(self.all[..], [Statement::Insert(_)])
     }
 
     pub(crate) fn check_stays_open(&self) -> Result<(), Failure> {

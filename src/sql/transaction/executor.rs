@@ -168,7 +168,7 @@ impl<'a> Executor<'a> {
                 })?;
             results.extend(statement.has_result().then_some(result));
         }
-        if statements.context.is_driver && matches!(statements.all[..], [Statement::Insert(_)]) {
+        if statements.context.is_driver && statements.is_insert() {
             results.push(self.last.to_result());
         }
         Ok(results)

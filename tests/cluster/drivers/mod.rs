@@ -1,6 +1,7 @@
 //! The protocol of libSQL's drivers.
 
 mod defaults;
+mod executemany;
 mod go_driver;
 mod hrana;
 mod hrana_catalog;

@@ -56,9 +56,10 @@ pub(crate) async fn cursor(session: &Session, request: RequestContext) -> Result
 
 impl Runner {
     async fn run_steps(&mut self, steps: Vec<Step>, batch: &mut Batch) {
-        for step in steps {
+        let mut steps = steps.into_iter();
+        while let Some(step) = steps.next() {
             let index = batch.outcomes.len();
-            let result = self.run_step(batch, step, Some(index)).await;
+            let result = self.run_step(batch, step, steps.as_slice(), Some(index)).await;
             if let Some(Err(failure)) = &result {
                 self.out.extend(format!(r#"{{"type":"step_error","step":{index},"error":"#).as_bytes());
                 write_error(&mut self.out, failure);

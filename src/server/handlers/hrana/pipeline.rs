@@ -74,11 +74,12 @@ impl Runner {
     async fn batch(&mut self, steps: Vec<Step>) {
         let mut batch = self.begin_batch(&steps).await;
         self.out.extend(br#""batch","result":{"step_results":["#);
-        for step in steps {
+        let mut steps = steps.into_iter();
+        while let Some(step) = steps.next() {
             let comma = (!batch.outcomes.is_empty()).then_some(b',');
             self.out.extend(comma);
             self.errors.extend(comma);
-            let result = self.run_step(&mut batch, step, None).await;
+            let result = self.run_step(&mut batch, step, steps.as_slice(), None).await;
             match &result {
                 Some(Err(failure)) => write_error(&mut self.errors, failure),
                 _ => self.errors.extend(b"null"),

@@ -133,6 +133,11 @@ impl Session {
         reply
     }
 
+    /// Whether a transaction is open on this node.
+    pub(crate) fn is_host_of(&self, id: TransactionId) -> bool {
+        id.host == self.service.shards.node_id() && self.service.transactions.get(id.secret).is_some()
+    }
+
     pub(super) fn ending_of(&self, id: TransactionId) -> Result<Reply, Failure> {
         let committed = |revision| Reply::Committed(CommitReport { revision, ..CommitReport::default() });
         self.service.transactions.ending(id.secret).map_or(Ok(Reply::Missing), |ending| ending.map(committed))
@@ -167,8 +172,10 @@ impl Turn<'_> {
     }
 
     pub(super) async fn serve(&mut self, request: Request) -> Result<Reply, Failure> {
-        let may_take_long =
-            matches!(request, Request::Execute(_) | Request::Command(_) | Request::RollbackTo(_) | Request::Commit);
+        let may_take_long = matches!(
+            request,
+            Request::Execute(_) | Request::Repeat(..) | Request::Command(_) | Request::RollbackTo(_) | Request::Commit
+        );
         if may_take_long && self.open.draft.as_ref().is_some_and(|draft| draft.is_large()) {
             self.deadline = self.session.large_deadline(self.deadline)?;
         }
@@ -179,7 +186,7 @@ impl Turn<'_> {
                 *self.open = OpenTransaction { mode, savepoints, began_with_savepoint, ..OpenTransaction::default() };
                 return self.begin().await;
             }
-            Request::Execute(_) | Request::Command(_) => {
+            Request::Execute(_) | Request::Repeat(..) | Request::Command(_) => {
                 return match self.execute(&request).await? {
                     Placed::Here(executed) => Ok(Reply::Done(executed)),
                     Placed::Elsewhere(shard) => self.move_to(shard, request).await,

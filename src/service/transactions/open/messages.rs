@@ -77,6 +77,9 @@ pub(crate) enum Request {
     Command(Arc<ddb_model::Write>),
     /// Follows the `Begin` of a transaction that restarts. Since protocol 8.
     Replay(Arc<Restart>),
+    /// An `INSERT` with a list of arguments for each row. It is never sent to another node, and so has to stay the last.
+    #[serde(skip)]
+    Repeat(Arc<SqlQuery>, Arc<[Vec<ddb_model::Value>]>),
 }
 
 /// What it takes to begin a transaction again in another shard.

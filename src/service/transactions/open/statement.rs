@@ -63,6 +63,12 @@ impl Turn<'_> {
             Request::Execute(query) => {
                 Ok((query.clone(), self.session.parse_in(query, self.context, self.deadline).await?))
             }
+            Request::Repeat(query, repeats) => {
+                let mut statements = self.session.parse_text(query, self.deadline).await?;
+                statements.context = self.context;
+                statements.repeats = repeats.clone();
+                Ok((query.clone(), Arc::new(statements)))
+            }
             Request::Command(write) => {
                 let query = Arc::new(command_footprint(write)?);
                 let mut statements = self.session.parse_text(&query, self.deadline).await?;
@@ -177,8 +183,8 @@ impl Turn<'_> {
     fn run_inline(&mut self, query: &SqlQuery, statements: &Statements) -> Option<(Vec<SqlResult>, Vec<String>)> {
         let now_ms = self.statement_time();
         let behaviors = &self.session.service.behaviors;
-        let text =
-            TextHash::of(query).filter(|text| !statements.declare() && behaviors.get(*text) != Some(Behavior::Slow))?;
+        let may_be_quick = !statements.declare() && statements.repeats.is_empty();
+        let text = TextHash::of(query).filter(|text| may_be_quick && behaviors.get(*text) != Some(Behavior::Slow))?;
         behaviors.run_inline(text, |cancellation| {
             let output =
                 self.open.draft.as_mut()?.execute(statements, (now_ms, time_uuids(now_ms)), cancellation).ok()?;

@@ -1,0 +1,56 @@
+//! Runs the steps of an `executemany` in one turn of their transaction, if this node has it.
+
+use std::sync::Arc;
+
+use super::batch::BatchResult;
+use super::baton::Attachment;
+use super::connection::Connection;
+use super::execute::DriverQuery;
+use crate::transactions::Request;
+use ddb_model::{Code, Failure, SqlParams, SqlResult, Value};
+use ddb_sql::{DriverStatement, Statements, in_sqlite_words};
+
+impl Connection {
+    /// Runs an `INSERT` that has just succeeded with further arguments. `None` if nothing was written, and the steps have to
+    /// run one by one. An error has ended the transaction.
+    #[crate::boxed]
+    pub async fn execute_repeated(
+        &mut self,
+        queries: Vec<DriverQuery>,
+        status: fn(Code) -> u16,
+    ) -> Option<Result<Vec<BatchResult>, Failure>> {
+        let session = self.session.for_statement();
+        let (id, Attachment::Attached) = self.baton.transaction? else { return None };
+        if session.is_sharded() || !session.is_host_of(id) {
+            return None;
+        }
+        let statement = DriverStatement::parse(&queries.first()?.text).ok().filter(|own| !own.counts_changes)?;
+        let mut bound =
+            queries.into_iter().map(|DriverQuery { text, listed, named }| statement.bind(&text, listed, &named, 0));
+        let first = bound.next()?.ok()?;
+        let statements = Statements::parse(&first).ok().filter(|statements| statements.is_insert())?;
+        let mut repeats = Vec::new();
+        for query in [Ok(first.clone())].into_iter().chain(bound) {
+            let SqlParams::Listed(arguments) = query.ok()?.params else { return None };
+            repeats.push(arguments);
+        }
+
+        session.audit_statements(&statements, false);
+        let executed = match Box::pin(self.send(&session, Request::Repeat(Arc::new(first), repeats.into()))).await {
+            Err(_) if session.is_host_of(id) => return None,
+            reply => reply.map(|reply| reply.into_executed()),
+        };
+        session.finish_statement(executed.as_ref().map(|executed| Some(executed.revision)), status);
+        let rowids = match executed {
+            Ok(executed) => executed.results.0.into_iter().next().unwrap_or_default().rows,
+            Err(failure) => return Some(Err(in_sqlite_words(failure, None))),
+        };
+        let record = |rowid: Vec<Value>| {
+            let own = SqlResult { changed: Some(1), ..SqlResult::default() };
+            let last_write = SqlResult { rows: vec![rowid], ..SqlResult::default() };
+            let result = self.record_write(&statements, vec![own, last_write]);
+            BatchResult { result, last_insert_rowid: self.last_insert_rowid(), ..BatchResult::default() }
+        };
+        Some(Ok(rowids.into_iter().map(record).collect()))
+    }
+}
