@@ -296,6 +296,12 @@ bench-statements: ## An ORM's statements, beside the program BEFORE=path
 	$(MAKE) --no-print-directory program
 	contrib/bench/statements "$(PROGRAM)" "$(BEFORE)" $(ARGS)
 
+# Needs sqlite3 and PostgreSQL. BEFORE=path adds an earlier program, PEERS=none leaves out the other databases, and
+# ARGS="--replicated --rows 20000" passes options. Here and in the other comparisons with PostgreSQL, POSTGRES_BIN=DIR/bin
+# names its programs. The manual's are those of: micromamba create -p DIR -c conda-forge postgresql=18
+bench-bulk: program ## Imports, restores and large transactions, beside SQLite and PostgreSQL
+	contrib/bench/bulk "$(PROGRAM)" $(if $(BEFORE),--before "$(BEFORE)") $(if $(PEERS),--peers $(PEERS)) $(ARGS)
+
 # DOCUMENTS=1000000 is ten times the usual size.
 bench-full-text: program ## Full-text search, beside SQLite's
 	contrib/bench/full-text "$(PROGRAM)" $(if $(DOCUMENTS),--documents $(DOCUMENTS)) $(ARGS)

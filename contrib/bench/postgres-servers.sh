@@ -4,9 +4,14 @@
 # Debian keeps the server programs out of PATH.
 find_postgres() {
     local program
-    if ! command -v initdb > /dev/null && command -v pg_config > /dev/null; then PATH=$(pg_config --bindir):$PATH; fi
+    if [ -n "${POSTGRES_BIN:-}" ]; then
+        [ -x "$POSTGRES_BIN/initdb" ] || fail "POSTGRES_BIN names no folder with initdb: $POSTGRES_BIN" 2
+        PATH=$(realpath "$POSTGRES_BIN"):$PATH
+    elif ! command -v initdb > /dev/null && command -v pg_config > /dev/null; then
+        PATH=$(pg_config --bindir):$PATH
+    fi
     for program in initdb pg_ctl pg_basebackup psql pgbench; do
-        command -v $program > /dev/null || fail "$program is not there; install the server of PostgreSQL, or add it to PATH" 2
+        command -v $program > /dev/null || fail "$program is not there; install the server of PostgreSQL, or set POSTGRES_BIN" 2
     done
     if [ $EUID = 0 ]; then
         need runuser

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from typing import Any
 
 from .engines import Engine, Node, QueryError, Rows
 from .workload import Query, Value
@@ -27,14 +28,19 @@ class Driver(Engine):
         with self.node.turn():
             yield
 
-    def execute(self, query: Query) -> Rows:
-        """Returns integers as texts, as the protocol does."""
-        request = {"type": "execute", "stmt": {"sql": query.sql, "args": list(map(encode, query.params))}}
+    def send(self, request: dict[str, Any]) -> dict[str, Any]:
+        """Returns the result of a request of the protocol."""
         response = self.node.post("/v2/pipeline", {"baton": self.baton, "requests": [request]})
         if "results" not in response or response["results"][0]["type"] != "ok":
             raise QueryError(f"ddb: {response}")
         self.baton = response["baton"]
-        return [[cell.get("value") for cell in row] for row in response["results"][0]["response"]["result"]["rows"]]
+        result: dict[str, Any] = response["results"][0]["response"].get("result", {})
+        return result
+
+    def execute(self, query: Query) -> Rows:
+        """Returns integers as texts, as the protocol does."""
+        result = self.send({"type": "execute", "stmt": {"sql": query.sql, "args": list(map(encode, query.params))}})
+        return [[cell.get("value") for cell in row] for row in result["rows"]]
 
 
 class Transaction(Driver):

@@ -11,7 +11,7 @@ import sys
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +27,17 @@ class QueryError(Exception):
 
 class QueryTimeout(QueryError):
     """A query reached ddb's timeout."""
+
+
+def free_ports(count: int) -> list[int]:
+    with ExitStack() as stack:
+        sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        return [free.getsockname()[1] for free in sockets]
+
+
+def process_cpu_seconds(pid: int) -> float:
+    """Reads Linux's CPU clock of a process, which includes threads that have ended."""
+    return time.clock_gettime((~pid << 3) | 2)
 
 
 class Engine(ABC):
@@ -64,17 +75,24 @@ class Sqlite(Engine):
 
 
 class Node(Engine):
-    def __init__(self, binary: Path, directory: Path, timeout: int, shard: int = 0) -> None:
-        with socket.socket() as free:
-            free.bind(("127.0.0.1", 0))
-            port = free.getsockname()[1]
+    def __init__(
+        self, binary: Path, directory: Path, timeout: int, shard: int = 0, ports: Sequence[int] = (), index: int = 0
+    ) -> None:
+        """Starts the only node of a shard, or that with this index among the nodes with these ports."""
+        ports = ports or free_ports(1)
+        port = ports[index]
         self.binary, self.directory, self.timeout = binary, directory, timeout
         self.address = f"http://127.0.0.1:{port}"
         # The caller's settings must neither change the node nor send a command to another cluster.
         self.env = {name: value for name, value in os.environ.items() if not name.startswith("DDB_")}
         self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout + 30)
-        self.id = 100 * shard + 1
-        config = {"data_dir": "data", "nodes": [{"id": self.id, "address": self.address}]}
+        first_id = 100 * shard + 1
+        self.id = first_id + index
+        nodes = [{"id": first_id + n, "address": f"http://127.0.0.1:{other}"} for n, other in enumerate(ports)]
+        config: dict[str, object] = {"data_dir": "data", "nodes": nodes}
+        if len(ports) > 1:
+            # The nodes share this machine's cores, so heartbeats can be late.
+            config["election_timeout_ms"] = 1000
         (directory / "config.json").write_text(json.dumps({**config, "shard": shard} if shard else config))
         self.start()
 
@@ -88,16 +106,16 @@ class Node(Engine):
         self.process.terminate()
         self.process.wait()
 
-    def run_command(self, *args: str) -> None:
+    def run_command(self, *args: str) -> str:
         command = [str(self.binary), "-e", self.address, "-q", *args]
         result = subprocess.run(command, cwd=self.directory, env=self.env, capture_output=True, text=True)
         if result.returncode:
             log = (self.directory / "log").read_text()[-2000:]
             sys.exit(f"ddb {args[0]} failed:\n{result.stderr}\nnode log:\n{log}")
+        return result.stdout
 
     def cpu_seconds(self) -> float:
-        """Reads Linux's CPU clock of the process, which includes threads that have ended."""
-        return time.clock_gettime((~self.process.pid << 3) | 2)
+        return process_cpu_seconds(self.process.pid)
 
     @contextmanager
     def turn(self) -> Iterator[None]:
