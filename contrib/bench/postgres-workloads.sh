@@ -21,12 +21,13 @@ twelve=(
     'SELECT balance FROM accounts WHERE id = :id + 1'
 )
 
-# Sets $sql, $write, and $most, the highest value of :id.
+# Sets $sql, $write, $level unless it is the default, and $most, the highest value of :id.
 choose_workload() {
     local credit='UPDATE accounts SET balance = balance + 1 WHERE id = :id'
-    write=true most=$rows
+    write=true most=$rows level=''
     case $1 in
         select) write=false sql='SELECT balance, note FROM accounts WHERE id = :id' ;;
+        leader) choose_workload select && level=leader ;;
         index) write=false sql='SELECT id, balance FROM accounts WHERE owner = :id / 10' ;;
         insert) sql="INSERT INTO events (account, note) VALUES (:id, 'a note') RETURNING id" ;;
         update) sql=$credit ;;
@@ -40,7 +41,7 @@ choose_workload() {
             sql=${sql%; } most=$((rows - 1))
             ;;
         get) sql= ;;
-        *) fail "there is no workload '$1'; ONLY takes select, index, insert, update, hot, transfer, open, batch12, open12 and get" 2 ;;
+        *) fail "there is no workload '$1'; ONLY takes select, leader, index, insert, update, hot, transfer, open, batch12, open12 and get" 2 ;;
     esac
 }
 

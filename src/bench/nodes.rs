@@ -23,7 +23,8 @@ pub struct Nodes {
     cluster_id: Option<String>,
     given_hosts: Vec<String>,
     table: String,
-    level: Level,
+    /// The name of the level of reads.
+    level: &'static str,
     /// How many sessions share a connection.
     streams: usize,
     /// The shared connections, by host and number.
@@ -53,10 +54,17 @@ impl Nodes {
             cluster_id: None,
             given_hosts: Vec::new(),
             table: table.into(),
-            level,
+            level: if level == Level::Stale { "stale" } else { "linearizable" },
             streams: 1,
             trunks,
         })
+    }
+
+    /// The same nodes, read at the level of this name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_level(self, level: &'static str) -> Nodes {
+        Nodes { level, ..self }
     }
 
     /// Uses the nodes that are up now; a session changes its node when it loses the connection.
@@ -114,7 +122,6 @@ impl Target for Nodes {
     type Session = Node;
 
     fn session(&self, worker: usize) -> Node {
-        let stale = if self.level == Level::Stale { "level=stale" } else { "level=linearizable" };
         let (connection, name) = (self.connection(worker, 0), self.table.clone());
         Node {
             nodes: self.clone(),
@@ -123,7 +130,7 @@ impl Target for Nodes {
             connection,
             table: format!("/v1/tables/{name}"),
             name,
-            level: stale,
+            level: self.level,
         }
     }
 }
@@ -173,7 +180,7 @@ impl Session for Node {
     }
 
     async fn get(&mut self, key: u64) -> Result<Option<Vec<u8>>, String> {
-        let path = format!("{}/rows/{key}?{}", self.table, self.level);
+        let path = format!("{}/rows/{key}?level={}", self.table, self.level);
         match self.send(Method::GET, &path, "", String::new()).await? {
             (404, _) => Ok(None),
             answer => good(answer).map(|body| Some(body.to_vec())),
@@ -181,7 +188,7 @@ impl Session for Node {
     }
 
     async fn search(&mut self, group: u64) -> Result<u64, String> {
-        let path = format!("{}/rows?filter=grp%3D{group}&limit=10&{}", self.table, self.level);
+        let path = format!("{}/rows?filter=grp%3D{group}&limit=10&level={}", self.table, self.level);
         let body = good(self.send(Method::GET, &path, "", String::new()).await?)?;
         let found: Found = serde_json::from_slice(&body).map_err(|e| e.to_string())?;
         match found.rows.iter().find(|row| row.data.grp != group) {

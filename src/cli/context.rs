@@ -16,13 +16,14 @@ use crate::terminal::{Pages, output};
 use ddb_client::{Client, Credential, Endpoint, Warnings};
 use ddb_config::Config;
 use ddb_model::{Code, Level, Value};
+use ddb_protocol::ReadLevel;
 
 /// The default timeout of a command.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The client of the previous command, and its parameters.
 pub(crate) type Pool = Rc<RefCell<Option<(PoolKey, Client)>>>;
-type PoolKey = (Vec<Endpoint>, Level, Option<SavedContext>);
+type PoolKey = (Vec<Endpoint>, ReadLevel, Option<SavedContext>);
 
 /// The context of a command.
 pub(crate) struct Context {
@@ -37,7 +38,7 @@ pub(crate) struct Context {
     /// Whether to print less.
     pub(crate) quiet: bool,
     /// The read level.
-    pub(crate) level: Level,
+    pub(crate) level: ReadLevel,
     /// Whether the format was given on the command line.
     pub(crate) format_given: bool,
     /// How many words of the command line come after `--`.
@@ -175,11 +176,17 @@ impl Context {
     ///
     /// # Errors
     /// The token cannot be read.
-    pub(crate) fn reach(&self, endpoints: &[Endpoint], timeout: Duration, level: Level) -> Result<Client, CliError> {
+    pub(crate) fn reach(
+        &self,
+        endpoints: &[Endpoint],
+        timeout: Duration,
+        level: impl Into<ReadLevel>,
+    ) -> Result<Client, CliError> {
         let login = self.login(endpoints)?;
         let trusted = self.trusted(endpoints)?;
         let read_only = self.cluster.context()?.filter(|context| context.read_only);
-        let client = Client::trusting(trusted.as_deref(), endpoints, timeout, level)?.with_login(login);
+        let client = Client::trusting(trusted.as_deref(), endpoints, timeout, Level::default())?;
+        let client = client.with_level(level.into()).with_login(login);
         let client = if self.has_cluster_option() { client } else { learned_endpoints::inherit(client) };
         // With JSON, a warning about learned addresses waits until one is used, so that it joins no unrelated error.
         let client = if self.format.is_json() { client } else { client.warning(warn) };

@@ -16,9 +16,9 @@ use ddb_model::{
     Reloaded, Upgrade, VerifyReport, WriteOutcome,
 };
 use ddb_protocol::{
-    CreatedTable, RowObject, SlowRequests, TableInfo, TableList, Written, decode, encode_alter_table,
+    CreatedTable, ReadLevel, RowObject, SlowRequests, TableInfo, TableList, Written, decode, encode_alter_table,
     encode_create_index, encode_create_table, encode_finish_upgrade, encode_insert, encode_row_body, index_path,
-    level_name, row_path, table_path,
+    row_path, table_path,
 };
 use ddb_tls::client_config;
 
@@ -43,7 +43,7 @@ pub struct Client {
     pub(super) is_timeout_default: bool,
     pub(super) deadline: Instant,
     pub(super) patience: Duration,
-    pub(super) level: Level,
+    pub(super) level: ReadLevel,
     /// Called once if a call takes long, with the reason.
     pub(super) tell: Option<fn(&str)>,
     /// Called with each remark on what a write has converted.
@@ -113,7 +113,7 @@ impl Client {
             is_timeout_default: false,
             deadline,
             patience,
-            level,
+            level: level.into(),
             tell: None,
             remark: None,
             warn: None,
@@ -187,7 +187,14 @@ impl Client {
     #[doc(hidden)]
     #[must_use]
     pub fn linearizable(&self) -> Client {
-        Client { level: Level::Linearizable, ..self.clone() }
+        self.clone().with_level(ReadLevel::Linearizable)
+    }
+
+    /// The same client with another level.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_level(self, level: ReadLevel) -> Client {
+        Client { level, ..self }
     }
 
     /// The time from its creation to its deadline.
@@ -455,8 +462,8 @@ impl Client {
     /// A request with the client's level.
     pub(super) fn at_level(&self, request: Request) -> Request {
         match self.level {
-            Level::Linearizable => request,
-            Level::Stale => request.param("level", level_name(Level::Stale)),
+            ReadLevel::Linearizable => request,
+            level => request.param("level", level.name()),
         }
     }
 

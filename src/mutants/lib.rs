@@ -16,6 +16,8 @@ pub enum Mutant {
     NoQuorum,
     /// A linearizable read does not ask the leader.
     LocalRead,
+    /// The lease of a leader for reads at the level `leader` never ends.
+    EndlessLeaderLease,
     /// Snapshots omit the answers stored under idempotency keys.
     SnapshotWithoutKeys,
     /// The applied index is saved before the data instead of with it.
@@ -176,12 +178,13 @@ pub enum Mutant {
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 83] = [
+    pub const ALL: [(&str, Mutant); 84] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
         ("no-quorum", Mutant::NoQuorum),
         ("local-read", Mutant::LocalRead),
+        ("endless-leader-lease", Mutant::EndlessLeaderLease),
         ("snapshot-without-keys", Mutant::SnapshotWithoutKeys),
         ("applied-apart", Mutant::AppliedApart),
         ("id-twice", Mutant::IdTwice),

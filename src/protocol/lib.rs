@@ -64,7 +64,7 @@ pub use sql::{
     parse_sql_params,
 };
 pub use url::{
-    decode_segment, encode_segment, format_duration, level_name, parse_duration, parse_level, replacement_path,
-    row_path, table_path,
+    ReadLevel, decode_segment, encode_segment, format_duration, level_name, parse_duration, parse_level,
+    replacement_path, row_path, table_path,
 };
 pub use warnings::{Notices, append_warnings, decode_warnings};

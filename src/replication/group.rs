@@ -11,11 +11,10 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::group_state::{GroupState, Health};
 use super::members::node_of;
 use super::peer::{Dialer, Greeted};
-use super::read::{Barrier, ReadIndexError};
+use super::read::Barrier;
 use super::write::Batcher;
 use ddb_config::Config;
-use ddb_model::{AccessControl, AccessStep, Actor, AuthMode, Code, Failure, Level, Requester, Write};
-use ddb_mutants::{Mutant, on};
+use ddb_model::{AccessControl, AccessStep, Actor, AuthMode, Failure, Level, Requester, Write};
 use ddb_store::{StoreError, View};
 
 /// How long a request waits for a leader with a quorum. With the time to notice the loss, a minority refuses requests
@@ -70,6 +69,8 @@ pub struct Group {
     /// Batches that this node sends to the leader.
     pub(super) remote: Batcher,
     pub(super) barrier: Barrier,
+    /// For reads at the level `leader`, while this node leads.
+    pub(super) lease_barrier: Barrier,
 }
 
 impl Group {
@@ -161,38 +162,6 @@ impl Group {
         let _ = timeout_at(until, health.changed()).await;
     }
 
-    /// A consistent view of the tables, as fresh as `want` requires and limited to what `by` may see.
-    ///
-    /// # Errors
-    /// `no_leader` or `timeout` if that freshness cannot be confirmed in time; `unauthenticated`.
-    pub async fn read(&self, by: &Requester, want: ReadWant, deadline: Instant) -> Result<View, Failure> {
-        self.core.check_split(false)?;
-        if want.level == Level::Linearizable && !on(Mutant::LocalRead) {
-            self.core.check_fence("nothing was read")?;
-            let until = self.leader_until(deadline);
-            match self.read_barrier(until, deadline).await {
-                Ok(()) => {}
-                Err(ReadIndexError::Failed(failure)) => return Err(failure),
-                Err(ReadIndexError::Late) => return Err(self.not_in_time(until == deadline).await),
-            }
-            self.core.check_readable().await?;
-            if self.core.lacks_exact_default() {
-                // A new cluster has a leader a moment before it has that setting.
-                let mut applied = self.core.applied.clone();
-                let _ = Box::pin(timeout_at(until, applied.wait_for(|_| !self.core.lacks_exact_default()))).await;
-            }
-        } else if !self.core.has_data() {
-            // Boxed, here and below, because few reads need it, and it would make the futures of all reads larger.
-            Box::pin(self.core.await_applied(1, self.leader_until(deadline))).await.map_err(|_| self.core.no_data())?;
-        }
-        let view = self.core.store.view();
-        let view = match want.min_revision {
-            Some(least) if view.revision() < least => Box::pin(self.core.await_revision(least, deadline)).await?,
-            _ => view,
-        };
-        view.seen_by(by)
-    }
-
     /// Whether logins are required, as far as this node knows.
     pub fn auth_mode(&self) -> AuthMode {
         match self.core.store.auth_mode() {
@@ -245,40 +214,6 @@ impl Group {
     /// Users, tokens and their rights, as far as this node knows.
     pub fn access(&self) -> Arc<AccessControl> {
         self.core.store.access()
-    }
-
-    /// Why nothing was read; `own` says that the request's own timeout was the limit.
-    #[crate::boxed]
-    async fn not_in_time(&self, own: bool) -> Failure {
-        if own && self.core.health.borrow().fresh && !self.core.has_no_room() {
-            let message = format!("node {} could not prove in time that it is up to date", self.core.id);
-            return Failure::new(Code::Timeout, message);
-        }
-        if self.core.has_no_room() {
-            let message = format!("the disk of node {} is full and it is behind; nothing was read", self.core.id);
-            let hint = "ask another node, or read with level=stale; free some space on its disk";
-            return Failure::new(Code::DiskFull, message).hint(hint);
-        }
-        self.no_leader("nothing was read").await
-    }
-
-    /// Waits for everything that was committed when this began. Only a large transaction extends `until`.
-    async fn read_barrier(&self, until: Instant, deadline: Instant) -> Result<(), ReadIndexError> {
-        let index = loop {
-            match self.barrier.index(until).await {
-                Err(ReadIndexError::Failed(failure)) if failure.code == Code::NoLeader => {
-                    if Instant::now() >= until {
-                        return Err(ReadIndexError::Late);
-                    }
-                    Box::pin(self.leadership_moved(until.min(Instant::now() + LEADER_CHECK_INTERVAL))).await;
-                }
-                outcome => break outcome?,
-            }
-        };
-        if *self.core.applied.borrow() >= index {
-            return Ok(());
-        }
-        Box::pin(self.await_read_index(index, until, deadline)).await
     }
 
     /// Updates the metrics that are only computed on request.
@@ -480,7 +415,7 @@ impl Group {
         };
         let Some(target) = target else { return };
         tracing::info!("handing leadership to node {}", node_of(target));
-        if self.core.raft().trigger().transfer_leader(target).await.is_ok() {
+        if self.core.transfer_leadership(target).await.is_ok() {
             let moved = |m: &super::raft::RaftMetrics| m.current_leader.is_some_and(|leader| leader != m.id);
             let wait = self.core.raft().wait(Some(self.core.lease() * 2));
             if let Err(e) = wait.metrics(moved, "leadership handed over").await {

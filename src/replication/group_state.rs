@@ -113,6 +113,7 @@ pub(crate) struct GroupState {
     pub(crate) write_gate: WriteGate,
     pub(crate) lock_client: LockClient,
     pub(crate) access_lease: crate::read::AccessLease,
+    pub(crate) leader_lease: crate::read::LeaderLease,
     pub(crate) replica_writes: crate::write::ReplicaWrites,
     pub(crate) capacities: Mutex<Capacities>,
     pub(crate) started: Instant,

@@ -163,6 +163,7 @@ impl Group {
             entered: AtomicU32::default(),
             stopping: AtomicBool::new(false),
             access_lease: Default::default(),
+            leader_lease: Default::default(),
             replica_writes: Default::default(),
             draining: AtomicBool::new(false),
             forwarded: Semaphore::new(MOST_FORWARDED as usize),
@@ -187,7 +188,9 @@ impl Group {
         let local = Batcher::start(false, move |batch, _, place| here.clone().propose_here(batch, place));
         let remote = Batcher::start(true, move |batch, count, place| there.clone().forward(batch, count, place));
         let barrier = Barrier::start(move || round.clone().read_index());
-        let group = Group { core, dialer, local, remote, barrier };
+        let leased = core.clone();
+        let lease_barrier = Barrier::start(move || leased.clone().leased_read_index());
+        let group = Group { core, dialer, local, remote, barrier, lease_barrier };
         group.set_memory_limits(&group.core.config);
         group.set_archive_hold(&group.core.config);
         ddb_world::spawn(super::log::run_purges(group.core.clone()));

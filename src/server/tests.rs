@@ -167,6 +167,8 @@ async fn a_row_has_a_tag_and_conditions_go_by_it() {
     assert_eq!(server.send("HEAD", path, &[], "").await.status, 200);
     let stale = server.get(&format!("{path}?level=stale")).await;
     assert_eq!((stale.status, stale.headers["ddb-level"].as_str()), (200, "stale"));
+    let leased = server.get(&format!("{path}?level=leader")).await;
+    assert_eq!((leased.status, leased.headers["ddb-level"].as_str()), (200, "leader"));
     assert_eq!(server.send("DELETE", path, &[("if-match", "\"2\"")], "").await.status, 412);
     assert_eq!(server.send("DELETE", path, &[("if-match", "\"3\"")], "").await.status, 200);
     assert_eq!(server.get(path).await.summary(), "404 row_not_found");

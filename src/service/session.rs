@@ -31,6 +31,9 @@ pub struct Session {
     token: Option<Arc<Token>>,
     /// How fresh its reads must be.
     pub consistency: ReadWant,
+    /// Whether its queries have the level `leader`. All other reads follow `consistency`.
+    #[doc(hidden)]
+    pub uses_leader_lease: bool,
     /// The time for an operation that becomes a large transaction, if its deadline gives less. With `None` it is deferred:
     /// its sender does not expect a long wait, and is told to ask again.
     #[doc(hidden)]
@@ -81,6 +84,7 @@ impl Session {
             requester: Requester::default(),
             token: None,
             consistency: ReadWant::default(),
+            uses_leader_lease: false,
             large_timeout: Some(Duration::ZERO),
             may_misread_row_id: false,
             refuses_misfits: false,
@@ -235,6 +239,19 @@ impl Session {
         // The revision may be one of another shard.
         let want = if want.min_revision.is_some() && self.service.is_sharded() { ReadWant::default() } else { want };
         let view = self.trace.measure(Wait::Quorum, self.service.read(&self.requester, want, deadline)).await?;
+        self.route.check_served(&view).map_err(|failure| self.after_writes(failure))?;
+        Ok(view)
+    }
+
+    /// As `read_unfiltered` with the session's consistency, for a query outside of transactions.
+    pub(super) async fn read_for_query(&self, deadline: Instant) -> Result<View, Failure> {
+        let spans_shards = self.service.is_sharded()
+            && (self.consistency.min_revision.is_some() || !matches!(self.route.destination, Destination::Local));
+        if !self.uses_leader_lease || spans_shards {
+            return self.read_unfiltered(self.consistency, deadline).await;
+        }
+        let read = self.group().read_at_leader_level(&self.requester, self.consistency, deadline);
+        let view = self.trace.measure(Wait::Quorum, read).await?;
         self.route.check_served(&view).map_err(|failure| self.after_writes(failure))?;
         Ok(view)
     }

@@ -131,6 +131,10 @@ fn hunt() {
         crate::transactions::vector_searches::a_writer_that_has_searched_keeps_others_from_the_table();
         panic!("{name}: no scenario reveals it");
     }
+    if matches!(mutant, Mutant::EndlessLeaderLease) {
+        crate::transactions::leader_level::a_leader_that_is_cut_off_answers_only_during_its_lease();
+        panic!("{name}: no scenario reveals it");
+    }
     if matches!(mutant, Mutant::LeaseNotAwaited) {
         crate::transactions::revocations::acknowledged_revocation_holds_behind_a_partition();
     }

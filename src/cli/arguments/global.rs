@@ -9,8 +9,7 @@ use clap::{ArgMatches, Args, FromArgMatches as _, ValueEnum};
 
 use crate::print::Format;
 use ddb_ingest::decimal;
-use ddb_model::Level;
-use ddb_protocol::{parse_duration, parse_level};
+use ddb_protocol::{ReadLevel, parse_duration};
 
 /// When to use colours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -68,10 +67,10 @@ pub(crate) struct Global {
     #[arg(value_name = "TIME", value_parser = timeout)]
     pub(crate) timeout: Option<Duration>,
 
-    /// How fresh reads are: linearizable (they see every acknowledged write) or stale
+    /// How fresh reads are: linearizable (they see every acknowledged write), leader or stale
     #[arg(long, global = true, env = "DDB_LEVEL", hide_env_values = true)]
     #[arg(value_name = "LEVEL", value_parser = level, default_value = "linearizable")]
-    pub(crate) level: Level,
+    pub(crate) level: ReadLevel,
 
     /// The configuration file [default: ./config.json; for client commands then /etc/ddb/config.json]
     #[arg(long, global = true, env = "DDB_CONFIG", hide_env_values = true, value_name = "FILE")]
@@ -179,8 +178,8 @@ pub(crate) fn passing_over_empty(command: clap::Command) -> clap::Command {
     })
 }
 
-fn level(text: &str) -> Result<Level, String> {
-    parse_level(text).map_err(|failure| failure.hint.unwrap_or(failure.message))
+fn level(text: &str) -> Result<ReadLevel, String> {
+    ReadLevel::parse(text).map_err(|failure| failure.hint.unwrap_or(failure.message))
 }
 
 /// Parses a duration, also in hours or days.

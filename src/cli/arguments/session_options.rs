@@ -6,7 +6,7 @@ use super::args::parse;
 use super::global::Global;
 use crate::error::{CliError, usage};
 use ddb_model::suggestion;
-use ddb_protocol::{format_duration, level_name};
+use ddb_protocol::format_duration;
 
 /// The options for all statements of a session.
 pub(crate) struct Options {
@@ -50,7 +50,7 @@ impl Options {
             "output" => name(global.output.to_possible_value()),
             "decimal" => global.decimal.map(|mark| char::from(mark).to_string()),
             "timeout" => global.timeout.map(format_duration),
-            "level" => Some(level_name(global.level).into()),
+            "level" => Some(global.level.name().into()),
             "config" => global.config.as_ref().map(|path| path.display().to_string()),
             "color" => name(global.color.to_possible_value()),
             "quiet" => flag(global.quiet),

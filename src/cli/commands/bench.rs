@@ -21,6 +21,7 @@ use ddb_bench as bench;
 use ddb_bench::{Access, Nodes, Outcome, Plan, Process, Progress, Spread, Stop, Via, Workload};
 use ddb_client::{Client, Endpoint};
 use ddb_model::{ClusterStatus, Code, ColumnSpec, IndexSpec, NodeStatus, Value};
+use ddb_protocol::ReadLevel;
 use ddb_tls::{Connector, client_config};
 
 /// The timeout of requests besides the load, such as creating the table.
@@ -131,7 +132,7 @@ async fn bench(args: &Args, context: &Context) -> Result<(), CliError> {
         }
     }
     let (outcome, nodes_cpu) = ran?;
-    context.show(&view(args, &plan, &outcome, nodes_cpu))?;
+    context.show(&view(args, &plan, context.level, &outcome, nodes_cpu))?;
     verdict(&outcome)
 }
 
@@ -141,8 +142,9 @@ async fn begin(args: &Args, context: &Context) -> Result<Run, CliError> {
     let mut status = with_nodes_of(&args.shards, client.status().await?);
     let unused = retain_verified(&mut status, &client, context).await?;
     let access = access(&status, args.streams > 1, context)?;
-    let nodes = Nodes::of(&status, args.to, &args.table, context.level);
-    let nodes = nodes.map_err(|why| no_nodes(&[&[why], &unused[..]].concat().join("; ")))?;
+    let nodes = Nodes::of(&status, args.to, &args.table, context.level.without_lease());
+    let nodes =
+        nodes.map_err(|why| no_nodes(&[&[why], &unused[..]].concat().join("; ")))?.with_level(context.level.name());
     unused.iter().for_each(|reason| context.warn(reason));
     let endpoints = client.endpoints();
     let given = endpoints.iter().filter(|endpoint| client.is_given(endpoint)).map(Endpoint::as_str);
@@ -251,7 +253,7 @@ fn plan(args: &Args, context: &Context) -> Plan {
         keys: args.keys,
         spread: args.spread,
         value_bytes: args.value_size as usize,
-        level: context.level,
+        level: context.level.without_lease(),
         seed: args.seed,
     }
 }
@@ -313,7 +315,7 @@ async fn watch(progress: &Progress, context: &Context) {
     }
 }
 
-fn view(args: &Args, plan: &Plan, outcome: &Outcome, nodes_cpu: Option<f64>) -> View {
+fn view(args: &Args, plan: &Plan, level: ReadLevel, outcome: &Outcome, nodes_cpu: Option<f64>) -> View {
     let per_10k = |seconds: f64| seconds * 10_000.0 / (outcome.requests.max(1) as f64);
     let latency = outcome.latency;
     let document = json!({
@@ -322,7 +324,7 @@ fn view(args: &Args, plan: &Plan, outcome: &Outcome, nodes_cpu: Option<f64>) -> 
         "streams": args.streams,
         "rate": plan.rate,
         "to": args.to.as_str(),
-        "level": ddb_protocol::level_name(plan.level),
+        "level": level.name(),
         "keys": plan.keys,
         "spread": plan.spread.as_str(),
         "value_bytes": plan.value_bytes,

@@ -339,7 +339,7 @@ impl LeadershipManager {
         self.hand_back.not_before = Some(now + self.hand_back.pause);
         self.hand_back.pause = (self.hand_back.pause * 2).min(Duration::from_secs(60));
         tracing::info!("{why} to node {}", node_of(target));
-        let _ = self.core.raft().trigger().transfer_leader(target).await;
+        let _ = self.core.transfer_leadership(target).await;
     }
 }
 

@@ -184,7 +184,7 @@ impl GroupState {
         }
         if disk != self.disk() {
             tracing::info!("handing leadership to node {leader}, as somebody asked");
-            let moved = self.raft().trigger().transfer_leader(disk).await;
+            let moved = self.transfer_leadership(disk).await;
             moved.map_err(|e| Failure::internal(format!("leadership was not handed over: {e}")))?;
         }
         Ok(Led { leader, until_ms })

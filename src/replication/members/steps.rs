@@ -236,7 +236,7 @@ impl GroupState {
             if let Some(leader) = first_ready(self, fit).await {
                 tracing::info!("this node loses its vote: handing leadership to node {}", node_of(leader));
                 // The next leader continues.
-                let _ = self.raft().trigger().transfer_leader(leader).await;
+                let _ = self.transfer_leadership(leader).await;
                 tokio::time::sleep(self.lease()).await;
             }
             return Ok(false);

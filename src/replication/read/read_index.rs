@@ -14,6 +14,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::leader_lease::RoundStart;
 use crate::group_state::GroupState;
 use crate::peer::{ReadIndex, Request, Response};
 use crate::raft::{LogId, Vote};
@@ -27,11 +28,11 @@ const HEAD_START: Duration = Duration::from_millis(5);
 
 /// The leader's state at the beginning of a round.
 #[derive(Debug, PartialEq, Eq)]
-struct Mark {
+pub(super) struct Mark {
     /// Its term.
-    term: u64,
+    pub(super) term: u64,
     /// Its commit index.
-    index: u64,
+    pub(super) index: u64,
     /// The sets of voters, each of which needs a majority.
     voters: Vec<BTreeSet<u64>>,
 }
@@ -92,7 +93,7 @@ impl GroupState {
         self.raft().with_raft_state(|state| state.vote_ref().leader_id.term).await.ok()
     }
 
-    async fn mark(&self) -> Result<Mark, Failure> {
+    pub(super) async fn mark(&self) -> Result<Mark, Failure> {
         let id = self.disk();
         let known = self.raft().with_raft_state(move |state| {
             let voters = state.membership_state.effective().membership().get_joint_config().clone();
@@ -104,9 +105,11 @@ impl GroupState {
 
     /// The mark's index, once a quorum has confirmed that there was no newer leader.
     async fn confirm(&self, mark: Mark) -> Result<u64, Failure> {
+        let start = RoundStart { term: mark.term, instant: Instant::now(), wall_ms: self.world.clock.now_ms() };
         let peers = self.by_answer(&mark.voters);
         let asking = ask_around(&mark, self.disk(), peers, |peer| self.ask_vote(peer));
         timeout(self.round_time(), asking).await.unwrap_or_else(|_| Err(no_quorum()))?;
+        self.leader_lease.extend(start);
         Ok(mark.index)
     }
 

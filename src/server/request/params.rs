@@ -5,7 +5,7 @@ use std::time::Duration;
 use percent_encoding::percent_decode_str;
 
 use ddb_model::{Code, Failure, Filter, excerpt, suggestion};
-use ddb_protocol::{parse_duration, parse_level};
+use ddb_protocol::{ReadLevel, parse_duration};
 use ddb_replication::ReadWant;
 
 /// The default timeout of a request.
@@ -25,6 +25,8 @@ const COMMON: [&str; 3] = ["level", "min_revision", "timeout"];
 pub(crate) struct Params {
     /// How fresh a read must be.
     pub(crate) want: ReadWant,
+    /// The level, if one was given.
+    pub(crate) level: Option<ReadLevel>,
     /// How long the request may take.
     pub(crate) timeout: Duration,
     /// How long it may take as a large transaction, if a timeout was given.
@@ -39,8 +41,13 @@ impl Params {
     /// # Errors
     /// `bad_request` for an unknown, repeated or malformed parameter.
     pub(crate) fn parse(query: &str, own: &'static [&'static str]) -> Result<Params, Failure> {
-        let mut params =
-            Params { want: ReadWant::default(), timeout: DEFAULT_TIMEOUT, large_timeout: None, own: Vec::new() };
+        let mut params = Params {
+            want: ReadWant::default(),
+            level: None,
+            timeout: DEFAULT_TIMEOUT,
+            large_timeout: None,
+            own: Vec::new(),
+        };
         let mut seen: Vec<&'static str> = Vec::new();
         for piece in query.split('&').filter(|piece| !piece.is_empty()) {
             let (name, value) = piece.split_once('=').unwrap_or((piece, ""));
@@ -52,7 +59,11 @@ impl Params {
             match name {
                 // Log lines have levels of their own.
                 name if own.contains(&name) => params.own.push((name, value)),
-                "level" => params.want.level = parse_level(&value)?,
+                "level" => {
+                    let level = ReadLevel::parse(&value)?;
+                    params.want.level = level.without_lease();
+                    params.level = Some(level);
+                }
                 "min_revision" => params.want.min_revision = Some(number(name, &value)?),
                 "timeout" => {
                     let timeout = parse_duration(&value)?;

@@ -194,7 +194,7 @@ impl RequestContext {
 
     /// Adds the headers of all answers that read tables.
     pub(crate) fn read_at(&self, response: Response, revision: u64) -> Response {
-        at_level(at_revision(response, revision), self.params.want.level)
+        at_level(at_revision(response, revision), self.params.level)
     }
 }
 

@@ -11,7 +11,8 @@ use warp::Reply as _;
 use warp::reply::Response;
 
 use super::status_codes::status;
-use ddb_model::{Code, Detail, Failure, Level, excerpt};
+use ddb_model::{Code, Detail, Failure, excerpt};
+use ddb_protocol::ReadLevel;
 use ddb_protocol::encode_failure;
 use ddb_service::{BulkError, ByteStream, Payload, Revisioned};
 
@@ -115,9 +116,9 @@ pub(crate) fn at_revision(mut response: Response, revision: u64) -> Response {
 }
 
 /// Adds the read level, if it is not the default.
-pub(crate) fn at_level(mut response: Response, level: Level) -> Response {
-    if level == Level::Stale {
-        response.headers_mut().insert(DDB_LEVEL, HeaderValue::from_static("stale"));
+pub(crate) fn at_level(mut response: Response, level: Option<ReadLevel>) -> Response {
+    if let Some(level) = level.filter(|level| *level != ReadLevel::Linearizable) {
+        response.headers_mut().insert(DDB_LEVEL, HeaderValue::from_static(level.name()));
     }
     response
 }

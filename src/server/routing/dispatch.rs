@@ -15,6 +15,7 @@ use warp::reply::Response;
 
 use super::find_route::{Found, find};
 use super::forward::{self, Forwarded};
+use super::level_prefix;
 use super::routes::{BodyKind, Endpoint, Route};
 use super::shard_dispatch::route_upload;
 use crate::app::App;
@@ -31,7 +32,7 @@ use crate::request::{
 use crate::response::{reply, until_revoked};
 use crate::{Limits, assets, openapi};
 use ddb_model::{Code, Failure, PutMode, check_row_id, check_table_name, excerpt, normalize_name};
-use ddb_protocol::{decode_segment, parse_create_table_v0, parse_delete, parse_insert, parse_update};
+use ddb_protocol::{ReadLevel, decode_segment, parse_create_table_v0, parse_delete, parse_insert, parse_update};
 use ddb_service::{Destination, Disconnected, Outcome, SHARD_HEADER, Session};
 use ddb_tls::Shown;
 
@@ -97,7 +98,7 @@ impl App {
                 (None, answer.unwrap_or_else(|failure| reply::failure(&failure, false)))
             }
             Found::Allow(allow) => (None, reply::method_not_allowed(method, path, &allow, !reads)),
-            Found::Nothing => (None, reply::failure(&no_such_path(path), !reads)),
+            Found::Nothing => (None, no_such_path(path, !reads)),
         };
         if !progress.consumed && body::expected(&request.headers) {
             body::linger(request.body);
@@ -147,7 +148,7 @@ impl App {
         let [table, row_id] = names?;
         let params = Params::parse(&request.query, route.params)?;
         check_headers(route, &request.headers)?;
-        configure(session, &params, &request.headers);
+        configure(session, &params, request.path.as_str(), &request.headers);
         let received = match route.body {
             BodyKind::Nothing | BodyKind::Lines | BodyKind::Backup => Received::default(),
             BodyKind::Json | BodyKind::JsonOrForm => {
@@ -362,9 +363,10 @@ impl App {
     }
 }
 
-/// Sets the options of a session from the parameters and headers of its request.
-fn configure(session: &mut Session, params: &Params, headers: &HeaderMap) {
+/// Sets the options of a session from the parameters, path and headers of its request.
+fn configure(session: &mut Session, params: &Params, path: &str, headers: &HeaderMap) {
     session.consistency = params.want;
+    session.uses_leader_lease = params.level.or_else(|| level_prefix::level(path)) == Some(ReadLevel::Leader);
     session.may_misread_row_id = !headers.contains_key(USER_AGENT);
     session.refuse_misfits(prefers(headers, "handling=strict"));
     if prefers(headers, "small-transaction") {
@@ -463,8 +465,9 @@ fn catch_panic(
     })
 }
 
-fn no_such_path(path: &str) -> Failure {
-    Failure::unknown_path(&excerpt(path, 80)).hint("the API is described at /openapi.json")
+fn no_such_path(path: &str, is_write: bool) -> Response {
+    let failure = Failure::unknown_path(&excerpt(path, 80)).hint("the API is described at /openapi.json");
+    level_prefix::explain(path).unwrap_or_else(|| reply::failure(&failure, is_write))
 }
 
 /// Admits or refuses a request.

@@ -1,5 +1,6 @@
 //! Finds the route for a method and a path.
 
+use super::level_prefix;
 use super::routes::{ROUTES, Route};
 
 /// The result of looking up a path.
@@ -16,6 +17,7 @@ pub(super) enum Found<'a> {
 /// Finds the route of a request.
 pub(crate) fn find<'a>(method: &str, path: &'a str) -> Found<'a> {
     let method = if method == "HEAD" { "GET" } else { method };
+    let path = level_prefix::strip(path).unwrap_or(path);
     // Most patterns have no `{…}`, and comparing them whole is much quicker than by segments.
     if !path.contains('{')
         && let Some(route) = ROUTES.iter().find(|route| route.path == path && route.method == method)

@@ -48,6 +48,8 @@ pub(crate) fn head(method: &Method, path: &str, query: &str, headers: &HeaderMap
     ];
     let forwards = (MAX_FORWARDS, forwards_left(headers).saturating_sub(1).into());
     let headers = headers.iter().filter(|(name, _)| kept.contains(name));
+    // A request across shards keeps its round, and the other shard may run a release without that level.
+    let query = Vec::from_iter(query.split('&').filter(|piece| *piece != "level=leader")).join("&");
     Head {
         // The server leaves the body out.
         method: if method == Method::HEAD { Method::GET } else { method.clone() },
@@ -223,4 +225,17 @@ fn response(Exchange { status, mut headers, body }: Exchange) -> Response {
     (*response.status_mut(), *response.headers_mut()) = (status, headers);
     response.extensions_mut().insert(Forwarded);
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_shard_is_not_asked_for_the_level_leader() {
+        let path = |query| head(&Method::GET, "/rows", query, &HeaderMap::new()).path;
+        assert_eq!(path("level=leader"), "/rows");
+        assert_eq!(path("limit=1&level=leader&at=7"), "/rows?limit=1&at=7");
+        assert_eq!(path("level=stale"), "/rows?level=stale");
+    }
 }

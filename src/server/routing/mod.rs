@@ -3,6 +3,7 @@
 mod dispatch;
 mod find_route;
 mod forward;
+mod level_prefix;
 mod routes;
 mod shard_dispatch;
 mod shard_target;

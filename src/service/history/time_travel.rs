@@ -29,7 +29,7 @@ impl Session {
         {
             Box::pin(self.service.shards.catch_up(revision, options.deadline)).await?;
         }
-        let view = self.read_unfiltered(self.consistency, options.deadline).await?;
+        let view = self.read_for_query(options.deadline).await?;
         self.filter_shard(match options.as_of {
             Some(moment) => Box::pin(self.rewind(view, moment, scope, options.deadline)).await?,
             None => view,

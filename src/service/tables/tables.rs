@@ -19,7 +19,8 @@ impl Session {
         if self.is_sharded() {
             return Box::pin(self.list_all_tables(with_sizes, deadline)).await;
         }
-        self.list_tables_in(self.read(self.consistency, deadline).await?, with_sizes, deadline).await
+        let view = self.filter_shard(self.read_for_query(deadline).await?)?;
+        self.list_tables_in(view, with_sizes, deadline).await
     }
 
     /// The tables of one shard.

@@ -79,6 +79,21 @@ async fn stream_outlives_its_node_but_its_transaction_does_not() {
 }
 
 #[tokio::test]
+async fn a_prefix_of_the_path_chooses_the_level_leader() {
+    let (cluster, mut stream) = (Cluster::start(1).await, Stream::default());
+    let select = || json!({"requests": [execute("SELECT 7")]});
+    for path in ["/level/leader/v2/pipeline", "/level/leader//v3/pipeline"] {
+        let answer = stream.post(&cluster, path, select()).await.expect(200);
+        assert_eq!(answer.json["results"][0]["response"]["result"]["rows"][0][0]["value"], "7", "{path}");
+    }
+    cluster.get(1, "/level/leader/v3").await.expect(200);
+    cluster.get(1, "/level/leader/livez").await.expect(200);
+    cluster.get(1, "/level/leader/v1/tables").await.expect(404);
+    let without_slash = stream.post(&cluster, "/level/v2/pipeline", select()).await.expect(404);
+    assert!(without_slash.json["message"].as_str().unwrap().ends_with("/level/leader/, including the last slash"));
+}
+
+#[tokio::test]
 async fn baton_works_once_and_only_for_its_login() {
     let cluster = closed(3).await;
     let token = saved_token(&cluster);

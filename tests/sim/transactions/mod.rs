@@ -3,6 +3,7 @@
 
 mod batches;
 pub(crate) mod failures;
+pub(crate) mod leader_level;
 mod locks;
 mod migrations;
 pub(crate) mod preparations;

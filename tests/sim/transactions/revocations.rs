@@ -12,7 +12,7 @@ use crate::workload::hrana::Stream;
 use crate::workload::{Request, Transport as _};
 use crate::world::{address, name};
 
-fn each_link(node: u64, act: fn(String, String)) {
+pub(super) fn each_link(node: u64, act: fn(String, String)) {
     (1..=3).filter(|other| *other != node).for_each(|other| act(name(node), name(other)));
 }
 

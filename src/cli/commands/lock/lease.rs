@@ -41,7 +41,8 @@ pub(super) struct Lease {
 
 impl<'a> Lock<'a> {
     pub(super) fn new(name: &'a str, ttl: Duration, context: &'a Context) -> Result<Lock<'a>, CliError> {
-        Ok(Lock { client: context.lasting_client()?, name, ttl, context, holder: RefCell::new(None) })
+        let client = context.lasting_client()?.linearizable();
+        Ok(Lock { client, name, ttl, context, holder: RefCell::new(None) })
     }
 
     /// The addresses of the nodes, as known now.
