@@ -349,7 +349,7 @@ PGO_DATA = $(TARGET)/pgo
 LLVM_PROFDATA ?= $(or $(wildcard $(shell rustc --print sysroot)/lib/rustlib/$(HOST)/bin/llvm-profdata),llvm-profdata)
 
 # --target keeps the flag from build scripts and macros, and --config adds it to those of .cargo/config.toml.
-# The link is not optimized for size here, because the profile tells which code is cold.
+# The link has a higher level here, because the profile tells which code is cold.
 pgo_options = --target $(HOST) --config 'build.rustflags=["$(1)"]' --config profile.release.package.ddb.opt-level=3
 
 # Needs wrk, Python, and the llvm-profdata of the LLVM that `rustc -vV` names, as in: rustup component add llvm-tools
