@@ -25,6 +25,8 @@ impl<'a> Repairs<'a> {
     pub(super) fn apply(&mut self, place: Option<usize>, value: Value) -> Result<Value, Failure> {
         let is_refused = |kind| convert_value::constant(kind, value.clone()).fit(kind).is_err();
         let takes_only_blobs = |place| !self.table.is_exact() && self.table.vector_index_on(place).is_some();
+        let is_for_vectors =
+            |place| !self.table.is_exact() && self.table.declared_dimensions(place, "F32_BLOB").is_some();
         Ok(match (place.map(|place| &self.table.columns[place]), &value) {
             (Some(column), Value::Text(text)) if self.dump.null_words.contains(text) && is_refused(column.kind) => {
                 Value::Null
@@ -32,6 +34,12 @@ impl<'a> Repairs<'a> {
             (Some(column), Value::Text(text)) if place.is_some_and(takes_only_blobs) => {
                 let invalid = |error| Failure::new(Code::BadLine, format!("column \"{}\": {error}", column.name));
                 Value::Bytes(parse_vector(text.as_bytes()).map_err(invalid)?)
+            }
+            (_, Value::Text(text))
+                if place.is_some_and(is_for_vectors)
+                    && let Ok(vector) = parse_vector(text.as_bytes()) =>
+            {
+                Value::Bytes(vector)
             }
             (Some(column), Value::Null) if column.kind == ColumnType::Int && self.key == place.as_slice() => {
                 self.next_number(&column.name)?
