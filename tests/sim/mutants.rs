@@ -99,13 +99,9 @@ fn found_out(name: &str) -> bool {
     status.code() == Some(FOUND)
 }
 
-#[test]
-#[ignore = "every_broken_promise_is_found_out runs it"]
-fn hunt() {
-    let Some((name, mutant)) = chosen() else { panic!("DDB_MUTANT names no mutant") };
-    let of_upgrades = is_of_upgrades(mutant);
-    let length = if of_upgrades { short() } else { Length::default() };
-    if of_upgrades {
+/// Runs the scenarios that may reveal a mutant. Some mutants have to show in them.
+fn run_scenarios(name: &str, mutant: Mutant) {
+    if is_of_upgrades(mutant) {
         // Some only affect the answers of a single node, which is rare in random runs.
         a_node_that_was_left_out_is_refused_until_it_has_the_new_release();
     }
@@ -141,6 +137,14 @@ fn hunt() {
     if is_of_transactions(mutant) || matches!(mutant, Mutant::RangeNotChecked) {
         crate::transactions::failures::ALL.iter().for_each(|scenario| scenario());
     }
+}
+
+#[test]
+#[ignore = "every_broken_promise_is_found_out runs it"]
+fn hunt() {
+    let Some((name, mutant)) = chosen() else { panic!("DDB_MUTANT names no mutant") };
+    let length = if is_of_upgrades(mutant) { short() } else { Length::default() };
+    run_scenarios(name, mutant);
     SEEDS.store(true, Ordering::Relaxed);
     if matches!(mutant, Mutant::ScriptSharesBatch | Mutant::DefaultNotBackfilled) {
         (1..=3).for_each(|seed| drop(crate::mixed::run(seed)));
