@@ -213,11 +213,9 @@ pub(super) fn vector_writes() -> Vec<Vec<Proposal>> {
     );
     for (bytes, answer) in [(4, Ok(())), (8, Err("check_violation")), (5, Err("check_violation"))] {
         let cells = vec![("v".into(), Cell::Exact(Value::Bytes(vec![1; bytes])))];
-        let (mode, when) = (PutMode::Replace, Precondition::Always);
-        assert_eq!(
-            recorder.apply(Write::Put { table: "points".into(), row_id: "1".into(), cells, mode, when }),
-            answer
-        );
+        let mode = PutMode::Replace;
+        let write = Write::Put { table: "points".into(), row_id: "1".into(), cells, mode, when: Precondition::Always };
+        assert_eq!(recorder.apply(write), answer);
     }
     let definition = VectorIndex { column: 2, dimensions: 2, metric: Metric::Cosine };
     let add = Alteration::Constrain(Constraint::AddVectorIndex { name: "refused".into(), definition });

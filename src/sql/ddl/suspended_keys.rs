@@ -50,7 +50,7 @@ pub fn resuming_statements(view: &View) -> Vec<String> {
     let has_parent_again = |child: &Arc<Table>| {
         child.foreign_keys().any(|key| is_suspended(key) && view.link(child, key).parents.is_some())
     };
-    view.shown()
+    view.tables_with_unenforced_keys()
         .filter(|child| has_parent_again(child))
         .map(|child| format!("DELETE FROM {} WHERE 0", quoted(&child.name)))
         .collect()
@@ -98,7 +98,7 @@ impl Executor<'_> {
     /// Whether a suspended key refers to this table, and so may be waiting for its unique index.
     pub(super) fn is_awaited(&self, parent: &Table) -> bool {
         let awaits = |key: &ForeignKey| is_suspended(key) && alike(&key.table, &parent.name);
-        self.draft.view().shown().any(|child| child.foreign_keys().any(awaits))
+        self.draft.view().tables_with_unenforced_keys().any(|child| child.foreign_keys().any(awaits))
     }
 
     /// Suspends the keys whose children have lost their parent table. It is the last step of a transaction.
@@ -141,7 +141,7 @@ impl Executor<'_> {
             is_suspended(key) && written.is_none_or(|name| alike(name, &child.name) || alike(name, &key.table))
         };
         let children: Vec<_> =
-            view.shown().filter(|child| child.foreign_keys().any(|key| is_concerned(child, key))).collect();
+            view.tables_with_unenforced_keys().filter(|child| child.foreign_keys().any(|key| is_concerned(child, key))).collect();
         for child in &children {
             self.set_triggers_handled(false)?;
             self.resume_keys_of(child)?;

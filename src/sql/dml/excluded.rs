@@ -68,8 +68,8 @@ pub(super) fn as_new_values(tokens: &Tokens<'_>, table: &Table, subtyped: &[usiz
     })
 }
 
-/// The query for the new rows, with one more result for each of the values at `indexes`: whether it has a subtype. `None` if none of
-/// them can have one. A row has `width` values.
+/// The query for the new rows, with one more result for each of the values at `indexes`: whether it has a subtype.
+/// `None` if none of them can have one. A row has `width` values.
 pub(super) fn with_subtypes(
     view: &View,
     table: &Table,

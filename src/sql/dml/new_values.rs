@@ -130,11 +130,6 @@ impl Executor<'_> {
         }
         for (place, index) in &source.targets.columns {
             convert_value::check_vector_text(table, *place, rows.iter().map(|row| &row[*index]))?;
-            let is_list = |row: &Vec<Value>| matches!(&row[*index], Value::Text(text) if text.starts_with('['));
-            if table.declared_dimensions(*place, "F32_BLOB").is_some() && rows.iter().any(is_list) {
-                let column = &table.columns[*place].name;
-                self.notes.warn(format!("column \"{column}\" stores a text as its bytes; use vector32() for a vector"));
-            }
         }
         let id = source.targets.id.map(|index| ("id", ColumnType::Text, index));
         let columns = source.targets.columns.iter().map(|(place, index)| (&table.columns[*place], *index));

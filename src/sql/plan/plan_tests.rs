@@ -457,7 +457,8 @@ fn values_from_index_entries_agree_with_sqlite_under_an_offset() {
         WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 300) INSERT INTO t
         SELECT i, CASE i % 9 WHEN 0 THEN NULL WHEN 1 THEN i + 0.5 WHEN 2 THEN 'n' || i ELSE i % 20 END,
             CASE i % 11 WHEN 0 THEN NULL WHEN 1 THEN 'a' || char(0) || i ELSE 'a' || (i % 7) END, i FROM c";
-    let (tables, sqlite) = (Tables::with(&format!("PRAGMA sqlite_types = EXACT; {schema}")), oracle());
+    let tables = Tables::with(&format!("PRAGMA sqlite_types = EXACT; {schema}"));
+    let sqlite = oracle();
     sqlite.execute_batch(schema).unwrap();
     for list in [
         "agent > 'a' ORDER BY agent, n, id",

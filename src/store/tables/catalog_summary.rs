@@ -20,17 +20,23 @@ pub(crate) struct CatalogSummary {
     opened_at: u64,
     /// The names of the tables that have triggers.
     pub(crate) triggered: RedBlackTreeSetSync<String>,
+    /// The names of the tables with a foreign key that is not enforced.
+    pub(crate) unenforced: RedBlackTreeSetSync<String>,
 }
 
 impl CatalogSummary {
     pub(crate) fn new(schemas: &Schemas, revision: u64) -> CatalogSummary {
         let fingerprint = schemas.values().fold(0, |all, table| all ^ fingerprint(table));
+        let names = |test: fn(&Table) -> bool| {
+            schemas.values().filter(|table| test(table)).map(|table| table.name.clone()).collect()
+        };
         CatalogSummary {
             fingerprint,
             highest_ids: Default::default(),
             last_changes: Default::default(),
             opened_at: revision,
-            triggered: schemas.values().filter(|table| is_triggered(table)).map(|table| table.name.clone()).collect(),
+            triggered: names(is_triggered),
+            unenforced: names(has_unenforced_key),
         }
     }
 
@@ -41,10 +47,16 @@ impl CatalogSummary {
 
     /// Records that a name stands for another schema.
     pub(crate) fn replace(&mut self, old: Option<&Table>, new: Option<&Table>) {
-        old.into_iter().for_each(|table| _ = self.triggered.remove_mut(&table.name));
-        new.into_iter()
-            .filter(|table| is_triggered(table))
-            .for_each(|table| self.triggered.insert_mut(table.name.clone()));
+        if let Some(old) = old {
+            self.triggered.remove_mut(&old.name);
+            self.unenforced.remove_mut(&old.name);
+        }
+        if let Some(new) = new.filter(|new| is_triggered(new)) {
+            self.triggered.insert_mut(new.name.clone());
+        }
+        if let Some(new) = new.filter(|new| has_unenforced_key(new)) {
+            self.unenforced.insert_mut(new.name.clone());
+        }
         for table in old.into_iter().chain(new) {
             self.fingerprint ^= fingerprint(table);
             self.highest_ids.remove_mut(&table.id);
@@ -54,6 +66,10 @@ impl CatalogSummary {
 
 fn is_triggered(table: &Table) -> bool {
     table.has_triggers() && !is_hidden(&table.name)
+}
+
+fn has_unenforced_key(table: &Table) -> bool {
+    table.foreign_keys().any(|key| !key.is_enforced) && !is_hidden(&table.name)
 }
 
 fn fingerprint(table: &Table) -> u64 {

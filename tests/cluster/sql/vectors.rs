@@ -56,11 +56,10 @@ async fn a_search_sees_the_past_backups_and_its_transaction() {
 }
 
 #[tokio::test]
-async fn a_list_for_a_column_without_an_index_is_converted_or_warned_of() {
+async fn a_list_for_a_column_without_an_index_is_converted_by_an_import() {
     let cluster = Cluster::start(1).await;
     let transcript = r#"lines 'CREATE TABLE plain (id INTEGER PRIMARY KEY, v F32_BLOB(2));' "INSERT INTO plain VALUES (1, '[1.5,25]');" > plain.sql
-        ddb -q import --all plain.sql; rows "SELECT vector_extract(v) = '[1.5,25]' FROM plain" => 1
-        ddb sql --write "INSERT INTO plain VALUES (2, '[1.5,25]')" ~> 0 use vector32()"#;
+        ddb -q import --all plain.sql; rows "SELECT vector_extract(v) = '[1.5,25]' FROM plain" => 1"#;
     check(&cluster, DOCS, transcript);
 }
 

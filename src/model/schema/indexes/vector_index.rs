@@ -163,7 +163,8 @@ mod tests {
 
     #[test]
     fn an_unsound_definition_is_refused() {
-        let (bytes, text) = (docs().columns[1].id, docs().columns[2].id);
+        let bytes = docs().columns[1].id;
+        let text = docs().columns[2].id;
         for changes in [add(bytes, 0), add(bytes, 65_537), add(text, 2), add(99, 2)] {
             assert!(docs().alter(&changes, 0, 2).is_err(), "{changes:?}");
         }

@@ -24,23 +24,19 @@ impl<'a> Repairs<'a> {
     /// The value to store for the column at `place`, or else for the row id.
     pub(super) fn apply(&mut self, place: Option<usize>, value: Value) -> Result<Value, Failure> {
         let is_refused = |kind| convert_value::constant(kind, value.clone()).fit(kind).is_err();
-        let takes_only_blobs = |place| !self.table.is_exact() && self.table.vector_index_on(place).is_some();
         let is_for_vectors =
             |place| !self.table.is_exact() && self.table.declared_dimensions(place, "F32_BLOB").is_some();
         Ok(match (place.map(|place| &self.table.columns[place]), &value) {
             (Some(column), Value::Text(text)) if self.dump.null_words.contains(text) && is_refused(column.kind) => {
                 Value::Null
             }
-            (Some(column), Value::Text(text)) if place.is_some_and(takes_only_blobs) => {
-                let invalid = |error| Failure::new(Code::BadLine, format!("column \"{}\": {error}", column.name));
-                Value::Bytes(parse_vector(text.as_bytes()).map_err(invalid)?)
-            }
-            (_, Value::Text(text))
-                if place.is_some_and(is_for_vectors)
-                    && let Ok(vector) = parse_vector(text.as_bytes()) =>
-            {
-                Value::Bytes(vector)
-            }
+            (Some(column), Value::Text(text)) if place.is_some_and(is_for_vectors) => match parse_vector(text.as_bytes()) {
+                Ok(vector) => Value::Bytes(vector),
+                Err(error) if place.is_some_and(|place| self.table.vector_index_on(place).is_some()) => {
+                    return Err(Failure::new(Code::BadLine, format!("column \"{}\": {error}", column.name)));
+                }
+                Err(_) => value,
+            },
             (Some(column), Value::Null) if column.kind == ColumnType::Int && self.key == place.as_slice() => {
                 self.next_number(&column.name)?
             }
