@@ -213,10 +213,11 @@ impl Store {
         let finished = catalog.finish(&mut batch, marks)?;
         check_completed().map_err(|error| StoreError::io(batch.file(), error))?;
         self.inner.published.fetch_add(batch.prepared.is_some().into(), Ordering::Relaxed);
-        let changes = (batch.prepared.take(), batch.into_changes());
+        let prepared_rows = batch.prepared.take();
+        let staged = batch.into_changes();
         // If this was the last reference, the current snapshot can be changed without a copy.
         drop(snapshot);
-        self.inner.engine.commit(changes, catalog.log.take(), finished, catalog.access.clone());
+        self.inner.engine.commit((prepared_rows, staged.iter()), catalog.log.take(), finished, catalog.access.clone());
 
         *writer = Some((catalog, known));
         Ok((answers, checksums))

@@ -265,6 +265,20 @@ impl Link {
         self.parent_key(&pairs.map(convert).collect::<Option<Vec<_>>>()?)
     }
 
+    /// The integer id of the parent of a row with these values, if its key is one that needs no conversion.
+    #[doc(hidden)]
+    pub fn parent_rowid(&self, row: &[Value]) -> Option<i64> {
+        let (Some(Lookup::RowId), [child], [parent]) =
+            (&self.parents, &self.child_columns[..], &self.parent_columns[..])
+        else {
+            return None;
+        };
+        match (child.kind, parent.kind, &row[child.place?]) {
+            (ColumnType::Int | ColumnType::Exact(_), ColumnType::Int, Value::Int(id)) => Some(*id),
+            _ => None,
+        }
+    }
+
     /// The values that a child of the parent with these values has; `None` if they do not fit its columns.
     pub fn in_child(&self, values: &[Value]) -> Option<Vec<Value>> {
         let pairs = self.parent_columns.iter().zip(&self.child_columns).zip(values);

@@ -134,7 +134,7 @@ impl Table {
         }
         let missing = |(column, value): &(&Column, &Value)| column.not_null && **value == Value::Null;
         // The id is in the row's key, so it is never null.
-        match self.columns.iter().zip(values).filter(|(column, _)| !self.is_id_column(&column.name)).find(missing) {
+        match self.columns.iter().zip(values).filter(missing).find(|(column, _)| !self.is_id_column(&column.name)) {
             None => self.check_strict(values),
             Some((column, _)) => {
                 Err(Reason::NullValue { table: self.name.clone(), column: column.name.clone() }.into())

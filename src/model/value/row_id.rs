@@ -30,20 +30,29 @@ impl RowKey {
     /// `bad_name` for an id that is empty, too long, or has control characters; `type_mismatch` if the table's ids are
     /// integers and this is not one.
     pub fn new(table: &Table, text: &str) -> Result<RowKey, Refusal> {
-        check_row_id(text)?;
         if table.id_type() != Some(ColumnType::Int) {
-            return Ok(RowKey(text.as_bytes().to_vec()));
+            return check_row_id(text).map(|()| RowKey(text.as_bytes().to_vec()));
         }
+        // Only the canonical spelling: otherwise "+7" and "007" would be other names of row 7.
+        let is_canonical = !matches!(text.as_bytes(), [b'+', ..] | [b'0', _, ..] | [b'-', b'0', ..]);
         match text.parse::<i64>() {
-            // Only the canonical spelling: otherwise "+7" and "007" would be other names of row 7.
-            Ok(n) if n.to_string() == text => Ok(RowKey::int(n)),
-            _ => Err(Reason::RowIdNotInteger { table: table.name.clone(), row_id: text.into() }.into()),
+            Ok(n) if is_canonical => Ok(RowKey::int(n)),
+            _ => {
+                check_row_id(text)?;
+                Err(Reason::RowIdNotInteger { table: table.name.clone(), row_id: text.into() }.into())
+            }
         }
     }
 
     /// The key of the integer id `n`.
     pub fn int(n: i64) -> RowKey {
-        RowKey(((n as u64) ^ (1 << 63)).to_be_bytes().to_vec())
+        RowKey(RowKey::int_bytes(n).to_vec())
+    }
+
+    /// The bytes of that key.
+    #[doc(hidden)]
+    pub fn int_bytes(n: i64) -> [u8; 8] {
+        ((n as u64) ^ (1 << 63)).to_be_bytes()
     }
 
     /// The integer id with this key.

@@ -183,7 +183,7 @@ impl Draft {
     /// The first `most` rows that an action concerns.
     #[doc(hidden)]
     pub fn children(&mut self, change: &ParentChange, most: usize) -> Result<Vec<RowKey>, StoreError> {
-        Ok(self.inspect(|executor| Ok(executor.children(&change.link, &change.old, most)?))?.unwrap_or_default())
+        Ok(self.inspect(|executor| Ok(executor.children(&change.link, &change.old, most)?.keys()))?.unwrap_or_default())
     }
 
     /// The effect of a command's write to at most one row, and what it would make of that row. Nothing changes.
@@ -269,10 +269,10 @@ impl Draft {
         self.cursors = batch.cursors.take();
         // Of the counters a draft only needs the id of the next table, and each version takes memory.
         let counters = schemas.ptr_eq(&snapshot.schemas).then(keys::counters);
-        let changes = batch.into_changes().filter(|change| Some(&change.key) != counters.as_ref());
+        let changes = batch.into_changes();
         let draft = snapshot.draft.clone().map(|(draft, seq)| (draft, seq + 1));
         if let Some((draft, seq)) = &draft {
-            draft.insert(*seq, changes);
+            draft.insert(*seq, changes.iter().filter(|change| Some(change.key) != counters.as_deref()));
         }
         self.snapshot =
             Arc::new(Snapshot { draft, tip: Arc::new(tip), schemas, summary, ..Snapshot::clone(&snapshot) });

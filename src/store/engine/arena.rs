@@ -5,7 +5,6 @@
 
 use std::alloc::{Layout, handle_alloc_error};
 use std::num::NonZeroU32;
-use std::ops::{Deref, DerefMut};
 
 use memmap2::{MmapMut, MmapOptions};
 
@@ -13,6 +12,8 @@ use memmap2::{MmapMut, MmapOptions};
 const CHUNK_BYTES: usize = 4 << 10;
 /// The largest chunk that comes from the allocator.
 const MAX_HEAP_BYTES: usize = 16 << 10;
+/// How many chunks of a short-lived arena come from the allocator, whatever their size.
+const SHORT_LIVED_CHUNKS: usize = 16;
 /// How many of the following chunks double in size.
 const DOUBLINGS: usize = 6;
 /// How many low bits of an offset are the position within a chunk. No value begins at a position that needs more.
@@ -27,86 +28,124 @@ pub(crate) struct ArenaOffset(NonZeroU32);
 #[derive(Default)]
 pub(crate) struct Arena {
     chunks: Vec<Chunk>,
+    is_short_lived: bool,
 }
 
-/// A piece of memory, and how much of it is used.
-struct Chunk {
-    room: Room,
+/// The end of an arena at some moment.
+#[derive(Clone, Copy)]
+pub(crate) struct ArenaMark {
+    chunks: usize,
     used: usize,
 }
 
-enum Room {
-    Heap(Box<[u8]>),
-    Mapped(MmapMut),
-}
-
-impl Deref for Room {
-    type Target = [u8];
-
-    fn deref(&self) -> &[u8] {
-        match self {
-            Room::Heap(bytes) => bytes,
-            Room::Mapped(bytes) => bytes,
-        }
-    }
-}
-
-impl DerefMut for Room {
-    fn deref_mut(&mut self) -> &mut [u8] {
-        match self {
-            Room::Heap(bytes) => bytes,
-            Room::Mapped(bytes) => bytes,
-        }
-    }
+/// A piece of memory, and how much of it is used.
+enum Chunk {
+    Heap(Vec<u8>),
+    Mapped { map: MmapMut, used: usize },
 }
 
 impl Chunk {
-    fn new(size: usize) -> Chunk {
-        if size <= MAX_HEAP_BYTES {
-            return Chunk { room: Room::Heap(vec![0; size].into()), used: 0 };
-        }
+    fn mapped(size: usize) -> Chunk {
         // The process ends, as it does when the allocator has no memory: a panic would leave half a batch behind.
         let none = |_| handle_alloc_error(Layout::array::<u8>(size).unwrap_or(Layout::new::<u8>()));
         // One call maps all pages at less cost than a fault for each.
-        Chunk { room: Room::Mapped(MmapOptions::new().len(size).populate().map_anon().unwrap_or_else(none)), used: 0 }
+        Chunk::Mapped { map: MmapOptions::new().len(size).populate().map_anon().unwrap_or_else(none), used: 0 }
     }
 
-    fn put(&mut self, bytes: &[u8]) {
-        let end = self.used + bytes.len();
-        self.room[self.used..end].copy_from_slice(bytes);
-        self.used = end;
+    fn capacity(&self) -> usize {
+        match self {
+            Chunk::Heap(bytes) => bytes.capacity(),
+            Chunk::Mapped { map, .. } => map.len(),
+        }
+    }
+
+    #[inline]
+    fn used(&self) -> &[u8] {
+        match self {
+            Chunk::Heap(bytes) => bytes,
+            Chunk::Mapped { map, used } => &map[..*used],
+        }
+    }
+
+    fn used_mut(&mut self) -> &mut [u8] {
+        match self {
+            Chunk::Heap(bytes) => bytes,
+            Chunk::Mapped { map, used } => &mut map[..*used],
+        }
+    }
+
+    #[inline]
+    fn put(&mut self, added: &[u8]) {
+        match self {
+            Chunk::Heap(bytes) => bytes.extend_from_slice(added),
+            Chunk::Mapped { map, used } => {
+                map[*used..][..added.len()].copy_from_slice(added);
+                *used += added.len();
+            }
+        }
+    }
+
+    fn truncate(&mut self, length: usize) {
+        match self {
+            Chunk::Heap(bytes) => bytes.truncate(length),
+            Chunk::Mapped { used, .. } => *used = length,
+        }
     }
 }
 
 impl Arena {
+    /// An arena whose memory the next one will use again, so that it is better kept by the allocator.
+    pub(crate) fn short_lived() -> Arena {
+        Arena { chunks: Vec::new(), is_short_lived: true }
+    }
+
     /// Stores a copy of `bytes`. The total must stay below 4 GiB.
     pub(crate) fn put(&mut self, bytes: &[u8]) -> ArenaOffset {
         let (number, digits) = digits(bytes.len());
         let length = digits + bytes.len();
-        let fits = |last: &Chunk| last.room.len() - last.used >= length && last.used < 1 << BITS;
+        let fits = |last: &Chunk| last.capacity() - last.used().len() >= length && last.used().len() < 1 << BITS;
         if !self.chunks.last().is_some_and(fits) {
-            let size = CHUNK_BYTES << self.chunks.len().min(DOUBLINGS);
-            self.chunks.push(Chunk::new(size.max(length)));
+            self.add_chunk(length);
         }
         let place = u32::try_from(self.chunks.len()).ok().and_then(|chunk| chunk.checked_mul(1 << BITS));
         let chunk = self.chunks.len() - 1;
         let chunk = &mut self.chunks[chunk];
         // The first chunk counts as 1.
-        let place = place.and_then(|place| NonZeroU32::new(place + chunk.used as u32));
-        chunk.put(&number[..digits]);
+        let place = place.and_then(|place| NonZeroU32::new(place + chunk.used().len() as u32));
+        number[..digits].iter().for_each(|digit| chunk.put(&[*digit]));
         chunk.put(bytes);
         ArenaOffset(place.expect("an arena of 4 GiB"))
     }
 
+    #[cold]
+    fn add_chunk(&mut self, least_bytes: usize) {
+        let size = least_bytes.max(CHUNK_BYTES << self.chunks.len().min(DOUBLINGS));
+        let is_on_heap = size <= MAX_HEAP_BYTES || self.is_short_lived && self.chunks.len() < SHORT_LIVED_CHUNKS;
+        self.chunks.push(if is_on_heap { Chunk::Heap(Vec::with_capacity(size)) } else { Chunk::mapped(size) });
+    }
+
+    pub(crate) fn mark(&self) -> ArenaMark {
+        ArenaMark { chunks: self.chunks.len(), used: self.chunks.last().map_or(0, |last| last.used().len()) }
+    }
+
+    /// Frees what was stored after the mark.
+    pub(crate) fn truncate(&mut self, mark: ArenaMark) {
+        self.chunks.truncate(mark.chunks);
+        if let Some(last) = self.chunks.last_mut() {
+            last.truncate(mark.used);
+        }
+    }
+
     pub(crate) fn get_mut(&mut self, offset: ArenaOffset) -> &mut [u8] {
         let (length, place) = (self.get(offset).len(), offset.0.get() as usize);
-        &mut self.chunks[(place >> BITS) - 1].room[(place & ((1 << BITS) - 1)) + digits(length).1..][..length]
+        &mut self.chunks[(place >> BITS) - 1].used_mut()[(place & ((1 << BITS) - 1)) + digits(length).1..][..length]
     }
 
     /// The stored bytes.
+    #[inline]
     pub(crate) fn get(&self, ArenaOffset(place): ArenaOffset) -> &[u8] {
         let (chunk, at) = (place.get() >> BITS, place.get() & ((1 << BITS) - 1));
-        let mut rest = &self.chunks[chunk as usize - 1].room[at as usize..];
+        let mut rest = &self.chunks[chunk as usize - 1].used()[at as usize..];
         let (mut length, mut shift) = (0, 0);
         while let Some((digit, after)) = rest.split_first() {
             rest = after;
@@ -145,8 +184,8 @@ mod tests {
         let bytes = |n: usize| vec![n as u8; if n.is_multiple_of(500) { 300 << 10 } else { n % 400 }];
         let places: Vec<ArenaOffset> = (0..30_000).map(|n| arena.put(&bytes(n))).collect();
         assert!(places.iter().enumerate().all(|(n, place)| arena.get(*place) == bytes(n)));
-        let length: usize = arena.chunks.iter().map(|chunk| chunk.used).sum();
-        let room: usize = arena.chunks.iter().map(|chunk| chunk.room.len()).sum();
+        let length: usize = arena.chunks.iter().map(|chunk| chunk.used().len()).sum();
+        let room: usize = arena.chunks.iter().map(Chunk::capacity).sum();
         assert!(room < length * 2 && arena.chunks.len() < 200, "{} chunks, {length} of {room}", arena.chunks.len());
     }
 }

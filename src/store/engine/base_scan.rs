@@ -94,10 +94,14 @@ impl BaseScan {
         self.pages.as_ref().filter(|_| !self.backwards).map_or(0, |pages| pages.following_before(key))
     }
 
+    /// The current value, verified.
+    pub(crate) fn verified_value(&self) -> Result<&[u8], StoreError> {
+        check(self.base.file(), self.key(), self.stored())
+    }
+
     /// The current pair, verified.
     pub(crate) fn pair(&self) -> Pair {
-        let value = check(self.base.file(), self.key(), self.stored())?;
-        Ok((self.key().to_vec(), value.to_vec()))
+        Ok((self.key().to_vec(), self.verified_value()?.to_vec()))
     }
 }
 

@@ -6,15 +6,15 @@
 //! checkpoint, whose memtable has no writers any more. Versions are freed only with the whole memtable. This happens
 //! some time after it was flushed; until then it serves as a cache of the file.
 
-use std::collections::VecDeque;
-use std::hash::{BuildHasher as _, RandomState};
+use std::hash::{BuildHasher as _, Hasher as _, RandomState};
 use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use hashbrown::HashTable;
+use hashbrown::{HashTable, hash_table};
 
 use super::arena::{Arena, ArenaOffset};
+use super::change_list::ChangeList;
 use super::deleted_run::RunCache;
 use super::key_space::KeySpace;
 use super::pairs::ChangeRef;
@@ -30,10 +30,11 @@ pub(crate) use scan::MemTableScan;
 pub(crate) type Change = (Vec<u8>, Option<Vec<u8>>);
 
 /// A change with the hash of its key.
-pub(crate) struct Hashed {
+#[derive(Clone, Copy)]
+pub(crate) struct Hashed<'c> {
     pub(crate) hash: u64,
-    pub(crate) key: Vec<u8>,
-    pub(crate) value: Option<Vec<u8>>,
+    pub(crate) key: &'c [u8],
+    pub(crate) value: Option<&'c [u8]>,
 }
 
 /// How many changes, and how many bytes, a scan copies at a time.
@@ -82,12 +83,11 @@ pub(crate) fn whole(half: u32) -> u64 {
     u64::from(half) << 32 | u64::from(half)
 }
 
-/// An entry of the hash table. It includes the position of the key's bytes, so a comparison need not read the entry
-/// first.
+/// An entry of the hash table. With the hash in it, neither another key nor the table's growth has to read the entry.
 #[derive(Clone, Copy)]
 struct Slot {
     entry: u32,
-    key: ArenaOffset,
+    half: u32,
 }
 
 #[derive(Default)]
@@ -111,21 +111,25 @@ impl Map {
     }
 
     fn find(&self, hash: u64, key: &[u8]) -> Option<u32> {
-        self.by_key.find(hash, |slot| self.arena.get(slot.key) == key).map(|slot| slot.entry)
+        self.by_key.find(hash, |slot| slot.half == hash as u32 && self.key(slot.entry) == key).map(|slot| slot.entry)
     }
 
     fn insert(&mut self, seq: u64, hash: u64, (key, value): ChangeRef<'_>) {
-        let version = Version { seq, value: value.map(|value| self.arena.put(value)), older: None };
-        if let Some(entry) = self.find(hash, key) {
-            let newest = &mut self.entries[entry as usize].newest;
-            self.older.push(*newest);
-            *newest = Version { older: NonZeroU32::new(self.older.len() as u32), ..version };
-            return;
+        let Map { arena, entries, older, by_key, .. } = self;
+        let half = hash as u32;
+        let version = Version { seq, value: value.map(|value| arena.put(value)), older: None };
+        let is_same = |slot: &Slot| slot.half == half && arena.get(entries[slot.entry as usize].key) == key;
+        match by_key.entry(hash, is_same, |slot| whole(slot.half)) {
+            hash_table::Entry::Occupied(slot) => {
+                let newest = &mut entries[slot.get().entry as usize].newest;
+                older.push(*newest);
+                *newest = Version { older: NonZeroU32::new(older.len() as u32), ..version };
+            }
+            hash_table::Entry::Vacant(slot) => {
+                slot.insert(Slot { entry: entries.len() as u32, half });
+                entries.push(Entry { key: arena.put(key), half, newest: version });
+            }
         }
-        let slot = Slot { entry: self.entries.len() as u32, key: self.arena.put(key) };
-        self.entries.push(Entry { key: slot.key, half: hash as u32, newest: version });
-        let entries = &self.entries;
-        self.by_key.insert_unique(hash, slot, |slot| whole(entries[slot.entry as usize].half));
     }
 
     /// The version of an entry at sequence number `seq`; `None` if it did not exist yet.
@@ -137,21 +141,28 @@ impl Map {
         Some(version)
     }
 
-    /// The first of these entries that exist at `seq`, up to the size of a page, and whether these are all.
-    fn page(&self, entries: impl Iterator<Item = u32>, seq: u64, limit: usize) -> (VecDeque<Change>, bool) {
+    /// Adds the first of these entries that exist at `seq` to an empty page, and returns whether these are all.
+    fn fill(&self, page: &mut ChangeList, entries: impl Iterator<Item = u32>, seq: u64, limit: usize) -> bool {
         let (_, byte_limit) = PAGE;
-        let mut page = VecDeque::new();
-        let mut bytes = 0;
         for entry in entries {
             let Some(version) = self.at(entry, seq) else { continue };
-            if page.len() == limit || bytes > byte_limit {
-                return (page, false);
+            if page.len() == limit || page.bytes() > byte_limit {
+                return false;
             }
-            let (key, value) = (self.key(entry), self.value(version));
-            bytes += key.len() + value.map_or(0, <[u8]>::len);
-            page.push_back((key.to_vec(), value.map(<[u8]>::to_vec)));
+            page.push(self.key(entry), self.value(version));
         }
-        (page, true)
+        true
+    }
+
+    /// The newest versions of these entries. They lie all over the memory, and in a short loop the processor fetches many at
+    /// once.
+    fn gather(&self, entries: &[Ranked]) -> Vec<ChangeRef<'_>> {
+        let offsets = entries.iter().map(|ranked| &self.entries[ranked.entry as usize]);
+        let offsets: Vec<_> = offsets.map(|entry| (entry.key, entry.newest.value)).collect();
+        offsets
+            .into_iter()
+            .map(|(key, value)| (self.arena.get(key), value.map(|value| self.arena.get(value))))
+            .collect()
     }
 }
 
@@ -187,19 +198,19 @@ impl MemTable {
 
     /// The hash of a key, here and in the memtables before and after this one.
     pub(crate) fn hash(&self, key: &[u8]) -> u64 {
-        whole(self.hasher.hash_one(key) as u32)
+        let mut hasher = self.hasher.build_hasher();
+        hasher.write(key);
+        whole(hasher.finish() as u32)
     }
 
     /// Adds versions of keys, visible to readers at `seq` and later.
-    pub(crate) fn insert(&self, seq: u64, changes: impl IntoIterator<Item = Hashed>) {
+    pub(crate) fn insert<'c>(&self, seq: u64, changes: impl IntoIterator<Item = Hashed<'c>>) {
         let mut cache = self.deleted_run();
         cache.newest_seq = seq;
-        let changes =
-            changes.into_iter().inspect(|change| change.value.iter().for_each(|_| cache.exclude(&change.key)));
+        let changes = changes.into_iter().inspect(|change| change.value.iter().for_each(|_| cache.exclude(change.key)));
         self.in_turns(changes, |map, Hashed { hash, key, value }| {
-            let change = (&*key, value.as_deref());
-            map.insert(seq, hash, change);
-            cost(change)
+            map.insert(seq, hash, (key, value));
+            cost((key, value))
         });
     }
 
@@ -272,10 +283,8 @@ impl MemTable {
             let keys = self.read().order.sorted(space).len();
             for first in (0..keys).step_by(STRETCH) {
                 let map = self.read();
-                let stretch = map.order.sorted(space).iter().skip(first).take(STRETCH);
-                let newest =
-                    |Ranked { entry, .. }: &Ranked| (map.key(*entry), map.value(map.entries[*entry as usize].newest));
-                each(&mut stretch.map(newest))?;
+                let stretch = &map.order.sorted(space)[first..keys.min(first + STRETCH)];
+                each(&mut map.gather(stretch).into_iter())?;
             }
         }
         Ok(())
@@ -337,12 +346,12 @@ impl MemTable {
         self.merge_spaces(spaces);
     }
 
-    /// The first changes of a range, in key order or in the reverse, and whether these are all.
-    fn page(&self, range: ScanRange<'_>, backwards: bool, limit: usize) -> (VecDeque<Change>, bool) {
+    /// Fills an empty page with the first changes of a range, in key order or in the reverse. Returns whether these are all.
+    fn fill(&self, page: &mut ChangeList, range: ScanRange<'_>, backwards: bool, limit: usize) -> bool {
         loop {
             let map = self.read();
             if map.is_ordered(range) {
-                return map.page(map.scan(range, backwards), range.seq, limit);
+                return map.fill(page, map.scan(range, backwards), range.seq, limit);
             }
             drop(map);
             let _sorting = self.sorting();

@@ -8,6 +8,7 @@
 mod arena;
 mod backend;
 mod base_scan;
+mod change_list;
 mod change_log;
 mod database;
 mod deleted_run;
@@ -29,9 +30,10 @@ mod write_token;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use arena::{Arena, ArenaOffset};
+pub(crate) use arena::{Arena, ArenaMark, ArenaOffset};
 pub(crate) use backend::Backend;
 pub(crate) use base_scan::Pair;
+pub(crate) use change_list::ChangeList;
 pub(crate) use change_log::{Chunk, ChunkScan};
 pub(crate) use database::{Database, check_edition, check_format, unchecked};
 pub(crate) use file_cursors::FileCursors;

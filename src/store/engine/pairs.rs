@@ -1,15 +1,16 @@
 //! The pairs inside a write transaction, and how sorted changes are applied to them.
 //!
 //! A single change searches from the root and rewrites its leaf, and ascending new keys leave their pages half empty.
-//! A *run* is a sequence of changes that leaves no key of its range as it is: each is new, replaced or deleted. Its
-//! range is removed as a whole, and its values fill new pages, so that each leaf is built once. Looking for a run costs
-//! a search, and so becomes rarer while none is found.
+//! A *run* is a sequence of changes that leaves few pairs of its range as they are. Its range is removed as a whole, and
+//! its values fill new pages together with those pairs, so that each leaf is built once. Looking for a run costs a
+//! search, and so becomes rarer while none is found.
 
 use std::iter::Peekable;
 use std::ops::Bound;
 
 use redb::{ReadableTable as _, Table};
 
+use super::change_list::ChangeList;
 use super::database::{check, with_checksum};
 use crate::error::StoreError;
 
@@ -20,6 +21,11 @@ pub(crate) type ChangeRef<'c> = (&'c [u8], Option<&'c [u8]>);
 const MIN_RUN: usize = 16;
 /// The size of the old and new pairs after which a run ends, so that a commit can follow.
 const MAX_RUN_BYTES: usize = 256 << 10;
+/// A single change costs as much as copying this many pairs, each of which counts once more for every `COPY_BYTES`.
+const COPIES_PER_CHANGE: usize = 4;
+const COPY_BYTES: usize = 160;
+/// The most copies between two changes of a run: less than a leaf has, so that none is written without a change in it.
+const MAX_GAP_COPIES: usize = 20;
 /// The most single changes between two searches for a run.
 const MAX_BACKOFF: usize = 64;
 
@@ -34,12 +40,21 @@ pub(super) struct Tally {
     singles_left: usize,
 }
 
-/// Consecutive changes, between whose keys the file has no others.
+/// Consecutive changes, between whose keys the file has few others.
 #[derive(Default)]
 struct Run<'c> {
     changes: Vec<ChangeRef<'c>>,
-    /// The size of the pairs that they replace or delete.
-    old_bytes: usize,
+    /// Those other pairs, with their checksums.
+    kept: ChangeList,
+    /// The size of the pairs that the changes replace or delete.
+    replaced_bytes: usize,
+}
+
+impl Run<'_> {
+    /// The size of all pairs that the file has in its range.
+    fn old_bytes(&self) -> usize {
+        self.replaced_bytes + self.kept.bytes()
+    }
 }
 
 /// The pairs inside a write transaction.
@@ -96,15 +111,28 @@ impl<'a> Pairs<'a> {
         let mut next_old = cursor.next().map_err(failed)?;
         let mut run = Run::default();
         let mut new_bytes = 0;
-        while run.old_bytes.max(new_bytes) < MAX_RUN_BYTES
-            && let Some((key, value)) =
-                changes.next_if(|(key, _)| next_old.as_ref().is_none_or(|(old_key, _)| *key <= old_key.value()))
+        let mut spare_copies = COPIES_PER_CHANGE;
+        while run.old_bytes().max(new_bytes) < MAX_RUN_BYTES
+            && let Some(&(key, value)) = changes.peek()
         {
             debug_assert!(run.changes.last().is_none_or(|(previous, _)| *previous < key), "keys ascend");
+            let kept_before = run.kept.len();
+            while let Some((old_key, stored)) = next_old.take_if(|(old_key, _)| old_key.value() < key) {
+                let copies = 1 + (old_key.value().len() + stored.value().len()) / COPY_BYTES;
+                let Some(left) = spare_copies.checked_sub(copies) else {
+                    run.kept.truncate(kept_before);
+                    return Ok(run);
+                };
+                spare_copies = left;
+                run.kept.push(old_key.value(), Some(stored.value()));
+                next_old = cursor.next().map_err(failed)?;
+            }
+            changes.next();
             run.changes.push((key, value));
             new_bytes += key.len() + value.map_or(0, <[u8]>::len);
+            spare_copies = MAX_GAP_COPIES.min(spare_copies + COPIES_PER_CHANGE);
             if let Some((_, old_value)) = next_old.take_if(|(old_key, _)| old_key.value() == key) {
-                run.old_bytes += key.len() + old_value.value().len();
+                run.replaced_bytes += key.len() + old_value.value().len();
                 next_old = cursor.next().map_err(failed)?;
             }
         }
@@ -114,24 +142,31 @@ impl<'a> Pairs<'a> {
     fn apply_run(&mut self, run: &Run<'_>) -> Result<(), StoreError> {
         let (Some(&(first, _)), Some(&(last, _))) = (run.changes.first(), run.changes.last()) else { return Ok(()) };
         let failed = |error| StoreError::redb(self.file, error);
-        if run.old_bytes > 0 {
+        if run.old_bytes() > 0 {
             let mut removed_bytes = 0;
             let remove = |key: &[u8], stored: &[u8]| {
                 removed_bytes += key.len() + stored.len();
                 false
             };
             self.table.retain_in(first..=last, remove).map_err(failed)?;
-            debug_assert_eq!(removed_bytes, run.old_bytes, "a run changes all keys of its range");
+            debug_assert_eq!(removed_bytes, run.old_bytes(), "a run changes or keeps each key of its range");
             self.tally.growth -= removed_bytes as i64;
         }
         let mut gap = self.table.lower_bound_mut(Bound::Included(first)).map_err(failed)?;
+        let mut insert = |key: &[u8], stored: &[u8]| {
+            self.tally.growth += (key.len() + stored.len()) as i64;
+            gap.insert_before(key, stored).map_err(|error| StoreError::redb(self.file, error))
+        };
+        let mut kept = run.kept.pairs().peekable();
         for &(key, value) in &run.changes {
+            while let Some((old_key, stored)) = kept.next_if(|(old_key, _)| *old_key < key) {
+                insert(old_key, stored)?;
+            }
             if let Some(value) = value {
-                let stored = with_checksum(&mut self.stored, key, value);
-                gap.insert_before(key, stored).map_err(|error| StoreError::redb(self.file, error))?;
-                self.tally.growth += (key.len() + stored.len()) as i64;
+                insert(key, with_checksum(&mut self.stored, key, value))?;
             }
         }
+        debug_assert!(kept.next().is_none(), "a run ends with a change");
         gap.close().map_err(failed)
     }
 

@@ -1,6 +1,5 @@
 //! A snapshot: the memtables and the file, merged at one sequence number.
 
-use std::iter::Peekable;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -172,7 +171,7 @@ impl Snapshot {
             check_may_block().map_err(|error| StoreError::io(self.file(), error))?;
         }
         let walk = |(memtable, seq): (&Arc<MemTable>, u64)| {
-            MemTableScan::new(memtable.clone(), from.clone(), to.clone(), seq, backwards).peekable()
+            MemTableScan::new(memtable.clone(), from.clone(), to.clone(), seq, backwards)
         };
         Ok(Merge {
             memtables: memtables.map(walk).collect(),
@@ -220,13 +219,13 @@ impl Snapshot {
 /// An iterator over the existing pairs of a snapshot. Looking at the current pair needs no allocation.
 pub(crate) struct Merge {
     /// The newest first.
-    memtables: Vec<Peekable<MemTableScan>>,
+    memtables: Vec<MemTableScan>,
     base: BaseScan,
     next: Next,
     /// How many of the file's next pairs come before all keys in memtables, so that no comparison is needed.
     certain: usize,
-    /// The current pair, if it comes from a memtable and not from the file.
-    changed: Option<(Vec<u8>, Vec<u8>)>,
+    /// The memtable with the current pair, unless that comes from the file.
+    changed: Option<usize>,
     backwards: bool,
     /// In a draft, the deleted keys before the first pair, until that is found.
     leading_run: Option<Box<(Arc<MemTable>, DeletedRun)>>,
@@ -267,7 +266,9 @@ impl Merge {
     }
 
     fn pass_deleted(&mut self, deleted: &mut usize) -> Result<bool, StoreError> {
-        self.changed = None;
+        if let Some(index) = self.changed.take() {
+            self.memtables[index].pass();
+        }
         loop {
             if self.next == Next::Unread {
                 let read = self.base.advance();
@@ -288,31 +289,47 @@ impl Merge {
                 }
                 return Ok(there);
             };
-            let Some((key, value)) = self.memtables[index].next() else { continue };
-            for older in &mut self.memtables[index + 1..] {
-                older.next_if(|(other, _)| *other == key);
+            let (newer, older) = self.memtables.split_at_mut(index + 1);
+            let Some((key, value)) = newer[index].peeked() else { continue };
+            for scan in older {
+                if scan.peeked().is_some_and(|(other, _)| other == key) {
+                    scan.pass();
+                }
             }
             if self.next == Next::Read && self.base.key() == key {
                 self.next = Next::Unread;
             }
-            if let Some(value) = value {
-                self.changed = Some((key, value));
+            if value.is_some() {
+                self.changed = Some(index);
                 return Ok(true);
             }
+            newer[index].pass();
             *deleted += 1;
         }
+    }
+
+    /// The current pair, if it comes from a memtable.
+    #[inline]
+    fn changed_pair(&self) -> Option<(&[u8], &[u8])> {
+        let (key, value) = self.memtables[self.changed?].peeked()?;
+        Some((key, value?))
     }
 
     /// The current key.
     #[inline]
     pub(crate) fn key(&self) -> &[u8] {
-        self.changed.as_ref().map_or_else(|| self.base.key(), |(key, _)| key)
+        self.changed_pair().map_or_else(|| self.base.key(), |(key, _)| key)
     }
 
     /// The current value.
     #[inline]
     pub(crate) fn value(&self) -> &[u8] {
-        self.changed.as_ref().map_or_else(|| self.base.value(), |(_, value)| value)
+        self.changed_pair().map_or_else(|| self.base.value(), |(_, value)| value)
+    }
+
+    /// The same, once its own checksum is verified.
+    pub(crate) fn verified_value(&self) -> Result<&[u8], StoreError> {
+        self.changed_pair().map_or_else(|| self.base.verified_value(), |(_, value)| Ok(value))
     }
 
     /// The memtable with the smallest next key, unless the file has a smaller one. For equal keys the newest memtable
@@ -345,7 +362,7 @@ impl Iterator for Merge {
         match self.advance() {
             Ok(false) => None,
             Ok(true) => {
-                let pair = self.changed.take().map_or_else(|| self.base.pair(), Ok);
+                let pair = self.verified_value().map(|value| (self.key().to_vec(), value.to_vec()));
                 if pair.is_err() {
                     self.next = Next::Failed;
                 }

@@ -201,9 +201,9 @@ impl Engine {
 
     /// Makes a batch visible atomically. `records` are its records for the change log, and the revision of the first
     /// one.
-    pub(crate) fn commit(
+    pub(crate) fn commit<'c>(
         &self,
-        (prepared, changes): (Option<Arc<MemTable>>, impl IntoIterator<Item = Hashed>),
+        (prepared, changes): (Option<Arc<MemTable>>, impl IntoIterator<Item = Hashed<'c>>),
         records: Option<(u64, bytes::Bytes)>,
         Finished { tip, schemas, summary }: Finished,
         access: Arc<AccessControl>,

@@ -84,7 +84,7 @@ impl View {
             // The first change has the row as it was.
             if past.look(hash, &key, 0, |_| ()).is_none() {
                 (rows, bytes) = (rows + 1, bytes + key.len() + row.before.map_or(0, <[u8]>::len));
-                past.insert(0, [Hashed { hash, key, value: row.before.map(<[u8]>::to_vec) }]);
+                past.insert(0, [Hashed { hash, key: &key, value: row.before }]);
             }
             if bytes > MOST_BYTES {
                 let message = format!("more than {MOST_BYTES} bytes of rows have changed since revision {revision}");
@@ -98,7 +98,10 @@ impl View {
         };
         for (id, growth) in growth {
             let (key, count) = (keys::count(id), read_count(snapshot, id)?.saturating_add_signed(-growth));
-            past.insert(0, [Hashed { hash: past.hash(&key), key, value: Some(encode(snapshot.file(), &count)?) }]);
+            past.insert(
+                0,
+                [Hashed { hash: past.hash(&key), key: &key, value: Some(&encode(snapshot.file(), &count)?) }],
+            );
         }
         let without_indexes = tables.into_values().map(|mut table| {
             let vector_indexes = table.vector_indexes().map(|(index, _)| index.clone()).collect();

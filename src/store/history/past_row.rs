@@ -73,7 +73,7 @@ impl View {
             let past = snapshot.active.sibling();
             let overlays = searches.into_iter().filter_map(|(id, search)| Some(search.into_overlay(tables.get(&id)?)));
             for (key, value) in overlays.flatten() {
-                past.insert(0, [Hashed { hash: past.hash(&key), key, value }]);
+                past.insert(0, [Hashed { hash: past.hash(&key), key: &key, value: value.as_deref() }]);
             }
             self.with(revision, tables.into_values(), past, Arc::new(()))
         }))

@@ -55,7 +55,7 @@ impl View {
     ) -> Result<Option<T>, StoreError> {
         let mut known = ExistingKeyCache::default();
         let batch = Batch::new(self.snapshot(), &mut known, 0);
-        batch.for_each_row(&link.child, |key, values| {
+        batch.for_each_child(link, |key, values| {
             batch.is_orphan(link, &key, values).map(|is_orphan| each(key, is_orphan))
         })
     }
@@ -73,7 +73,7 @@ impl View {
         let mut known = ExistingKeyCache::default();
         let batch = Batch::new(self.snapshot(), &mut known, 0);
         let Some(values) = batch.row_values(parent, key)? else { return Ok(Vec::new()) };
-        batch.children(link, &link.parent_values(key, &values), most)
+        Ok(batch.children(link, &link.parent_values(key, &values), most)?.keys())
     }
 
     /// The row that has this entry of a unique index.

@@ -114,7 +114,7 @@ impl View {
             (views.map(|(name, own)| (name.clone(), own.clone())).collect(), self.snapshot().active.sibling());
         for ((mut table, rows), id) in tables.into_iter().zip(UNUSED_IDS..) {
             let (key, value) = (keys::count(id), Some(encode(REMOTE, &rows)?));
-            counts.insert(0, [Hashed { hash: counts.hash(&key), key, value }]);
+            counts.insert(0, [Hashed { hash: counts.hash(&key), key: &key, value: value.as_deref() }]);
             table.id = id;
             schemas.insert_mut(table.name.clone(), Arc::new(table));
         }

@@ -4,12 +4,12 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use hashbrown::HashTable;
-
 use super::existing_keys::ExistingKeyCache;
 use super::keys;
+use super::rows::RowBuffers;
+use super::staged_changes::StagedChanges;
 use super::staged_order::StagedOrder;
-use crate::engine::{FileCursors, Hashed, MemTable, Snapshot};
+use crate::engine::{ChangeList, FileCursors, Hashed, MemTable, Snapshot};
 use crate::error::StoreError;
 use ddb_model::Thresholds;
 use ddb_mutants::{Mutant, on};
@@ -23,15 +23,14 @@ pub(crate) type Pair = (Vec<u8>, Vec<u8>);
 /// Changes that become visible together; reads include them.
 pub(crate) struct Batch<'a> {
     pub(crate) snapshot: &'a Snapshot,
-    /// In the order in which the keys were first changed.
-    staged: Vec<Hashed>,
-    /// Their positions, by key.
-    by_key: HashTable<u32>,
+    staged: StagedChanges,
     /// The same in key order, as far as `range` has needed that.
     sorted: RefCell<StagedOrder>,
-    undo: Option<Undo>,
+    /// The size of the values written since the savepoint.
+    written: usize,
     /// Keys that existed before the batch, except those that it deletes.
-    known: &'a mut ExistingKeyCache,
+    known: RefCell<&'a mut ExistingKeyCache>,
+    pub(super) buffers: RowBuffers,
     /// A draft passes them on to its next batch.
     pub(crate) cursors: RefCell<FileCursors>,
     /// Set while a commit is being prepared.
@@ -45,8 +44,9 @@ pub(crate) struct Batch<'a> {
 pub(super) struct Spill {
     /// The ids of the tables that it has read or changed.
     pub(super) tables: RefCell<BTreeSet<u32>>,
-    /// About the memory of the changes since the last move.
+    /// About the memory of the changes since the last move, and of those that it has left.
     bytes: usize,
+    left_bytes: usize,
     may_continue: MayContinue,
     pub(super) is_cancelled: bool,
 }
@@ -56,33 +56,29 @@ pub(super) type MayContinue = Box<dyn Fn(usize) -> bool + Send>;
 
 impl Spill {
     const INTERVAL_BYTES: usize = 256 << 10;
+    /// The memory of a change besides its key and value.
+    const CHANGE_BYTES: usize = 32;
 
     pub(super) fn new(may_continue: MayContinue) -> Box<Spill> {
-        Box::new(Spill { tables: RefCell::default(), bytes: 0, may_continue, is_cancelled: false })
+        Box::new(Spill { tables: RefCell::default(), bytes: 0, left_bytes: 0, may_continue, is_cancelled: false })
     }
-}
 
-/// The state at the savepoint.
-struct Undo {
-    /// The number of changed keys.
-    staged: usize,
-    /// The earlier changes of keys that changed again, the latest last.
-    before: Vec<(u32, Option<Vec<u8>>)>,
-    /// The size of the values written since.
-    bytes: usize,
+    /// Each move copies what it leaves, so the next one waits for at least as much.
+    fn is_due(&self) -> bool {
+        self.bytes > self.left_bytes && self.bytes > Spill::INTERVAL_BYTES.min(Thresholds::current().record_bytes)
+    }
 }
 
 impl<'a> Batch<'a> {
     /// An empty batch with capacity for this many changes.
     pub(crate) fn new(snapshot: &'a Snapshot, known: &'a mut ExistingKeyCache, changes: usize) -> Batch<'a> {
-        let (staged, by_key) = (Vec::with_capacity(changes), HashTable::with_capacity(changes));
         Batch {
             snapshot,
-            staged,
-            by_key,
+            staged: StagedChanges::with_capacity(changes),
             sorted: RefCell::default(),
-            undo: None,
-            known,
+            written: 0,
+            known: RefCell::new(known),
+            buffers: RowBuffers::default(),
             cursors: RefCell::default(),
             spill: None,
             prepared: None,
@@ -98,26 +94,22 @@ impl<'a> Batch<'a> {
 
     pub(super) fn spill(&mut self) {
         let (Some(spill), Some((draft, seq))) = (&mut self.spill, &self.snapshot.draft) else { return };
-        draft.insert(
-            *seq,
-            self.staged.extract_if(.., |change| matches!(change.key[0], keys::ROW | keys::INDEX | keys::TOMBSTONE)),
-        );
+        let is_moved = |key: &[u8]| matches!(key[0], keys::ROW | keys::INDEX | keys::TOMBSTONE);
+        draft.insert(*seq, self.staged.iter().filter(|change| is_moved(change.key)));
+        self.staged.retain(|key| !is_moved(key));
         self.sorted.take();
-        self.by_key.clear();
-        for (place, change) in (0..).zip(&self.staged) {
-            self.by_key.insert_unique(change.hash, place, |place| self.staged[*place as usize].hash);
-        }
+        spill.left_bytes = self.staged.iter().map(|change| change.value.map_or(0, <[u8]>::len)).sum();
         (spill.bytes, spill.is_cancelled) = (0, spill.is_cancelled || !(spill.may_continue)(draft.bytes()));
     }
 
     /// Takes over what another batch has spilled. No row or index entry may be read afterwards.
     pub(super) fn adopt(&mut self, rows: Arc<MemTable>) {
-        (self.prepared, *self.known) = (Some(rows), ExistingKeyCache::default());
+        (self.prepared, **self.known.get_mut()) = (Some(rows), ExistingKeyCache::default());
     }
 
-    fn find(&self, hash: u64, key: &[u8]) -> Option<u32> {
+    fn find(&self, hash: u64, key: &[u8]) -> Option<Hashed<'_>> {
         self.depend_on(key);
-        self.by_key.find(hash, |place| self.staged[*place as usize].key == key).copied()
+        self.staged.find(hash, key)
     }
 
     /// Calls `look` with the value of `key`, if it exists.
@@ -128,23 +120,24 @@ impl<'a> Batch<'a> {
     ) -> Result<Option<T>, StoreError> {
         let hash = self.snapshot.hash(key);
         match self.find(hash, key) {
-            Some(place) => self.staged[place as usize].value.as_deref().map(look).transpose(),
+            Some(change) => change.value.map(look).transpose(),
             None => self.look_below(hash, key, look),
         }
     }
 
-    /// Whether `key` exists.
-    pub(crate) fn has(&mut self, key: &[u8]) -> Result<bool, StoreError> {
+    /// Whether `key` exists. If it does, that is remembered until it is deleted.
+    pub(crate) fn has(&self, key: &[u8]) -> Result<bool, StoreError> {
         let hash = self.snapshot.hash(key);
-        if let Some(place) = self.find(hash, key) {
-            return Ok(self.staged[place as usize].value.is_some());
+        if let Some(change) = self.find(hash, key) {
+            return Ok(change.value.is_some());
         }
-        if self.known.has(hash, key) {
+        let mut known = self.known.borrow_mut();
+        if known.has(hash, key) {
             return Ok(true);
         }
         let there = self.look_below(hash, key, |_| Ok(()))?.is_some();
         if there {
-            self.known.add(hash, key);
+            known.add(hash, key);
         }
         Ok(there)
     }
@@ -161,33 +154,29 @@ impl<'a> Batch<'a> {
     }
 
     /// The first pairs from `from` (inclusive) to `to` (exclusive), in key order, limited by number and size.
-    pub(crate) fn range(&self, from: &[u8], to: &[u8], most: usize, bytes: usize) -> Result<Vec<Pair>, StoreError> {
+    pub(crate) fn range(&self, from: &[u8], to: &[u8], most: usize, bytes: usize) -> Result<ChangeList, StoreError> {
         self.depend_on(from);
         let mut sorted = self.sorted.borrow_mut();
         let mut staged = sorted.range(&self.staged, from, to).peekable();
-        let mut below = self.snapshot.range(from.to_vec(), to.to_vec())?.peekable();
-        let (mut found, mut size) = (Vec::new(), 0);
+        let mut below = self.snapshot.range(from.to_vec(), to.to_vec())?;
+        // Whether `below` is at a pair; `None` until it has moved past the last one that was used.
+        let mut is_at_pair = None;
+        let (mut found, mut size) = (ChangeList::default(), 0);
         while found.len() < most && size < bytes {
-            let next = match (below.peek(), staged.peek()) {
-                (Some(Err(_)), _) | (Some(Ok(_)), None) => below.next(),
-                (Some(Ok((key, _))), Some(own)) if *key < own.key => below.next(),
-                (None, None) => None,
-                (other, Some(_)) => {
-                    // Changes in the batch hide the pairs below.
-                    let covered = matches!((other, staged.peek()), (Some(Ok((key, _))), Some(own)) if *key == own.key);
-                    if covered {
-                        below.next();
-                    }
-                    let Some(own) = staged.next() else { break };
-                    match &own.value {
-                        Some(value) => Some(Ok((own.key.clone(), value.clone()))),
-                        None => continue,
-                    }
-                }
+            let has_pair = *is_at_pair.insert(is_at_pair.map_or_else(|| below.advance(), Ok)?);
+            let (key, value) = match staged.next_if(|own| !has_pair || own.key <= below.key()) {
+                Some(own) => (own.key, own.value),
+                None if has_pair => (below.key(), Some(below.verified_value()?)),
+                None => break,
             };
-            let Some(pair) = next.transpose()? else { break };
-            size += pair.1.len();
-            found.push(pair);
+            // Changes in the batch hide the pairs below.
+            if has_pair && key == below.key() {
+                is_at_pair = None;
+            }
+            if let Some(value) = value {
+                size += value.len();
+                found.push(key, Some(value));
+            }
         }
         self.consume_budget(found.len() + size / BYTES_PER_ROW)?;
         Ok(found)
@@ -201,8 +190,8 @@ impl<'a> Batch<'a> {
         ddb_disk::consume_budget(rows).map_err(|error| StoreError::io(self.file(), error))
     }
 
-    pub(crate) fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
-        self.stage(key, Some(value));
+    pub(crate) fn put(&mut self, key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) {
+        self.stage(key.as_ref(), Some(value.as_ref()));
     }
 
     /// As `put`, for data that the request did not ask for: its size does not count.
@@ -214,102 +203,82 @@ impl<'a> Batch<'a> {
 
     /// Makes what was written since `written` returned this size not count.
     pub(crate) fn set_written(&mut self, written: usize) {
-        if let Some(undo) = &mut self.undo {
-            undo.bytes = written;
-        }
+        self.written = written;
     }
 
-    pub(crate) fn delete(&mut self, key: Vec<u8>) {
-        self.stage(key, None);
+    pub(crate) fn delete(&mut self, key: impl AsRef<[u8]>) {
+        self.stage(key.as_ref(), None);
     }
 
     /// Puts the pairs that have a value, and deletes the others.
-    pub(crate) fn change_all(&mut self, changes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>) {
-        changes.into_iter().for_each(|(key, value)| self.stage(key, value));
+    pub(crate) fn change_all(&mut self, changes: &ChangeList) {
+        changes.iter().for_each(|(key, value)| self.stage(key, value));
     }
 
-    fn stage(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) {
+    pub(super) fn stage(&mut self, key: &[u8], value: Option<&[u8]>) {
+        let value_bytes = value.map_or(0, <[u8]>::len);
         if let Some(spill) = &mut self.spill {
-            spill.bytes += size_of::<Hashed>() + key.len() + value.as_ref().map_or(0, Vec::len);
-            if spill.bytes > Spill::INTERVAL_BYTES.min(Thresholds::current().record_bytes) {
+            spill.bytes += Spill::CHANGE_BYTES + key.len() + value_bytes;
+            if spill.is_due() {
                 self.spill();
             }
         }
-        let hash = self.snapshot.hash(&key);
-        if let Some(undo) = &mut self.undo {
-            undo.bytes += value.as_ref().map_or(0, Vec::len);
-        }
+        let hash = self.snapshot.hash(key);
+        self.written += value_bytes;
         if value.is_none() && !on(Mutant::DeletedParentCached) {
-            self.known.remove(hash, &key);
+            self.known.get_mut().remove(hash, key);
         }
-        let Some(place) = self.find(hash, &key) else {
-            let place = self.staged.len() as u32;
-            self.staged.push(Hashed { hash, key, value });
-            let staged = &self.staged;
-            self.by_key.insert_unique(hash, place, |place| staged[*place as usize].hash);
-            return;
-        };
-        let before = std::mem::replace(&mut self.staged[place as usize].value, value);
-        match &mut self.undo {
-            Some(undo) if (place as usize) < undo.staged => undo.before.push((place, before)),
-            _ => {}
-        }
+        self.depend_on(key);
+        self.staged.insert(Hashed { hash, key, value });
     }
 
     /// Starts recording changes, until `keep` or `roll_back`.
     pub(crate) fn savepoint(&mut self) {
-        self.undo = Some(Undo { staged: self.staged.len(), before: Vec::new(), bytes: 0 });
+        self.staged.savepoint();
+        self.written = 0;
     }
 
     /// Whether changes are being recorded.
     pub(crate) fn has_savepoint(&self) -> bool {
-        self.undo.is_some()
+        self.staged.len_at_savepoint().is_some()
     }
 
     /// The last pair in a range.
     pub(crate) fn last(&self, from: &[u8], to: &[u8]) -> Result<Option<Pair>, StoreError> {
         self.depend_on(from);
-        let inside = self.staged.iter().filter(|change| (from..to).contains(&change.key.as_slice()));
-        let staged = inside.filter_map(|change| Some((&change.key, change.value.as_ref()?))).max();
+        let inside = self.staged.iter().filter(|change| (from..to).contains(&change.key));
+        let staged = inside.filter_map(|change| Some((change.key, change.value?))).max();
         let is_changed = |(key, _): &Pair| self.find(self.snapshot.hash(key), key).is_some();
         let below =
             self.snapshot.range_back(from.to_vec(), to.to_vec())?.find(|pair| !pair.as_ref().is_ok_and(is_changed));
-        Ok(below.transpose()?.max(staged.map(|(key, value)| (key.clone(), value.clone()))))
+        Ok(below.transpose()?.max(staged.map(|(key, value)| (key.into(), value.into()))))
     }
 
     /// The keys from `from` (inclusive) to `to` (exclusive) that the batch changes.
     pub(crate) fn changed<'b>(&'b self, from: &'b [u8], to: &'b [u8]) -> impl Iterator<Item = &'b [u8]> {
-        self.staged.iter().map(|change| change.key.as_slice()).filter(move |key| *key >= from && *key < to)
+        self.staged.iter().map(|change| change.key).filter(move |key| *key >= from && *key < to)
     }
 
     /// Keeps the changes since the savepoint.
     pub(crate) fn keep(&mut self) {
-        self.undo = None;
+        self.staged.release();
     }
 
     /// The size of the values written since the savepoint.
     pub(crate) fn written(&self) -> usize {
-        self.undo.as_ref().map_or(0, |undo| undo.bytes)
+        if self.has_savepoint() { self.written } else { 0 }
     }
 
     /// Undoes the changes since the savepoint.
     pub(crate) fn roll_back(&mut self) {
-        let Some(Undo { staged, before, .. }) = self.undo.take() else { return };
-        for (place, value) in before.into_iter().rev() {
-            self.staged[place as usize].value = value;
-        }
-        self.sorted.get_mut().truncate(&self.staged, staged);
-        for (place, change) in self.staged.iter().enumerate().skip(staged) {
-            if let Ok(found) = self.by_key.find_entry(change.hash, |other| *other as usize == place) {
-                found.remove();
-            }
-        }
-        self.staged.truncate(staged);
+        let Some(length) = self.staged.len_at_savepoint() else { return };
+        self.sorted.get_mut().truncate(&self.staged, length);
+        self.staged.roll_back();
     }
 
     /// All changes, each key once.
-    pub(crate) fn into_changes(self) -> impl Iterator<Item = Hashed> + use<> {
-        self.staged.into_iter()
+    pub(crate) fn into_changes(self) -> StagedChanges {
+        self.staged
     }
 
     /// The name of the file, for messages.

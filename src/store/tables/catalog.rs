@@ -329,11 +329,11 @@ impl Catalog {
         }
         let mut all = batch.snapshot.tip.marks.clone();
         if let Some(applied) = marks.applied {
-            batch.put(keys::applied(), applied.clone());
+            batch.put(keys::applied(), &applied);
             all.applied = Some(applied);
         }
         if let Some(membership) = marks.membership {
-            batch.put(keys::membership(), membership.clone());
+            batch.put(keys::membership(), &membership);
             all.membership = Some(membership);
         }
         let (mut schemas, mut summary) = (batch.snapshot.schemas.clone(), batch.snapshot.summary.clone());

@@ -1,4 +1,4 @@
-//! Reading a single value from a row's record: the others are skipped without decoding. The format is postcard's.
+//! Reading and writing the values in a row's record, of which others are skipped without decoding. The format is postcard's.
 
 use ddb_model::ValueRef;
 
@@ -55,7 +55,7 @@ const HIGH: u64 = 0x8080_8080_8080_8080;
 
 /// Reads a varint: seven bits per byte, the lowest first.
 #[inline(always)]
-fn number(record: &[u8], at: &mut usize) -> Option<u64> {
+pub(super) fn number(record: &[u8], at: &mut usize) -> Option<u64> {
     let first = *record.get(*at)?;
     if first < 0x80 {
         *at += 1;
@@ -118,7 +118,7 @@ fn decimal(record: &[u8], at: &mut usize) -> Option<ValueRef<'static>> {
 
 /// Skips a value.
 #[inline(always)]
-fn pass(record: &[u8], at: &mut usize) -> Option<()> {
+pub(super) fn pass(record: &[u8], at: &mut usize) -> Option<()> {
     match number(record, at)? {
         0 => {}
         1 => *at += 1,
@@ -165,7 +165,8 @@ pub fn write_value(value: ValueRef<'_>, out: &mut Vec<u8>) {
     }
 }
 
-fn write_number(mut number: u64, out: &mut Vec<u8>) {
+#[inline]
+pub(super) fn write_number(mut number: u64, out: &mut Vec<u8>) {
     while number >= 0x80 {
         out.push((number & 0x7f) as u8 | 0x80);
         number >>= 7;

@@ -7,7 +7,7 @@ use std::io;
 
 use super::apply::{ApplyError, WriteExecutor};
 use crate::StoreError;
-use crate::engine::Change;
+use crate::engine::ChangeList;
 use ddb_model::{Reason, Refusal, RowKey, Table, Value, WriteBudget, WriteCost, WriteLimits};
 
 /// Changes of schemas up to this size need no budget, so that a table can be dropped from a full disk.
@@ -97,8 +97,8 @@ impl CostMeter {
 }
 
 /// The cost of changing these pairs.
-pub(super) fn cost_of(changes: &[Change]) -> WriteCost {
-    let costs = changes.iter().map(|(key, value)| WriteCost::pair(key.len() + value.as_ref().map_or(0, Vec::len)));
+pub(super) fn cost_of(changes: &ChangeList) -> WriteCost {
+    let costs = changes.iter().map(|(key, value)| WriteCost::pair(key.len() + value.map_or(0, <[u8]>::len)));
     costs.fold(WriteCost::default(), |sum, cost| sum + cost)
 }
 

@@ -130,6 +130,14 @@ pub(crate) fn row(table: u32, key: &RowKey) -> Vec<u8> {
     joined(ROW, &table.to_be_bytes(), &key.0)
 }
 
+/// The key of the row with an integer id.
+pub(crate) fn int_row(table: u32, id: i64) -> [u8; 13] {
+    let mut key = [ROW; 13];
+    key[1..5].copy_from_slice(&table.to_be_bytes());
+    key[5..].copy_from_slice(&RowKey::int_bytes(id));
+    key
+}
+
 /// Writes the key of a row into a reusable buffer.
 pub(crate) fn put_row(place: &mut Vec<u8>, table: u32, key: &RowKey) {
     place.clear();
@@ -210,7 +218,15 @@ pub(crate) fn garbage_prefixes(key: &[u8]) -> Vec<Vec<u8>> {
 
 /// The prefix of all entries of an index.
 pub(crate) fn index(table: u32, index: u32) -> Vec<u8> {
-    joined(INDEX, &table.to_be_bytes(), &index.to_be_bytes())
+    index_head(table, index).into()
+}
+
+/// The same without an allocation.
+pub(crate) fn index_head(table: u32, index: u32) -> [u8; INDEX_HEAD] {
+    let mut head = [INDEX; INDEX_HEAD];
+    head[1..5].copy_from_slice(&table.to_be_bytes());
+    head[5..].copy_from_slice(&index.to_be_bytes());
+    head
 }
 
 /// The mark of an index that has had a text too long to be in order. It follows all entries.
@@ -227,7 +243,7 @@ pub(crate) fn end_of_part(prefix: &[u8]) -> Vec<u8> {
 pub(crate) const INDEX_HEAD: usize = 9;
 
 pub(crate) fn entry(table: u32, index: u32, bytes: &[u8]) -> Vec<u8> {
-    [self::index(table, index).as_slice(), bytes].concat()
+    [&index_head(table, index), bytes].concat()
 }
 
 pub(crate) fn build(table: u32, index: u32) -> Vec<u8> {

@@ -20,6 +20,7 @@ mod rows;
 mod schema;
 mod scripts;
 mod shards;
+mod staged_changes;
 mod staged_order;
 pub(crate) mod users;
 

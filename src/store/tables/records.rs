@@ -6,8 +6,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::shards::LocalShard;
-use ddb_model::{Answer, Applied, FIRST_EDITION, Failure, History, Refusal, Row, RowKey, Table, Value};
+use ddb_model::{Answer, Applied, FIRST_EDITION, Failure, History, Refusal, Row, RowKey, Table, Value, ValueRef};
 
+use super::cells::{self, read_value, write_number, write_value};
 use super::keys;
 use crate::error::StoreError;
 
@@ -138,13 +139,6 @@ pub(crate) struct RowRecord {
     pub(crate) values: Vec<Value>,
 }
 
-/// A row to be written: values by column id, without nulls.
-#[derive(Serialize)]
-struct RowRef<'a> {
-    revision: u64,
-    cells: Vec<(u32, &'a Value)>,
-}
-
 pub(crate) fn encode(file: &str, record: &impl Serialize) -> Result<Vec<u8>, StoreError> {
     let out = Vec::with_capacity(RECORD_BYTES);
     postcard::to_extend(record, out)
@@ -199,37 +193,95 @@ pub(crate) fn digest_if_later(file: &str, mut record: &[u8], revision: u64) -> R
     Ok((own > revision).then(|| xxhash_rust::xxh3::xxh3_128(record)))
 }
 
-/// The record of a row; the values are in the table's column order.
-pub(crate) fn encode_row(file: &str, table: &Table, revision: u64, values: &[Value]) -> Result<Vec<u8>, StoreError> {
-    let cells = table.columns.iter().zip(values);
-    let cells = cells.filter(|(_, value)| **value != Value::Null).map(|(column, value)| (column.id, value)).collect();
-    encode(file, &RowRef { revision, cells })
+/// Replaces `record` by that of a row, whose values are in the table's column order. It has them by column id, without
+/// nulls.
+pub(crate) fn encode_row(table: &Table, revision: u64, values: &[Value], record: &mut Vec<u8>) {
+    let cells = || table.columns.iter().zip(values).filter(|(_, value)| !matches!(value, Value::Null));
+    record.clear();
+    record.reserve(RECORD_BYTES);
+    write_number(revision, record);
+    write_number(cells().count() as u64, record);
+    for (column, value) in cells() {
+        write_number(column.id.into(), record);
+        write_value(value.into(), record);
+    }
+}
+
+/// Decodes a record into column order, and returns its revision. The memory of the earlier `values` is used again. A
+/// column that `is_wanted` rejects by its position may be left null.
+pub(crate) fn decode_row(
+    file: &str,
+    table: &Table,
+    record: &[u8],
+    values: &mut Vec<Value>,
+    is_wanted: impl Fn(usize) -> bool,
+) -> Result<u64, StoreError> {
+    let invalid = || StoreError::damaged(file, "a record is invalid");
+    let mut at = 0;
+    let revision = cells::number(record, &mut at).ok_or_else(invalid)?;
+    let count = cells::number(record, &mut at).ok_or_else(invalid)?;
+    values.resize_with(table.columns.len(), || Value::Null);
+    // The values from here on are still those of the earlier row.
+    let mut stale = 0;
+    let mut clear_up_to = |values: &mut [Value], place: usize| {
+        values[stale.min(place)..place].fill_with(|| Value::Null);
+        stale = stale.max(place + 1);
+    };
+    for _ in 0..count {
+        let id = cells::number(record, &mut at).and_then(|id| u32::try_from(id).ok()).ok_or_else(invalid)?;
+        let place = table.place_of(id);
+        if place.is_some_and(|place| !is_wanted(place)) {
+            cells::pass(record, &mut at).ok_or_else(invalid)?;
+            continue;
+        }
+        let value = read_value(record, &mut at).ok_or_else(invalid)?;
+        if let Some(place) = place {
+            clear_up_to(values, place);
+            assign(&mut values[place], value);
+            continue;
+        }
+        let mut earlier = Value::Null;
+        assign(&mut earlier, value);
+        let carried = table.carried(id, earlier);
+        if let Some((place, value)) =
+            carried.map_err(|value| StoreError::damaged(file, format!("{value} does not fit its column")))?
+        {
+            clear_up_to(values, place);
+            values[place] = value;
+        }
+    }
+    values[stale..].fill_with(|| Value::Null);
+    // Columns added later have no stored value.
+    for (place, own) in values.iter_mut().enumerate() {
+        if let Some(default) = table.before_it_was_there(place, revision) {
+            assign(own, default.into());
+        }
+    }
+    Ok(revision)
+}
+
+/// Replaces a value, in its own memory if the new one is of the same kind.
+#[inline]
+pub(crate) fn assign(slot: &mut Value, value: ValueRef<'_>) {
+    match (&mut *slot, value) {
+        (Value::Text(own), ValueRef::Text(text)) | (Value::Json(own), ValueRef::Json(text)) => text.clone_into(own),
+        (Value::Bytes(own), ValueRef::Bytes(bytes)) => bytes.clone_into(own),
+        (_, ValueRef::Null) => *slot = Value::Null,
+        (_, ValueRef::Bool(truth)) => *slot = Value::Bool(truth),
+        (_, ValueRef::Int(number)) => *slot = Value::Int(number),
+        (_, ValueRef::Float(number)) => *slot = Value::Float(number),
+        (_, ValueRef::Text(text)) => *slot = Value::Text(text.into()),
+        (_, ValueRef::Json(text)) => *slot = Value::Json(text.into()),
+        (_, ValueRef::Bytes(bytes)) => *slot = Value::Bytes(bytes.into()),
+        (_, ValueRef::Decimal(number)) => *slot = Value::Decimal(number),
+    }
 }
 
 impl RowRecord {
     /// Decodes a record into column order.
-    pub(crate) fn read(file: &str, table: &Table, mut record: &[u8]) -> Result<RowRecord, StoreError> {
-        let revision = take(file, &mut record)?;
-        let mut values = vec![Value::Null; table.columns.len()];
-        let cells: usize = take(file, &mut record)?;
-        for _ in 0..cells {
-            let (id, value): (u32, Value) = take(file, &mut record)?;
-            let carried = match table.place_of(id) {
-                Some(place) => Some((place, value)),
-                None => table
-                    .carried(id, value)
-                    .map_err(|value| StoreError::damaged(file, format!("{value} does not fit its column")))?,
-            };
-            if let Some((place, value)) = carried {
-                values[place] = value;
-            }
-        }
-        // Columns added later have no stored value.
-        for (place, own) in values.iter_mut().enumerate() {
-            if let Some(default) = table.before_it_was_there(place, revision) {
-                own.clone_from(default);
-            }
-        }
+    pub(crate) fn read(file: &str, table: &Table, record: &[u8]) -> Result<RowRecord, StoreError> {
+        let mut values = Vec::with_capacity(table.columns.len());
+        let revision = decode_row(file, table, record, &mut values, |_| true)?;
         Ok(RowRecord { revision, values })
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included};
 
 use super::keys;
+use super::staged_changes::StagedChanges;
 use crate::engine::{Hashed, KeySpace};
 
 /// The positions of the changes whose keys have one prefix.
@@ -22,26 +23,28 @@ impl StagedOrder {
     /// The changes from `from` (inclusive) to `to` (exclusive), in key order.
     pub(super) fn range<'s>(
         &'s mut self,
-        staged: &'s [Hashed],
+        staged: &'s StagedChanges,
         from: &'s [u8],
         to: &'s [u8],
-    ) -> impl Iterator<Item = &'s Hashed> {
+    ) -> impl Iterator<Item = Hashed<'s>> {
         let space = KeySpace::of(from);
         let is_in_space = to.starts_with(space.prefix()) || to == keys::end(space.prefix());
         let prefix = if is_in_space { space.prefix() } else { &[] };
         let positions = self.0.entry(prefix.to_vec()).or_default();
-        let new = (0..).zip(staged).skip(positions.seen).filter(|(_, change)| change.key.starts_with(prefix));
-        positions.by_key.extend(new.map(|(position, change)| (change.key.clone(), position)));
+        let new = (positions.seen as u32..staged.len() as u32).map(|position| (staged.get(position).key, position));
+        positions
+            .by_key
+            .extend(new.filter(|(key, _)| key.starts_with(prefix)).map(|(key, position)| (key.into(), position)));
         positions.seen = staged.len();
         let inside = positions.by_key.range::<[u8], _>((Included(from), Excluded(to.max(from))));
-        inside.map(|(_, position)| &staged[*position as usize])
+        inside.map(|(_, position)| staged.get(*position))
     }
 
     /// Forgets the changes from this position on.
-    pub(super) fn truncate(&mut self, staged: &[Hashed], length: usize) {
+    pub(super) fn truncate(&mut self, staged: &StagedChanges, length: usize) {
         for positions in self.0.values_mut().filter(|positions| positions.seen > length) {
-            for change in &staged[length..positions.seen] {
-                positions.by_key.remove(&change.key);
+            for position in length..positions.seen {
+                positions.by_key.remove(staged.get(position as u32).key);
             }
             positions.seen = length;
         }

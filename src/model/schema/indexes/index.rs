@@ -72,7 +72,7 @@ pub struct Index {
 }
 
 /// An index entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Entry {
     /// The bytes that it sorts by.
     pub key: Vec<u8>,
@@ -94,27 +94,40 @@ impl Index {
     /// # Errors
     /// `too_large` if an expression cannot be computed for values that long; `check_violation` for an invalid vector.
     pub fn entry(&self, table: &Table, key: &RowKey, values: &[Value]) -> Result<Option<Entry>, Refusal> {
+        let mut entry = Entry { key: Vec::with_capacity(32), ..Entry::default() };
+        Ok(self.write_entry(table, key, values, &mut entry)?.then_some(entry))
+    }
+
+    /// As `entry`, into the memory of an earlier one. Returns whether the row has an entry.
+    #[doc(hidden)]
+    pub fn write_entry(
+        &self,
+        table: &Table,
+        key: &RowKey,
+        values: &[Value],
+        entry: &mut Entry,
+    ) -> Result<bool, Refusal> {
         if let Some(definition) = table.vector_index(self) {
-            return definition.check(table, key, values).map(|()| None);
+            return definition.check(table, key, values).map(|()| false);
         }
-        let mut bytes = Vec::with_capacity(32);
+        let bytes = &mut entry.key;
+        bytes.clear();
         let mut nulls = false;
         if let Some(definition) = table.index_expression(self) {
-            let Some(has_null) = definition.encode(table, &self.name, key, values, &mut bytes)? else {
-                return Ok(None);
-            };
+            let Some(has_null) = definition.encode(table, &self.name, key, values, bytes)? else { return Ok(false) };
             nulls = has_null;
         }
         for place in self.columns.iter().filter_map(|id| table.place_of(*id)) {
             let (kind, value) = indexed_value(table, place, key, values);
-            nulls |= *value == Value::Null;
-            encode_value(kind, table.is_nocase(place), &value, &mut bytes);
+            nulls |= matches!(*value, Value::Null);
+            encode_value(kind, table.is_nocase(place), &value, bytes);
         }
-        let (is_unique, is_long) = (self.unique && !nulls, bytes.len() > MAX_INDEXED_BYTES + SortKey::HASH);
-        if !is_unique {
+        entry.is_unique = self.unique && !nulls;
+        entry.is_long = bytes.len() > MAX_INDEXED_BYTES + SortKey::HASH;
+        if !entry.is_unique {
             bytes.extend_from_slice(&key.0);
         }
-        Ok(Some(Entry { key: bytes, is_unique, is_long }))
+        Ok(true)
     }
 
     /// Refuses a row with a value that is too long for an index before edition 3.
@@ -265,6 +278,13 @@ pub(super) fn indexed_value<'v>(
 
 /// Appends a value of a column to an entry.
 pub(crate) fn encode_value(kind: ColumnType, nocase: bool, value: &Value, out: &mut Vec<u8>) {
+    // Most texts are their own sort key, and need no copy.
+    if let (ColumnType::Text | ColumnType::Exact(_), Value::Text(text)) = (kind, value)
+        && !nocase
+        && text.len() <= SortKey::TEXT
+    {
+        return encode_text(text.as_bytes(), out);
+    }
     match SortKey::new(kind, value, TextOrder { nocase, is_indexed: true }) {
         Some(sort_key) => sort_key.encode(out),
         None => out.push(NULL),
@@ -283,21 +303,26 @@ impl SortKey {
             SortKey::Number(number) => number.encode(out),
             SortKey::Text(text) | SortKey::Blob(text) => {
                 out.extend(matches!(self, SortKey::Blob(_)).then_some(BLOB));
-                let (text, hash) = text.split_at(text.len().min(SortKey::TEXT));
-                begin_text(text, out);
-                out.extend_from_slice(if hash.is_empty() { &[0, 1] } else { &[0, 2] });
-                out.extend_from_slice(hash);
+                encode_text(text, out);
             }
         }
     }
 }
 
+/// Appends the sort key of a text, which may end in a hash.
+fn encode_text(sort_key: &[u8], out: &mut Vec<u8>) {
+    let (text, hash) = sort_key.split_at(sort_key.len().min(SortKey::TEXT));
+    begin_text(text, out);
+    out.extend_from_slice(if hash.is_empty() { &[0, 1] } else { &[0, 2] });
+    out.extend_from_slice(hash);
+}
+
 /// Appends the bytes of a text without its terminator: the prefix of all texts that begin with it.
 pub(crate) fn begin_text(text: &[u8], out: &mut Vec<u8>) {
     out.push(TEXT);
-    for byte in text {
-        out.push(*byte);
-        if *byte == 0 {
+    for part in text.split_inclusive(|byte| *byte == 0) {
+        out.extend_from_slice(part);
+        if part.ends_with(&[0]) {
             out.push(0xff);
         }
     }

@@ -73,7 +73,11 @@ impl<'m> Keys<'m> {
 
     fn sort(self, list: &mut [Ranked]) {
         let by_key = |one: &Ranked, other: &Ranked| self.get(one.entry).cmp(self.get(other.entry));
-        list.sort_unstable_by(|one, other| one.number().cmp(&other.number()).then_with(|| by_key(one, other)));
+        // Keys with the same head were mostly inserted in their order, and then each is read only once.
+        list.sort_unstable_by_key(|ranked| (ranked.number(), ranked.entry));
+        for ties in list.chunk_by_mut(|one, other| one.head == other.head) {
+            ties.sort_unstable_by(by_key);
+        }
     }
 
     /// How many keys in a sorted list are less than `key`.

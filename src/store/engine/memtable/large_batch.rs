@@ -7,10 +7,10 @@ use super::{Entry, Hashed, Map, MemTable, cost, whole};
 impl MemTable {
     /// A sorted copy with the changes of a large transaction. Inserting and sorting them in place would keep readers from
     /// the lock for seconds, also on the threads that send heartbeats.
-    pub(crate) fn with_large_batch(
+    pub(crate) fn with_large_batch<'c>(
         &self,
         seq: u64,
-        changes: impl IntoIterator<Item = Hashed>,
+        changes: impl IntoIterator<Item = Hashed<'c>>,
         record_bytes: usize,
     ) -> MemTable {
         let copy = self.sibling();
@@ -32,11 +32,11 @@ impl MemTable {
     }
 
     /// Makes a prepared memtable the batch `seq`, on top of `active` and below the rest of that batch.
-    pub(crate) fn publish(
+    pub(crate) fn publish<'c>(
         &self,
         seq: u64,
         active: &MemTable,
-        changes: impl IntoIterator<Item = Hashed>,
+        changes: impl IntoIterator<Item = Hashed<'c>>,
         record_bytes: usize,
     ) {
         self.write().entries.iter_mut().for_each(|Entry { newest, .. }| (newest.seq, newest.older) = (seq, None));

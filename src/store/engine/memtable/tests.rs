@@ -15,8 +15,10 @@ fn keys(memtable: &Arc<MemTable>, seq: u64) -> Vec<u8> {
 #[test]
 fn a_scan_orders_what_was_there_at_its_time_and_no_more() {
     let memtable = Arc::new(MemTable::default());
-    let hashed = |seq, key| Hashed { hash: memtable.hash(&[key]), key: vec![key], value: Some(vec![seq as u8]) };
-    let insert = |seq, keys: &[u8]| memtable.insert(seq, keys.iter().map(|key| hashed(seq, *key)));
+    let insert = |seq, keys: &[u8]| {
+        let value = [seq as u8];
+        memtable.insert(seq, keys.chunks(1).map(|key| Hashed { hash: memtable.hash(key), key, value: Some(&value) }))
+    };
     insert(1, &[9, 3, 7, 1, 30, 20]);
     assert_eq!(keys(&memtable, 1), [1, 3, 7, 9, 20, 30]);
     insert(2, &[8, 3]);
@@ -34,7 +36,7 @@ fn a_scan_orders_what_was_there_at_its_time_and_no_more() {
 #[test]
 fn a_scan_sorts_only_new_keys_that_may_be_in_its_range() {
     let memtable = Arc::new(MemTable::default());
-    let insert = |key: &[u8]| memtable.insert(0, [Hashed { hash: memtable.hash(key), key: key.into(), value: None }]);
+    let insert = |key: &[u8]| memtable.insert(0, [Hashed { hash: memtable.hash(key), key, value: None }]);
     let scan = |from: &[u8], to: &[u8]| -> Vec<u8> {
         MemTableScan::new(memtable.clone(), from.into(), to.into(), 0, false).map(|(key, _)| key[1]).collect()
     };
@@ -70,7 +72,7 @@ fn scans_between_inserts_and_rollbacks_agree_with_an_ordered_map() {
         for _ in 0..count {
             let key = random_key(&mut random);
             first_seqs.entry(key.clone()).or_insert(seq);
-            memtable.insert(seq, [Hashed { hash: memtable.hash(&key), key, value: None }]);
+            memtable.insert(seq, [Hashed { hash: memtable.hash(&key), key: &key, value: None }]);
         }
         let (from, to) = (random_key(&mut random), random_key(&mut random));
         let (at, backwards) = (seq.saturating_sub(random.random_range(0..3)), random.random());

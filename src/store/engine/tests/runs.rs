@@ -19,7 +19,7 @@ type Stretch = (u16, u16, u16, bool);
 
 /// Transactions with several calls, each with ascending keys.
 fn transactions() -> impl Strategy<Value = Vec<Vec<Vec<Stretch>>>> {
-    let stretch = (0..3_000_u16, 1..400_u16, 1..4_u16, prop::bool::weighted(0.8));
+    let stretch = (0..3_000_u16, 1..400_u16, 1..8_u16, prop::bool::weighted(0.8));
     let call = prop::collection::vec(stretch, 1..5);
     prop::collection::vec(prop::collection::vec(call, 1..4), 1..5)
 }

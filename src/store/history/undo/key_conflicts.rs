@@ -79,7 +79,7 @@ fn children(
 ) -> Result<Vec<RowHash>, UndoError> {
     let mut limit = FIRST_CHILDREN;
     loop {
-        let keys = batch.children(link, parent, limit)?;
+        let keys = batch.children(link, parent, limit)?.keys();
         if keys.len() < limit || limit > most {
             memory.charge_items::<[RowHash; 2]>(keys.len())?;
             return Ok(keys.iter().map(|child| row_hash(link.child.id, &child.0)).collect());

@@ -1,4 +1,4 @@
-//! Schema changes and indexes: updating index entries with their rows, and building indexes over existing rows.
+//! Schema changes and indexes: building indexes over existing rows.
 //!
 //! Every write adds its rows to all indexes of the table, including those being built, whose steps skip existing
 //! entries. So an index is complete after the last step.
@@ -6,132 +6,19 @@
 use std::sync::Arc;
 
 use ddb_model::{
-    Effect, Entry, Index, IndexSpec, IndexState, Reason, Refusal, Retype, RowKey, SECOND_EDITION, THIRD_EDITION, Table,
-    Value, WriteCost,
+    Effect, Index, IndexSpec, IndexState, Reason, Refusal, Retype, RowKey, SECOND_EDITION, Table, WriteCost,
 };
 
-use crate::engine::Change;
-use crate::error::StoreError;
+use super::entry_changes::EntryChanges;
 use crate::tables::apply::{ApplyError, WriteExecutor};
-use crate::tables::batch::Pair;
 use crate::tables::change_log::TableChange;
 use crate::tables::keys;
-use crate::tables::records::{Progress, RowRecord, decode, encode, encode_table};
+use crate::tables::records::{Progress, decode, decode_row, encode, encode_table};
 
 /// The most bytes of rows that a step of building an index reads.
 pub(crate) const STEP_BYTES: usize = 1 << 20;
 
 impl WriteExecutor<'_, '_> {
-    /// The changes in the table's indexes when a row changes.
-    pub(crate) fn index_changes(
-        &self,
-        table: &Table,
-        key: &RowKey,
-        before: Option<&[Value]>,
-        after: Option<&[Value]>,
-    ) -> Result<Vec<Change>, ApplyError> {
-        let mut changes = self.awaited_changes(table, key, before, after)?;
-        let mut indexes = table.indexes.iter().filter(|index| !index.is_failed());
-        // SQLite finds the conflict in the newest index first.
-        while let Some(index) = if table.is_exact() { indexes.next_back() } else { indexes.next() } {
-            self.index_change(table, index, key, before, after, &mut changes)?;
-        }
-        Ok(changes)
-    }
-
-    /// The changes in one index when a row changes.
-    pub(crate) fn index_change(
-        &self,
-        table: &Table,
-        index: &Index,
-        key: &RowKey,
-        before: Option<&[Value]>,
-        after: Option<&[Value]>,
-        changes: &mut Vec<Change>,
-    ) -> Result<(), ApplyError> {
-        if before.zip(after).is_some_and(|(before, after)| self.keeps_entry(table, index, before, after)) {
-            return Ok(());
-        }
-        // A value that was too long for the index was never in it.
-        let old = before.and_then(|values| self.entry(table, index, key, values).ok()?);
-        let new = after.map(|values| self.entry(table, index, key, values)).transpose()?.flatten();
-        if old == new {
-            return Ok(());
-        }
-        if let Some(Entry { key: bytes, is_unique, .. }) = old {
-            let place = keys::entry(table.id, index.id, &bytes);
-            // While an index is being built, a row that is not in it yet may have the same values.
-            if index.state == IndexState::Ready || !is_unique || self.holder(&place)?.as_ref() == Some(key) {
-                changes.push((place, None));
-            }
-        }
-        if let Some(entry) = new {
-            changes.extend(self.long_mark(table, index, &entry).map(|mark| (mark, Some(Vec::new()))));
-            let (place, value) = match self.enter(table, index, key, entry)? {
-                Ok(pair) => pair,
-                Err(other) => {
-                    return Err(Reason::NotUnique {
-                        table: table.name.clone(),
-                        index: index.name.clone(),
-                        columns: table.index_terms(index).iter().map(String::as_str).collect(),
-                        row_id: table.row_name(key, after.unwrap_or_default()),
-                        other: self.name_of(table, &other)?,
-                    }
-                    .into());
-                }
-            };
-            changes.push((place, Some(value)));
-        }
-        Ok(())
-    }
-
-    /// Whether an update is known to leave the entry of its row as it is, without computing that. Earlier editions refuse
-    /// even an unchanged value if it is too long. An index without columns has expressions, or checks vectors.
-    fn keeps_entry(&self, table: &Table, index: &Index, before: &[Value], after: &[Value]) -> bool {
-        // Equal floats can differ in their sign.
-        let is_same = |place: usize| before[place] == after[place] && !matches!(after[place], Value::Float(_));
-        self.catalog.edition >= THIRD_EDITION
-            && !index.columns.is_empty()
-            && table.index_expression(index).is_none()
-            && index.columns.iter().filter_map(|id| table.place_of(*id)).all(is_same)
-    }
-
-    /// The entry of a row, by the rules of the edition.
-    fn entry(&self, table: &Table, index: &Index, key: &RowKey, values: &[Value]) -> Result<Option<Entry>, Refusal> {
-        if self.catalog.edition < THIRD_EDITION {
-            index.check_lengths(table, values)?;
-        }
-        index.entry(table, key, values)
-    }
-
-    /// The key that marks the index as partly out of order, if this entry may be.
-    fn long_mark(&self, table: &Table, index: &Index, entry: &Entry) -> Option<Vec<u8>> {
-        (entry.is_long && self.catalog.edition >= THIRD_EDITION).then(|| keys::long_values(table.id, index.id))
-    }
-
-    /// The pair for a row's entry, or the row that already has the same values.
-    fn enter(
-        &self,
-        table: &Table,
-        index: &Index,
-        key: &RowKey,
-        entry: Entry,
-    ) -> Result<Result<Pair, RowKey>, StoreError> {
-        let place = keys::entry(table.id, index.id, &entry.key);
-        if !entry.is_unique {
-            return Ok(Ok((place, (key.0.len() as u16).to_be_bytes().to_vec())));
-        }
-        match self.holder(&place)? {
-            Some(other) if other != *key => Ok(Err(other)),
-            _ => Ok(Ok((place, holder_value(key)))),
-        }
-    }
-
-    /// The row with the values of a unique entry.
-    fn holder(&self, place: &[u8]) -> Result<Option<RowKey>, StoreError> {
-        self.batch.look(place, |value| Ok(held(value)))
-    }
-
     /// The number of rows in a table.
     pub(crate) fn row_count(&self, name: &str) -> u64 {
         self.catalog
@@ -240,40 +127,37 @@ impl WriteExecutor<'_, '_> {
         let prefix = keys::rows(table.id);
         let from = progress.after.as_ref().map_or(prefix.clone(), |last| [keys::row(table.id, last), vec![0]].concat());
         let found = self.batch.range(&from, &keys::end(&prefix), rows as usize, STEP_BYTES)?;
-        let last = found.is_empty();
-        for (place, record) in found {
-            let key = keys::row_key(&place);
-            let values = RowRecord::read(self.batch.file(), &table, &record)?.values;
-            let entered = match self.entry(&table, index, &key, &values) {
-                Ok(Some(entry)) => {
-                    self.long_mark(&table, index, &entry).into_iter().for_each(|mark| self.batch.put(mark, Vec::new()));
-                    match self.enter(&table, index, &key, entry)? {
-                        Ok(pair) => Ok(Some(pair)),
-                        Err(other) => {
-                            let (row_id, other) = (table.row_name(&key, &values), self.name_of(&table, &other)?);
-                            Err(Reason::SameValues { table: table.name.clone(), row_id, other }.into())
-                        }
+        let Some((last, _)) = found.last() else { return self.end_building(&table, index.id, IndexState::Ready) };
+        let is_read = columns_for_entries(&table, index);
+        let mut changes = EntryChanges::default();
+        let mut key = RowKey(Vec::new());
+        let mut values = Vec::new();
+        for (place, record) in found.pairs() {
+            keys::row_bytes(place).clone_into(&mut key.0);
+            decode_row(file, &table, record, &mut values, |place| is_read[place])?;
+            changes.list.truncate(0);
+            let entered = match self.write_entry(&table, index, &key, &values, &mut changes.new) {
+                Ok(true) => match self.add_entry(&table, index, &key, &mut changes)? {
+                    None => Ok(()),
+                    Some(other) => {
+                        let (row_id, other) = (table.row_name(&key, &values), self.name_of(&table, &other)?);
+                        Err(Reason::SameValues { table: table.name.clone(), row_id, other }.into())
                     }
-                }
-                Ok(None) => Ok(None),
-                Err(refusal) => Err(refusal),
+                },
+                other => other.map(drop),
             };
-            match entered {
-                Ok(pair) => pair.into_iter().for_each(|(place, value)| {
-                    self.catalog.meter.write += WriteCost::pair(place.len() + value.len());
-                    self.batch.put(place, value);
-                }),
-                Err(refusal) => {
-                    let state = self.refused(refusal);
-                    return self.end_building(&table, index.id, state);
-                }
+            self.batch.change_all(&changes.list);
+            if let Err(refusal) = entered {
+                let state = self.refused(refusal);
+                return self.end_building(&table, index.id, state);
             }
-            progress.rows += 1;
-            progress.after = Some(key);
+            // The mark of long values, which may precede the entry, is free.
+            if let Some((place, Some(value))) = changes.list.last() {
+                self.catalog.meter.write += WriteCost::pair(place.len() + value.len());
+            }
         }
-        if last {
-            return self.end_building(&table, index.id, IndexState::Ready);
-        }
+        progress.rows += found.len() as u64;
+        progress.after = Some(keys::row_key(last));
         self.batch.put(keys::build(table.id, index.id), encode(self.batch.file(), &progress)?);
         Ok(Effect::Built)
     }
@@ -299,6 +183,15 @@ impl WriteExecutor<'_, '_> {
     }
 }
 
+/// By position, whether a column is needed for the entry of a row or for its name. An index without columns may read any.
+fn columns_for_entries(table: &Table, index: &Index) -> Vec<bool> {
+    let mut is_read = vec![index.columns.is_empty(); table.columns.len()];
+    for place in index.columns.iter().filter_map(|id| table.place_of(*id)).chain(table.name_columns()) {
+        is_read[place] = true;
+    }
+    is_read
+}
+
 /// The answer to a change of a schema. It must be the same when it is stored, which keeps only parts of a `Table`.
 pub(crate) fn described(table: Table) -> Effect {
     let (options, table) =
@@ -308,11 +201,13 @@ pub(crate) fn described(table: Table) -> Effect {
 
 /// The value of a unique entry, whose key has only the values.
 pub(crate) fn holder_value(key: &RowKey) -> Vec<u8> {
-    // Longer than the two bytes of a length, whatever the key is.
-    [&[0, 0], key.0.as_slice()].concat()
+    [HOLDER_HEAD, &key.0].concat()
 }
 
-fn held(value: &[u8]) -> RowKey {
+/// It makes that value longer than the two bytes of a length, whatever the key is.
+pub(super) const HOLDER_HEAD: &[u8] = &[0, 0];
+
+pub(super) fn held(value: &[u8]) -> RowKey {
     RowKey(value.get(2..).unwrap_or_default().to_vec())
 }
 

@@ -49,8 +49,8 @@ impl WriteExecutor<'_, '_> {
             highest = last.as_ref().map_or(Ok(0), number)?.max(0);
         } else {
             let (mut from, end) = (keys::rows(table.id), keys::end(&keys::rows(table.id)));
-            while let page @ [.., (last, _)] =
-                &self.batch.range(&from, &end, MAX_OPERATIONS, MAX_TRANSACTION_BYTES)?[..]
+            while let page = self.batch.range(&from, &end, MAX_OPERATIONS, MAX_TRANSACTION_BYTES)?
+                && let Some((last, _)) = page.last()
             {
                 highest = page
                     .iter()

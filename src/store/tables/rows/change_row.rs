@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use ddb_model::{Reason, RowKey, Table, TriggerEvent, Value, WriteCost, is_hidden};
 
+use super::row_buffers::EncodedRow;
 use crate::error::StoreError;
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::change_log::LoggedRow;
 use crate::tables::cost_meter::cost_of;
-use crate::tables::records::{RowRecord, decode, encode, encode_row, row_revision};
+use crate::tables::records::{decode, decode_row, encode, encode_row, row_revision};
 use crate::tables::{keys, limits};
 
 /// What a write needs of the row that it changes.
@@ -46,24 +47,24 @@ pub(crate) struct Found {
 
 impl Found {
     /// Reads what is `wanted` from a row's record; keeps the record itself if the change log needs it.
-    pub(crate) fn read(
+    pub(super) fn read(
+        &mut self,
         file: &str,
         table: &Table,
         wanted: Wanted,
         logs: bool,
         record: &[u8],
-    ) -> Result<Found, StoreError> {
-        let own = if logs { record.to_vec() } else { Vec::new() };
-        if wanted == Wanted::Revision {
-            return Ok(Found {
-                revision: row_revision(file, record)?,
-                values: Vec::new(),
-                record: own,
-                bytes: record.len(),
-            });
-        }
-        let RowRecord { revision, values } = RowRecord::read(file, table, record)?;
-        Ok(Found { revision, values, record: own, bytes: record.len() })
+    ) -> Result<(), StoreError> {
+        let kept = if logs { record } else { &[] };
+        kept.clone_into(&mut self.record);
+        self.bytes = record.len();
+        self.revision = if wanted == Wanted::Revision {
+            self.values.clear();
+            row_revision(file, record)?
+        } else {
+            decode_row(file, table, record, &mut self.values, |_| true)?
+        };
+        Ok(())
     }
 }
 
@@ -127,31 +128,36 @@ impl WriteExecutor<'_, '_> {
         max_bytes: usize,
     ) -> Result<(), ApplyError> {
         self.batch.consume_budget(1)?;
-        let place = keys::row(table.id, key);
+        let mut encoded = std::mem::take(&mut self.batch.buffers.encoded);
+        let EncodedRow { key: place, record, entries } = &mut encoded;
+        keys::put_row(place, table.id, key);
         // As in SQLite, these come before unique values. Edition 2 has them in the other order, and no checks.
-        if let Some(values) = after.filter(|_| table.is_exact() || table.checks().next().is_some()) {
+        let is_checked_first = table.is_exact() || table.checks().next().is_some();
+        if let Some(values) = after.filter(|_| is_checked_first) {
             table.check_nulls(values)?;
             table.check_row(key, values)?;
         }
-        let entries = self.index_changes(table, key, before.map(|before| before.values.as_slice()), after)?;
+        self.index_changes(table, key, before.map(|before| before.values.as_slice()), after, entries)?;
         self.catalog.child_indexes.note_row(table, key);
         // A draft records nothing, but the write that it prepares will.
         let is_logged = self.catalog.key_work.is_draft || self.logs(table);
         let cost = |bytes: Option<usize>| {
             let change = is_logged.then(|| WriteCost::change(before.map_or(0, |row| row.bytes), bytes));
-            WriteCost::pair(place.len() + bytes.unwrap_or(0)) + cost_of(&entries) + change.unwrap_or_default()
+            WriteCost::pair(place.len() + bytes.unwrap_or(0)) + cost_of(&entries.list) + change.unwrap_or_default()
         };
         match after {
             Some(values) => {
-                table.check_nulls(values)?;
-                let record = encode_row(self.batch.file(), table, self.revision, values)?;
+                if !is_checked_first {
+                    table.check_nulls(values)?;
+                }
+                encode_row(table, self.revision, values, record);
                 if record.len() > max_bytes {
                     let (bytes, most) = (record.len() as u64, max_bytes as u64);
                     let (table, row_id) = (table.name.clone(), table.row_name(key, values));
                     return Err(Reason::RowTooLarge { table, row_id, bytes, most }.into());
                 }
                 self.catalog.meter.charge(cost(Some(record.len())))?;
-                self.log_row(table, key, before, Some(&record))?;
+                self.log_row(table, key, before, Some(record))?;
                 self.batch.put(place, record);
                 self.keep_number(table, values)?;
             }
@@ -161,7 +167,8 @@ impl WriteExecutor<'_, '_> {
                 self.batch.delete(place);
             }
         }
-        self.batch.change_all(entries);
+        self.batch.change_all(&entries.list);
+        self.batch.buffers.encoded = encoded;
         match (before, after) {
             (None, Some(_)) => self.catalog.count(&table.name, key, true),
             (Some(_), None) => {

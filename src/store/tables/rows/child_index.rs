@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use super::children::{Children, refers_to};
 use crate::error::StoreError;
 use crate::tables::apply::WriteExecutor;
 use crate::tables::batch::Batch;
@@ -75,7 +76,7 @@ impl ChildIndex {
         link: &Link,
         parent: &[Value],
         most: usize,
-    ) -> Result<Vec<RowKey>, StoreError> {
+    ) -> Result<Children, StoreError> {
         for key in std::mem::take(&mut self.dirty) {
             if let Some(values) = batch.row_values(&link.child, &key)? {
                 let _ = self.add(batch, link, key, &values);
@@ -84,12 +85,12 @@ impl ChildIndex {
         let Some(parent_key) = link.parent_key(parent).filter(|_| self.bytes <= MAX_BYTES) else {
             return batch.children(link, parent, most);
         };
-        let (hash, mut found) = (batch.snapshot.hash(&parent_key), Vec::new());
+        let (hash, mut found) = (batch.snapshot.hash(&parent_key), Children::default());
         for (_, key) in self.entries.range((hash, RowKey(Vec::new()))..).take_while(|(own, _)| *own == hash) {
             batch.consume_budget(1)?;
             let Some(values) = batch.row_values(&link.child, key)? else { continue };
-            if link.key_of_parent(&link.child_values(key, &values)).as_ref() == Some(&parent_key) {
-                found.push(key.clone());
+            if refers_to(link, key, &values, &parent_key) {
+                found.push(key, None);
             }
             if found.len() >= most {
                 break;
@@ -101,18 +102,13 @@ impl ChildIndex {
 
 impl WriteExecutor<'_, '_> {
     /// The first `most` children of a parent with these values.
-    pub(crate) fn children(
-        &mut self,
-        link: &Arc<Link>,
-        parent: &[Value],
-        most: usize,
-    ) -> Result<Vec<RowKey>, StoreError> {
+    pub(crate) fn children(&mut self, link: &Arc<Link>, parent: &[Value], most: usize) -> Result<Children, StoreError> {
         let (batch, indexes) = (&*self.batch, &mut self.catalog.child_indexes.indexes);
         match indexes.iter_mut().find(|(own, _)| Arc::ptr_eq(own, link)) {
             Some((_, Some(index))) => index.children(batch, link, parent, most),
             Some((_, unbuilt)) => {
                 let mut index = ChildIndex::default();
-                batch.for_each_row(&link.child, |key, values| Ok(index.add(batch, link, key, values)))?;
+                batch.for_each_child(link, |key, values| Ok(index.add(batch, link, key, values)))?;
                 unbuilt.insert(index).children(batch, link, parent, most)
             }
             None => {

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use super::batch_size::Trial;
 use super::change_row::{Found, Wanted};
 use super::links::{Links, check_parent_key};
-use crate::error::StoreError;
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::keys;
 use ddb_model::{
@@ -192,7 +191,7 @@ impl WriteExecutor<'_, '_> {
                 let is_same = |(old, before): RowState<'_>| {
                     old == key && link.child_places().flatten().all(|place| before[place] == values[place])
                 };
-                if !before.is_some_and(is_same) && self.batch.is_new_orphan(link, key, values)? {
+                if !before.is_some_and(is_same) && self.batch.is_orphan(link, key, values)? {
                     self.catalog.key_work.check_later(link, Scope::Child(key.clone()));
                 }
             }
@@ -234,7 +233,7 @@ impl WriteExecutor<'_, '_> {
         let children = self.children(link, old, most)?;
         let Some(first) = children.first() else { return Ok(()) };
         if action == Action::Restrict {
-            return Err(self.violation(link, first, true));
+            return Err(self.violation(link, &first, true));
         }
         // The default may be the key that is gone.
         if matches!(action, Action::NoAction | Action::SetDefault) && !on(Mutant::ChildrenNotChecked) {
@@ -249,10 +248,10 @@ impl WriteExecutor<'_, '_> {
             return Err(Reason::ReadChanged {}.into());
         }
         let cells = change.child_values(
-            Some(first).filter(|_| self.catalog.may_see(&link.child.name)),
+            Some(&first).filter(|_| self.catalog.may_see(&link.child.name)),
             self.catalog.counters.now_ms,
         )?;
-        children.iter().try_for_each(|key| match self.change_child(link, key, cells.as_deref()) {
+        children.iter().try_for_each(|(key, record)| match self.change_child(link, &key, record, cells.as_deref()) {
             // Other refusals name rows.
             Err(ApplyError::Rejected(refusal))
                 if !self.catalog.may_see(&link.child.name)
@@ -265,10 +264,22 @@ impl WriteExecutor<'_, '_> {
         })
     }
 
-    /// Gives a child these values in its key, or deletes it.
-    fn change_child(&mut self, link: &Link, key: &RowKey, cells: Option<&[Value]>) -> Result<(), ApplyError> {
+    /// Gives a child these values in its key, or deletes it. Its `record` is still current, because the actions of its
+    /// siblings wait in the queue.
+    fn change_child(
+        &mut self,
+        link: &Link,
+        key: &RowKey,
+        record: Option<&[u8]>,
+        cells: Option<&[Value]>,
+    ) -> Result<(), ApplyError> {
         let table = &link.child;
-        let Some(before) = self.find(table, key)? else { return Ok(()) };
+        let before = match record {
+            Some(record) => self.found_in(table, record)?,
+            None if let Some(found) = self.find(table, key, Wanted::Values)? => found,
+            None => return Ok(()),
+        };
+        debug_assert_eq!(self.batch.row_values(table, key)?.as_ref(), Some(&before.values));
         let work = &mut self.catalog.key_work;
         let bytes: usize = before.values.iter().map(Value::size).sum();
         let memory = (2 * bytes + PAIR_BYTES * (1 + table.indexes.len())) * if cells.is_some() { 3 } else { 2 } / 2;
@@ -281,7 +292,9 @@ impl WriteExecutor<'_, '_> {
                 Reason::ActionsTooLarge { rows: MAX_SCRIPT_ROWS as u64, bytes: MAX_TRANSACTION_BYTES as u64 }.into()
             );
         }
-        let Some(cells) = cells else { return self.change_row(table, key, Some(&before), None) };
+        let Some(cells) = cells else {
+            return self.change_row(table, key, Some(&before), None).map(|()| self.recycle(Some(before)));
+        };
         let (mut new_key, mut values) = (key.clone(), before.values.clone());
         for (place, value) in link.child_places().zip(cells) {
             match (place, value) {
@@ -305,7 +318,7 @@ impl WriteExecutor<'_, '_> {
         let table = self.table(name)?;
         let (key, new_key) = (RowKey::new(&table, row_id)?, RowKey::new(&table, new_id)?);
         let before = self
-            .find(&table, &key)?
+            .find(&table, &key, Wanted::Values)?
             .ok_or_else(|| Reason::UpdatedNotFound { table: name.into(), row_id: row_id.into() })?;
         let mut values = before.values.clone();
         table.fill(&new_key.id(&table), cells.to_vec(), &mut values)?;
@@ -333,11 +346,6 @@ impl WriteExecutor<'_, '_> {
         self.write_row(table, new_key, None, Some(values))?;
         let links = self.links(table)?;
         links.map_or(Ok(()), |links| self.follow_keys(&links, Some((key, &before.values)), Some((new_key, values))))
-    }
-
-    fn find(&self, table: &Table, key: &RowKey) -> Result<Option<Found>, StoreError> {
-        let (file, logs) = (self.batch.file(), self.logs(table));
-        self.batch.look(&keys::row(table.id, key), |record| Found::read(file, table, Wanted::Values, logs, record))
     }
 
     /// The refusal for this child, which names it only to those who may read it.
@@ -378,7 +386,7 @@ impl WriteExecutor<'_, '_> {
             }
             Scope::Parent(id, values) if link.parent.as_ref().is_some_and(|parent| parent.id == *id) => {
                 let is_back = link.parent_key(values).map_or(Ok(false), |key| self.batch.has_parent_key(link, key))?;
-                (if is_back { None } else { self.children(link, values, 1)?.pop() }, true)
+                (if is_back { None } else { self.children(link, values, 1)?.first() }, true)
             }
             // Dropping that table has noted all children.
             Scope::Parent(..) => return Ok(()),

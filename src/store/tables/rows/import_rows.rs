@@ -9,8 +9,10 @@ use ddb_model::{
 
 use super::change_row::{Found, Wanted};
 use super::named_rows::{KeySource, Target};
+use super::row_buffers::plain_value;
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::keys;
+use crate::tables::records::assign;
 
 impl WriteExecutor<'_, '_> {
     /// Writes the rows. If there are `text_ids`, it appends: as many of the rows without an id get a generated one.
@@ -28,30 +30,33 @@ impl WriteExecutor<'_, '_> {
         // A row that is replaced whole, or left as it is, and is in no index, need not be decoded.
         let needs_values = matches!(way, OnConflict::Same | OnConflict::Update);
         let wanted = if !needs_values && !self.needs_values(&table)? { Wanted::Revision } else { Wanted::Values };
-        let (file, logs) = (self.batch.file(), self.logs(&table));
         let numbers_rows = text_ids.is_some() && table.ids() == Ids::Int && !self.uses_names(&table);
-        let unread = !numbers_rows && wanted == Wanted::Revision && (way != OnConflict::Replace || !logs);
+        let unread = !numbers_rows && wanted == Wanted::Revision && (way != OnConflict::Replace || !self.logs(&table));
         let is_cut = way.overwrites() && self.catalog.edition >= THIRD_EDITION;
         let mut text_ids = text_ids.unwrap_or_default().iter();
         let least_id = if numbers_rows { id_after(&table, rows) } else { i64::MIN };
         let earlier_batches =
             if is_hidden(name) { 0 } else { self.catalog.log.command().unwrap_or(self.revision) }..self.revision;
+        // The rows of a statement have no lines.
+        let has_lines = self.is_command() || !self.catalog.key_work.is_draft;
+        let defaults = table.defaults_at(self.catalog.counters.now_ms);
         for row in rows {
             // The size of the old rows is not known before. The counts tell the import where to continue.
             if is_cut && self.catalog.log.written() >= MAX_TRANSACTION_BYTES.min(Thresholds::current().record_bytes) {
                 break;
             }
-            self.catalog.key_work.part = Some(Part::Line(row.line));
+            if has_lines {
+                self.catalog.key_work.part = Some(Part::Line(row.line));
+            }
             (if way.overwrites() { self.begin_row() } else { self.advance_trial() })?;
             let at_line = |refusal: Refusal| refusal.of(Part::Line(row.line));
             let text_id = row.row_id.is_empty().then(|| text_ids.next()).flatten();
             let target = self.import_target(&table, (row, names), text_id, least_id)?;
             let (there, key) = (|| (name.to_string(), target.name.clone()), &target.key);
-            let place = keys::row(table.id, key);
             let before = if unread {
-                self.batch.has(&place)?.then(Found::default)
+                self.batch.has(&keys::row(table.id, key))?.then(Found::default)
             } else {
-                self.batch.look(&place, |record| Found::read(file, &table, wanted, logs, record))?
+                self.find(&table, key, wanted)?
             };
             match (&before, way) {
                 (None, _) => counts.inserted += 1,
@@ -67,7 +72,7 @@ impl WriteExecutor<'_, '_> {
                     continue;
                 }
                 (Some(before), OnConflict::Same) => {
-                    let values = self.values(&table, &columns, &target, row, Some(generated_as(&table, before)));
+                    let values = self.values(&table, &columns, &target, row, generated_as(&table, before), false);
                     if before.values != values.map_err(at_line)? {
                         let (table, row_id) = there();
                         return Err(at_line(Reason::ImportedDiffers { table, row_id }.into()).into());
@@ -80,12 +85,15 @@ impl WriteExecutor<'_, '_> {
                     return Err(at_line(Reason::ImportedExists { table, row_id }.into()).into());
                 }
             }
-            let merged = before.as_ref().filter(|_| way == OnConflict::Update).map(|row| row.values.clone());
+            let merged = before.as_ref().filter(|_| way == OnConflict::Update).map(|row| &row.values);
             merged.is_none().then(|| table.check_defaults(row.named_cells(names), false)).transpose()?;
-            let mut values = self.values(&table, &columns, &target, row, merged).map_err(at_line)?;
+            let base = self.copy_values(merged.unwrap_or(&defaults));
+            let mut values = self.values(&table, &columns, &target, row, base, merged.is_none()).map_err(at_line)?;
             self.fill_number(&table, before.as_ref().map(|row| row.values.as_slice()), &mut values)
                 .and_then(|()| self.change_row(&table, key, before.as_ref(), Some(&values)))
                 .map_err(|stop| stop.of(Part::Line(row.line)))?;
+            self.batch.buffers.values = values;
+            self.recycle(before);
         }
         Ok(Effect::Imported(counts))
     }
@@ -120,19 +128,23 @@ impl WriteExecutor<'_, '_> {
     }
 
     /// The values of a row in an import, in the table's column order; `columns` are the positions of the cells'
-    /// columns. Other columns keep their `existing` values, or else get their defaults.
+    /// columns. Other columns keep the `values` that they have, which are the defaults if it `takes_defaults`.
     fn values(
         &self,
         table: &Table,
         columns: &[Result<usize, Refusal>],
         target: &Target,
         row: &PutRow,
-        existing: Option<Vec<Value>>,
+        mut values: Vec<Value>,
+        takes_defaults: bool,
     ) -> Result<Vec<Value>, Refusal> {
-        let (id, now_ms, takes_defaults) = (target.key.id(table), self.now_ms(), existing.is_none());
-        let mut values = existing.unwrap_or_else(|| table.defaults_at(self.catalog.counters.now_ms));
+        let (id, now_ms) = (target.key.id(table), self.now_ms());
         for (column, cell) in row.cells.iter().filter(|(_, cell)| takes_defaults || !cell.is_default()) {
             let place = columns.get(*column as usize).ok_or(Reason::CellWithoutColumn {})?.clone()?;
+            if let Some(value) = plain_value(table, place, cell) {
+                assign(&mut values[place], value);
+                continue;
+            }
             let mut cell = if self.is_command() { self.read_input(table, place, cell.clone())? } else { cell.clone() };
             if let Some(now_ms) = now_ms {
                 cell.set_time(now_ms, || Some(table.columns[place].kind));

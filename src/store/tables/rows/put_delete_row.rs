@@ -6,7 +6,9 @@ use ddb_model::{Cell, Change, Effect, Precondition, PutMode, Reason, RowKey, SIX
 
 use super::change_row::{Found, Wanted};
 use super::named_rows::Target;
+use super::row_buffers::plain_value;
 use crate::tables::apply::{ApplyError, WriteExecutor};
+use crate::tables::records::assign;
 use crate::tables::{keys, limits};
 
 impl WriteExecutor<'_, '_> {
@@ -39,35 +41,32 @@ impl WriteExecutor<'_, '_> {
         when: Precondition,
     ) -> Result<Effect, ApplyError> {
         let (name, Target { key, name: row_id, .. }) = (&table.name, target);
-        let place = keys::row(table.id, key);
         // A row that is replaced completely and is in no index need not be decoded. Without a condition or a change
         // log, it need not even be read.
         let wanted =
             if mode != PutMode::Update && !self.needs_values(table)? { Wanted::Revision } else { Wanted::Values };
-        let (file, logs) = (self.batch.file(), self.logs(table));
-        let before =
-            if wanted == Wanted::Revision && when == Precondition::Always && !logs && !self.catalog.key_work.is_draft {
-                self.batch.has(&place)?.then(Found::default)
-            } else {
-                let before = self.batch.look(&place, |record| Found::read(file, table, wanted, logs, record))?;
-                limits::check_when(when, name, row_id, before.as_ref().map(|before| before.revision))?;
-                before
-            };
+        let is_unread = wanted == Wanted::Revision && when == Precondition::Always && !self.logs(table);
+        let before = if is_unread && !self.catalog.key_work.is_draft {
+            self.batch.has(&keys::row(table.id, key))?.then(Found::default)
+        } else {
+            let before = self.find(table, key, wanted)?;
+            limits::check_when(when, name, row_id, before.as_ref().map(|before| before.revision))?;
+            before
+        };
         let exists = || Reason::RowExists { table: name.into(), row_id: row_id.into() }.into();
         let mut values = match (mode, &before) {
             (PutMode::Insert, Some(_)) if !table.is_exact() || self.is_command() => return Err(exists()),
             (PutMode::Update, None) => {
                 return Err(Reason::UpdatedNotFound { table: name.into(), row_id: row_id.into() }.into());
             }
-            (PutMode::Update, Some(before)) => before.values.clone(),
+            (PutMode::Update, Some(before)) => self.copy_values(&before.values),
             (PutMode::Insert | PutMode::Replace, _) => table.defaults_at(self.catalog.counters.now_ms),
         };
-        let mut cells = cells.to_vec();
-        if mode == PutMode::Update {
-            cells.retain(|(_, cell)| !cell.is_default());
-        } else {
+        if mode != PutMode::Update {
             table.check_defaults(cells.iter().map(|(name, cell)| (name, cell)), false)?;
         }
+        let given = cells.iter().filter(|(_, cell)| mode != PutMode::Update || !cell.is_default());
+        let mut cells = fill_plain_cells(table, given, &mut values);
         if let Some(now_ms) = self.now_ms() {
             let kind = |name: &str| table.columns.iter().find(|column| column.name == name).map(|column| column.kind);
             cells.iter_mut().for_each(|(name, cell)| cell.set_time(now_ms, || kind(name)));
@@ -88,7 +87,10 @@ impl WriteExecutor<'_, '_> {
         }
         self.change_row(table, key, before.as_ref(), Some(&values))?;
         let ids = table.name_type();
-        Ok(if before.is_some() { Effect::Updated(ids) } else { Effect::Inserted(ids) })
+        let effect = if before.is_some() { Effect::Updated(ids) } else { Effect::Inserted(ids) };
+        self.batch.buffers.values = values;
+        self.recycle(before);
+        Ok(effect)
     }
 
     /// As in SQLite, the row of an exact table has to be valid before its rowid can conflict.
@@ -132,14 +134,36 @@ impl WriteExecutor<'_, '_> {
         when: Precondition,
     ) -> Result<Effect, ApplyError> {
         let name = &table.name;
-        let (file, logs) = (self.batch.file(), self.logs(table));
-        let find = |record: &[u8]| Found::read(file, table, Wanted::Values, logs, record);
-        let old = key.as_ref().map_or(Ok(None), |key| self.batch.look(&keys::row(table.id, key), find))?;
+        let old = key.as_ref().map_or(Ok(None), |key| self.find(table, key, Wanted::Values))?;
         limits::check_when(when, name, row_id, old.as_ref().map(|old| old.revision))?;
         let Some((key, old)) = key.zip(old) else {
             return Err(Reason::DeletedNotFound { table: name.into(), row_id: row_id.into() }.into());
         };
         self.change_row(table, &key, Some(&old), None)?;
+        self.recycle(Some(old));
         Ok(Effect::Deleted(table.name_type()))
     }
+}
+
+/// Writes the cells that need no conversion into `values`, and returns the others. It stops at a cell that is out of the
+/// columns' order, since that may be for the same column as an earlier one.
+fn fill_plain_cells<'c>(
+    table: &Table,
+    mut cells: impl Iterator<Item = &'c (String, Cell)>,
+    values: &mut [Value],
+) -> Vec<(String, Cell)> {
+    let mut others = Vec::new();
+    let mut places = 0..table.columns.len();
+    for named @ (name, cell) in cells.by_ref() {
+        let Some(place) = places.find(|place| table.columns[*place].name == *name) else {
+            others.push(named.clone());
+            break;
+        };
+        match plain_value(table, place, cell) {
+            Some(value) => assign(&mut values[place], value),
+            None => others.push(named.clone()),
+        }
+    }
+    others.extend(cells.cloned());
+    others
 }

@@ -62,8 +62,8 @@ impl WriteExecutor<'_, '_> {
         selected: impl Fn(&Table) -> bool,
     ) -> Result<bool, StoreError> {
         let (end, mut has_purged) = (keys::retained(revision, u32::MAX), false);
-        for (key, record) in self.batch.range(&[keys::RETAINED], &end, usize::MAX, usize::MAX)? {
-            let table = decode_table(self.batch.file(), &record)?;
+        for (key, record) in self.batch.range(&[keys::RETAINED], &end, usize::MAX, usize::MAX)?.pairs() {
+            let table = decode_table(self.batch.file(), record)?;
             if selected(&table) {
                 self.batch.delete(key);
                 self.discard_data(&table);

@@ -11,10 +11,9 @@ use ddb_model::{
     Awaited, Effect, FIFTH_EDITION, Reason, Retype, RowKey, THIRD_EDITION, Table, Thresholds, Unfit, Value,
 };
 
-use crate::engine::Change;
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::cost_meter::cost_of;
-use crate::tables::indexes::STEP_BYTES;
+use crate::tables::indexes::{EntryChanges, STEP_BYTES};
 use crate::tables::keys;
 use crate::tables::records::{Progress, RowRecord, decode, encode};
 
@@ -82,16 +81,16 @@ impl WriteExecutor<'_, '_> {
         let from = progress.after.as_ref().map_or(prefix.clone(), |last| [keys::row(table.id, last), vec![0]].concat());
         let found = self.batch.range(&from, &keys::end(&prefix), rows, STEP_BYTES)?;
         let mut is_last =
-            found.len() < rows && found.iter().map(|(_, record)| record.len()).sum::<usize>() < STEP_BYTES;
+            found.len() < rows && found.pairs().map(|(_, record)| record.len()).sum::<usize>() < STEP_BYTES;
         let pairs_before = self.catalog.meter.write.pairs;
-        for (place, record) in found {
+        for (place, record) in found.pairs() {
             if self.catalog.edition >= FIFTH_EDITION && self.catalog.meter.write.pairs - pairs_before > STEP_ENTRY_BYTES
             {
                 is_last = false;
                 break;
             }
-            let key = keys::row_key(&place);
-            let values = RowRecord::read(file, table, &record)?.values;
+            let key = keys::row_key(place);
+            let values = RowRecord::read(file, table, record)?.values;
             let fitted = next.values(table, &values).map_err(|Unfit { column, kind, value }| Reason::RowUnfit {
                 table: table.name.clone(),
                 row_id: key.text(table),
@@ -99,9 +98,10 @@ impl WriteExecutor<'_, '_> {
                 kind,
                 value,
             })?;
-            let entries = self.new_entries(table, next, &key, None, Some(&fitted))?;
-            self.catalog.meter.write += cost_of(&entries);
-            self.batch.change_all(entries);
+            let mut entries = EntryChanges::default();
+            self.new_entries(table, next, &key, None, Some(&fitted), &mut entries)?;
+            self.catalog.meter.write += cost_of(&entries.list);
+            self.batch.change_all(&entries.list);
             progress.rows += 1;
             progress.after = Some(key);
         }
@@ -111,15 +111,16 @@ impl WriteExecutor<'_, '_> {
         Ok(is_last)
     }
 
-    /// The changes that a changed row causes in the indexes of the next schema.
+    /// Adds the changes that a changed row causes in the indexes of the next schema.
     pub(crate) fn awaited_changes(
         &self,
         table: &Table,
         key: &RowKey,
         before: Option<&[Value]>,
         after: Option<&[Value]>,
-    ) -> Result<Vec<Change>, ApplyError> {
-        let Some(next) = table.awaited() else { return Ok(Vec::new()) };
+        changes: &mut EntryChanges,
+    ) -> Result<(), ApplyError> {
+        let Some(next) = table.awaited() else { return Ok(()) };
         // A row that did not fit is not in the indexes.
         let old = before.and_then(|values| next.values(table, values).ok());
         let new = after.map(|values| next.values(table, values)).transpose();
@@ -129,7 +130,7 @@ impl WriteExecutor<'_, '_> {
             kind,
             value,
         })?;
-        self.new_entries(table, next, key, old.as_deref(), new.as_deref())
+        self.new_entries(table, next, key, old.as_deref(), new.as_deref(), changes)
     }
 
     fn new_entries(
@@ -139,14 +140,14 @@ impl WriteExecutor<'_, '_> {
         key: &RowKey,
         before: Option<&[Value]>,
         after: Option<&[Value]>,
-    ) -> Result<Vec<Change>, ApplyError> {
+        changes: &mut EntryChanges,
+    ) -> Result<(), ApplyError> {
         if let Some(values) = after {
             next.table().check_nulls(values)?;
         }
-        let mut changes = Vec::new();
         for index in next.new_indexes(table) {
-            self.index_change(next.table(), index, key, before, after, &mut changes)?;
+            self.index_change(next.table(), index, key, before, after, changes)?;
         }
-        Ok(changes)
+        Ok(())
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::indexes::STEP_BYTES;
 use crate::tables::keys;
-use crate::tables::records::{Progress, RowRecord, decode, encode};
+use crate::tables::records::{Progress, decode, decode_row, encode};
 use crate::tables::rows::check_parent_key;
 use ddb_model::{Effect, Index, IndexState, Reason, Table, Thresholds, Unchecked};
 
@@ -76,8 +76,10 @@ impl WriteExecutor<'_, '_> {
         if found.is_empty() {
             return self.end_validation(table.checked());
         }
-        for (place, record) in found {
-            let (key, values) = (keys::row_key(&place), RowRecord::read(file, table, &record)?.values);
+        let mut values = Vec::new();
+        for (place, record) in found.pairs() {
+            let key = keys::row_key(place);
+            decode_row(file, table, record, &mut values, |_| true)?;
             if let Err(refusal) = table.check_nulls(&values)
                 && let Reason::NullValue { table: name, column } = refusal.reason().clone()
             {

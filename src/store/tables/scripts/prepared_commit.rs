@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::restamp::{FILE, PreparedRecord, Restamp};
-use crate::engine::{Hashed, MemTable, Schemas, Snapshot};
+use crate::engine::{Change, MemTable, Schemas, Snapshot};
 use crate::tables::batch::{MayContinue, Pair, Spill};
 use crate::tables::{ApplyError, Batch, Catalog, ExistingKeyCache, WriteExecutor, encode, keys};
 use crate::{StoreError, View};
@@ -32,7 +32,7 @@ pub(crate) struct PreparedCommit {
     /// What they have left.
     catalog: Catalog,
     rows: Arc<MemTable>,
-    other_pairs: Vec<Hashed>,
+    other_pairs: Vec<Change>,
     record: PreparedRecord,
 }
 
@@ -85,7 +85,11 @@ impl PreparedCommit {
             tables,
             catalog,
             rows,
-            other_pairs: batch.into_changes().collect(),
+            other_pairs: batch
+                .into_changes()
+                .iter()
+                .map(|change| (change.key.into(), change.value.map(Vec::from)))
+                .collect(),
             record,
         })
     }
@@ -135,7 +139,10 @@ impl WriteExecutor<'_, '_> {
             }
         });
         self.batch.adopt(rows);
-        self.batch.change_all(other_pairs.into_iter().map(|pair| restamp.pair(pair)).collect::<Result<Vec<_>, _>>()?);
+        for pair in other_pairs {
+            let (key, value) = restamp.pair(pair)?;
+            self.batch.stage(&key, value.as_deref());
+        }
         restamp.record(&mut record)?;
         self.catalog.log.adopt(record.bytes, record.head_bytes);
         self.catalog.log.changed_tables.append(&mut catalog.log.changed_tables);

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use crate::StoreError;
-use crate::engine::{Change, Hashed};
+use crate::engine::Change;
 use crate::tables::{Logged, TableChange, decode_table, encode, encode_table, keys, row_revision, take};
 use ddb_model::Table;
 
@@ -70,7 +70,7 @@ impl Restamp {
     }
 
     /// Stamps a pair that is neither a row nor a tombstone.
-    pub(super) fn pair(&self, Hashed { mut key, mut value, .. }: Hashed) -> Result<Change, StoreError> {
+    pub(super) fn pair(&self, (mut key, mut value): Change) -> Result<Change, StoreError> {
         if matches!(key[0], keys::TABLE | keys::SCHEMA | keys::RETAINED) {
             value.iter_mut().try_for_each(|record| self.schema(record))?;
         }

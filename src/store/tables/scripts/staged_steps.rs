@@ -8,7 +8,8 @@ use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::keys;
 use crate::tables::records::{decode, encode};
 use ddb_model::{
-    ColumnSpec, ColumnType, Effect, Reason, RightSet, RowKey, ScriptStep, StagedSteps, Table, Thresholds, Value, Write,
+    ColumnSpec, ColumnType, Effect, Reason, RightSet, RowKey, ScriptStep, StagedSteps, Table, TableRight, Thresholds,
+    Value, Write,
 };
 
 /// With its key, a piece fits into a page of 256 KiB.
@@ -39,14 +40,24 @@ impl PieceWriter {
 
     /// Appends a step.
     pub fn push(&mut self, step: &Write) -> Result<(), StoreError> {
-        let (encoded, piece_bytes) =
-            (encode("a transaction", step)?, PIECE_BYTES.min(Thresholds::current().script_rows.saturating_mul(64)));
         self.tables.add_write(step);
+        self.append(&encode("a transaction", step)?);
+        Ok(())
+    }
+
+    /// Appends a step that is encoded already, and needs only this right.
+    #[doc(hidden)]
+    pub fn push_encoded(&mut self, right: TableRight, table: &str, encoded: &[u8]) {
+        self.tables.insert(right, table);
+        self.append(encoded);
+    }
+
+    fn append(&mut self, encoded: &[u8]) {
+        let piece_bytes = PIECE_BYTES.min(Thresholds::current().script_rows.saturating_mul(64));
         self.buffer.extend_from_slice(&(encoded.len() as u32).to_le_bytes());
-        self.buffer.extend_from_slice(&encoded);
+        self.buffer.extend_from_slice(encoded);
         self.pieces.extend(self.buffer.chunks_exact(piece_bytes).map(Bytes::copy_from_slice));
         self.buffer.drain(..self.buffer.len() / piece_bytes * piece_bytes);
-        Ok(())
     }
 
     /// The step that stands for those since the last call, if there are any.

@@ -9,6 +9,7 @@ use super::local_shard::LocalShard;
 use super::shard_catalog;
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::cost_meter::cost_of;
+use crate::tables::indexes::EntryChanges;
 use crate::tables::records::{RowRecord, decode_table};
 use crate::tables::{idempotency, keys};
 use ddb_model::{Move, Piece, Reason, RowKey, Table, TablePiece, WriteCost, hidden_name, move_restore};
@@ -75,7 +76,7 @@ impl WriteExecutor<'_, '_> {
             self.change_entries(table, &key, None, Some(&values))?;
         }
         self.catalog.meter.charge(WriteCost::pair(key.0.len() + record.len()))?;
-        self.batch.put(keys::row(table.id, &key), record.to_vec());
+        self.batch.put(keys::row(table.id, &key), record);
         self.catalog.count(&table.name, &key, true);
         Ok(())
     }
@@ -87,9 +88,10 @@ impl WriteExecutor<'_, '_> {
         before: Option<&[ddb_model::Value]>,
         after: Option<&[ddb_model::Value]>,
     ) -> Result<(), ApplyError> {
-        let entries = self.index_changes(table, key, before, after)?;
-        self.catalog.meter.charge(cost_of(&entries))?;
-        self.batch.change_all(entries);
+        let mut entries = EntryChanges::default();
+        self.index_changes(table, key, before, after, &mut entries)?;
+        self.catalog.meter.charge(cost_of(&entries.list))?;
+        self.batch.change_all(&entries.list);
         Ok(())
     }
 }
