@@ -11,8 +11,8 @@ use ddb_model::{Code, Failure, SqlParams, SqlResult, Value};
 use ddb_sql::{DriverStatement, Statements, in_sqlite_words};
 
 impl Connection {
-    /// Runs an `INSERT` that has just succeeded with further arguments. `None` if nothing was written, and the steps have to
-    /// run one by one. An error has ended the transaction.
+    /// Runs a write that has just succeeded with further arguments, and returns the results of at least the first. `None` if
+    /// nothing was written, and the steps have to run one by one. An error has ended the transaction.
     #[crate::boxed]
     pub async fn execute_repeated(
         &mut self,
@@ -28,7 +28,8 @@ impl Connection {
         let mut bound =
             queries.into_iter().map(|DriverQuery { text, listed, named }| statement.bind(&text, listed, &named, 0));
         let first = bound.next()?.ok()?;
-        let statements = Statements::parse(&first).ok().filter(|statements| statements.is_insert())?;
+        let only_changes_rows = |own: &Statements| own.count() == 1 && !own.returns_rows() && !own.declare();
+        let statements = Statements::parse(&first).ok().filter(only_changes_rows)?;
         let mut repeats = Vec::new();
         for query in [Ok(first.clone())].into_iter().chain(bound) {
             let SqlParams::Listed(arguments) = query.ok()?.params else { return None };
@@ -41,16 +42,26 @@ impl Connection {
             reply => reply.map(|reply| reply.into_executed()),
         };
         session.finish_statement(executed.as_ref().map(|executed| Some(executed.revision)), status);
-        let rowids = match executed {
+        let counts = match executed {
             Ok(executed) => executed.results.0.into_iter().next().unwrap_or_default().rows,
             Err(failure) => return Some(Err(in_sqlite_words(failure, None))),
         };
-        let record = |rowid: Vec<Value>| {
-            let own = SqlResult { changed: Some(1), ..SqlResult::default() };
-            let last_write = SqlResult { rows: vec![rowid], ..SqlResult::default() };
-            let result = self.record_write(&statements, vec![own, last_write]);
-            BatchResult { result, last_insert_rowid: self.last_insert_rowid(), ..BatchResult::default() }
-        };
-        Some(Ok(rowids.into_iter().map(record).collect()))
+        let results: Vec<BatchResult> =
+            counts.iter().map_while(|counts| self.record_step(&statements, counts)).collect();
+        (!results.is_empty()).then_some(Ok(results))
+    }
+
+    /// Takes over the counts of a step that has run.
+    fn record_step(&mut self, statements: &Statements, counts: &[Value]) -> Option<BatchResult> {
+        let [Value::Int(changed), rowid, Value::Int(read)] = counts else { return None };
+        let own = SqlResult { changed: Some(changed.unsigned_abs()), ..SqlResult::default() };
+        let last_write = SqlResult { rows: vec![vec![rowid.clone()]], ..SqlResult::default() };
+        let result = self.record_write(statements, vec![own, last_write]);
+        Some(BatchResult {
+            result,
+            rows_read: read.unsigned_abs(),
+            last_insert_rowid: self.last_insert_rowid(),
+            memory: None,
+        })
     }
 }

@@ -140,8 +140,10 @@ impl Executor<'_> {
         let is_concerned = |child: &Table, key: &ForeignKey| {
             is_suspended(key) && written.is_none_or(|name| alike(name, &child.name) || alike(name, &key.table))
         };
-        let children: Vec<_> =
-            view.tables_with_unenforced_keys().filter(|child| child.foreign_keys().any(|key| is_concerned(child, key))).collect();
+        let children: Vec<_> = view
+            .tables_with_unenforced_keys()
+            .filter(|child| child.foreign_keys().any(|key| is_concerned(child, key)))
+            .collect();
         for child in &children {
             self.set_triggers_handled(false)?;
             self.resume_keys_of(child)?;

@@ -141,9 +141,7 @@ impl Executor<'_> {
             if is_plain || !table.is_exact() || table.external_content().is_some() { &rows[..] } else { &[] };
         let ids = self.with_ids(table, numbered.iter().map(|row| given_id(table, targets, row)).collect())?;
         if is_plain {
-            self.write_each(table, ids.iter().zip(drain(rows, memory)), |run, (id, values)| {
-                Ok(put(table, id.clone(), run.cells(table, targets, values), PutMode::Insert))
-            })?;
+            self.write_new_rows(table, targets, &ids, (rows, memory))?;
             ids.last().into_iter().try_for_each(|id| self.inserted(table, id))?;
             ids.iter().try_for_each(|id| returning.add(self, table, id))?;
             return self.fire_after();

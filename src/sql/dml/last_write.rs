@@ -21,8 +21,11 @@ impl LastWrite {
 
     /// A result whose only value is `last_insert_rowid()`.
     pub(crate) fn to_result(&self) -> SqlResult {
-        let id = self.0.lock().unwrap_or_else(PoisonError::into_inner).0;
-        SqlResult { rows: vec![vec![id.map_or(Value::Null, Value::Int)]], ..SqlResult::default() }
+        SqlResult { rows: vec![vec![self.rowid().map_or(Value::Null, Value::Int)]], ..SqlResult::default() }
+    }
+
+    pub(crate) fn rowid(&self) -> Option<i64> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).0
     }
 
     /// Records that a row was inserted. In SQLite, the id of a row is always an integer.

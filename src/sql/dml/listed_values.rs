@@ -1,7 +1,6 @@
 //! Reads the rows of a `parse::value_list` from its tokens. SQLite would compile an instruction for each value, which
 //! takes longer than writing the rows. Only floats go through it, because their rounding is its own.
 
-use rusqlite::types::ToSqlOutput;
 use sqlite3_parser::dialect::TokenType::{TK_FLOAT, TK_INTEGER, TK_MINUS, TK_NULL, TK_RP, TK_STRING, TK_VARIABLE};
 
 use super::generated_values::single_value;
@@ -18,10 +17,7 @@ const ROWS_PER_CHECK: usize = 256;
 
 /// The value that SQLite would return for a parameter.
 pub(super) fn as_bound(given: &Value) -> Result<Value, Failure> {
-    match value::given(given) {
-        ToSqlOutput::Borrowed(bound) => convert_value::own(bound),
-        _ => Ok(given.clone()),
-    }
+    convert_value::own(value::bound(given.into()))
 }
 
 impl Executor<'_> {

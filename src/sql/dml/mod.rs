@@ -5,7 +5,7 @@
 //! `last_write` has the functions that tell about earlier statements. `check_comparisons` refuses rows that were found
 //! by mistake. `insert`, `upsert`, `update_delete` and `take_next` write to the draft. `command_defaults` computes
 //! defaults for writes other than SQL. `external_content` has the rules for FTS5 tables that index another table.
-//! `listed_values` and `repeated_insert` are the quick paths for many rows of plain values.
+//! `listed_values` and `repeated_insert` are the quick paths for many rows of plain values, and `row_batches` writes them.
 
 mod check_comparisons;
 mod command_defaults;
@@ -22,6 +22,7 @@ mod new_ids;
 mod new_values;
 mod repeated_insert;
 mod returning;
+mod row_batches;
 mod row_order;
 mod scan_order;
 mod sequence_shards;

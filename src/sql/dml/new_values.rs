@@ -55,6 +55,11 @@ impl Targets {
         self.subtypes.iter().filter(|(_, index)| is_json(*index)).map(|(place, _)| *place).collect()
     }
 
+    /// The position of each column, in order, with the index of its value.
+    pub(super) fn columns(&self) -> impl Iterator<Item = (usize, usize)> {
+        self.columns.iter().map(|(place, index)| (*place, *index))
+    }
+
     pub(super) fn index_of(&self, place: usize) -> Option<usize> {
         self.columns.get(&place).copied()
     }
@@ -160,8 +165,9 @@ impl Executor<'_> {
         targets: &Targets,
         rows: &mut [Vec<Value>],
     ) -> Result<(), SqlError> {
-        let (mut cast, is_text) =
-            (None, |place: &usize| table.columns[*place].kind == ColumnType::Exact(ExactType::Text));
+        let is_text = |(place, _): &(usize, usize)| table.columns[*place].kind == ColumnType::Exact(ExactType::Text);
+        let text_columns: Vec<(usize, usize)> = targets.columns().filter(is_text).collect();
+        let mut cast = None;
         for row in rows {
             if let Some(id) = targets.id.map(|index| &mut row[index]) {
                 let number =
@@ -169,7 +175,7 @@ impl Executor<'_> {
                 *id = number.ok_or_else(|| not_a_rowid(table, id))?;
             }
             // The digits of a float depend on the version of SQLite, and have to be those that it compares with.
-            for (_, index) in targets.columns.iter().filter(|(place, _)| is_text(place)) {
+            for (_, index) in &text_columns {
                 if let Value::Float(number) = row[*index] {
                     let query = cast.take().map_or_else(|| self.session.prepare("SELECT CAST(?1 AS TEXT)"), Ok)?;
                     let query = cast.insert(query);
@@ -203,8 +209,8 @@ impl Executor<'_> {
                     values.push(value);
                 }
             }
-            let key = values.first().filter(|_| *layout == Layout::Keyed).and_then(text_of);
-            let position = key.map_or(rows.len(), |key| *positions.entry(key).or_insert(rows.len()));
+            let id = values.first().filter(|_| *layout == Layout::Keyed);
+            let position = id.map_or(rows.len(), |id| position_of_id(id, &rows, &mut positions));
             match rows.get_mut(position) {
                 Some(earlier) => bytes -= std::mem::replace(earlier, values).iter().map(footprint).sum::<usize>(),
                 None => rows.push(values),
@@ -287,14 +293,32 @@ impl Executor<'_> {
     /// Converts a row of values for their columns, in the table's order. `now` and `+30m` become the time that they
     /// mean, which is then the same in the answer, for later statements and on all replicas.
     pub(crate) fn cells(&self, table: &Table, targets: &Targets, mut values: Vec<Value>) -> Vec<(String, Cell)> {
-        let convert = |(place, index): (&usize, &usize)| {
-            let column = &table.columns[*place];
-            let mut cell = convert_value::constant(column.kind, std::mem::replace(&mut values[*index], Value::Null));
-            cell.set_time(self.notes.now_ms, || Some(column.kind));
-            (column.name.clone(), cell)
+        let convert = |(place, index): (usize, usize)| {
+            (table.columns[place].name.clone(), self.take_cell(table, place, &mut values[index]))
         };
-        targets.columns.iter().map(convert).collect()
+        targets.columns().map(convert).collect()
     }
+
+    /// The same for one value, which it leaves null.
+    pub(super) fn take_cell(&self, table: &Table, place: usize, value: &mut Value) -> Cell {
+        let kind = table.columns[place].kind;
+        let mut cell = convert_value::constant(kind, std::mem::replace(value, Value::Null));
+        cell.set_time(self.notes.now_ms, || Some(kind));
+        cell
+    }
+}
+
+/// The position for a row with this id: that of the earlier row with the same one, or else after all rows. `positions` stays
+/// empty as long as the ids are ascending integers.
+fn position_of_id(id: &Value, rows: &[Vec<Value>], positions: &mut HashMap<String, usize>) -> usize {
+    if positions.is_empty() {
+        match (rows.last().map(|last| &last[0]), id) {
+            (None, _) => return 0,
+            (Some(Value::Int(last)), Value::Int(id)) if last < id => return rows.len(),
+            _ => positions.extend(rows.iter().zip(0..).filter_map(|(row, at)| Some((text_of(&row[0])?, at)))),
+        }
+    }
+    text_of(id).map_or(rows.len(), |id| *positions.entry(id).or_insert(rows.len()))
 }
 
 pub(super) fn not_a_rowid(table: &Table, value: &Value) -> Failure {

@@ -8,14 +8,13 @@ use sqlite3_parser::dialect::TokenType::{TK_VALUES, TK_VARIABLE};
 
 use super::insert::{insert_places, insert_targets};
 use super::listed_values::as_bound;
-use super::new_values::{drain, footprint, given_id};
-use super::update_delete::put;
+use super::new_values::{footprint, given_id};
 use crate::ddl::alike;
 use crate::errors::{SqlError, bad};
 use crate::parse::{Insert, OnClash, position_of};
 use crate::text::{Tokens, words};
 use crate::transaction::Executor;
-use ddb_model::{Failure, PutMode, SqlResult, Table, TableRight, Value};
+use ddb_model::{Failure, SqlResult, Table, TableRight, Value};
 
 fn needs_single_steps() -> Failure {
     bad("the steps have to run one by one")
@@ -32,7 +31,7 @@ fn argument_indexes(tokens: &Tokens<'_>) -> Option<Vec<usize>> {
 }
 
 impl Executor<'_> {
-    /// Inserts a row for each of `Statements::repeats`, and returns their rowids.
+    /// Inserts a row for each of `Statements::repeats`, with the result of `run_repeats`.
     pub(super) fn insert_repeated(&mut self, own: &Insert) -> Result<SqlResult, SqlError> {
         let table = self.table(TableRight::Insert, &own.dml.table)?;
         let places = insert_places(&table, own)?;
@@ -60,10 +59,8 @@ impl Executor<'_> {
             return Err(needs_single_steps().into());
         }
         let ids = self.with_ids(&table, given)?;
-        self.write_each(&table, ids.iter().zip(drain(rows, memory)), |run, (id, values)| {
-            Ok(put(&table, id.clone(), run.cells(&table, &targets, values), PutMode::Insert))
-        })?;
-        let rows = ids.iter().map(|id| vec![table.ids().value(id)]).collect();
+        self.write_new_rows(&table, &targets, &ids, (rows, memory))?;
+        let rows = ids.iter().map(|id| vec![Value::Int(1), table.ids().value(id), Value::Int(0)]).collect();
         Ok(SqlResult { rows, changed: Some(ids.len() as u64), ..SqlResult::default() })
     }
 

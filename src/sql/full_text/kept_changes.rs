@@ -122,7 +122,13 @@ pub(crate) fn note_writes(writes: &[Write]) {
     for Difference { lock, keys, .. } in session.connection.attachments.kept.borrow_mut().iter_mut() {
         let table = &lock.index.table;
         for write in writes {
-            if matches!(write, Write::Put { .. } | Write::Delete { .. } | Write::Step(ScriptStep::MoveRow { .. })) {
+            if matches!(
+                write,
+                Write::Put { .. }
+                    | Write::PutRows { .. }
+                    | Write::Delete { .. }
+                    | Write::Step(ScriptStep::MoveRow { .. })
+            ) {
                 write.each_row(&mut |name, id| match (name == table.name).then(|| RowKey::new(table, id)) {
                     Some(Ok(key)) => _ = keys.insert(key),
                     Some(Err(_)) => has_unknown_rows = true,

@@ -47,7 +47,7 @@ pub fn script(bytes: &[u8]) {
     let _ = analysis.rewrite(&tokens);
     analysis.take_hints();
     assert!(find_semicolon(&text).ok().is_none_or(|at| text[at..].starts_with(';')));
-    let Ok((_, names)) = split(&text, &mut budget.empty()) else { return };
+    let Ok(names) = split(&text, &mut budget.empty()).map(|split| split.parameters) else { return };
     let params = SqlParams::Named(names.used.into_iter().map(|name| (name, Value::Null)).collect());
     match Statements::parse(&SqlQuery { text: text.to_string(), params }) {
         Ok(statements) if is_valid(&text) => {

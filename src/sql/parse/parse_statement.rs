@@ -140,7 +140,10 @@ impl Cutter<'_> {
     /// The text for `Dml::text`.
     fn text(&self) -> String {
         self.tokens.rewrite(self.end, |at| match self.tokens.kind(at) {
-            _ if self.later_rows.contains(&at) => Some(Cow::Owned(self.tokens.text(at).matches('\n').collect())),
+            TK_STRING if self.later_rows.contains(&at) => {
+                Some(Cow::Owned(self.tokens.text(at).matches('\n').collect()))
+            }
+            _ if self.later_rows.contains(&at) => Some("".into()),
             TK_VARIABLE => Some("?1".into()),
             _ => self.omitted.contains(&at).then_some(" ".into()),
         })

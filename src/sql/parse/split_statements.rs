@@ -1,14 +1,14 @@
 //! Splits SQL text into statements, and gives every parameter a name. So a statement can be cut into clauses, and `?1`
 //! is the same value in each of them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use sqlite3_parser::dialect::TokenType::{TK_COMMA, TK_SEMI, TK_VARIABLE};
 
 use super::unsupported::refused;
 use crate::errors::{Location, invalid, located};
 use crate::limits::Reservation;
-use crate::text::{Boundary, Numbering, ParameterCounter, is_word, lex};
+use crate::text::{Boundary, Numbering, ParameterCounter, is_word, lex, words};
 use ddb_model::SqlErrorKind::Syntax;
 use ddb_model::{Failure, Part};
 
@@ -40,6 +40,15 @@ pub(crate) struct Names {
     pub(super) has_unnumbered: bool,
 }
 
+/// What one pass over a text finds.
+#[derive(Debug, Default)]
+pub(super) struct Split {
+    pub(super) pieces: Vec<Piece>,
+    pub(super) parameters: Names,
+    /// As `words::spelled`.
+    pub(super) words: HashSet<String>,
+}
+
 /// The name of the parameter with that number, from 1.
 pub(super) fn numbered(number: usize) -> String {
     format!("_p{number}")
@@ -54,8 +63,8 @@ pub(crate) fn position_of(name: &str) -> Option<usize> {
 ///
 /// # Errors
 /// `bad_sql` if the text cannot be split into tokens; the budget is used up.
-pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<(Vec<Piece>, Names), Failure> {
-    let (mut pieces, mut names): (Vec<Piece>, Names) = Default::default();
+pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<Split, Failure> {
+    let Split { mut pieces, parameters: mut names, mut words } = Split::default();
     let mut places = Places { text, at: 0, place: (1, 1) };
     if let Some(at) = text.find('\0') {
         // SQLite would ignore the rest, which may be a condition.
@@ -78,6 +87,7 @@ pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<(Vec<Piece>,
             if before > 0 { Part::Statement(before).says(failure) } else { failure }
         })?;
         let (token, is_item) = (&text[range.clone()], std::mem::replace(&mut previous, kind) == TK_COMMA);
+        words::add_word(&mut words, token, kind, memory)?;
         if boundary.advance(kind) {
             pieces.extend(current.take());
             continue;
@@ -114,7 +124,7 @@ pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<(Vec<Piece>,
     if names.has_unnumbered && pieces.len() > 1 {
         return Err(refused("\"?\" has no number, and there are several statements", "write ?1, $1 or :name"));
     }
-    Ok((pieces, names))
+    Ok(Split { pieces, parameters: names, words })
 }
 
 /// Finds the lines and columns of rising positions. It reads the text once, however many positions there are.
@@ -150,7 +160,7 @@ mod tests {
     use super::*;
 
     fn split(text: &str) -> Result<(Vec<Piece>, Names), Failure> {
-        super::split(text, &mut crate::limits::Budget::default().empty())
+        super::split(text, &mut crate::limits::Budget::default().empty()).map(|split| (split.pieces, split.parameters))
     }
 
     fn texts(text: &str) -> Vec<String> {

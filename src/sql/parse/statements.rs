@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::clauses::Statement;
 use super::parse_statement::cut;
-use super::split_statements::{Names, Piece, numbered, position_of, split};
+use super::split_statements::{Names, Piece, Split, numbered, position_of, split};
 use super::unsupported::refused_as;
 use crate::catalog::Pragma;
 use crate::ddl::translate_ddl::Declared;
@@ -39,7 +39,7 @@ pub struct Statements {
     /// The command that runs in their place, if they are its footprint.
     #[doc(hidden)]
     pub command: Option<Arc<ddb_model::Write>>,
-    /// If there are any, their only `INSERT` runs once with each of these lists of arguments, and returns the rowids.
+    /// If there are any, their only statement runs once with each of these lists of arguments (`transaction/repeated_steps`).
     #[doc(hidden)]
     pub repeats: Arc<[Vec<Value>]>,
     /// The values of the parameters, by the names in the statements.
@@ -117,11 +117,11 @@ impl Statements {
         let (syntax, given) = match PARSED.get(&text) {
             Some(syntax) => (syntax.clone(), given(&query.params, &syntax.parameters, &mut memory)?),
             None => {
-                let (pieces, parameters) = split(&text, &mut memory)?;
+                let Split { pieces, parameters, words } = split(&text, &mut memory)?;
                 let given = given(&query.params, &parameters, &mut memory)?;
                 let mut syntax = Syntax {
                     parameters,
-                    words: Arc::new(words::spelled(&text, &mut memory)?),
+                    words: Arc::new(words),
                     is_query: pieces.len() == 1,
                     longest: pieces.iter().map(|piece| piece.text.len()).max().unwrap_or(0),
                     text: text.as_ref().into(),

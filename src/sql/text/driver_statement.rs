@@ -55,6 +55,10 @@ fn mismatch(reason: &str) -> Failure {
     invalid(SqlErrorKind::ParameterMismatch, reason)
 }
 
+fn has_parameter_sign(name: &str) -> bool {
+    name.contains('?') || name.contains(':')
+}
+
 /// Whether a query needs the state of its connection.
 fn reads_connection(tokens: &Tokens<'_>) -> bool {
     let mut relations = tokens.indexes().filter_map(|at| Relation::named(&tokens.name(at)));
@@ -65,7 +69,8 @@ fn reads_connection(tokens: &Tokens<'_>) -> bool {
 fn end_of_total_changes(text: &str, name: &Range<usize>) -> Option<usize> {
     const NAME: &str = "total_changes";
     // It may have quotes.
-    if name.len() > NAME.len() + 2 || !unquote(&text[name.clone()]).eq_ignore_ascii_case(NAME) {
+    if !(NAME.len()..=NAME.len() + 2).contains(&name.len()) || !unquote(&text[name.clone()]).eq_ignore_ascii_case(NAME)
+    {
         return None;
     }
     let mut rest = lex(&text[name.end..]);
@@ -93,6 +98,7 @@ impl DriverStatement {
         let mut used = Vec::new();
         let mut numbers = HashMap::new();
         let mut renumbered = String::new();
+        let mut quoted_names = Vec::new();
         let mut copied = 0;
         let mut tokens =
             lex(text).map(|(range, kind)| (range, kind.ok())).skip_while(|(_, kind)| *kind == Some(TK_SEMI));
@@ -101,6 +107,9 @@ impl DriverStatement {
         let own = tokens.by_ref().take_while(|(_, kind)| !kind.is_some_and(|kind| boundary.advance(kind)));
         for (token, kind) in own {
             let start = token.start;
+            if text[start..].starts_with(['"', '`', '[', '\'']) && has_parameter_sign(&text[token.clone()]) {
+                quoted_names.push(crate::parse::parse_ddl::unquoted(&text[token.clone()]).to_string());
+            }
             let (source, end) = if kind == Some(TK_VARIABLE) {
                 let Some(index) = table.add(start, &text[token.clone()]) else {
                     return Err(bad(&format!("variable number must be between ?1 and ?{MAX_PARAMETERS}")));
@@ -123,10 +132,6 @@ impl DriverStatement {
         let names: Vec<_> = table.names.into_iter().map(|name| (name != "?").then(|| name.to_string())).collect();
         let counts_changes = used.iter().any(|source| matches!(source, Source::TotalChanges(_)));
         let renumbered = (counts_changes || names.iter().any(Option::is_some)).then(|| renumbered + &text[copied..]);
-        let quoted = lex(text)
-            .map(|(range, _)| &text[range])
-            .filter(|token| token.starts_with(['"', '`', '[', '\'']) && token.contains(['?', ':']));
-        let quoted_names = quoted.map(|token| crate::parse::parse_ddl::unquoted(token).to_string()).collect();
         let is_query = Control::is_select(text) && !reads_connection(&Tokens::new(text, &Budget::default())?);
         Ok(CACHE.insert(text, DriverStatement { names, is_query, counts_changes, used, renumbered, quoted_names }))
     }
@@ -166,7 +171,7 @@ impl DriverStatement {
     /// Restores the parameters in the names of result columns, which SQLite takes from the rewritten text.
     pub fn restore_names(&self, columns: &mut [SqlColumn]) {
         let is_expression = |column: &&mut SqlColumn| {
-            column.name.contains(['?', ':'])
+            has_parameter_sign(&column.name)
                 && column.declared_type.is_none()
                 && !self.quoted_names.contains(&column.name)
         };

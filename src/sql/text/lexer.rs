@@ -11,8 +11,10 @@ use sqlite3_parser::lexer::sql::{Error, Tokenizer};
 use crate::limits::{Budget, Reservation};
 use ddb_model::{Failure, normalize_name};
 
-/// The tokens of a longer text are counted first, so that no more memory is taken than they need.
-const SHORT_TEXT_BYTES: usize = 8 << 10;
+/// The room for tokens at first, and up to which it doubles. Further tokens are counted, so that they take no more memory
+/// than they need.
+const FIRST_TOKENS: usize = 8 << 10;
+const MAX_UNCOUNTED_TOKENS: usize = 64 << 10;
 
 const NO_LINK: u32 = u32::MAX;
 
@@ -175,9 +177,9 @@ impl<'a> Tokens<'a> {
     /// # Errors
     /// The budget is used up.
     pub(crate) fn new(source: &'a str, budget: &Budget) -> Result<Tokens<'a>, Failure> {
-        let most = if source.len() <= SHORT_TEXT_BYTES { source.len() } else { lex(source).count() };
+        let most = source.len().min(FIRST_TOKENS);
         // A text that fits into the budget has positions of 32 bits.
-        let memory = budget.reserve(source.len() + most * size_of::<Token>())?;
+        let mut memory = budget.reserve(source.len() + most * size_of::<Token>())?;
         let (mut all, mut open): (Vec<Token>, Vec<u32>) = (Vec::with_capacity(most), Vec::new());
         let mut is_reliable = true;
         for (range, token) in lex(source) {
@@ -185,6 +187,12 @@ impl<'a> Tokens<'a> {
                 is_reliable = false;
                 continue;
             };
+            if all.len() == all.capacity() {
+                let more =
+                    if all.len() < MAX_UNCOUNTED_TOKENS { all.len() } else { lex(&source[range.start..]).count() };
+                memory.grow(more * size_of::<Token>())?;
+                all.reserve_exact(more);
+            }
             let (index, mut link) = (all.len() as u32, open.last().copied().unwrap_or(NO_LINK));
             if kind == TK_LP {
                 is_reliable &= all.last().is_none_or(|last| last.kind != TK_VARIABLE);

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use sqlite3_parser::dialect::TokenType::TK_LP;
+use sqlite3_parser::dialect::TokenType::{self, TK_LP};
 
 use super::lexer::{Tokens, is_word, lex, unquote};
 use crate::limits::Reservation;
@@ -20,14 +20,26 @@ pub(crate) fn ask_for_last_write(tokens: &Tokens<'_>) -> bool {
 pub(crate) fn spelled(text: &str, memory: &mut Reservation) -> Result<HashSet<String>, Failure> {
     let mut words = HashSet::new();
     for (range, kind) in lex(text) {
-        let token = &text[range];
-        if kind.is_ok_and(|kind| is_word(token, kind)) && !words.contains(&*unquote(token)) {
-            // Also for the sets that are derived from this one.
-            memory.grow(2 * (64 + token.len()))?;
-            words.insert(unquote(token).into_owned());
+        if let Ok(kind) = kind {
+            add_word(&mut words, &text[range], kind, memory)?;
         }
     }
     Ok(words)
+}
+
+/// Adds a token to those, if it is a name or a keyword.
+pub(crate) fn add_word(
+    words: &mut HashSet<String>,
+    token: &str,
+    kind: TokenType,
+    memory: &mut Reservation,
+) -> Result<(), Failure> {
+    if is_word(token, kind) && !words.contains(&*unquote(token)) {
+        // Also for the sets that are derived from this one.
+        memory.grow(2 * (64 + token.len()))?;
+        words.insert(unquote(token).into_owned());
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use ddb_store::{Draft, DraftMark, StoreError, View, try_nonblocking};
 
 const SMALL_BYTES: usize = 16 << 10;
 
-struct Savepoint {
+pub(super) struct Savepoint {
     draft: DraftMark,
     writes: WriteSetMark,
     first_ids: BTreeMap<String, i64>,
@@ -27,8 +27,8 @@ struct Savepoint {
 
 /// An open transaction with savepoints. Its methods may block.
 pub struct InteractiveTransaction {
-    inner: Transaction,
-    savepoints: Vec<Savepoint>,
+    pub(super) inner: Transaction,
+    pub(super) savepoints: Vec<Savepoint>,
     /// Whether the last savepoint is that of a statement that is neither kept nor undone yet.
     is_in_statement: bool,
 }
@@ -113,10 +113,14 @@ impl InteractiveTransaction {
     ) -> Result<(Vec<SqlResult>, Vec<String>), SqlError> {
         self.savepoint();
         self.is_in_statement = true;
-        let inner = &mut self.inner;
-        (inner.workspace.now_ms, inner.ids.text) = (now_ms, Box::new(text_ids));
+        (self.inner.workspace.now_ms, self.inner.ids.text) = (now_ms, Box::new(text_ids));
         statements.check_stays_open()?;
-        let results = inner.with_executor(statements, cancellation, Executor::run);
+        let results = if statements.repeats.is_empty() {
+            self.inner.with_executor(statements, cancellation, Executor::run)
+        } else {
+            self.run_repeats(statements, cancellation)
+        };
+        let inner = &mut self.inner;
         inner.workspace.result_memory.shrink_to(0);
         inner.workspace.read_set.shard_keys.iter().for_each(|keys| keys.forget_stray());
         let warnings = std::mem::take(&mut inner.warnings);
@@ -178,7 +182,7 @@ impl InteractiveTransaction {
         Ok(())
     }
 
-    fn restore(&mut self, number: usize) -> Result<(), SqlError> {
+    pub(super) fn restore(&mut self, number: usize) -> Result<(), SqlError> {
         self.savepoints.truncate(number + 1);
         let (Transaction { workspace, ids, view, .. }, savepoint) = (&mut self.inner, &self.savepoints[number]);
         workspace.write_set.truncate(savepoint.writes);

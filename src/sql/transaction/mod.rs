@@ -3,7 +3,7 @@
 //!
 //! An `open_transaction` has its `executor` run the statements in order. The draft follows the rules of the store.
 //! `write_set` collects the changes, and `read_set` what they depend on. An `interactive` transaction gets its
-//! statements one by one. Any can become `large`.
+//! statements one by one, or as `repeated_steps`. Any can become `large`.
 
 mod command;
 mod encoded_steps;
@@ -13,6 +13,7 @@ mod large;
 mod open_transaction;
 mod read_ranges;
 mod read_set;
+mod repeated_steps;
 mod settings;
 mod write_set;
 

@@ -45,6 +45,8 @@ struct OfTable {
     /// The rows that were looked up. If there are many, they move to `ranges`.
     keys: BTreeSet<RowKey>,
     changed: BTreeSet<RowKey>,
+    /// Whether so many have changed that those are among the `ranges` as well. Only a large transaction has so many.
+    has_many_changes: bool,
     ranges: ReadRanges,
 }
 
@@ -157,11 +159,14 @@ impl ReadSet {
     pub(crate) fn changed(&self, table: &Table, key: RowKey) {
         self.shard_keys.iter().for_each(|keys| keys.note_row(table, &key));
         self.of(table, |own| {
+            if own.has_many_changes {
+                return own.add_to_ranges([key]);
+            }
             own.changed.insert(key);
-            // Only a large transaction has so many.
             if own.changed.len() > 2 * ddb_model::MAX_SCRIPT_ROWS {
                 let keys = std::mem::take(&mut own.changed);
-                own.add(keys);
+                own.add_to_ranges(keys);
+                own.has_many_changes = true;
             }
         });
     }
@@ -276,8 +281,13 @@ impl OfTable {
     }
 
     fn move_keys_to_ranges(&mut self) {
+        let keys = std::mem::take(&mut self.keys);
+        self.add_to_ranges(keys);
+    }
+
+    fn add_to_ranges(&mut self, keys: impl IntoIterator<Item = RowKey>) {
         let point = |RowKey(key): RowKey| KeyRange { to: Some(successor(&key)), from: key };
-        self.ranges.add(None, Vec::new(), std::mem::take(&mut self.keys).into_iter().map(point));
+        self.ranges.add(None, Vec::new(), keys.into_iter().map(point));
     }
 
     /// The ranges with their numbers of rows; `None` if there are too many of either.

@@ -1,6 +1,6 @@
 //! The writes of a transaction so far, within its limits.
 
-use super::encoded_steps::EncodedSteps;
+use super::encoded_steps::{EncodedSteps, LogStep};
 use super::large::LargeLimits;
 use ddb_store::PieceWriter;
 use std::borrow::Cow;
@@ -88,11 +88,17 @@ impl WriteSet {
         if rows > self.max_rows && self.large.is_none() { Err(too_large()) } else { Ok(()) }
     }
 
-    /// Adds the write of one more row.
-    pub(super) fn push_row(&mut self, table: &str, write: Write) -> Result<(), SqlError> {
-        self.rows += 1;
+    /// Adds the write of one more row, or a batch of new rows.
+    pub(super) fn push_rows(&mut self, table: &str, write: Write) -> Result<(), SqlError> {
+        self.rows += if let Write::PutRows { rows, .. } = &write { rows.len() } else { 1 };
         self.check_count(self.rows)?;
-        plain(write).into_iter().try_for_each(|step| self.push(table, step))
+        match write {
+            // All steps take effect or none, so its operations can be steps.
+            Write::Transaction { operations, .. } => {
+                operations.into_iter().filter_map(as_step).try_for_each(|step| self.push(table, step))
+            }
+            step => self.push(table, step),
+        }
     }
 
     /// Adds a step that changes no row, or one that was counted before.
@@ -100,16 +106,14 @@ impl WriteSet {
         self.effects +=
             usize::from(!self.is_temporary && !matches!(&step, Write::Step(step) if step.table().is_none()));
         if self.large.is_some() {
-            return Ok(self.memory.grow(self.tail.push(table, &(step, self.is_temporary))?)?);
+            return Ok(self.memory.grow(self.tail.push(table, &step, self.is_temporary)?)?);
         }
         let bytes = weight(&step);
         self.bytes += bytes;
         if self.bytes > MAX_TRANSACTION_BYTES {
             return Err(too_large());
         }
-        let cells = if let Write::Put { cells, .. } = &step { &cells[..] } else { &[] };
-        let names: usize = cells.iter().map(|(name, _)| name.len()).sum();
-        self.memory.grow(2 * size_of::<Write>() + size_of_val(cells) + names + bytes)?;
+        self.memory.grow(overhead(&step) + bytes)?;
         let (position, positions) = ((self.all.len(), 0), self.by_table.entry(table.into()).or_default());
         if creates_table(&step) {
             self.replaced.push((position.0, table.into(), std::mem::take(positions)));
@@ -173,7 +177,7 @@ impl WriteSet {
         from: WriteSetMark,
         to: WriteSetMark,
     ) -> impl Iterator<Item = Result<Cow<'_, Write>, Failure>> {
-        let tail = self.tail.range(from.tail..to.tail).map(|entry| entry.map(|(step, _)| Cow::Owned(step)));
+        let tail = self.tail.range(from.tail..to.tail).map(|step| step.map(Cow::Owned));
         self.all.range((from.steps, 0)..(to.steps, 0)).map(|(_, step)| Ok(Cow::Borrowed(step))).chain(tail)
     }
 
@@ -217,21 +221,45 @@ impl WriteSet {
 
         let head = together(self.all.into_values());
         let Some(limits) = self.large else { return Ok((head, None, self.memory)) };
-        let (mut steps, mut pieces) = (Vec::new(), PieceWriter::new(limits.transaction));
-        for chunk in [Ok(head)].into_iter().chain(self.tail.into_chunks()) {
-            for step in together(chunk?.into_iter()) {
-                // Shards and editions have to see the changes of schemas.
-                let mut changes_schema = false;
-                step.each_table(|right, _| changes_schema |= right == TableRight::Schema);
-                if changes_schema {
-                    steps.extend(pieces.seal().into_iter().chain([step]))
-                } else {
-                    pieces.push(&step)?
+        let mut script = LargeScript { steps: Vec::new(), pieces: PieceWriter::new(limits.transaction) };
+        script.append(head)?;
+        for chunk in self.tail.into_chunks() {
+            let mut decoded = Vec::new();
+            for step in chunk.for_log() {
+                match step? {
+                    LogStep::Decoded(step) => decoded.push(step),
+                    LogStep::Encoded { right, table, bytes } => {
+                        script.append(together(decoded.drain(..)))?;
+                        script.pieces.push_encoded(right, table, bytes);
+                    }
                 }
             }
+            script.append(together(decoded.into_iter()))?;
         }
-        steps.extend(pieces.seal());
-        Ok((steps, Some(pieces), self.memory))
+        script.steps.extend(script.pieces.seal());
+        Ok((script.steps, Some(script.pieces), self.memory))
+    }
+}
+
+/// The steps of a large transaction for the log, and the pieces that have most of them.
+struct LargeScript {
+    steps: Vec<Write>,
+    pieces: PieceWriter,
+}
+
+impl LargeScript {
+    fn append(&mut self, steps: Vec<Write>) -> Result<(), SqlError> {
+        for step in steps {
+            // Shards and editions have to see the changes of schemas.
+            let mut changes_schema = false;
+            step.each_table(|right, _| changes_schema |= right == TableRight::Schema);
+            if changes_schema {
+                self.steps.extend(self.pieces.seal().into_iter().chain([step]))
+            } else {
+                self.pieces.push(&step)?
+            }
+        }
+        Ok(())
     }
 }
 
@@ -247,32 +275,47 @@ pub(super) fn too_large() -> SqlError {
     Failure::from(Refusal::from(reason)).into()
 }
 
-/// The steps for a write: those of a transaction are written one by one, because all steps take effect or none.
-fn plain(write: Write) -> Vec<Write> {
-    let Write::Transaction { operations, .. } = write else { return vec![write] };
+/// The step for an operation that writes.
+fn as_step(operation: Operation) -> Option<Write> {
     let when = Precondition::Always;
-    let step = |operation| match operation {
+    match operation {
         Operation::Put { table, row_id, cells, mode } => Some(Write::Put { table, row_id, cells, mode, when }),
         Operation::Delete { table, row_id, .. } => Some(Write::Delete { table, row_id, when }),
         Operation::Get { .. } => None,
-    };
-    operations.into_iter().filter_map(step).collect()
+    }
 }
 
 /// The approximate size of a step's values in bytes.
 fn weight(step: &Write) -> usize {
-    let cell = |(_, cell): &(String, Cell)| match cell {
-        Cell::Exact(value) | Cell::Increment(value) => value.size(),
-        Cell::Text(text) => 8 + text.len(),
-        Cell::Default(default) => default.value.size(),
-    };
+    fn of_row<Column>(row_id: &str, cells: &[(Column, Cell)]) -> usize {
+        let size = |(_, cell): &(Column, Cell)| match cell {
+            Cell::Exact(value) | Cell::Increment(value) => value.size(),
+            Cell::Text(text) => 8 + text.len(),
+            Cell::Default(default) => default.value.size(),
+        };
+        row_id.len() + cells.iter().map(size).sum::<usize>()
+    }
     match step {
         Write::Define(Definition::CreateView { view, .. }) => view.select.len(),
         Write::Put { row_id, cells, .. } | Write::Step(ScriptStep::MoveRow { row_id, cells, .. }) => {
-            row_id.len() + cells.iter().map(cell).sum::<usize>()
+            of_row(row_id, cells)
         }
+        Write::PutRows { rows, .. } => rows.iter().map(|row| of_row(&row.row_id, &row.cells)).sum(),
         _ => 0,
     }
+}
+
+/// The memory of a step besides its values.
+fn overhead(step: &Write) -> usize {
+    let of_cells = match step {
+        Write::Put { cells, .. } => size_of_val(&cells[..]) + cells.iter().map(|(name, _)| name.len()).sum::<usize>(),
+        Write::PutRows { columns, rows, .. } => {
+            let of_rows: usize = rows.iter().map(|row| size_of::<PutRow>() + size_of_val(&row.cells[..])).sum();
+            of_rows + columns.iter().map(|name| size_of::<String>() + name.len()).sum::<usize>()
+        }
+        _ => 0,
+    };
+    2 * size_of::<Write>() + of_cells
 }
 
 /// Combines consecutive inserts into one table.

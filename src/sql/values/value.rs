@@ -55,7 +55,12 @@ pub(crate) fn as_read<'v>(kind: ColumnType, value: impl Into<model::ValueRef<'v>
 
 /// Converts a value for SQLite.
 pub(crate) fn given<'v>(value: impl Into<model::ValueRef<'v>>) -> ToSqlOutput<'v> {
-    ToSqlOutput::Borrowed(match value.into() {
+    ToSqlOutput::Borrowed(bound(value.into()))
+}
+
+/// The same as SQLite reads it.
+pub(crate) fn bound(value: model::ValueRef<'_>) -> ValueRef<'_> {
+    match value {
         model::ValueRef::Null => ValueRef::Null,
         model::ValueRef::Bool(truth) => ValueRef::Integer(i64::from(truth)),
         model::ValueRef::Int(number) => ValueRef::Integer(number),
@@ -63,7 +68,7 @@ pub(crate) fn given<'v>(value: impl Into<model::ValueRef<'v>>) -> ToSqlOutput<'v
         model::ValueRef::Decimal(number) => ValueRef::Real(number.to_float()),
         model::ValueRef::Bytes(bytes) => ValueRef::Blob(bytes),
         model::ValueRef::Text(text) | model::ValueRef::Json(text) => ValueRef::Text(text.as_bytes()),
-    })
+    }
 }
 
 /// A row's revision; null if it is after the `latest`, as scripts do not know the revision of their own changes yet.

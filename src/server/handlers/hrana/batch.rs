@@ -1,5 +1,5 @@
-//! Runs the steps of a batch: as one script if they are a whole transaction, or else one by one. Steps that repeat an
-//! `INSERT` within a transaction may run together.
+//! Runs the steps of a batch: as one script if they are a whole transaction, or else one by one. Steps that repeat a
+//! write within a transaction may run together.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -129,13 +129,13 @@ impl Runner {
         let began = Instant::now();
         match Box::pin(self.connection.execute_repeated(queries, status)).await {
             Some(Ok(results)) => {
-                debug_assert_eq!(results.len(), count);
+                debug_assert!((1..=count).contains(&results.len()));
                 batch.scripted.extend(results.into_iter().map(Ok));
             }
             Some(Err(failure)) => batch.scripted.push_back(Err(failure)),
             None => batch.single_text = Some(text),
         }
-        batch.step_time = began.elapsed() / count as u32;
+        batch.step_time = began.elapsed() / batch.scripted.len().max(1) as u32;
     }
 
     /// Writes the result of the next step, unless it fails or is skipped. A cursor has its `number`.

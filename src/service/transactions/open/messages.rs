@@ -77,7 +77,7 @@ pub(crate) enum Request {
     Command(Arc<ddb_model::Write>),
     /// Follows the `Begin` of a transaction that restarts. Since protocol 8.
     Replay(Arc<Restart>),
-    /// An `INSERT` with a list of arguments for each row. It is never sent to another node, and so has to stay the last.
+    /// A write with a list of arguments for each step. It is never sent to another node, and so has to stay the last.
     #[serde(skip)]
     Repeat(Arc<SqlQuery>, Arc<[Vec<ddb_model::Value>]>),
 }

@@ -30,13 +30,15 @@ impl<'a> Repairs<'a> {
             (Some(column), Value::Text(text)) if self.dump.null_words.contains(text) && is_refused(column.kind) => {
                 Value::Null
             }
-            (Some(column), Value::Text(text)) if place.is_some_and(is_for_vectors) => match parse_vector(text.as_bytes()) {
-                Ok(vector) => Value::Bytes(vector),
-                Err(error) if place.is_some_and(|place| self.table.vector_index_on(place).is_some()) => {
-                    return Err(Failure::new(Code::BadLine, format!("column \"{}\": {error}", column.name)));
+            (Some(column), Value::Text(text)) if place.is_some_and(is_for_vectors) => {
+                match parse_vector(text.as_bytes()) {
+                    Ok(vector) => Value::Bytes(vector),
+                    Err(error) if place.is_some_and(|place| self.table.vector_index_on(place).is_some()) => {
+                        return Err(Failure::new(Code::BadLine, format!("column \"{}\": {error}", column.name)));
+                    }
+                    Err(_) => value,
                 }
-                Err(_) => value,
-            },
+            }
             (Some(column), Value::Null) if column.kind == ColumnType::Int && self.key == place.as_slice() => {
                 self.next_number(&column.name)?
             }
