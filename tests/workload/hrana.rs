@@ -100,6 +100,28 @@ impl<'a, T: Transport> Stream<'a, T> {
         }
     }
 
+    /// Runs a statement with each list of integers, as an `executemany` does. Returns how many have succeeded, and the error
+    /// of the next.
+    pub(crate) async fn execute_many(&mut self, sql: &str, rows: &[[u64; 2]]) -> (usize, Option<SqlError>) {
+        let step = |(at, row): (usize, &[u64; 2])| {
+            let args = row.map(|number| json!({"type": "integer", "value": number.to_string()}));
+            let condition = at.checked_sub(1).map(|before| json!({"type": "ok", "step": before}));
+            json!({"stmt": {"sql": sql, "args": args}, "condition": condition})
+        };
+        let steps: Vec<Value> = rows.iter().enumerate().map(step).collect();
+        let outcome = match self.request(json!({"type": "batch", "batch": {"steps": steps}})).await {
+            Ok(result) => {
+                let succeeded = list(&result["step_results"]).iter().filter(|step| !step.is_null()).count();
+                let error = list(&result["step_errors"]).iter().find(|error| !error.is_null());
+                (succeeded, error.map(|error| SqlError::new(error, false)))
+            }
+            Err(error) => (0, Some(error)),
+        };
+        self.is_lost |= outcome.1.as_ref().is_some_and(|error| error.code == LOST);
+        self.trace.push(format!("{sql} with {rows:?} -> {outcome:?}"));
+        outcome
+    }
+
     pub(crate) async fn request(&mut self, request: Value) -> Result<Value, SqlError> {
         let body = json!({"baton": self.baton, "requests": [request]});
         let mut request = Request::new("POST", PIPELINE).json(body);

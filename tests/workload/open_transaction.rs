@@ -5,13 +5,40 @@ use std::collections::BTreeSet;
 
 use rand::Rng as _;
 
-use super::generator::Generator;
+use super::generator::{Generator, Release};
 use super::history::Command;
 use super::hrana::{Ending, Stream, UNKNOWN};
 use super::table::{EXPIRED, TableState};
 use super::{Checked, Transport, Workload, oracle};
 
 pub(super) const OPEN_TRANSACTION: &str = "open transaction";
+
+/// The new rows with which a transaction ends. Their ids are generated, so no statement after them may name one.
+struct ExecuteMany {
+    table: String,
+    /// The values of `k` and `g`.
+    rows: Vec<[u64; 2]>,
+}
+
+impl ExecuteMany {
+    /// Enough rows to be written as a batch. Every third time, one of them has the unique value of an earlier one.
+    fn new(table: &str, serial: u64) -> ExecuteMany {
+        let mut rows: Vec<[u64; 2]> = (0..10).map(|n| [100 * serial + n, n % 3]).collect();
+        if serial.is_multiple_of(3) {
+            rows[7] = rows[4];
+        }
+        ExecuteMany { table: table.into(), rows }
+    }
+
+    fn insert(&self, values: &str) -> String {
+        format!("INSERT INTO {} (k, g) VALUES ({values})", self.table)
+    }
+
+    /// Keeps the table small.
+    fn delete_most(&self) -> String {
+        format!("DELETE FROM {} WHERE k >= {} AND g > 0", self.table, self.rows[0][0])
+    }
+}
 
 impl Generator<'_> {
     /// The statements of a transaction, from its `BEGIN` on.
@@ -42,20 +69,38 @@ impl Generator<'_> {
 async fn run(
     stream: &mut Stream<'_, impl Transport>,
     statements: &[String],
+    many: Option<ExecuteMany>,
     commits: bool,
 ) -> Checked<(Ending, String)> {
     let mut sql = String::new();
     if stream.execute(&statements[0]).await.is_err() {
         return Ok((Ending::RolledBack, sql));
     }
-    for statement in &statements[1..] {
-        match stream.execute_checked(statement).await? {
-            Ok(_) => sql += &format!("{statement}; "),
-            Err(error) if error.code == UNKNOWN => return Ok((stream.roll_back().await, sql)),
-            Err(_) => {}
+    if !run_each(stream, &statements[1..], &mut sql).await? {
+        return Ok((stream.roll_back().await, sql));
+    }
+    if let Some(many) = many {
+        let (succeeded, error) = stream.execute_many(&many.insert("?, ?"), &many.rows).await;
+        sql.extend(many.rows[..succeeded].iter().map(|[k, g]| many.insert(&format!("{k}, {g}")) + "; "));
+        if error.is_some_and(|error| error.code == UNKNOWN)
+            || !run_each(stream, &[many.delete_most()], &mut sql).await?
+        {
+            return Ok((stream.roll_back().await, sql));
         }
     }
     Ok((if commits { stream.commit().await? } else { stream.roll_back().await }, sql))
+}
+
+/// Adds the statements that succeed to `sql`. Returns false once that is unknown for one.
+async fn run_each(stream: &mut Stream<'_, impl Transport>, statements: &[String], sql: &mut String) -> Checked<bool> {
+    for statement in statements {
+        match stream.execute_checked(statement).await? {
+            Ok(_) => *sql += &format!("{statement}; "),
+            Err(error) if error.code == UNKNOWN => return Ok(false),
+            Err(_) => {}
+        }
+    }
+    Ok(true)
 }
 
 /// As `run`, in one request.
@@ -70,11 +115,15 @@ async fn run_batch(stream: &mut Stream<'_, impl Transport>, statements: &[String
 
 impl<T: Transport> Workload<T> {
     pub(super) async fn run_open_transaction(&mut self, before: TableState) -> Checked {
-        let statements = self.generator(&before).open_transaction();
+        let has_many = self.options.release == Release::Current && !self.options.is_hashed;
+        let mut generator = self.generator(&before);
+        let statements = generator.open_transaction();
+        let many =
+            (has_many && generator.serial.is_multiple_of(2)).then(|| ExecuteMany::new(&before.name, generator.serial));
         let mut stream = Stream::new(&self.transport, self.rng.random());
         let (ending, sql) = match self.rng.random_range(0..8) {
             0 | 1 => run_batch(&mut stream, &statements).await,
-            choice => run(&mut stream, &statements, choice > 2).await?,
+            choice => run(&mut stream, &statements, many, choice > 2).await?,
         };
         self.slots[self.current].trace.push(stream.trace.join("\n      "));
         if ending == Ending::Unknown {

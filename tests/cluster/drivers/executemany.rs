@@ -82,10 +82,22 @@ async fn steps_have_the_results_of_sqlite() {
         // Its parent is the row of a later step.
         ("INSERT INTO tree VALUES (?, ?, ?)", with(rows(Some(1), 0), 2, Some(10))),
         ("INSERT INTO counted VALUES (?, ?, ?)", rows(None, 0)),
+        ("INSERT INTO plain (id, a, b) VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET c = c + changes()", rows(None, 5)),
+        ("INSERT INTO tree VALUES (?, last_insert_rowid() + ?, ?)", rows(None, 0)),
+        ("UPDATE plain SET c = changes() + ?3 WHERE a % 3 = ?2 % 4 AND id > ?1", rows(Some(0), 0)),
+        // The eighth step takes the value of the fourth.
+        ("UPDATE plain SET a = ?2, b = ?3 WHERE id = ?1", with(rows(Some(100), 900), 1, Some(903))),
+        ("DELETE FROM plain WHERE id IN (?, ?, ?)", rows(Some(105), 600)),
     ];
     for (sql, rows) in cases {
         compare(&cluster, &mut stream, &sqlite, sql, &rows).await;
     }
     stream.expect(&cluster, &[("COMMIT", "ok")]).await;
     compare(&cluster, &mut stream, &sqlite, plain, &rows(None, 800)).await;
+
+    // The step that ends the transaction has the error, and those before it have their results.
+    stream.expect(&cluster, &[("BEGIN IMMEDIATE", "ok")]).await;
+    sqlite.execute_batch("BEGIN").unwrap();
+    let rolls_back = "INSERT OR ROLLBACK INTO plain (id, a, b) VALUES (?, ?, ?)";
+    compare(&cluster, &mut stream, &sqlite, rolls_back, &with(rows(None, 1_000), 1, Some(800))).await;
 }

@@ -6,6 +6,7 @@
 
 #![allow(clippy::print_stdout, reason = "the run reports its progress")]
 
+mod bulk_writes;
 mod changeover;
 mod commands;
 mod finish;
