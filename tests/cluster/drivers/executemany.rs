@@ -30,7 +30,7 @@ fn with(mut rows: Vec<Row>, column: usize, value: Option<i64>) -> Vec<Row> {
 }
 
 /// Sends the steps, each on the condition that the one before has succeeded, and compares their results.
-async fn compare(cluster: &Cluster, stream: &mut Stream, sqlite: &Connection, sql: &str, rows: &[Row]) {
+async fn compare_steps(cluster: &Cluster, stream: &mut Stream, sqlite: &Connection, sql: &str, rows: &[Row]) {
     let argument = |value: &Option<i64>| {
         value.map_or(json!({"type": "null"}), |n| json!({"type": "integer", "value": n.to_string()}))
     };
@@ -51,6 +51,11 @@ async fn compare(cluster: &Cluster, stream: &mut Stream, sqlite: &Connection, sq
         assert_eq!(own["affected_row_count"], changed, "step {at} of {sql}: {answer}");
         assert_eq!(own["last_insert_rowid"], sqlite.last_insert_rowid().to_string(), "step {at} of {sql}");
     }
+}
+
+/// The same, and then compares the tables and the state of the connection.
+async fn compare(cluster: &Cluster, stream: &mut Stream, sqlite: &Connection, sql: &str, rows: &[Row]) {
+    compare_steps(cluster, stream, sqlite, sql, rows).await;
     for query in
         ["SELECT changes(), last_insert_rowid()", "SELECT * FROM plain", "SELECT * FROM tree", "SELECT * FROM counted"]
     {
@@ -99,5 +104,7 @@ async fn steps_have_the_results_of_sqlite() {
     stream.expect(&cluster, &[("BEGIN IMMEDIATE", "ok")]).await;
     sqlite.execute_batch("BEGIN").unwrap();
     let rolls_back = "INSERT OR ROLLBACK INTO plain (id, a, b) VALUES (?, ?, ?)";
-    compare(&cluster, &mut stream, &sqlite, rolls_back, &with(rows(None, 1_000), 1, Some(800))).await;
+    compare_steps(&cluster, &mut stream, &sqlite, rolls_back, &with(rows(None, 1_000), 1, Some(800))).await;
+    stream.expect(&cluster, &[("ROLLBACK", "ok")]).await;
+    compare(&cluster, &mut stream, &sqlite, plain, &rows(None, 1_000)).await;
 }
