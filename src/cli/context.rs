@@ -11,11 +11,13 @@ use super::error::{CliError, exit, unreadable};
 use super::print::{Format, Layout, Style, View, escape, plural};
 use super::transaction::Transaction;
 use crate::arguments::{ColorChoice, Explicit, Global};
-use crate::connect::{ClusterChoice, SavedContext, learned_endpoints, local_socket, logins, with_cluster_options};
+use crate::connect::{
+    ClusterChoice, SavedContext, choose_database, learned_endpoints, local_socket, logins, with_cluster_options,
+};
 use crate::terminal::{Pages, output};
 use ddb_client::{Client, Credential, Endpoint, Warnings};
 use ddb_config::Config;
-use ddb_model::{Code, Level, Value};
+use ddb_model::{Code, DEFAULT_DATABASE, Level, Value};
 use ddb_protocol::ReadLevel;
 
 /// The default timeout of a command.
@@ -23,7 +25,7 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The client of the previous command, and its parameters.
 pub(crate) type Pool = Rc<RefCell<Option<(PoolKey, Client)>>>;
-type PoolKey = (Vec<Endpoint>, ReadLevel, Option<SavedContext>);
+type PoolKey = (Vec<Endpoint>, Option<String>, ReadLevel, Option<SavedContext>);
 
 /// The context of a command.
 pub(crate) struct Context {
@@ -136,7 +138,7 @@ impl Context {
         let new = || self.reach(&endpoints, timeout, self.level).map(|client| self.telling(client));
         let Some(pool) = &self.pool else { return new() };
         let mut pool = pool.borrow_mut();
-        let key = (endpoints.clone(), self.level, self.cluster.context()?.cloned());
+        let key = (endpoints.clone(), self.cluster.database()?, self.level, self.cluster.context()?.cloned());
         match &*pool {
             Some((known, client)) if *known == key => Ok(client.until(timeout)),
             _ => {
@@ -172,7 +174,7 @@ impl Context {
         Ok(self.reach(members, source.timeout(), Level::Stale)?.learned_from(source).await)
     }
 
-    /// A client of these endpoints, with their login.
+    /// A client of the selected database at these nodes, with their login.
     ///
     /// # Errors
     /// The token cannot be read.
@@ -185,7 +187,9 @@ impl Context {
         let login = self.login(endpoints)?;
         let trusted = self.trusted(endpoints)?;
         let read_only = self.cluster.context()?.filter(|context| context.read_only);
-        let client = Client::trusting(trusted.as_deref(), endpoints, timeout, Level::default())?;
+        let database = self.cluster.database()?.filter(|name| name != DEFAULT_DATABASE);
+        let endpoints: Vec<Endpoint> = endpoints.iter().map(|node| node.with_database(database.as_deref())).collect();
+        let client = Client::trusting(trusted.as_deref(), &endpoints, timeout, Level::default())?;
         let client = client.with_level(level.into()).with_login(login);
         let client = if self.has_cluster_option() { client } else { learned_endpoints::inherit(client) };
         // With JSON, a warning about learned addresses waits until one is used, so that it joins no unrelated error.
@@ -239,15 +243,18 @@ impl Context {
         logins::credential(self.token_file(), endpoints)
     }
 
-    /// Sets the variables that give another `ddb` the same cluster, certificates and token, in whatever directory it
+    /// Sets the variables that give another `ddb` the same cluster, database, certificates and token, in whatever directory it
     /// runs. `endpoints` are the nodes as known now.
     pub(crate) fn pass_cluster(&self, command: &mut tokio::process::Command, endpoints: &str) {
         // The token and certificates of a context would override those that were typed.
         let is_overridden = self.explicit.token_file || self.explicit.ca;
-        match self.cluster.context().ok().flatten().filter(|context| context.read_only || !is_overridden) {
+        let database = self.cluster.database().ok().flatten();
+        let suits = |context: &SavedContext| !is_overridden && context.database() == database;
+        match self.cluster.context().ok().flatten().filter(|context| context.read_only || suits(context)) {
             Some(context) => command.env("DDB_CONTEXT", &context.name).env_remove("DDB_ENDPOINTS"),
             None => command.env("DDB_ENDPOINTS", endpoints).env_remove("DDB_CONTEXT"),
         };
+        command.envs(database.map(|name| (choose_database::VARIABLE, name)));
         let learned = self.lasting_client.borrow().as_ref().and_then(|own| learned_endpoints::encode(own, endpoints));
         command.envs(learned.map(|value| (learned_endpoints::VARIABLE, value)));
         if !self.is_local() {

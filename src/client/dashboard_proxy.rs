@@ -204,8 +204,8 @@ impl DashboardProxy {
         let mut answer = Response::from(answer);
         let headers = answer.headers_mut();
         OWN.iter().filter(|name| **name != CONTENT_LENGTH).for_each(|name| drop(headers.remove(name)));
-        let given = self.given.iter().filter(|_| !self.given.contains(own));
-        let all: Vec<&str> = [own].into_iter().chain(given).map(Endpoint::as_str).collect();
+        let given = self.given.iter().filter(|_| self.given.iter().all(|given| given.node() != own.node()));
+        let all: Vec<&str> = [own].into_iter().chain(given).map(Endpoint::node).collect();
         if let Ok(all) = HeaderValue::try_from(all.join(",")) {
             headers.insert(ENDPOINTS, all);
         }

@@ -31,4 +31,4 @@ pub use sql::SqlAnswer;
 #[doc(hidden)]
 pub use transport::Warnings;
 pub use transport::spool::private_temporary_file;
-pub use transport::{BadEndpoint, Credential, Endpoint, short_socket_path};
+pub use transport::{BadEndpoint, Credential, Endpoint, common_database, short_socket_path};

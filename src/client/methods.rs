@@ -94,6 +94,7 @@ impl Client {
         timeout: Duration,
         level: Level,
     ) -> Result<Client, ClientError> {
+        crate::transport::common_database(endpoints)?;
         let trusted = client_config(pem).map_err(|error| {
             let message = format!("the trusted certificates cannot be used: {error}");
             ClientError::from(Failure::new(Code::BadRequest, message).hint("--ca FILE, or DDB_CA, takes PEM"))

@@ -39,7 +39,7 @@ use ddb_model::{
     IdempotencyKey, Ids, KeyRange, NEWEST_EDITION, NodeDigest, NodeStatus, Op, Part, Precondition, Proposal, ReadRow,
     Reason, Role, RowKey, Script, ScriptAnswer, Seen, SeenPart, SqlColumn, SqlResult, Value, Write,
 };
-use ddb_store::Store;
+use ddb_store::{Store, Stores};
 
 /// Scripts with more writes test quantities, not kinds of writes.
 const MOST_WRITES: usize = 10_000;
@@ -85,7 +85,8 @@ fn part(name: &str, batches: Vec<Vec<Proposal>>, now_ms: &mut u64) -> Vec<Vec<It
 /// The hash of the tables after each entry that requests one.
 async fn replay(log: &mut LogStore) -> Vec<String> {
     let store = Store::in_memory().unwrap();
-    let mut applier = Applier::new(1, store.clone(), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
+    let mut applier =
+        Applier::new(1, Stores::new(store.clone()), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
     let mut states = Vec::new();
     for entry in log.try_get_log_entries(..).await.unwrap() {
         let asks = match &entry.payload {

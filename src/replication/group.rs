@@ -8,11 +8,11 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::databases::DatabaseState;
 use super::group_state::{GroupState, Health};
 use super::members::node_of;
 use super::peer::{Dialer, Greeted};
 use super::read::Barrier;
-use super::write::Batcher;
 use ddb_config::Config;
 use ddb_model::{AccessControl, AccessStep, Actor, AuthMode, Failure, Level, Requester, Write};
 use ddb_store::{StoreError, View};
@@ -59,15 +59,12 @@ pub struct Check {
     pub result: Result<(), String>,
 }
 
-/// A handle on one replicated group of this node; clones are cheap.
+/// A handle on one database of a replicated group; clones are cheap.
 #[derive(Clone)]
 pub struct Group {
     pub(super) core: Arc<GroupState>,
     pub(super) dialer: Arc<Dialer>,
-    /// Batches that this node proposes as the leader.
-    pub(super) local: Batcher,
-    /// Batches that this node sends to the leader.
-    pub(super) remote: Batcher,
+    pub(super) database: Arc<DatabaseState>,
     pub(super) barrier: Barrier,
     /// For reads at the level `leader`, while this node leads.
     pub(super) lease_barrier: Barrier,
@@ -129,7 +126,7 @@ impl Group {
     /// As `Store::last_undo_ms`.
     #[doc(hidden)]
     pub fn last_undo_ms(&self) -> u64 {
-        self.core.store.last_undo_ms()
+        self.database.store.last_undo_ms()
     }
 
     /// Whether little space is left on this node's disk before writes are refused.
@@ -139,14 +136,14 @@ impl Group {
 
     /// The tables as this node has them now.
     pub fn local(&self) -> View {
-        self.core.store.view()
+        self.database.store.view()
     }
 
     /// Waits until this node has applied more than `revision`.
     pub async fn applied_beyond(&self, revision: u64) {
         let mut applied = self.core.applied.clone();
         // Its sender lives until the node stops.
-        while self.core.store.view().revision() <= revision && applied.changed().await.is_ok() {}
+        while self.local().revision() <= revision && applied.changed().await.is_ok() {}
     }
 
     /// Until when a request waits for a leader. A node that only joins by a command answers at once that it has none, so
@@ -164,7 +161,7 @@ impl Group {
 
     /// Whether logins are required, as far as this node knows.
     pub fn auth_mode(&self) -> AuthMode {
-        match self.core.store.auth_mode() {
+        match self.core.stores.default_store().auth_mode() {
             Some(mode) => mode,
             None if self.must_enable_logins() => AuthMode::On,
             None => AuthMode::Off,
@@ -176,7 +173,9 @@ impl Group {
     #[doc(hidden)]
     pub fn must_enable_logins(&self) -> bool {
         let core = &self.core;
-        let is_new = core.config.cluster_key.is_some() && core.directory.is_keyed() && core.store.auth_mode().is_none();
+        let is_new = core.config.cluster_key.is_some()
+            && core.directory.is_keyed()
+            && core.stores.default_store().auth_mode().is_none();
         is_new && (core.directory.joined().is_none() || core.stored_members.borrow().version == 0)
     }
 
@@ -198,7 +197,7 @@ impl Group {
 
     /// Whether peers without the cluster key are refused.
     pub fn peers_need_key(&self) -> bool {
-        self.core.store.access().switch.peers || self.must_enable_logins()
+        self.core.stores.default_store().access().switch.peers || self.must_enable_logins()
     }
 
     /// The nodes that have not shown the cluster key to this node.
@@ -213,7 +212,7 @@ impl Group {
 
     /// Users, tokens and their rights, as far as this node knows.
     pub fn access(&self) -> Arc<AccessControl> {
-        self.core.store.access()
+        self.database.store.access()
     }
 
     /// Updates the metrics that are only computed on request.
@@ -222,7 +221,7 @@ impl Group {
         let leader = health.leader.filter(|_| health.fresh);
         metrics::gauge!("ddb_has_leader").set(f64::from(leader.is_some()));
         metrics::gauge!("ddb_is_leader").set(f64::from(leader == Some(self.core.disk())));
-        let view = self.core.store.view();
+        let view = self.core.cluster_view();
         metrics::gauge!("ddb_revision").set(view.revision() as f64);
         metrics::gauge!("ddb_tables").set(view.table_count() as f64);
         self.core.alarms();
@@ -263,7 +262,7 @@ impl Group {
         io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         ending: watch::Receiver<bool>,
     ) {
-        super::peer::serve(self.core.clone(), self.local.clone(), peer, Box::new(io), ending).await;
+        super::peer::serve(self.core.clone(), self.database.clone(), peer, Box::new(io), ending).await;
     }
 
     /// Checks the identity of a peer by the headers of its request.
@@ -335,8 +334,8 @@ impl Group {
         if self.dialer.is_removed() {
             return;
         }
-        let store = self.core.store.clone();
-        match ddb_world::spawn_blocking(move || store.checkpoint()).await {
+        let stores = self.core.stores.clone();
+        match ddb_world::spawn_blocking(move || stores.checkpoint()).await {
             Ok(Ok(_)) => {}
             Ok(Err(e)) => tracing::warn!("the last checkpoint failed, the log has what it lacks: {e}"),
             Err(e) => tracing::warn!("the last checkpoint failed: {e}"),

@@ -20,7 +20,6 @@ use super::health::monitor::Findings;
 use super::health::{Alarms, Clocks};
 use super::leadership::failure_detector::DeadLeader;
 use super::leadership::formation::Obstacles;
-use super::locks::{LockClient, WriteGate};
 use super::log::LogStore;
 use super::members::follow::StoredMembers;
 use super::members::node_of;
@@ -30,7 +29,7 @@ use super::write::{Capacities, InFlightPermit};
 use ddb_config::Config;
 use ddb_disk::fail_point;
 use ddb_model::{Code, Configured, Failure, NodeStatus, Role, editions_up_to};
-use ddb_store::{Store, StoreError, View};
+use ddb_store::{StoreError, Stores, View};
 use ddb_world::World;
 
 /// The most bytes of log that may wait for the disk; above this, writes are refused.
@@ -82,7 +81,7 @@ pub(crate) struct GroupState {
     pub(crate) log_hold: crate::log::LogHold,
     pub(crate) snapshot_built: Arc<tokio::sync::Notify>,
     pub(crate) directory: Arc<Directory>,
-    pub(crate) store: Store,
+    pub(crate) stores: Stores,
     pub(crate) log: LogStore,
     pub(crate) network: Arc<Network>,
     pub(crate) applied: watch::Receiver<u64>,
@@ -110,17 +109,12 @@ pub(crate) struct GroupState {
     pub(crate) draining: AtomicBool,
     /// The batches from other nodes: each holds a permit until it is answered.
     pub(crate) forwarded: Semaphore,
-    pub(crate) write_gate: WriteGate,
-    pub(crate) lock_client: LockClient,
     pub(crate) access_lease: crate::read::AccessLease,
     pub(crate) leader_lease: crate::read::LeaderLease,
-    pub(crate) replica_writes: crate::write::ReplicaWrites,
     pub(crate) capacities: Mutex<Capacities>,
     pub(crate) started: Instant,
     /// Answers other nodes' questions to the layers above.
     pub(crate) responder: OnceLock<Responder>,
-    /// Runs the writes that followers delegate to this node.
-    pub(crate) delegate: OnceLock<super::write::Delegate>,
 }
 
 impl GroupState {
@@ -132,6 +126,11 @@ impl GroupState {
     /// The id of this node's disk, which is its id within Raft.
     pub(crate) fn disk(&self) -> u64 {
         self.joined.get().unwrap_or(&self.first).id
+    }
+
+    /// The current view of the database `default`, which has the state of the cluster.
+    pub(crate) fn cluster_view(&self) -> View {
+        self.stores.default_store().view()
     }
 
     /// Raft's metrics, as of its last step.
@@ -168,7 +167,7 @@ impl GroupState {
     async fn append_freeing(&self, batch: &Batch, full: Failure) -> Result<Answers, Refusal> {
         self.takes(SpaceLeft::Maintenance).map_err(Refusal::Refused)?;
         let items: Vec<Result<Bytes, Failure>> =
-            batch.items().map(|item| freeing(item, &self.store.view(), self.disk_space.left(), &full)).collect();
+            batch.items().map(|item| freeing(item, &self.cluster_view(), self.disk_space.left(), &full)).collect();
         let freeing: Vec<&[u8]> = items.iter().flatten().map(|item| &item[..]).collect();
         if freeing.is_empty() {
             return Err(Refusal::Refused(full));
@@ -220,7 +219,7 @@ impl GroupState {
     pub(crate) fn is_gated_replica(&self, disk: u64) -> bool {
         let members = self.raft().metrics().borrow_watched().membership_config.clone();
         members.membership().non_write_voter_ids().any(|learner| learner == disk)
-            && self.store.view().edition() >= ddb_model::FIFTH_EDITION
+            && self.cluster_view().edition() >= ddb_model::FIFTH_EDITION
     }
 
     /// The address of the node with this disk, and its role in the configuration.
@@ -250,7 +249,7 @@ impl GroupState {
             up: true,
             role: Some(role),
             term: Some(metrics.current_term),
-            revision: Some(self.store.view().revision()),
+            revision: Some(self.cluster_view().revision()),
             applied_index,
             // The metrics may be behind what followers were sent.
             last_log_index: metrics.last_log_index.max(self.log.last_index()),
@@ -376,7 +375,7 @@ impl GroupState {
         }
         // Raft commits with the followers' disks, so only this check keeps a slow disk here from filling the memory.
         if self.log.unsynced_bytes() > MOST_UNSYNCED
-            || self.store.is_overloaded() && !self.disk_space.is_checkpoint_failing()
+            || self.stores.is_overloaded() && !self.disk_space.is_checkpoint_failing()
         {
             let message = format!("the disk of node {} does not keep up; nothing was written", self.id);
             return Err(Failure::new(Code::Overloaded, message).hint("try again in a moment"));

@@ -5,11 +5,12 @@
 //! `write/applier` (the store, then the answer). A read passes `group` and `read` (one round for all waiting reads),
 //! and gets a view of the store.
 //!
-//! Not here: the meaning of writes (`store`), and how they are requested (`service`). A node has one group so far, but
-//! everything here belongs to one group, so that it could have several.
+//! Not here: the meaning of writes (`store`), and how they are requested (`service`). A `Group` is the handle of one
+//! database; what that does not share with others is in `databases`.
 
 mod archive;
 mod consistency;
+mod databases;
 mod directory;
 mod group;
 mod group_state;

@@ -12,23 +12,23 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::consistency::{Differences, ReplicaHashes};
+use super::databases::DatabaseState;
 use super::directory::{Directory, DirectoryError, DiskSpace};
 use super::group::Group;
 use super::group_state::{GroupState, Health, MOST_FORWARDED, OwnRaft};
 use super::health::monitor::Findings;
 use super::health::{Alarms, Clocks};
-use super::locks::WriteGate;
 use super::log::LogStore;
 use super::members::check_not_interrupted;
 use super::peer::{Dialer, Factory, Knows, Network};
 use super::raft::{Entry, Raft, read_marks};
 use super::read::Barrier;
-use super::write::{Applier, Batcher};
+use super::write::Applier;
 use ddb_config::Config;
 use ddb_disk::Disk;
 use ddb_model::{NEWEST_EDITION, Proposal, THIRD_EDITION, Write};
 use ddb_mutants::{Mutant, on};
-use ddb_store::{RaftMetadata, Store, StoreError};
+use ddb_store::{RaftMetadata, Store, StoreError, Stores};
 use ddb_world::{World, spawn_blocking};
 
 /// The directory of the log.
@@ -91,7 +91,8 @@ impl Group {
         let opening = directory.clone();
         let (store, mut log) =
             spawn_blocking(move || open_files(&opening)).await.map_err(|e| StartError::Raft(e.to_string()))??;
-        store.set_memory(config.memory_bytes());
+        let stores = Stores::new(store.clone());
+        stores.set_memory(config.memory_bytes());
         check_not_interrupted(&directory, &store, id)?;
         if let Some(edition) = world.edition {
             check_readable(edition, &store, &mut log).await?;
@@ -120,7 +121,7 @@ impl Group {
         let (applied_sender, applied) = watch::channel(at);
         let spare = applied_sender.clone();
         let snapshot_built = Arc::default();
-        let applier = Applier::new(id, store.clone(), applied_sender, hashes.clone());
+        let applier = Applier::new(id, stores.clone(), applied_sender, hashes.clone());
         let applier = applier.for_raft(log.clone(), world.edition, Arc::clone(&snapshot_built));
         let factory = Factory(network.clone());
         let raft = Raft::new(disk, Arc::new(raft_config(&config)?), factory, log.clone(), applier)
@@ -145,7 +146,7 @@ impl Group {
             stored_members: watch::Sender::default(),
             disk_space: DiskSpace::new(directory.disk().clone()),
             directory,
-            store,
+            stores,
             log,
             network,
             applied,
@@ -164,14 +165,10 @@ impl Group {
             stopping: AtomicBool::new(false),
             access_lease: Default::default(),
             leader_lease: Default::default(),
-            replica_writes: Default::default(),
             draining: AtomicBool::new(false),
             forwarded: Semaphore::new(MOST_FORWARDED as usize),
             started: Instant::now(),
             responder: OnceLock::new(),
-            delegate: OnceLock::new(),
-            write_gate: WriteGate::default(),
-            lock_client: Default::default(),
         });
         core.learn_members();
         if core.is_quarantined() {
@@ -184,13 +181,12 @@ impl Group {
         ddb_world::spawn(super::members::follow::run(core.clone()));
         ddb_world::spawn(super::members::steps::run(core.clone()));
         ddb_world::spawn(super::members::find_members(core.clone()));
-        let (here, there, round) = (core.clone(), core.clone(), core.clone());
-        let local = Batcher::start(false, move |batch, _, place| here.clone().propose_here(batch, place));
-        let remote = Batcher::start(true, move |batch, count, place| there.clone().forward(batch, count, place));
+        let database = DatabaseState::start(&core, store);
+        let round = core.clone();
         let barrier = Barrier::start(move || round.clone().read_index());
         let leased = core.clone();
         let lease_barrier = Barrier::start(move || leased.clone().leased_read_index());
-        let group = Group { core, dialer, local, remote, barrier, lease_barrier };
+        let group = Group { core, dialer, database, barrier, lease_barrier };
         group.set_memory_limits(&group.core.config);
         group.set_archive_hold(&group.core.config);
         ddb_world::spawn(super::log::run_purges(group.core.clone()));

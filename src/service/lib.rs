@@ -18,6 +18,7 @@ mod cluster;
 mod driver;
 mod history;
 mod jobs;
+mod node_state;
 mod observe;
 mod request;
 mod routing;

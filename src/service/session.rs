@@ -77,7 +77,7 @@ impl Session {
     /// An anonymous client at `origin`, whose first operation has arrived at `began`.
     pub fn new(service: Arc<Service>, origin: Origin, operation: Operation, began: Instant) -> Session {
         Session {
-            trace: Trace::begin(&service.slow_log, operation, began),
+            trace: Trace::begin(&service.node.slow_log, operation, began),
             service,
             origin,
             credentials: Credentials::None,
@@ -99,7 +99,7 @@ impl Session {
     /// # Errors
     /// As for `authenticate`.
     pub async fn start(&mut self, operation: Operation) -> Result<(), Failure> {
-        self.trace = Trace::begin(&self.service.slow_log, operation, Instant::now());
+        self.trace = Trace::begin(&self.service.node.slow_log, operation, Instant::now());
         self.requester = Requester::default();
         let credentials = std::mem::take(&mut self.credentials);
         self.authenticate(credentials).await
@@ -159,7 +159,13 @@ impl Session {
     /// Counts a request that could have used TLS and did not.
     #[doc(hidden)]
     pub fn record_plaintext(&self) {
-        self.service.auth.plaintext.record(self.origin, self.group().now_ms());
+        self.service.auth.shared.plaintext.record(self.origin, self.group().now_ms());
+    }
+
+    /// As `Service::history_start`.
+    #[doc(hidden)]
+    pub fn history_start(&self) -> Option<u64> {
+        self.service.history_start()
     }
 
     /// Names the table of the operation in the slow log.
@@ -170,13 +176,13 @@ impl Session {
 
     /// An encoded answer, which counts against the node's memory for answers until it is dropped.
     pub(crate) fn hold(&self, answer: Vec<u8>) -> Result<Bytes, Failure> {
-        self.service.answers.hold(answer)
+        self.service.node.answers.hold(answer)
     }
 
     /// As `hold`, for the answer to what has already taken effect.
     #[doc(hidden)]
     pub fn hold_regardless(&self, answer: Vec<u8>) -> Bytes {
-        let reserved = self.service.answers.reserver();
+        let reserved = self.service.node.answers.reserver();
         let _ = reserved(answer.capacity());
         ddb_memory::with_guard(answer, reserved)
     }
@@ -191,7 +197,7 @@ impl Session {
     /// The session for one of a request's statements, which is logged as an operation of its own.
     pub(super) fn for_statement(&self) -> Session {
         let mut session = Session {
-            trace: Trace::begin(&self.service.slow_log, self.trace.operation, Instant::now()),
+            trace: Trace::begin(&self.service.node.slow_log, self.trace.operation, Instant::now()),
             ..self.clone()
         };
         session.requester.trial.iter_mut().for_each(|lacks| *lacks = Default::default());
@@ -382,7 +388,7 @@ impl Session {
     fn count_refusals(&self, denied: Option<&str>) {
         let record = |right: String| {
             let key = (self.user().map(String::from), self.origin, right);
-            self.service.auth.refusals.record(key, self.group().now_ms());
+            self.service.auth.shared.refusals.record(key, self.group().now_ms());
         };
         let trial = self.requester.trial.iter();
         trial.flat_map(|all| all.lock().unwrap_or_else(PoisonError::into_inner).clone()).for_each(record);

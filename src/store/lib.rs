@@ -8,12 +8,14 @@
 //! - `transfer/`: a whole store as a stream, for followers and backups.
 //! - `read/`: views and cursors. With `handle`, they are the interface for other modules.
 //! - `history/`: the change log, and undo.
+//! - `databases/`: the stores of all databases together.
 //!
 //! Invariants: only `tables/apply` creates batches; only a checkpoint or an installed snapshot writes the file; a view
 //! never changes; table ids are never reused, so the data of a dropped table is invisible before it is removed.
 //!
 //! Not here: Raft, HTTP, async, randomness, and clocks, except to pace checkpoints.
 
+mod databases;
 mod drafts;
 mod engine;
 mod error;
@@ -29,6 +31,7 @@ pub mod fuzz;
 #[cfg(test)]
 mod tests;
 
+pub use databases::Stores;
 pub use ddb_disk::{check_completed, check_may_block, supports_nonblocking_reads, try_nonblocking};
 pub use drafts::{Draft, DraftMark, Pipeline, RowState, SideEffects, Ticket};
 pub use error::StoreError;

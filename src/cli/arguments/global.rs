@@ -41,6 +41,10 @@ pub(crate) struct Global {
     #[arg(long, global = true, env = "DDB_CONTEXT", hide_env_values = true, value_name = "NAME")]
     pub(crate) context: Option<String>,
 
+    /// The database to use [default: the one in the addresses, else default]
+    #[arg(long, global = true, env = "DDB_DATABASE", hide_env_values = true, value_name = "NAME")]
+    pub(crate) database: Option<String>,
+
     /// The file with the token to log in with [default: DDB_TOKEN, else the login stored by ddb login]
     #[arg(long, global = true, env = "DDB_TOKEN_FILE", hide_env_values = true, value_name = "FILE")]
     pub(crate) token_file: Option<PathBuf>,
@@ -132,6 +136,7 @@ pub(crate) struct Explicit {
     pub(crate) endpoints: bool,
     pub(crate) local: bool,
     pub(crate) context: bool,
+    pub(crate) database: bool,
     pub(crate) config: bool,
     pub(crate) ca: bool,
     pub(crate) token_file: bool,
@@ -146,6 +151,7 @@ impl Explicit {
             endpoints: is_typed("endpoints"),
             local: is_typed("local"),
             context: is_typed("context"),
+            database: is_typed("database"),
             config: is_typed("config"),
             ca: is_typed("ca"),
             token_file: is_typed("token_file"),
@@ -159,6 +165,7 @@ impl Explicit {
             "endpoints" => !self.endpoints,
             "local" => !self.local,
             "context" => !self.context,
+            "database" => !self.database,
             "config" => !self.config,
             "ca" => !self.ca,
             "token-file" => !self.token_file,

@@ -16,10 +16,11 @@ pub(crate) struct Options {
 
 impl Options {
     /// The names, as after `--`.
-    pub(crate) const NAMES: [&'static str; 16] = [
+    pub(crate) const NAMES: [&'static str; 17] = [
         "endpoints",
         "local",
         "context",
+        "database",
         "token-file",
         "ca",
         "output",
@@ -44,6 +45,7 @@ impl Options {
             "endpoints" => Some(endpoints.clone()).filter(|text| !text.is_empty()),
             "local" => flag(global.local),
             "context" => global.context.clone(),
+            "database" => global.database.clone(),
             "no-header" => flag(global.no_header),
             "token-file" => global.token_file.as_ref().map(|path| path.display().to_string()),
             "ca" => global.ca.clone(),

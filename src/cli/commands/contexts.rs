@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::arguments::Global;
+use crate::connect::choose_database::DatabaseChoice;
 use crate::connect::{SavedContext, SavedContexts, parse_endpoints};
 use crate::context::Context;
 use crate::error::{CliError, exit, unreadable, usage};
@@ -22,8 +23,8 @@ Examples:
   ddb context use prod";
 
 const ADD_EXAMPLES: &str = "\
-It takes the nodes from -e, and keeps --ca and --token-file if they are given.
-Variables are not kept.
+It takes the nodes from -e, and keeps --database, --ca and --token-file if they
+are given. Variables are not kept.
 
 Examples:
   ddb context add staging -e http://127.0.0.1:8080
@@ -136,7 +137,10 @@ fn new_context(name: &str, read_only: bool, global: &Global) -> Result<SavedCont
         text => text.cloned(),
     };
     let token_file = global.token_file.as_deref().filter(|_| global.explicit.token_file).map(absolute).transpose()?;
-    let endpoints = endpoints.iter().map(ToString::to_string).collect();
+    // In the addresses, the database makes an earlier release refuse the context, which would otherwise reach `default`.
+    let typed = global.database.clone().filter(|_| global.explicit.database);
+    let database = typed.map_or(DatabaseChoice::Nothing, DatabaseChoice::Option).select(&endpoints)?;
+    let endpoints = endpoints.iter().map(|node| node.with_database(database.as_deref()).to_string()).collect();
     Ok(SavedContext { name: name.into(), endpoints, ca, token_file, read_only })
 }
 

@@ -189,7 +189,7 @@ pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliEr
 
 /// The address of a node, from its URL.
 pub(super) fn address(url: &str) -> Result<String, CliError> {
-    let endpoint = Endpoint::parse(url).map_err(|bad| CliError::Usage { message: bad.to_string(), hint: None })?;
+    let endpoint = Endpoint::parse_node(url).map_err(|bad| CliError::Usage { message: bad.to_string(), hint: None })?;
     Ok(endpoint.as_str().into())
 }
 

@@ -91,7 +91,7 @@ fn load(args: &Args, global: &Global) -> Result<(Config, String), CliError> {
     let (explicit, flags) = (global.config.as_deref(), args.data_dir.iter().map(|dir| ("data_dir", dir.clone())));
     let flags: Vec<(&str, String)> = flags.collect();
     let bad = |bad: BadEndpoint| CliError::Usage { message: bad.to_string(), hint: None };
-    let config = match args.address.as_deref().map(Endpoint::parse).transpose().map_err(bad)? {
+    let config = match args.address.as_deref().map(Endpoint::parse_node).transpose().map_err(bad)? {
         Some(address) => Config::joining(explicit, &flags, args.id, address.as_str(), address.as_str())?,
         None => match Config::alone(explicit, &flags)? {
             Some(alone) => Config { nodes: Vec::new(), ..alone },

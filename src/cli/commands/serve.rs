@@ -63,7 +63,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: Args, global: &Global, context: &Context) -> Result<(), CliError> {
     let mut flags: Vec<(&str, String)> = args.data_dir.map(|dir| ("data_dir", dir)).into_iter().collect();
     let (explicit, id) = (global.config.clone(), args.id);
-    let url = |url: &Option<String>| url.as_deref().map(Endpoint::parse).transpose();
+    let url = |url: &Option<String>| url.as_deref().map(Endpoint::parse_node).transpose();
     let bad = |bad: BadEndpoint| CliError::Usage { message: bad.to_string(), hint: None };
     let place = NodeIdentity { id, address: url(&args.address).map_err(bad)?, join: url(&args.join).map_err(bad)? };
     if let Some(join) = &place.join {

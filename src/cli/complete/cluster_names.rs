@@ -66,7 +66,8 @@ impl Cluster {
                 format!("--{name}={}", expand(value, |name| std::env::var(name).ok()))
             })
         };
-        let words = ["endpoints", "local", "context", "config", "ca", "token-file"].into_iter().filter_map(word);
+        let words =
+            ["endpoints", "local", "context", "database", "config", "ca", "token-file"].into_iter().filter_map(word);
         Cluster { global: Global::read(words).ok().map(|global| Global { is_completing: true, ..global }) }
     }
 

@@ -9,6 +9,7 @@ use std::net::TcpStream;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
+use super::choose_database::DatabaseChoice;
 use super::saved_contexts::{SavedContext, SavedContexts};
 use super::{local_socket, logins, suggestions};
 use crate::arguments::{Explicit, Global};
@@ -30,6 +31,7 @@ pub(crate) struct ClusterChoice {
     local: bool,
     /// From `--context` or `DDB_CONTEXT`.
     context_name: Option<String>,
+    database: DatabaseChoice,
     config: Option<PathBuf>,
     explicit: Explicit,
     /// Whether `-e` was typed without any node, as from a variable that is not set.
@@ -51,6 +53,7 @@ impl ClusterChoice {
             given: if is_overridden(explicit.endpoints) { Vec::new() } else { given },
             local: global.local && !is_overridden(explicit.local),
             context_name: global.context.clone().filter(|_| explicit.context || !explicit.endpoints && !explicit.local),
+            database: DatabaseChoice::new(global),
             config: global.config.clone(),
             explicit,
             has_empty_endpoints: global.explicit.endpoints && !explicit.endpoints,
@@ -60,15 +63,30 @@ impl ClusterChoice {
         }
     }
 
-    /// The endpoints. Warns, once for each, of options whose nodes are not used.
-    pub(crate) fn endpoints(&self) -> Result<Vec<Endpoint>, CliError> {
-        let endpoints = match (self.context()?, self.last_login()) {
+    /// The addresses as they were written, which may name a database.
+    fn addresses(&self) -> Result<Vec<Endpoint>, CliError> {
+        Ok(match (self.context()?, self.last_login()) {
             (Some(context), _) => parse_endpoints(&context.endpoints)?,
             _ if self.is_local() => vec![local_socket::socket(self.config.as_deref())?],
             (_, Some(addresses)) => parse_endpoints(addresses)?,
             _ if self.given.is_empty() => parse_endpoints(&self.configured()?)?,
             _ => parse_endpoints(&self.given)?,
-        };
+        })
+    }
+
+    /// The selected database, if anything names one.
+    ///
+    /// # Errors
+    /// A name is invalid, or two differ.
+    pub(crate) fn database(&self) -> Result<Option<String>, CliError> {
+        // Configurations and logins name none, and a command about one node may have neither.
+        let written = self.context()?.map_or(&self.given, |context| &context.endpoints);
+        self.database.select(&parse_endpoints(written)?)
+    }
+
+    /// The nodes, without a database. Warns, once for each, of options whose nodes are not used.
+    pub(crate) fn endpoints(&self) -> Result<Vec<Endpoint>, CliError> {
+        let endpoints = self.addresses()?;
         if let Some(warning) = self.overridden_option() {
             say_once(format!("warning: {warning}"));
         }
@@ -77,10 +95,10 @@ impl ClusterChoice {
             say_once(format!("warning: -e is empty, so the cluster at {} is used", addresses.join(",")));
         }
         suggestions::set_cluster_options(&self.options(&endpoints));
-        Ok(endpoints)
+        Ok(endpoints.iter().map(|endpoint| endpoint.with_database(None)).collect())
     }
 
-    /// The options that another command needs to choose the same cluster.
+    /// The options that another command needs to choose the same cluster and database.
     fn options(&self, endpoints: &[Endpoint]) -> Vec<String> {
         let addresses: Vec<&str> = endpoints.iter().map(Endpoint::as_str).collect();
         let cluster = match &self.context_name {
@@ -90,7 +108,11 @@ impl ClusterChoice {
         };
         let config = self.config.as_ref().filter(|_| self.explicit.config);
         let config = config.map(|path| format!("--config {}", shell_word(&path.to_string_lossy())));
-        cluster.into_iter().chain(config).collect()
+        let database = match &self.database {
+            DatabaseChoice::Option(name) => Some(format!("--database {}", shell_word(name))),
+            DatabaseChoice::Variable(_) | DatabaseChoice::Nothing => None,
+        };
+        cluster.into_iter().chain(config).chain(database).collect()
     }
 
     /// The nodes of the configuration, which may belong to another program unless it was named.
@@ -184,7 +206,8 @@ impl ClusterChoice {
     fn are_other_nodes(&self, addresses: &[String]) -> bool {
         let configured = Config::endpoints(self.config.as_deref()).unwrap_or_default();
         let configured: Vec<Endpoint> = configured.iter().filter_map(|word| Endpoint::parse(word).ok()).collect();
-        let is_configured = |word: &String| Endpoint::parse(word.trim()).is_ok_and(|own| configured.contains(&own));
+        let is_configured =
+            |word: &String| Endpoint::parse(word.trim()).is_ok_and(|own| configured.contains(&own.with_database(None)));
         !addresses.is_empty() && !addresses.iter().any(is_configured)
     }
 

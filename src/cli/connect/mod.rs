@@ -1,6 +1,7 @@
 //! Which cluster a command talks to, and as whom.
 
 mod choose_cluster;
+pub(crate) mod choose_database;
 pub(crate) mod learned_endpoints;
 pub(crate) mod local_socket;
 pub(crate) mod logins;

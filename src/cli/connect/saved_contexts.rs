@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::logins;
 use crate::error::{CliError, unreadable, unwritable, usage};
+use ddb_client::Endpoint;
 use ddb_model::{excerpt, suggestion};
 
 /// A named cluster, and how to reach it.
@@ -19,6 +20,13 @@ pub(crate) struct SavedContext {
     pub(crate) ca: Option<String>,
     pub(crate) token_file: Option<PathBuf>,
     pub(crate) read_only: bool,
+}
+
+impl SavedContext {
+    /// The database that its addresses name, if any.
+    pub(crate) fn database(&self) -> Option<String> {
+        Endpoint::parse(self.endpoints.first()?).ok()?.database().map(String::from)
+    }
 }
 
 /// All contexts of the user.

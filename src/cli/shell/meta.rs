@@ -53,8 +53,13 @@ impl Session {
             ["i" | "include" | ".read", ..] if self.owned.is_some() => {
                 self.refuse(usage("a file cannot run within a transaction", END_TRANSACTION))
             }
-            ["set", "endpoints" | "local" | "context" | "config" | "token-file", _, ..] if self.owned.is_some() => {
-                self.refuse(usage("the cluster and login cannot change within a transaction", END_TRANSACTION))
+            ["set", "endpoints" | "local" | "context" | "database" | "config" | "token-file", _, ..]
+                if self.owned.is_some() =>
+            {
+                self.refuse(usage(
+                    "the cluster, database and login cannot change within a transaction",
+                    END_TRANSACTION,
+                ))
             }
             ["i" | "include" | ".read", file] => self.include(file),
             ["i" | "include" | ".read", ..] => self.refuse(usage("one file is required", "write: \\i FILE")),

@@ -91,7 +91,7 @@ pub(crate) async fn send(
     };
     let timeout = timeout.saturating_sub(began.elapsed());
     let timeout = if request.is_large { timeout } else { timeout.min(MAX_NODE_TIMEOUT) };
-    let url = request.url(endpoint.base(), &format_duration(timeout));
+    let url = request.url(&endpoint.base(), &format_duration(timeout));
     let mut builder = http.request(request.method.clone(), url, &verified);
     for (name, value) in &request.headers {
         builder = builder.header(*name, value);

@@ -72,14 +72,15 @@ impl Client {
     /// Whether the user gave an endpoint, so that it is used without a check.
     #[doc(hidden)]
     pub fn is_given(&self, endpoint: &Endpoint) -> bool {
-        self.http.pinning.given().contains(endpoint)
+        self.http.pinning.is_given(endpoint)
     }
 
     /// The same client, for which the `learned` ones among its endpoints have to show this cluster id.
     #[doc(hidden)]
     #[must_use]
     pub fn pinned(mut self, id: &str, learned: &[Endpoint]) -> Client {
-        let given: Vec<Endpoint> = self.endpoints.all().iter().filter(|own| !learned.contains(own)).cloned().collect();
+        let is_given = |own: &&Endpoint| learned.iter().all(|other| other.node() != own.node());
+        let given: Vec<Endpoint> = self.endpoints.all().iter().filter(is_given).cloned().collect();
         if given.len() < self.endpoints.all().len() {
             self.http.pinning = Arc::new(Pinning::new(&given));
             self.http.pinning.pin(Identity::Id(id.into()));
@@ -95,11 +96,12 @@ impl Client {
         self
     }
 
-    /// Checks that its endpoints belong to its cluster now. Each error is the reason.
+    /// Checks that its nodes belong to its cluster now. Each error is the reason.
     #[doc(hidden)]
     pub async fn verify_endpoints(&self) -> Vec<(Endpoint, Result<(), String>)> {
-        let verify =
-            async |endpoint: &Endpoint| (endpoint.clone(), self.http.verify(endpoint, CHECK_TIMEOUT).await.map(drop));
+        let verify = async |endpoint: &Endpoint| {
+            (endpoint.with_database(None), self.http.verify(endpoint, CHECK_TIMEOUT).await.map(drop))
+        };
         let endpoints = self.endpoints.all();
         if self.warn.is_some() && !endpoints.iter().all(|endpoint| self.is_given(endpoint)) {
             self.http.pinning.warn_if_weak();
@@ -186,7 +188,7 @@ impl Client {
         let _ = std::thread::Builder::new().name("ddb-members".into()).spawn(run);
     }
 
-    /// A client for each member of the cluster, with its endpoint; none if no node names them.
+    /// A client for each member of the cluster, with its address; none if no node names them.
     pub async fn of_each_member(&self) -> Vec<(Endpoint, Client)> {
         let Some((teller, mut all)) = self.ask_members().await else { return Vec::new() };
         all.extend(self.status().await.iter().flat_map(|status| members(&teller, &status.other_nodes)));
@@ -194,7 +196,7 @@ impl Client {
         self.http.extend_login(&teller, &all);
         let client = |member: Endpoint| {
             let endpoints = Endpoints::new(std::slice::from_ref(&member));
-            (member, self.clone().with_endpoints(endpoints))
+            (member.with_database(None), self.clone().with_endpoints(endpoints))
         };
         all.into_iter().map(client).collect()
     }
@@ -220,10 +222,11 @@ async fn follow(known: &Weak<Known>, http: &Http, asker: Client) {
     }
 }
 
-/// The addresses of the nodes that can serve requests. A node that is reached through TLS names no others.
+/// The addresses of the nodes that can serve requests, with the database of `teller`. A node that is reached through TLS names no others.
 fn members(teller: &Endpoint, nodes: &[NodeStatus]) -> Vec<Endpoint> {
     let scheme = |endpoint: &Endpoint| endpoint.as_str().split("://").next().map(String::from);
     let serving = nodes.iter().filter(|node| is_serving(node));
     let endpoints = serving.filter_map(|node| Endpoint::parse(&node.address).ok());
-    endpoints.filter(|endpoint| scheme(endpoint) == scheme(teller)).collect()
+    let endpoints = endpoints.filter(|endpoint| scheme(endpoint) == scheme(teller));
+    endpoints.map(|endpoint| endpoint.with_database(teller.database())).collect()
 }

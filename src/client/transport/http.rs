@@ -44,7 +44,7 @@ impl Credential {
 
     fn is_for(&self, endpoint: &Endpoint) -> bool {
         let known = self.endpoints.as_ref().map(|known| known.read().unwrap_or_else(PoisonError::into_inner));
-        known.is_none_or(|known| known.contains(endpoint))
+        known.is_none_or(|known| known.iter().any(|own| own.node() == endpoint.node()))
     }
 
     /// The token may also be sent to `members`, if it may be sent to `teller`, which named them. Each is still verified
@@ -133,7 +133,7 @@ impl Http {
 
     /// Checks that an endpoint was given, or belongs to the same cluster; the error is the reason.
     pub(crate) async fn verify<'a>(&self, endpoint: &'a Endpoint, timeout: Duration) -> Result<Verified<'a>, String> {
-        if self.pinning.given().contains(endpoint) {
+        if self.pinning.is_given(endpoint) {
             return Ok(Verified { endpoint, identity: None });
         }
         let identity = self.pinning.identity().ok_or("the id of the cluster is not known")?;

@@ -58,9 +58,9 @@ impl Pinning {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The endpoints that need no check.
-    pub(crate) fn given(&self) -> &[Endpoint] {
-        &self.given
+    /// Whether the node of an endpoint needs no check.
+    pub(crate) fn is_given(&self, endpoint: &Endpoint) -> bool {
+        self.given.iter().any(|given| given.node() == endpoint.node())
     }
 
     pub(super) fn identity(&self) -> Option<Identity> {

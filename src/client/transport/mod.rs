@@ -11,7 +11,7 @@ pub(crate) mod spool;
 
 pub(crate) use attempt::{AttemptResult, MAX_NODE_TIMEOUT, attempt, send, whole};
 pub(crate) use discovery::Endpoints;
-pub use endpoint::{BadEndpoint, Endpoint};
+pub use endpoint::{BadEndpoint, Endpoint, common_database};
 pub(crate) use http::Http;
 pub use http::{Credential, Warnings, short_socket_path};
 pub(crate) use identity::{OTHER_CLUSTER, is_misdirected};

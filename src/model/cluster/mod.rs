@@ -1,8 +1,9 @@
-//! The nodes of a cluster: their addresses, status, membership and upgrades, and their archives.
+//! The nodes of a cluster: their addresses, status, membership and upgrades, their databases and archives.
 
 mod address;
 mod archive;
 mod cluster;
+mod database;
 mod member;
 mod reload;
 mod upgrade;
@@ -16,6 +17,7 @@ pub use cluster::{
     Alarm, ClusterStatus, Configured, Contact, EXPIRY_OVERDUE, FILES_LOST, HistoryStatus, Impairment, Leader,
     LockHolder, NodeDigest, NodeStatus, NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Role, VerifyReport,
 };
+pub use database::{DATABASE_PREFIX, DEFAULT_DATABASE, check_database_name, split_database_path};
 pub use member::{
     AddedNode, EndedChange, JoiningNode, LeaderRequest, Member, MemberChange, Members, MembersAnswer, MembersRequest,
     ReplacedNode, SetNode, Voters,

@@ -156,6 +156,8 @@ codes! {
     TriggerViolation = "trigger_violation",
     /// The node is still building the full-text index that a search needs.
     IndexBuilding = "index_building",
+    /// There is no such database.
+    DatabaseNotFound = "database_not_found",
 }
 
 impl Code {

@@ -12,7 +12,7 @@ use crate::log::io_error;
 use crate::raft::encoding::Encoded;
 use crate::raft::{Entry, read_marks};
 use crate::write::Applier;
-use ddb_store::{RaftMetadata, Store, StoreError};
+use ddb_store::{RaftMetadata, Store, StoreError, Stores};
 use ddb_world::BlockingHandle;
 
 /// The most entries between two checks whether a checkpoint is due.
@@ -44,7 +44,7 @@ impl LogReplayer {
     /// Begins after the last entry that the store has applied.
     pub fn new(store: Store) -> io::Result<LogReplayer> {
         let index = read_marks(&store.marks())?.0.map_or(0, |applied| applied.index);
-        let mut applier = Applier::new(0, store.clone(), watch::Sender::new(0), ReplicaHashes::default());
+        let mut applier = Applier::new(0, Stores::new(store.clone()), watch::Sender::new(0), ReplicaHashes::default());
         applier.is_offline = true;
         Ok(LogReplayer { store, applier, checkpoint: None, index, time_ms: None, previous_revision: 0 })
     }

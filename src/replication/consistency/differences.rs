@@ -129,7 +129,7 @@ impl GroupState {
 
     /// Quarantines this node, because a leader lacks the entry that was applied here at this index.
     pub(super) fn record_conflict(self: &Arc<GroupState>, leader: u64, index: u64) {
-        let (kind, edition) = (HashKind::Checksum, self.store.view().edition());
+        let (kind, edition) = (HashKind::Checksum, self.cluster_view().edition());
         if edition >= THIRD_EDITION && !self.is_fenced() {
             self.record(&Comparison { kind, index, edition, own: true, peers: [(leader, false)].into() }, true);
         }

@@ -120,7 +120,7 @@ impl DigestSchedule {
         // Without a readable file the digest is only due earlier.
         let last: Option<LastDigest> = read_json(core.directory.disk(), core.directory.path(), FILE).ok().flatten();
         // Before edition 3, a release that does not know the file may have run in between.
-        let last = last.filter(|last| last.release == RELEASE && core.store.view().edition() >= THIRD_EDITION);
+        let last = last.filter(|last| last.release == RELEASE && core.cluster_view().edition() >= THIRD_EDITION);
         let counted_index = *core.applied.borrow();
         DigestSchedule { last_ms: last.map(|last| last.at_ms), counted_index, complete_index: 0, next_request: None }
     }

@@ -34,13 +34,13 @@ pub(crate) async fn run(core: Arc<GroupState>) {
     while !core.stopping.load(Ordering::Relaxed) {
         core.update_budget();
         let (wanted, pressure) =
-            (core.store.pending_bytes() > 0 || core.store.is_untidy(), core.store.checkpoint_pressure());
+            (core.stores.pending_bytes() > 0 || core.stores.is_untidy(), core.stores.checkpoint_pressure());
         let is_tight = core.is_disk_tight();
         let interval = if core.disk_space.is_full() { FULL_DISK_CHECKPOINT_TIME } else { CHECKPOINT_TIME };
         let is_due = pressure >= 1.0 || is_tight || (wanted && checkpointed.elapsed() >= interval);
         if if failed { checkpointed.elapsed() >= RETRY_PAUSE } else { is_due } {
-            let store = core.store.clone();
-            let work = move || if store.reopen_after_full_disk()? { Ok(None) } else { store.checkpoint().map(Some) };
+            let stores = core.stores.clone();
+            let work = move || if stores.reopen_after_full_disk()? { Ok(None) } else { stores.checkpoint().map(Some) };
             // On busy cores, background work would fall behind further.
             let is_late = pressure >= 2.0 || is_tight;
             let mut checkpoint = pin!(if is_late { spawn_blocking(work) } else { spawn_low_priority(work) });
@@ -71,7 +71,7 @@ pub(crate) async fn run(core: Arc<GroupState>) {
         }
         purge_first_entry(&core).await;
         kept = compact_log(&core, kept).await;
-        let soon = !failed && core.store.checkpoint_pressure() > QUICK_TICK_PRESSURE;
+        let soon = !failed && core.stores.checkpoint_pressure() > QUICK_TICK_PRESSURE;
         // Within one tick, deletions could rewrite more pages than a full disk has room for.
         tokio::select! {
             biased;

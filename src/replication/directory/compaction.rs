@@ -41,7 +41,7 @@ pub(crate) async fn measure_reclaimable(core: Arc<GroupState>) {
 
 async fn reclaimable_bytes(core: &GroupState) -> Option<u64> {
     let file = core.directory.path().join(STORE).metadata().ok()?;
-    let view = core.store.view();
+    let view = core.cluster_view();
     let in_use = ddb_world::spawn_blocking(move || view.page_bytes()).await.ok()??;
     Some(allocated(&file).saturating_sub(in_use))
 }

@@ -76,7 +76,7 @@ impl Group {
             core.upgrade().map_or((0, 0), |core| {
                 (
                     core.disk_space.free().unwrap_or(u64::MAX),
-                    LEAVES * core.disk_space.least() + core.store.disk_cost().1,
+                    LEAVES * core.disk_space.least() + core.stores.disk_cost().1,
                 )
             })
         }

@@ -64,7 +64,12 @@ async fn write_beyond_its_budget_changes_nothing_and_can_be_repeated() {
             Default::default(),
         )
         .unwrap();
-    let mut applier = Applier::new(1, store.clone(), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
+    let mut applier = Applier::new(
+        1,
+        ddb_store::Stores::new(store.clone()),
+        tokio::sync::watch::Sender::new(0),
+        ReplicaHashes::default(),
+    );
     let mut results = Vec::new();
     for (index, payload) in (0..).zip(entries()) {
         applier.answers = Some(Vec::new());

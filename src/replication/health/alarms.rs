@@ -249,7 +249,7 @@ impl GroupState {
 
     /// The alarm that an upgrade was not finished for a long time.
     fn unfinished(&self, now_ms: u64) -> Option<Cause> {
-        let (works_by, knows) = (self.store.view().edition(), self.network.knows().edition);
+        let (works_by, knows) = (self.cluster_view().edition(), self.network.knows().edition);
         let since_ms = self.alarms.upgrading_ms.filter(|since| works_by < knows && now_ms >= since + UPGRADE_TIME)?;
         let days = (now_ms - since_ms) / (UPGRADE_TIME / 7);
         let message = format!(

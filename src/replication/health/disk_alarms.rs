@@ -29,7 +29,7 @@ impl GroupState {
 
     fn checkpoint_alarm(&self) -> Option<Cause> {
         self.disk_space.is_checkpoint_failing().then(|| {
-            let unwritten = self.store.pending_bytes().div_ceil(1 << 20);
+            let unwritten = self.stores.pending_bytes().div_ceil(1 << 20);
             let message = format!("the disk of node {} has no room for a checkpoint of {unwritten} MiB", self.id);
             Cause::new(DISK_FULL, self.id, message, "free twice as much on it, or give it more")
         })

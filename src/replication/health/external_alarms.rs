@@ -100,13 +100,13 @@ impl GroupState {
     /// This node's alarm that other shards call it, although it has no catalog.
     pub(crate) fn shard_claim(&self) -> Option<AlarmReport> {
         let (_, report) = self.alarms.external.get(self.id).into_iter().find(|own| own.0 == AlarmCode::OtherCluster)?;
-        self.store.view().shard().is_none().then_some(report)
+        self.cluster_view().shard().is_none().then_some(report)
     }
 
     /// The external alarms of this node and of these peers.
     pub(crate) fn external_causes(&self, peers: impl Iterator<Item = u64>) -> impl Iterator<Item = Cause> {
         // Reports lag a little, and the status right after `ddb shard add` must be clean.
-        let is_added = self.store.view().shard().is_some();
+        let is_added = self.cluster_view().shard().is_some();
         let reports = [self.id].into_iter().chain(peers).flat_map(|node| self.alarms.external.get(node));
         reports
             .filter(move |(code, _)| !(is_added && matches!(code, AlarmCode::ShardNotAdded | AlarmCode::OtherCluster)))

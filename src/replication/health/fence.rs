@@ -18,8 +18,8 @@ impl GroupState {
             tracing::warn!("Raft did not stop cleanly: {error}");
         }
         self.health.send_replace(Health::default());
-        let store = self.store.clone();
-        if let Ok(Err(error)) = spawn_blocking(move || store.checkpoint()).await {
+        let stores = self.stores.clone();
+        if let Ok(Err(error)) = spawn_blocking(move || stores.checkpoint()).await {
             self.checkpoint_failed(&error);
         }
     }

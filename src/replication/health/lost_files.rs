@@ -28,7 +28,7 @@ impl GroupState {
             None => self.directory.disk().open(STAMP).map(|_| true),
         };
         match found {
-            Ok(is_in_place) => !is_in_place || self.store.is_file_replaced(),
+            Ok(is_in_place) => !is_in_place || self.stores.is_file_replaced(),
             Err(error) => matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory),
         }
     }

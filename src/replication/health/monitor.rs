@@ -99,7 +99,7 @@ impl GroupState {
         let mut causes = self.split_alarms();
         causes.extend(self.findings.has_lost_files.load(Ordering::Relaxed).then(|| self.lost_files_alarm()));
         causes.extend(
-            self.network.dialer().copy_alarms(self.config.shard != MAIN || self.store.view().shard().is_some()),
+            self.network.dialer().copy_alarms(self.config.shard != MAIN || self.cluster_view().shard().is_some()),
         );
         causes.extend(self.own_disk_alarm());
         causes.extend(self.findings.key_error.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|error| {

@@ -13,6 +13,7 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::write_gate::{HoldScope, WRITER, Writer, current_writer};
+use crate::databases::DatabaseState;
 use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::peer::{Request, Response};
@@ -43,15 +44,16 @@ pub(crate) enum HoldStep {
 /// A hold on all nodes, which is released when this is dropped.
 struct Holder {
     core: Arc<GroupState>,
+    database: Arc<DatabaseState>,
     token: u64,
 }
 
 impl Drop for Holder {
     fn drop(&mut self) {
-        let (core, token) = (self.core.clone(), self.token);
+        let (core, database, token) = (self.core.clone(), self.database.clone(), self.token);
         // Without a runtime the node is ending, and the leases expire.
         if let Ok(runtime) = Handle::try_current() {
-            runtime.spawn(async move { core.ask_all_to_hold(token, &HoldStep::Release).await });
+            runtime.spawn(async move { core.ask_all_to_hold(&database, token, &HoldStep::Release).await });
         }
     }
 }
@@ -74,12 +76,13 @@ impl Group {
         if self.local().edition() < THIRD_EDITION {
             return Some(work.await);
         }
-        let Holder { core, token } = &Holder { core: self.core.clone(), token: random_u64() };
+        let Holder { core, database, token } =
+            &Holder { core: self.core.clone(), database: self.database.clone(), token: random_u64() };
         let acquire = async {
             let is_unknown = scope == HoldScope::Snapshot && self.local().edition() < FOURTH_EDITION;
             let step = HoldStep::Acquire(if is_unknown { HoldScope::All } else { scope });
             for disk in core.gates_in_order() {
-                while core.ask_to_hold(disk, *token, &step).await == Some(false) {
+                while core.ask_to_hold(database, disk, *token, &step).await == Some(false) {
                     let is_late =
                         matches!(current_writer(), Some(Writer::BusyDeadline(busy)) if Instant::now() >= busy);
                     if is_late && self.lock_holder().is_some() {
@@ -97,7 +100,8 @@ impl Group {
             loop {
                 sleep(INTERVAL).await;
                 // A node that does not answer must not delay the renewals of the others.
-                let _ = timeout_at(Instant::now() + INTERVAL, core.ask_all_to_hold(*token, &HoldStep::Renew)).await;
+                let _ = timeout_at(Instant::now() + INTERVAL, core.ask_all_to_hold(database, *token, &HoldStep::Renew))
+                    .await;
             }
         };
         tokio::select! {
@@ -122,19 +126,25 @@ impl GroupState {
     }
 
     /// A revision that includes all writes that have left this node's gate, if that is known.
-    pub(crate) fn drained_revision(&self) -> Option<u64> {
-        self.write_gate.last_revision(self.started).map(|last| last.max(self.store.view().revision()))
+    pub(crate) fn drained_revision(&self, database: &DatabaseState) -> Option<u64> {
+        database.write_gate.last_revision(self.started).map(|last| last.max(database.store.view().revision()))
     }
 
-    async fn ask_all_to_hold(&self, token: u64, step: &HoldStep) {
-        join_all(self.disks_in_order().into_iter().map(|disk| self.ask_to_hold(disk, token, step))).await;
+    async fn ask_all_to_hold(&self, database: &DatabaseState, token: u64, step: &HoldStep) {
+        join_all(self.disks_in_order().into_iter().map(|disk| self.ask_to_hold(database, disk, token, step))).await;
     }
 
     /// The result of `hold` at a node; `None` if that does not answer.
     #[crate::boxed]
-    pub(super) async fn ask_to_hold(&self, disk: u64, token: u64, step: &HoldStep) -> Option<bool> {
+    pub(super) async fn ask_to_hold(
+        &self,
+        database: &DatabaseState,
+        disk: u64,
+        token: u64,
+        step: &HoldStep,
+    ) -> Option<bool> {
         if disk == self.disk() {
-            return Some(self.hold(token, step).await);
+            return Some(database.hold(token, step).await);
         }
         let request = Request::Hold(token, step.clone());
         match self.network.service(disk).call(&request, self.within(2 * INTERVAL, disk)).await {
@@ -142,7 +152,9 @@ impl GroupState {
             _ => None,
         }
     }
+}
 
+impl DatabaseState {
     /// Does a step at this node; false if the hold is not granted yet, or if others have waited for its release.
     pub(crate) async fn hold(&self, token: u64, step: &HoldStep) -> bool {
         match step {

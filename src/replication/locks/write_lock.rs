@@ -18,6 +18,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout_at};
 use super::hold_writes::{HoldStep, INTERVAL};
 use super::lease_cache::{CachedGrant, IDLE_TIMEOUT, LeaseCache, MAX_AGE, PeerGrant};
 use super::write_gate::{LockOwner, LockRequest, LockState, WRITER, Writer};
+use crate::databases::DatabaseState;
 use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::peer::{Request, Response};
@@ -34,7 +35,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What all transactions of a node share when they ask for the lock.
+/// What all transactions of a database on this node share when they ask for the lock.
 pub(crate) struct LockClient {
     contenders: Arc<Semaphore>,
     /// By disk.
@@ -62,6 +63,7 @@ pub struct WriteLock {
 
 struct Lease {
     core: Arc<GroupState>,
+    database: Arc<DatabaseState>,
     token: u64,
     owner: LockOwner,
     status: Mutex<Status>,
@@ -93,11 +95,18 @@ impl Group {
     /// Takes the write lock, without tables; `None` if others have it until the deadline.
     #[doc(hidden)]
     pub async fn write_lock(&self, user: Option<String>, deadline: Instant) -> Option<WriteLock> {
-        let core = self.core.clone();
-        let _contender = timeout_at(deadline, core.lock_client.contenders.clone().acquire_owned()).await.ok()?.ok()?;
+        let (core, database) = (self.core.clone(), self.database.clone());
+        let _contender =
+            timeout_at(deadline, database.lock_client.contenders.clone().acquire_owned()).await.ok()?.ok()?;
         let owner = LockOwner { node: core.id, user };
-        let lease =
-            Arc::new(Lease { core, token: random_u64(), owner, status: Mutex::default(), cache_hit: Notify::new() });
+        let lease = Arc::new(Lease {
+            core,
+            database,
+            token: random_u64(),
+            owner,
+            status: Mutex::default(),
+            cache_hit: Notify::new(),
+        });
         let (_release, released) = oneshot::channel();
         ddb_world::spawn(lease.clone().renew_until(released));
         let write_lock = WriteLock { lease, _release, _contender };
@@ -107,13 +116,13 @@ impl Group {
     /// Whether writes to one of these tables, in lower case, would wait for the write lock.
     #[doc(hidden)]
     pub fn is_any_locked(&self, tables: &[String]) -> bool {
-        self.core.write_gate.is_any_locked(tables)
+        self.database.write_gate.is_any_locked(tables)
     }
 
     /// The number of writes that wait for the write lock at this node.
     #[doc(hidden)]
     pub fn blocked_writes(&self) -> usize {
-        self.core.write_gate.blocked_writes()
+        self.database.write_gate.blocked_writes()
     }
 
     /// The term in which this node leads with a quorum, if it does.
@@ -129,13 +138,13 @@ impl Group {
     /// Names the transaction that has the write lock in the hint of an error. The status shows it to every user.
     #[doc(hidden)]
     pub fn name_lock_holder(&self, failure: Failure) -> Failure {
-        self.core.write_gate.name_lock_holder(failure)
+        self.database.write_gate.name_lock_holder(failure)
     }
 
     /// The transaction that has the write lock, and for how long it has had it.
     #[doc(hidden)]
     pub fn lock_holder(&self) -> Option<LockHolder> {
-        let (LockOwner { node, user }, age) = self.core.write_gate.lock_holder()?;
+        let (LockOwner { node, user }, age) = self.database.write_gate.lock_holder()?;
         Some(LockHolder { node, user, seconds: age.as_secs() })
     }
 }
@@ -143,7 +152,7 @@ impl Group {
 impl Drop for WriteLock {
     fn drop(&mut self) {
         self.lease.cache_grant();
-        self.lease.core.write_gate.release(self.lease.token);
+        self.lease.database.write_gate.release(self.lease.token);
     }
 }
 
@@ -200,9 +209,10 @@ impl WriteLock {
     pub async fn catch_up(&self) -> bool {
         let (core, drained) = (&self.lease.core, lock(&self.lease.status).drained.clone());
         let peers = core.gates_in_order().into_iter().filter(|disk| *disk != core.disk());
-        let mut revisions = peers.map(|disk| drained.get(&disk).copied()).chain([core.drained_revision()]);
+        let mut revisions =
+            peers.map(|disk| drained.get(&disk).copied()).chain([core.drained_revision(&self.lease.database)]);
         let Some(revision) = revisions.try_fold(0, |highest, own| Some(own?.max(highest))) else { return false };
-        core.await_revision(revision, Instant::now() + INTERVAL).await.is_ok()
+        core.await_revision(&self.lease.database, revision, Instant::now() + INTERVAL).await.is_ok()
     }
 
     /// Runs the commit, whose write passes the lock.
@@ -225,7 +235,7 @@ impl Status {
 
 impl Lease {
     fn take_cached_grant(&self, status: &mut Status) {
-        let cached = lock(&self.core.lock_client.cache).take();
+        let cached = lock(&self.database.lock_client.cache).take();
         status.grant_expires = Some(cached.as_ref().map_or(Instant::now() + MAX_AGE, |cached| cached.expires));
         if let Some(CachedGrant { grant, .. }) = cached {
             (status.replaces, status.grant) = (Some(grant.token), Some(grant));
@@ -240,12 +250,12 @@ impl Lease {
             && let (Some(grant), Some(expires)) = (status.grant.take(), status.grant_expires)
         {
             let entry = CachedGrant { grant, expires, last_user: self.token };
-            status.is_cached = lock(&self.core.lock_client.cache).insert(entry);
+            status.is_cached = lock(&self.database.lock_client.cache).insert(entry);
         }
     }
 
     fn reachable(&self, mut disks: Vec<u64>) -> Vec<u64> {
-        disks.retain(|disk| !lock(&self.core.lock_client.unreachable).contains(disk));
+        disks.retain(|disk| !lock(&self.database.lock_client.unreachable).contains(disk));
         disks
     }
 
@@ -303,7 +313,7 @@ impl Lease {
         if is_cached {
             sleep(IDLE_TIMEOUT).await;
         }
-        if !is_cached || lock(&self.core.lock_client.cache).evict(self.token) {
+        if !is_cached || lock(&self.database.lock_client.cache).evict(self.token) {
             self.release(replaces).await;
         }
     }
@@ -335,10 +345,11 @@ impl Lease {
         let (core, disks) = (&self.core, self.reachable(self.core.disks_in_order()));
         let mut requests = Vec::new();
         for token in replaces.into_iter().chain([self.token]) {
-            requests.extend(disks.iter().map(|disk| core.ask_to_hold(*disk, token, &HoldStep::Release)));
+            requests
+                .extend(disks.iter().map(|disk| core.ask_to_hold(&self.database, *disk, token, &HoldStep::Release)));
         }
         if join_all(requests).await.contains(&Some(false)) {
-            lock(&core.lock_client.cache).back_off();
+            lock(&self.database.lock_client.cache).back_off();
         }
     }
 
@@ -355,7 +366,7 @@ impl Lease {
         let replaces = lock(&self.status).replaces;
         let request = LockRequest { token: self.token, owner: self.owner.clone(), tables, wait, replaces };
         if disk == core.disk() {
-            return Some(core.write_gate.lock(request).await);
+            return Some(self.database.write_gate.lock(request).await);
         }
         match core.network.service(disk).call(&Request::Lock(request), core.within(CALL_TIMEOUT + wait, disk)).await {
             Ok(Response::Locked(state)) => Some(state),
@@ -367,8 +378,8 @@ impl Lease {
                 Some(state)
             }
             _ => {
-                if lock(&core.lock_client.unreachable).insert(disk) {
-                    ddb_world::spawn(probe(Arc::downgrade(core), disk));
+                if lock(&self.database.lock_client.unreachable).insert(disk) {
+                    ddb_world::spawn(probe(Arc::downgrade(core), Arc::downgrade(&self.database), disk));
                 }
                 None
             }
@@ -377,12 +388,14 @@ impl Lease {
 }
 
 /// Takes a node off the list of unreachable ones once it answers, or has left the cluster.
-async fn probe(core: Weak<GroupState>, disk: u64) {
+async fn probe(core: Weak<GroupState>, database: Weak<DatabaseState>, disk: u64) {
     loop {
         sleep(INTERVAL / 2).await;
-        let Some(core) = core.upgrade() else { return };
-        if !core.disks_in_order().contains(&disk) || core.ask_to_hold(disk, 0, &HoldStep::Renew).await.is_some() {
-            lock(&core.lock_client.unreachable).remove(&disk);
+        let Some((core, database)) = core.upgrade().zip(database.upgrade()) else { return };
+        if !core.disks_in_order().contains(&disk)
+            || core.ask_to_hold(&database, disk, 0, &HoldStep::Renew).await.is_some()
+        {
+            lock(&database.lock_client.unreachable).remove(&disk);
             return;
         }
     }

@@ -35,7 +35,7 @@ pub(crate) async fn purge_first_entry(core: &GroupState) {
         return;
     }
     // These fail only once Raft has stopped.
-    let _ = match core.metrics().snapshot.and(core.store.durable_marks().applied) {
+    let _ = match core.metrics().snapshot.and(core.stores.default_store().durable_marks().applied) {
         Some(_) => core.raft().trigger().purge_log(0).await,
         None => core.raft().trigger().snapshot().await,
     };
@@ -44,7 +44,7 @@ pub(crate) async fn purge_first_entry(core: &GroupState) {
 /// Compacts the log once it has grown much beyond `kept`, its smallest size since the last compaction; returns the new
 /// value.
 pub(crate) async fn compact_log(core: &GroupState, kept: u64) -> u64 {
-    let (log, store) = (core.log.bytes(), core.store.disk_bytes());
+    let (log, store) = (core.log.bytes(), core.stores.disk_bytes());
     metrics::gauge!("ddb_log_bytes").set(log as f64);
     // The file is sparse.
     let file = core.directory.lock().and_then(|_| core.directory.path().join(STORE).metadata().ok());
@@ -74,13 +74,13 @@ pub(crate) async fn run_purges(core: Arc<GroupState>) {
 
 /// The last entry that neither followers nor archivers need, unless it is purged already.
 fn purge_target(core: &GroupState) -> Option<u64> {
-    let (metrics, keep) = (core.metrics(), core.disk_space.log_kept(core.store.disk_bytes()));
+    let (metrics, keep) = (core.metrics(), core.disk_space.log_kept(core.stores.disk_bytes()));
     let purged = metrics.purged.map(|id| id.index);
     let held = first_held(core, purged);
     let extra = core.log.bytes().saturating_sub(keep + core.disk_space.log_growth());
     core.log_hold.held_bytes.store(held.map_or(0, |_| extra), Relaxed);
     // After a start, Raft's own snapshot is only in memory and needs the log; the checkpoint on disk does not.
-    let stored = read_marks(&core.store.durable_marks()).ok().and_then(|(applied, _)| applied);
+    let stored = read_marks(&core.stores.default_store().durable_marks()).ok().and_then(|(applied, _)| applied);
     let compacted = metrics.snapshot.min(stored)?.index;
     let last = compacted.min(held.unwrap_or(u64::MAX).checked_sub(1)?);
     let by_count = compacted.checked_sub(KEPT_ENTRIES.min(core.config.snapshot_entries / 2));
@@ -89,8 +89,8 @@ fn purge_target(core: &GroupState) -> Option<u64> {
 
 /// The first entry that an archiver needs. Beyond the limits, all that was held is given up, as a part is useless.
 fn first_held(core: &GroupState, purged: Option<u64>) -> Option<u64> {
-    let slots = core.store.view().archive_slots().ok()?;
-    let max_bytes = core.log_hold.max_bytes.load(Relaxed).min(core.disk_space.archive_room(core.store.disk_cost().1));
+    let slots = core.cluster_view().archive_slots().ok()?;
+    let max_bytes = core.log_hold.max_bytes.load(Relaxed).min(core.disk_space.archive_room(core.stores.disk_cost().1));
     let max_entries = ddb_memory::budget().map_or(u64::MAX, |budget| budget.limit() as u64 / MEMORY_PER_HELD_ENTRY);
     let oldest = core.log.last_index()?.saturating_sub(max_entries);
     let fits = |index: &u64| *index >= oldest && core.log.beyond(max_bytes, index.saturating_add(1)) <= Some(*index);

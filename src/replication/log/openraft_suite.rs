@@ -17,7 +17,7 @@ impl StoreBuilder<TypeConfig, LogStore, Applier, tempfile::TempDir> for Builder 
         let log = LogStore::open(RealDisk::new(dir.path()).directory("log").unwrap(), 0).unwrap();
         let store = Store::open(&dir.path().join("store.redb")).unwrap();
         let applied = tokio::sync::watch::Sender::new(0);
-        Ok((dir, log, Applier::new(1, store, applied, ReplicaHashes::default())))
+        Ok((dir, log, Applier::new(1, ddb_store::Stores::new(store), applied, ReplicaHashes::default())))
     }
 }
 

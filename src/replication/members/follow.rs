@@ -63,7 +63,7 @@ pub(crate) async fn run(core: Arc<GroupState>) {
 impl GroupState {
     /// Takes over the current stored members.
     pub(crate) fn learn_members(&self) {
-        let (version, json) = match self.store.view().members() {
+        let (version, json) = match self.cluster_view().members() {
             Ok(kept) => kept,
             Err(error) => return self.note(&error),
         };

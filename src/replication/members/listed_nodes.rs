@@ -18,7 +18,7 @@ impl GroupState {
 
     /// The addresses of the members by node, without those that join; `None` if the cluster does not keep them.
     pub(crate) fn member_addresses(&self) -> Option<BTreeMap<u64, String>> {
-        if self.store.view().edition() < SECOND_EDITION {
+        if self.cluster_view().edition() < SECOND_EDITION {
             return None;
         }
         let change = self.stored_members.borrow().members.change.clone().unwrap_or_default();

@@ -34,7 +34,7 @@ use crate::write::Applier;
 use ddb_config::Config;
 use ddb_disk::{Disk as _, RealDisk, fail_point};
 use ddb_model::{ArchiveStep, Members, NEWEST_EDITION, Proposal, RestoreStep, ShardStep, Write};
-use ddb_store::{RaftMetadata, Store, StoreError};
+use ddb_store::{RaftMetadata, Store, StoreError, Stores};
 use ddb_world::{World, random_uuid};
 
 /// The suffix of the copy until it replaces the original directory.
@@ -276,7 +276,8 @@ async fn replay(directory: &Directory, id: u64, is_fork: bool) -> Result<Replaye
     // The log that is held for an archiver may not fit into memory.
     let time_ms =
         log.stream((0, u64::MAX)).try_fold(None, |last, entry| std::future::ready(Ok(time(&entry).or(last)))).await?;
-    let mut applier = Applier::new(id, store.clone(), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
+    let mut applier =
+        Applier::new(id, Stores::new(store.clone()), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
     applier.apply(stream::iter(entries.into_iter().map(|entry| Ok((entry, None))))).await?;
     if is_fork && store.view().shard().is_some() {
         return Err(StartError::Sharded("a cluster with shards cannot be forked; restore a backup into a new cluster"));

@@ -207,7 +207,7 @@ impl GroupState {
         let is = |disk: &u64| node_of(*disk) == node;
         if joining.keys().any(is) {
             let disk = joining.keys().copied().find(is).unwrap_or(node);
-            return (Some(Member::Joining), self.network.copied(disk, self.store.disk_bytes()));
+            return (Some(Member::Joining), self.network.copied(disk, self.stores.disk_bytes()));
         }
         let votes = list.membership().voter_ids().any(|disk| is(&disk));
         let member =
@@ -249,7 +249,7 @@ impl Group {
         let is_leaving = remove.contains(&self.id()) || replace.iter().any(|node| node.id == self.id());
         let (key, dry_run) = (order.key.clone(), order.dry_run);
         let mut answer: MembersAnswer = self.ask_leader(&Order::Change(order), deadline).await?;
-        answer.revision = self.core.store.view().revision();
+        answer.revision = self.core.cluster_view().revision();
         if dry_run {
             return Ok(answer);
         }
@@ -271,7 +271,7 @@ impl Group {
         if waited {
             (answer.after, answer.pending) = (voters, Vec::new());
         }
-        answer.revision = self.core.store.view().revision();
+        answer.revision = self.core.cluster_view().revision();
         Ok(answer)
     }
 

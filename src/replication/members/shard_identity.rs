@@ -37,7 +37,7 @@ impl Group {
     /// The size of this node's store in bytes.
     #[doc(hidden)]
     pub fn store_bytes(&self) -> u64 {
-        self.core.store.disk_bytes() + self.core.store.pending_bytes() as u64
+        self.core.stores.disk_bytes() + self.core.stores.pending_bytes() as u64
     }
 
     /// Ends this node, as if its disk had been removed from the group.

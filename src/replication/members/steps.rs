@@ -71,7 +71,7 @@ impl GroupState {
     /// The stored members, with their version.
     pub(super) fn read_members(&self) -> Result<(u64, Members), Failure> {
         let internal = |why: String| Failure::internal(why);
-        let (version, json) = self.store.view().members().map_err(|e| internal(e.to_string()))?;
+        let (version, json) = self.cluster_view().members().map_err(|e| internal(e.to_string()))?;
         let members = if version == 0 { Ok(Members::default()) } else { serde_json::from_str(&json) };
         Ok((version, members.map_err(|e| internal(format!("the stored members are invalid: {e}")))?))
     }
@@ -82,7 +82,7 @@ impl GroupState {
         let members = serde_json::to_string(members).map_err(|e| internal(e.to_string()))?;
         let write = Write::SetMembers { after, members };
         let proposal = Proposal { write, key: None, at_ms: self.world.clock.now_ms() };
-        let item = Item::write(&Actor::Trusted, proposal, self.store.view().edition());
+        let item = Item::write(&Actor::Trusted, proposal, self.cluster_view().edition());
         let items = item.encode().map_err(|e| internal(e.to_string()))?;
         let moved = || Failure::new(Code::NoLeader, "leadership moved while the members were being changed").unknown();
         let mut answers = self.append(items.into()).await.map_err(|_| moved())?;
@@ -124,7 +124,7 @@ impl GroupState {
 
     /// Does the next step; returns whether there was one.
     async fn step(&self) -> Result<bool, Failure> {
-        if self.store.view().edition() < SECOND_EDITION {
+        if self.cluster_view().edition() < SECOND_EDITION {
             return Ok(false);
         }
         let (version, mut members) = self.read_members()?;
@@ -179,7 +179,7 @@ impl GroupState {
     ) -> Result<bool, Failure> {
         let known = |disk: u64| list.nodes().any(|(known, _)| *known == disk);
         let Some((disk, joining)) = change.joins.iter().find(|(disk, _)| !known(**disk)) else { return Ok(false) };
-        let edition = self.store.view().edition();
+        let edition = self.cluster_view().edition();
         let invitation = Invitation { disk: *disk, cluster: members.cluster.clone(), edition };
         let invite = |address| self.network.dialer().invite(address, invitation.clone(), Instant::now() + STEP_TIMEOUT);
         // It may have accepted an earlier invitation, and moved since.

@@ -56,7 +56,7 @@ impl GroupState {
     pub(crate) fn lags_behind_edition(&self) -> bool {
         let due = self.directory.edition();
         if due > self.entered.load(Ordering::Relaxed) {
-            self.entered.store(self.store.view().edition(), Ordering::Relaxed);
+            self.entered.store(self.cluster_view().edition(), Ordering::Relaxed);
         }
         due > self.entered.load(Ordering::Relaxed)
     }
@@ -66,12 +66,12 @@ impl GroupState {
         let is_blank = |view: ddb_store::View| (view.edition(), view.revision()) == (FIRST_EDITION, 0);
         self.config.default_sqlite_types == "exact"
             && self.config.shard == ddb_model::MAIN
-            && is_blank(self.store.view())
+            && is_blank(self.cluster_view())
     }
 
     /// Makes the store of every node follow the edition of this leader's directory.
     pub(crate) async fn enter_edition(&self) -> Result<(), Refusal> {
-        let (view, to) = (self.store.view(), self.directory.edition());
+        let (view, to) = (self.cluster_view(), self.directory.edition());
         // The first entry of a new cluster also stores its default.
         let is_exact = to >= FIFTH_EDITION && self.lacks_exact_default();
         let default = is_exact.then(|| Definition::CreateView {
@@ -121,8 +121,8 @@ impl GroupState {
         };
         let nodes = ask_members().await;
         let next = nodes.iter().map(NodeStatus::newest_edition).max().unwrap_or_default();
-        if next <= self.store.view().edition() {
-            return Ok(self.store.view().edition());
+        if next <= self.cluster_view().edition() {
+            return Ok(self.cluster_view().edition());
         }
         if on(Mutant::MarkedTooEarly) {
             drop(self.prepare_for_edition(next));
@@ -185,7 +185,7 @@ impl Group {
     #[crate::boxed]
     pub async fn upgrade(&self) -> Upgrade {
         let nodes = self.ask_nodes().await.0;
-        Upgrade::of(self.core.store.view().edition(), self.editions(), &nodes)
+        Upgrade::of(self.core.cluster_view().edition(), self.editions(), &nodes)
     }
 
     /// Switches the cluster to the newest edition that its nodes know; nodes that are down must be named.
@@ -230,12 +230,12 @@ impl Group {
         if core.directory.edition() < edition {
             self.read(&Requester::trusted(), crate::group::ReadWant::default(), deadline).await?;
         }
-        while core.store.view().edition() < edition {
+        while core.cluster_view().edition() < edition {
             if core.directory.edition() < edition {
                 return Err(self.upgrade().await.needed(edition));
             }
             applied.mark_unchanged();
-            if core.store.view().edition() < edition
+            if core.cluster_view().edition() < edition
                 && !matches!(tokio::time::timeout_at(deadline, applied.changed()).await, Ok(Ok(())))
             {
                 return Err(Failure::new(Code::Timeout, format!("edition {edition} has not begun here in time")));

@@ -8,21 +8,21 @@ use openraft::raft::{VoteRequest, VoteResponse};
 use tokio::time::Instant;
 
 use super::wire::{Refusal, Request, Response};
+use crate::databases::DatabaseState;
 use crate::directory::SpaceLeft;
 use crate::group_state::GroupState;
 use crate::leadership::formation;
 use crate::raft::{Answers, TypeConfig, Vote};
-use crate::write::Batcher;
 use ddb_model::Code;
 
 impl GroupState {
-    async fn accept_forwarded(&self, items: Bytes, count: usize, local: &Batcher) -> Result<Answers, Refusal> {
+    async fn accept_forwarded(&self, items: Bytes, count: usize, database: &DatabaseState) -> Result<Answers, Refusal> {
         if self.is_fenced() {
             return Err(Refusal::NotLeader(None));
         }
         let check_accepts_writes = self.check_accepts_writes().and_then(|()| self.takes(SpaceLeft::Maintenance));
         match (check_accepts_writes, self.forwarded.try_acquire()) {
-            (Ok(()), Ok(_under_way)) => local.submit(items, count).await,
+            (Ok(()), Ok(_under_way)) => database.local.submit(items, count).await,
             (Err(failure), _) if failure.code != Code::ShuttingDown => Err(Refusal::Refused(failure)),
             // The sender waits for the next leader.
             _ => Err(Refusal::NotLeader(None)),
@@ -42,7 +42,12 @@ impl GroupState {
     }
 
     /// Handles a message from `peer`, except those of snapshots, which belong to a connection.
-    pub(crate) async fn answer(self: Arc<GroupState>, peer: u64, request: Request, local: &Batcher) -> Response {
+    pub(crate) async fn answer(
+        self: Arc<GroupState>,
+        peer: u64,
+        request: Request,
+        database: &DatabaseState,
+    ) -> Response {
         let fault = |e: String| Response::Fault(e);
         if let Request::Vote(rpc) | Request::PreVote(rpc) = &request
             && let Some(why) = Box::pin(formation::objection(&self, rpc)).await
@@ -71,13 +76,13 @@ impl GroupState {
                 self.raft().handle_transfer_leader(rpc).await.map_or_else(|e| fault(e.to_string()), Response::Transfer)
             }
             Request::Forward(count, batch) => {
-                Response::Forward(self.accept_forwarded(batch.items, count as usize, local).await)
+                Response::Forward(self.accept_forwarded(batch.items, count as usize, database).await)
             }
             Request::ForwardGated { item, scope, wait } => {
-                Response::Forward(match Box::pin(self.write_gate.admit(scope, Instant::now() + wait)).await {
+                Response::Forward(match Box::pin(database.write_gate.admit(scope, Instant::now() + wait)).await {
                     Ok(mut permit) => {
                         permit.is_in_doubt = true;
-                        let answers = Box::pin(self.accept_forwarded(item, 1, local)).await;
+                        let answers = Box::pin(self.accept_forwarded(item, 1, database)).await;
                         permit.is_in_doubt = matches!(answers, Err(Refusal::Unknown(_)));
                         answers
                     }
@@ -85,7 +90,7 @@ impl GroupState {
                 })
             }
             Request::AwaitApplied(index) => Response::Applied(Box::pin(self.applies_in_time(index)).await),
-            Request::Prepare(request) => Response::Applied(Box::pin(self.prepare_commit(*request)).await),
+            Request::Prepare(request) => Response::Applied(Box::pin(self.prepare_commit(database, *request)).await),
             Request::Voted => {
                 self.voted_term().await.map_or_else(|| fault("Raft has stopped here".into()), Response::Voted)
             }
@@ -101,12 +106,13 @@ impl GroupState {
             Request::Order(order) => Response::Ordered(Box::pin(self.order(&order)).await),
             Request::Digest(token) => Response::Digest(self.own_digest(token)),
             Request::Checksum(index) => Response::Checksum(self.hashes.checksum_up_to(index)),
-            Request::Hold(token, step) => Response::Held(Box::pin(self.hold(token, &step)).await),
+            Request::Hold(token, step) => Response::Held(Box::pin(database.hold(token, &step)).await),
             Request::Lock(request) => {
-                let state = Box::pin(self.write_gate.lock(request)).await;
-                self.drained_revision().map_or(Response::Locked(state), |revision| Response::LockedAt(state, revision))
+                let state = Box::pin(database.write_gate.lock(request)).await;
+                self.drained_revision(database)
+                    .map_or(Response::Locked(state), |revision| Response::LockedAt(state, revision))
             }
-            Request::Delegate(request) => Response::Delegated(self.run_delegated(request).await),
+            Request::Delegate(request) => Response::Delegated(self.run_delegated(database, request).await),
             Request::SnapshotBegin(_) | Request::SnapshotChunk(_) | Request::SnapshotEnd => {
                 fault("a snapshot message out of place".into())
             }

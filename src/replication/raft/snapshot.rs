@@ -9,7 +9,7 @@ use tokio::sync::Notify;
 use super::encoding::Encoded;
 use super::types::{LogId, Membership, SnapshotMeta, TypeConfig};
 use crate::log::io_error;
-use ddb_store::{RaftMetadata, Received, Store, StoreError, View};
+use ddb_store::{RaftMetadata, Received, Store, StoreError, Stores, View};
 
 /// openraft's snapshot: a view to be sent, or a snapshot that was received.
 pub(crate) enum SnapshotData {
@@ -58,19 +58,19 @@ pub(crate) fn install(store: &Store, snapshot: SnapshotData) -> Result<(), Store
 }
 
 /// openraft's snapshot builder: makes the store durable, so that the log can be purged up to that point.
-pub(crate) struct Checkpointer(pub(crate) Store, pub(crate) Arc<Notify>);
+pub(crate) struct Checkpointer(pub(crate) Stores, pub(crate) Arc<Notify>);
 
 impl RaftSnapshotBuilder<TypeConfig> for Checkpointer {
     type SnapshotData = SnapshotData;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let store = self.0.clone();
-        let marks = match ddb_world::spawn_low_priority(move || store.checkpoint()).await.map_err(io_error)? {
+        let stores = self.0.clone();
+        let marks = match ddb_world::spawn_low_priority(move || stores.checkpoint()).await.map_err(io_error)? {
             Ok(marks) => marks,
             // A full disk is not fatal: the log cannot be purged until there is space.
             Err(full @ StoreError::NoSpace { .. }) => {
                 tracing::debug!("the log is not purged: {full}");
-                self.0.durable_marks()
+                self.0.default_store().durable_marks()
             }
             Err(e) => return Err(io_error(e)),
         };
@@ -79,6 +79,6 @@ impl RaftSnapshotBuilder<TypeConfig> for Checkpointer {
         self.1.notify_one();
         // The view may be newer than the metadata, which only says how far the log may be purged;
         // `get_current_snapshot` makes the snapshots for peers.
-        Ok(Snapshot { meta, snapshot: SnapshotData::View(self.0.view()) })
+        Ok(Snapshot { meta, snapshot: SnapshotData::View(self.0.default_store().view()) })
     }
 }

@@ -3,6 +3,7 @@
 use tokio::time::{Instant, timeout_at};
 
 use super::ReadIndexError;
+use crate::databases::DatabaseState;
 use crate::group_state::GroupState;
 use ddb_model::{Code, Failure};
 use ddb_store::View;
@@ -17,11 +18,16 @@ impl GroupState {
         }
     }
 
-    pub(crate) async fn await_revision(&self, least: u64, deadline: Instant) -> Result<View, Failure> {
+    pub(crate) async fn await_revision(
+        &self,
+        database: &DatabaseState,
+        least: u64,
+        deadline: Instant,
+    ) -> Result<View, Failure> {
         let mut applied = self.applied.clone();
         loop {
             applied.mark_unchanged();
-            let view = self.store.view();
+            let view = database.store.view();
             if view.revision() >= least {
                 return Ok(view);
             }

@@ -44,9 +44,11 @@ impl Group {
             // Boxed, here and below, because few reads need it, and it would make the futures of all reads larger.
             Box::pin(self.core.await_applied(1, self.leader_until(deadline))).await.map_err(|_| self.core.no_data())?;
         }
-        let view = self.core.store.view();
+        let view = self.local();
         let view = match want.min_revision {
-            Some(least) if view.revision() < least => Box::pin(self.core.await_revision(least, deadline)).await?,
+            Some(least) if view.revision() < least => {
+                Box::pin(self.core.await_revision(&self.database, least, deadline)).await?
+            }
             _ => view,
         };
         view.seen_by(by)

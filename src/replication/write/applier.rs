@@ -26,7 +26,7 @@ use crate::raft::{
 use ddb_disk::{fail_point, try_nonblocking};
 use ddb_model::{Actor, Answer, Applied, Effect, Proposal, WriteBudget};
 use ddb_mutants::{Mutant, on};
-use ddb_store::{BatchMemory, RaftMetadata, Store, StoreError};
+use ddb_store::{BatchMemory, RaftMetadata, Store, StoreError, Stores};
 use ddb_world::spawn_blocking;
 
 /// The most items in a store batch.
@@ -44,7 +44,7 @@ const BLOCKING_BATCHES: u32 = 16;
 /// Applies committed entries to the store.
 pub(crate) struct Applier {
     node: u64,
-    store: Store,
+    stores: Stores,
     /// The last applied log index, for tasks that wait for it.
     applied: watch::Sender<u64>,
     hashes: ReplicaHashes,
@@ -115,11 +115,11 @@ impl Pending {
 }
 
 impl Applier {
-    /// An applier for `store`, which reports its progress through `applied`.
-    pub(crate) fn new(node: u64, store: Store, applied: watch::Sender<u64>, hashes: ReplicaHashes) -> Applier {
+    /// An applier for `stores`, which reports its progress through `applied`.
+    pub(crate) fn new(node: u64, stores: Stores, applied: watch::Sender<u64>, hashes: ReplicaHashes) -> Applier {
         Applier {
             node,
-            store,
+            stores,
             applied,
             hashes,
             unpaced_bytes: 0,
@@ -135,6 +135,10 @@ impl Applier {
     /// Makes it the state machine of a running node.
     pub(crate) fn for_raft(self, log: LogStore, plays: Option<u32>, snapshot_built: Arc<Notify>) -> Applier {
         Applier { log: Some(log), plays, snapshot_built, ..self }
+    }
+
+    fn store(&self) -> &Store {
+        self.stores.default_store()
     }
 
     fn decode(&self, entry: EntryResponder<TypeConfig>) -> io::Result<PendingEntry> {
@@ -195,12 +199,12 @@ impl Applier {
         let until = Instant::now() + LONGEST_STALL;
         let mut paused = Duration::ZERO;
         // The delay shrinks when the checkpoint ends.
-        while self.store.write_delay(self.unpaced_bytes) > paused + SHORTEST_PAUSE && Instant::now() < until {
+        while self.stores.write_delay(self.unpaced_bytes) > paused + SHORTEST_PAUSE && Instant::now() < until {
             let since = Instant::now();
             sleep(SHORTEST_PAUSE).await;
             paused += since.elapsed();
         }
-        if !paused.is_zero() || self.store.write_delay(self.unpaced_bytes).is_zero() {
+        if !paused.is_zero() || self.stores.write_delay(self.unpaced_bytes).is_zero() {
             self.unpaced_bytes = 0;
         }
     }
@@ -216,7 +220,7 @@ impl Applier {
         let marks =
             RaftMetadata { applied, membership: entries.iter().rev().find_map(|entry| entry.membership.clone()) };
         let (store, entries) =
-            (self.store.clone(), Vec::from_iter(entries.iter().map(|entry| (entry.budget, entry.proposals.clone()))));
+            (self.store().clone(), Vec::from_iter(entries.iter().map(|entry| (entry.budget, entry.proposals.clone()))));
         Ok(move || {
             let entries =
                 entries.iter().map(|(budget, proposals)| (*budget, proposals.iter().map(|(actor, own)| (actor, own))));
@@ -248,21 +252,21 @@ impl Applier {
         };
         enter_large_stage("applying").await;
         // Publishing a preparation takes little memory. One that is of no use is freed by this attempt.
-        let published = self.store.published_preparations();
-        if self.store.keep_preparation(true)
+        let published = self.store().published_preparations();
+        if self.store().keep_preparation(true)
             && let Some(outcomes) = attempt(apply_memory::ordinary()).await?
         {
-            if self.store.published_preparations() > published {
+            if self.store().published_preparations() > published {
                 tracing::info!("large transaction: published as prepared");
             }
             return Ok(outcomes);
         }
         // There is memory for only one of them. With a full disk, the second one stops further writes.
-        if self.store.has_large_backlog() {
-            apply_memory::checkpoint(&self.store).await?;
+        if self.stores.has_large_backlog() {
+            apply_memory::checkpoint(&self.stores).await?;
         }
         if self.is_offline {
-            let memory = apply_memory::reclaim(&self.store).await?;
+            let memory = apply_memory::reclaim(&self.stores).await?;
             return attempt(memory).await?.ok_or_else(|| apply_memory::shortage(memory, entry.budget));
         }
         if let Some(outcomes) = attempt(apply_memory::available()).await? {
@@ -270,7 +274,7 @@ impl Applier {
         }
         let index = entry.log_id.index;
         tracing::warn!("log entry {index} needs more memory than is free; if this node is killed, start it with more");
-        apply_memory::checkpoint(&self.store).await?;
+        apply_memory::checkpoint(&self.stores).await?;
         let _memory = apply_memory::claim(entry.budget.map_or(u64::MAX, |budget| budget.limits.max_memory())).await;
         attempt(BatchMemory { max: None, ..apply_memory::available() }).await?.ok_or(io::ErrorKind::OutOfMemory.into())
     }
@@ -280,9 +284,9 @@ impl Applier {
         let mut count = entries.len();
         while let Some(first) = entries.first() {
             self.keep_pace().await;
-            apply_memory::drain_backlog(&self.store, self.is_offline).await?;
+            apply_memory::drain_backlog(&self.stores, self.is_offline).await?;
             fail_point("apply")?;
-            let (bytes_before, is_large) = (self.store.backlog(), first.is_large(&self.store).await?);
+            let (bytes_before, is_large) = (self.stores.backlog(), first.is_large(self.store()).await?);
             count = if is_large { 1 } else { count.min(entries.len()) };
             let outcomes = match if is_large { None } else { self.apply_ordinary(&entries[..count]).await? } {
                 Some(outcomes) => outcomes,
@@ -292,14 +296,14 @@ impl Applier {
                 }
                 None => {
                     let began = Instant::now();
-                    self.store.set_applying_large(true);
+                    self.store().set_applying_large(true);
                     let outcomes = Box::pin(self.apply_large(first)).await;
-                    self.store.set_applying_large(false);
+                    self.store().set_applying_large(false);
                     tracing::info!("large transaction: requests waited for {} ms", began.elapsed().as_millis());
                     outcomes?
                 }
             };
-            self.unpaced_bytes += self.store.backlog().saturating_sub(bytes_before);
+            self.unpaced_bytes += self.stores.backlog().saturating_sub(bytes_before);
             fail_point("applied")?;
             self.answer(entries.drain(..count), outcomes);
         }
@@ -324,7 +328,7 @@ impl Applier {
         for PendingEntry { log_id, proposals, digests, responder, .. } in entries {
             let mut own: Vec<Answer> = answers.by_ref().take(proposals.len()).collect();
             for (place, token) in digests {
-                let view = self.store.view();
+                let view = self.store().view();
                 // Nothing changed, so the answer only has the revision.
                 own.insert(place, Ok(Applied { revision: view.revision(), effect: Effect::Built }));
                 self.hashes.start_digest(self.node, token, log_id.index, view);
@@ -337,7 +341,7 @@ impl Applier {
 
     /// Records the checksum of the store as it was opened or installed.
     fn record_checksum(&self) -> io::Result<()> {
-        let view = self.store.view();
+        let view = self.store().view();
         if let (Some(applied), _) = read_marks(&view.marks())? {
             self.hashes.record_checksum(applied.index, view.checksum().map_err(io_error)?);
         }
@@ -361,7 +365,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, Membership)> {
         self.record_checksum()?;
-        read_marks(&self.store.marks())
+        read_marks(&self.store().marks())
     }
 
     async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
@@ -383,11 +387,11 @@ impl RaftStateMachine<TypeConfig> for Applier {
     }
 
     async fn get_snapshot_builder(&mut self) -> Checkpointer {
-        Checkpointer(self.store.clone(), self.snapshot_built.clone())
+        Checkpointer(self.stores.clone(), self.snapshot_built.clone())
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotData) -> io::Result<()> {
-        let store = self.store.clone();
+        let store = self.store().clone();
         spawn_blocking(move || install(&store, snapshot)).await.map_err(io_error)?.map_err(io_error)?;
         metrics::counter!("ddb_snapshots_installed_total").increment(1);
         tracing::info!("installed a snapshot up to log index {}", meta.last_log_id.map_or(0, |id| id.index));
@@ -397,7 +401,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        let view = self.store.view();
+        let view = self.store().view();
         if view.marks().applied.is_none() { Ok(None) } else { snapshot_of(view).map(Some) }
     }
 }
@@ -452,7 +456,7 @@ mod tests {
 
     async fn apply_all(batches: Vec<Batch>) -> io::Result<View> {
         let store = Store::in_memory().unwrap();
-        let mut applier = Applier::new(1, store.clone(), watch::Sender::new(0), ReplicaHashes::default());
+        let mut applier = Applier::new(1, Stores::new(store.clone()), watch::Sender::new(0), ReplicaHashes::default());
         let entry = |(index, batch)| Entry::new(LogId::new_term_index(1, index), EntryPayload::Normal(batch));
         let entries = (0..).zip(batches).map(entry).map(|entry| Ok((entry, None)));
         applier.apply(stream::iter(entries)).await?;

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use crate::log::io_error;
 use ddb_memory::{Reservation, release_free_memory};
 use ddb_model::{Thresholds, WriteBudget};
-use ddb_store::{BatchMemory, Store, StoreError};
+use ddb_store::{BatchMemory, StoreError, Stores};
 use ddb_world::spawn_blocking;
 
 /// The most memory of an ordinary batch. A log entry that needs more is applied alone, as a large one.
@@ -41,9 +41,9 @@ pub(crate) fn has_spare(bytes: usize) -> bool {
 }
 
 /// Writes a checkpoint; false if the disk is full.
-pub(crate) async fn checkpoint(store: &Store) -> io::Result<bool> {
-    let store = store.clone();
-    match spawn_blocking(move || store.checkpoint().map(|_| release_free_memory())).await.map_err(io_error)? {
+pub(crate) async fn checkpoint(stores: &Stores) -> io::Result<bool> {
+    let stores = stores.clone();
+    match spawn_blocking(move || stores.checkpoint().map(|_| release_free_memory())).await.map_err(io_error)? {
         Err(StoreError::NoSpace { .. }) => Ok(false),
         result => result.map(|()| true).map_err(io_error),
     }
@@ -51,17 +51,17 @@ pub(crate) async fn checkpoint(store: &Store) -> io::Result<bool> {
 
 /// Waits for a checkpoint if unwritten changes leave no memory for another batch. A few bytes of log can cause any
 /// amount of them, and no other task writes checkpoints while the node starts.
-pub(crate) async fn drain_backlog(store: &Store, is_offline: bool) -> io::Result<()> {
+pub(crate) async fn drain_backlog(stores: &Stores, is_offline: bool) -> io::Result<()> {
     // A view keeps the backlog of its time in memory, and the largest write must still fit beside that.
-    if ddb_memory::budget().is_some_and(|budget| store.backlog() > budget.limit() / 3) {
-        checkpoint(store).await?;
+    if ddb_memory::budget().is_some_and(|budget| stores.backlog() > budget.limit() / 3) {
+        checkpoint(stores).await?;
     }
     let is_short = || match ddb_memory::budget() {
-        Some(budget) => store.pending_bytes() as u64 > BATCH_BYTES && (budget.available() as u64) < 2 * BATCH_BYTES,
-        None => store.is_overloaded(),
+        Some(budget) => stores.pending_bytes() as u64 > BATCH_BYTES && (budget.available() as u64) < 2 * BATCH_BYTES,
+        None => stores.is_overloaded(),
     };
     let mut has_warned = false;
-    while is_short() && !checkpoint(store).await? {
+    while is_short() && !checkpoint(stores).await? {
         if is_offline {
             return Err(io::ErrorKind::StorageFull.into());
         }
@@ -74,9 +74,9 @@ pub(crate) async fn drain_backlog(store: &Store, is_offline: bool) -> io::Result
 }
 
 /// Frees all that a replay can, and returns the memory for one entry, which a larger node may have accepted.
-pub(crate) async fn reclaim(store: &Store) -> io::Result<BatchMemory> {
+pub(crate) async fn reclaim(stores: &Stores) -> io::Result<BatchMemory> {
     let Some(budget) = ddb_memory::budget() else { return Ok(BatchMemory::default()) };
-    checkpoint(store).await?;
+    checkpoint(stores).await?;
     release_free_memory();
     // A change record that outgrew its address space would be copied.
     Ok(BatchMemory { expected: budget.limit() as u64, ..available() })

@@ -82,14 +82,14 @@ impl GroupState {
     /// Whether unwritten changes take so much of this disk's room, or of the window, that a checkpoint is due. On a
     /// full disk any change does, because its cost leaves out the pages that it rewrites.
     pub(crate) fn is_disk_tight(&self) -> bool {
-        let room = self.capacity_of(self.id).disk_room.unwrap_or(u64::MAX).min(self.store.view().write_limits().disk);
-        self.store.disk_cost().1 > if self.disk_space.is_full() { 0 } else { room / UNWRITTEN_SHARE }
+        let room = self.capacity_of(self.id).disk_room.unwrap_or(u64::MAX).min(self.cluster_view().write_limits().disk);
+        self.stores.disk_cost().1 > if self.disk_space.is_full() { 0 } else { room / UNWRITTEN_SHARE }
     }
 
     /// Measures this node's disk, and computes the budget again.
     pub(crate) fn update_budget(&self) {
         // In this order, a checkpoint that ends meanwhile does not widen the window.
-        let (durable_cost, reusable) = (self.store.disk_cost().0, self.store.reusable_bytes());
+        let (durable_cost, reusable) = (self.stores.disk_cost().0, self.stores.reusable_bytes());
         self.disk_space.check();
         // The log that is held for archivers is given up when a checkpoint needs its space.
         let room = self.disk_space.checkpoint_room(reusable + self.log_hold.held_bytes.load(Relaxed));
@@ -98,7 +98,7 @@ impl GroupState {
         let leader = self.health.borrow().leader.filter(|_| !is_leader).map_or(self.id, node_of);
         let mut all = self.capacities();
         let own = all.nodes.entry(self.id).or_default();
-        own.data_bytes = Some(self.store.view().data_bytes());
+        own.data_bytes = Some(self.stores.data_bytes());
         (own.disk_room, own.disk_window) =
             (Some(room - room / UNWRITTEN_SHARE), Some(durable_cost.saturating_add(room)));
         // A member that is down counts too, as it will apply the write later. Release 0.4 survives half more than it reports.
@@ -117,8 +117,8 @@ impl GroupState {
         });
         drop(all);
         // Without a window, changes that wait for a checkpoint have to be subtracted.
-        let unwritten = if self.budget().is_some() { 0 } else { self.store.pending_bytes() as u64 };
-        self.store.set_write_limits(WriteLimits {
+        let unwritten = if self.budget().is_some() { 0 } else { self.stores.pending_bytes() as u64 };
+        self.stores.set_write_limits(WriteLimits {
             disk: limits.disk.saturating_sub(unwritten).max(limits.disk / 4),
             ..limits
         });
@@ -160,13 +160,13 @@ impl Group {
 
     /// Under a memory limit, checkpoints large changes, so that a long-lived view does not keep them in memory.
     pub async fn flush_before_long_view(&self) {
-        if ddb_memory::budget().is_some() && self.core.store.pending_bytes() as u64 > ENTRY_MEMORY {
+        if ddb_memory::budget().is_some() && self.core.stores.pending_bytes() as u64 > ENTRY_MEMORY {
             self.flush().await;
         }
     }
 
     async fn flush(&self) {
-        if let Err(error) = super::apply_memory::checkpoint(&self.core.store).await {
+        if let Err(error) = super::apply_memory::checkpoint(&self.core.stores).await {
             tracing::warn!("cannot checkpoint: {error}");
         }
     }

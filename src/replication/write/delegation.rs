@@ -5,6 +5,7 @@ use futures::future::BoxFuture;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
+use crate::databases::DatabaseState;
 use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::peer::{CallError, Refusal, Request, Response};
@@ -17,7 +18,7 @@ impl Group {
     #[doc(hidden)]
     pub fn accept_delegated(&self, delegate: Delegate) {
         // A second service of this group would do the same.
-        let _ = self.core.delegate.set(delegate);
+        let _ = self.database.delegate.set(delegate);
     }
 
     /// Sends a request once to the leader, if that is another node. `permit` is released when the leader is replaced.
@@ -51,9 +52,9 @@ impl Group {
 
 impl GroupState {
     /// Runs a follower's request. A node that shuts down waits for it, as for a forwarded write.
-    pub(crate) async fn run_delegated(&self, request: Bytes) -> Result<Bytes, Refusal> {
+    pub(crate) async fn run_delegated(&self, database: &DatabaseState, request: Bytes) -> Result<Bytes, Refusal> {
         let is_leader = self.health.borrow().serving() == Some(self.disk());
-        match (self.delegate.get().filter(|_| is_leader), self.forwarded.try_acquire()) {
+        match (database.delegate.get().filter(|_| is_leader), self.forwarded.try_acquire()) {
             (Some(delegate), Ok(_in_flight)) => delegate(request).await,
             _ => Err(Refusal::NotLeader(None)),
         }

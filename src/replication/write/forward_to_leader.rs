@@ -8,6 +8,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
 use super::batcher::InFlightPermit;
+use crate::databases::DatabaseState;
 use crate::group_state::GroupState;
 use crate::locks::{HoldScope, busy_deadline};
 use crate::peer::{Refusal, Request, Response};
@@ -46,6 +47,7 @@ impl GroupState {
     /// Sends a replica's write alone, as it may have to wait in the leader's gate while others pass.
     pub(super) async fn forward_gated(
         &self,
+        database: &DatabaseState,
         item: Bytes,
         scope: &HoldScope,
         deadline: Instant,
@@ -55,7 +57,7 @@ impl GroupState {
         // Even without patience for a lock, it waits for a brief hold.
         let until = busy_deadline(latest).max(latest.min(Instant::now() + GATE_WAIT));
         loop {
-            let Ok(Ok(place)) = timeout_at(until, self.replica_writes.0.clone().acquire_owned()).await else {
+            let Ok(Ok(place)) = timeout_at(until, database.replica_writes.0.clone().acquire_owned()).await else {
                 return Err(Refusal::Refused(Failure::new(
                     Code::Overloaded,
                     "too many writes are waiting; nothing was written",

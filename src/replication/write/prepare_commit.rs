@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::apply_memory;
 use super::large_commit::enter_large_stage;
 use crate::Group;
+use crate::databases::DatabaseState;
 use crate::group_state::GroupState;
 use crate::peer::Request;
 use ddb_model::{Actor, FIFTH_EDITION, Write};
@@ -53,7 +54,7 @@ impl Group {
         let peers = core.network.book().nodes().into_values().filter(|disk| *disk != core.disk());
         let calls = peers.map(async |peer| drop(core.network.service(peer).call_watched(&message, until).await));
         let (mut others, mut own) =
-            (pin!(maybe_done(join_all(calls))), pin!(timeout_at(until, core.prepare_commit(request))));
+            (pin!(maybe_done(join_all(calls))), pin!(timeout_at(until, core.prepare_commit(&self.database, request))));
         tokio::select! {
             biased;
             () = &mut others => drop(own.await),
@@ -63,14 +64,18 @@ impl Group {
 
     /// Whether this node prepares a large commit, or waits for it.
     pub fn is_preparing(&self) -> bool {
-        self.core.store.keep_preparation(true)
+        self.database.store.keep_preparation(true)
     }
 }
 
 impl GroupState {
     /// Answers `Request::Prepare`. A simulation leaves it out at random, so that replicas compare both ways.
-    pub(crate) async fn prepare_commit(&self, PrepareRequest { index, actor, steps }: PrepareRequest) -> bool {
-        let (store, began) = (self.store.clone(), Instant::now());
+    pub(crate) async fn prepare_commit(
+        &self,
+        database: &DatabaseState,
+        PrepareRequest { index, actor, steps }: PrepareRequest,
+    ) -> bool {
+        let (store, stores, began) = (database.store.clone(), self.stores.clone(), Instant::now());
         if simulated() && random_u64().is_multiple_of(3)
             || self.await_applied(index, began + CATCH_UP_TIME).await.is_err()
         {
@@ -79,8 +84,8 @@ impl GroupState {
         let (sender, is_prepared) = tokio::sync::oneshot::channel();
         // The task outlives a caller that gives up, so that the preparation is freed in any case.
         ddb_world::spawn(async move {
-            let is_crowded = store.has_large_backlog() || ddb_memory::budget().is_some();
-            if is_crowded && !apply_memory::checkpoint(&store).await.unwrap_or(false) {
+            let is_crowded = stores.has_large_backlog() || ddb_memory::budget().is_some();
+            if is_crowded && !apply_memory::checkpoint(&stores).await.unwrap_or(false) {
                 return;
             }
             let own = store.clone();

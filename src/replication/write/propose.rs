@@ -46,7 +46,7 @@ impl Group {
         deadline: Instant,
     ) -> Answer {
         let needs = write.needs();
-        if needs > FIRST_EDITION && needs > self.core.store.view().edition() && !on(Mutant::LetThrough) {
+        if needs > FIRST_EDITION && needs > self.core.cluster_view().edition() && !on(Mutant::LetThrough) {
             self.await_edition(needs, deadline).await?;
         }
         if self.core.directory.edition() < FIFTH_EDITION {
@@ -56,18 +56,18 @@ impl Group {
         let passes = is_holder() || matches!(write, Write::Shard(ShardStep::Raise { if_at: Some(_), .. }));
         let (mut permit, gated) = match (!passes).then(|| HoldScope::of(write)) {
             Some(scope) if is_lock_holder() || !self.core.is_gated_replica(self.core.disk()) => {
-                (self.core.write_gate.admit(scope, deadline).await?, None)
+                (self.database.write_gate.admit(scope, deadline).await?, None)
             }
-            scope => (self.core.write_gate.bypass(), scope),
+            scope => (self.database.write_gate.bypass(), scope),
         };
         permit.is_in_doubt = true;
         let repeatable = key.is_some_and(|key| !key.is_for_fence());
         let proposal = (write, key, self.core.world.clock.now_ms());
-        let edition = if *actor == Actor::Anonymous { FIRST_EDITION } else { self.core.store.view().edition() };
+        let edition = if *actor == Actor::Anonymous { FIRST_EDITION } else { self.core.cluster_view().edition() };
         let answer = self
             .propose_encoded(Item::encode_write(actor, proposal, edition), gated.as_ref(), repeatable, deadline)
             .await;
-        answer.iter().for_each(|applied| self.core.write_gate.record(applied.revision));
+        answer.iter().for_each(|applied| self.database.write_gate.record(applied.revision));
         permit.is_in_doubt = answer.as_ref().is_err_and(|failure| failure.fate == WriteOutcome::Unknown);
         drop(permit);
         // A refusal may be that of a repetition, after an attempt that has not waited.
@@ -82,7 +82,7 @@ impl Group {
     /// Lets a batch that is ready leave first, so that it is replicated while the caller prepares its write.
     #[doc(hidden)]
     pub async fn yield_to_batch(&self) {
-        self.local.yield_to_batch().await;
+        self.database.local.yield_to_batch().await;
     }
 
     /// Proposes an item until there is an answer or the deadline has passed. Tries again only if the item is certainly
@@ -175,13 +175,13 @@ impl Group {
     ) -> Result<Answer, Refusal> {
         let way = if leader == self.core.disk() {
             self.core.takes(SpaceLeft::Maintenance).map_err(Refusal::Refused)?;
-            &self.local
+            &self.database.local
         } else {
-            &self.remote
+            &self.database.remote
         };
         let submit = async {
             match gated.filter(|_| leader != self.core.disk()) {
-                Some(scope) => Box::pin(self.core.forward_gated(item, scope, deadline)).await,
+                Some(scope) => Box::pin(self.core.forward_gated(&self.database, item, scope, deadline)).await,
                 None => way.submit(item, 1).await,
             }
         };

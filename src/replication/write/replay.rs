@@ -14,7 +14,7 @@ use crate::raft::Entry;
 use crate::start::LOG;
 use ddb_disk::Disk;
 use ddb_model::{Answer, Write};
-use ddb_store::Store;
+use ddb_store::{Store, Stores};
 
 /// The entries of a log.
 pub struct Replay(Vec<Entry>);
@@ -48,7 +48,7 @@ impl Replay {
     /// # Errors
     /// An entry is invalid, or the store fails.
     pub async fn apply(&self, store: &Store, entries: Range<usize>) -> io::Result<Vec<Answer>> {
-        let mut applier = Applier::new(0, store.clone(), watch::Sender::new(0), ReplicaHashes::default());
+        let mut applier = Applier::new(0, Stores::new(store.clone()), watch::Sender::new(0), ReplicaHashes::default());
         applier.answers = Some(Vec::new());
         applier.apply(futures::stream::iter(self.0[entries].iter().map(|entry| Ok((entry.clone(), None))))).await?;
         Ok(applier.answers.unwrap_or_default())

@@ -134,7 +134,7 @@ fn filter(app: Arc<App>) -> impl Filter<Extract = (Response,), Error = warp::Rej
             // Boxed, as it is moved several times.
             Box::pin(app.clone().answer(Request {
                 method,
-                path,
+                path: crate::routing::RequestPath(path),
                 query,
                 headers,
                 connection,

@@ -14,7 +14,7 @@ pub(crate) fn status(code: Code) -> u16 {
         Code::Unauthenticated => 401,
         Code::Forbidden => 403,
         Code::NotFound | Code::TableNotFound | Code::RowNotFound | Code::IndexNotFound | Code::NodeNotFound => 404,
-        Code::UserNotFound | Code::TokenNotFound | Code::ShardNotFound => 404,
+        Code::UserNotFound | Code::TokenNotFound | Code::ShardNotFound | Code::DatabaseNotFound => 404,
         Code::MethodNotAllowed => 405,
         Code::TableExists | Code::RowExists | Code::IdempotencyKeyReused | Code::UniqueViolation => 409,
         Code::ColumnExists | Code::IndexExists | Code::NeedsUpgrade | Code::ForeignKeyViolation => 409,

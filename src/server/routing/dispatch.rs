@@ -1,45 +1,42 @@
 //! Processing a request: admission, routing, reading the body, the handler, and metrics.
 
 use std::panic::AssertUnwindSafe;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Poll, ready};
 
 use bytes::{Buf, Bytes};
-use futures::{FutureExt as _, Stream, StreamExt as _, future, stream};
+use futures::{FutureExt as _, Stream, StreamExt as _, stream};
 use hyper::header::{ACCEPT_ENCODING, AUTHORIZATION, CONNECTION, HOST, HeaderValue, USER_AGENT};
 use hyper::upgrade::OnUpgrade;
 use hyper::{HeaderMap, Method, StatusCode};
 use tokio::time::Instant;
 use warp::reply::Response;
 
+use super::database_prefix::RequestPath;
 use super::find_route::{Found, find};
 use super::forward::{self, Forwarded};
 use super::level_prefix;
 use super::routes::{BodyKind, Endpoint, Route};
 use super::shard_dispatch::route_upload;
+use crate::Limits;
 use crate::app::App;
 use crate::connection::listen::ConnectionInfo;
-use crate::handlers::{
-    activity, archive, backup, bulk_change, change_feed, cluster, export, history, hrana, import, login, peer, probes,
-    read, replace_table, restore, search, shards, sql, transactions, undo, users, write,
-};
+use crate::handlers::{import, restore};
 use crate::observe::connection_alarm;
 use crate::request::body::{self, Received};
 use crate::request::{
     Params, RequestContext, audit_details, check_headers, credentials_for, host, is_encoded, prefers,
 };
 use crate::response::{reply, until_revoked};
-use crate::{Limits, assets, openapi};
-use ddb_model::{Code, Failure, PutMode, check_row_id, check_table_name, excerpt, normalize_name};
-use ddb_protocol::{ReadLevel, decode_segment, parse_create_table_v0, parse_delete, parse_insert, parse_update};
+use ddb_model::{Code, Failure, check_row_id, check_table_name, excerpt, normalize_name};
+use ddb_protocol::{ReadLevel, decode_segment};
 use ddb_service::{Destination, Disconnected, Outcome, SHARD_HEADER, Session};
 use ddb_tls::Shown;
 
 /// The parts of a request.
 pub(crate) struct Request<S> {
     pub(crate) method: Method,
-    pub(crate) path: warp::path::FullPath,
+    pub(crate) path: RequestPath,
     pub(crate) query: String,
     pub(crate) headers: HeaderMap,
     pub(crate) connection: ConnectionInfo,
@@ -65,7 +62,7 @@ impl App {
         E: Send + 'static,
     {
         let began = Instant::now();
-        let (method, path) = (request.method.as_str(), request.path.as_str());
+        let (method, path) = (request.method.as_str(), request.path.route());
         let reads = matches!(request.method, Method::GET | Method::HEAD | Method::OPTIONS);
         let mut progress = Progress::default();
         let pages = self.live.pages();
@@ -77,14 +74,18 @@ impl App {
                 (Some(route), refusal)
             }
             Found::Route(route, names) => {
-                let mut session =
-                    Session::new(self.service.clone(), request.connection.origin, route.operation(), began);
-                let handled = self.handle(route, named(route, names), &mut request, &mut session, began, &mut progress);
+                let (service, names) = match self.database_for(route, &request.path) {
+                    Ok(service) => (service, named(route, names)),
+                    // Only those who are admitted learn that.
+                    Err(failure) => (self.service.clone(), Err(failure)),
+                };
+                let mut session = Session::new(service, request.connection.origin, route.operation(), began);
+                let handled = self.handle(route, names, &mut request, &mut session, began, &mut progress);
                 let answer = catch_panic(handled).await.unwrap_or_else(|mut failure| {
-                    if let Some(table) = table_in(request.path.as_str(), route) {
+                    if let Some(table) = table_in(request.path.route(), route) {
                         failure = session.redact(&table, failure);
                     }
-                    self.refused(&App::worded(failure, &request), route)
+                    refused(&App::worded(failure, &request), route, &session)
                 });
                 if answer.extensions().get::<Forwarded>().is_some() {
                     (Some(route), answer)
@@ -97,8 +98,8 @@ impl App {
                 let answer = self.check_page(None, &request).map(|()| pages.methods(&allow, site.is_some()));
                 (None, answer.unwrap_or_else(|failure| reply::failure(&failure, false)))
             }
-            Found::Allow(allow) => (None, reply::method_not_allowed(method, path, &allow, !reads)),
-            Found::Nothing => (None, no_such_path(path, !reads)),
+            Found::Allow(allow) => (None, reply::method_not_allowed(method, request.path.whole(), &allow, !reads)),
+            Found::Nothing => (None, no_such_path(&request.path, !reads)),
         };
         if !progress.consumed && body::expected(&request.headers) {
             body::linger(request.body);
@@ -148,7 +149,7 @@ impl App {
         let [table, row_id] = names?;
         let params = Params::parse(&request.query, route.params)?;
         check_headers(route, &request.headers)?;
-        configure(session, &params, request.path.as_str(), &request.headers);
+        configure(session, &params, request.path.route(), &request.headers);
         let received = match route.body {
             BodyKind::Nothing | BodyKind::Lines | BodyKind::Backup => Received::default(),
             BodyKind::Json | BodyKind::JsonOrForm => {
@@ -176,7 +177,7 @@ impl App {
             transport: request.connection.transport,
             upgrade: request.upgrade.take(),
         };
-        let (method, path, query) = (&request.method, request.path.as_str(), &request.query);
+        let (method, path, query) = (&request.method, request.path.route(), &request.query);
         let head = session.is_sharded().then_some(|headers: &HeaderMap| forward::head(method, path, query, headers));
         if !matches!(route.body, BodyKind::Lines | BodyKind::Backup) {
             return match head {
@@ -232,17 +233,6 @@ impl App {
         }
     }
 
-    /// The answer for an error. If the history does not reach back far enough, it includes the beginning of the
-    /// history.
-    fn refused(&self, failure: &Failure, route: &Route) -> Response {
-        let write = route.is_write();
-        match self.service.history_start().filter(|_| failure.code == Code::Compacted) {
-            _ if route.is_hrana() => reply::failure_body(failure, ddb_protocol::hrana::http_error(failure)),
-            Some(oldest) => reply::failure_with(failure, write, ("oldest", oldest)),
-            None => reply::failure(failure, write),
-        }
-    }
-
     /// Refuses requests that a web page may not make, and WebSockets.
     fn check_page<S>(&self, route: Option<&Route>, request: &Request<S>) -> Result<(), Failure> {
         let (pages, host) = (self.live.pages(), host(&request.headers, request.connection.http10)?);
@@ -259,107 +249,16 @@ impl App {
         }
         Ok(())
     }
+}
 
-    /// The handler's future, boxed: inside another future it would be as large as the largest handler, and moved with
-    /// every request.
-    #[expect(clippy::too_many_lines, reason = "it is a list of the endpoints")]
-    pub(crate) fn route<'a>(&'a self, endpoint: Endpoint, session: &'a Session, request: RequestContext) -> Work<'a> {
-        match endpoint {
-            Endpoint::GetRow => Box::pin(read::row(session, request)),
-            Endpoint::PutRow => Box::pin(write::put(session, request, PutMode::Replace)),
-            Endpoint::PatchRow => Box::pin(write::put(session, request, PutMode::Update)),
-            Endpoint::DeleteRow => Box::pin(write::delete(session, request)),
-            Endpoint::InsertV0 => Box::pin(write::row_v0(session, request, parse_insert, 201)),
-            Endpoint::UpdateV0 => Box::pin(write::row_v0(session, request, parse_update, 200)),
-            Endpoint::DeleteV0 => Box::pin(write::row_v0(session, request, parse_delete, 200)),
-            Endpoint::SearchV0 => Box::pin(search::search_v0(session, request)),
-            Endpoint::CreateTableV0 => Box::pin(write::create_table(session, request, parse_create_table_v0)),
-            Endpoint::Rows => Box::pin(search::rows(session, request)),
-            Endpoint::UpdateRows => Box::pin(bulk_change::update(session, request)),
-            Endpoint::DeleteRows => Box::pin(bulk_change::delete(session, request)),
-            Endpoint::Transaction => Box::pin(write::transaction(session, request)),
-            // These read their own bodies: `handle`.
-            Endpoint::Import | Endpoint::PreviewImport | Endpoint::Restore => {
-                at_once(Err(Failure::internal("a request came the wrong way")))
-            }
-            Endpoint::BeginReplacement => Box::pin(replace_table::begin(session, request)),
-            Endpoint::EndReplacement => Box::pin(replace_table::end(session, request)),
-            Endpoint::DropReplacement => Box::pin(replace_table::drop(session, request)),
-            Endpoint::Export => Box::pin(export::export(session, request)),
-            Endpoint::TableChanges | Endpoint::Changes => Box::pin(change_feed::changes(session, request)),
-            Endpoint::TableHistory | Endpoint::AllCommands => Box::pin(history::commands(session, request)),
-            Endpoint::RowHistory => Box::pin(history::versions(session, request)),
-            Endpoint::History => Box::pin(history::info(session, request)),
-            Endpoint::LimitHistory => Box::pin(history::limit_history(session, request)),
-            Endpoint::Undo => Box::pin(undo::undo(session, request)),
-            Endpoint::Sql => Box::pin(sql::sql(session, request)),
-            Endpoint::Pipeline2 | Endpoint::Pipeline3 => Box::pin(hrana::pipeline::pipeline(session, request)),
-            Endpoint::Cursor => Box::pin(hrana::cursor::cursor(session, request)),
-            Endpoint::Hrana2 | Endpoint::Hrana3 => at_once(Ok(reply::text(200, "Hrana over HTTP\n"))),
-            Endpoint::BeginTransaction => Box::pin(transactions::begin(session, request)),
-            Endpoint::KeepTransaction => Box::pin(transactions::keep_alive(session, request)),
-            Endpoint::CommitTransaction => Box::pin(transactions::commit(session, request)),
-            Endpoint::RollBackTransaction => Box::pin(transactions::roll_back(session, request)),
-            Endpoint::ListTables => Box::pin(read::tables(session, request)),
-            Endpoint::CreateTable => Box::pin(write::create_placed_table(session, request)),
-            Endpoint::DescribeTable => Box::pin(read::table(session, request)),
-            Endpoint::DropTable => Box::pin(write::drop_table(session, request)),
-            Endpoint::AlterTable => Box::pin(write::alter_table(session, request)),
-            Endpoint::CreateIndex => Box::pin(write::create_index(session, request)),
-            Endpoint::DropIndex => Box::pin(write::drop_index(session, request)),
-            Endpoint::Status => Box::pin(cluster::status(self, session)),
-            Endpoint::Nodes => Box::pin(cluster::members(session)),
-            Endpoint::ChangeNodes => Box::pin(cluster::change_members(session, request)),
-            Endpoint::RemoveNode => Box::pin(cluster::remove_member(session, request)),
-            Endpoint::Lead => Box::pin(cluster::set_leader(session, request)),
-            Endpoint::Verify => Box::pin(cluster::verify(session, request)),
-            Endpoint::Upgrade => Box::pin(cluster::upgrade(session, request)),
-            Endpoint::FinishUpgrade => Box::pin(cluster::finish_upgrade(session, request)),
-            Endpoint::ArchivePoint => Box::pin(archive::point(session, request)),
-            Endpoint::ArchiveSnapshot => Box::pin(archive::snapshot(session, request)),
-            Endpoint::ArchiveLog => Box::pin(archive::log(session, request)),
-            Endpoint::ConfirmArchive => Box::pin(archive::confirm(session, request)),
-            Endpoint::ForgetArchives => Box::pin(archive::forget(session, request)),
-            Endpoint::Backup => Box::pin(backup::backup(session, request)),
-            Endpoint::Dump => Box::pin(backup::dump(session, request)),
-            Endpoint::QuerySql => Box::pin(sql::query(session, request)),
-            Endpoint::InsertNew => Box::pin(write::insert_new(session, request)),
-            Endpoint::ListTransactions => Box::pin(activity::transactions(self, session)),
-            Endpoint::AbortTransaction => Box::pin(activity::abort_transaction(self, request)),
-            Endpoint::Slow => Box::pin(activity::slow(self, request)),
-            Endpoint::Load => Box::pin(activity::load(self, request)),
-            Endpoint::Logs => Box::pin(activity::logs(self, request)),
-            Endpoint::Reload => Box::pin(cluster::reload(self)),
-            Endpoint::Livez | Endpoint::Health => Box::pin(probes::livez(self, session, request)),
-            Endpoint::Readyz => Box::pin(probes::readyz(self, session, request)),
-            Endpoint::Version => at_once(probes::version(self)),
-            Endpoint::Metrics => at_once(probes::metrics(self)),
-            Endpoint::OpenApi => at_once(openapi::answer()),
-            Endpoint::Root => at_once(probes::root(self, request)),
-            Endpoint::Asset => at_once(assets::asset(&request.table, &request.headers)),
-            Endpoint::Peer => Box::pin(peer::connect(self, request)),
-            Endpoint::Login => Box::pin(login::login(session, request)),
-            Endpoint::Logout => Box::pin(login::logout(session, request)),
-            Endpoint::Whoami => Box::pin(login::whoami(session, request)),
-            Endpoint::GetAuth => Box::pin(login::auth(session, request)),
-            Endpoint::SetAuth => Box::pin(login::set_auth(session, request)),
-            Endpoint::ListUsers => Box::pin(users::list(session, request)),
-            Endpoint::GetUser => Box::pin(users::get(session, request)),
-            Endpoint::PutUser => Box::pin(users::put(session, request)),
-            Endpoint::PatchUser => Box::pin(users::patch(session, request)),
-            Endpoint::DropUser => Box::pin(users::drop(session, request)),
-            Endpoint::ListTokens => Box::pin(users::tokens(session, request)),
-            Endpoint::CreateToken => Box::pin(users::create_token(session, request)),
-            Endpoint::RevokeToken => Box::pin(users::revoke_token(session, request)),
-            Endpoint::ListShards => Box::pin(shards::list(session)),
-            Endpoint::AddShard => Box::pin(shards::add(session, request)),
-            Endpoint::RemoveShard => Box::pin(shards::remove(session, request)),
-            Endpoint::BeginMove => Box::pin(shards::begin_move(session, request)),
-            Endpoint::CancelMove => Box::pin(shards::cancel_move(session, request)),
-            Endpoint::ShardCall => Box::pin(shards::call(session, request)),
-            #[cfg(feature = "next-edition")]
-            Endpoint::Truncate => Box::pin(write::truncate(session, request)),
-        }
+/// The answer for an error. If the history does not reach back far enough, it includes the beginning of the
+/// history.
+fn refused(failure: &Failure, route: &Route, session: &Session) -> Response {
+    let write = route.is_write();
+    match session.history_start().filter(|_| failure.code == Code::Compacted) {
+        _ if route.is_hrana() => reply::failure_body(failure, ddb_protocol::hrana::http_error(failure)),
+        Some(oldest) => reply::failure_with(failure, write, ("oldest", oldest)),
+        None => reply::failure(failure, write),
     }
 }
 
@@ -404,21 +303,14 @@ fn check_tls<S>(request: &Request<S>, session: &Session) -> Result<(), Failure> 
 fn finish<S>(session: &Session, route: &Route, request: &Request<S>, body: &[u8], answer: &Response) {
     let outcome = Outcome {
         verb: request.method.as_str(),
-        object: request.path.as_str(),
+        object: request.path.route(),
         status: answer.status().as_u16(),
         // A node that waits to join is refused all the time, and is no user.
         error: answer.extensions().get().filter(|_| route.endpoint != Endpoint::Peer),
         revision: answer.headers().get(reply::DDB_REVISION).and_then(|value| value.to_str().ok()?.parse().ok()),
     };
-    session.record_table(|| table_in(request.path.as_str(), route));
+    session.record_table(|| table_in(request.path.route(), route));
     session.finish(&outcome, || audit_details(route, &request.query, body, session.user()));
-}
-
-/// The future of a handler.
-type Work<'a> = Pin<Box<dyn Future<Output = Result<Response, Failure>> + Send + 'a>>;
-
-fn at_once<'a>(answer: Result<Response, Failure>) -> Work<'a> {
-    Box::pin(future::ready(answer))
 }
 
 /// The names in a path, decoded once and checked: a table and a row id, empty if the route has none. A node's id takes
@@ -450,7 +342,7 @@ fn table_in(path: &str, route: &Route) -> Option<String> {
 fn tables_in<S>(request: &Request<S>, route: &Route) -> Vec<String> {
     let params = Params::parse(&request.query, route.params).ok();
     let in_query = params.iter().flat_map(|params| params.all("table")).map(String::from);
-    table_in(request.path.as_str(), route).into_iter().chain(in_query).collect()
+    table_in(request.path.route(), route).into_iter().chain(in_query).collect()
 }
 
 /// Converts a handler's panic into an error, so that only this request fails.
@@ -465,9 +357,11 @@ fn catch_panic(
     })
 }
 
-fn no_such_path(path: &str, is_write: bool) -> Response {
-    let failure = Failure::unknown_path(&excerpt(path, 80)).hint("the API is described at /openapi.json");
-    level_prefix::explain(path).unwrap_or_else(|| reply::failure(&failure, is_write))
+fn no_such_path(path: &RequestPath, is_write: bool) -> Response {
+    let failure = Failure::unknown_path(&excerpt(path.whole(), 80)).hint("the API is described at /openapi.json");
+    level_prefix::explain(path.route())
+        .or_else(|| path.explain_missing_slash())
+        .unwrap_or_else(|| reply::failure(&failure, is_write))
 }
 
 /// Admits or refuses a request.

@@ -1,13 +1,16 @@
 //! The way of a request to its handler, on this node or in another shard.
 
+mod database_prefix;
 mod dispatch;
 mod find_route;
 mod forward;
+mod handler_table;
 mod level_prefix;
 mod routes;
 mod shard_dispatch;
 mod shard_target;
 
+pub(crate) use database_prefix::RequestPath;
 pub(crate) use dispatch::Request;
 pub(crate) use forward::profiles_in_shards;
 pub(crate) use routes::{BodyKind, Endpoint, FILE_PARAMS, RELEASED, ROUTES, Route};

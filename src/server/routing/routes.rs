@@ -363,6 +363,19 @@ impl Route {
         matches!(self.endpoint, Pipeline2 | Pipeline3 | Cursor | Hrana2 | Hrana3)
     }
 
+    /// Whether it concerns the nodes, users or archives of the cluster, and so works below the address of any database.
+    pub(super) fn is_of_cluster(&self) -> bool {
+        use Endpoint::*;
+        match self.endpoint {
+            Status | Nodes | ChangeNodes | RemoveNode | Lead | Verify | Upgrade | FinishUpgrade | Reload => true,
+            Slow | Load | Logs | Livez | Readyz | Health | Version | Metrics | OpenApi | Root | Asset | Peer => true,
+            ListShards | AddShard | RemoveShard | BeginMove | CancelMove => true,
+            ArchivePoint | ArchiveSnapshot | ArchiveLog | ConfirmArchive | ForgetArchives => true,
+            Login => true,
+            _ => self.manages_logins(),
+        }
+    }
+
     /// Whether it reads tables.
     pub(crate) fn reads_tables(&self) -> bool {
         use Endpoint::{DescribeTable, Export, GetRow, ListTables, QuerySql, Rows, SearchV0, Sql};

@@ -80,11 +80,12 @@ impl RevocationCheck {
             Proof::None => Ok(Actor::Anonymous),
             Proof::Token(digest) => auth
                 .token_owner(access, *digest)
-                .unwrap_or_else(|| Ok(auth.local_logins.get(digest).unwrap_or(Actor::Token(*digest)))),
+                .unwrap_or_else(|| Ok(auth.shared.local_logins.get(digest).unwrap_or(Actor::Token(*digest)))),
             Proof::Password((user, password), actor) => {
                 if access.principal(actor).is_none() {
                     let deadline = Instant::now() + LOGIN_TIMEOUT;
-                    *actor = Box::pin(auth.passwords.verify(access, (user, password), self.origin, deadline)).await?;
+                    *actor =
+                        Box::pin(auth.shared.passwords.verify(access, (user, password), self.origin, deadline)).await?;
                 }
                 Ok(actor.clone())
             }
@@ -109,6 +110,7 @@ impl RevocationCheck {
             let user = access.principal(&actor).and_then(|principal| principal.user().map(String::from));
             self.service
                 .auth
+                .shared
                 .refusals
                 .record_once((user, self.origin, missing_right(&reason)), self.service.group.now_ms());
         }

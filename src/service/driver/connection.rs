@@ -239,7 +239,7 @@ impl Connection {
         }
         let (memory, admitted) = match &mut self.response {
             Some(response) => response,
-            none => none.insert((self.session.service.answers.reserve(bytes)?, bytes)),
+            none => none.insert((self.session.service.node.answers.reserve(bytes)?, bytes)),
         };
         admit(Priority::Low, bytes.saturating_sub(*admitted))?;
         *admitted = bytes.max(*admitted);

@@ -128,7 +128,7 @@ impl Connection {
             }
         };
         if let Some(warning) = warnings.iter().find(|warning| warning.starts_with(ddb_sql::LEGACY_TABLE_WARNING)) {
-            session.service.legacy_table_warning.call_once(|| tracing::warn!("{warning}"));
+            session.service.node.legacy_table_warning.call_once(|| tracing::warn!("{warning}"));
         }
         self.baton.context.key_mode.is_deferred &= !self.is_autocommit();
         let mut result = self.record_write(&statements, results.0);

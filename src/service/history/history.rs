@@ -100,7 +100,7 @@ impl Session {
         let (revision, table) = (view.revision(), view.table(table)?);
         let since = since.map(|since| self.revision_of(&view, since)).transpose()?;
         let (group, is_part) = (self.group().clone(), since.is_some() || before.is_some());
-        self.service.answers.check()?;
+        self.service.node.answers.check()?;
         let row_id = row_id.to_string();
         let read = self.read_history(deadline, move || {
             let failed = read_error(&group);

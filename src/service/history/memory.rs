@@ -28,7 +28,8 @@ impl Session {
         work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
         let busy = |_| Failure::new(Code::Overloaded, "other requests are still reading the history on this node");
-        let permit = timeout_at(deadline, self.service.history_readers.clone().acquire_owned()).await.map_err(busy)?;
+        let permit =
+            timeout_at(deadline, self.service.node.history_readers.clone().acquire_owned()).await.map_err(busy)?;
         blocking(move || {
             let _permit = permit;
             let _reservation = reserve(Priority::High, READER_BYTES)?;

@@ -96,7 +96,8 @@ impl Session {
         let revision = self.revision_of(&view, moment)?;
         self.route.tables.iter().try_for_each(|table| view.check_not_moved(table, revision))?;
         let row = if let Scope::Row(table, row_id) = scope { Some([table, row_id].map(String::from)) } else { None };
-        let (group, scope, reserve) = (self.group().clone(), past_scope(&view, scope), self.service.answers.reserver());
+        let (group, scope, reserve) =
+            (self.group().clone(), past_scope(&view, scope), self.service.node.answers.reserver());
         let current = view.clone();
         let read = self.read_history(deadline, move || {
             let past = match row {

@@ -1,80 +1,68 @@
-//! Runs the background jobs while this node leads, and proposes the steps of building indexes and of checking rows for
-//! a change of types.
-//!
-//! The progress is in the store, so the next leader continues where the last one stopped. Proposing a step twice does
-//! no harm: it processes the next rows.
+//! Gives the background jobs of all databases their turns, on one timer. A job whose last turn has not ended is passed over,
+//! so that a long one delays neither another job nor another database.
 
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::sync::{Mutex, watch};
+use tokio::time::{MissedTickBehavior, interval};
 
-use super::abandoned_restores::RestoreCleaner;
-use super::expire_rows::Expiry;
-use super::purge_tables::TablePurger;
-use super::trim_history::HistoryTrimmer;
-use ddb_model::{Actor, Write};
-use ddb_replication::Group;
-use ddb_store::Build;
-use ddb_world::simulated;
+use super::indexer::Indexer;
+use super::job::Job;
+use super::leader_jobs::LeaderJobs;
+use super::resume_keys::KeyResumer;
+use crate::state::Service;
 
-/// How often the leader checks for work.
-const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// The number of rows in a step, for which other writes have to wait.
-const STEP_ROWS: u32 = 1_000;
-/// The same in a simulation, which has small tables.
-const SIMULATED_ROWS: u32 = 3;
-/// The timeout of a step.
-const STEP_TIME: Duration = Duration::from_secs(10);
+const TURN_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Runs until the node stops.
-pub(crate) async fn run_jobs(group: Group) {
-    let mut ticks = interval(CHECK_INTERVAL);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut restores, mut trimmer) = (RestoreCleaner::default(), HistoryTrimmer::default());
-    let (mut expiry, mut purger) = (Expiry::default(), TablePurger::default());
-    while !group.is_stopping() {
-        ticks.tick().await;
-        while group.is_leader() && advance_builds(&group).await {}
-        if group.is_leader()
-            && group.must_enable_logins()
-            && let Err(failure) = group.enable_logins().await
-        {
-            // Until it succeeds, each node with the key requires logins by itself.
-            tracing::debug!("logins are not turned on yet: {failure}");
-        }
-        if group.is_leader() {
-            restores.run(&group).await;
-            purger.run(&group).await;
-            trimmer.run(&group).await;
-            expiry.run(&group).await;
-        } else {
-            expiry = Expiry::default();
-        }
-        group.report_overdue_rows(expiry.overdue_message());
+/// The jobs of a database. Each is locked during its turn.
+struct Jobs {
+    service: Weak<Service>,
+    leader: Arc<Mutex<LeaderJobs>>,
+    keys: Arc<Mutex<KeyResumer>>,
+    indexer: Arc<Mutex<Indexer>>,
+    /// The alarm about rows that should have expired, if there are any.
+    overdue_rows: watch::Receiver<Option<String>>,
+}
+
+impl Jobs {
+    fn new(service: &Arc<Service>) -> Jobs {
+        let (sender, overdue_rows) = watch::channel(None);
+        let leader = Arc::new(Mutex::new(LeaderJobs::new(sender)));
+        Jobs { service: Arc::downgrade(service), leader, keys: Arc::default(), indexer: Arc::default(), overdue_rows }
+    }
+
+    fn are_of(&self, service: &Arc<Service>) -> bool {
+        self.service.as_ptr() == Arc::as_ptr(service)
     }
 }
 
-/// Runs one step of each task; returns whether there was any, and all succeeded.
-async fn advance_builds(group: &Group) -> bool {
-    let builds = match group.local().builds() {
-        Ok(builds) => builds,
-        Err(error) => {
-            group.note(&error);
-            return false;
-        }
-    };
-    let rows = if simulated() { SIMULATED_ROWS } else { STEP_ROWS };
-    for Build { table, index, .. } in &builds {
-        let table = table.clone();
-        let write = match index.clone() {
-            Some(index) => Write::BuildIndex { table, index, rows },
-            None => Write::FitRows { table, rows },
-        };
-        if let Err(failure) = group.propose(&Actor::Trusted, write, None, Instant::now() + STEP_TIME).await {
-            // The index was dropped, or there is no quorum; the next check will tell.
-            tracing::debug!("a step of a building was not done: {failure}");
-            return false;
+impl Service {
+    /// Runs until the node stops.
+    pub(crate) async fn run_jobs(default: Weak<Service>) {
+        let mut ticks = interval(TURN_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut all_jobs: Vec<Jobs> = Vec::new();
+        loop {
+            ticks.tick().await;
+            let Some(default) = default.upgrade().filter(|default| !default.group.is_stopping()) else { return };
+            let mut earlier = std::mem::take(&mut all_jobs);
+            for service in default.databases() {
+                let known = earlier.iter().position(|jobs| jobs.are_of(&service));
+                let jobs = known.map_or_else(|| Jobs::new(&service), |at| earlier.remove(at));
+                begin_turn(&jobs.leader, &service);
+                begin_turn(&jobs.keys, &service);
+                begin_turn(&jobs.indexer, &service);
+                all_jobs.push(jobs);
+            }
+            default.group.report_overdue_rows(all_jobs.iter().find_map(|jobs| jobs.overdue_rows.borrow().clone()));
         }
     }
-    !builds.is_empty()
+}
+
+fn begin_turn(job: &Arc<Mutex<impl Job>>, service: &Arc<Service>) {
+    if let Ok(mut job) = job.clone().try_lock_owned() {
+        let service = service.clone();
+        ddb_world::spawn(async move { job.take_turn(&service).await });
+    }
 }

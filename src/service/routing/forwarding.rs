@@ -41,7 +41,7 @@ impl Session {
         let mut exchange = shards.links.send(connection, head, body, MAX_WHOLE_BYTES).await?;
         if let Body::Stream(chunks) = exchange.body {
             // Others may have written something.
-            let memory = match self.service.answers.reserve(STREAM_BYTES) {
+            let memory = match self.service.node.answers.reserve(STREAM_BYTES) {
                 Err(failure) if is_read => return Err(failure),
                 memory => memory.ok(),
             };

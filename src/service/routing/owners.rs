@@ -32,7 +32,7 @@ impl Session {
         let busy = |_| Failure::new(Code::Overloaded, "too many concurrent schema changes; nothing was written");
         // The shards need some of the time to answer.
         let wait = deadline.saturating_duration_since(Instant::now()) * 2 / 3;
-        let _permit = timeout(wait, self.service.owner_lookups.acquire()).await.map_err(busy)?;
+        let _permit = timeout(wait, self.service.node.owner_lookups.acquire()).await.map_err(busy)?;
         let route = Route { catalog_version: self.service.shards.version(), ..Route::default() };
         let all = self.with_route(route).list_all_tables(false, deadline).await?.tables;
         let map = &self.service.shards.required()?.map;

@@ -119,7 +119,7 @@ impl Session {
     async fn send_rows(&self, source: &Source, mut rows: PartRows, key_bytes: usize) -> Result<Bytes, Failure> {
         let ((first, is_last), mut rows) = blocking(move || Ok((rows.chunk()?, rows))).await?;
         if !is_last {
-            let memory = self.service.answers.reserve(key_bytes + first.len())?;
+            let memory = self.service.node.answers.reserve(key_bytes + first.len())?;
             let chunks = std::iter::repeat_with(move || {
                 rows.chunk().map(|(chunk, _)| chunk).inspect(|chunk| memory.grow_to(key_bytes + chunk.len()))
             });

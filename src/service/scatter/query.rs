@@ -127,7 +127,7 @@ impl Session {
     ) -> Result<Option<Groups>, Failure> {
         let AggregateRows { token, actor, text, params, now_ms, max_bytes } = call;
         let (view, query) = (self.kept_view(token, actor)?, SqlQuery { text, params: SqlParams::Listed(params) });
-        let permit = self.service.partial_query_permits.clone().acquire_owned().await;
+        let permit = self.service.node.partial_query_permits.clone().acquire_owned().await;
         let (cancellation, group) = (CancelOnDrop::until(deadline), self.group().clone());
         let gate = cancellation.0.clone();
         blocking(move || {

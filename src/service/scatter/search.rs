@@ -50,9 +50,9 @@ impl Session {
             ))
         };
         let parts = self.parts_of(&snapshot, table);
-        let permits = self.service.first_chunk_permits.acquire_many(parts.len() as u32);
+        let permits = self.service.node.first_chunk_permits.acquire_many(parts.len() as u32);
         let _permits = timeout_at(options.deadline, permits).await.map_err(|_| timed_out())?;
-        let memory = self.service.answers.reserve(0)?;
+        let memory = self.service.node.answers.reserve(0)?;
         let reserve = Box::new(move |bytes| {
             memory.grow_to(bytes);
             Ok(())

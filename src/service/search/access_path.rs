@@ -51,7 +51,7 @@ impl AccessPath {
                     let choose = move || {
                         search_index(&view, &table, &conditions, order.as_ref(), limit).map_err(read_error(&group))
                     };
-                    run_slice(&service.answers.scan_permits, choose).await?
+                    run_slice(&service.node.answers.scan_permits, choose).await?
                 }
             },
         };
@@ -62,7 +62,7 @@ impl AccessPath {
         }
         let (view, table, group) = (view.clone(), table.clone(), service.group.clone());
         let position = index.index;
-        let keys = run_slice(&service.answers.scan_permits, move || {
+        let keys = run_slice(&service.node.answers.scan_permits, move || {
             index_keys(&view, &table, &index).map_err(read_error(&group))
         })
         .await?;

@@ -30,7 +30,7 @@ async fn read_sample<T: Send + 'static>(
 ) -> Result<T, Failure> {
     let result = match try_nonblocking(&read) {
         Some(result) => result,
-        None => Box::pin(run_slice(&service.answers.scan_permits, move || Ok(read()))).await?,
+        None => Box::pin(run_slice(&service.node.answers.scan_permits, move || Ok(read()))).await?,
     };
     result.map_err(read_error(&service.group))
 }
@@ -50,7 +50,7 @@ impl FilterGuard {
             let table = table.clone();
             let filters = filters.to_vec();
             let check = move || Ok(view.check_filters(&table, &filters, context));
-            Box::pin(run_slice(&service.answers.scan_permits, check)).await?.map_err(read_error(&service.group))?
+            Box::pin(run_slice(&service.node.answers.scan_permits, check)).await?.map_err(read_error(&service.group))?
         } else {
             CheckedFilters::new(filters, table, &[], context)
         };

@@ -60,7 +60,7 @@ impl Session {
         let (scan, first) = self.start_scan(&search, Encoding::Page(search.shape.clone()), options).await?;
         self.check_client_reads(&scan.plan)?;
         let revision = scan.plan.revision;
-        let value = run_scan((scan, first), &self.service.answers, options.deadline, &self.trace).await?;
+        let value = run_scan((scan, first), &self.service.node.answers, options.deadline, &self.trace).await?;
         // Lets waiting tasks run first: answers that are sent together wake their client once, and similar work in a row
         // makes better use of the caches.
         yield_now().await;
@@ -77,7 +77,7 @@ impl Session {
         format: ExportFormat,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<ByteStream>, Failure> {
-        let (filters, shape, answers) = (filters.into(), RowShape::Page, &self.service.answers);
+        let (filters, shape, answers) = (filters.into(), RowShape::Page, &self.service.node.answers);
         let search = Search {
             table,
             filters,
@@ -121,7 +121,7 @@ impl Session {
         encoding: Encoding,
         options: &RequestOptions<'_>,
     ) -> Result<(Scan, Vec<u8>), Failure> {
-        self.service.answers.check()?;
+        self.service.node.answers.check()?;
         if self.destination() == Destination::Scattered {
             if search.words.is_some() {
                 return Err(Failure::new(
@@ -136,7 +136,7 @@ impl Session {
         let view = self.snapshot(Scope::Table(search.table), options).await?;
         let local = |(plan, rows)| Scan::new(plan, RowSource::Local(rows), encoding.clone());
         let mut scan = local(self.open_rows(&view, search, None, options.deadline).await?);
-        match start_inline(&mut scan, &self.service.answers, &self.trace) {
+        match start_inline(&mut scan, &self.service.node.answers, &self.trace) {
             Some(first) => Ok((scan, first?)),
             None => Ok((local(Box::pin(self.open_rows(&view, search, None, options.deadline)).await?), Vec::new())),
         }
@@ -219,13 +219,13 @@ impl Session {
     /// The keys of the rows in their order, and the number of rows read.
     async fn sorted_keys(&self, mut sort: Sort, deadline: Instant) -> Result<(Vec<RowKey>, u64), Failure> {
         // The semaphore is never closed, so an error means that the time is over.
-        let _permit = timeout_at(deadline, self.service.sort_permits.acquire()).await.map_err(|_| timed_out())?;
+        let _permit = timeout_at(deadline, self.service.node.sort_permits.acquire()).await.map_err(|_| timed_out())?;
         while !sort.is_done() {
             check_deadline(deadline)?;
-            sort = run_slice(&self.service.answers.scan_permits, move || sort.slice().map(|()| sort)).await?;
+            sort = run_slice(&self.service.node.answers.scan_permits, move || sort.slice().map(|()| sort)).await?;
             self.trace.set_rows(sort.examined(), 0);
         }
-        run_slice(&self.service.answers.scan_permits, move || Ok(sort.finish())).await
+        run_slice(&self.service.node.answers.scan_permits, move || Ok(sort.finish())).await
     }
 }
 

@@ -37,7 +37,7 @@ pub(crate) async fn first_rows(
             let mut sort = Sort::new(order, MatchingRows::new(rows, conditions.into()), None, Some(limit as u64));
             while !sort.is_done() {
                 check_deadline(deadline)?;
-                sort = run_slice(&service.answers.scan_permits, move || sort.slice().map(|()| sort)).await?;
+                sort = run_slice(&service.node.answers.scan_permits, move || sort.slice().map(|()| sort)).await?;
             }
             return Ok(sort.finish().0.iter().map(|key| key.text(table)).collect());
         }

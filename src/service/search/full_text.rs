@@ -36,7 +36,7 @@ impl Session {
             let find = move || {
                 find_words((&view, &table), &text, is_ranked, limit, &gate).map_err(|error| sql_failure(error, &group))
             };
-            match crate::request::run_slice(&self.service.query_permits, find).await {
+            match crate::request::run_slice(&self.service.node.query_permits, find).await {
                 Err(failure) if wait_for_index(&failure, deadline).await => {}
                 keys => return keys.map(|keys| AccessPath::Keys { index: None, keys: keys.into() }),
             }

@@ -54,7 +54,7 @@ impl MatchingRows {
         while !is_done {
             check_deadline(deadline)?;
             let slice = move || Ok((self.collect_keys(&mut keys, limit)?, self, keys));
-            (is_done, self, keys) = run_slice(&service.answers.scan_permits, slice).await?;
+            (is_done, self, keys) = run_slice(&service.node.answers.scan_permits, slice).await?;
         }
         Ok((keys.iter().map(|key| key.text(table)).collect(), self.examined))
     }

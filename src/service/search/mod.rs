@@ -6,7 +6,6 @@ mod filter_guard;
 mod find_rows;
 mod first_rows;
 mod full_text;
-mod indexer;
 mod matching_rows;
 mod merged_rows;
 mod numeric_ids;
@@ -21,7 +20,6 @@ pub use take_rows::Take;
 
 pub(crate) use access_path::AccessPath;
 pub(crate) use filter_guard::FilterGuard;
-pub(crate) use indexer::start_indexing;
 pub(crate) use matching_rows::{MatchingRows, Rows};
 pub(crate) use merged_rows::{MergedRows, RowChunk, SentRow};
 pub(crate) use numeric_ids::IdBounds;

@@ -56,7 +56,8 @@ impl IdBounds {
             }
             Ok(true)
         };
-        let is_needed = run_slice(&service.answers.scan_permits, move || is_needed().map_err(store_failure)).await?;
+        let is_needed =
+            run_slice(&service.node.answers.scan_permits, move || is_needed().map_err(store_failure)).await?;
         Ok(is_needed.then(|| self.warning()))
     }
 
@@ -112,7 +113,7 @@ pub(super) async fn find_first<T: Send + 'static>(
             }
             Ok(ControlFlow::Continue(items))
         };
-        match run_slice(&service.answers.scan_permits, search).await? {
+        match run_slice(&service.node.answers.scan_permits, search).await? {
             ControlFlow::Break(found) => return Ok(found),
             ControlFlow::Continue(rest) => items = rest,
         }

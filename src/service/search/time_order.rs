@@ -27,7 +27,7 @@ pub(crate) async fn sample_times(
     let sample = move || -> Result<TimeSamples, Failure> {
         columns.into_iter().map(|place| view.sample_ends(&table, place).map_err(store_failure)).collect()
     };
-    Box::pin(run_slice(&service.answers.scan_permits, sample)).await
+    Box::pin(run_slice(&service.node.answers.scan_permits, sample)).await
 }
 
 /// How to read times as instants, if the samples have mixed spellings.

@@ -51,7 +51,7 @@ impl Session {
         deadline: Instant,
     ) -> Result<IntegrityProblems, Failure> {
         let CheckIntegrity { actor, layout, tables, has_indexes } = call;
-        let permit = self.service.partial_query_permits.clone().acquire_owned().await;
+        let permit = self.service.node.partial_query_permits.clone().acquire_owned().await;
         let view = self.on_behalf_of(actor).read_latest(deadline).await?;
         if view.shard().is_none_or(|local| local.map.layout != layout) {
             let failure = Failure::new(Code::TableMoved, "a table has moved during the integrity check");

@@ -13,11 +13,12 @@ use super::inline_sql::{Behavior, TextHash};
 use super::memory_backoff::wait_for_memory;
 use super::query_permit::QueryPermit;
 use crate::history::Scope;
+use crate::node_state::MAX_SQL_THREADS;
 use crate::observe::Trace;
 use crate::request::{ByteStream, CHUNK_BYTES, Destination, Payload, RequestOptions, Revisioned, read_error};
 use crate::routing::{Dispatch, Target};
 use crate::session::Session;
-use crate::state::{MAX_SQL_THREADS, Service};
+use crate::state::Service;
 use ddb_model::{Code, Failure, SqlColumn, SqlContext, SqlQuery, Value};
 use ddb_replication::Group;
 use ddb_sql::{
@@ -139,7 +140,8 @@ impl Session {
         text_bytes: usize,
         deadline: Instant,
     ) -> Result<(ThreadPermit, CancelOnDrop), Failure> {
-        let Ok(permit) = timeout_at(deadline, self.thread_permit(&self.service.transaction_permits, text_bytes)).await
+        let Ok(permit) =
+            timeout_at(deadline, self.thread_permit(&self.service.node.transaction_permits, text_bytes)).await
         else {
             let message = "too many concurrent SQL writes; nothing was written";
             return Err(Failure::new(Code::Overloaded, message).hint("try again, or ask another node"));
@@ -151,7 +153,7 @@ impl Session {
         // The semaphores are never closed.
         let large = match text_bytes {
             ..LARGE_TEXT => None,
-            _ => self.service.large_sql_permits.clone().acquire_owned().await.ok(),
+            _ => self.service.node.large_sql_permits.clone().acquire_owned().await.ok(),
         };
         [large, permits.clone().acquire_owned().await.ok()]
     }
@@ -244,9 +246,10 @@ impl Session {
                 answer => return answer,
             };
             if turn.is_none() {
-                turn = timeout_at(options.deadline.min(Instant::now() + RETRY_WAIT), self.service.query_retry.lock())
-                    .await
-                    .ok();
+                turn =
+                    timeout_at(options.deadline.min(Instant::now() + RETRY_WAIT), self.service.node.query_retry.lock())
+                        .await
+                        .ok();
             }
             if turn.is_none() || !wait_for_memory(&failure, options.deadline).await {
                 return Err(failure);
@@ -284,9 +287,9 @@ impl Session {
                 .hint("try again, or ask another node")
         };
         let cluster_catalog = self.cluster_catalog(&query, options.deadline).await?;
-        let permit = self.thread_permit(&self.service.query_permits, query.text.len());
+        let permit = self.thread_permit(&self.service.node.query_permits, query.text.len());
         let [large, running] = timeout_at(options.deadline, permit).await.map_err(busy)?;
-        let permit = QueryPermit { running, paused: self.service.paused_query_permits.clone() };
+        let permit = QueryPermit { running, paused: self.service.node.paused_query_permits.clone() };
         let local = |view: View| (view.revision(), view, None);
         let (revision, view, remote) = match latest {
             Some(view) => local(view),

@@ -1,6 +1,7 @@
 //! The command line: commands, the shell, completion and contexts.
 
 mod choose_cluster;
+mod choose_database;
 mod cli_commands;
 mod cli_usage;
 mod completion;

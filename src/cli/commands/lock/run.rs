@@ -99,7 +99,7 @@ async fn run_command(
 ) -> Result<ExitStatus, CliError> {
     let mut command = Command::new(&args.command[0]);
     command.args(&args.command[1..]).env("DDB_LOCK_REVISION", lease.revision.to_string());
-    if context.has_cluster_option() {
+    if context.has_cluster_option() || context.cluster.database()?.is_some() {
         context.pass_cluster(&mut command, &lock.endpoints());
     }
     let mut job = Job::spawn(&mut command).await?;

@@ -39,7 +39,7 @@ impl Session {
         }
         let revision = self.write(Write::Access(AccessStep::Switch { mode, peers }), options).await?.revision;
         if mode.is_some() {
-            self.service.auth.refusals.clear();
+            self.service.auth.shared.refusals.clear();
         }
         let access = self.access_after(revision, options.deadline).await?;
         let warnings = (access.is_on() && !access.switch.peers).then(|| PEERS_OPEN.into()).into_iter().collect();
@@ -77,8 +77,8 @@ impl Session {
             mode: mode_name(access.switch.mode.unwrap_or_default()).into(),
             peers: if access.switch.peers { "on" } else { "off" }.into(),
             admins: access.admins().map(String::from).collect(),
-            refusals: self.service.auth.refusals.all().into_iter().map(refusal).collect(),
-            plain: self.service.auth.plaintext.all().into_iter().map(plain).collect(),
+            refusals: self.service.auth.shared.refusals.all().into_iter().map(refusal).collect(),
+            plain: self.service.auth.shared.plaintext.all().into_iter().map(plain).collect(),
             warnings: Vec::new(),
         }
     }

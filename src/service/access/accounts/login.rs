@@ -35,7 +35,7 @@ impl Session {
         match self.group().propose(&actor, write, None, deadline).await {
             Err(failure) if failure.code == Code::NoLeader && failure.fate == WriteOutcome::NotApplied => {
                 let lifetime = Duration::from_millis(expires_ms.saturating_sub(now_ms)).min(LOCAL_LOGIN_LIFETIME);
-                auth.local_logins.add(digest, actor, lifetime);
+                auth.shared.local_logins.add(digest, actor, lifetime);
                 let expires = moment(now_ms + lifetime.as_millis() as u64);
                 Ok((LoggedIn { user, token, expires }, None))
             }
@@ -48,7 +48,7 @@ impl Session {
     #[crate::boxed]
     pub async fn logout(&self, options: &RequestOptions<'_>) -> Result<u64, Failure> {
         if let Credentials::Token(token) = &self.credentials
-            && self.service.auth.local_logins.remove(&digest_of(token))
+            && self.service.auth.shared.local_logins.remove(&digest_of(token))
         {
             return Ok(self.group().local().revision());
         }

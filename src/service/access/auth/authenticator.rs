@@ -25,10 +25,15 @@ const MAX_LOOKUPS: usize = 4;
 /// The timeout for the quorum to confirm a refusal.
 pub(crate) const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Checks credentials and rights.
+/// Checks credentials, and the rights in one database.
 pub(crate) struct Authenticator {
     pub(super) group: Group,
     shards: Arc<Shards>,
+    pub(crate) shared: Arc<LoginState>,
+}
+
+/// What the databases of a node share of logins.
+pub(crate) struct LoginState {
     pub(crate) passwords: Passwords,
     pub(crate) local_logins: LocalLogins,
     /// Refused requests, or those that would be during a trial, by user, address and missing right.
@@ -40,15 +45,14 @@ pub(crate) struct Authenticator {
 
 impl Authenticator {
     pub(crate) fn new(group: Group, shards: Arc<Shards>) -> Authenticator {
-        Authenticator {
-            group,
-            shards,
+        let shared = Arc::new(LoginState {
             passwords: Passwords::new(),
             local_logins: LocalLogins::default(),
             refusals: Tally::default(),
             plaintext: Tally::default(),
             lookups: Semaphore::new(MAX_LOOKUPS),
-        }
+        });
+        Authenticator { group, shards, shared }
     }
 
     /// The owner of this token, or that it has expired; `None` for an unknown token.
@@ -67,7 +71,7 @@ impl Authenticator {
                 if let Some(owner) = self.token_owner(&self.group.access(), digest) {
                     return owner;
                 }
-                if let Some(actor) = self.local_logins.get(&digest) {
+                if let Some(actor) = self.shared.local_logins.get(&digest) {
                     return Ok(actor);
                 }
                 if is_mistyped(token) {
@@ -99,7 +103,7 @@ impl Authenticator {
             // A node that waits to join knows no users yet, and leaves the answer to others.
             access = self.confirmed_access().await?;
         }
-        match self.passwords.verify(&access, (user, password), origin, deadline).await {
+        match self.shared.passwords.verify(&access, (user, password), origin, deadline).await {
             Err(wrong) if wrong.code == Code::Unauthenticated => {
                 // The password may just have been set through another node.
                 let confirmed = self.confirmed_access().await.map_err(|_| wrong.clone())?;
@@ -107,7 +111,7 @@ impl Authenticator {
                 if stored(&confirmed) == stored(&access) {
                     return Err(wrong);
                 }
-                self.passwords.verify(&confirmed, (user, password), origin, deadline).await
+                self.shared.passwords.verify(&confirmed, (user, password), origin, deadline).await
             }
             result => result,
         }
@@ -116,7 +120,7 @@ impl Authenticator {
     /// The current access control, confirmed by the quorum.
     pub(super) async fn confirmed_access(&self) -> Result<Arc<AccessControl>, Failure> {
         let busy = |_| Failure::new(Code::Overloaded, "too many logins are being looked up");
-        let _permit = self.lookups.try_acquire().map_err(busy)?;
+        let _permit = self.shared.lookups.try_acquire().map_err(busy)?;
         if self.shards.id() != MAIN {
             self.shards.required()?;
             // Logins and grants only wait for main. Without it there are none, so this shard's copy is complete enough.

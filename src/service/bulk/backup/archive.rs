@@ -52,7 +52,7 @@ impl Session {
     /// The current restore point, and the stores of these shards at that point. An empty frame ends each store.
     #[crate::boxed]
     pub async fn archive_snapshot(&self, wanted: &BTreeSet<ShardId>, deadline: Instant) -> Result<ByteStream, Failure> {
-        let (memory, group) = (self.service.answers.stream_tables()?, self.group());
+        let (memory, group) = (self.service.node.answers.stream_tables()?, self.group());
         group.await_edition(FIFTH_EDITION, deadline).await?;
         let mut slot = None;
         if !wanted.is_empty() {
@@ -116,7 +116,7 @@ impl Session {
     /// A page of a shard's log: the positions before and at its end, and its entries. It is empty if they are purged.
     #[crate::boxed]
     pub async fn archive_log(&self, shard: ShardId, after: u64, to: u64, deadline: Instant) -> Result<Bytes, Failure> {
-        let (memory, shards) = (self.service.answers.stream_tables()?, &self.service.shards);
+        let (memory, shards) = (self.service.node.answers.stream_tables()?, &self.service.shards);
         self.read_latest(deadline).await?.check(Need::Archive)?;
         let call = ReadLog { actor: self.requester.actor.clone(), after, to, may_ask: true };
         let page = if shard == shards.id() {

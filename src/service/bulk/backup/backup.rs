@@ -35,7 +35,7 @@ impl Session {
         schema_only: bool,
         deadline: Instant,
     ) -> Result<Revisioned<ByteStream>, Failure> {
-        let memory = self.service.answers.stream_tables()?;
+        let memory = self.service.node.answers.stream_tables()?;
         let TableSnapshot { revision, tables, sequences, parts, .. } =
             self.table_snapshot(names, Form::Dump { schema_only }, deadline).await?;
         // A backup job would take the empty dump for a copy of all data.
@@ -56,7 +56,8 @@ impl Session {
     #[doc(hidden)]
     #[crate::boxed]
     pub async fn backup(&self, names: Vec<String>, deadline: Instant) -> Result<Revisioned<ByteStream>, Failure> {
-        let (memory, group, is_whole) = (self.service.answers.stream_tables()?, self.group().clone(), names.is_empty());
+        let (memory, group, is_whole) =
+            (self.service.node.answers.stream_tables()?, self.group().clone(), names.is_empty());
         let TableSnapshot { revision, edition, shards, tables, users, parts, .. } =
             self.table_snapshot(names, Form::Backup, deadline).await?;
         let at_ms = group.now_ms();

@@ -166,7 +166,7 @@ impl Session {
             let (mut chunks, opened) = open(view, &names, form, group)?;
             Ok((chunks.next().transpose()?, chunks, opened))
         };
-        let (first, chunks, opened) = run_slice(&self.service.answers.scan_permits, begin).await?;
+        let (first, chunks, opened) = run_slice(&self.service.node.answers.scan_permits, begin).await?;
         let rows = local_chunks(chunks);
         all.add_part(opened, stream::iter(first.map(|chunk| Ok(chunk.into()))).chain(rows).boxed()).map(|()| all)
     }

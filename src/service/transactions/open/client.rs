@@ -92,7 +92,7 @@ impl Session {
                 );
             }
             _ => {
-                self.service.answers.check()?;
+                self.service.node.answers.check()?;
                 let statements = self.parse(&query, deadline).await?;
                 self.audit_statements(&statements, false);
                 if !may_write && !statements.writes_nothing() {
@@ -120,7 +120,7 @@ impl Session {
         deadline: Instant,
     ) -> Result<(Transacted, Vec<String>), Failure> {
         self.group().await_edition(FIFTH_EDITION, deadline).await?;
-        self.service.answers.check()?;
+        self.service.node.answers.check()?;
         let targets = targets(&write);
         match self.send(id, Request::Command(Arc::new(write)), until(deadline), deadline).await? {
             Reply::Done(Executed { revision, results, warnings, .. }) => {

@@ -1,0 +1,38 @@
+//! What a database has for itself within a group: its store, its locks, and the queues of its writes.
+
+use std::sync::{Arc, OnceLock};
+
+use crate::group_state::GroupState;
+use crate::locks::{LockClient, WriteGate};
+use crate::write::{Batcher, Delegate, ReplicaWrites};
+use ddb_store::Store;
+
+/// The tasks of its batchers keep the `GroupState` alive, so that must not own it.
+pub(crate) struct DatabaseState {
+    pub(crate) store: Store,
+    /// Batches that this node proposes as the leader.
+    pub(crate) local: Batcher,
+    /// Batches that this node sends to the leader.
+    pub(crate) remote: Batcher,
+    pub(crate) write_gate: WriteGate,
+    pub(crate) lock_client: LockClient,
+    pub(crate) replica_writes: ReplicaWrites,
+    /// Runs the writes that followers delegate to this node.
+    pub(crate) delegate: OnceLock<Delegate>,
+}
+
+impl DatabaseState {
+    /// Starts the batchers of the database in `store`.
+    pub(crate) fn start(core: &Arc<GroupState>, store: Store) -> Arc<DatabaseState> {
+        let (here, there) = (core.clone(), core.clone());
+        Arc::new(DatabaseState {
+            store,
+            local: Batcher::start(false, move |batch, _, place| here.clone().propose_here(batch, place)),
+            remote: Batcher::start(true, move |batch, count, place| there.clone().forward(batch, count, place)),
+            write_gate: WriteGate::default(),
+            lock_client: LockClient::default(),
+            replica_writes: ReplicaWrites::default(),
+            delegate: OnceLock::new(),
+        })
+    }
+}

@@ -1,0 +1,5 @@
+//! The stores of a node's databases, to which one log is applied.
+
+mod stores;
+
+pub use stores::Stores;
