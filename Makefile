@@ -123,6 +123,10 @@ shards: ## Moves and migrations in shards: under faults, and against one node
 		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact shards::seeds shard_rollbacks::seeds transactions::migrations::seeds --nocapture
 	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) $(TEST) --test cluster -- --ignored --exact shards::differential::tests::seeds
 
+sim-databases: ## Several databases, with a crash at any operation of the disk
+	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) \
+		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact databases::seeds --nocapture
+
 many-shards: ## Sixteen shards of three nodes, and their messages
 	$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --nocapture many_shards::
 

@@ -28,10 +28,11 @@ pub use access::{
 pub use backup::{BackupHeader, Restored, RestoredFrom, TableRows};
 pub use cluster::{
     AddedNode, Alarm, ArchiveConfirmation, ArchiveSlot, ArchiveStatus, ArchiveStep, ClusterStatus, ConfigChange,
-    Configured, Contact, DATABASE_PREFIX, DEFAULT_DATABASE, EXPIRY_OVERDUE, EndedChange, FILES_LOST, HistoryStatus,
-    Impairment, JoiningNode, Leader, LeaderRequest, LockHolder, LogPosition, MAX_ARCHIVES, Member, MemberChange,
-    Members, MembersAnswer, MembersRequest, NodeDigest, NodeStatus, NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER,
-    Reloaded, ReplacedNode, RestorePoint, Role, SetNode, ShardPosition, Upgrade, UpgradeNode, VerifyReport, Voters,
+    Configured, Contact, DATABASE_PREFIX, DEFAULT_DATABASE, DEFAULT_DATABASE_ID, DatabaseId, DatabaseList,
+    DatabaseStep, EXPIRY_OVERDUE, EndedChange, FILES_LOST, HistoryStatus, Impairment, JoiningNode, Leader,
+    LeaderRequest, LockHolder, LogPosition, MAX_ARCHIVES, MAX_DATABASES, Member, MemberChange, Members, MembersAnswer,
+    MembersRequest, NamedDatabase, NodeDigest, NodeStatus, NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Reloaded,
+    ReplacedNode, RestorePoint, Role, SetNode, ShardPosition, Upgrade, UpgradeNode, VerifyReport, Voters,
     check_database_name, editions_up_to, parse_address, parse_site, split_database_path, without_scheme,
 };
 pub use error::{

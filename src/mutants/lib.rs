@@ -174,11 +174,23 @@ pub enum Mutant {
     SearchNotRecorded,
     /// A transaction does not lock the table that `vector_top_k` searches.
     SearchNotLocked,
+    /// A checkpoint flushes `default` before the other databases.
+    DefaultFlushedFirst,
+    /// A named database gets an entry that is not yet durable in this node's log.
+    UnsyncedEntryApplied,
+    /// After a restart, a database gets the entries again that its file already has.
+    EntryAppliedTwice,
+    /// Raft starts while the files of some databases are ahead of the others.
+    StoresNotLevelled,
+    /// The file of a database is removed before its purge is durable.
+    FileRemovedEarly,
+    /// A snapshot replaces the files of the named databases one by one.
+    SnapshotInPlace,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 84] = [
+    pub const ALL: [(&str, Mutant); 90] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -263,6 +275,12 @@ impl Mutant {
         ("last-entry-not-recorded", Mutant::LastEntryNotRecorded),
         ("search-not-recorded", Mutant::SearchNotRecorded),
         ("search-not-locked", Mutant::SearchNotLocked),
+        ("default-flushed-first", Mutant::DefaultFlushedFirst),
+        ("unsynced-entry-applied", Mutant::UnsyncedEntryApplied),
+        ("entry-applied-twice", Mutant::EntryAppliedTwice),
+        ("stores-not-levelled", Mutant::StoresNotLevelled),
+        ("file-removed-early", Mutant::FileRemovedEarly),
+        ("snapshot-in-place", Mutant::SnapshotInPlace),
     ];
 }
 

@@ -10,6 +10,7 @@
 
 mod budgets;
 mod commands;
+mod databases;
 mod declared_types;
 mod triggers;
 mod writes;
@@ -362,6 +363,7 @@ async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
             ],
             vec![budgets::postponed_response(), Response::LockedAt(LockState::Draining, 300), Response::Applied(true)],
         ),
+        ("protocol-9.txt", databases::requests(), Vec::new()),
     ] {
         let frames: String = requests.iter().map(line).chain(responses.iter().map(line)).collect();
         compare(name, &frames);

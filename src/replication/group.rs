@@ -8,7 +8,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::databases::DatabaseState;
+use super::databases::{DatabaseState, Databases};
 use super::group_state::{GroupState, Health};
 use super::members::node_of;
 use super::peer::{Dialer, Greeted};
@@ -65,6 +65,7 @@ pub struct Group {
     pub(super) core: Arc<GroupState>,
     pub(super) dialer: Arc<Dialer>,
     pub(super) database: Arc<DatabaseState>,
+    pub(super) databases: Arc<Databases>,
     pub(super) barrier: Barrier,
     /// For reads at the level `leader`, while this node leads.
     pub(super) lease_barrier: Barrier,
@@ -262,7 +263,7 @@ impl Group {
         io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         ending: watch::Receiver<bool>,
     ) {
-        super::peer::serve(self.core.clone(), self.database.clone(), peer, Box::new(io), ending).await;
+        super::peer::serve(self.core.clone(), self.databases.clone(), peer, Box::new(io), ending).await;
     }
 
     /// Checks the identity of a peer by the headers of its request.

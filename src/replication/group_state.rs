@@ -166,13 +166,15 @@ impl GroupState {
     /// Appends the items that may use the reserve, and refuses the rest of the batch.
     async fn append_freeing(&self, batch: &Batch, full: Failure) -> Result<Answers, Refusal> {
         self.takes(SpaceLeft::Maintenance).map_err(Refusal::Refused)?;
+        let store = self.stores.get(batch.database).map_err(|_| Refusal::Refused(full.clone()))?;
         let items: Vec<Result<Bytes, Failure>> =
-            batch.items().map(|item| freeing(item, &self.cluster_view(), self.disk_space.left(), &full)).collect();
+            batch.items().map(|item| freeing(item, &store.view(), self.disk_space.left(), &full)).collect();
         let freeing: Vec<&[u8]> = items.iter().flatten().map(|item| &item[..]).collect();
         if freeing.is_empty() {
             return Err(Refusal::Refused(full));
         }
-        let mut answers = self.append(freeing.concat().into()).await?.0.into_iter();
+        let mut answers =
+            self.append(Batch { database: batch.database, ..freeing.concat().into() }).await?.0.into_iter();
         let answers = items.into_iter().map(|item| item.map_or_else(|full| Some(Err(full)), |_| answers.next()));
         answers.collect::<Option<_>>().map(Answers).ok_or_else(|| Refusal::Unknown("an answer is missing".into()))
     }

@@ -12,7 +12,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::consistency::{Differences, ReplicaHashes};
-use super::databases::DatabaseState;
+use super::databases::{DatabaseState, Databases, level_stores, open_stores};
 use super::directory::{Directory, DirectoryError, DiskSpace};
 use super::group::Group;
 use super::group_state::{GroupState, Health, MOST_FORWARDED, OwnRaft};
@@ -26,7 +26,7 @@ use super::read::Barrier;
 use super::write::Applier;
 use ddb_config::Config;
 use ddb_disk::Disk;
-use ddb_model::{NEWEST_EDITION, Proposal, THIRD_EDITION, Write};
+use ddb_model::{DEFAULT_DATABASE_ID, NEWEST_EDITION, Proposal, THIRD_EDITION, Write};
 use ddb_mutants::{Mutant, on};
 use ddb_store::{RaftMetadata, Store, StoreError, Stores};
 use ddb_world::{World, spawn_blocking};
@@ -89,17 +89,19 @@ impl Group {
         warn_of_injected_faults();
         let directory = Arc::new(Directory::open(&world, &config.data_dir, &config.cluster, id)?);
         let opening = directory.clone();
-        let (store, mut log) =
+        let (stores, mut log) =
             spawn_blocking(move || open_files(&opening)).await.map_err(|e| StartError::Raft(e.to_string()))??;
-        let stores = Stores::new(store.clone());
+        let store = stores.default_store().clone();
         stores.set_memory(config.memory_bytes());
-        check_not_interrupted(&directory, &store, id)?;
+        check_not_interrupted(&directory, &stores, id)?;
         if let Some(edition) = world.edition {
             check_readable(edition, &store, &mut log).await?;
         } else if on(Mutant::MigratedAlone) {
             let write = Write::RaiseEdition { to: NEWEST_EDITION };
             store.apply(&[Proposal { write, key: None, at_ms: 0 }], RaftMetadata::default())?;
         }
+
+        level_stores(id, &stores, &log).await?;
 
         let lease = Duration::from_millis(config.election_timeout_ms);
         let addresses: BTreeMap<u64, String> = config.nodes.iter().map(|n| (n.id, n.address.clone())).collect();
@@ -181,12 +183,13 @@ impl Group {
         ddb_world::spawn(super::members::follow::run(core.clone()));
         ddb_world::spawn(super::members::steps::run(core.clone()));
         ddb_world::spawn(super::members::find_members(core.clone()));
-        let database = DatabaseState::start(&core, store);
+        let database = DatabaseState::start(&core, DEFAULT_DATABASE_ID, store);
+        let databases = Databases::new(database.clone());
         let round = core.clone();
         let barrier = Barrier::start(move || round.clone().read_index());
         let leased = core.clone();
         let lease_barrier = Barrier::start(move || leased.clone().leased_read_index());
-        let group = Group { core, dialer, database, barrier, lease_barrier };
+        let group = Group { core, dialer, database, databases, barrier, lease_barrier };
         group.set_memory_limits(&group.core.config);
         group.set_archive_hold(&group.core.config);
         ddb_world::spawn(super::log::run_purges(group.core.clone()));
@@ -217,7 +220,7 @@ fn warn_of_injected_faults() {
 const GONE: &str = "put it back as it was when the node last ran";
 
 /// Opens a node's files, and creates them if the node is new.
-pub(super) fn open_files(directory: &Directory) -> Result<(Store, LogStore), StartError> {
+pub(super) fn open_files(directory: &Directory) -> Result<(Stores, LogStore), StartError> {
     let disk = directory.disk();
     let there = disk.list()?.iter().any(|name| name == STORE);
     let segments = disk.directory(LOG)?;
@@ -239,7 +242,7 @@ pub(super) fn open_files(directory: &Directory) -> Result<(Store, LogStore), Sta
         let why = format!("{} is gone, and the log holds only what came later; {GONE}", store.display());
         return Err(StartError::Log(io::Error::new(io::ErrorKind::NotFound, why)));
     }
-    Ok((store.map_or_else(open, Ok)?, log))
+    Ok((open_stores(directory, store.map_or_else(open, Ok)?, &log)?, log))
 }
 
 /// Refuses data that a release with editions up to this one cannot read. Its directory should have said so already.
@@ -329,7 +332,8 @@ mod tests {
         for in_store in [true, false] {
             let dir = tempfile::tempdir().unwrap();
             let open = || Directory::open(&World::default(), dir.path(), "demo", 1).unwrap();
-            let (store, mut log) = open_files(&open()).unwrap();
+            let (stores, mut log) = open_files(&open()).unwrap();
+            let store = stores.default_store();
             if in_store {
                 store.apply(std::slice::from_ref(&raise), RaftMetadata::default()).unwrap();
                 // It is on disk, and this release can no longer read it.
@@ -340,7 +344,7 @@ mod tests {
                 let entry = Entry::new(LogId::new_term_index(1, 0), openraft::EntryPayload::Normal(batch));
                 log.blocking_append([entry]).await.unwrap();
             }
-            drop(store);
+            drop(stores);
             let closed = log.close();
             while !closed() {
                 tokio::task::yield_now().await;

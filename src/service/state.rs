@@ -17,8 +17,8 @@ use super::tables::SizeCache;
 use super::transactions::{Contention, OpenTransactions, TableLocks};
 use ddb_config::Config;
 use ddb_model::{
-    Answer, AuthMode, Code, ColumnType, DEFAULT_DATABASE, Detail, Failure, IdempotencyKey, Requester, SECOND_EDITION,
-    Write, check_database_name, relative_time,
+    Answer, AuthMode, Code, ColumnType, DEFAULT_DATABASE, Detail, Failure, IdempotencyKey, Reason, Refusal, Requester,
+    SECOND_EDITION, Write, check_database_name, relative_time,
 };
 use ddb_replication::{Group, ReadWant};
 use ddb_shards::Shards;
@@ -102,7 +102,11 @@ impl Service {
     #[doc(hidden)]
     pub fn database(self: &Arc<Self>, name: &str) -> Result<Arc<Service>, Failure> {
         check_database_name(name)?;
-        if name == DEFAULT_DATABASE { Ok(self.clone()) } else { Err(Failure::database_not_found(name)) }
+        if name == DEFAULT_DATABASE {
+            Ok(self.clone())
+        } else {
+            Err(Refusal::from(Reason::DatabaseNotFound { database: name.into() }).into())
+        }
     }
 
     async fn expire_clients(default: Weak<Service>) {

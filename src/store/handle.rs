@@ -1,5 +1,7 @@
 //! The handle of the store for the rest of the node.
 
+mod apply_batch;
+
 use std::any::Any;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,20 +12,20 @@ use std::time::Duration;
 use redb::StorageBackend;
 use redb::backends::InMemoryBackend;
 
-use ddb_disk::{File, check_completed};
-use ddb_model::{
-    AccessControl, Actor, Answer, AuthMode, Proposal, Reason, Refusal, Write, WriteBudget, WriteCost, WriteLimits,
-};
+use ddb_disk::File;
+use ddb_model::{AccessControl, Actor, Answer, AuthMode, Proposal, Write, WriteLimits};
 
 use super::StoreError;
-use super::engine::{Database, Engine, lock};
+use super::engine::{BeforeFlush, Database, Engine, lock};
 use super::read::View;
-use super::tables::{Batch, Catalog, ExistingKeyCache, RaftMetadata, apply, garbage_collection};
+use super::tables::{Catalog, ExistingKeyCache, RaftMetadata, garbage_collection};
 use super::transfer::{Received, Receiver};
 use crate::files::{RECEIVED, copy_over, create_file, new_beside, open_file, pages, remove_leftovers, rename_over};
 use crate::tables::PreparedCommit;
 
-/// The tables of one group on this node. Clones are cheap and share the store.
+pub(crate) use apply_batch::Outcomes;
+
+/// The tables of one database on this node. Clones are cheap and share the store.
 #[derive(Clone)]
 pub struct Store {
     inner: Arc<Inner>,
@@ -161,68 +163,6 @@ impl Store {
         self.apply_entries([(None, proposals)].into_iter(), marks, BatchMemory::default()).map(|(answers, _)| answers)
     }
 
-    /// As `apply_for`, for log entries with their budgets; also returns the running checksum before the first proposal
-    /// and after each.
-    #[doc(hidden)]
-    pub fn apply_entries<'p>(
-        &self,
-        entries: impl Iterator<Item = (Option<WriteBudget>, impl Iterator<Item = (&'p Actor, &'p Proposal)>)> + Clone,
-        marks: RaftMetadata,
-        memory: BatchMemory,
-    ) -> Result<(Vec<Answer>, Vec<Option<u64>>), StoreError> {
-        let proposals = || entries.clone().flat_map(|(_, proposals)| proposals);
-        let is_commit_of = |steps: &[Write]| {
-            proposals().any(|(_, proposal)| proposal.write.script().is_some_and(|script| script.steps == steps))
-        };
-        let mut prepared = self.is_applying_large().then(|| self.await_preparation(is_commit_of));
-        let mut writer = lock(&self.inner.writer);
-        let snapshot = self.inner.engine.snapshot();
-        let (mut catalog, mut known) = match writer.take() {
-            Some(knowledge) => knowledge,
-            None => (Catalog::load(&snapshot)?, ExistingKeyCache::default()),
-        };
-        let rows = |proposal: &Proposal| match &proposal.write {
-            Write::PutRows { rows, .. } | Write::AppendRows { rows, .. } => rows.len(),
-            _ => 1,
-        };
-
-        let mut batch = Batch::new(&snapshot, &mut known, proposals().map(|(_, proposal)| rows(proposal)).sum());
-        let count = proposals().count();
-        let (mut answers, mut checksums) = (Vec::with_capacity(count), Vec::with_capacity(count + 1));
-        checksums.push(catalog.checksum);
-        catalog.meter.begin_batch(memory.max);
-        catalog.log.reserve(memory.expected);
-        catalog.prepared = prepared.as_mut().and_then(|prepared| prepared.take()).map(Box::new);
-        for (budget, proposals) in entries {
-            catalog.meter.begin_entry(budget);
-            for (actor, proposal) in proposals {
-                catalog.meter.check_batch(WriteCost::default())?;
-                catalog.meter.is_last_write = answers.len() + 1 == count;
-                answers.push(match catalog.counters.revision < self.inner.last_revision.load(Ordering::Relaxed) {
-                    true => apply(&mut catalog, &mut batch, actor, proposal)?,
-                    false => Err(Refusal::from(Reason::Postponed {}).into()),
-                });
-                if std::mem::take(&mut catalog.log.has_recorded_undo) {
-                    self.inner.last_undo_ms.store(proposal.at_ms, Ordering::Relaxed);
-                }
-                catalog.meter.end_write();
-                checksums.push(catalog.checksum);
-            }
-        }
-        catalog.prepared = None;
-        let finished = catalog.finish(&mut batch, marks)?;
-        check_completed().map_err(|error| StoreError::io(batch.file(), error))?;
-        self.inner.published.fetch_add(batch.prepared.is_some().into(), Ordering::Relaxed);
-        let prepared_rows = batch.prepared.take();
-        let staged = batch.into_changes();
-        // If this was the last reference, the current snapshot can be changed without a copy.
-        drop(snapshot);
-        self.inner.engine.commit((prepared_rows, staged.iter()), catalog.log.take(), finished, catalog.access.clone());
-
-        *writer = Some((catalog, known));
-        Ok((answers, checksums))
-    }
-
     /// Applies the steps of a large script to a private copy, so that its commit only has to publish the result. Returns whether
     /// that has worked; it gives up once `has_memory` is false for the bytes that finishing would take.
     #[doc(hidden)]
@@ -346,19 +286,27 @@ impl Store {
     /// How long a caller should pause after it has added `written` pending bytes, so that the current checkpoint keeps up
     /// and the changes do not fill the memory.
     pub fn write_delay(&self, written: usize) -> Duration {
-        self.inner.engine.write_delay(written)
+        self.write_delay_at(self.backlog(), written)
     }
 
     /// Whether so many changes wait for the disk that new writes should be refused.
     pub fn is_overloaded(&self) -> bool {
-        let engine = &self.inner.engine;
-        !self.is_applying_large() && engine.backlog() > engine.budget().max_pending()
+        !self.is_applying_large() && self.is_overloaded_at(self.backlog())
     }
 
     /// `pending_bytes`, without those of one large transaction.
     #[doc(hidden)]
     pub fn backlog(&self) -> usize {
         self.inner.engine.backlog()
+    }
+
+    /// As `write_delay` and `is_overloaded`, for this much backlog in all databases.
+    pub(crate) fn write_delay_at(&self, backlog: usize, written: usize) -> Duration {
+        self.inner.engine.write_delay(backlog, written)
+    }
+
+    pub(crate) fn is_overloaded_at(&self, backlog: usize) -> bool {
+        backlog > self.inner.engine.budget().max_pending()
     }
 
     /// Sets whether the batches from now on commit a large transaction.
@@ -393,7 +341,7 @@ impl Store {
     /// A checkpoint that keeps at most this many bytes of flushed memtables.
     #[cfg(test)]
     pub(super) fn checkpoint_and_keep(&self, bytes: usize) -> Result<(), StoreError> {
-        self.inner.engine.checkpoint_and_keep(bytes)
+        self.inner.engine.checkpoint_after(bytes, &|| Ok(()))
     }
 
     /// Makes everything applied before the call durable, and returns its Raft metadata. Batches and views continue in
@@ -402,9 +350,25 @@ impl Store {
     /// # Errors
     /// A full or failing disk. Nothing is lost: all data stays readable, and the next call tries again.
     pub fn checkpoint(&self) -> Result<RaftMetadata, StoreError> {
+        self.checkpoint_after(&|| Ok(()))
+    }
+
+    /// As `checkpoint`. Between sealing its changes and flushing them it calls `before_flush`, whose error stops it.
+    pub(crate) fn checkpoint_after(&self, before_flush: BeforeFlush<'_>) -> Result<RaftMetadata, StoreError> {
         self.reopen_after_full_disk()?;
-        self.inner.engine.checkpoint()?;
+        self.inner.engine.checkpoint_after(self.inner.engine.budget().flushed_memtables(), before_flush)?;
         Ok(self.durable_marks())
+    }
+
+    /// Makes its checkpoints hurry for those who wait for a checkpoint of `other`, within which they run.
+    pub(crate) fn share_waiters(&self, other: &Store) {
+        self.inner.engine.share_waiters(&other.inner.engine);
+    }
+
+    /// Whether both are handles of one store.
+    #[doc(hidden)]
+    pub fn is_same(&self, other: &Store) -> bool {
+        Arc::ptr_eq(&self.inner, &other.inner)
     }
 
     /// Opens the file again if a write to it has found no space, and there may be some now; returns whether it did.

@@ -24,6 +24,7 @@ mod bulk_retries;
 mod check;
 mod client;
 mod clocks;
+mod databases;
 mod divergence;
 mod dropped_tables;
 mod extra;

@@ -73,6 +73,11 @@ fn is_of_read_paths(mutant: Mutant) -> bool {
     (Mutant::CountNotRecorded as usize..=Mutant::SearchNotLocked as usize).contains(&(mutant as usize))
 }
 
+/// Whether it breaks the order in which the files of several databases reach the disk.
+fn is_of_databases(mutant: Mutant) -> bool {
+    (Mutant::DefaultFlushedFirst as usize..=Mutant::SnapshotInPlace as usize).contains(&(mutant as usize))
+}
+
 /// Whether this seed can reveal it.
 fn may_show(mutant: Mutant, seed: u64) -> bool {
     if is_of_upgrades(mutant) {
@@ -165,6 +170,8 @@ fn hunt() {
                     }
                     if is_of_rollbacks(mutant) {
                         crate::shard_rollbacks::run(seed);
+                    } else if is_of_databases(mutant) {
+                        crate::databases::run(seed);
                     } else if is_of_transactions(mutant) {
                         crate::transactions::random::run(seed);
                     } else if matches!(mutant, Mutant::TriggerSkipped) {

@@ -14,6 +14,7 @@ use ddb::model::{Configured, NEWEST_EDITION, NODES_PER_SHARD, ShardId};
 use ddb::replication::{Group, Recovery, StartError};
 use ddb::server::{Limits, run};
 use ddb::world::{Clock, Dialled, Listener, Network, Stream, World};
+use futures::future::LocalBoxFuture;
 use tokio::time::Instant;
 
 /// The port of nodes that have not moved.
@@ -55,6 +56,8 @@ pub(crate) struct Node {
     listed: BTreeMap<u64, u16>,
 }
 
+pub(crate) type NodeTask = Rc<dyn Fn(Group) -> LocalBoxFuture<'static, ()>>;
+
 /// The shared state of a simulation.
 pub(crate) struct Shared {
     pub(crate) nodes: RefCell<Vec<Node>>,
@@ -75,6 +78,8 @@ pub(crate) struct Shared {
     pub(crate) running_copies: Cell<u64>,
     /// The number of nodes of each shard, if there are shards. They are numbered through here, and their ids differ.
     pub(crate) shard_size: Cell<Option<u64>>,
+    /// Runs within the process of each node, from its start on.
+    pub(crate) task: RefCell<Option<NodeTask>>,
     lying: bool,
 }
 
@@ -113,6 +118,7 @@ impl Shared {
             snapshot_entries,
             running_copies,
             shard_size: Cell::new(None),
+            task: RefCell::default(),
             lying,
         })
     }
@@ -254,6 +260,9 @@ pub(crate) async fn node(shared: Rc<Shared>, id: u64) -> turmoil::Result {
         Err(e) => format!("did not start: {e}"),
         Ok(group) => {
             shared.with(id, |node| node.group = Some(group.clone()));
+            if let Some(task) = shared.task.borrow().as_ref() {
+                tokio::task::spawn_local(task(group.clone()));
+            }
             tokio::select! {
                 biased;
                 _removed = group.removed() => {

@@ -162,6 +162,8 @@ pub struct AccessControl {
     pub tokens: RedBlackTreeMapSync<TokenDigest, Arc<Token>>,
     /// The edition whose rules apply. The store sets it; it is not serialized.
     pub edition: u32,
+    /// The named database for which it decides; `None` for `default` and the cluster.
+    pub(super) database: Option<Arc<str>>,
     /// An index: each role with the users who have `as:` for it.
     members: RedBlackTreeSetSync<(String, String)>,
     /// An index: each user with the tokens that it owns, or that have `as:` for it.
@@ -214,6 +216,19 @@ impl AccessControl {
         let from = self.named_by_tokens.range((user.to_string(), TokenDigest::default())..);
         let digests = from.take_while(|(own, _)| own == user).map(|(_, digest)| digest);
         digests.filter_map(|digest| Some((*digest, self.tokens.get(digest)?.clone()))).collect()
+    }
+
+    /// The same users and tokens, for the requests to a named database.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_database(&self, name: &str) -> AccessControl {
+        AccessControl { database: Some(name.into()), ..self.clone() }
+    }
+
+    /// The name that `in_database` was given.
+    #[doc(hidden)]
+    pub fn database(&self) -> Option<&str> {
+        self.database.as_deref()
     }
 
     /// Whether logins are required.

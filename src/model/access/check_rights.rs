@@ -40,7 +40,7 @@ impl AccessControl {
                 let depth = usize::from(self.edition < THIRD_EDITION);
                 let covers = |right: &Right| match right {
                     Right::As(other) => self.user_may(other, need, depth),
-                    right => right.covers(need),
+                    right => self.covers(right, need),
                 };
                 self.user_may(&token.user, need, 0) && token.rights.iter().any(covers)
             }
@@ -48,7 +48,12 @@ impl AccessControl {
     }
 
     pub(super) fn user_may(&self, user: &str, need: Need<'_>, depth: usize) -> bool {
-        self.any_right(user, depth, |right| right.covers(need))
+        self.any_right(user, depth, |right| self.covers(right, need))
+    }
+
+    /// Rights for tables hold only in `default`.
+    fn covers(&self, right: &Right, need: Need<'_>) -> bool {
+        right.covers(need) && !(self.database.is_some() && matches!(right, Right::Table(..)))
     }
 
     /// Whether a right of a user or its roles passes a test. Each role is visited once, by its shortest chain.

@@ -53,7 +53,7 @@ impl Write {
                 _ => Need::Admin,
             }),
             Write::Archive(crate::ArchiveStep::Confirm { .. }) => check(Need::Archive),
-            Write::Archive(crate::ArchiveStep::Forget) => check(Need::Admin),
+            Write::Archive(crate::ArchiveStep::Forget) | Write::Database(_) => check(Need::Admin),
             Write::Access(step) => check(step.need()),
             Write::Script(script) | Write::TakeNext { script, .. } | Write::CheckedScript { script, .. } => {
                 script.seen.iter().try_for_each(|own| check(of(TableRight::Read, &own.table)))?;

@@ -37,14 +37,6 @@ pub fn split_database_path(path: &str) -> Option<(&str, &str)> {
     Some((name, if route.starts_with("//") { &route[1..] } else { route }))
 }
 
-impl Failure {
-    /// The error for a database that does not exist.
-    #[doc(hidden)]
-    pub fn database_not_found(name: &str) -> Failure {
-        Failure::new(Code::DatabaseNotFound, format!("database \"{}\" does not exist", excerpt(name, 80)))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

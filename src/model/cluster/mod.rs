@@ -4,6 +4,7 @@ mod address;
 mod archive;
 mod cluster;
 mod database;
+mod database_list;
 mod member;
 mod reload;
 mod upgrade;
@@ -18,6 +19,7 @@ pub use cluster::{
     LockHolder, NodeDigest, NodeStatus, NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Role, VerifyReport,
 };
 pub use database::{DATABASE_PREFIX, DEFAULT_DATABASE, check_database_name, split_database_path};
+pub use database_list::{DEFAULT_DATABASE_ID, DatabaseId, DatabaseList, DatabaseStep, MAX_DATABASES, NamedDatabase};
 pub use member::{
     AddedNode, EndedChange, JoiningNode, LeaderRequest, Member, MemberChange, Members, MembersAnswer, MembersRequest,
     ReplacedNode, SetNode, Voters,

@@ -158,6 +158,8 @@ codes! {
     IndexBuilding = "index_building",
     /// There is no such database.
     DatabaseNotFound = "database_not_found",
+    /// The name of a new database is taken, or one that is to be purged is still in use.
+    DatabaseExists = "database_exists",
 }
 
 impl Code {

@@ -119,6 +119,7 @@ impl Write {
             Write::Restore(step) => step.needs(),
             Write::Access(step) => step.needs(),
             Write::Archive(_) => FIFTH_EDITION,
+            Write::Database(_) => SEVENTH_EDITION,
             Write::KeyedTransaction { checks, .. } => of_checks(checks).max(FIFTH_EDITION),
             Write::Put { cells, .. } => of_cells(cells),
             Write::InsertNew { cells, .. } => of_cells(cells).max(SECOND_EDITION),

@@ -344,6 +344,9 @@ pub enum Write {
     /// Records how far a continuous archive is. It takes no revision.
     #[doc(hidden)]
     Archive(crate::ArchiveStep),
+    /// Creates, drops or purges a named database.
+    #[doc(hidden)]
+    Database(crate::DatabaseStep),
     /// Removes all rows of a table at once. Not released yet.
     #[cfg(feature = "next-edition")]
     Truncate {

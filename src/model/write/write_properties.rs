@@ -14,6 +14,26 @@ impl Write {
         }
     }
 
+    /// Whether it changes what belongs to the cluster, and so is only for the database `default`.
+    #[doc(hidden)]
+    pub fn is_of_cluster(&self) -> bool {
+        match self {
+            Write::Continue { write, .. } => write.is_of_cluster(),
+            Write::RaiseEdition { .. } | Write::SetMembers { .. } | Write::Shard(_) => true,
+            write => matches!(write, Write::Access(_) | Write::Archive(_) | Write::Database(_)),
+        }
+    }
+
+    /// Whether, as a write of `default`, it may change the other databases: their list, their edition or their users.
+    #[doc(hidden)]
+    pub fn affects_other_databases(&self) -> bool {
+        match self {
+            Write::Continue { write, .. } => write.affects_other_databases(),
+            Write::Restore(step) => matches!(step, crate::RestoreStep::ShowAll { .. }),
+            write => matches!(write, Write::RaiseEdition { .. } | Write::Access(_) | Write::Database(_)),
+        }
+    }
+
     /// Whether it only stores an answer, and changes no table.
     pub fn changes_nothing(&self) -> bool {
         match self {
@@ -22,6 +42,7 @@ impl Write {
                 script.steps.len() == usize::from(has_plain_header) && script.choices.is_empty()
             }
             Write::TakeRows { row_ids, .. } => row_ids.is_empty(),
+            Write::Database(_) => true,
             Write::ReserveIds { .. } | Write::StagePiece { .. } | Write::PurgeRetained { .. } | Write::Archive(_) => {
                 true
             }
@@ -103,6 +124,7 @@ impl Write {
             | Write::PurgeTable { .. }
             | Write::PurgeRetained { .. }
             | Write::Archive(_)
+            | Write::Database(_)
             | Write::StagePiece { .. }
             | Write::ReserveIds { .. } => false,
             #[cfg(feature = "next-edition")]

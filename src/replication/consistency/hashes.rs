@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ddb_model::NodeDigest;
-use ddb_store::View;
+use ddb_store::StoreViews;
 use ddb_world::{random_u64, spawn_blocking, spawn_low_priority};
 
 /// How many checksums are kept for peers that are behind: several seconds of entries under full load.
@@ -101,15 +101,15 @@ impl ReplicaHashes {
         self.lock().digests.iter().rfind(|job| Priority::of(job.token).is_some()).cloned()
     }
 
-    /// Hashes the view of `node` at a log index on another thread.
-    pub(crate) fn start_digest(&self, node: u64, token: u64, index: u64, view: View) {
+    /// Hashes the stores of `node` at a log index on another thread.
+    pub(crate) fn start_digest(&self, node: u64, token: u64, index: u64, views: StoreViews) {
         let mut state = self.lock();
         if state.digests.len() == KEPT_DIGESTS {
             state.digests.pop_front();
         }
         let is_busy = ddb_memory::budget().is_some_and(|budget| state.running * DIGEST_SHARE_BYTES >= budget.limit());
         let result = is_busy.then(|| NodeDigest::failed(node, format!("node {node} is still computing other hashes")));
-        state.digests.push_back(DigestJob { token, index, edition: view.edition(), result });
+        state.digests.push_back(DigestJob { token, index, edition: views.default.edition(), result });
         if is_busy {
             return;
         }
@@ -117,7 +117,7 @@ impl ReplicaHashes {
         drop(state);
         let hashes = self.clone();
         let work = move || {
-            let result = Some(node_digest(node, &view));
+            let result = Some(node_digest(node, &views));
             let mut state = hashes.lock();
             state.running -= 1;
             if let Some(job) = state.digests.iter_mut().rfind(|job| (job.token, job.index) == (token, index)) {
@@ -131,12 +131,12 @@ impl ReplicaHashes {
     }
 }
 
-fn node_digest(id: u64, view: &View) -> NodeDigest {
-    match view.digest() {
+fn node_digest(id: u64, views: &StoreViews) -> NodeDigest {
+    match views.digest() {
         Ok(digest) => {
             let hash = Some(format!("{:032x}", digest.hash));
             // Views and settings are stored as tables.
-            let tables = digest.tables.saturating_sub(view.all_views().count() as u64);
+            let tables = digest.tables.saturating_sub(views.iter().map(|view| view.all_views().count() as u64).sum());
             NodeDigest { id, hash, tables: Some(tables), rows: Some(digest.rows), error: None }
         }
         Err(error) => {
@@ -165,7 +165,8 @@ mod tests {
 
     #[tokio::test]
     async fn tokens_of_earlier_releases_are_not_compared_in_the_background() {
-        let (hashes, view) = (ReplicaHashes::default(), ddb_store::Store::in_memory().unwrap().view());
+        let (hashes, view) =
+            (ReplicaHashes::default(), ddb_store::Stores::new(ddb_store::Store::in_memory().unwrap()).views());
         hashes.start_digest(1, Priority::Background.token(), 8, view.clone());
         hashes.start_digest(1, 77, 9, view);
         assert_eq!((hashes.newest_digest().unwrap().index, hashes.digest(77).unwrap().index), (8, 9));

@@ -4,11 +4,14 @@ use std::sync::{Arc, OnceLock};
 
 use crate::group_state::GroupState;
 use crate::locks::{LockClient, WriteGate};
+use crate::raft::Batch;
 use crate::write::{Batcher, Delegate, ReplicaWrites};
+use ddb_model::DatabaseId;
 use ddb_store::Store;
 
 /// The tasks of its batchers keep the `GroupState` alive, so that must not own it.
 pub(crate) struct DatabaseState {
+    pub(crate) id: DatabaseId,
     pub(crate) store: Store,
     /// Batches that this node proposes as the leader.
     pub(crate) local: Batcher,
@@ -23,12 +26,17 @@ pub(crate) struct DatabaseState {
 
 impl DatabaseState {
     /// Starts the batchers of the database in `store`.
-    pub(crate) fn start(core: &Arc<GroupState>, store: Store) -> Arc<DatabaseState> {
+    pub(crate) fn start(core: &Arc<GroupState>, id: DatabaseId, store: Store) -> Arc<DatabaseState> {
         let (here, there) = (core.clone(), core.clone());
         Arc::new(DatabaseState {
+            id,
             store,
-            local: Batcher::start(false, move |batch, _, place| here.clone().propose_here(batch, place)),
-            remote: Batcher::start(true, move |batch, count, place| there.clone().forward(batch, count, place)),
+            local: Batcher::start(false, move |batch, _, place| {
+                here.clone().propose_here(Batch { database: id, ..batch }, place)
+            }),
+            remote: Batcher::start(true, move |batch, count, place| {
+                there.clone().forward(Batch { database: id, ..batch }, count, place)
+            }),
             write_gate: WriteGate::default(),
             lock_client: LockClient::default(),
             replica_writes: ReplicaWrites::default(),

@@ -146,7 +146,7 @@ impl GroupState {
         if disk == self.disk() {
             return Some(database.hold(token, step).await);
         }
-        let request = Request::Hold(token, step.clone());
+        let request = Request::Hold(token, step.clone()).in_database(database.id);
         match self.network.service(disk).call(&request, self.within(2 * INTERVAL, disk)).await {
             Ok(Response::Held(is_done)) => Some(is_done),
             _ => None,

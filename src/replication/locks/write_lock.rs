@@ -368,7 +368,8 @@ impl Lease {
         if disk == core.disk() {
             return Some(self.database.write_gate.lock(request).await);
         }
-        match core.network.service(disk).call(&Request::Lock(request), core.within(CALL_TIMEOUT + wait, disk)).await {
+        let request = Request::Lock(request).in_database(self.database.id);
+        match core.network.service(disk).call(&request, core.within(CALL_TIMEOUT + wait, disk)).await {
             Ok(Response::Locked(state)) => Some(state),
             Ok(Response::LockedAt(state, revision)) => {
                 // A renewal may have been sent before the latest tables.

@@ -251,6 +251,7 @@ impl Writer {
             tracing::error!("the log cannot be written, this node stops taking part: {e}");
         }
         let outcome = || result.as_ref().map(|_| ()).map_err(|e| io::Error::new(e.kind(), e.to_string()));
+        self.shared.syncs.send_replace(result.is_err());
         let mut purged = false;
         for job in work.jobs {
             match job {

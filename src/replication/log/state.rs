@@ -27,6 +27,8 @@ pub(super) struct Shared {
     pub(super) full: AtomicBool,
     /// The latency of syncs.
     pub(super) pace: FsyncLatency,
+    /// Changes after each batch, to whether that has failed.
+    pub(super) syncs: tokio::sync::watch::Sender<bool>,
 }
 
 #[derive(Default)]
@@ -161,7 +163,7 @@ impl Shared {
     pub(super) fn new(group: u64, state: State, places: Places) -> Shared {
         let (state, places) = (Mutex::new(state), Mutex::new(places));
         let (unsynced, full) = (AtomicU64::new(0), AtomicBool::new(false));
-        Shared { group, state, places, unsynced, full, pace: FsyncLatency::default() }
+        Shared { syncs: Default::default(), group, state, places, unsynced, full, pace: FsyncLatency::default() }
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {

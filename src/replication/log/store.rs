@@ -67,6 +67,22 @@ impl LogStore {
         self.shared.state().purged.is_some()
     }
 
+    /// The index of the last of those.
+    pub(crate) fn purged_index(&self) -> Option<u64> {
+        self.shared.state().purged.map(|purged| purged.index)
+    }
+
+    /// Waits until the entry with this index is durable. A quorum without this node may have committed it.
+    ///
+    /// # Errors
+    /// The log can no longer be written.
+    pub(crate) async fn await_durable(&self, index: u64) -> io::Result<()> {
+        let mut syncs = self.shared.syncs.subscribe();
+        let is_durable = || self.shared.places().next() > Some(index);
+        let _ = syncs.wait_for(|has_failed| *has_failed || is_durable()).await;
+        if is_durable() { Ok(()) } else { Err(io_error("the log writer has stopped")) }
+    }
+
     /// The index of the last entry, which may not be durable yet.
     pub(crate) fn last_index(&self) -> Option<u64> {
         self.shared.state().last.map(|last| last.index)

@@ -24,6 +24,7 @@ use self::files::{copy_all, free_name, give_to_owner, ignore_missing, is_mount_p
 use self::overlay::OverlayDisk;
 use super::disk_ids::{disk_of, node_of};
 use crate::consistency::ReplicaHashes;
+use crate::databases::{database_files, level_stores};
 use crate::directory::{Directory, DirectoryError, PEERS, STAMP, sync_directory};
 use crate::log::LogStore;
 use crate::peer::COPY_FILE;
@@ -33,8 +34,11 @@ use crate::start::{LOG, STORE, StartError, open_files};
 use crate::write::Applier;
 use ddb_config::Config;
 use ddb_disk::{Disk as _, RealDisk, fail_point};
-use ddb_model::{ArchiveStep, Members, NEWEST_EDITION, Proposal, RestoreStep, ShardStep, Write};
-use ddb_store::{RaftMetadata, Store, StoreError, Stores};
+use ddb_model::{
+    Actor, ArchiveStep, DEFAULT_DATABASE_ID, DatabaseId, Members, NEWEST_EDITION, Proposal, RestoreStep, ShardStep,
+    Write,
+};
+use ddb_store::{BatchMemory, BatchTarget, RaftMetadata, StoreError, Stores};
 use ddb_world::{World, random_uuid};
 
 /// The suffix of the copy until it replaces the original directory.
@@ -104,7 +108,8 @@ impl Recovery {
         let world = World { disk: Some(Arc::new(overlay)), ..World::default() };
         let overlay = Directory::open(&world, &config.data_dir, &config.cluster, id)?;
         let replayed = replay(&overlay, id, fork.is_some()).await.map_err(|error| with_store_path(error, &path))?;
-        let Replayed { store, list, last, time_ms, .. } = &replayed;
+        let Replayed { stores, list, last, time_ms, .. } = &replayed;
+        let store = stores.default_store();
         let nodes = |disks: &BTreeSet<u64>| disks.iter().copied().map(node_of).collect();
         let location = if path.is_symlink() { path.canonicalize().map_err(io_error(&path))? } else { path.clone() };
         Ok(Recovery {
@@ -173,7 +178,8 @@ impl Recovery {
         }
         disk.sync_dir().map_err(&failed)?;
         let converted = convert(&World::default(), &self.directory, &self.config, self.id, self.fork.as_deref()).await;
-        for name in [LOG, STORE, STAMP, PEERS] {
+        let databases = database_files(&self.directory).list()?;
+        for name in [LOG, STORE, STAMP, PEERS].into_iter().chain(databases.iter().map(String::as_str)) {
             ignore_missing(give_to_owner(&path.join(name), &owner)).map_err(&failed)?;
         }
         converted?;
@@ -220,13 +226,14 @@ impl Drop for Recovery {
     }
 }
 
-/// Refuses to start a node whose recovery in place has changed the store, and is not complete.
-pub(crate) fn check_not_interrupted(directory: &Directory, store: &Store, id: u64) -> Result<(), StartError> {
+/// Refuses to start a node whose recovery in place may have changed a store, and is not complete.
+pub(crate) fn check_not_interrupted(directory: &Directory, stores: &Stores, id: u64) -> Result<(), StartError> {
     let (disk, failed) = (directory.disk(), io_error(directory.path()));
     if directory.lock().is_none() || !directory.path().join(MARKER).exists() {
         return Ok(());
     }
-    if is_only_member(&read_marks(&store.marks())?.1, id) {
+    // The named databases are converted before `default`, which alone would show it.
+    if !stores.list().databases.is_empty() || is_only_member(&read_marks(&stores.default_store().marks())?.1, id) {
         return Err(failed(io::Error::other("ddb recover --in-place was interrupted; run the same command again")));
     }
     disk.remove(MARKER).and_then(|()| disk.sync_dir()).map_err(failed)
@@ -257,7 +264,7 @@ fn with_store_path(mut error: StartError, directory: &Path) -> StartError {
 
 /// A node's data with its whole log applied, so far only in memory.
 struct Replayed {
-    store: Store,
+    stores: Stores,
     log: LogStore,
     list: Membership,
     last: LogId,
@@ -266,7 +273,9 @@ struct Replayed {
 
 #[crate::boxed]
 async fn replay(directory: &Directory, id: u64, is_fork: bool) -> Result<Replayed, StartError> {
-    let (store, mut log) = open_files(directory)?;
+    let (stores, mut log) = open_files(directory)?;
+    level_stores(id, &stores, &log).await?;
+    let store = stores.default_store();
     let (applied, _) = read_marks(&store.marks())?;
     let entries = log.try_get_log_entries(applied.map_or(0, |applied| applied.index + 1)..).await?;
     let time = |entry: &crate::raft::Entry| match &entry.payload {
@@ -276,8 +285,7 @@ async fn replay(directory: &Directory, id: u64, is_fork: bool) -> Result<Replaye
     // The log that is held for an archiver may not fit into memory.
     let time_ms =
         log.stream((0, u64::MAX)).try_fold(None, |last, entry| std::future::ready(Ok(time(&entry).or(last)))).await?;
-    let mut applier =
-        Applier::new(id, Stores::new(store.clone()), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
+    let mut applier = Applier::new(id, stores.clone(), tokio::sync::watch::Sender::new(0), ReplicaHashes::default());
     applier.apply(stream::iter(entries.into_iter().map(|entry| Ok((entry, None))))).await?;
     if is_fork && store.view().shard().is_some() {
         return Err(StartError::Sharded("a cluster with shards cannot be forked; restore a backup into a new cluster"));
@@ -285,7 +293,7 @@ async fn replay(directory: &Directory, id: u64, is_fork: bool) -> Result<Replaye
     let (applied, list) = read_marks(&store.marks())?;
     let empty = || io::Error::new(io::ErrorKind::InvalidData, "the node has no data");
     let last = applied.ok_or_else(empty)?;
-    Ok(Replayed { store, log, list, last, time_ms })
+    Ok(Replayed { stores, log, list, last, time_ms })
 }
 
 #[crate::boxed]
@@ -297,12 +305,12 @@ async fn convert(
     fork: Option<&str>,
 ) -> Result<(), StartError> {
     let is_fork = fork.is_some();
-    let Replayed { store, mut log, list, last, .. } = replay(directory, id, is_fork).await?;
+    let Replayed { stores, mut log, list, last, .. } = replay(directory, id, is_fork).await?;
     // A node that joined with `--join` need not be in any configuration.
     let address = config.node(id).map(|node| node.address.clone()).or_else(|| addresses(&list).remove(&id));
     let address = address.unwrap_or_default();
-    let (disk, cluster) = found_anew(&store, &list, last, id, &address, is_fork, world.clock.now_ms())?;
-    store.checkpoint()?;
+    let (disk, cluster) = found_anew(&stores, &list, last, id, &address, is_fork, world.clock.now_ms())?;
+    stores.checkpoint()?;
     log.purge(last).await?;
     let failed = io_error(directory.path());
     directory.join(disk, &cluster, NEWEST_EDITION).map_err(&failed)?;
@@ -312,7 +320,7 @@ async fn convert(
 /// Makes node `id` the only member of a new cluster, with writes that only take effect here. Returns the ids of its
 /// disk and of the cluster.
 fn found_anew(
-    store: &Store,
+    stores: &Stores,
     list: &Membership,
     last: LogId,
     id: u64,
@@ -321,6 +329,7 @@ fn found_anew(
     at_ms: u64,
 ) -> Result<(u64, String), StartError> {
     let odd = |e: serde_json::Error| io::Error::new(io::ErrorKind::InvalidData, e);
+    let store = stores.default_store();
     let (version, json) = store.view().members()?;
     let mut members: Members =
         if version == 0 { Members::default() } else { serde_json::from_str(&json).map_err(odd)? };
@@ -335,24 +344,39 @@ fn found_anew(
     }
     let is_sharded = store.view().shard().is_some();
     let lead = if is_sharded { store.view().revision() + SHARD_REVISION_LEAD } else { 0 };
-    let writes = [
-        Write::RaiseEdition { to: NEWEST_EDITION },
+    let new_revisions = [
         // Clients of the former cluster must not mistake new revisions for old ones.
         Write::Restore(RestoreStep::Begin { least: lead.max(at_ms * 1_000) }),
         // Its watchers may have changes that are lost, so they must not continue.
         Write::TrimHistory { through: u64::MAX },
-        Write::SetMembers { after: version, members: serde_json::to_string(&members).map_err(odd)? },
     ];
+    let set_members = Write::SetMembers { after: version, members: serde_json::to_string(&members).map_err(odd)? };
+    let writes =
+        [Write::RaiseEdition { to: NEWEST_EDITION }].into_iter().chain(new_revisions.clone()).chain([set_members]);
     let nodes: BTreeMap<u64, BasicNode> = [(disk, BasicNode::new(address))].into();
     let alone = openraft::Membership::new(vec![[disk].into()], nodes).map_err(|e| StartError::Raft(e.to_string()))?;
     let alone = Membership::new(Some(last), alone);
     let marks = RaftMetadata { applied: None, membership: Some(serde_json::to_vec(&Encoded(&alone)).map_err(odd)?) };
     let mark = is_sharded.then(|| Write::Shard(ShardStep::Recover(members.cluster.clone())));
-    for write in writes.into_iter().chain(mark).chain(is_fork.then_some(Write::Archive(ArchiveStep::Forget))) {
-        let proposal = Proposal { write, key: None, at_ms };
-        if let Some(Err(refusal)) = store.apply(&[proposal], marks.clone())?.pop() {
-            return Err(StartError::Raft(refusal.to_string()));
-        }
+    for write in writes.chain(mark).chain(is_fork.then_some(Write::Archive(ArchiveStep::Forget))) {
+        apply_locally(stores, DEFAULT_DATABASE_ID, &Proposal { write, key: None, at_ms }, marks.clone())?;
+    }
+    for (database, write) in
+        stores.list().databases.iter().flat_map(|own| new_revisions.clone().map(|write| (own.id, write)))
+    {
+        apply_locally(stores, database, &Proposal { write, key: None, at_ms }, RaftMetadata::default())?;
     }
     Ok((disk, members.cluster))
+}
+
+fn apply_locally(
+    stores: &Stores,
+    database: DatabaseId,
+    proposal: &Proposal,
+    marks: RaftMetadata,
+) -> Result<(), StartError> {
+    let entries = [(None, [(&Actor::Trusted, proposal)].into_iter())].into_iter();
+    let (mut answers, _) =
+        stores.apply_entries(BatchTarget { database, index: None }, entries, marks, BatchMemory::default())?;
+    answers.pop().transpose().map(drop).map_err(|refusal| StartError::Raft(refusal.to_string()))
 }

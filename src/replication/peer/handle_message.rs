@@ -8,7 +8,7 @@ use openraft::raft::{VoteRequest, VoteResponse};
 use tokio::time::Instant;
 
 use super::wire::{Refusal, Request, Response};
-use crate::databases::DatabaseState;
+use crate::databases::{DatabaseState, Databases};
 use crate::directory::SpaceLeft;
 use crate::group_state::GroupState;
 use crate::leadership::formation;
@@ -42,12 +42,14 @@ impl GroupState {
     }
 
     /// Handles a message from `peer`, except those of snapshots, which belong to a connection.
-    pub(crate) async fn answer(
-        self: Arc<GroupState>,
-        peer: u64,
-        request: Request,
-        database: &DatabaseState,
-    ) -> Response {
+    pub(crate) async fn answer(self: Arc<GroupState>, peer: u64, request: Request, databases: &Databases) -> Response {
+        match databases.addressed_by(&self, request) {
+            Ok((database, request)) => self.answer_in(&database, peer, request).await,
+            Err(refusal) => *refusal,
+        }
+    }
+
+    async fn answer_in(self: Arc<GroupState>, database: &DatabaseState, peer: u64, request: Request) -> Response {
         let fault = |e: String| Response::Fault(e);
         if let Request::Vote(rpc) | Request::PreVote(rpc) = &request
             && let Some(why) = Box::pin(formation::objection(&self, rpc)).await
@@ -113,8 +115,8 @@ impl GroupState {
                     .map_or(Response::Locked(state), |revision| Response::LockedAt(state, revision))
             }
             Request::Delegate(request) => Response::Delegated(self.run_delegated(database, request).await),
-            Request::SnapshotBegin(_) | Request::SnapshotChunk(_) | Request::SnapshotEnd => {
-                fault("a snapshot message out of place".into())
+            Request::SnapshotBegin(_) | Request::SnapshotChunk(_) | Request::SnapshotEnd | Request::InDatabase(..) => {
+                fault("a message out of place".into())
             }
         }
     }

@@ -288,7 +288,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let SnapshotData::View(view) = snapshot.snapshot else {
+        let SnapshotData::Views(view) = snapshot.snapshot else {
             let error = AnyError::error("a received snapshot is not sent on");
             return Err(StreamingError::Network(NetworkError::new(&error)));
         };

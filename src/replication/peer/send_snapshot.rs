@@ -13,7 +13,7 @@ use super::client::PeerClient;
 use super::network::{Network, odd, rpc_error};
 use super::wire::{Request, Response};
 use crate::raft::{TypeConfig, Vote};
-use ddb_store::Export;
+use ddb_store::{StoreError, StoreViews};
 use ddb_world::spawn_blocking;
 
 /// The timeout for installing a received snapshot.
@@ -25,9 +25,11 @@ pub(crate) const PIECES_IN_FLIGHT: usize = 16;
 /// The timeout of a piece, including those before it.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(60);
 
+type Chunks = Box<dyn Iterator<Item = Result<Vec<u8>, StoreError>> + Send>;
+
 /// A snapshot in pieces; the next chunk is read while the pieces of the previous one are sent.
-fn pieces(export: Export) -> impl Stream<Item = Result<Bytes, RPCError<TypeConfig>>> {
-    let read = |mut chunks: Export| spawn_blocking(move || (chunks.next(), chunks));
+fn pieces(export: Chunks) -> impl Stream<Item = Result<Bytes, RPCError<TypeConfig>>> {
+    let read = |mut chunks: Chunks| spawn_blocking(move || (chunks.next(), chunks));
     let failed = |e: &(dyn std::error::Error + 'static)| RPCError::Network(NetworkError::new(&AnyError::error(e)));
     let chunks = stream::unfold(Some(read(export)), move |reading| async move {
         match reading?.await {
@@ -48,7 +50,7 @@ pub(super) async fn send_snapshot(
     network: &Network,
     link: PeerClient,
     vote: Vote,
-    view: ddb_store::View,
+    views: StoreViews,
 ) -> Result<SnapshotResponse<TypeConfig>, RPCError<TypeConfig>> {
     let expect_received = |response| match response {
         Response::Received => Ok(()),
@@ -56,8 +58,8 @@ pub(super) async fn send_snapshot(
     };
     let (link, soon) = (&link, || Instant::now() + PIECE_TIMEOUT);
     expect_received(link.call_watched(&Request::SnapshotBegin(vote), soon()).await.map_err(rpc_error)?)?;
-    tracing::info!("sending {} a snapshot at revision {}", link.address(), view.revision());
-    let sent = pieces(view.export()).map(|piece| async move {
+    tracing::info!("sending {} a snapshot at revision {}", link.address(), views.default.revision());
+    let sent = pieces(Box::new(views.export())).map(|piece| async move {
         let piece = piece?;
         let size = piece.len() as u64;
         let request = Request::SnapshotChunk(piece);
@@ -91,7 +93,7 @@ mod tests {
         let proposals: Vec<_> = proposals.into_iter().map(|write| Proposal { write, key: None, at_ms: 1 }).collect();
         assert!(store.apply(&proposals, RaftMetadata::default()).unwrap().iter().all(Result::is_ok));
         let whole: Vec<u8> = store.view().export().map(Result::unwrap).collect::<Vec<_>>().concat();
-        let sent: Vec<Bytes> = pieces(store.view().export()).map(Result::unwrap).collect().await;
+        let sent: Vec<Bytes> = pieces(Box::new(store.view().export())).map(Result::unwrap).collect().await;
         assert!(sent.iter().all(|piece| (1..=PIECE_BYTES).contains(&piece.len())));
         assert!(sent.len() >= whole.len() / PIECE_BYTES && sent.concat() == whole, "{} pieces", sent.len());
     }

@@ -15,11 +15,11 @@ use super::send_snapshot::PIECES_IN_FLIGHT;
 use super::snapshot_space::Transfer;
 use super::wire::{FrameReader, Request, Response, encode};
 use crate::consistency::monitor::compare_checksums;
-use crate::databases::DatabaseState;
+use crate::databases::Databases;
 use crate::group_state::GroupState;
 use crate::leadership::failure_detector;
 use crate::raft::{Vote, received_snapshot};
-use ddb_store::{Receiver, StoreError};
+use ddb_store::{StoreError, StoresReceiver};
 
 /// The most concurrent requests of a connection; further ones wait in the socket.
 const MAX_IN_FLIGHT: usize = 1024;
@@ -31,7 +31,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 #[crate::boxed]
 pub(crate) async fn serve(
     core: Arc<GroupState>,
-    database: Arc<DatabaseState>,
+    databases: Arc<Databases>,
     greeted: Greeted,
     io: Box<dyn ddb_world::Stream>,
     mut ending: watch::Receiver<bool>,
@@ -53,7 +53,7 @@ pub(crate) async fn serve(
                 tracing::debug!("the connection of node {peer} did not close in time");
             }
         }
-        ended = read_requests(&core, &database, greeted, &mut frames, &answers, &slots) => {
+        ended = read_requests(&core, &databases, greeted, &mut frames, &answers, &slots) => {
             if let Err(e) = ended {
                 tracing::debug!("the connection of node {peer} ended: {e}");
             }
@@ -80,7 +80,7 @@ async fn close<R: AsyncRead + Unpin>(
 
 async fn read_requests<R: AsyncRead + Unpin>(
     core: &Arc<GroupState>,
-    database: &Arc<DatabaseState>,
+    databases: &Arc<Databases>,
     Greeted { id: peer, knows, moves }: Greeted,
     frames: &mut FrameReader<R>,
     answers: &mpsc::UnboundedSender<Bytes>,
@@ -111,9 +111,9 @@ async fn read_requests<R: AsyncRead + Unpin>(
         }
         let Ok(slot) = slots.clone().acquire_owned().await else { return Ok(()) };
         let reads = matches!(request, Request::ReadIndex);
-        let (core, database, answers) = (core.clone(), database.clone(), answers.clone());
+        let (core, databases, answers) = (core.clone(), databases.clone(), answers.clone());
         let mut answer = Box::pin(async move {
-            let response = core.clone().answer(peer, request, &database).await.for_protocol(knows.protocol);
+            let response = core.clone().answer(peer, request, &databases).await.for_protocol(knows.protocol);
             if reads {
                 // Its read waits until it has applied everything that is committed here.
                 core.network.flush_commit_index(peer);
@@ -140,7 +140,7 @@ fn send(answers: &mpsc::UnboundedSender<Bytes>, id: u64, response: &Response) {
 /// A snapshot being received on a connection.
 struct Incoming {
     vote: Vote,
-    receiver: Receiver,
+    receiver: StoresReceiver,
     transfer: Transfer,
 }
 
@@ -173,7 +173,7 @@ async fn receive_snapshot(
             // The snapshot would replace what may be the only copy of acknowledged writes.
             compare_checksums(core).await;
             let transfer = core.admit_snapshot(vote.leader_id.voted_for).await?;
-            let receiver = core.stores.default_store().receive().map_err(|e| said(e, &transfer))?;
+            let receiver = core.stores.receive().map_err(|e| said(e, &transfer))?;
             *incoming = Some(Incoming { vote, receiver, transfer });
             Ok(Response::Received)
         }

@@ -14,7 +14,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use crate::locks::{HoldScope, HoldStep, LockRequest, LockState};
 use crate::members::Invitation;
 use crate::raft::{Answers, AppendResponse, Batch, Entry, TypeConfig, Vote, encoding, entry_size};
-use ddb_model::{Applied, Failure, NodeDigest, NodeStatus, Position, StoredFailure};
+use ddb_model::{Applied, DatabaseId, Failure, NodeDigest, NodeStatus, Position, StoredFailure};
 
 /// The largest frame that is accepted.
 const MAX_FRAME: usize = 64 << 20;
@@ -74,6 +74,8 @@ pub(crate) enum Request {
     ForwardGated { item: Bytes, scope: HoldScope, wait: std::time::Duration },
     /// Asks to prepare a large commit, and is answered by `Applied`. Since protocol 7.
     Prepare(Box<crate::write::PrepareRequest>),
+    /// An encoded request for the named database with this id; all others are for `default`. Since protocol 9.
+    InDatabase(DatabaseId, Bytes),
 }
 
 /// An answer.
@@ -209,6 +211,7 @@ impl Request {
     /// The first protocol that has this request: the sender must make sure that the peer knows it.
     pub(crate) fn protocol(&self) -> u32 {
         match self {
+            Request::InDatabase(..) => 9,
             Request::AwaitApplied(_) | Request::ForwardGated { .. } | Request::Prepare(_) => 7,
             Request::Delegate(_) | Request::Lock(_) | Request::Hold(_, HoldStep::Acquire(HoldScope::Snapshot)) => 6,
             Request::Checksum(_) | Request::Hold(..) => 5,
@@ -224,7 +227,7 @@ impl Request {
             Request::ForwardGated { item, .. } => item.len(),
             Request::Append(append) => append.entries.iter().map(entry_size).sum(),
             Request::Forward(_, batch) => batch.items.len(),
-            Request::SnapshotChunk(bytes) | Request::Delegate(bytes) => bytes.len(),
+            Request::SnapshotChunk(bytes) | Request::Delegate(bytes) | Request::InDatabase(_, bytes) => bytes.len(),
             _ => 0,
         };
         SMALL_FRAME + payload

@@ -5,6 +5,8 @@
 //!
 //! The library's structs do not implement serde's traits, so that none of them is written by mistake.
 
+mod node_status;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -19,7 +21,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::types;
 use super::types::{Batch, TypeConfig};
-use ddb_model::{Configured, NodeStatus, Role, WriteBudget};
+use ddb_model::{DEFAULT_DATABASE_ID, DatabaseId, WriteBudget};
 
 /// A type that is written and read as a struct of this module.
 pub(crate) trait Encode: Sized {
@@ -130,6 +132,8 @@ enum Payload<I> {
     Timed(u64, I),
     /// Since protocol 7 and edition 5: the same with a budget.
     Budgeted(u64, WriteBudget, I),
+    /// Since protocol 9 and edition 7: the same for a named database.
+    InDatabase(DatabaseId, Option<u64>, Option<WriteBudget>, I),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -166,8 +170,11 @@ impl<'a> From<&'a types::Entry> for Entry<&'a Bytes> {
     fn from(entry: &'a types::Entry) -> Entry<&'a Bytes> {
         let payload = match &entry.payload {
             EntryPayload::Blank => Payload::Blank,
+            EntryPayload::Normal(Batch { items, at_ms, budget, database }) if *database != DEFAULT_DATABASE_ID => {
+                Payload::InDatabase(*database, *at_ms, *budget, items)
+            }
             EntryPayload::Normal(Batch { items, at_ms: None, .. }) => Payload::Items(items),
-            EntryPayload::Normal(Batch { items, at_ms: Some(at_ms), budget }) => {
+            EntryPayload::Normal(Batch { items, at_ms: Some(at_ms), budget, .. }) => {
                 budget.map_or(Payload::Timed(*at_ms, items), |budget| Payload::Budgeted(*at_ms, budget, items))
             }
             EntryPayload::Membership(membership) => Payload::Membership(membership.into()),
@@ -189,9 +196,12 @@ impl Encode for types::Entry {
             Payload::Blank => EntryPayload::Blank,
             Payload::Items(items) => EntryPayload::Normal(items.into()),
             Payload::Membership(membership) => EntryPayload::Membership(membership.try_into()?),
-            Payload::Timed(at_ms, items) => EntryPayload::Normal(Batch { items, at_ms: Some(at_ms), budget: None }),
+            Payload::Timed(at_ms, items) => EntryPayload::Normal(Batch { at_ms: Some(at_ms), ..items.into() }),
             Payload::Budgeted(at_ms, budget, items) => {
-                EntryPayload::Normal(Batch { items, at_ms: Some(at_ms), budget: Some(budget) })
+                EntryPayload::Normal(Batch { at_ms: Some(at_ms), budget: Some(budget), ..items.into() })
+            }
+            Payload::InDatabase(database, at_ms, budget, items) => {
+                EntryPayload::Normal(Batch { items, at_ms, budget, database })
             }
         };
         Ok(types::Entry::new(entry.log_id.into(), payload))
@@ -430,68 +440,6 @@ impl Encode for TransferLeaderResponse<TypeConfig> {
             Err(NoTransfer::LogNotFlushed { expected, actual }) => {
                 Err(TransferLeaderError::LogNotFlushed { expected: theirs(expected), actual: theirs(actual) })
             }
-        })
-    }
-}
-
-/// The status of a node in protocol 3. Everything added since is in `Response::Described`.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Status {
-    id: u64,
-    address: String,
-    configured: Configured,
-    up: bool,
-    role: Option<Role>,
-    term: Option<u64>,
-    revision: Option<u64>,
-    applied_index: Option<u64>,
-    last_log_index: Option<u64>,
-    lag: Option<u64>,
-    version: Option<String>,
-    silent_ms: Option<u64>,
-    fsync_p99_us: Option<u64>,
-    disk_used: Option<u64>,
-    disk_free: Option<u64>,
-}
-
-impl Encode for NodeStatus {
-    type Written<'a> = Status;
-    type Read = Status;
-
-    fn written(&self) -> Status {
-        Status {
-            id: self.id,
-            address: self.address.clone(),
-            configured: self.configured,
-            up: self.up,
-            role: self.role,
-            term: self.term,
-            revision: self.revision,
-            applied_index: self.applied_index,
-            last_log_index: self.last_log_index,
-            lag: self.lag,
-            version: self.version.clone(),
-            silent_ms: self.silent_ms,
-            fsync_p99_us: self.fsync_p99_us,
-            disk_used: self.disk_used,
-            disk_free: self.disk_free,
-        }
-    }
-
-    fn from_read(read: Status) -> Result<NodeStatus, &'static str> {
-        Ok(NodeStatus {
-            up: read.up,
-            role: read.role,
-            term: read.term,
-            revision: read.revision,
-            applied_index: read.applied_index,
-            last_log_index: read.last_log_index,
-            lag: read.lag,
-            version: read.version,
-            fsync_p99_us: read.fsync_p99_us,
-            disk_used: read.disk_used,
-            disk_free: read.disk_free,
-            ..NodeStatus::silent(read.id, read.address, read.configured, read.silent_ms)
         })
     }
 }

@@ -8,7 +8,9 @@ mod types;
 pub use types::{Answers, Batch};
 
 pub(crate) use encoding::AppendResponse;
-pub(crate) use snapshot::{Checkpointer, Snapshot, SnapshotData, install, read_marks, received_snapshot, snapshot_of};
+pub(crate) use snapshot::{
+    Checkpointer, Snapshot, SnapshotData, applied_index, install, read_marks, received_snapshot, snapshot_of,
+};
 pub(crate) use types::{
     Entry, Item, LogId, Membership, Raft, RaftInstant, RaftMetrics, RaftState, SnapshotMeta, TypeConfig, Vote,
     entry_size, is_newer,

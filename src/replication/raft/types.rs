@@ -7,8 +7,8 @@ use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
 use ddb_model::{
-    Actor, Answer, FIFTH_EDITION, FIRST_EDITION, IdempotencyKey, NEWEST_EDITION, Proposal, SECOND_EDITION, Write,
-    WriteBudget,
+    Actor, Answer, DEFAULT_DATABASE_ID, DatabaseId, FIFTH_EDITION, FIRST_EDITION, IdempotencyKey, NEWEST_EDITION,
+    Proposal, SECOND_EDITION, SEVENTH_EDITION, Write, WriteBudget,
 };
 
 openraft::declare_raft_types!(
@@ -54,6 +54,8 @@ pub struct Batch {
     pub(crate) at_ms: Option<u64>,
     /// What the leader allows its writes to cost; since edition 5, and only with a time.
     pub(crate) budget: Option<WriteBudget>,
+    /// The database of its writes; any other than `default` since edition 7.
+    pub(crate) database: DatabaseId,
 }
 
 /// The answers to a batch, one per item. A digest is answered like a write that changed nothing.
@@ -117,7 +119,7 @@ pub(crate) fn entry_size(entry: &Entry) -> usize {
 /// A batch without a time.
 impl<B: Into<Bytes>> From<B> for Batch {
     fn from(items: B) -> Batch {
-        Batch { items: items.into(), at_ms: None, budget: None }
+        Batch { items: items.into(), at_ms: None, budget: None, database: DEFAULT_DATABASE_ID }
     }
 }
 
@@ -179,6 +181,9 @@ impl Batch {
 
     /// The edition that introduced what the leader has added to it.
     pub(crate) fn stamp_edition(&self) -> u32 {
+        if self.database != DEFAULT_DATABASE_ID {
+            return SEVENTH_EDITION;
+        }
         self.budget.map(|_| FIFTH_EDITION).or(self.at_ms.map(|_| SECOND_EDITION)).unwrap_or(FIRST_EDITION)
     }
 

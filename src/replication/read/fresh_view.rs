@@ -51,6 +51,7 @@ impl Group {
             }
             _ => view,
         };
+        self.database.check_open(&self.core.stores)?;
         view.seen_by(by)
     }
 

@@ -24,9 +24,9 @@ use crate::raft::{
     is_newer, read_marks, snapshot_of,
 };
 use ddb_disk::{fail_point, try_nonblocking};
-use ddb_model::{Actor, Answer, Applied, Effect, Proposal, WriteBudget};
+use ddb_model::{Actor, Answer, Applied, DEFAULT_DATABASE_ID, DatabaseId, Effect, Proposal, WriteBudget};
 use ddb_mutants::{Mutant, on};
-use ddb_store::{BatchMemory, RaftMetadata, Store, StoreError, Stores};
+use ddb_store::{BatchMemory, BatchTarget, RaftMetadata, Store, StoreError, Stores};
 use ddb_world::spawn_blocking;
 
 /// The most items in a store batch.
@@ -78,6 +78,7 @@ struct Pending {
 
 struct PendingEntry {
     log_id: LogId,
+    database: DatabaseId,
     proposals: Arc<Vec<(Actor, Proposal)>>,
     bytes: usize,
     budget: Option<WriteBudget>,
@@ -93,11 +94,21 @@ impl PendingEntry {
         self.proposals.iter().any(|(_, proposal)| proposal.write.starts_batch()) && !on(Mutant::ScriptSharesBatch)
     }
 
+    /// Whether it may change other databases than its own, and so shares its batch with no other entry.
+    fn affects_other_databases(&self) -> bool {
+        self.proposals.iter().any(|(_, proposal)| proposal.write.affects_other_databases())
+    }
+
     /// Whether it commits a large transaction for the first time.
-    async fn is_large(&self, store: &Store) -> io::Result<bool> {
+    async fn is_large(&self, stores: &Stores) -> io::Result<bool> {
         let commits = self.proposals.iter().filter(|(_, proposal)| is_large_commit(&proposal.write));
         let keys: Vec<_> = commits.map(|(_, proposal)| proposal.key.clone()).collect();
-        Ok(!keys.is_empty() && !are_retries(store.view(), keys).await?)
+        if keys.is_empty() {
+            return Ok(false);
+        }
+        // A dropped database refuses it at no cost.
+        let Ok(store) = stores.get(self.database) else { return Ok(false) };
+        Ok(!are_retries(store.view(), keys).await?)
     }
 }
 
@@ -107,10 +118,18 @@ impl Pending {
         self.entries.push(entry);
     }
 
+    /// Whether the batch has to be applied before this entry.
+    fn precedes(&self, next: &PendingEntry) -> bool {
+        let is_apart = |last: &PendingEntry| {
+            last.database != next.database || next.starts_batch() || next.affects_other_databases()
+        };
+        self.entries.last().is_some_and(is_apart)
+    }
+
     /// Whether no later entry may share the batch.
     fn ends_batch(&self) -> bool {
-        let has_digest = self.entries.last().is_some_and(|entry| !entry.digests.is_empty());
-        has_digest || self.writes >= MAX_ITEMS || self.bytes > LARGE_BATCH_BYTES
+        let is_last = |entry: &PendingEntry| !entry.digests.is_empty() || entry.affects_other_databases();
+        self.entries.last().is_some_and(is_last) || self.writes >= MAX_ITEMS || self.bytes > LARGE_BATCH_BYTES
     }
 }
 
@@ -137,10 +156,6 @@ impl Applier {
         Applier { log: Some(log), plays, snapshot_built, ..self }
     }
 
-    fn store(&self) -> &Store {
-        self.stores.default_store()
-    }
-
     fn decode(&self, entry: EntryResponder<TypeConfig>) -> io::Result<PendingEntry> {
         let (mut entry, responder) = entry;
         if let Some(log) = &self.log {
@@ -148,8 +163,11 @@ impl Applier {
         }
         let (mut proposals, mut digests, mut bytes, mut budget, mut membership) =
             (Vec::new(), Vec::new(), 0, None, None);
+        let database =
+            if let EntryPayload::Normal(batch) = &entry.payload { batch.database } else { DEFAULT_DATABASE_ID };
         match entry.payload {
             EntryPayload::Blank => {}
+            EntryPayload::Normal(_) if self.stores.has_applied(database, entry.log_id.index) => {}
             EntryPayload::Membership(members) => {
                 let stored = Membership::new(Some(entry.log_id), members);
                 membership = Some(serde_json::to_vec(&Encoded(&stored)).map_err(io_error)?);
@@ -178,6 +196,7 @@ impl Applier {
         }
         Ok(PendingEntry {
             log_id: entry.log_id,
+            database,
             proposals: Arc::new(proposals),
             bytes,
             budget,
@@ -219,13 +238,18 @@ impl Applier {
         let applied = applied.transpose().map_err(io_error)?;
         let marks =
             RaftMetadata { applied, membership: entries.iter().rev().find_map(|entry| entry.membership.clone()) };
-        let (store, entries) =
-            (self.store().clone(), Vec::from_iter(entries.iter().map(|entry| (entry.budget, entry.proposals.clone()))));
+        let target = BatchTarget {
+            database: entries.last().map_or(DEFAULT_DATABASE_ID, |last| last.database),
+            index: entries.last().map(|last| last.log_id.index),
+        };
+        let (stores, entries) =
+            (self.stores.clone(), Vec::from_iter(entries.iter().map(|entry| (entry.budget, entry.proposals.clone()))));
         Ok(move || {
             let entries =
                 entries.iter().map(|(budget, proposals)| (*budget, proposals.iter().map(|(actor, own)| (actor, own))));
-            match store.apply_entries(entries, marks.clone(), memory) {
+            match stores.apply_entries(target, entries, marks.clone(), memory) {
                 Err(error) if error.is_out_of_memory() => Ok(None),
+                Err(full @ StoreError::NoSpace { .. }) => Err(io::Error::new(io::ErrorKind::StorageFull, full)),
                 result => result.map(Some).map_err(io_error),
             }
         })
@@ -244,19 +268,46 @@ impl Applier {
         spawn_blocking(apply).await.map_err(io_error)?
     }
 
+    /// As `apply_ordinary`. If the disk has no room for the file of a new database, a node waits until it has.
+    async fn apply_with_space(&mut self, entries: &[PendingEntry]) -> io::Result<Option<Outcomes>> {
+        let mut has_warned = false;
+        loop {
+            match self.apply_ordinary(entries).await {
+                Err(error) if error.kind() == io::ErrorKind::StorageFull && self.log.is_some() => {
+                    if !std::mem::replace(&mut has_warned, true) {
+                        tracing::error!("this node applies no writes until there is disk space: {error}");
+                    }
+                    sleep(apply_memory::FULL_DISK_PAUSE).await;
+                }
+                result => return result,
+            }
+        }
+    }
+
+    /// Keeps the file of a named database from getting ahead of this node's log: after a crash, the other files could not
+    /// follow it. The wait is rare, as the log has had the time of a round trip to sync.
+    async fn await_log(&self, entry: &PendingEntry) -> io::Result<()> {
+        let may_change_named = entry.database != DEFAULT_DATABASE_ID
+            || entry.affects_other_databases() && !self.stores.list().databases.is_empty();
+        match self.log.as_ref().filter(|_| may_change_named && !on(Mutant::UnsyncedEntryApplied)) {
+            Some(log) => Box::pin(log.await_durable(entry.log_id.index)).await,
+            None => Ok(()),
+        }
+    }
+
     /// Applies the commit of a large transaction, or another entry that needs much memory.
-    async fn apply_large(&self, entry: &PendingEntry) -> io::Result<Outcomes> {
+    async fn apply_large(&self, entry: &PendingEntry, store: &Store) -> io::Result<Outcomes> {
         let attempt = async |memory| {
             let apply = self.work(std::slice::from_ref(entry), memory)?;
             spawn_blocking(move || apply().inspect(|_| ddb_memory::release_free_memory())).await.map_err(io_error)?
         };
         enter_large_stage("applying").await;
         // Publishing a preparation takes little memory. One that is of no use is freed by this attempt.
-        let published = self.store().published_preparations();
-        if self.store().keep_preparation(true)
+        let published = store.published_preparations();
+        if store.keep_preparation(true)
             && let Some(outcomes) = attempt(apply_memory::ordinary()).await?
         {
-            if self.store().published_preparations() > published {
+            if store.published_preparations() > published {
                 tracing::info!("large transaction: published as prepared");
             }
             return Ok(outcomes);
@@ -286,9 +337,10 @@ impl Applier {
             self.keep_pace().await;
             apply_memory::drain_backlog(&self.stores, self.is_offline).await?;
             fail_point("apply")?;
-            let (bytes_before, is_large) = (self.stores.backlog(), first.is_large(self.store()).await?);
+            let (bytes_before, is_large) = (self.stores.backlog(), first.is_large(&self.stores).await?);
             count = if is_large { 1 } else { count.min(entries.len()) };
-            let outcomes = match if is_large { None } else { self.apply_ordinary(&entries[..count]).await? } {
+            self.await_log(&entries[count - 1]).await?;
+            let outcomes = match if is_large { None } else { self.apply_with_space(&entries[..count]).await? } {
                 Some(outcomes) => outcomes,
                 None if count > 1 => {
                     count = count.div_ceil(8);
@@ -296,9 +348,10 @@ impl Applier {
                 }
                 None => {
                     let began = Instant::now();
-                    self.store().set_applying_large(true);
-                    let outcomes = Box::pin(self.apply_large(first)).await;
-                    self.store().set_applying_large(false);
+                    let store = self.stores.get(first.database).unwrap_or_else(|_| self.stores.default_store().clone());
+                    store.set_applying_large(true);
+                    let outcomes = Box::pin(self.apply_large(first, &store)).await;
+                    store.set_applying_large(false);
                     tracing::info!("large transaction: requests waited for {} ms", began.elapsed().as_millis());
                     outcomes?
                 }
@@ -328,10 +381,10 @@ impl Applier {
         for PendingEntry { log_id, proposals, digests, responder, .. } in entries {
             let mut own: Vec<Answer> = answers.by_ref().take(proposals.len()).collect();
             for (place, token) in digests {
-                let view = self.store().view();
+                let views = self.stores.views();
                 // Nothing changed, so the answer only has the revision.
-                own.insert(place, Ok(Applied { revision: view.revision(), effect: Effect::Built }));
-                self.hashes.start_digest(self.node, token, log_id.index, view);
+                own.insert(place, Ok(Applied { revision: views.default.revision(), effect: Effect::Built }));
+                self.hashes.start_digest(self.node, token, log_id.index, views);
             }
             if let Some(responder) = responder {
                 responder.send(Answers(own));
@@ -339,11 +392,12 @@ impl Applier {
         }
     }
 
-    /// Records the checksum of the store as it was opened or installed.
+    /// Records the checksum of the stores as they were opened or installed.
     fn record_checksum(&self) -> io::Result<()> {
-        let view = self.store().view();
-        if let (Some(applied), _) = read_marks(&view.marks())? {
-            self.hashes.record_checksum(applied.index, view.checksum().map_err(io_error)?);
+        let views = self.stores.views();
+        if let (Some(applied), _) = read_marks(&views.default.marks())? {
+            debug_assert!(self.stores.last_index() <= applied.index, "the stores are at different positions");
+            self.hashes.record_checksum(applied.index, views.checksum().map_err(io_error)?);
         }
         Ok(())
     }
@@ -365,7 +419,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, Membership)> {
         self.record_checksum()?;
-        read_marks(&self.store().marks())
+        read_marks(&self.stores.default_store().marks())
     }
 
     async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
@@ -375,7 +429,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
         let mut pending = Pending::default();
         while let Some(entry) = entries.next().await {
             let next = self.decode(entry?)?;
-            if !pending.entries.is_empty() && next.starts_batch() {
+            if pending.precedes(&next) {
                 self.flush(&mut pending).await?;
             }
             pending.push(next);
@@ -391,101 +445,20 @@ impl RaftStateMachine<TypeConfig> for Applier {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotData) -> io::Result<()> {
-        let store = self.store().clone();
-        spawn_blocking(move || install(&store, snapshot)).await.map_err(io_error)?.map_err(io_error)?;
+        let (stores, index) = (self.stores.clone(), meta.last_log_id.map_or(0, |id| id.index));
+        spawn_blocking(move || install(&stores, snapshot, index)).await.map_err(io_error)?.map_err(io_error)?;
         metrics::counter!("ddb_snapshots_installed_total").increment(1);
-        tracing::info!("installed a snapshot up to log index {}", meta.last_log_id.map_or(0, |id| id.index));
+        tracing::info!("installed a snapshot up to log index {index}");
         self.record_checksum()?;
-        self.applied.send_replace(meta.last_log_id.map_or(0, |id| id.index));
+        self.applied.send_replace(index);
         Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        let view = self.store().view();
-        if view.marks().applied.is_none() { Ok(None) } else { snapshot_of(view).map(Some) }
+        let views = self.stores.views();
+        if views.default.marks().applied.is_none() { Ok(None) } else { snapshot_of(views).map(Some) }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use ddb_store::View;
-    use futures::stream;
-    use openraft::entry::RaftEntry as _;
-
-    use super::*;
-    use crate::raft::{Batch, Entry};
-    use ddb_model::{ColumnSpec, IdempotencyKey, KeyRange, Precondition, PutMode, Script, Seen, SeenPart, Write};
-
-    /// Applies entries with these writes in one call, as a node does that catches up; returns the row ids of `t`.
-    async fn catch_up(entries: Vec<Vec<Write>>) -> Vec<String> {
-        let create = Write::CreateTable { name: "t".into(), columns: vec![ColumnSpec::parse("id:int").unwrap()] };
-        let item = |write| Item::Write(Proposal { write, key: None, at_ms: 1 }).encode().unwrap();
-        let batch = |writes: Vec<Write>| Batch::from(writes.into_iter().map(item).collect::<Vec<_>>().concat());
-        let view = apply_all([vec![create]].into_iter().chain(entries).map(batch).collect()).await.unwrap();
-        let table = view.table("t").unwrap();
-        view.scan(&table, None).map(|row| row.unwrap().0.text(&table)).collect()
-    }
-
-    fn insert(id: &str) -> Write {
-        let (mode, when) = (PutMode::Insert, Precondition::Always);
-        Write::Put { table: "t".into(), row_id: id.into(), cells: vec![], mode, when }
-    }
-
-    #[tokio::test]
-    async fn a_script_conflicts_with_its_own_entry_but_not_with_entries_that_it_read() {
-        let parts = vec![SeenPart { index: None, range: KeyRange::default(), rows: 1 }];
-        let seen = vec![Seen { table: "t".into(), id: Some(0), parts, ..Seen::default() }];
-        let script = Script { revision: 2, seen, steps: vec![insert("2")], choices: vec![], answer: None };
-        let (raise, script) = (vec![Write::RaiseEdition { to: 2 }], script.into_write(vec![]));
-        assert_eq!(catch_up(vec![raise.clone(), vec![insert("1")], vec![script.clone()]]).await, ["1", "2"]);
-        assert_eq!(catch_up(vec![raise, vec![insert("1"), script]]).await, ["1"]);
-    }
-
-    #[tokio::test]
-    async fn generated_ids_ignore_deletions_of_edition_1_in_any_batch() {
-        let delete = Write::Delete { table: "t".into(), row_id: "7".into(), when: Precondition::Always };
-        let generate = Write::InsertNew { table: "t".into(), row_id: String::new(), cells: vec![] };
-        let writes = [insert("7"), delete, Write::RaiseEdition { to: 2 }, generate];
-        assert_eq!(catch_up(writes.map(|write| vec![write]).into()).await, ["1"]);
-    }
-
-    /// Applies entries of one batch each; returns the state of the replica.
-    async fn replica(batches: Vec<Batch>) -> io::Result<String> {
-        Ok(format!("{:?}", apply_all(batches).await?.digest().unwrap()))
-    }
-
-    async fn apply_all(batches: Vec<Batch>) -> io::Result<View> {
-        let store = Store::in_memory().unwrap();
-        let mut applier = Applier::new(1, Stores::new(store.clone()), watch::Sender::new(0), ReplicaHashes::default());
-        let entry = |(index, batch)| Entry::new(LogId::new_term_index(1, index), EntryPayload::Normal(batch));
-        let entries = (0..).zip(batches).map(entry).map(|entry| Ok((entry, None)));
-        applier.apply(stream::iter(entries)).await?;
-        Ok(store.view())
-    }
-
-    /// A write whose time is part of the replica's state.
-    fn write(key: &str, at_ms: u64) -> Batch {
-        let key = Some(IdempotencyKey { key: key.into(), digest: 1 });
-        let item = Item::Write(Proposal { write: Write::DropTable { name: "t".into() }, key, at_ms });
-        item.encode().unwrap().into()
-    }
-
-    #[tokio::test]
-    async fn the_leaders_time_holds_for_all_items_of_its_batch() {
-        let both = |a: Batch, b: Batch| Batch::from([a.items, b.items].concat());
-        let own = replica(vec![both(write("a", 5), write("b", 5))]).await.unwrap();
-        let leaders = Batch { at_ms: Some(5), ..both(write("a", 7), write("b", 900)) };
-        assert_eq!(replica(vec![leaders]).await.unwrap(), own);
-        assert_ne!(replica(vec![both(write("a", 7), write("b", 900))]).await.unwrap(), own);
-    }
-
-    #[tokio::test]
-    async fn an_unknown_write_stops_the_replica_and_asks_for_a_newer_release() {
-        let refused =
-            |bytes: Vec<u8>| async { replica(vec![write("a", 5), bytes.into()]).await.unwrap_err().to_string() };
-        let newer = "a newer release of ddb wrote the log, start that one: entry 1 has a write of an unknown kind";
-        assert_eq!(refused(vec![2, 0, 0, 0, 0, 99]).await, newer);
-        let damaged = "the log is damaged: an item of entry 1 is invalid";
-        assert!(refused(vec![9, 0, 0, 0, 0, 99]).await.starts_with(damaged));
-    }
-}
+mod tests;

@@ -18,8 +18,8 @@ const BATCH_BYTES: u64 = 24 << 20;
 const MAX_WAIT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The pause between two checkpoints that find no space.
-const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
+/// The pause between two attempts that find no space.
+pub(super) const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
 
 /// The memory of an ordinary batch.
 pub(crate) fn ordinary() -> BatchMemory {

@@ -35,7 +35,7 @@ impl Group {
         let leader = core.health.borrow().serving();
         let leader =
             leader.filter(|leader| *leader != core.disk() && !core.is_fenced()).ok_or(Refusal::NotLeader(None))?;
-        let (link, request) = (core.network.service(leader), Request::Delegate(request));
+        let (link, request) = (core.network.service(leader), Request::Delegate(request).in_database(self.database.id));
         tokio::select! {
             biased;
             response = link.call_watched(&request, deadline) => match response {

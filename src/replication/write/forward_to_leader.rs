@@ -41,7 +41,8 @@ impl GroupState {
         count: usize,
         place: InFlightPermit,
     ) -> Result<Answers, Refusal> {
-        self.send_to_leader(Request::Forward(count as u32, batch), place).await
+        let database = batch.database;
+        self.send_to_leader(Request::Forward(count as u32, batch).in_database(database), place).await
     }
 
     /// Sends a replica's write alone, as it may have to wait in the leader's gate while others pass.
@@ -65,7 +66,10 @@ impl GroupState {
             };
             let wait = until.saturating_duration_since(Instant::now()).min(GATE_WAIT);
             match self
-                .send_to_leader(Request::ForwardGated { item: item.clone(), scope: scope.clone(), wait }, place)
+                .send_to_leader(
+                    Request::ForwardGated { item: item.clone(), scope: scope.clone(), wait }.in_database(database.id),
+                    place,
+                )
                 .await
             {
                 Err(Refusal::Refused(failure)) if failure.code == Code::Timeout && Instant::now() < until => {}

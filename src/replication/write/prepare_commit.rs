@@ -50,7 +50,7 @@ impl Group {
         }
         enter_large_stage("preparing").await;
         let request = PrepareRequest { index: *core.applied.borrow(), actor: actor.clone(), steps: steps.into() };
-        let message = Request::Prepare(Box::new(request.clone()));
+        let message = Request::Prepare(Box::new(request.clone())).in_database(self.database.id);
         let peers = core.network.book().nodes().into_values().filter(|disk| *disk != core.disk());
         let calls = peers.map(async |peer| drop(core.network.service(peer).call_watched(&message, until).await));
         let (mut others, mut own) =

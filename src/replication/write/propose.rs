@@ -111,6 +111,9 @@ impl Group {
         // Until when to try again at nodes that seem to lead, but answer that they do not.
         let mut refused_until: Option<Instant> = None;
         loop {
+            if let Err(closed) = self.database.check_open(&self.core.stores) {
+                return Err(open.unwrap_or(closed));
+            }
             let leader = match refused_until {
                 Some(until) if until <= Instant::now() => None,
                 _ => self.leader(leader_until).await,

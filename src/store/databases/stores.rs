@@ -1,97 +1,228 @@
-//! The stores of all databases, as the node's memory, disk and checkpoints see them: as one.
+//! The stores of all databases: opening them, finding one, and what they amount to for the node's memory and disk.
 
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
-use crate::{RaftMetadata, Store, StoreError};
-use ddb_model::WriteLimits;
+use super::files::{DatabaseFiles, current_file, file_name};
+use super::named_store::{NamedStore, stored_position};
+use crate::engine::lock;
+use crate::{Store, StoreError};
+use ddb_model::{DEFAULT_DATABASE_ID, DatabaseId, DatabaseList, Reason, WriteLimits};
 
-/// Clones share the stores. Its methods are those of `Store`, for all of them together.
+/// Clones share the stores. Methods with the names of `Store`'s answer for all of them together.
 #[derive(Clone)]
-pub struct Stores {
-    default: Store,
+pub struct Stores(pub(super) Arc<Shared>);
+
+pub(super) struct Shared {
+    pub(super) default: Store,
+    pub(super) files: DatabaseFiles,
+    /// Held while a batch or a snapshot changes the stores, and before any of their own locks.
+    pub(super) changing: Mutex<()>,
+    /// Never held while a store is written.
+    named: RwLock<NamedStores>,
+    /// The memory of each store, once it is set.
+    memory_bytes: Mutex<Option<usize>>,
+}
+
+#[derive(Default)]
+pub(super) struct NamedStores {
+    pub(super) list: Arc<DatabaseList>,
+    /// A store for each database in the list.
+    pub(super) listed: BTreeMap<DatabaseId, Arc<NamedStore>>,
+    /// Those of purged databases, until their purge is durable.
+    pub(super) purged: Vec<Arc<NamedStore>>,
+}
+
+impl NamedStores {
+    /// The store of a database that takes requests.
+    pub(super) fn in_use(&self, id: DatabaseId) -> Result<&Arc<NamedStore>, Reason> {
+        let (database, store) = self.list.get(id).zip(self.listed.get(&id)).ok_or(Reason::DatabasePurged {})?;
+        database.check_not_dropped().map(|()| store)
+    }
+
+    pub(super) fn with_files(&self) -> impl Iterator<Item = &Arc<NamedStore>> {
+        self.listed.values().chain(&self.purged)
+    }
+
+    /// What they add to the running checksum of `default`.
+    pub(super) fn checksum_terms(&self) -> u64 {
+        self.listed.values().map(|named| named.checksum_term()).fold(0, u64::wrapping_add)
+    }
 }
 
 #[doc(hidden)]
 impl Stores {
+    /// The stores of a replay from the beginning, or from a `default` that lists no databases. It keeps new ones in memory.
     pub fn new(default: Store) -> Stores {
-        Stores { default }
+        Stores::with_files(default, DatabaseFiles::Memory)
+    }
+
+    fn with_files(default: Store, files: DatabaseFiles) -> Stores {
+        let (changing, named, memory_bytes) = Default::default();
+        Stores(Arc::new(Shared { default, files, changing, named, memory_bytes }))
+    }
+
+    /// Opens the databases that `default` lists, which has applied the log up to `index`. It changes no contents.
+    ///
+    /// # Errors
+    /// A file is missing, damaged, or older than `default`.
+    pub fn open(default: Store, files: DatabaseFiles, index: u64) -> Result<Stores, StoreError> {
+        let (view, names) = (default.view(), files.list()?);
+        let stores = Stores::with_files(default, files);
+        let files = &stores.0.files;
+        let mut named = NamedStores { list: Arc::new(view.databases()?), ..NamedStores::default() };
+        for database in &named.list.databases {
+            let unfit = |file: &str, state: &str| {
+                let advice = "put it back as it was when the node last ran";
+                StoreError::damaged(
+                    &files.shown(file),
+                    format!("this file of database \"{}\" is {state}; {advice}", database.name),
+                )
+            };
+            let file =
+                current_file(&names, database.id, index).ok_or_else(|| unfit(&file_name(database.id, 0), "gone"))?;
+            let own = stores.adopt(database.id, files.open(&file)?, file)?;
+            if own.position() < stored_position(&view, database.id)? {
+                return Err(unfit(&own.file, "older than the node's other files"));
+            }
+            own.store.set_access(view.access().in_database(&database.name));
+            named.listed.insert(database.id, own);
+        }
+        stores.change_named(|own| *own = named);
+        Ok(stores)
+    }
+
+    /// Removes the files that are not in use: those of a purge, of a snapshot, or of a creation that the log will repeat.
+    pub fn remove_leftovers(&self) -> Result<(), StoreError> {
+        let mut names = self.0.files.list()?;
+        names.retain(|name| self.named().with_files().all(|named| named.file != *name));
+        self.0.files.remove(&names)
+    }
+
+    /// Gives the store of a named database the settings of this node.
+    pub(super) fn adopt(&self, id: DatabaseId, store: Store, file: String) -> Result<Arc<NamedStore>, StoreError> {
+        store.share_waiters(&self.0.default);
+        store.set_write_limits(self.0.default.view().write_limits());
+        if let Some(bytes) = *lock(&self.0.memory_bytes) {
+            store.set_memory(bytes);
+        }
+        NamedStore::new(id, store, file).map(Arc::new)
+    }
+
+    pub(super) fn named(&self) -> RwLockReadGuard<'_, NamedStores> {
+        self.0.named.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn change_named<T>(&self, change: impl FnOnce(&mut NamedStores) -> T) -> T {
+        change(&mut self.0.named.write().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// The store of the database `default`. It also has the cluster's members and users, and the position in the log.
     pub fn default_store(&self) -> &Store {
-        &self.default
+        &self.0.default
     }
 
-    fn all(&self) -> impl Iterator<Item = &Store> {
-        std::iter::once(&self.default)
+    /// The named databases.
+    pub fn list(&self) -> Arc<DatabaseList> {
+        self.named().list.clone()
+    }
+
+    /// The store of a database. A snapshot replaces those of the named ones by others.
+    ///
+    /// # Errors
+    /// It is dropped, or there is none with this id.
+    pub fn get(&self, id: DatabaseId) -> Result<Store, Reason> {
+        if id == DEFAULT_DATABASE_ID {
+            return Ok(self.0.default.clone());
+        }
+        self.named().in_use(id).map(|named| named.store.clone())
+    }
+
+    /// The log index of the last entry that any named store has. Only after a crash can `default` be behind that.
+    pub fn last_index(&self) -> u64 {
+        self.named().listed.values().map(|named| named.position()).max().unwrap_or(0)
+    }
+
+    /// Whether a named database has the entry with this index already, so that its writes must be left out.
+    pub fn has_applied(&self, id: DatabaseId, index: u64) -> bool {
+        id != DEFAULT_DATABASE_ID && self.named().listed.get(&id).is_some_and(|named| named.has_applied(Some(index)))
+    }
+
+    fn fold<T>(&self, only_dirty: bool, first: T, add: impl FnMut(T, &Store) -> T) -> T {
+        let named = self.named();
+        let others = named.with_files().filter(|named| !only_dirty || named.is_dirty()).map(|named| &named.store);
+        std::iter::once(&self.0.default).chain(others).fold(first, add)
+    }
+
+    fn any(&self, test: impl Fn(&Store) -> bool) -> bool {
+        self.fold(false, false, |found, store| found || test(store))
     }
 
     pub fn set_memory(&self, bytes: usize) {
-        self.default.set_memory(bytes);
+        *lock(&self.0.memory_bytes) = Some(bytes);
+        self.fold(false, (), |(), store| store.set_memory(bytes));
     }
 
     pub fn set_write_limits(&self, limits: WriteLimits) {
-        self.all().for_each(|store| store.set_write_limits(limits));
+        self.fold(false, (), |(), store| store.set_write_limits(limits));
     }
 
     pub fn pending_bytes(&self) -> usize {
-        self.all().map(Store::pending_bytes).sum()
+        self.fold(true, 0, |sum, store| sum + store.pending_bytes())
     }
 
     pub fn backlog(&self) -> usize {
-        self.all().map(Store::backlog).sum()
+        self.fold(true, 0, |sum, store| sum + store.backlog())
     }
 
     pub fn checkpoint_pressure(&self) -> f64 {
-        self.all().map(Store::checkpoint_pressure).sum()
+        self.fold(true, 0.0, |sum, store| sum + store.checkpoint_pressure())
     }
 
     pub fn write_delay(&self, written: usize) -> Duration {
-        self.default.write_delay(written)
+        self.0.default.write_delay_at(self.backlog(), written)
     }
 
     pub fn is_overloaded(&self) -> bool {
-        self.all().any(Store::is_overloaded)
+        self.0.default.is_overloaded_at(self.backlog()) && !self.is_applying_large()
     }
 
     pub fn is_applying_large(&self) -> bool {
-        self.all().any(Store::is_applying_large)
+        self.any(Store::is_applying_large)
     }
 
     pub fn has_large_backlog(&self) -> bool {
-        self.all().any(Store::has_large_backlog)
+        self.fold(true, false, |found, store| found || store.has_large_backlog())
     }
 
     pub fn is_untidy(&self) -> bool {
-        self.all().any(Store::is_untidy)
+        self.any(Store::is_untidy)
     }
 
     pub fn is_file_replaced(&self) -> bool {
-        self.all().any(Store::is_file_replaced)
+        // The file of a purged database is removed while its store is still open.
+        self.0.default.is_file_replaced() || self.named().listed.values().any(|named| named.store.is_file_replaced())
     }
 
     pub fn disk_bytes(&self) -> u64 {
-        self.all().map(Store::disk_bytes).sum()
+        self.fold(false, 0, |sum, store| sum + store.disk_bytes())
     }
 
     /// As `View::data_bytes`.
     pub fn data_bytes(&self) -> u64 {
-        self.all().map(|store| store.view().data_bytes()).sum()
+        self.fold(false, 0, |sum, store| sum + store.view().data_bytes())
     }
 
+    /// The free pages of a file serve only its own database, so this is the least of any.
     pub fn reusable_bytes(&self) -> u64 {
-        self.default.reusable_bytes()
+        self.fold(false, u64::MAX, |least, store| least.min(store.reusable_bytes()))
     }
 
     pub fn disk_cost(&self) -> (u64, u64) {
-        self.all().map(Store::disk_cost).fold((0, 0), |sum, cost| (sum.0 + cost.0, sum.1 + cost.1))
-    }
-
-    pub fn checkpoint(&self) -> Result<RaftMetadata, StoreError> {
-        self.default.checkpoint()
-    }
-
-    pub fn reopen_after_full_disk(&self) -> Result<bool, StoreError> {
-        self.default.reopen_after_full_disk()
+        self.fold(false, (0, 0), |(durable, pending), store| {
+            let own = store.disk_cost();
+            (durable + own.0, pending + own.1)
+        })
     }
 }

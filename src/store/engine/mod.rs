@@ -43,5 +43,5 @@ pub(crate) use page_checksums::ChecksummedFile;
 pub(crate) use page_cursor::PageCursor;
 pub(crate) use pairs::Pairs;
 pub(crate) use snapshot::{Merge, Schemas, Snapshot};
-pub(crate) use storage_engine::{Engine, lock};
+pub(crate) use storage_engine::{BeforeFlush, Engine, lock};
 pub(crate) use transaction::Transaction;

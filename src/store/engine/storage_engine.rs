@@ -4,9 +4,11 @@
 //! or the moment when a memtable becomes immutable), `present` (only for an instant: nothing reads a file or waits
 //! while holding it).
 
+mod shrink_file;
+
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, TryLockError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, TryLockError};
 use std::time::{Duration, Instant};
 
 use super::change_log::LogTail;
@@ -14,11 +16,10 @@ use super::database::{Database, ReadTransaction};
 use super::memory_budget::{DEFAULT_BYTES, MemoryBudget};
 use super::memtable::{Hashed, MemTable};
 use super::page_cache::SMALL_CACHE_BYTES;
-use super::shrink::{Copied, copy, is_sparse, least_used};
+use super::shrink::least_used;
 use super::snapshot::Snapshot;
 use super::transaction::Transaction;
 use crate::error::StoreError;
-use crate::files::new_file_for;
 use crate::tables::{Finished, keys};
 use ddb_disk::fail_point;
 use ddb_model::{AccessControl, AuthMode, WriteLimits};
@@ -27,6 +28,9 @@ use ddb_world::{is_throttled, stop_throttling, throttle};
 
 /// Removes garbage from the file; returns whether there is more.
 pub(crate) type CollectGarbage = fn(&mut Transaction) -> Result<bool, StoreError>;
+
+/// What has to be durable before a checkpoint is.
+pub(crate) type BeforeFlush<'a> = &'a dyn Fn() -> Result<(), StoreError>;
 
 /// Flushed memtables are merged up to this size. Merging larger ones would briefly double their memory.
 const MERGED_BYTES: usize = 12 << 20;
@@ -37,12 +41,6 @@ const CALM: f64 = 1e6;
 /// Write rate, in bytes per second, above which checkpoints are not throttled: pauses would only make the next one
 /// larger.
 const BRISK: f64 = 6e6;
-
-/// Shrinking the file stops once half of the write buffer is full, and is tried again after a while. Writes do not wait
-/// for it.
-const AGAIN: Duration = Duration::from_secs(600);
-/// The space that a large copy leaves free on the disk: twice what must stay free for writes.
-const LEAVES: usize = 128 << 20;
 
 /// Whether the database can be written.
 #[derive(PartialEq, Eq)]
@@ -73,7 +71,9 @@ pub(crate) struct Engine {
     collect_garbage: CollectGarbage,
     disk: Mutex<Writable>,
     /// The number of callers that wait for the disk and are urgent, such as a node that is stopping.
-    waiting: AtomicUsize,
+    waiting: Arc<AtomicUsize>,
+    /// The same for the engine within whose checkpoints its own run, if there is one.
+    outer_waiting: OnceLock<Arc<AtomicUsize>>,
     /// Whether the next checkpoint has work even without new writes.
     untidy: AtomicBool,
     /// Whether a write has found no space. redb must then be reopened for the next one; views still read its pages.
@@ -102,7 +102,7 @@ impl Engine {
         let present = Snapshot::of(base, 0)?;
         let (health, began) = (Health::Good, Instant::now());
         let disk = Mutex::new(Writable { disk, health, has_garbage: true, began, dense, tried: None });
-        let (waiting, untidy) = (AtomicUsize::new(0), AtomicBool::new(false));
+        let (waiting, untidy) = (Arc::default(), AtomicBool::new(false));
         let (writing, present) = (Mutex::new(()), RwLock::new(Arc::new(present)));
         let (is_closed, memory_bytes, is_batch_large) = Default::default();
         let engine = Engine {
@@ -110,6 +110,7 @@ impl Engine {
             collect_garbage,
             disk,
             waiting,
+            outer_waiting: OnceLock::new(),
             untidy,
             is_closed,
             memory_bytes,
@@ -128,6 +129,10 @@ impl Engine {
 
     pub(crate) fn set_write_limits(&self, limits: WriteLimits) {
         self.change_present(|present| present.write_limits = limits);
+    }
+
+    pub(crate) fn set_access(&self, access: Arc<AccessControl>) {
+        self.change_present(|present| present.access = access);
     }
 
     pub(crate) fn is_closed(&self) -> bool {
@@ -161,6 +166,14 @@ impl Engine {
         self.untidy.load(Ordering::Relaxed)
     }
 
+    pub(crate) fn share_waiters(&self, outer: &Engine) {
+        self.outer_waiting.get_or_init(|| outer.waiting.clone());
+    }
+
+    fn has_waiters(&self) -> bool {
+        self.outer_waiting.get().into_iter().chain([&self.waiting]).any(|count| count.load(Ordering::Relaxed) > 0)
+    }
+
     fn lock_disk(&self) -> MutexGuard<'_, Writable> {
         let hurried = usize::from(!is_throttled());
         self.waiting.fetch_add(hurried, Ordering::Relaxed);
@@ -176,8 +189,8 @@ impl Engine {
     }
 
     /// How long to pause after `written` bytes, so that the current checkpoint keeps up.
-    pub(crate) fn write_delay(&self, written: usize) -> Duration {
-        let delay = self.budget().write_delay(self.backlog(), written);
+    pub(crate) fn write_delay(&self, backlog: usize, written: usize) -> Duration {
+        let delay = self.budget().write_delay(backlog, written);
         if !delay.is_zero() && matches!(self.disk.try_lock(), Err(TryLockError::WouldBlock)) {
             delay
         } else {
@@ -235,13 +248,8 @@ impl Engine {
         });
     }
 
-    /// Makes everything durable that was committed before the call.
-    pub(crate) fn checkpoint(&self) -> Result<(), StoreError> {
-        self.checkpoint_and_keep(self.budget().flushed_memtables())
-    }
-
-    /// As `checkpoint`; keeps up to `keep` bytes in memory as a read cache.
-    pub(crate) fn checkpoint_and_keep(&self, keep: usize) -> Result<(), StoreError> {
+    /// Makes everything durable that was committed before the call, and keeps up to `keep` bytes in memory as a read cache.
+    pub(crate) fn checkpoint_after(&self, keep: usize, before_flush: BeforeFlush<'_>) -> Result<(), StoreError> {
         let mut disk = self.lock_disk();
         match disk.health {
             Health::Good if self.is_closed() => return Err(StoreError::NoSpace { file: disk.disk.file().into() }),
@@ -255,63 +263,17 @@ impl Engine {
         }
         if self.snapshot().sealed.is_some() {
             // An earlier checkpoint failed. Its memtable is flushed first, so that there are never more than two.
+            before_flush()?;
             self.flush(&mut disk, keep)?;
         }
         self.seal(keep);
+        before_flush()?;
         self.flush(&mut disk, keep)?;
         // Not if somebody waits for this checkpoint, such as a node that is stopping.
         if rate < CALM && is_throttled() {
             self.shrink(&mut disk)?;
         }
         self.untidy.store(disk.has_garbage || self.is_too_large(&disk), Ordering::Relaxed);
-        Ok(())
-    }
-
-    fn is_too_large(&self, own: &Writable) -> bool {
-        let base = self.snapshot().base.clone();
-        self.path.is_some() && !own.dense && is_sparse(base.bytes(), base.used())
-    }
-
-    /// If the file is much larger than its contents, copies them to a new file that replaces it. Batches and views
-    /// continue in the meantime, and callers that wait for the disk go first.
-    fn shrink(&self, own: &mut Writable) -> Result<(), StoreError> {
-        let Some(path) = &self.path else { return Ok(()) };
-        if own.has_garbage || !self.is_too_large(own) || own.tried.is_some_and(|tried| tried.elapsed() < AGAIN) {
-            return Ok(());
-        }
-        let base = self.snapshot().base.clone();
-        // A copy that is large for the disk leaves the space that the log and other writes need. A small one may be
-        // what frees a full disk.
-        let used = base.used() as usize;
-        let leaves = if self.check_space(own.disk.file(), used * 8).is_ok() { 0 } else { LEAVES };
-        // Changes that wait in memory need space on the disk, too.
-        let goes_on = || {
-            let bytes = self.snapshot().pending_bytes();
-            let has_room = self.check_space(own.disk.file(), bytes + leaves).is_ok();
-            has_room && bytes < self.budget().write_buffer() / 2 && self.waiting.load(Ordering::Relaxed) == 0
-        };
-        let copied = self.check_space(own.disk.file(), used + leaves).and_then(|()| {
-            own.tried = Some(Instant::now());
-            let (new, temporary) = new_file_for(path)?;
-            Ok((copy(&base, &new, goes_on)?, new, temporary))
-        });
-        match copied {
-            Ok((Copied::Whole, mut new, temporary)) => {
-                own.health = Health::Unknown;
-                temporary.rename(path).map_err(|error| StoreError::io(own.disk.file(), error))?;
-                new.set_file(own.disk.file());
-                let small = new.base()?;
-                own.disk = new;
-                own.health = Health::Good;
-                (own.dense, own.tried) = (is_sparse(small.bytes(), small.used()), None);
-                self.move_cache_to(&small);
-                let _old = self.change_present(|present| std::mem::replace(&mut present.base, small));
-            }
-            Ok((Copied::Dense, ..)) => own.dense = true,
-            Err(damaged @ StoreError::Damaged { .. }) => return Err(damaged),
-            // The file is unchanged.
-            Ok((Copied::Stopped, ..)) | Err(_) => {}
-        }
         Ok(())
     }
 
@@ -426,7 +388,7 @@ impl Engine {
     /// Throttles a checkpoint, until somebody waits for it, or the next one has as much to write. The latter is only
     /// checked with `look`.
     fn pause(&self, look: bool) {
-        if self.waiting.load(Ordering::Relaxed) > 0 || (look && self.is_outrun()) {
+        if self.has_waiters() || (look && self.is_outrun()) {
             stop_throttling();
         }
         throttle();

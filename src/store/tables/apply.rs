@@ -18,7 +18,7 @@ use super::rows::ChildIndexes;
 use super::rows::KeyedExecutor as _;
 use super::schema::restore;
 use super::shards::shard_catalog;
-use super::{archive_slots, idempotency, keys, limits, users};
+use super::{archive_slots, databases, idempotency, keys, limits, users};
 use crate::error::StoreError;
 use ddb_mutants::{Mutant, on};
 
@@ -151,7 +151,17 @@ pub(crate) fn apply_write(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &
 
 fn execute(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &Write) -> Result<Outcome, StoreError> {
     match write {
-        Write::RaiseEdition { to } => return raise_edition(catalog, batch, *to),
+        _ if catalog.access.database().is_some() && write.is_of_cluster() => {
+            return Ok(Err(Reason::WriteOfCluster {}.into()));
+        }
+        Write::Shard(_) if catalog.shard.is_none() && !databases::list(batch)?.databases.is_empty() => {
+            return Ok(Err(Reason::ShardsBesideDatabases {}.into()));
+        }
+        Write::Database(step) => return databases::apply(catalog, batch, step),
+        Write::RaiseEdition { to } => {
+            raise_edition(catalog, batch, *to)?;
+            return Ok(Ok(Applied { revision: catalog.counters.revision, effect: Effect::Built }));
+        }
         Write::Restore(part) => return restore::apply(catalog, batch, part),
         Write::SetMembers { after, members } => return set_members(catalog, batch, *after, members),
         Write::TrimHistory { through } => return history::trim(catalog, batch, *through),
@@ -181,7 +191,7 @@ fn execute(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &Write) -> Resul
 }
 
 /// Applies the following writes with edition `to`, unless they already are.
-fn raise_edition(catalog: &mut Catalog, batch: &mut Batch<'_>, to: u32) -> Result<Outcome, StoreError> {
+pub(super) fn raise_edition(catalog: &mut Catalog, batch: &mut Batch<'_>, to: u32) -> Result<(), StoreError> {
     if to > catalog.edition {
         catalog.edition = to;
         Arc::make_mut(&mut catalog.access).edition = to;
@@ -194,7 +204,7 @@ fn raise_edition(catalog: &mut Catalog, batch: &mut Batch<'_>, to: u32) -> Resul
             history::begin_timeline(catalog, batch)?;
         }
     }
-    Ok(Ok(Applied { revision: catalog.counters.revision, effect: Effect::Built }))
+    Ok(())
 }
 
 /// Replaces the stored members if they still have version `after`.
@@ -276,6 +286,7 @@ impl WriteExecutor<'_, '_> {
             | Write::Restore(_)
             | Write::SetMembers { .. }
             | Write::Shard(_)
+            | Write::Database(_)
             | Write::Archive(_) => Err(Reason::ReadChanged {}.into()),
             Write::TrimHistory { .. } | Write::LimitHistory(_) | Write::Continue { .. } | Write::Access(_) => {
                 Err(Reason::ReadChanged {}.into())

@@ -1,6 +1,6 @@
 //! The layout of the store's keys. The first byte of a key is its key space.
 
-use ddb_model::{RowKey, TokenDigest};
+use ddb_model::{DatabaseId, RowKey, TokenDigest};
 
 /// Counters and metadata.
 pub(crate) const META: u8 = 1;
@@ -70,6 +70,21 @@ pub(crate) fn members() -> Vec<u8> {
 /// The continuous archives, by id; absent until there was one.
 pub(crate) fn archives() -> Vec<u8> {
     vec![META, b'r']
+}
+
+/// The list of named databases; absent until there was one. Since edition 7, like the next two.
+pub(crate) fn databases() -> Vec<u8> {
+    vec![META, b'd']
+}
+
+/// The log index of the last entry that has changed a named database. Both its own store and that of `default` have it.
+pub(crate) fn database_position(id: DatabaseId) -> Vec<u8> {
+    joined(META, b"dp", &id.to_be_bytes())
+}
+
+/// The last revision of the purged database with this name.
+pub(crate) fn purged_revision(name: &str) -> Vec<u8> {
+    joined(META, b"dr", name.as_bytes())
 }
 
 /// The applied log id of the caller.

@@ -9,6 +9,7 @@ mod catalog_summary;
 mod cells;
 mod change_log;
 mod cost_meter;
+pub(crate) mod databases;
 mod existing_keys;
 pub(crate) mod garbage_collection;
 pub(crate) mod idempotency;

@@ -60,7 +60,7 @@ pub(crate) fn restore(
     batch: &mut Batch<'_>,
     restored: &AccessControl,
 ) -> Result<bool, StoreError> {
-    if !catalog.access.users.is_empty() || restored.users.is_empty() {
+    if catalog.access.database().is_some() || !catalog.access.users.is_empty() || restored.users.is_empty() {
         return Ok(false);
     }
     let mut next = restored.clone();

@@ -18,6 +18,7 @@ pub use stream::LONGEST_FRAME;
 
 pub(crate) use export::ReplicatedPairs;
 pub(crate) use receive::{Temporary, directory};
+pub(crate) use stream::bad;
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) use stream::{Frame, FrameWriter, end_frame, parse};

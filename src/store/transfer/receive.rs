@@ -87,24 +87,33 @@ impl Receiver {
     /// # Errors
     /// `BadSnapshot` if the stream is not valid; a full or failing disk. Then drop the receiver.
     pub fn write(&mut self, chunk: &[u8]) -> Result<(), StoreError> {
+        match self.write_until_end(chunk)? {
+            Some(rest) if !rest.is_empty() => Err(bad("it has data after its end")),
+            _ => Ok(()),
+        }
+    }
+
+    /// As `write`. Once the stream has ended, it returns the bytes that follow.
+    pub(crate) fn write_until_end(&mut self, chunk: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         let mut waiting = std::mem::take(&mut self.waiting);
         waiting.extend_from_slice(chunk);
         let mut used = 0;
-        while let Some((frame, length)) = parse(&waiting[used..])? {
+        while !self.ended
+            && let Some((frame, length)) = parse(&waiting[used..])?
+        {
             self.take(frame)?;
             used += length;
         }
         waiting.drain(..used);
-        if self.ended && !waiting.is_empty() {
-            return Err(bad("it has data after its end"));
+        if self.ended {
+            return Ok(Some(waiting));
         }
         self.waiting = waiting;
-        Ok(())
+        Ok(None)
     }
 
     fn take(&mut self, frame: Frame<'_>) -> Result<(), StoreError> {
         let pairs = match frame {
-            _ if self.ended => return Err(bad("it has data after its end")),
             Frame::Pairs(pairs) => pairs,
             Frame::End(count) if count == self.count => {
                 self.ended = true;

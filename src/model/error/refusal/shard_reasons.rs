@@ -137,6 +137,34 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     WrongDimensions { table: String, column: String, row_id: String, found: u64, expected: u64 } CheckViolation
         "row \"{row_id}\" of table \"{table}\" does not fit the vector index of column \"{column}\": \
          dimensions are different: {found} != {expected}" nothing written;
+
+    // Databases, from edition 7 on.
+    /// No database has this name.
+    DatabaseNotFound { database: String } DatabaseNotFound "database \"{database}\" does not exist";
+    /// The database is dropped, and still has its data.
+    DatabaseDropped { database: String } DatabaseNotFound "database \"{database}\" was dropped";
+    /// The database of a write has been purged since it was proposed.
+    DatabasePurged {} DatabaseNotFound "the database no longer exists" nothing written;
+    /// The name of a new database is invalid.
+    BadDatabaseName { database: String } BadName "\"{database}\" is not a valid name for a database" nothing created;
+    /// Another database has it.
+    DatabaseExists { database: String } DatabaseExists "database \"{database}\" already exists" nothing created;
+    /// A dropped one has it.
+    DatabaseNameKept { database: String } DatabaseExists
+        "database \"{database}\" was dropped, and keeps its name until it is purged" nothing created;
+    /// A database that is in use would be purged.
+    DatabaseNotDropped { database: String } DatabaseExists
+        "database \"{database}\" has to be dropped before it is purged" nothing changed;
+    /// `default` would be dropped.
+    DefaultDatabaseStays {} BadRequest "database \"default\" cannot be dropped" nothing changed;
+    /// The cluster has the maximum number of databases.
+    TooManyDatabases { most: u64 } TooLarge
+        "a cluster can have at most {most} databases, including dropped ones" nothing created;
+    /// A cluster would get both.
+    ShardsBesideDatabases {} ShardInUse "a cluster has either shards or named databases" nothing changed
+        hint "use a cluster of its own";
+    /// A named database would change what belongs to the cluster.
+    WriteOfCluster {} BadRequest "only database \"default\" has the cluster's users, nodes and archives" nothing changed;
 } } }
 
 pub(super) use with_shard_reasons;

@@ -1,0 +1,182 @@
+//! The named databases of a cluster, which the store of `default` lists, and the writes that change that list.
+
+use serde::{Deserialize, Serialize};
+
+use super::database::{DEFAULT_DATABASE, check_database_name};
+use crate::{Reason, excerpt};
+
+/// Stands for a database in the log and in the names of files. No other database ever gets the same one.
+pub type DatabaseId = u32;
+
+/// The id of `default`.
+pub const DEFAULT_DATABASE_ID: DatabaseId = 0;
+
+/// The most databases of a cluster, with `default` and the dropped ones.
+pub const MAX_DATABASES: usize = 100;
+
+/// A change of the list. It takes no revision.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DatabaseStep {
+    /// Adds an empty database with this name.
+    Create(String),
+    /// Makes it refuse all requests, and keeps its data.
+    Drop(String),
+    /// Takes that back.
+    Undrop(String),
+    /// Removes a dropped database with its data.
+    Purge(String),
+}
+
+/// A database other than `default`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NamedDatabase {
+    /// Its id.
+    pub id: DatabaseId,
+    /// Its name.
+    pub name: String,
+    /// When it was created, in milliseconds since 1970.
+    pub created_ms: u64,
+    /// When it was dropped, if it is.
+    pub dropped_ms: Option<u64>,
+}
+
+/// The named databases, with the dropped ones.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DatabaseList {
+    /// The id of the newest database, which may have been purged.
+    pub last_id: DatabaseId,
+    /// In the order of their ids.
+    pub databases: Vec<NamedDatabase>,
+}
+
+impl NamedDatabase {
+    /// Refuses a request to a dropped database.
+    ///
+    /// # Errors
+    /// It is dropped.
+    pub fn check_not_dropped(&self) -> Result<(), Reason> {
+        self.dropped_ms.map_or(Ok(()), |_| Err(Reason::DatabaseDropped { database: self.name.clone() }))
+    }
+}
+
+impl DatabaseList {
+    /// The database with this id.
+    pub fn get(&self, id: DatabaseId) -> Option<&NamedDatabase> {
+        self.databases.binary_search_by_key(&id, |database| database.id).ok().map(|at| &self.databases[at])
+    }
+
+    /// The database with this name.
+    ///
+    /// # Errors
+    /// There is none.
+    pub fn find(&self, name: &str) -> Result<&NamedDatabase, Reason> {
+        self.position(name).map(|at| &self.databases[at])
+    }
+
+    fn position(&self, name: &str) -> Result<usize, Reason> {
+        let found = self.databases.iter().position(|database| database.name == name);
+        found.ok_or_else(|| Reason::DatabaseNotFound { database: excerpt(name, 80) })
+    }
+
+    /// Applies a step at this time.
+    ///
+    /// # Errors
+    /// It is refused, and nothing has changed.
+    pub fn apply(&mut self, step: &DatabaseStep, now_ms: u64) -> Result<(), Reason> {
+        match step {
+            DatabaseStep::Create(name) => self.create(name, now_ms)?,
+            DatabaseStep::Drop(name) | DatabaseStep::Purge(name) if name == DEFAULT_DATABASE => {
+                return Err(Reason::DefaultDatabaseStays {});
+            }
+            DatabaseStep::Drop(name) => {
+                let at = self.position(name)?;
+                self.databases[at].check_not_dropped()?;
+                self.databases[at].dropped_ms = Some(now_ms);
+            }
+            DatabaseStep::Undrop(name) if name == DEFAULT_DATABASE => {}
+            DatabaseStep::Undrop(name) => {
+                let at = self.position(name)?;
+                self.databases[at].dropped_ms = None;
+            }
+            DatabaseStep::Purge(name) => {
+                let at = self.position(name)?;
+                if self.databases[at].dropped_ms.is_none() {
+                    return Err(Reason::DatabaseNotDropped { database: name.clone() });
+                }
+                self.databases.remove(at);
+            }
+        }
+        Ok(())
+    }
+
+    fn create(&mut self, name: &str, now_ms: u64) -> Result<(), Reason> {
+        check_database_name(name).map_err(|_| Reason::BadDatabaseName { database: excerpt(name, 80) })?;
+        let existing = self.find(name).ok();
+        if existing.is_some_and(|database| database.dropped_ms.is_some()) {
+            return Err(Reason::DatabaseNameKept { database: name.into() });
+        }
+        if existing.is_some() || name == DEFAULT_DATABASE {
+            return Err(Reason::DatabaseExists { database: name.into() });
+        }
+        let id = self.last_id.checked_add(1).filter(|_| self.databases.len() + 1 < MAX_DATABASES);
+        self.last_id = id.ok_or(Reason::TooManyDatabases { most: MAX_DATABASES as u64 })?;
+        self.databases.push(NamedDatabase {
+            id: self.last_id,
+            name: name.into(),
+            created_ms: now_ms,
+            dropped_ms: None,
+        });
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::DatabaseStep::{Create, Drop, Purge, Undrop};
+    use super::*;
+    use crate::{Failure, Refusal};
+
+    type Step = fn(String) -> DatabaseStep;
+
+    fn apply(list: &mut DatabaseList, step: Step, name: &str) -> &'static str {
+        let before = list.clone();
+        let result = list.apply(&step(name.into()), 7);
+        assert!(result.is_ok() || *list == before);
+        result.map_or_else(|reason| Failure::from(Refusal::from(reason)).code.as_str(), |()| "ok")
+    }
+
+    #[test]
+    fn only_a_dropped_database_is_purged_and_its_id_is_never_reused() {
+        let mut list = DatabaseList::default();
+        let steps: [(Step, _, _); 14] = [
+            (Create, "Shop", "bad_name"),
+            (Create, "default", "database_exists"),
+            (Drop, "default", "bad_request"),
+            (Drop, "shop", "database_not_found"),
+            (Create, "shop", "ok"),
+            (Create, "shop", "database_exists"),
+            (Purge, "shop", "database_exists"),
+            (Drop, "shop", "ok"),
+            (Drop, "shop", "database_not_found"),
+            (Create, "shop", "database_exists"),
+            (Undrop, "shop", "ok"),
+            (Drop, "shop", "ok"),
+            (Purge, "shop", "ok"),
+            (Create, "shop", "ok"),
+        ];
+        for (at, (step, name, expected)) in steps.into_iter().enumerate() {
+            assert_eq!(apply(&mut list, step, name), expected, "step {at}");
+        }
+        assert_eq!((list.find("shop").map(|shop| shop.id), list.get(1)), (Ok(2), None));
+    }
+
+    #[test]
+    fn the_limit_counts_default_and_dropped_databases() {
+        let mut list = DatabaseList::default();
+        (1..MAX_DATABASES).for_each(|number| assert_eq!(apply(&mut list, Create, &number.to_string()), "ok"));
+        apply(&mut list, Drop, "1");
+        assert_eq!(apply(&mut list, Create, "more"), "too_large");
+        apply(&mut list, Purge, "1");
+        assert_eq!(apply(&mut list, Create, "more"), "ok");
+    }
+}

@@ -1,0 +1,120 @@
+//! Finds the state of a database: by its name for a caller on this node, and by its id for a peer's request.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::database_state::DatabaseState;
+use crate::group::Group;
+use crate::group_state::GroupState;
+use crate::peer::{Refusal, Request, Response};
+use ddb_model::{Code, DEFAULT_DATABASE, DEFAULT_DATABASE_ID, DatabaseId, DatabaseList, Failure, Reason};
+use ddb_store::Stores;
+
+/// The states of a node's databases. That of a named one is made on first use, so an idle database has no tasks.
+pub(crate) struct Databases {
+    default: Arc<DatabaseState>,
+    named: Mutex<BTreeMap<DatabaseId, Arc<DatabaseState>>>,
+}
+
+fn failure(reason: Reason) -> Failure {
+    ddb_model::Refusal::from(reason).into()
+}
+
+impl Request {
+    /// The same request for a database.
+    pub(crate) fn in_database(self, id: DatabaseId) -> Request {
+        if id == DEFAULT_DATABASE_ID {
+            return self;
+        }
+        // Encoding into memory cannot fail, and a peer would refuse the empty request.
+        Request::InDatabase(id, postcard::to_extend(&self, Vec::with_capacity(self.size())).unwrap_or_default().into())
+    }
+}
+
+impl Databases {
+    pub(crate) fn new(default: Arc<DatabaseState>) -> Arc<Databases> {
+        Arc::new(Databases { default, named: Mutex::default() })
+    }
+
+    fn named(&self) -> MutexGuard<'_, BTreeMap<DatabaseId, Arc<DatabaseState>>> {
+        self.named.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn get(&self, core: &Arc<GroupState>, id: DatabaseId) -> Result<Arc<DatabaseState>, Reason> {
+        if id == DEFAULT_DATABASE_ID {
+            return Ok(self.default.clone());
+        }
+        let mut named = self.named();
+        let store = core.stores.get(id)?;
+        if let Some(known) = named.get(&id).filter(|known| known.store.is_same(&store)) {
+            return Ok(known.clone());
+        }
+        let state = DatabaseState::start(core, id, store);
+        named.insert(id, state.clone());
+        Ok(state)
+    }
+
+    /// Lets go of the stores that were dropped or replaced, so that their files can be freed.
+    pub(crate) fn forget_closed(&self, stores: &Stores) {
+        self.named().retain(|_, state| state.check_open(stores).is_ok());
+    }
+
+    /// The database that a peer's request is for, and the request itself.
+    ///
+    /// # Errors
+    /// The answer if this node cannot take it.
+    pub(crate) fn addressed_by(
+        &self,
+        core: &Arc<GroupState>,
+        request: Request,
+    ) -> Result<(Arc<DatabaseState>, Request), Box<Response>> {
+        let Request::InDatabase(id, encoded) = request else { return Ok((self.default.clone(), request)) };
+        let request =
+            postcard::from_bytes(&encoded).map_err(|error| Response::Fault(format!("an invalid request: {error}")))?;
+        let reason = match self.get(core, id) {
+            Ok(database) => return Ok((database, request)),
+            Err(reason) => reason,
+        };
+        // A new leader may not have applied the creation or the undrop yet. The sender tries again, and finds out by itself.
+        Err(Box::new(match request {
+            Request::Forward(..) | Request::ForwardGated { .. } => Response::Forward(Err(Refusal::NotLeader(None))),
+            Request::Delegate(_) => Response::Delegated(Err(Refusal::NotLeader(None))),
+            _ => Response::Fault(failure(reason).message),
+        }))
+    }
+}
+
+impl DatabaseState {
+    /// Refuses a handle whose store no longer follows the log.
+    pub(crate) fn check_open(&self, stores: &Stores) -> Result<(), Failure> {
+        if self.id == DEFAULT_DATABASE_ID || stores.get(self.id).map_err(failure)?.is_same(&self.store) {
+            return Ok(());
+        }
+        Err(Failure::new(Code::NoLeader, "this node has just received a snapshot of the database").hint("try again"))
+    }
+}
+
+#[doc(hidden)]
+impl Group {
+    /// The named databases, as this node knows them now.
+    pub fn list_databases(&self) -> Arc<DatabaseList> {
+        self.core.stores.list()
+    }
+
+    /// The handle of the database with this name, as this node knows it now. After a snapshot, only a new one can read.
+    ///
+    /// # Errors
+    /// `database_not_found`.
+    pub fn database(&self, name: &str) -> Result<Group, Failure> {
+        let id = match name {
+            DEFAULT_DATABASE => DEFAULT_DATABASE_ID,
+            name => self.list_databases().find(name).map_err(failure)?.id,
+        };
+        Ok(Group { database: self.databases.get(&self.core, id).map_err(failure)?, ..self.clone() })
+    }
+
+    /// The id of its database.
+    pub fn database_id(&self) -> DatabaseId {
+        self.database.id
+    }
+}

@@ -1,0 +1,177 @@
+//! Applies a batch of log entries to the database that they name.
+//!
+//! Every batch is one of `default`, whose marks are the position in the log. What it does to other stores happens within it,
+//! just before its commit. So whoever sees an entry in `default` finds it in all others too.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::files::file_name;
+use super::named_store::{NamedStore, checksum_term, put_position};
+use super::stores::Stores;
+use crate::engine::lock;
+use crate::handle::Outcomes;
+use crate::tables::databases::{self, ClusterChanges};
+use crate::tables::{Batch, Catalog, RaftMetadata, decode, encode, keys};
+use crate::{BatchMemory, StoreError};
+use ddb_disk::check_may_block;
+use ddb_model::{
+    Actor, DEFAULT_DATABASE_ID, DatabaseId, DatabaseStep, MAX_DATABASES, NamedDatabase, Proposal, Refusal, Write,
+    WriteBudget,
+};
+use ddb_mutants::{Mutant, on};
+
+/// The database of a batch, and its place in the log.
+#[derive(Clone, Copy)]
+pub struct BatchTarget {
+    /// The database.
+    pub database: DatabaseId,
+    /// The index of its last entry; `None` for writes that only take effect on this node.
+    pub index: Option<u64>,
+}
+
+/// Empty stores, by the id of the database that may get each.
+type SpareStores = BTreeMap<DatabaseId, Arc<NamedStore>>;
+
+#[doc(hidden)]
+impl Stores {
+    /// As `Store::apply_entries`, with the running checksums of all databases together.
+    ///
+    /// An entry with a write that `affects_other_databases` must be alone in its batch, or its effect on those would depend on
+    /// how a node groups entries. An entry that its database `has_applied` must come without its proposals.
+    ///
+    /// # Errors
+    /// After `NoSpace`, which only a new database causes, nothing has changed, and the batch can be applied again.
+    pub fn apply_entries<'p>(
+        &self,
+        target: BatchTarget,
+        entries: impl Iterator<Item = (Option<WriteBudget>, impl Iterator<Item = (&'p Actor, &'p Proposal)>)> + Clone,
+        marks: RaftMetadata,
+        memory: BatchMemory,
+    ) -> Result<Outcomes, StoreError> {
+        let _changing = lock(&self.0.changing);
+        if target.database != DEFAULT_DATABASE_ID {
+            let apply = |catalog: &mut Catalog, batch: &mut Batch<'_>| {
+                self.apply_named(target, entries, memory, catalog, batch)
+            };
+            return self.0.default.amend(marks, apply);
+        }
+        let writes = || entries.clone().flat_map(|(_, proposals)| proposals).map(|(_, proposal)| &proposal.write);
+        let creations = writes().filter(|write| matches!(write, Write::Database(DatabaseStep::Create(_)))).count();
+        let has_others = creations > 0 || !self.named().listed.is_empty();
+        let affects_others = has_others && writes().any(Write::affects_other_databases);
+        debug_assert!(!affects_others || entries.clone().count() == 1);
+        let mut spare = if affects_others { self.create_spare_stores(creations)? } else { SpareStores::new() };
+        let follow = |catalog: &mut Catalog, batch: &mut Batch<'_>| {
+            if affects_others { self.follow_default(target.index, catalog, batch, &mut spare) } else { Ok(()) }
+        };
+        let ((answers, mut checksums), ()) = self.0.default.apply_and_amend(entries.clone(), marks, memory, follow)?;
+        // If this fails, the next creation or start removes them.
+        drop(self.0.files.remove(&spare.values().map(|unused| &unused.file).collect::<Vec<_>>()));
+        if has_others {
+            let terms = self.named().checksum_terms();
+            checksums.iter_mut().flatten().for_each(|checksum| *checksum = checksum.wrapping_add(terms));
+        }
+        Ok((answers, checksums))
+    }
+
+    /// Applies entries to a named database, within this batch of `default`.
+    fn apply_named<'p>(
+        &self,
+        BatchTarget { database: id, index }: BatchTarget,
+        entries: impl Iterator<Item = (Option<WriteBudget>, impl Iterator<Item = (&'p Actor, &'p Proposal)>)> + Clone,
+        memory: BatchMemory,
+        default: &Catalog,
+        default_batch: &mut Batch<'_>,
+    ) -> Result<Outcomes, StoreError> {
+        let count = entries.clone().flat_map(|(_, proposals)| proposals).count();
+        let total = default.checksum.map(|checksum| checksum.wrapping_add(self.named().checksum_terms()));
+        // A recovery also converts the dropped databases.
+        let converted = self.named().listed.get(&id).filter(|_| index.is_none()).cloned();
+        let found = converted.map_or_else(|| self.named().in_use(id).cloned(), Ok);
+        let named = match found {
+            Ok(named) => named,
+            Err(reason) => return Ok((vec![Err(Refusal::from(reason).into()); count], vec![total; count + 1])),
+        };
+        put_position(default_batch, id, index)?;
+        if named.has_applied(index) {
+            debug_assert_eq!(count, 0);
+            return Ok((Vec::new(), vec![total]));
+        }
+        let others = total.map(|total| total.wrapping_sub(named.checksum_term()));
+        let finish =
+            |catalog: &mut Catalog, batch: &mut Batch<'_>| put_position(batch, id, index).map(|()| catalog.checksum);
+        let ((answers, checksums), last) =
+            named.store.apply_and_amend(entries, RaftMetadata::default(), memory, finish)?;
+        named.record_batch(index, last);
+        let with_others = |own| others.map(|others| others.wrapping_add(checksum_term(id, own)));
+        Ok((answers, checksums.into_iter().map(with_others).collect()))
+    }
+
+    /// Creates the files of new databases before anything else has changed, because apply cannot refuse them for a full disk.
+    fn create_spare_stores(&self, count: usize) -> Result<SpareStores, StoreError> {
+        check_may_block().map_err(|error| StoreError::io("the databases", error))?;
+        let last_id = self.list().last_id;
+        let ids = (1..=count.min(MAX_DATABASES) as DatabaseId).filter_map(|offset| last_id.checked_add(offset));
+        ids.map(|id| Ok((id, self.create_store(id)?))).collect()
+    }
+
+    fn create_store(&self, id: DatabaseId) -> Result<Arc<NamedStore>, StoreError> {
+        let file = file_name(id, 0);
+        self.adopt(id, self.0.files.create(&file)?, file)
+    }
+
+    /// Gives the other databases what this batch of `default` has made of their list, their edition and their users.
+    fn follow_default(
+        &self,
+        index: Option<u64>,
+        default: &Catalog,
+        batch: &mut Batch<'_>,
+        spare: &mut SpareStores,
+    ) -> Result<(), StoreError> {
+        let (list, changes) = (databases::list(batch)?, ClusterChanges::of(default, batch)?);
+        let (old_list, mut listed) = (self.list(), self.named().listed.clone());
+        let purged: Vec<_> = listed.extract_if(.., |id, _| list.get(*id).is_none()).map(|(_, named)| named).collect();
+        for (named, database) in purged.iter().filter_map(|named| Some(named).zip(old_list.get(named.id))) {
+            // Its store cannot be ahead of its own purge, so a replay reads the same revision.
+            batch.put(keys::purged_revision(&database.name), encode(batch.file(), &named.store.view().revision())?);
+            batch.delete(keys::database_position(named.id));
+            if on(Mutant::FileRemovedEarly) {
+                self.0.files.remove(&[&named.file])?;
+            }
+        }
+        for database in &list.databases {
+            let Some(named) = listed.get(&database.id) else {
+                let named = spare.remove(&database.id).map_or_else(|| self.create_store(database.id), Ok)?;
+                initialize(&named, database, index, default, batch)?;
+                listed.insert(database.id, named);
+                continue;
+            };
+            named.store.set_access(default.access.in_database(&database.name));
+            if let Some(changes) = &changes {
+                named.amend(index, |catalog, own_batch| changes.apply(catalog, own_batch))?;
+                put_position(batch, named.id, index)?;
+            }
+        }
+        self.change_named(|named| {
+            (named.list, named.listed) = (Arc::new(list), listed);
+            named.purged.extend(purged);
+        });
+        Ok(())
+    }
+}
+
+/// Makes an empty store that of `database`. Its revisions follow those of an earlier database with its name.
+fn initialize(
+    named: &NamedStore,
+    database: &NamedDatabase,
+    index: Option<u64>,
+    default: &Catalog,
+    default_batch: &mut Batch<'_>,
+) -> Result<(), StoreError> {
+    let file = default_batch.file();
+    let revision = default_batch.look(&keys::purged_revision(&database.name), |record| decode(file, record))?;
+    named.store.set_access(default.access.in_database(&database.name));
+    named.amend(index, |catalog, batch| databases::initialize(catalog, batch, default, revision.unwrap_or(0)))?;
+    put_position(default_batch, named.id, index)
+}

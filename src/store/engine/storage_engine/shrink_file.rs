@@ -1,0 +1,64 @@
+//! Decides whether to replace a sparse file by a smaller copy, and switches the engine to that.
+
+use std::time::{Duration, Instant};
+
+use super::{Engine, Health, Writable};
+use crate::engine::shrink::{Copied, copy, is_sparse};
+use crate::error::StoreError;
+use crate::files::new_file_for;
+
+/// Shrinking the file stops once half of the write buffer is full, and is tried again after a while. Writes do not wait
+/// for it.
+const AGAIN: Duration = Duration::from_secs(600);
+/// The space that a large copy leaves free on the disk: twice what must stay free for writes.
+const LEAVES: usize = 128 << 20;
+
+impl Engine {
+    pub(super) fn is_too_large(&self, own: &Writable) -> bool {
+        let base = self.snapshot().base.clone();
+        self.path.is_some() && !own.dense && is_sparse(base.bytes(), base.used())
+    }
+
+    /// If the file is much larger than its contents, copies them to a new file that replaces it. Batches and views
+    /// continue in the meantime, and callers that wait for the disk go first.
+    pub(super) fn shrink(&self, own: &mut Writable) -> Result<(), StoreError> {
+        let Some(path) = &self.path else { return Ok(()) };
+        if own.has_garbage || !self.is_too_large(own) || own.tried.is_some_and(|tried| tried.elapsed() < AGAIN) {
+            return Ok(());
+        }
+        let base = self.snapshot().base.clone();
+        // A copy that is large for the disk leaves the space that the log and other writes need. A small one may be
+        // what frees a full disk.
+        let used = base.used() as usize;
+        let leaves = if self.check_space(own.disk.file(), used * 8).is_ok() { 0 } else { LEAVES };
+        // Changes that wait in memory need space on the disk, too.
+        let goes_on = || {
+            let bytes = self.snapshot().pending_bytes();
+            let has_room = self.check_space(own.disk.file(), bytes + leaves).is_ok();
+            has_room && bytes < self.budget().write_buffer() / 2 && !self.has_waiters()
+        };
+        let copied = self.check_space(own.disk.file(), used + leaves).and_then(|()| {
+            own.tried = Some(Instant::now());
+            let (new, temporary) = new_file_for(path)?;
+            Ok((copy(&base, &new, goes_on)?, new, temporary))
+        });
+        match copied {
+            Ok((Copied::Whole, mut new, temporary)) => {
+                own.health = Health::Unknown;
+                temporary.rename(path).map_err(|error| StoreError::io(own.disk.file(), error))?;
+                new.set_file(own.disk.file());
+                let small = new.base()?;
+                own.disk = new;
+                own.health = Health::Good;
+                (own.dense, own.tried) = (is_sparse(small.bytes(), small.used()), None);
+                self.move_cache_to(&small);
+                let _old = self.change_present(|present| std::mem::replace(&mut present.base, small));
+            }
+            Ok((Copied::Dense, ..)) => own.dense = true,
+            Err(damaged @ StoreError::Damaged { .. }) => return Err(damaged),
+            // The file is unchanged.
+            Ok((Copied::Stopped, ..)) | Err(_) => {}
+        }
+        Ok(())
+    }
+}
