@@ -25,6 +25,8 @@ const TABLE: &str = "ledger";
 const FAULTS: usize = 8;
 /// How often a node's disk fails while it recovers from one fault.
 const CRASHES: usize = 3;
+/// Long enough for several entries to commit meanwhile, and too short to cost a leader its office.
+const SLOW_SYNC: Duration = Duration::from_millis(150);
 
 /// The values that were sent to one database, each in a row with a generated id.
 #[derive(Default)]
@@ -107,6 +109,13 @@ fn crash_soon(scene: &mut Scene, node: u64, rng: &mut StdRng) {
     lose_power(scene, node, rng);
 }
 
+/// The others commit without the node, so a checkpoint that is cut short could hold entries that its log has not synced.
+fn crash_with_slow_log(scene: &mut Scene, node: u64, rng: &mut StdRng) {
+    scene.shared.with(node, |node| node.disk.set_delay(SLOW_SYNC));
+    scene.pass(Duration::from_millis(rng.random_range(100..1_000)));
+    crash_soon(scene, node, rng);
+}
+
 fn lose_power(scene: &mut Scene, node: u64, rng: &mut StdRng) {
     scene.lose_power(node, rng.random());
     scene.shared.with(node, |node| (node.may_stop, node.stopped) = (false, false));
@@ -123,12 +132,7 @@ fn restart(scene: &mut Scene, node: u64) {
 fn inflict_fault(scene: &mut Scene, rng: &mut StdRng) {
     let node = rng.random_range(1..=3);
     match rng.random_range(0..4) {
-        // The others commit without it, so it could apply entries that its own log has not synced.
-        0 => {
-            scene.shared.with(node, |node| node.disk.set_delay(Duration::from_millis(900)));
-            scene.pass(Duration::from_millis(rng.random_range(1_000..2_500)));
-            lose_power(scene, node, rng);
-        }
+        0 => crash_with_slow_log(scene, node, rng),
         // It comes back by a snapshot.
         1 => {
             lose_power(scene, node, rng);
@@ -208,19 +212,24 @@ fn recover_after_crash(scene: &mut Scene, writers: &Rc<Writers>, rng: &mut StdRn
     assert!(check(scene, writers, &[node]) > 0, "no write was acknowledged after the recovery");
 }
 
+fn start_writers(scene: &mut Scene, rng: &mut StdRng) -> Rc<Writers> {
+    let writers = Rc::new(Writers {
+        rng: RefCell::new(StdRng::seed_from_u64(rng.random())),
+        ledgers: RefCell::default(),
+        last_value: Cell::new(0),
+        is_paused: Cell::new(false),
+    });
+    let own = writers.clone();
+    scene.shared.task.replace(Some(Rc::new(move |group| Box::pin(own.clone().run(group)))));
+    scene.begin();
+    scene.pass(Duration::from_secs(2));
+    writers
+}
+
 pub(crate) fn run(seed: u64) {
     play_seed(seed, 3, |scene| {
         let mut rng = StdRng::seed_from_u64(seed);
-        let writers = Rc::new(Writers {
-            rng: RefCell::new(StdRng::seed_from_u64(rng.random())),
-            ledgers: RefCell::default(),
-            last_value: Cell::new(0),
-            is_paused: Cell::new(false),
-        });
-        let own = writers.clone();
-        scene.shared.task.replace(Some(Rc::new(move |group| Box::pin(own.clone().run(group)))));
-        scene.begin();
-        scene.pass(Duration::from_secs(2));
+        let writers = start_writers(scene, &mut rng);
         (0..FAULTS).for_each(|_| inflict_fault(scene, &mut rng));
         let found = check(scene, &writers, &[1, 2, 3]);
         assert!(found > 300, "only {found} acknowledged rows were checked");
@@ -232,6 +241,23 @@ pub(crate) fn run(seed: u64) {
 #[ignore = "slow"]
 fn each_database_keeps_its_writes_through_crashes_and_a_recovery() {
     run(1);
+}
+
+/// Only a leader learns of a commit before its own log has the entry, which random faults rarely combine with a checkpoint.
+#[test]
+#[ignore = "slow"]
+pub(crate) fn no_file_gets_ahead_of_a_slow_leaders_log() {
+    play_seed(1, 3, |scene| {
+        let mut rng = StdRng::seed_from_u64(1);
+        let writers = start_writers(scene, &mut rng);
+        for _ in 0..FAULTS {
+            let leader = scene.leader();
+            crash_with_slow_log(scene, leader, &mut rng);
+            restart(scene, leader);
+            scene.pass(Duration::from_secs(2));
+        }
+        assert!(check(scene, &writers, &[1, 2, 3]) > 0, "no write was acknowledged");
+    });
 }
 
 #[test]

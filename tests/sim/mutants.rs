@@ -136,6 +136,10 @@ fn run_scenarios(name: &str, mutant: Mutant) {
         crate::transactions::leader_level::a_leader_that_is_cut_off_answers_only_during_its_lease();
         panic!("{name}: no scenario reveals it");
     }
+    if matches!(mutant, Mutant::UnsyncedEntryApplied) {
+        crate::databases::no_file_gets_ahead_of_a_slow_leaders_log();
+        panic!("{name}: no scenario reveals it");
+    }
     if matches!(mutant, Mutant::LeaseNotAwaited) {
         crate::transactions::revocations::acknowledged_revocation_holds_behind_a_partition();
     }
