@@ -84,6 +84,7 @@ fn costly_kind(write: &Write) -> Option<&'static str> {
         | Write::SetMembers { .. }
         | Write::LimitHistory(_)
         | Write::Archive(_)
+        | Write::Database(_)
         | Write::Access(_)
         | Write::Restore(_)
         | Write::Shard(_)
