@@ -22,7 +22,7 @@ fn insert(first: u64, last: u64, odd: u64, [parent, code, amount]: [&str; 3]) ->
     format!(
         "WITH RECURSIVE numbers (n) AS (SELECT {first} UNION ALL SELECT n + 1 FROM numbers WHERE n < {last})
          INSERT INTO items (id, parent, code, amount, data)
-         SELECT n, iif(n = {odd}, {parent}, n % 4 + 1), iif(n = {odd}, {code}, iif(n % 7, 'c' || n * 7919 % 100003, NULL)),
+         SELECT n, iif(n = {odd}, {parent}, n % 4 + 1), iif(n = {odd}, {code}, iif(n % 7, 'c' || (n * 7919 % 100003), NULL)),
            iif(n = {odd}, {amount}, n / 4.0), iif(n % 3, NULL, CAST('b' || n AS BLOB)) FROM numbers"
     )
 }
