@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::file::File;
-use super::settings::{LOCAL, SETTINGS, choose, environment, is_configured, path, read};
+use super::settings::{LOCAL, Origin, SETTINGS, choose, environment, is_configured, path, read};
 use super::{Config, ConfigError};
 use ddb_model::Configured;
 
@@ -14,9 +14,14 @@ pub struct NodeSettings {
     pub config: Config,
     /// How long an idle transaction keeps the write lock while others wait.
     pub idle_lock_ms: u64,
+    /// The same in a named database, where it has another default.
+    pub named_idle_lock_ms: u64,
 }
 
 impl NodeSettings {
+    /// The default of `named_idle_lock_ms`.
+    pub const DEFAULT_NAMED_IDLE_LOCK_MS: u64 = 10_000;
+
     /// The default of `idle_lock_ms`.
     pub fn default_idle_lock_ms() -> u64 {
         let [.., idle_lock] = &SETTINGS;
@@ -77,8 +82,11 @@ impl NodeSettings {
 
     fn complete(config: Config, file: &File) -> Result<NodeSettings, ConfigError> {
         let [.., idle_lock] = &SETTINGS;
-        let idle_lock_ms = choose(idle_lock, file, &file.entries()?, &environment, &[])?.number();
-        Ok(NodeSettings { config, idle_lock_ms })
+        let chosen = choose(idle_lock, file, &file.entries()?, &environment, &[])?;
+        let idle_lock_ms = chosen.number();
+        let is_set = !matches!(chosen.origin, Origin::Default);
+        let named_idle_lock_ms = if is_set { idle_lock_ms } else { NodeSettings::DEFAULT_NAMED_IDLE_LOCK_MS };
+        Ok(NodeSettings { config, idle_lock_ms, named_idle_lock_ms })
     }
 }
 
@@ -95,6 +103,7 @@ mod tests {
         writer.write_all(br#"{"idle_lock_ms": 7000, "nodes": [{"id": 1, "address": "http://a:1"}]}"#).unwrap();
         drop(writer);
         let path = format!("/dev/fd/{}", reader.as_raw_fd());
-        assert_eq!(NodeSettings::load(Some(Path::new(&path)), &[]).unwrap().idle_lock_ms, 7_000);
+        let settings = NodeSettings::load(Some(Path::new(&path)), &[]).unwrap();
+        assert_eq!((settings.idle_lock_ms, settings.named_idle_lock_ms), (7_000, 7_000));
     }
 }

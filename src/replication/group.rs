@@ -115,13 +115,18 @@ impl Group {
 
     /// The most bytes of history that leave room for writes on every disk.
     pub fn history_room(&self) -> u64 {
-        self.core.disk_space.history_room(u64::MAX)
+        self.share_of(self.core.disk_space.history_room(u64::MAX))
+    }
+
+    /// This database's part of some room on the disks.
+    pub(crate) fn share_of(&self, room: u64) -> u64 {
+        self.core.stores.share_of(self.database.id, room)
     }
 
     /// As `history_room`, during a bulk deletion. On a full disk it is much smaller.
     #[doc(hidden)]
     pub fn history_room_for_deletion(&self) -> u64 {
-        self.core.disk_space.history_room(self.local().write_limits().disk)
+        self.share_of(self.core.disk_space.history_room(self.local().write_limits().disk))
     }
 
     /// As `Store::last_undo_ms`.
@@ -225,6 +230,8 @@ impl Group {
         let view = self.core.cluster_view();
         metrics::gauge!("ddb_revision").set(view.revision() as f64);
         metrics::gauge!("ddb_tables").set(view.table_count() as f64);
+        metrics::gauge!("ddb_store_bytes").set(self.core.allocated_store_bytes() as f64);
+        metrics::gauge!("ddb_databases").set(1.0 + self.list_databases().databases.len() as f64);
         self.core.alarms();
     }
 

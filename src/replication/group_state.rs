@@ -182,7 +182,7 @@ impl GroupState {
     /// Appends a batch to Raft's log, and waits until it is applied.
     pub(super) async fn append(&self, batch: Batch) -> Result<Answers, Refusal> {
         let (responder, answer) = ProgressResponder::complete_only();
-        let batch = Batch { at_ms: self.stamp(), budget: self.budget(), ..batch };
+        let batch = Batch { at_ms: self.stamp(), budget: self.budget_of(batch.database), ..batch };
         if let Err(e) = self.raft().client_write_ff(batch, Some(responder)).await {
             return Err(Refusal::Unknown(format!("this node's Raft has stopped: {e}")));
         }

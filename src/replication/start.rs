@@ -12,7 +12,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::consistency::{Differences, ReplicaHashes};
-use super::databases::{DatabaseState, Databases, level_stores, open_stores};
+use super::databases::{DatabaseState, Databases, database_files, level_stores, open_stores};
 use super::directory::{Directory, DirectoryError, DiskSpace};
 use super::group::Group;
 use super::group_state::{GroupState, Health, MOST_FORWARDED, OwnRaft};
@@ -183,7 +183,7 @@ impl Group {
         ddb_world::spawn(super::members::follow::run(core.clone()));
         ddb_world::spawn(super::members::steps::run(core.clone()));
         ddb_world::spawn(super::members::find_members(core.clone()));
-        let database = DatabaseState::start(&core, DEFAULT_DATABASE_ID, store);
+        let database = DatabaseState::start(&core, DEFAULT_DATABASE_ID, store, None);
         let databases = Databases::new(database.clone());
         let round = core.clone();
         let barrier = Barrier::start(move || round.clone().read_index());
@@ -232,7 +232,10 @@ pub(super) fn open_files(directory: &Directory) -> Result<(Stores, LogStore), St
         if directory.lock().is_some() { Ok(Store::open(&directory.path().join(STORE))?) } else { open_store(disk) }
     };
     if there && directory.lock().is_some() {
-        crate::directory::compact_if_full(&**disk, &directory.path().join(STORE));
+        let named = database_files(directory).list()?.into_iter().filter(|name| name.ends_with(".redb"));
+        for name in named.chain([STORE.into()]) {
+            crate::directory::compact_if_full(&**disk, &directory.path().join(name));
+        }
     }
     // Neither changes the store's contents, as the log may turn out to be from a newer release.
     let store = if there { Some(open()?) } else { None };

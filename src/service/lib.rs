@@ -15,6 +15,7 @@
 mod access;
 mod bulk;
 mod cluster;
+mod databases;
 mod driver;
 mod history;
 mod jobs;
@@ -40,6 +41,8 @@ pub use access::{Credentials, RevocationCheck, UserChange};
 pub use bulk::{
     BulkChanged, BulkError, Disconnected, Import, ImportFormat, RestoreOptions, UndoOutcome, Upload, UploadLimits,
 };
+#[doc(hidden)]
+pub use databases::DatabaseChange;
 pub use ddb_ingest::Options as FileOptions;
 pub use ddb_shards::{Body, Exchange, HEADER as SHARD_HEADER, Head, no_shard};
 pub use ddb_sql::{Control, Setting, Statements, each_statement};

@@ -5,6 +5,7 @@ use std::sync::{Arc, Once};
 
 use tokio::sync::Semaphore;
 
+use super::driver::OpenStreams;
 use super::observe::{AuditLevel, SlowLog};
 use super::request::AnswerLimits;
 use ddb_replication::Group;
@@ -61,6 +62,9 @@ pub(crate) struct NodeState {
     pub(super) slow_log: Arc<SlowLog>,
     pub(super) audit_level: AtomicU8,
     pub(super) idle_lock_ms: AtomicU64,
+    pub(super) named_idle_lock_ms: AtomicU64,
+    /// Those of all databases. A baton, which names a stream, is only valid in its own.
+    pub(super) streams: OpenStreams,
     /// Logs the first table that a driver creates with the SQLite types of release 0.4.
     pub(super) legacy_table_warning: Once,
 }
@@ -85,6 +89,8 @@ impl NodeState {
             slow_log: SlowLog::new(group.id(), config.slow_ms, move || clock.now_ms()),
             audit_level: AtomicU8::new(AuditLevel::parse(&config.audit) as u8),
             idle_lock_ms: AtomicU64::new(ddb_config::NodeSettings::default_idle_lock_ms()),
+            named_idle_lock_ms: AtomicU64::new(ddb_config::NodeSettings::DEFAULT_NAMED_IDLE_LOCK_MS),
+            streams: OpenStreams::new(),
             legacy_table_warning: Once::new(),
         }
     }

@@ -73,11 +73,19 @@ pub struct Outcome<'a> {
     pub revision: Option<u64>,
 }
 
+impl Service {
+    fn begin_trace(&self, operation: Operation, began: Instant) -> Arc<Trace> {
+        let trace = Trace::begin(&self.node.slow_log, operation, began);
+        self.name.iter().for_each(|name| trace.record_database(name));
+        trace
+    }
+}
+
 impl Session {
     /// An anonymous client at `origin`, whose first operation has arrived at `began`.
     pub fn new(service: Arc<Service>, origin: Origin, operation: Operation, began: Instant) -> Session {
         Session {
-            trace: Trace::begin(&service.node.slow_log, operation, began),
+            trace: service.begin_trace(operation, began),
             service,
             origin,
             credentials: Credentials::None,
@@ -99,7 +107,7 @@ impl Session {
     /// # Errors
     /// As for `authenticate`.
     pub async fn start(&mut self, operation: Operation) -> Result<(), Failure> {
-        self.trace = Trace::begin(&self.service.node.slow_log, operation, Instant::now());
+        self.trace = self.service.begin_trace(operation, Instant::now());
         self.requester = Requester::default();
         let credentials = std::mem::take(&mut self.credentials);
         self.authenticate(credentials).await
@@ -110,8 +118,16 @@ impl Session {
     /// # Errors
     /// `unauthenticated`, `forbidden`, or why a password cannot be checked.
     pub async fn authenticate(&mut self, credentials: Credentials) -> Result<(), Failure> {
+        self.authenticate_for(self.trace.operation, credentials).await
+    }
+
+    pub(super) async fn authenticate_for(
+        &mut self,
+        operation: Operation,
+        credentials: Credentials,
+    ) -> Result<(), Failure> {
         self.credentials = credentials;
-        let (auth, operation) = (&self.service.auth, &self.trace.operation);
+        let (auth, operation) = (&self.service.auth, &operation);
         let mut admitted = Ok(());
         match auth.try_admit(operation, &self.credentials, self.origin) {
             Some(requester) => self.requester = requester,
@@ -196,10 +212,8 @@ impl Session {
 
     /// The session for one of a request's statements, which is logged as an operation of its own.
     pub(super) fn for_statement(&self) -> Session {
-        let mut session = Session {
-            trace: Trace::begin(&self.service.node.slow_log, self.trace.operation, Instant::now()),
-            ..self.clone()
-        };
+        let mut session =
+            Session { trace: self.service.begin_trace(self.trace.operation, Instant::now()), ..self.clone() };
         session.requester.trial.iter_mut().for_each(|lacks| *lacks = Default::default());
         session
     }
@@ -373,6 +387,7 @@ impl Session {
             user,
             auth_method,
             origin: self.origin,
+            database: self.trace.database(),
             verb: outcome.verb,
             object: outcome.object,
             details: &details,

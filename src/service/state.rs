@@ -1,6 +1,7 @@
 //! The state that all sessions of a database share: its group, its transactions and its caches. All reads of tables and all
 //! writes of sessions pass here.
 
+use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
@@ -8,7 +9,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::access::Authenticator;
-use super::driver::OpenStreams;
+use super::databases::NamedServices;
 use super::node_state::NodeState;
 use super::observe::{AuditLevel, SlowLog};
 use super::request::{blocking_trial, read_error};
@@ -17,21 +18,28 @@ use super::tables::SizeCache;
 use super::transactions::{Contention, OpenTransactions, TableLocks};
 use ddb_config::Config;
 use ddb_model::{
-    Answer, AuthMode, Code, ColumnType, DEFAULT_DATABASE, Detail, Failure, IdempotencyKey, Reason, Refusal, Requester,
-    SECOND_EDITION, Write, check_database_name, relative_time,
+    Answer, AuthMode, Code, ColumnType, Detail, Failure, IdempotencyKey, Requester, SECOND_EDITION, SqlContext,
+    TableKind, Write, relative_time,
 };
 use ddb_replication::{Group, ReadWant};
 use ddb_shards::Shards;
 use ddb_sql::SearchIndexes;
 use ddb_store::{Pipeline, View};
 use ddb_watch::Feeds;
+use ddb_world::SocketGuard;
 
 /// How often the limits of open transactions are checked.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(250);
 
+const DESCRIPTORS_PER_DATABASE: usize = 2;
+
 /// A database on one node.
 pub struct Service {
     pub(super) node: Arc<NodeState>,
+    /// `None` for `default`.
+    pub(super) name: Option<String>,
+    /// Only `default` has any.
+    pub(super) named: NamedServices,
     pub(super) group: Group,
     pub(super) shards: Arc<Shards>,
     pub(super) auth: Authenticator,
@@ -45,7 +53,6 @@ pub struct Service {
     /// Cloned by each request that takes the next row of a queue by SQL, to count them.
     pub(super) queue_workers: Arc<()>,
     pub(super) transactions: OpenTransactions,
-    pub(super) streams: OpenStreams,
     pub(super) sizes: SizeCache,
     pub(super) schemas: SchemaCache,
     pub(super) feeds: Arc<Feeds>,
@@ -53,22 +60,56 @@ pub struct Service {
     pub(super) search_indexes: Option<Arc<SearchIndexes>>,
 }
 
+/// The parts of a service that share something with those of the node's other databases.
+struct SharingParts {
+    node: Arc<NodeState>,
+    shards: Arc<Shards>,
+    auth: Authenticator,
+    transactions: OpenTransactions,
+    feeds: Arc<Feeds>,
+    search_indexes: Option<Arc<SearchIndexes>>,
+}
+
 impl Service {
     /// Serves `group`, and starts the jobs of its leader. Answers that clients have not read yet may take `answer_bytes`.
     pub fn start(group: Group, answer_bytes: usize) -> Arc<Service> {
-        let node = Arc::new(NodeState::new(&group, answer_bytes));
         let shards = Shards::start(group.clone());
-        let auth = Authenticator::new(group.clone(), shards.clone());
-        let service = Service::open(node, group, shards, auth);
+        let start_indexes =
+            |directory: &Path| SearchIndexes::start(&group.local(), directory.join("search"), group.disk_gauge());
+        let parts = SharingParts {
+            node: Arc::new(NodeState::new(&group, answer_bytes)),
+            auth: Authenticator::new(group.clone(), shards.clone()),
+            shards,
+            transactions: OpenTransactions::default(),
+            feeds: Feeds::new(group.clone()),
+            search_indexes: group.real_directory().as_deref().map(start_indexes),
+        };
+        let service = Service::open(None, group, parts);
         ddb_world::spawn(Service::run_jobs(Arc::downgrade(&service)));
         ddb_world::spawn(Service::expire_clients(Arc::downgrade(&service)));
         service
     }
 
-    /// Serves the database of `group`.
-    fn open(node: Arc<NodeState>, group: Group, shards: Arc<Shards>, auth: Authenticator) -> Arc<Service> {
+    /// Serves a named database, which shares the node with this one.
+    pub(super) fn open_beside(&self, name: &str, group: Group) -> Arc<Service> {
+        let start_indexes = |indexes: &Arc<SearchIndexes>| indexes.start_beside(&group.local(), group.disk_gauge());
+        let parts = SharingParts {
+            node: self.node.clone(),
+            shards: self.shards.clone(),
+            auth: self.auth.beside(group.clone()),
+            transactions: self.transactions.of_database(group.database_id()),
+            feeds: self.feeds.beside(group.clone()),
+            search_indexes: self.search_indexes.as_ref().map(start_indexes),
+        };
+        Service::open(Some(name.into()), group, parts)
+    }
+
+    fn open(name: Option<String>, group: Group, parts: SharingParts) -> Arc<Service> {
+        let SharingParts { node, shards, auth, transactions, feeds, search_indexes } = parts;
         let service = Arc::new(Service {
             node,
+            name,
+            named: NamedServices::default(),
             shards,
             auth,
             behaviors: Behaviors::default(),
@@ -76,48 +117,30 @@ impl Service {
             table_locks: TableLocks::default(),
             contention: Contention::new(),
             queue_workers: Arc::default(),
-            transactions: OpenTransactions::default(),
-            streams: OpenStreams::new(),
+            transactions,
             sizes: SizeCache::default(),
             schemas: SchemaCache::default(),
-            feeds: Feeds::new(group.clone()),
-            search_indexes: group
-                .real_directory()
-                .map(|directory| SearchIndexes::start(&group.local(), directory.join("search"), group.disk_gauge())),
+            feeds,
+            search_indexes,
             group,
         });
         service.accept_delegated_sql();
         service
     }
 
-    /// The databases that this node serves. `self` is that of `default`.
-    pub(super) fn databases(self: &Arc<Self>) -> Vec<Arc<Service>> {
-        vec![self.clone()]
-    }
-
-    /// The database with this name. `self` is that of `default`.
-    ///
-    /// # Errors
-    /// `database_not_found`, `bad_name`.
-    #[doc(hidden)]
-    pub fn database(self: &Arc<Self>, name: &str) -> Result<Arc<Service>, Failure> {
-        check_database_name(name)?;
-        if name == DEFAULT_DATABASE {
-            Ok(self.clone())
-        } else {
-            Err(Refusal::from(Reason::DatabaseNotFound { database: name.into() }).into())
-        }
-    }
-
     async fn expire_clients(default: Weak<Service>) {
+        // The files of named databases leave fewer descriptors for connections.
+        let mut descriptors = Vec::new();
         while let Some(default) = default.upgrade() {
+            let count = DESCRIPTORS_PER_DATABASE * default.group.list_databases().databases.len();
+            descriptors.resize_with(count, SocketGuard::acquire);
             for service in default.databases() {
                 service.transactions.enforce_limits(&service.group, EXPIRY_INTERVAL, service.idle_lock_timeout());
-                service.streams.expire(|owner| {
-                    let access = service.group.access();
-                    !access.is_on() || access.principal(owner).is_some()
-                });
             }
+            default.node.streams.expire(|owner| {
+                let access = default.group.access();
+                !access.is_on() || access.principal(owner).is_some()
+            });
             default.report_transactions();
             drop(default);
             sleep(EXPIRY_INTERVAL).await;
@@ -130,15 +153,38 @@ impl Service {
         self.node.audit_level.store(AuditLevel::parse(&config.audit) as u8, Ordering::Relaxed);
     }
 
-    /// Sets `idle_lock_ms`, and returns its previous value.
+    /// Sets `idle_lock_ms` for `default` and for the named databases, and returns the previous value of the first.
     #[doc(hidden)]
-    pub fn replace_idle_lock_ms(&self, value: u64) -> u64 {
+    pub fn replace_idle_lock_ms(&self, value: u64, named: u64) -> u64 {
+        self.node.named_idle_lock_ms.store(named, Ordering::Relaxed);
         self.node.idle_lock_ms.swap(value, Ordering::Relaxed)
     }
 
     /// An idle transaction gives up the write lock after this long, if others wait.
     pub(super) fn idle_lock_timeout(&self) -> Duration {
-        Duration::from_millis(self.node.idle_lock_ms.load(Ordering::Relaxed))
+        let millis = if self.name.is_some() { &self.node.named_idle_lock_ms } else { &self.node.idle_lock_ms };
+        Duration::from_millis(millis.load(Ordering::Relaxed))
+    }
+
+    /// The settings of SQL that belongs to no driver's connection.
+    pub(super) fn sql_context(&self) -> SqlContext {
+        let mut context = SqlContext::default();
+        if self.name.is_some() {
+            context.set_table_kind(TableKind::Exact);
+        }
+        context
+    }
+
+    /// Its name; `None` for `default`.
+    #[doc(hidden)]
+    pub fn name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+
+    /// Its revision on this node.
+    #[doc(hidden)]
+    pub fn revision(&self) -> u64 {
+        self.group.local().revision()
     }
 
     pub(super) fn audit_level(&self) -> AuditLevel {

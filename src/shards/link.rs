@@ -104,6 +104,18 @@ impl Head {
         let path = format!("{CALL_PATH}?call={name}&timeout={}ms", time.as_millis().max(1));
         Head { method: Method::POST, path, headers: HeaderMap::new(), caller: Caller::default() }
     }
+
+    /// The same below the address of a named database, if there is one.
+    pub(super) fn in_database(mut self, database: Option<&str>) -> Head {
+        if let Some(name) = database {
+            self.path = format!("{}{name}{}", ddb_model::DATABASE_PREFIX, self.path);
+        }
+        self
+    }
+
+    fn is_call(&self) -> bool {
+        ddb_model::split_database_path(&self.path).map_or(&*self.path, |(_, route)| route).starts_with(CALL_PATH)
+    }
 }
 
 /// The body of a request or of an answer.
@@ -334,7 +346,7 @@ impl Links {
         body: Body,
         max_whole: u64,
     ) -> Result<Exchange, Failure> {
-        let room = if head.path.starts_with(CALL_PATH) { Ok(()) } else { lock(&self.idle).check_forwarding() };
+        let room = if head.is_call() { Ok(()) } else { lock(&self.idle).check_forwarding() };
         if let Err(failure) = room {
             self.keep(connection);
             return Err(failure);

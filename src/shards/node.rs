@@ -289,9 +289,22 @@ impl Shards {
         call: &C,
         deadline: Instant,
     ) -> Result<C::Reply, Failure> {
+        self.call_node_in(None, node, call, deadline).await
+    }
+
+    pub(super) async fn call_node_in<C: Call>(
+        &self,
+        database: Option<&str>,
+        node: &Node,
+        call: &C,
+        deadline: Instant,
+    ) -> Result<C::Reply, Failure> {
         self.links.check_room()?;
         let silent = |why| Failure::new(Code::NoLeader, format!("shard {} at {} {why}", node.shard, node.address));
-        self.exchange(self.links.open(node).await.map_err(silent)?, call, deadline).await
+        let connection = self.links.open(node).await.map_err(silent)?;
+        let body = postcard::to_extend(call, Vec::new()).map_err(invalid_call::<C>)?;
+        let head = Head::call(C::NAME, deadline.saturating_duration_since(Instant::now())).in_database(database);
+        self.send_with_head(connection, head, body.into(), deadline).await
     }
 
     async fn exchange<C: Call>(
@@ -311,8 +324,18 @@ impl Shards {
         body: Bytes,
         deadline: Instant,
     ) -> Result<R, Failure> {
-        let (shard, mut head) =
-            (connection.node.shard, Head::call(name, deadline.saturating_duration_since(Instant::now())));
+        let head = Head::call(name, deadline.saturating_duration_since(Instant::now()));
+        self.send_with_head(connection, head, body, deadline).await
+    }
+
+    async fn send_with_head<R: DeserializeOwned>(
+        &self,
+        connection: Connection,
+        mut head: Head,
+        body: Bytes,
+        deadline: Instant,
+    ) -> Result<R, Failure> {
+        let shard = connection.node.shard;
         head.caller.fencing_token = self.fencing_token().filter(|_| connection.node.group != UNKNOWN_GROUP);
         match timeout_at(deadline, self.links.send(connection, head, Body::Whole(body), u64::MAX))
             .await

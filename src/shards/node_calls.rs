@@ -28,6 +28,20 @@ impl Shards {
     /// # Errors
     /// That of the call; `no_leader` or `timeout` without a reply.
     pub async fn call_member<C: Call>(&self, id: NodeId, call: &C, deadline: Instant) -> Result<C::Reply, Failure> {
+        self.call_member_in(None, id, call, deadline).await
+    }
+
+    /// The same for the state that the member has in a named database, or else in `default`.
+    ///
+    /// # Errors
+    /// As for `call_member`.
+    pub async fn call_member_in<C: Call>(
+        &self,
+        database: Option<&str>,
+        id: NodeId,
+        call: &C,
+        deadline: Instant,
+    ) -> Result<C::Reply, Failure> {
         let found =
             match id.shard == self.id() {
                 true => self
@@ -40,6 +54,6 @@ impl Shards {
             };
         let node = found.map(|(address, group)| Node { shard: id.shard, group, address });
         let node = node.ok_or_else(|| Failure::new(Code::NoLeader, format!("node {} is not a member", id.node)))?;
-        self.call_node(&node, call, deadline).await
+        self.call_node_in(database, &node, call, deadline).await
     }
 }

@@ -1,7 +1,7 @@
 //! The store's files: creating, opening and replacing them.
 
 use super::StoreError;
-use super::engine::{Backend, ChecksummedFile, Database};
+use super::engine::{Backend, CACHE_BYTES, ChecksummedFile, Database};
 use super::tables::keys;
 use super::transfer::{Received, Temporary, directory};
 use ddb_disk::{File, RealFile, fail_point};
@@ -23,7 +23,7 @@ impl crate::Store {
     /// Gives the free pages of a store that is not open back to its disk. It reads the whole file several times.
     #[doc(hidden)]
     pub fn compact_file(path: &Path) -> Result<(), StoreError> {
-        open_file(path)?.compact()
+        open_file(path, CACHE_BYTES)?.compact()
     }
 }
 
@@ -52,7 +52,7 @@ fn sync_directory(path: &Path) -> std::io::Result<()> {
     fs::File::open(directory(path))?.sync_all()
 }
 
-pub(super) fn open_file(path: &Path) -> Result<Database, StoreError> {
+pub(super) fn open_file(path: &Path, cache_bytes: usize) -> Result<Database, StoreError> {
     let file = path.display().to_string();
     let open = OpenOptions::new().read(true).write(true).open(path).map_err(|error| StoreError::io(&file, error))?;
     let metadata = open.metadata().map_err(|error| StoreError::io(&file, error))?;
@@ -65,25 +65,25 @@ pub(super) fn open_file(path: &Path) -> Result<Database, StoreError> {
         // Earlier releases let everyone read it. Some file systems have no permissions to set.
         drop(open.set_permissions(Permissions::from_mode(mode & !OTHERS)));
     }
-    open_disk(&file, open)
+    open_disk(&file, open, cache_bytes)
 }
 
-fn new_file(path: &Path) -> Result<Database, StoreError> {
+fn new_file(path: &Path, cache_bytes: usize) -> Result<Database, StoreError> {
     let file = path.display().to_string();
     let created = OpenOptions::new().read(true).write(true).create_new(true).mode(PRIVATE).open(path);
-    open_disk(&file, created.map_err(|error| StoreError::io(&file, error))?)
+    open_disk(&file, created.map_err(|error| StoreError::io(&file, error))?, cache_bytes)
 }
 
 /// An empty store in a new file that will replace the store's.
-pub(super) fn new_file_for(path: &Path) -> Result<(Database, Temporary), StoreError> {
-    new_beside(path, NEW)
+pub(super) fn new_file_for(path: &Path, cache_bytes: usize) -> Result<(Database, Temporary), StoreError> {
+    new_beside(path, NEW, cache_bytes)
 }
 
 /// An empty store in a new file beside the store's.
-pub(super) fn new_beside(path: &Path, suffix: &str) -> Result<(Database, Temporary), StoreError> {
+pub(super) fn new_beside(path: &Path, suffix: &str, cache_bytes: usize) -> Result<(Database, Temporary), StoreError> {
     let failed = |error| StoreError::io(&path.display().to_string(), error);
     let temporary = Temporary::new(beside(path, suffix)).map_err(failed)?;
-    Ok((new_file(temporary.path())?, temporary))
+    Ok((new_file(temporary.path(), cache_bytes)?, temporary))
 }
 
 /// A file as redb sees it, whichever disk it is on.
@@ -91,21 +91,21 @@ pub(super) fn pages(file: Box<dyn File>) -> ChecksummedFile<Backend> {
     ChecksummedFile::new(Backend::new(file))
 }
 
-fn open_disk(file: &str, open: fs::File) -> Result<Database, StoreError> {
+fn open_disk(file: &str, open: fs::File, cache_bytes: usize) -> Result<Database, StoreError> {
     match open.try_lock() {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => return Err(StoreError::InUse { file: file.into() }),
         Err(TryLockError::Error(error)) => return Err(StoreError::io(file, error)),
     }
     let handle = open.try_clone().map_err(|error| StoreError::io(file, error))?;
-    Ok(Database::open(file, Arc::new(pages(Box::new(RealFile(open)))))?.with_handle(handle))
+    Ok(Database::open_with_cache(file, Arc::new(pages(Box::new(RealFile(open)))), cache_bytes)?.with_handle(handle))
 }
 
 /// redb cannot open a file if a crash interrupted its creation, so it gets its name only when it is complete.
-pub(super) fn create_file(path: &Path) -> Result<Database, StoreError> {
+pub(super) fn create_file(path: &Path, cache_bytes: usize) -> Result<Database, StoreError> {
     let file = path.display().to_string();
     let temporary = beside(path, NEW);
-    let mut disk = new_file(&temporary)?;
+    let mut disk = new_file(&temporary, cache_bytes)?;
     let rename = || {
         fail_point("store-create")?;
         std::fs::rename(&temporary, path)?;

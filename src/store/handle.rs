@@ -1,6 +1,7 @@
 //! The handle of the store for the rest of the node.
 
 mod apply_batch;
+mod shared_caches;
 
 use std::any::Any;
 use std::path::{Path, PathBuf};
@@ -16,7 +17,7 @@ use ddb_disk::File;
 use ddb_model::{AccessControl, Actor, Answer, AuthMode, Proposal, Write, WriteLimits};
 
 use super::StoreError;
-use super::engine::{BeforeFlush, Database, Engine, lock};
+use super::engine::{BeforeFlush, CACHE_BYTES, Database, Engine, lock};
 use super::read::View;
 use super::tables::{Catalog, ExistingKeyCache, RaftMetadata, garbage_collection};
 use super::transfer::{Received, Receiver};
@@ -61,6 +62,8 @@ struct Inner {
 #[derive(Default)]
 pub(crate) struct Origin {
     store: OnceLock<Weak<Inner>>,
+    /// Set for the store of a named database. No other store of this process has the same.
+    serial: OnceLock<u64>,
     pub(crate) attachment: OnceLock<Arc<dyn Any + Send + Sync>>,
 }
 
@@ -76,15 +79,20 @@ impl Store {
     /// # Errors
     /// The file is damaged, in use, or cannot be read or written.
     pub fn open(path: &Path) -> Result<Store, StoreError> {
+        Store::open_with_cache(path, CACHE_BYTES)
+    }
+
+    /// As `open`, with this size of redb's cache.
+    pub(crate) fn open_with_cache(path: &Path, cache_bytes: usize) -> Result<Store, StoreError> {
         let file = path.display().to_string();
         let io = |error| StoreError::io(&file, error);
         let there = path.try_exists().map_err(io)?;
         // Locks the file first: another process may be using what looks like leftovers.
-        let opened = if there { Some(open_file(path)?) } else { None };
+        let opened = if there { Some(open_file(path, cache_bytes)?) } else { None };
         remove_leftovers(path).map_err(io)?;
         let disk = match opened {
             Some(disk) => disk,
-            None => create_file(path)?,
+            None => create_file(path, cache_bytes)?,
         };
         Store::start(disk, Some(path.to_path_buf()))
     }
@@ -365,12 +373,6 @@ impl Store {
         self.inner.engine.share_waiters(&other.inner.engine);
     }
 
-    /// Whether both are handles of one store.
-    #[doc(hidden)]
-    pub fn is_same(&self, other: &Store) -> bool {
-        Arc::ptr_eq(&self.inner, &other.inner)
-    }
-
     /// Opens the file again if a write to it has found no space, and there may be some now; returns whether it did.
     /// Earlier views stay readable until the next checkpoint.
     #[doc(hidden)]
@@ -408,12 +410,16 @@ impl Store {
     /// # Errors
     /// A full or failing disk.
     pub fn receive(&self) -> Result<Receiver, StoreError> {
+        self.receive_with_cache(CACHE_BYTES)
+    }
+
+    pub(crate) fn receive_with_cache(&self, cache_bytes: usize) -> Result<Receiver, StoreError> {
         let Some(path) = self.inner.engine.path() else {
             let disk = Database::open("the snapshot in memory", Arc::new(InMemoryBackend::new()))?;
             return Receiver::new(disk, None);
         };
         let number = self.inner.receivers.fetch_add(1, Ordering::Relaxed);
-        let (disk, temporary) = new_beside(path, &format!("{RECEIVED}{number}"))?;
+        let (disk, temporary) = new_beside(path, &format!("{RECEIVED}{number}"), cache_bytes)?;
         Receiver::new(disk, Some(temporary))
     }
 

@@ -36,11 +36,11 @@ pub(super) struct FeedState {
     pub(super) stale: Option<Failure>,
 }
 
-/// The feeds of a node.
+/// The feeds of a database on one node.
 pub struct Feeds {
     pub(super) group: Group,
     pub(super) selections: Selections,
-    pub(super) memory: FeedMemory,
+    pub(super) memory: Arc<FeedMemory>,
     pub(super) polls: Polls,
     state: watch::Sender<FeedState>,
     watchers: AtomicUsize,
@@ -51,11 +51,21 @@ pub struct Feeds {
 impl Feeds {
     /// The feeds of `group`.
     pub fn new(group: Group) -> Arc<Feeds> {
+        Feeds::with_memory(group, Arc::default())
+    }
+
+    /// The feeds of another database of this node, which share the memory of these.
+    #[doc(hidden)]
+    pub fn beside(&self, group: Group) -> Arc<Feeds> {
+        Feeds::with_memory(group, self.memory.clone())
+    }
+
+    fn with_memory(group: Group, memory: Arc<FeedMemory>) -> Arc<Feeds> {
         let (state, watchers, runs) = (watch::Sender::default(), AtomicUsize::new(0), AtomicBool::new(false));
         Arc::new(Feeds {
             group,
             selections: Selections::default(),
-            memory: FeedMemory::default(),
+            memory,
             polls: Polls::default(),
             state,
             watchers,
@@ -104,6 +114,9 @@ impl Feeds {
 
     /// Why all feeds of this node end.
     pub(super) fn ending(&self) -> Option<Failure> {
+        if let Err(closed) = self.group.check_open() {
+            return Some(closed);
+        }
         let ends = self.group.is_ending();
         ends.then(|| Failure::new(Code::ShuttingDown, "this node is shutting down").hint("continue at another node"))
     }

@@ -18,6 +18,7 @@ mod applications;
 mod archive;
 mod changes;
 mod crash;
+mod databases;
 mod drivers;
 mod files;
 mod operating;

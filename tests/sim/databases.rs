@@ -61,7 +61,7 @@ impl Writers {
             }
             let (passing, name) = (NAMES[3].to_string(), "sara".to_string());
             let write = match choice {
-                0 => Write::Database(DatabaseStep::Drop(passing)),
+                0 => Write::Database(DatabaseStep::Drop(passing, 0)),
                 1 => Write::Database(DatabaseStep::Undrop(passing)),
                 2 | 3 => Write::Database(DatabaseStep::Purge(passing)),
                 4 => Write::Access(AccessStep::PutUser { name, user: User::default(), create: true }),

@@ -1,5 +1,6 @@
-//! Administration: members, shards and users.
+//! Administration: databases, members, shards and users.
 
+mod databases;
 mod members;
 mod shards;
 mod users;

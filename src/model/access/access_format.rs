@@ -13,8 +13,11 @@ const PARENT: &str = "#";
 /// The name that stands for the right `archive`.
 const ARCHIVE: &str = "#archive";
 
-/// A right in the store, in the log and in backups. `archive` is written as `as:#archive`, so that clients of earlier
-/// releases can read a backup that has it.
+/// Precedes a right in a named database.
+const IN_DATABASE: &str = "#db:";
+
+/// A right in the store, in the log and in backups. `archive` is written as `as:#archive`, and `shop/read` as
+/// `as:#db:shop/read`, so that clients of earlier releases can read a backup that has them.
 #[derive(Serialize, Deserialize)]
 pub(super) enum StoredRight {
     Table(crate::TableRight, String),
@@ -33,6 +36,7 @@ impl From<Right> for StoredRight {
             Right::Admin => StoredRight::Admin,
             Right::As(user) => StoredRight::As(user),
             Right::Archive => StoredRight::As(ARCHIVE.into()),
+            right @ Right::InDatabase(..) => StoredRight::As(format!("{IN_DATABASE}{right}")),
         }
     }
 }
@@ -45,9 +49,13 @@ impl From<StoredRight> for Right {
             StoredRight::Backup => Right::Backup,
             StoredRight::Admin => Right::Admin,
             StoredRight::As(user) if user == ARCHIVE => Right::Archive,
-            StoredRight::As(user) => Right::As(user),
+            StoredRight::As(user) => right_in_database(&user).unwrap_or(Right::As(user)),
         }
     }
+}
+
+fn right_in_database(name: &str) -> Option<Right> {
+    Right::parse(name.strip_prefix(IN_DATABASE)?).ok()?.pop().filter(|right| matches!(right, Right::InDatabase(..)))
 }
 
 /// A token in the store, in the log and in backups.
@@ -122,6 +130,14 @@ impl From<StoredAccessControl> for AccessControl {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_right_in_a_database_is_stored_as_a_role_that_nobody_has() {
+        let right = Right::parse("shop/write:log_%").unwrap().remove(0);
+        let bytes = postcard::to_stdvec(&right).unwrap();
+        assert_eq!(bytes, b"\x04\x14#db:shop/write:log_%");
+        assert_eq!(postcard::from_bytes::<Right>(&bytes).unwrap(), right);
+    }
 
     #[test]
     fn a_token_has_the_bytes_of_release_0_2_and_keeps_its_parent() {

@@ -101,17 +101,24 @@ pub enum AccessDone {
     Removed,
 }
 
-fn has_archive<'a>(users: impl Iterator<Item = &'a User>, tokens: impl Iterator<Item = &'a Token>) -> bool {
-    users
-        .map(|user| &user.rights)
-        .chain(tokens.map(|token| &token.rights))
-        .any(|rights| rights.contains(&Right::Archive))
+/// The first edition that can read these rights.
+fn edition_of<'a>(rights: impl IntoIterator<Item = &'a Right>) -> u32 {
+    let edition = |right: &Right| match right {
+        Right::InDatabase(..) => crate::SEVENTH_EDITION,
+        Right::Archive => crate::FIFTH_EDITION,
+        _ => crate::FIRST_EDITION,
+    };
+    rights.into_iter().map(edition).max().unwrap_or(crate::FIRST_EDITION)
+}
+
+fn edition_of_accounts<'a>(users: impl Iterator<Item = &'a User>, tokens: impl Iterator<Item = &'a Token>) -> u32 {
+    edition_of(users.flat_map(|user| &user.rights).chain(tokens.flat_map(|token| &token.rights)))
 }
 
 impl AccessControl {
-    /// Whether a user or a token has the right `archive`, which earlier editions cannot read.
-    pub(crate) fn grants_archive(&self) -> bool {
-        has_archive(self.users.values().map(Arc::as_ref), self.tokens.values().map(Arc::as_ref))
+    /// The first edition that can read the rights of its users and tokens.
+    pub(crate) fn edition_of_rights(&self) -> u32 {
+        edition_of_accounts(self.users.values().map(Arc::as_ref), self.tokens.values().map(Arc::as_ref))
     }
 }
 
@@ -130,21 +137,18 @@ impl AccessStep {
 
     /// The first edition that can apply it.
     pub(crate) fn needs(&self) -> u32 {
-        match self {
+        let of_rights = match self {
             AccessStep::PutUser { user: User { rights, .. }, .. }
-            | AccessStep::PutToken { token: Token { rights, .. }, .. }
-            | AccessStep::ChangeUser { grant: rights, .. }
-            | AccessStep::ChangeUser { revoke: rights, .. }
-                if rights.contains(&Right::Archive) =>
-            {
-                crate::FIFTH_EDITION
+            | AccessStep::PutToken { token: Token { rights, .. }, .. } => edition_of(rights),
+            AccessStep::ChangeUser { grant, revoke, .. } => edition_of(grant.iter().chain(revoke)),
+            AccessStep::Merge(access) => access.edition_of_rights(),
+            AccessStep::Restore { users, tokens, .. } => {
+                edition_of_accounts(users.iter().map(|(_, user)| user), tokens.iter().map(|(_, token)| token))
             }
-            AccessStep::Merge(access) if access.grants_archive() => crate::FIFTH_EDITION,
-            AccessStep::Restore { users, tokens, .. }
-                if has_archive(users.iter().map(|(_, user)| user), tokens.iter().map(|(_, token)| token)) =>
-            {
-                crate::FIFTH_EDITION
-            }
+            _ => crate::FIRST_EDITION,
+        };
+        match self {
+            _ if of_rights > crate::FIRST_EDITION => of_rights,
             AccessStep::PutToken { token: Token { parent: Some(_), .. }, .. }
             | AccessStep::RevokeTokenBy { .. }
             | AccessStep::Merge(_) => THIRD_EDITION,

@@ -18,8 +18,8 @@ impl AccessControl {
                 right => [right.clone()].into(),
             }));
         }
-        let patterns =
-            rights.iter().filter_map(|right| if let Right::Table(_, name) = right { Some(&**name) } else { None });
+        let rights = rights.iter().map(|right| if let Right::InDatabase(_, inner) = right { &**inner } else { right });
+        let patterns = rights.filter_map(|right| if let Right::Table(_, name) = right { Some(&**name) } else { None });
         patterns.chain(["%"]).any(|name| self.allows(who, Need::Table(TableRight::Insert, name)))
     }
 
@@ -27,6 +27,7 @@ impl AccessControl {
     pub fn allows(&self, who: &Principal, need: Need<'_>) -> bool {
         match (who, need) {
             (Principal::Trusted, _) => true,
+            (_, Need::Own(_)) if self.database.is_some() => false,
             (Principal::User(user), Need::Own(own)) if user == own => true,
             // Otherwise a token with only some rights of its user could grant itself the others.
             (Principal::Token(token), Need::Own(own)) if token.user == own => {
@@ -51,9 +52,29 @@ impl AccessControl {
         self.any_right(user, depth, |right| self.covers(right, need))
     }
 
-    /// Rights for tables hold only in `default`.
     fn covers(&self, right: &Right, need: Need<'_>) -> bool {
-        right.covers(need) && !(self.database.is_some() && matches!(right, Right::Table(..)))
+        self.database.as_ref().map_or_else(|| right.covers(need), |database| right.covers_in(database, need))
+    }
+
+    /// Checks that an actor has any right in a named database, which need not exist. A refusal names `wanted`.
+    ///
+    /// # Errors
+    /// As for `check`.
+    #[doc(hidden)]
+    pub fn check_any_right_in(&self, database: &str, actor: &Actor, wanted: Option<Need<'_>>) -> Result<(), Reason> {
+        let who = self.principal(actor).ok_or_else(|| Reason::unknown(actor))?;
+        let Some(user) = who.user() else { return Ok(()) };
+        let has_any = |user: &str| self.any_right(user, 0, |right| right.applies_to(database));
+        let passes_on =
+            |right: &Right| if let Right::As(role) = right { has_any(role) } else { right.applies_to(database) };
+        let right = || wanted.map_or_else(|| format!("{database}/read"), |need| format!("{database}/{need}"));
+        match &who {
+            _ if !has_any(user) => Err(Reason::UserLacks { user: user.into(), right: right() }),
+            Principal::Token(token) if !token.rights.iter().any(passes_on) => {
+                Err(Reason::TokenLacks { token: token.name.clone(), right: right() })
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Whether a right of a user or its roles passes a test. Each role is visited once, by its shortest chain.
@@ -87,7 +108,10 @@ impl AccessControl {
         if self.allows(who, need) {
             return Ok(());
         }
-        let right = need.to_string();
+        let right = match &self.database {
+            Some(database) if need.is_of_database() => format!("{database}/{need}"),
+            _ => need.to_string(),
+        };
         Err(match who {
             Principal::Token(token) if self.user_may(&token.user, need, 0) => {
                 Reason::TokenLacks { token: token.name.clone(), right }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Code, Failure, check_table_name, excerpt, nearest};
+use crate::{Code, DEFAULT_DATABASE, Failure, check_database_name, check_table_name, excerpt, nearest};
 
 /// The wildcard at the end of a table's name.
 const ANY: &str = "%";
@@ -65,6 +65,8 @@ pub enum Right {
     As(String),
     /// Run a continuous archive, which holds the history and deleted data too.
     Archive,
+    /// A right for tables, `backup` or `admin`, only in the named database. Since edition 7.
+    InDatabase(String, Box<Right>),
 }
 
 /// The right that a request needs.
@@ -99,9 +101,43 @@ impl Right {
         }
     }
 
-    /// Parses one argument: `read`, `write:students,log_%`, `as:staff`. It may contain several rights.
-    fn parse(word: &str) -> Result<Vec<Right>, Failure> {
-        let (kind, names) = word.split_once(':').map_or((word, None), |(kind, names)| (kind, Some(names)));
+    /// Whether it allows anything in a named database.
+    pub(super) fn applies_to(&self, database: &str) -> bool {
+        match self {
+            Right::InDatabase(name, _) => name == database,
+            right => matches!(right, Right::Admin | Right::Backup),
+        }
+    }
+
+    /// As `covers`, for a request to a named database.
+    pub(super) fn covers_in(&self, database: &str, need: Need<'_>) -> bool {
+        match self {
+            Right::InDatabase(name, right) => name == database && need.is_of_database() && right.covers(need),
+            Right::Table(..) => false,
+            right => right.covers(need),
+        }
+    }
+
+    /// Parses one argument: `read`, `shop/write:students,log_%`, `as:staff`. It may contain several rights.
+    pub(super) fn parse(word: &str) -> Result<Vec<Right>, Failure> {
+        let Some((database, rest)) = word.split_once('/').filter(|(database, _)| !database.contains(':')) else {
+            return Right::parse_without_database(word, word);
+        };
+        if database == DEFAULT_DATABASE {
+            let hint = format!("a right without a database is for that one: {}", excerpt(rest, 80));
+            return Err(bad(word, "it cannot name database \"default\"").hint(hint));
+        }
+        check_database_name(database).map_err(|why| Failure { hint: why.hint, ..bad(word, &why.message) })?;
+        let in_database = |right| match right {
+            Right::Table(..) | Right::Backup | Right::Admin => Ok(Right::InDatabase(database.into(), Box::new(right))),
+            right => Err(bad(word, &format!("{right} is always for the whole cluster"))),
+        };
+        Right::parse_without_database(word, rest)?.into_iter().map(in_database).collect()
+    }
+
+    /// Parses the part of `word` after its database.
+    fn parse_without_database(word: &str, text: &str) -> Result<Vec<Right>, Failure> {
+        let (kind, names) = text.split_once(':').map_or((text, None), |(kind, names)| (kind, Some(names)));
         let table = TableRight::NAMES.iter().find(|(name, _)| *name == kind).map(|(_, right)| *right);
         match (kind, table, names) {
             (_, Some(right), None) => Ok(vec![Right::Table(right, ANY.into())]),
@@ -144,14 +180,19 @@ impl Right {
         let mut words: Vec<String> = Vec::new();
         let mut last = None;
         for right in rights {
-            match right {
-                Right::Table(kind, names) if names != ANY => match words.last_mut() {
-                    Some(word) if last == Some(*kind) => *word += &format!(",{names}"),
-                    _ => words.push(right.to_string()),
-                },
+            let (database, inner) = match right {
+                Right::InDatabase(database, inner) => (Some(database), &**inner),
+                right => (None, right),
+            };
+            let listed = match inner {
+                Right::Table(kind, names) if names != ANY => Some(((database, *kind), names)),
+                _ => None,
+            };
+            match (listed, words.last_mut()) {
+                (Some((group, names)), Some(word)) if last == Some(group) => *word += &format!(",{names}"),
                 _ => words.push(right.to_string()),
             }
-            last = if let Right::Table(kind, names) = right { Some(*kind).filter(|_| names != ANY) } else { None };
+            last = listed.map(|(group, _)| group);
         }
         words
     }
@@ -167,7 +208,7 @@ fn unknown(word: &str, kind: &str) -> Failure {
         Some("as") => "write as:USER".into(),
         Some(near) if near != kind => format!("did you mean \"{near}\"?"),
         _ => "rights are read, insert, write and schema, each also for some tables (read:a,log_%), monitor, backup, \
-              archive, admin and as:USER"
+              archive, admin and as:USER; in a named database they begin with its name (shop/read)"
             .to_string(),
     };
     Failure::new(Code::BadRight, format!("\"{}\" is not a right", excerpt(word, 80))).hint(hint)
@@ -197,6 +238,7 @@ impl fmt::Display for Right {
             Right::Archive => f.write_str("archive"),
             Right::Admin => f.write_str("admin"),
             Right::As(user) => write!(f, "as:{user}"),
+            Right::InDatabase(database, right) => write!(f, "{database}/{right}"),
         }
     }
 }
@@ -217,6 +259,11 @@ impl Need<'_> {
     /// The right `schema` on all tables.
     #[doc(hidden)]
     pub const ALL_SCHEMAS: Need<'static> = Need::Table(TableRight::Schema, "%");
+
+    /// Whether a right in a named database can be sufficient.
+    pub(super) fn is_of_database(self) -> bool {
+        matches!(self, Need::Table(..) | Need::Backup | Need::Admin)
+    }
 }
 
 #[cfg(test)]
@@ -239,6 +286,27 @@ mod tests {
         let hint = Right::parse_all(&["raed:a"]).unwrap_err().hint;
         assert_eq!(hint.as_deref(), Some("did you mean \"read\"?"));
         assert_eq!(words(&["as:a b"]), Err(Code::BadName));
+    }
+
+    #[test]
+    fn rights_in_a_database_keep_its_name() {
+        let rights = Right::parse_all(&["b/write:y", "a/write:x,y", "b/admin", "write:x", "a/read"]).unwrap();
+        assert_eq!(Right::words(&rights), ["write:x", "a/read", "a/write:x,y", "b/write:y", "b/admin"]);
+        for bad in ["default/read", "%/read", "A/read", "/read", "a/", "a/b/read", "a/monitor", "a/archive", "a/as:b"] {
+            assert_eq!(Right::parse(bad).map_err(|failure| failure.code), Err(Code::BadRight), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_right_in_a_database_covers_nothing_outside_it() {
+        let right = |word| Right::parse(word).unwrap().remove(0);
+        let read = Need::Table(TableRight::Read, "t");
+        for need in [read, Need::Backup, Need::Admin, Need::Monitor, Need::Archive] {
+            assert_eq!(right("a/admin").covers_in("a", need), !matches!(need, Need::Monitor | Need::Archive), "{need}");
+            assert!(!right("a/admin").covers_in("b", need) && !right("a/admin").covers(need), "{need}");
+            assert!(right("admin").covers_in("a", need) && !right("schema").covers_in("a", need), "{need}");
+        }
+        assert!(right("a/write:t").covers_in("a", read) && !right("a/write:u").covers_in("a", read));
     }
 
     #[test]

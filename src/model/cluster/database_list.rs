@@ -14,17 +14,27 @@ pub const DEFAULT_DATABASE_ID: DatabaseId = 0;
 /// The most databases of a cluster, with `default` and the dropped ones.
 pub const MAX_DATABASES: usize = 100;
 
+/// How long a dropped database is kept.
+const RETENTION_MS: u64 = 7 * 24 * 3_600_000;
+
 /// A change of the list. It takes no revision.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DatabaseStep {
     /// Adds an empty database with this name.
     Create(String),
-    /// Makes it refuse all requests, and keeps its data.
-    Drop(String),
+    /// Makes it refuse all requests, and keeps its data. That counts from the given time, if the leader's clock is behind it.
+    Drop(String, u64),
     /// Takes that back.
     Undrop(String),
     /// Removes a dropped database with its data.
     Purge(String),
+    /// The same once its time is over, unless it has been brought back or dropped anew since the leader looked.
+    Expire {
+        /// The database.
+        id: DatabaseId,
+        /// When it was dropped.
+        dropped_ms: u64,
+    },
 }
 
 /// A database other than `default`.
@@ -78,6 +88,15 @@ impl DatabaseList {
         found.ok_or_else(|| Reason::DatabaseNotFound { database: excerpt(name, 80) })
     }
 
+    /// The steps that remove the databases whose retention is over at this time.
+    pub fn expired(&self, now_ms: u64) -> impl Iterator<Item = (&NamedDatabase, DatabaseStep)> {
+        self.databases.iter().filter_map(move |database| {
+            let dropped_ms =
+                database.dropped_ms.filter(|dropped_ms| dropped_ms.saturating_add(RETENTION_MS) <= now_ms)?;
+            Some((database, DatabaseStep::Expire { id: database.id, dropped_ms }))
+        })
+    }
+
     /// Applies a step at this time.
     ///
     /// # Errors
@@ -85,13 +104,13 @@ impl DatabaseList {
     pub fn apply(&mut self, step: &DatabaseStep, now_ms: u64) -> Result<(), Reason> {
         match step {
             DatabaseStep::Create(name) => self.create(name, now_ms)?,
-            DatabaseStep::Drop(name) | DatabaseStep::Purge(name) if name == DEFAULT_DATABASE => {
+            DatabaseStep::Drop(name, _) | DatabaseStep::Purge(name) if name == DEFAULT_DATABASE => {
                 return Err(Reason::DefaultDatabaseStays {});
             }
-            DatabaseStep::Drop(name) => {
+            DatabaseStep::Drop(name, majority_ms) => {
                 let at = self.position(name)?;
                 self.databases[at].check_not_dropped()?;
-                self.databases[at].dropped_ms = Some(now_ms);
+                self.databases[at].dropped_ms = Some(now_ms.max(*majority_ms));
             }
             DatabaseStep::Undrop(name) if name == DEFAULT_DATABASE => {}
             DatabaseStep::Undrop(name) => {
@@ -104,6 +123,9 @@ impl DatabaseList {
                     return Err(Reason::DatabaseNotDropped { database: name.clone() });
                 }
                 self.databases.remove(at);
+            }
+            DatabaseStep::Expire { id, dropped_ms } => {
+                self.databases.retain(|database| database.id != *id || database.dropped_ms != Some(*dropped_ms));
             }
         }
         Ok(())
@@ -132,11 +154,15 @@ impl DatabaseList {
 
 #[cfg(test)]
 mod tests {
-    use super::DatabaseStep::{Create, Drop, Purge, Undrop};
+    use super::DatabaseStep::{Create, Purge, Undrop};
     use super::*;
     use crate::{Failure, Refusal};
 
     type Step = fn(String) -> DatabaseStep;
+
+    fn drop_step(name: String) -> DatabaseStep {
+        DatabaseStep::Drop(name, 0)
+    }
 
     fn apply(list: &mut DatabaseList, step: Step, name: &str) -> &'static str {
         let before = list.clone();
@@ -151,16 +177,16 @@ mod tests {
         let steps: [(Step, _, _); 14] = [
             (Create, "Shop", "bad_name"),
             (Create, "default", "database_exists"),
-            (Drop, "default", "bad_request"),
-            (Drop, "shop", "database_not_found"),
+            (drop_step, "default", "bad_request"),
+            (drop_step, "shop", "database_not_found"),
             (Create, "shop", "ok"),
             (Create, "shop", "database_exists"),
             (Purge, "shop", "database_exists"),
-            (Drop, "shop", "ok"),
-            (Drop, "shop", "database_not_found"),
+            (drop_step, "shop", "ok"),
+            (drop_step, "shop", "database_not_found"),
             (Create, "shop", "database_exists"),
             (Undrop, "shop", "ok"),
-            (Drop, "shop", "ok"),
+            (drop_step, "shop", "ok"),
             (Purge, "shop", "ok"),
             (Create, "shop", "ok"),
         ];
@@ -171,10 +197,34 @@ mod tests {
     }
 
     #[test]
+    fn expiry_spares_a_database_that_was_dropped_anew() {
+        let mut list = DatabaseList::default();
+        apply(&mut list, Create, "shop");
+        apply(&mut list, drop_step, "shop");
+        assert_eq!(list.expired(6 + RETENTION_MS).count(), 0);
+        let (_, late) = list.expired(7 + RETENTION_MS).next().unwrap();
+
+        let mut renewed = list.clone();
+        for step in [Undrop("shop".into()), late.clone(), drop_step("shop".into()), late.clone()] {
+            renewed.apply(&step, 8).unwrap();
+        }
+        list.apply(&late, 8).unwrap();
+        assert_eq!((renewed.databases.len(), list.databases.len()), (1, 0));
+    }
+
+    #[test]
+    fn a_leader_whose_clock_is_behind_does_not_shorten_the_retention() {
+        let mut list = DatabaseList::default();
+        apply(&mut list, Create, "shop");
+        list.apply(&DatabaseStep::Drop("shop".into(), RETENTION_MS), 7).unwrap();
+        assert_eq!(list.expired(2 * RETENTION_MS - 1).count(), 0);
+    }
+
+    #[test]
     fn the_limit_counts_default_and_dropped_databases() {
         let mut list = DatabaseList::default();
         (1..MAX_DATABASES).for_each(|number| assert_eq!(apply(&mut list, Create, &number.to_string()), "ok"));
-        apply(&mut list, Drop, "1");
+        apply(&mut list, drop_step, "1");
         assert_eq!(apply(&mut list, Create, "more"), "too_large");
         apply(&mut list, Purge, "1");
         assert_eq!(apply(&mut list, Create, "more"), "ok");

@@ -94,6 +94,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "updates and deletes find times of day from 24:00:00 on, and times that a huge number puts off forever",
             "in their filters, = and != also take a value as it was typed, such as the text true in a BOOLEAN",
             "vector indexes: CREATE INDEX docs_idx ON docs (libsql_vector_idx(embedding))",
+            "several databases: ddb database create shop",
         ],
         _ => &[],
     }
@@ -203,7 +204,9 @@ impl RestoreStep {
             RestoreStep::TableWithOptions(table, options) => {
                 table.clone().with_options(options.clone()).needs().max(THIRD_EDITION)
             }
-            RestoreStep::ShowAll { access, .. } if access.grants_archive() => FIFTH_EDITION,
+            RestoreStep::ShowAll { access, .. } if access.edition_of_rights() > FIRST_EDITION => {
+                access.edition_of_rights()
+            }
             RestoreStep::LastNumber { .. } => THIRD_EDITION,
             RestoreStep::Begin { .. }
             | RestoreStep::Rows { .. }

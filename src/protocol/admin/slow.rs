@@ -52,6 +52,28 @@ pub struct SlowRequests {
     pub requests: Vec<SlowRequest>,
 }
 
+/// A slow request with its database.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SlowEntry {
+    /// `None` for `default`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database: Option<String>,
+    /// The request.
+    #[serde(flatten)]
+    pub request: SlowRequest,
+}
+
+/// The same JSON as `SlowRequests`, with the databases.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SlowEntries {
+    /// The node.
+    pub node: u64,
+    /// The duration in milliseconds from which a request counts as slow; 0 if this is off.
+    pub slow_ms: u64,
+    /// The requests, the latest first.
+    pub requests: Vec<SlowEntry>,
+}
+
 impl SlowRequest {
     /// The remaining time in milliseconds, spent processing.
     pub fn work_ms(&self) -> u64 {

@@ -7,12 +7,14 @@ use crate::locks::{LockClient, WriteGate};
 use crate::raft::Batch;
 use crate::write::{Batcher, Delegate, ReplicaWrites};
 use ddb_model::DatabaseId;
-use ddb_store::Store;
+use ddb_store::{Store, StoreEpoch};
 
 /// The tasks of its batchers keep the `GroupState` alive, so that must not own it.
 pub(crate) struct DatabaseState {
     pub(crate) id: DatabaseId,
     pub(crate) store: Store,
+    /// It is valid as long as the store has this epoch; with `None` forever.
+    pub(super) epoch: Option<StoreEpoch>,
     /// Batches that this node proposes as the leader.
     pub(crate) local: Batcher,
     /// Batches that this node sends to the leader.
@@ -26,16 +28,23 @@ pub(crate) struct DatabaseState {
 
 impl DatabaseState {
     /// Starts the batchers of the database in `store`.
-    pub(crate) fn start(core: &Arc<GroupState>, id: DatabaseId, store: Store) -> Arc<DatabaseState> {
-        let (here, there) = (core.clone(), core.clone());
+    pub(crate) fn start(
+        core: &Arc<GroupState>,
+        id: DatabaseId,
+        store: Store,
+        epoch: Option<StoreEpoch>,
+    ) -> Arc<DatabaseState> {
+        let proposer = core.clone();
+        let forwarder = core.clone();
         Arc::new(DatabaseState {
             id,
             store,
+            epoch,
             local: Batcher::start(false, move |batch, _, place| {
-                here.clone().propose_here(Batch { database: id, ..batch }, place)
+                proposer.clone().propose_here(Batch { database: id, ..batch }, place)
             }),
             remote: Batcher::start(true, move |batch, count, place| {
-                there.clone().forward(Batch { database: id, ..batch }, count, place)
+                forwarder.clone().forward(Batch { database: id, ..batch }, count, place)
             }),
             write_gate: WriteGate::default(),
             lock_client: LockClient::default(),

@@ -25,7 +25,9 @@ pub(crate) fn database_files(directory: &Directory) -> DatabaseFiles {
 /// Opens the databases that `default` lists.
 pub(crate) fn open_stores(directory: &Directory, default: Store, log: &LogStore) -> Result<Stores, StartError> {
     let index = applied_index(&default.marks())?;
-    let stores = Stores::open(default, database_files(directory), index)?;
+    // A store keeps this cache as long as it is open, however many there are.
+    let cache_bytes = ddb_memory::scaled(Stores::CACHE_BYTES);
+    let stores = Stores::open_with_cache(default, database_files(directory), index, cache_bytes)?;
     // If `default` is an old copy, the node does not start, and the other files may be the only ones with their data.
     if log.purged_index() <= Some(index) {
         stores.remove_leftovers()?;
@@ -37,7 +39,8 @@ pub(crate) fn open_stores(directory: &Directory, default: Store, log: &LogStore)
 ///
 /// Until then the stores have no common checksum or digest, and a snapshot of them would have no single index.
 pub(crate) async fn level_stores(node: u64, stores: &Stores, log: &LogStore) -> io::Result<()> {
-    let (first, last) = (applied_index(&stores.default_store().marks())? + 1, stores.last_index());
+    let first = applied_index(&stores.default_store().marks())? + 1;
+    let last = stores.last_index();
     if last < first || on(Mutant::StoresNotLevelled) {
         return Ok(());
     }

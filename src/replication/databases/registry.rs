@@ -1,7 +1,7 @@
 //! Finds the state of a database: by its name for a caller on this node, and by its id for a peer's request.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use super::database_state::DatabaseState;
 use crate::group::Group;
@@ -10,10 +10,14 @@ use crate::peer::{Refusal, Request, Response};
 use ddb_model::{Code, DEFAULT_DATABASE, DEFAULT_DATABASE_ID, DatabaseId, DatabaseList, Failure, Reason};
 use ddb_store::Stores;
 
+/// No database has this id. Its write lock is the cluster's permit for a large transaction.
+const LARGE_TRANSACTION_LOCK: DatabaseId = DatabaseId::MAX;
+
 /// The states of a node's databases. That of a named one is made on first use, so an idle database has no tasks.
 pub(crate) struct Databases {
     default: Arc<DatabaseState>,
     named: Mutex<BTreeMap<DatabaseId, Arc<DatabaseState>>>,
+    large_transactions: OnceLock<Arc<DatabaseState>>,
 }
 
 fn failure(reason: Reason) -> Failure {
@@ -33,7 +37,7 @@ impl Request {
 
 impl Databases {
     pub(crate) fn new(default: Arc<DatabaseState>) -> Arc<Databases> {
-        Arc::new(Databases { default, named: Mutex::default() })
+        Arc::new(Databases { default, named: Mutex::default(), large_transactions: OnceLock::new() })
     }
 
     fn named(&self) -> MutexGuard<'_, BTreeMap<DatabaseId, Arc<DatabaseState>>> {
@@ -44,14 +48,23 @@ impl Databases {
         if id == DEFAULT_DATABASE_ID {
             return Ok(self.default.clone());
         }
+        if id == LARGE_TRANSACTION_LOCK {
+            return Ok(self.large_transactions(core));
+        }
         let mut named = self.named();
-        let store = core.stores.get(id)?;
-        if let Some(known) = named.get(&id).filter(|known| known.store.is_same(&store)) {
+        let (store, epoch) = core.stores.get_with_epoch(id)?;
+        if let Some(known) = named.get(&id).filter(|known| known.epoch == Some(epoch)) {
             return Ok(known.clone());
         }
-        let state = DatabaseState::start(core, id, store);
+        let state = DatabaseState::start(core, id, store, Some(epoch));
         named.insert(id, state.clone());
         Ok(state)
+    }
+
+    /// The state whose write lock a large transaction takes.
+    pub(crate) fn large_transactions(&self, core: &Arc<GroupState>) -> Arc<DatabaseState> {
+        let start = || DatabaseState::start(core, LARGE_TRANSACTION_LOCK, self.default.store.clone(), None);
+        self.large_transactions.get_or_init(start).clone()
     }
 
     /// Lets go of the stores that were dropped or replaced, so that their files can be freed.
@@ -85,12 +98,13 @@ impl Databases {
 }
 
 impl DatabaseState {
-    /// Refuses a handle whose store no longer follows the log.
+    /// Refuses a handle from before a drop of its database, or before a snapshot. It never becomes valid again.
     pub(crate) fn check_open(&self, stores: &Stores) -> Result<(), Failure> {
-        if self.id == DEFAULT_DATABASE_ID || stores.get(self.id).map_err(failure)?.is_same(&self.store) {
+        let Some(epoch) = self.epoch else { return Ok(()) };
+        if stores.epoch(self.id).map_err(failure)? == epoch {
             return Ok(());
         }
-        Err(Failure::new(Code::NoLeader, "this node has just received a snapshot of the database").hint("try again"))
+        Err(Failure::new(Code::NoLeader, "this node has just opened the database anew").hint("try again"))
     }
 }
 
@@ -111,6 +125,19 @@ impl Group {
             name => self.list_databases().find(name).map_err(failure)?.id,
         };
         Ok(Group { database: self.databases.get(&self.core, id).map_err(failure)?, ..self.clone() })
+    }
+
+    /// Refuses a handle whose database has been dropped, or replaced by a snapshot, since it was made.
+    ///
+    /// # Errors
+    /// `database_not_found`, or `no_leader` if a new handle will work.
+    pub fn check_open(&self) -> Result<(), Failure> {
+        self.database.check_open(&self.core.stores)
+    }
+
+    /// The approximate size of a database on this node.
+    pub fn database_bytes(&self, id: DatabaseId) -> u64 {
+        self.core.stores.bytes_of(id)
     }
 
     /// The id of its database.

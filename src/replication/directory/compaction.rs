@@ -16,7 +16,7 @@ use super::disk_stats::allocated;
 use crate::group_state::GroupState;
 use crate::start::STORE;
 use ddb_disk::Disk;
-use ddb_store::Store;
+use ddb_store::{Store, View};
 
 /// redb needs about a sixteenth of the file's size in memory, up to this much.
 const MAX_MEMORY: u64 = 256 << 20;
@@ -40,10 +40,24 @@ pub(crate) async fn measure_reclaimable(core: Arc<GroupState>) {
 }
 
 async fn reclaimable_bytes(core: &GroupState) -> Option<u64> {
-    let file = core.directory.path().join(STORE).metadata().ok()?;
-    let view = core.cluster_view();
-    let in_use = ddb_world::spawn_blocking(move || view.page_bytes()).await.ok()??;
-    Some(allocated(&file).saturating_sub(in_use))
+    let stores = core.stores.clone();
+    let in_use = ddb_world::spawn_blocking(move || {
+        let views = stores.views();
+        views.named.iter().map(|(_, view)| view).chain([&views.default]).map(View::page_bytes).sum::<Option<u64>>()
+    });
+    let in_use = in_use.await.ok()??;
+    Some(core.allocated_store_bytes().saturating_sub(in_use))
+}
+
+impl GroupState {
+    /// The disk space of the files of all databases, which are sparse.
+    pub(crate) fn allocated_store_bytes(&self) -> u64 {
+        if self.directory.lock().is_none() {
+            return self.stores.disk_bytes();
+        }
+        let names = self.stores.file_names().into_iter().chain([STORE.into()]);
+        names.filter_map(|name| self.directory.path().join(name).metadata().ok()).map(|file| allocated(&file)).sum()
+    }
 }
 
 /// Failures are only logged, as the store keeps its contents.

@@ -24,9 +24,9 @@ fn entries() -> Vec<Entry> {
         (1, create_table()),
         (2, create_table()),
         (0, Write::Access(AccessStep::PutUser { name: "sara".into(), user: User::default(), create: true })),
-        (0, Write::Database(Drop("a".into()))),
+        (0, Write::Database(Drop("a".into(), 0))),
         (0, Write::Database(Undrop("a".into()))),
-        (0, Write::Database(Drop("b".into()))),
+        (0, Write::Database(Drop("b".into(), 0))),
         (0, Write::Database(Purge("b".into()))),
         (0, Write::Database(Create("b".into()))),
     ];

@@ -105,6 +105,19 @@ fn history(view: &View) -> Option<HistoryStatus> {
 }
 
 impl Group {
+    /// Puts the facts about this handle's database into a status.
+    #[doc(hidden)]
+    pub fn describe_database(&self, status: &mut ClusterStatus) {
+        let view = self.local();
+        status.revision = view.revision();
+        status.history = history(&view);
+        status.lock_holders = self.long_lock_holders();
+    }
+
+    fn long_lock_holders(&self) -> Vec<ddb_model::LockHolder> {
+        self.lock_holder().into_iter().filter(|holder| holder.seconds >= 5).collect()
+    }
+
     /// The cluster as this node sees it. It asks the peers, which takes at most 300 ms.
     #[crate::boxed]
     pub async fn status(&self) -> ClusterStatus {
@@ -144,7 +157,7 @@ impl Group {
         problems.extend(alarms.iter().filter(|alarm| is_problem(&alarm.code)).map(|alarm| alarm.message.clone()));
         ClusterStatus {
             archives: self.archives(),
-            lock_holders: self.lock_holder().into_iter().filter(|holder| holder.seconds >= 5).collect(),
+            lock_holders: self.long_lock_holders(),
             cluster: core.config.cluster.clone(),
             node: core.id,
             leader: leading.map(|disk| Leader { id: node_of(disk), address: core.configured(disk).0 }),

@@ -59,6 +59,8 @@ pub struct WriteLock {
     /// Its end tells the renewing task to release the lock.
     _release: oneshot::Sender<()>,
     _contender: OwnedSemaphorePermit,
+    /// The cluster's permit for a large transaction, which ends with it.
+    large_permit: Option<Box<WriteLock>>,
 }
 
 struct Lease {
@@ -95,7 +97,30 @@ impl Group {
     /// Takes the write lock, without tables; `None` if others have it until the deadline.
     #[doc(hidden)]
     pub async fn write_lock(&self, user: Option<String>, deadline: Instant) -> Option<WriteLock> {
-        let (core, database) = (self.core.clone(), self.database.clone());
+        self.write_lock_of(self.database.clone(), user, deadline).await
+    }
+
+    /// Adds the permit for a large transaction to a write lock. False if another database has it until the deadline.
+    #[doc(hidden)]
+    pub async fn acquire_large_permit(&self, lock: &mut WriteLock, deadline: Instant) -> bool {
+        // With one database, its write lock is that permit.
+        if lock.large_permit.is_some() || self.list_databases().databases.is_empty() {
+            return true;
+        }
+        let permit = self.write_lock_of(self.databases.large_transactions(&self.core), None, deadline).await;
+        let Some(permit) = permit else { return false };
+        let is_held = permit.extend(std::iter::empty(), deadline).await;
+        lock.large_permit = is_held.then(|| Box::new(permit));
+        is_held
+    }
+
+    async fn write_lock_of(
+        &self,
+        database: Arc<DatabaseState>,
+        user: Option<String>,
+        deadline: Instant,
+    ) -> Option<WriteLock> {
+        let core = self.core.clone();
         let _contender =
             timeout_at(deadline, database.lock_client.contenders.clone().acquire_owned()).await.ok()?.ok()?;
         let owner = LockOwner { node: core.id, user };
@@ -109,7 +134,7 @@ impl Group {
         });
         let (_release, released) = oneshot::channel();
         ddb_world::spawn(lease.clone().renew_until(released));
-        let write_lock = WriteLock { lease, _release, _contender };
+        let write_lock = WriteLock { lease, _release, _contender, large_permit: None };
         write_lock.lease.queue(1, deadline).await.then_some(write_lock)
     }
 
@@ -164,7 +189,7 @@ impl WriteLock {
 
     /// Whether others were waiting for it at the last renewal.
     pub fn has_waiters(&self) -> bool {
-        lock(&self.lease.status).has_waiters
+        lock(&self.lease.status).has_waiters || self.large_permit.as_ref().is_some_and(|permit| permit.has_waiters())
     }
 
     /// Holds back writes to these tables as well, and waits for those in flight. False if it was lost, or at the deadline.

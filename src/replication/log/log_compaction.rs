@@ -6,10 +6,8 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use crate::directory::disk_stats;
 use crate::group_state::GroupState;
 use crate::raft::read_marks;
-use crate::start::STORE;
 
 /// The number of log entries kept after a snapshot, for followers that are slightly behind.
 const KEPT_ENTRIES: u64 = 1_000;
@@ -44,11 +42,8 @@ pub(crate) async fn purge_first_entry(core: &GroupState) {
 /// Compacts the log once it has grown much beyond `kept`, its smallest size since the last compaction; returns the new
 /// value.
 pub(crate) async fn compact_log(core: &GroupState, kept: u64) -> u64 {
-    let (log, store) = (core.log.bytes(), core.stores.disk_bytes());
+    let log = core.log.bytes();
     metrics::gauge!("ddb_log_bytes").set(log as f64);
-    // The file is sparse.
-    let file = core.directory.lock().and_then(|_| core.directory.path().join(STORE).metadata().ok());
-    metrics::gauge!("ddb_store_bytes").set(file.as_ref().map_or(store, disk_stats::allocated) as f64);
     if log <= kept.min(log) + core.disk_space.log_growth() {
         return kept.min(log);
     }

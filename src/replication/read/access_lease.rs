@@ -77,8 +77,21 @@ impl Group {
         if view.edition() < FIFTH_EDITION || !view.access().is_on() {
             return true;
         }
+        let Some(peers) = self.core.settled_peers().await else { return false };
+        self.have_applied_as_much(peers, deadline).await
+    }
+
+    /// Waits until this node and all others that answer have applied the writes that are committed now.
+    #[doc(hidden)]
+    pub async fn await_members(&self, deadline: Instant) -> Result<(), Failure> {
+        self.read(&Requester::trusted(), ReadWant::default(), deadline).await?;
+        let peers = self.core.network.book().nodes().into_values().filter(|disk| *disk != self.core.disk());
+        self.have_applied_as_much(peers.collect(), deadline.min(Instant::now() + EXPIRY)).await;
+        Ok(())
+    }
+
+    async fn have_applied_as_much(&self, peers: Vec<u64>, deadline: Instant) -> bool {
         let (core, index) = (&self.core, *self.core.applied.borrow());
-        let Some(peers) = core.settled_peers().await else { return false };
         let has_applied = async |peer| {
             matches!(
                 core.network.service(peer).call(&Request::AwaitApplied(index), deadline).await,

@@ -85,6 +85,8 @@ struct PendingEntry {
     membership: Option<Vec<u8>>,
     /// The requested digests: their positions among the entry's items, and their tokens.
     digests: Vec<(usize, u64)>,
+    /// Whether it may change other databases than its own, and so shares its batch with no other entry.
+    affects_other_databases: bool,
     responder: Option<ApplyResponder<TypeConfig>>,
 }
 
@@ -92,11 +94,6 @@ impl PendingEntry {
     /// Whether no earlier entry may share the batch.
     fn starts_batch(&self) -> bool {
         self.proposals.iter().any(|(_, proposal)| proposal.write.starts_batch()) && !on(Mutant::ScriptSharesBatch)
-    }
-
-    /// Whether it may change other databases than its own, and so shares its batch with no other entry.
-    fn affects_other_databases(&self) -> bool {
-        self.proposals.iter().any(|(_, proposal)| proposal.write.affects_other_databases())
     }
 
     /// Whether it commits a large transaction for the first time.
@@ -120,15 +117,14 @@ impl Pending {
 
     /// Whether the batch has to be applied before this entry.
     fn precedes(&self, next: &PendingEntry) -> bool {
-        let is_apart = |last: &PendingEntry| {
-            last.database != next.database || next.starts_batch() || next.affects_other_databases()
-        };
+        let is_apart =
+            |last: &PendingEntry| last.database != next.database || next.starts_batch() || next.affects_other_databases;
         self.entries.last().is_some_and(is_apart)
     }
 
     /// Whether no later entry may share the batch.
     fn ends_batch(&self) -> bool {
-        let is_last = |entry: &PendingEntry| !entry.digests.is_empty() || entry.affects_other_databases();
+        let is_last = |entry: &PendingEntry| !entry.digests.is_empty() || entry.affects_other_databases;
         self.entries.last().is_some_and(is_last) || self.writes >= MAX_ITEMS || self.bytes > LARGE_BATCH_BYTES
     }
 }
@@ -197,6 +193,7 @@ impl Applier {
         Ok(PendingEntry {
             log_id: entry.log_id,
             database,
+            affects_other_databases: proposals.iter().any(|(_, proposal)| proposal.write.affects_other_databases()),
             proposals: Arc::new(proposals),
             bytes,
             budget,
@@ -288,7 +285,7 @@ impl Applier {
     /// follow it. The wait is rare, as the log has had the time of a round trip to sync.
     async fn await_log(&self, entry: &PendingEntry) -> io::Result<()> {
         let may_change_named = entry.database != DEFAULT_DATABASE_ID
-            || entry.affects_other_databases() && !self.stores.list().databases.is_empty();
+            || entry.affects_other_databases && !self.stores.list().databases.is_empty();
         match self.log.as_ref().filter(|_| may_change_named && !on(Mutant::UnsyncedEntryApplied)) {
             Some(log) => Box::pin(log.await_durable(entry.log_id.index)).await,
             None => Ok(()),
@@ -348,7 +345,9 @@ impl Applier {
                 }
                 None => {
                     let began = Instant::now();
-                    let store = self.stores.get(first.database).unwrap_or_else(|_| self.stores.default_store().clone());
+                    // The entry of a dropped database is refused, which is neither large nor short of memory.
+                    let store =
+                        self.stores.get(first.database).map_err(|_| io::Error::from(io::ErrorKind::OutOfMemory))?;
                     store.set_applying_large(true);
                     let outcomes = Box::pin(self.apply_large(first, &store)).await;
                     store.set_applying_large(false);

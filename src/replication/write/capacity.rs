@@ -12,7 +12,9 @@ use crate::Group;
 use crate::group_state::GroupState;
 use crate::members::node_of;
 use ddb_config::Config;
-use ddb_model::{Actor, FIFTH_EDITION, Failure, IdempotencyKey, Thresholds, Write, WriteBudget, WriteLimits};
+use ddb_model::{
+    Actor, DatabaseId, FIFTH_EDITION, Failure, IdempotencyKey, Thresholds, Write, WriteBudget, WriteLimits,
+};
 use ddb_store::View;
 
 /// The memory after which a log entry takes no further writes.
@@ -77,6 +79,13 @@ impl GroupState {
     /// The budget of the next log entry, if the edition has one.
     pub(crate) fn budget(&self) -> Option<WriteBudget> {
         (self.directory.edition() >= FIFTH_EDITION && !self.lags_behind_edition()).then(|| self.capacities().budget)?
+    }
+
+    /// The same for an entry of this database, whose store compares the window only with its own writes.
+    pub(crate) fn budget_of(&self, database: DatabaseId) -> Option<WriteBudget> {
+        let budget = self.budget()?;
+        let disk_window = budget.disk_window.saturating_sub(self.stores.disk_cost_of_others(database));
+        Some(WriteBudget { disk_window, ..budget })
     }
 
     /// Whether unwritten changes take so much of this disk's room, or of the window, that a checkpoint is due. On a

@@ -58,7 +58,7 @@ impl Group {
 
     /// Whether a large transaction explains why this node is behind its leader.
     pub(crate) fn is_busy_with_large(&self) -> bool {
-        self.known_leader().is_some() && (self.is_applying_large() || self.local().has_pieces())
+        self.known_leader().is_some() && (self.is_applying_large() || self.core.stores.has_pieces())
     }
 
     /// As `await_applied`, but behind a large transaction a read may wait until its own `deadline`.

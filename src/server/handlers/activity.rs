@@ -1,6 +1,7 @@
 //! Reports the recent activity of all nodes: their load, logs, slow requests and open transactions. This needs no
 //! quorum; nodes that do not answer are left out.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use crate::observe::{Load, NodeLoad, STEP_S};
 use crate::request::RequestContext;
 use crate::response::reply;
 use ddb_model::{Code, Failure, NODES_PER_SHARD, excerpt};
-use ddb_protocol::{LockStatus, SlowRequests, TransactionList};
+use ddb_protocol::{LockStatus, SlowEntries, TransactionList};
 use ddb_replication::{Group, Responder};
 use ddb_service::{Service, Session};
 
@@ -24,11 +25,31 @@ const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 /// A question to another node, as JSON. A node does not answer questions that only later releases know.
 #[derive(Debug, Serialize, Deserialize)]
 enum Question {
-    Load { minutes: u64 },
-    Logs { level: Option<String>, since: u64 },
+    Load {
+        minutes: u64,
+    },
+    Logs {
+        level: Option<String>,
+        since: u64,
+    },
     Slow,
     Transactions,
-    AbortTransaction { id: String },
+    AbortTransaction {
+        id: String,
+    },
+    /// The revision of the database. Since protocol 9, as is the next one.
+    Revision,
+    InDatabase(String, Box<Question>),
+}
+
+impl Question {
+    /// The same for the database of a session.
+    fn in_database_of(self, session: &Session) -> Question {
+        match session.database().name() {
+            Some(name) => Question::InDatabase(name.into(), Box::new(self)),
+            None => self,
+        }
+    }
 }
 
 /// Answers the questions of other nodes. The group owns it, so it must not own anything that owns the group.
@@ -36,14 +57,19 @@ pub(crate) fn responder(group: &Group, load: &Arc<Load>, service: &Arc<Service>)
     let (node, load, service): (u64, Weak<Load>, Weak<Service>) =
         (group.id(), Arc::downgrade(load), Arc::downgrade(service));
     Box::new(move |question| {
-        let service = service.upgrade()?;
+        let (service, question) = match serde_json::from_str(question).ok()? {
+            Question::InDatabase(name, question) => (service.upgrade()?.database(&name).ok()?, *question),
+            question => (service.upgrade()?, question),
+        };
         let slow = service.slow_log();
-        let answer = match serde_json::from_str(question).ok()? {
+        let answer = match question {
             Question::Load { minutes } => serde_json::to_string(&load.upgrade()?.latest(minutes, slow.now_ms())),
             Question::Logs { level, since } => serde_json::to_string(&recent_log::lines(node, level.as_deref(), since)),
             Question::Transactions => serde_json::to_string(&service.list_transactions()),
             Question::AbortTransaction { id } => serde_json::to_string(&(node, service.abort_transaction(&id))),
             Question::Slow => serde_json::to_string(&slow.latest()),
+            Question::Revision => serde_json::to_string(&(node, service.revision())),
+            Question::InDatabase(..) => return None,
         };
         answer.ok()
     })
@@ -55,6 +81,12 @@ async fn ask_nodes<T: DeserializeOwned>(app: &App, question: &Question) -> Resul
     let (own, others) =
         tokio::join!(app.group.ask_all(&question, ANSWER_TIMEOUT), app.service.ask_other_shards(&question));
     Ok(own.iter().chain(&others).filter_map(|answer| serde_json::from_str(answer).ok()).collect())
+}
+
+/// The revision of a named database on each node that answers.
+pub(super) async fn revisions(app: &App, database: &str) -> Result<BTreeMap<u64, u64>, Failure> {
+    let question = Question::InDatabase(database.into(), Box::new(Question::Revision));
+    Ok(ask_nodes::<(u64, u64)>(app, &question).await?.into_iter().collect())
 }
 
 /// `GET /v1/load?minutes=`.
@@ -93,9 +125,9 @@ pub(crate) async fn logs(app: &App, ask: RequestContext) -> Result<Response, Fai
 pub(crate) async fn slow(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     let mut told = app.service.slow_log().latest();
     if ask.params.flag("all")? {
-        let nodes: Vec<SlowRequests> = ask_nodes(app, &Question::Slow).await?;
+        let nodes: Vec<SlowEntries> = ask_nodes(app, &Question::Slow).await?;
         told.requests = nodes.into_iter().flat_map(|node| node.requests).collect();
-        told.requests.sort_by(|a, b| b.time.cmp(&a.time));
+        told.requests.sort_by(|a, b| b.request.time.cmp(&a.request.time));
     }
     reply::encoded(200, &told)
 }
@@ -103,7 +135,7 @@ pub(crate) async fn slow(app: &App, ask: RequestContext) -> Result<Response, Fai
 /// `GET /v1/sql/transactions`.
 pub(crate) async fn transactions(app: &App, session: &Session) -> Result<Response, Failure> {
     let mut all = TransactionList::default();
-    for list in ask_nodes::<TransactionList>(app, &Question::Transactions).await? {
+    for list in ask_nodes::<TransactionList>(app, &Question::Transactions.in_database_of(session)).await? {
         all.transactions.extend(list.transactions);
         all.nodes.extend(list.nodes);
     }
@@ -117,11 +149,16 @@ pub(crate) async fn transactions(app: &App, session: &Session) -> Result<Respons
 }
 
 /// `POST /v1/sql/transactions/{transaction}/abort`.
-pub(crate) async fn abort_transaction(app: &App, request: RequestContext) -> Result<Response, Failure> {
+pub(crate) async fn abort_transaction(
+    app: &App,
+    session: &Session,
+    request: RequestContext,
+) -> Result<Response, Failure> {
     let (id, hint) = (excerpt(&request.table, 80), "list them with: ddb txn list");
     let host =
         id.split_once('-').filter(|(_, number)| number.len() == 8).and_then(|(node, _)| node.parse::<u64>().ok());
-    let answers: Vec<(u64, bool)> = ask_nodes(app, &Question::AbortTransaction { id: id.clone() }).await?;
+    let answers: Vec<(u64, bool)> =
+        ask_nodes(app, &Question::AbortTransaction { id: id.clone() }.in_database_of(session)).await?;
     match host.map(|host| answers.iter().find(|(node, _)| *node == host).ok_or(host)) {
         Some(Ok((_, true))) => Ok(reply::json(200, "{}")),
         Some(Err(host)) => Err(Failure {

@@ -1,18 +1,30 @@
 //! The cluster over HTTP: its status, members, leader and edition, and the configuration of this node.
 
+use std::collections::BTreeMap;
+
 use warp::reply::Response;
 
+use super::activity;
 use crate::app::App;
 use crate::request::{RequestContext, bad};
 use crate::response::reply::{at_revision, encoded};
-use ddb_model::{Failure, MembersRequest};
+use ddb_model::{DEFAULT_DATABASE, Failure, MembersRequest};
 use ddb_protocol::{parse_finish_upgrade, parse_leader_request, parse_members_request};
 use ddb_service::Session;
 use ddb_world::spawn_blocking;
 
 /// `GET /v1/status`.
-pub(crate) async fn status(app: &App, session: &Session) -> Result<Response, Failure> {
-    encoded(200, &session.cluster_status(app.live.is_loopback()).await)
+pub(crate) async fn status(app: &App, session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    let selected = request.database.filter(|name| name != DEFAULT_DATABASE);
+    let mut status = session.cluster_status(app.live.is_loopback()).await;
+    if let Some(database) = selected {
+        let is_visible = session.select_in_status(&database, &mut status);
+        let revisions = if is_visible { activity::revisions(app, &database).await? } else { BTreeMap::new() };
+        for node in &mut status.nodes {
+            node.revision = node.revision.map(|_| revisions.get(&node.id).copied().unwrap_or(0));
+        }
+    }
+    encoded(200, &status)
 }
 
 /// `POST /v1/verify`.

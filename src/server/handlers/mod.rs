@@ -8,6 +8,7 @@ pub(super) mod backup;
 pub(super) mod bulk_change;
 pub(super) mod change_feed;
 pub(super) mod cluster;
+pub(super) mod databases;
 pub(super) mod export;
 mod file_options;
 pub(super) mod history;

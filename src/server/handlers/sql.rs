@@ -88,7 +88,8 @@ async fn in_transaction(
     if shape.is_csv() && session.parse(&query, request.deadline).await.is_ok_and(|statements| statements.count() > 1) {
         return Err(several_as_csv());
     }
-    let done = session.execute_in_transaction(id.parse()?, query, may_write, request.deadline).await?;
+    let done =
+        session.execute_in_transaction(session.parse_transaction_id(id)?, query, may_write, request.deadline).await?;
     let body = encode_sql_answer(&done.results, &[], &done.warnings, done.revision, shape);
     Ok(at_revision(bytes(200, shape.content_type(), session.hold_regardless(body)), done.revision))
 }

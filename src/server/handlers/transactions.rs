@@ -16,17 +16,21 @@ pub(crate) async fn begin(session: &Session, request: RequestContext) -> Result<
         Some("read_only") => TransactionMode::ReadOnly,
         Some(_) => return Err(bad("parameter \"mode\" must be immediate, deferred or read_only")),
     };
-    encoded(201, &json!({"transaction": session.begin_transaction(mode, request.deadline).await?.to_string()}))
+    let id = session.begin_transaction(mode, request.deadline).await?;
+    encoded(201, &json!({"transaction": session.format_transaction_id(id)}))
 }
 
 /// `PATCH /v1/sql/transactions/{transaction}`.
 pub(crate) async fn keep_alive(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    session.keep_transaction_alive(request.table.parse()?, request.deadline).await.map(|()| reply::json(200, "{}"))
+    session
+        .keep_transaction_alive(session.parse_transaction_id(&request.table)?, request.deadline)
+        .await
+        .map(|()| reply::json(200, "{}"))
 }
 
 /// `POST /v1/sql/transactions/{transaction}`.
 pub(crate) async fn commit(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let committed = session.commit_transaction(request.table.parse()?, request.deadline).await?;
+    let committed = session.commit_transaction(session.parse_transaction_id(&request.table)?, request.deadline).await?;
     Ok(at_revision(
         encoded_with(200, &json!({"revision": committed.revision}), &committed.warnings)?,
         committed.revision,
@@ -35,7 +39,7 @@ pub(crate) async fn commit(session: &Session, request: RequestContext) -> Result
 
 /// `DELETE /v1/sql/transactions/{transaction}`.
 pub(crate) async fn roll_back(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    session.roll_back_transaction(request.table.parse()?).await.map(|()| reply::json(200, "{}"))
+    session.roll_back_transaction(session.parse_transaction_id(&request.table)?).await.map(|()| reply::json(200, "{}"))
 }
 
 /// Refuses what a request to an open transaction cannot have.

@@ -221,7 +221,8 @@ pub(crate) async fn transaction(session: &Session, request: RequestContext) -> R
     let write = parse_transaction_by(&request.body, request.params.flag("key")?)?;
     if let Some(id) = request.params.get("transaction") {
         check_in_transaction(&request)?;
-        let (transacted, warnings) = session.transact_in(id.parse()?, write, request.deadline).await?;
+        let (transacted, warnings) =
+            session.transact_in(session.parse_transaction_id(id)?, write, request.deadline).await?;
         return Ok(at_revision(
             json(200, with_notices(transacted.encode(), &session.notices_with(warnings))),
             transacted.revision,

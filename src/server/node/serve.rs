@@ -103,7 +103,7 @@ pub fn serve_with(
 }
 
 async fn run_node(
-    NodeSettings { config, idle_lock_ms }: NodeSettings,
+    NodeSettings { config, idle_lock_ms, named_idle_lock_ms }: NodeSettings,
     id: u64,
     listen: Option<String>,
     reader: SettingsReader,
@@ -125,7 +125,7 @@ async fn run_node(
     let security = TlsFiles::load(&config, id, bound.ip())?;
     let group = Group::start_in(security.world(), config, id).await?;
     let service = Service::start(group.clone(), limits.answers);
-    service.replace_idle_lock_ms(idle_lock_ms);
+    service.replace_idle_lock_ms(idle_lock_ms, named_idle_lock_ms);
     let live = LiveSettings::new(&group, service, listeners.is_loopback(), limits.connections, Some(reader));
     let listeners = Listeners {
         network: Box::new(listeners),

@@ -16,11 +16,12 @@ const BOUNDS: [f64; 14] =
     [0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0];
 
 /// The help text of each metric.
-const HELP: [(&str, &str); 36] = [
+const HELP: [(&str, &str); 37] = [
     ("ddb_alarm", "1 while the alarm is on, else 0; the same alarms as in the cluster's status."),
     ("ddb_archive_age_seconds", "How long ago the most outdated archive was last current; 0 without archives."),
     ("ddb_archives", "The continuous archives that the cluster expects."),
     ("ddb_build_info", "The version that runs, as a label; always 1."),
+    ("ddb_databases", "Databases, with default and the dropped ones."),
     ("ddb_disk_free_bytes", "Free space on the disk of the data directory."),
     ("ddb_driver_statements_total", "Statements of drivers, by the code of their error, or OK."),
     ("ddb_fsync_seconds", "How long the log took to be written and synced."),
@@ -44,8 +45,8 @@ const HELP: [(&str, &str); 36] = [
     ("ddb_shard", "The number of this node's shard; absent in a cluster without shards."),
     ("ddb_shard_rows_received_total", "Rows that this node has fetched from shards for reads of several."),
     ("ddb_snapshots_installed_total", "Snapshots that this node took from a leader."),
-    ("ddb_store_bytes", "Size of the store on disk."),
-    ("ddb_tables", "Tables in the store."),
+    ("ddb_store_bytes", "Size of the stores of all databases on disk."),
+    ("ddb_tables", "Tables in the database default."),
     ("ddb_term", "The term of the last election that this node knows of."),
     ("ddb_tls_cert_expiry_timestamp_seconds", "When tls_cert expires, in seconds of Unix time; absent without one."),
     ("process_cpu_seconds_total", "Processor time used, of user and system."),

@@ -46,6 +46,8 @@ const LINE_TYPES: [&[u8]; 7] = [
 
 /// A request with its parsed route, parameters and body.
 pub(crate) struct RequestContext {
+    /// The database below whose address a route of the cluster was called.
+    pub(crate) database: Option<String>,
     /// The first name in the route's path, usually the table, decoded; empty if the route has none.
     pub(crate) table: String,
     /// The row id in the path, decoded; empty if the route has none.
@@ -144,6 +146,7 @@ impl RequestContext {
     /// A copy for one attempt, which cannot upgrade the connection.
     pub(crate) fn attempt(&self) -> RequestContext {
         RequestContext {
+            database: self.database.clone(),
             table: self.table.clone(),
             row_id: self.row_id.clone(),
             params: self.params.clone(),
@@ -221,6 +224,7 @@ mod tests {
         let params = Params::parse("", &[]).unwrap();
         let (table, row_id) = (String::new(), String::new());
         RequestContext {
+            database: None,
             table,
             row_id,
             params,

@@ -74,12 +74,9 @@ impl App {
                 (Some(route), refusal)
             }
             Found::Route(route, names) => {
-                let (service, names) = match self.database_for(route, &request.path) {
-                    Ok(service) => (service, named(route, names)),
-                    // Only those who are admitted learn that.
-                    Err(failure) => (self.service.clone(), Err(failure)),
-                };
-                let mut session = Session::new(service, request.connection.origin, route.operation(), began);
+                let names = named(route, names);
+                let mut session =
+                    Session::new(self.service.clone(), request.connection.origin, route.operation(), began);
                 let handled = self.handle(route, names, &mut request, &mut session, began, &mut progress);
                 let answer = catch_panic(handled).await.unwrap_or_else(|mut failure| {
                     if let Some(table) = table_in(request.path.route(), route) {
@@ -142,10 +139,8 @@ impl App {
             admitted.clone()?;
         }
         admit_sender(route, request, session)?;
-        if !route.is_vital() && !matches!(route.endpoint, Endpoint::Status | Endpoint::Nodes) && session.is_sharded() {
-            session.await_catalog().await?;
-        }
-        session.authenticate(credentials_for(route, &request.headers)).await?;
+        let table = names.as_ref().ok().map(|[table, _]| table.as_str());
+        authenticate(session, route, (&request.path, &request.headers), table).await?;
         let [table, row_id] = names?;
         let params = Params::parse(&request.query, route.params)?;
         check_headers(route, &request.headers)?;
@@ -167,6 +162,7 @@ impl App {
         }
         let headers = std::mem::take(&mut request.headers);
         let context = RequestContext {
+            database: request.path.database().filter(|_| route.is_of_cluster()).map(String::from),
             table,
             row_id,
             params,
@@ -259,6 +255,23 @@ fn refused(failure: &Failure, route: &Route, session: &Session) -> Response {
         _ if route.is_hrana() => reply::failure_body(failure, ddb_protocol::hrana::http_error(failure)),
         Some(oldest) => reply::failure_with(failure, write, ("oldest", oldest)),
         None => reply::failure(failure, write),
+    }
+}
+
+/// Identifies the sender, and takes the session into the database that the path names.
+async fn authenticate(
+    session: &mut Session,
+    route: &Route,
+    (path, headers): (&RequestPath, &HeaderMap),
+    table: Option<&str>,
+) -> Result<(), Failure> {
+    if !route.is_vital() && !matches!(route.endpoint, Endpoint::Status | Endpoint::Nodes) && session.is_sharded() {
+        session.await_catalog().await?;
+    }
+    let credentials = credentials_for(route, headers);
+    match path.database().filter(|_| !route.is_of_cluster()) {
+        Some(database) => Box::pin(session.authenticate_in(database, table, credentials)).await,
+        None => session.authenticate(credentials).await,
     }
 }
 

@@ -8,8 +8,8 @@ use warp::reply::Response;
 use super::routes::Endpoint;
 use crate::app::App;
 use crate::handlers::{
-    activity, archive, backup, bulk_change, change_feed, cluster, export, history, hrana, login, peer, probes, read,
-    replace_table, search, shards, sql, transactions, undo, users, write,
+    activity, archive, backup, bulk_change, change_feed, cluster, databases, export, history, hrana, login, peer,
+    probes, read, replace_table, search, shards, sql, transactions, undo, users, write,
 };
 use crate::request::RequestContext;
 use crate::response::reply;
@@ -73,7 +73,7 @@ impl App {
             Endpoint::AlterTable => Box::pin(write::alter_table(session, request)),
             Endpoint::CreateIndex => Box::pin(write::create_index(session, request)),
             Endpoint::DropIndex => Box::pin(write::drop_index(session, request)),
-            Endpoint::Status => Box::pin(cluster::status(self, session)),
+            Endpoint::Status => Box::pin(cluster::status(self, session, request)),
             Endpoint::Nodes => Box::pin(cluster::members(session)),
             Endpoint::ChangeNodes => Box::pin(cluster::change_members(session, request)),
             Endpoint::RemoveNode => Box::pin(cluster::remove_member(session, request)),
@@ -91,7 +91,7 @@ impl App {
             Endpoint::QuerySql => Box::pin(sql::query(session, request)),
             Endpoint::InsertNew => Box::pin(write::insert_new(session, request)),
             Endpoint::ListTransactions => Box::pin(activity::transactions(self, session)),
-            Endpoint::AbortTransaction => Box::pin(activity::abort_transaction(self, request)),
+            Endpoint::AbortTransaction => Box::pin(activity::abort_transaction(self, session, request)),
             Endpoint::Slow => Box::pin(activity::slow(self, request)),
             Endpoint::Load => Box::pin(activity::load(self, request)),
             Endpoint::Logs => Box::pin(activity::logs(self, request)),
@@ -117,6 +117,10 @@ impl App {
             Endpoint::ListTokens => Box::pin(users::tokens(session, request)),
             Endpoint::CreateToken => Box::pin(users::create_token(session, request)),
             Endpoint::RevokeToken => Box::pin(users::revoke_token(session, request)),
+            Endpoint::ListDatabases => Box::pin(databases::list(session, request)),
+            Endpoint::CreateDatabase => Box::pin(databases::create(session, request)),
+            Endpoint::UndropDatabase => Box::pin(databases::undrop(session, request)),
+            Endpoint::DropDatabase => Box::pin(databases::drop(session, request)),
             Endpoint::ListShards => Box::pin(shards::list(session)),
             Endpoint::AddShard => Box::pin(shards::add(session, request)),
             Endpoint::RemoveShard => Box::pin(shards::remove(session, request)),

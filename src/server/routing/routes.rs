@@ -102,6 +102,10 @@ pub(crate) enum Endpoint {
     ConfirmArchive,
     ForgetArchives,
     Health,
+    ListDatabases,
+    CreateDatabase,
+    UndropDatabase,
+    DropDatabase,
     #[cfg(feature = "next-edition")]
     Truncate,
 }
@@ -170,6 +174,7 @@ const ALL_CHANGES_PARAMS: &[&str] =
 const REPLACEMENT: &str = "/v1/tables/{table}/replacements/{replacement}";
 const TABLE: &str = "/v1/tables/{table}";
 const TRANSACTION: &str = "/v1/sql/transactions/{transaction}";
+const DATABASE: &str = "/v1/databases/{name}";
 const USER: &str = "/v1/users/{name}";
 const RESTORE_PARAMS: &[&str] = &["table", "as", "replace", "yes", "dry_run", "no_ttl", "users", "beside", "shards"];
 
@@ -187,7 +192,7 @@ const fn write(access: Access, endpoint: Endpoint, method: &'static str, path: &
 }
 
 /// The number of routes in a release. A build with the feature `next-edition` has one more, which is undocumented.
-pub(crate) const RELEASED: usize = 96;
+pub(crate) const RELEASED: usize = 100;
 
 /// Every route in the order of `Endpoint`, the most frequent first.
 pub(crate) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as usize] = [
@@ -328,6 +333,10 @@ pub(crate) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     write(Access::Archive, Endpoint::ConfirmArchive, "POST", "/v1/archive", BodyKind::Json),
     write(Access::Admin, Endpoint::ForgetArchives, "DELETE", "/v1/archive", BodyKind::Nothing),
     get(Access::Anybody, Endpoint::Health, "/health", &["verbose"]),
+    get(Access::Login, Endpoint::ListDatabases, "/v1/databases", &[]),
+    write(Access::Admin, Endpoint::CreateDatabase, "POST", "/v1/databases", BodyKind::Json),
+    write(Access::Admin, Endpoint::UndropDatabase, "PATCH", DATABASE, BodyKind::Json),
+    Route { params: &["purge"], ..write(Access::Admin, Endpoint::DropDatabase, "DELETE", DATABASE, BodyKind::Nothing) },
     #[cfg(feature = "next-edition")]
     write(WRITE, Endpoint::Truncate, "POST", "/v1/tables/{table}/truncate", BodyKind::Nothing),
 ];
@@ -371,7 +380,9 @@ impl Route {
             Slow | Load | Logs | Livez | Readyz | Health | Version | Metrics | OpenApi | Root | Asset | Peer => true,
             ListShards | AddShard | RemoveShard | BeginMove | CancelMove => true,
             ArchivePoint | ArchiveSnapshot | ArchiveLog | ConfirmArchive | ForgetArchives => true,
-            Login => true,
+            ListDatabases | CreateDatabase | UndropDatabase | DropDatabase => true,
+            // The probes of drivers need no login, and so must not tell whether a database exists.
+            Login | Hrana2 | Hrana3 => true,
             _ => self.manages_logins(),
         }
     }

@@ -9,4 +9,4 @@ pub use accounts::UserChange;
 pub use auth::Credentials;
 pub use revocation::RevocationCheck;
 
-pub(crate) use auth::Authenticator;
+pub(crate) use auth::{Authenticator, LOGIN_TIMEOUT};

@@ -118,6 +118,7 @@ impl RevocationCheck {
 
     /// Fails if the operation would be refused now.
     pub async fn check(&mut self) -> Result<(), Failure> {
+        self.service.group.check_open()?;
         let access = self.service.group.access();
         if access.switch.mode == Some(AuthMode::Trial) {
             self.count_in_trial(&access).await;

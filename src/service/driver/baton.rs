@@ -1,9 +1,12 @@
 //! The state of a connection as its client keeps it. It is not signed: it has only the client's own settings, and secrets
 //! that their nodes check.
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
+use crate::state::Service;
 use crate::transactions::TransactionId;
 use ddb_model::{Code, Failure, SqlContext, decode_base64, encode_base64};
 use ddb_shards::NodeId;
@@ -40,8 +43,19 @@ pub(crate) struct StreamId {
     pub(super) nonce: u128,
 }
 
-fn checksum(bytes: &[u8], cluster: &str) -> [u8; 8] {
-    xxh3_64_with_seed(bytes, xxh3_64(cluster.as_bytes())).to_le_bytes()
+impl Service {
+    /// Where its batons are valid: the cluster, and the database.
+    pub(super) fn baton_scope(&self) -> Cow<'_, str> {
+        let cluster = &self.group.config().cluster;
+        match self.name {
+            Some(_) => format!("{cluster}/{}", self.group.database_id()).into(),
+            None => cluster.into(),
+        }
+    }
+}
+
+fn checksum(bytes: &[u8], scope: &str) -> [u8; 8] {
+    xxh3_64_with_seed(bytes, xxh3_64(scope.as_bytes())).to_le_bytes()
 }
 
 impl Baton {
@@ -61,18 +75,18 @@ impl Baton {
         matches!(self.transaction, Some((_, Attachment::Attached)))
     }
 
-    pub(super) fn encode(&self, cluster: &str) -> String {
+    pub(super) fn encode(&self, scope: &str) -> String {
         let mut bytes = postcard::to_extend(&(VERSION, self, self.total_changes), Vec::new()).unwrap_or_default();
         // Whole groups of three bytes need no padding in base64.
         bytes.resize((bytes.len() + 8).next_multiple_of(3) - 8, 0);
-        bytes.extend(checksum(&bytes, cluster));
+        bytes.extend(checksum(&bytes, scope));
         encode_base64(&bytes)
     }
 
-    pub(super) fn decode(text: &str, cluster: &str) -> Result<Baton, Failure> {
+    pub(super) fn decode(text: &str, scope: &str) -> Result<Baton, Failure> {
         let decode = || {
             let bytes = decode_base64(Some(text).filter(|text| text.len() <= MAX_BYTES)?)?;
-            let (bytes, _) = bytes.split_last_chunk().filter(|(bytes, sum)| checksum(bytes, cluster) == **sum)?;
+            let (bytes, _) = bytes.split_last_chunk().filter(|(bytes, sum)| checksum(bytes, scope) == **sum)?;
             let ((version, mut baton), rest): ((u8, Baton), _) = postcard::take_from_bytes(bytes).ok()?;
             baton.total_changes = postcard::from_bytes(rest).unwrap_or(0);
             let is_sound = baton.context.is_driver && (baton.stream.is_some() || !baton.is_attached());

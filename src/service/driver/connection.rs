@@ -65,8 +65,8 @@ impl Session {
         // Each statement is logged and checked as an operation of its own.
         self.trace.pause();
         self.trace.audit.lock().tables = Some(Vec::new());
-        let mut baton = baton.map_or(Ok(Baton::new()), |text| Baton::decode(text, &self.group().config().cluster))?;
-        let (mut stored, mut room) = (StoredSql::new(), self.service.streams.room(0));
+        let mut baton = baton.map_or(Ok(Baton::new()), |text| Baton::decode(text, &self.service.baton_scope()))?;
+        let (mut stored, mut room) = (StoredSql::new(), self.service.node.streams.room(0));
         if let Some(stream) = baton.stream.take() {
             let next_nonce = new_secret();
             match (
@@ -98,7 +98,7 @@ impl Session {
             begins_immediately,
             trace,
             settled: None,
-            _pin: baton.stream.and_then(|stream| self.service.streams.pin(stream.id)),
+            _pin: baton.stream.and_then(|stream| self.service.node.streams.pin(stream.id)),
             confirmed: None,
             stored,
             changes,
@@ -109,7 +109,7 @@ impl Session {
     }
 
     pub(crate) fn answer_stream(&self, CallStream { actor, stream, request }: CallStream) -> StreamReply {
-        let streams = &self.service.streams;
+        let streams = &self.service.node.streams;
         if matches!(request, StreamRequest::Open) {
             let user = self.service.user_of(&actor);
             let Ok(slot) = streams.reserve(user.as_deref()) else { return StreamReply::Missing };
@@ -127,7 +127,7 @@ impl Session {
         {
             return stream;
         }
-        service.streams.insert(stream.id, stream.nonce, (actor.clone(), service.user_of(actor)), slot);
+        service.node.streams.insert(stream.id, stream.nonce, (actor.clone(), service.user_of(actor)), slot);
         stream
     }
 
@@ -137,7 +137,7 @@ impl Session {
         if stream.home == shards.node_id() {
             return self.answer_stream(call);
         }
-        Box::pin(shards.call_member(stream.home, &call, Instant::now() + CALL_TIMEOUT))
+        Box::pin(shards.call_member_in(self.service.name(), stream.home, &call, Instant::now() + CALL_TIMEOUT))
             .await
             .unwrap_or(StreamReply::Missing)
     }
@@ -183,7 +183,7 @@ impl Connection {
     pub(super) fn reserve_slot(&mut self) -> Result<(), Failure> {
         if self.baton.stream.is_none() && self.slot.is_none() && !self.will_close {
             let service = &self.session.service;
-            self.slot = Some(service.streams.reserve(service.user_of(&self.session.requester.actor).as_deref())?);
+            self.slot = Some(service.node.streams.reserve(service.user_of(&self.session.requester.actor).as_deref())?);
         }
         Ok(())
     }
@@ -195,7 +195,7 @@ impl Connection {
         } else if !self.will_close {
             self.reserve_slot()?;
             let (service, actor) = (&self.session.service, &self.session.requester.actor);
-            if service.streams.make_room(|| service.user_of(actor)) {
+            if service.node.streams.make_room(|| service.user_of(actor)) {
                 self.room = self.room.max(OpenStreams::usual_room());
             }
             let too_much =
@@ -278,7 +278,7 @@ impl Connection {
                 self.detach();
             }
         }
-        let text = self.baton.encode(&self.session.group().config().cluster);
+        let text = self.baton.encode(&self.session.service.baton_scope());
         self.take_state();
         text
     }

@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::abandoned_restores::RestoreCleaner;
+use super::expire_databases::expire_databases;
 use super::expire_rows::Expiry;
 use super::job::Job;
 use super::purge_tables::TablePurger;
@@ -55,6 +56,9 @@ impl Job for LeaderJobs {
         {
             // Until it succeeds, each node with the key requires logins by itself.
             tracing::debug!("logins are not turned on yet: {failure}");
+        }
+        if group.is_leader() && service.name.is_none() {
+            expire_databases(group).await;
         }
         if group.is_leader() {
             self.restores.run(group).await;

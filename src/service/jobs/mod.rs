@@ -2,6 +2,7 @@
 //! through the log.
 
 mod abandoned_restores;
+mod expire_databases;
 mod expire_rows;
 mod indexer;
 mod job;

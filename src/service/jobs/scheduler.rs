@@ -15,6 +15,9 @@ use crate::state::Service;
 
 const TURN_INTERVAL: Duration = Duration::from_millis(100);
 
+/// A named database without new writes gets only one turn in so many, so that a hundred idle ones cost little.
+const IDLE_TURNS: u32 = 10;
+
 /// The jobs of a database. Each is locked during its turn.
 struct Jobs {
     service: Weak<Service>,
@@ -23,13 +26,32 @@ struct Jobs {
     indexer: Arc<Mutex<Indexer>>,
     /// The alarm about rows that should have expired, if there are any.
     overdue_rows: watch::Receiver<Option<String>>,
+    /// The database's revision, and for how many turns it has had that.
+    revision: u64,
+    idle_turns: u32,
 }
 
 impl Jobs {
     fn new(service: &Arc<Service>) -> Jobs {
         let (sender, overdue_rows) = watch::channel(None);
         let leader = Arc::new(Mutex::new(LeaderJobs::new(sender)));
-        Jobs { service: Arc::downgrade(service), leader, keys: Arc::default(), indexer: Arc::default(), overdue_rows }
+        Jobs {
+            service: Arc::downgrade(service),
+            leader,
+            keys: Arc::default(),
+            indexer: Arc::default(),
+            overdue_rows,
+            revision: 0,
+            idle_turns: 0,
+        }
+    }
+
+    /// Counts a turn, and returns whether they take it.
+    fn are_due(&mut self, service: &Service) -> bool {
+        let revision = service.group.local().revision();
+        self.idle_turns = if revision == self.revision { self.idle_turns.wrapping_add(1) } else { 0 };
+        self.revision = revision;
+        service.name.is_none() || self.idle_turns < IDLE_TURNS || self.idle_turns.is_multiple_of(IDLE_TURNS)
     }
 
     fn are_of(&self, service: &Arc<Service>) -> bool {
@@ -49,10 +71,12 @@ impl Service {
             let mut earlier = std::mem::take(&mut all_jobs);
             for service in default.databases() {
                 let known = earlier.iter().position(|jobs| jobs.are_of(&service));
-                let jobs = known.map_or_else(|| Jobs::new(&service), |at| earlier.remove(at));
-                begin_turn(&jobs.leader, &service);
-                begin_turn(&jobs.keys, &service);
-                begin_turn(&jobs.indexer, &service);
+                let mut jobs = known.map_or_else(|| Jobs::new(&service), |at| earlier.remove(at));
+                if jobs.are_due(&service) {
+                    begin_turn(&jobs.leader, &service);
+                    begin_turn(&jobs.keys, &service);
+                    begin_turn(&jobs.indexer, &service);
+                }
                 all_jobs.push(jobs);
             }
             default.group.report_overdue_rows(all_jobs.iter().find_map(|jobs| jobs.overdue_rows.borrow().clone()));

@@ -95,6 +95,8 @@ pub(crate) struct AuditEvent<'a> {
     pub(crate) user: Option<&'a str>,
     pub(crate) auth_method: &'a str,
     pub(crate) origin: Origin,
+    /// `None` for `default` and the cluster.
+    pub(crate) database: Option<&'a str>,
     pub(crate) verb: &'a str,
     pub(crate) object: &'a str,
     /// What it concerns besides its object.
@@ -112,6 +114,8 @@ struct Line<'a> {
     user: Option<&'a str>,
     via: &'a str,
     from: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    database: Option<&'a str>,
     did: String,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     details: &'a [String],
@@ -131,6 +135,7 @@ impl AuditEvent<'_> {
             user: self.user.filter(|name| check_account("user", name).is_ok()),
             via: self.auth_method,
             from: self.origin.to_string(),
+            database: self.database,
             did: format!("{} {}", self.verb, excerpt(self.object, MAX_OBJECT)),
             details: &shortened(self.details, if self.is_error { MAX_DETAILS_REFUSED } else { MAX_DETAILS }),
             status: self.status,

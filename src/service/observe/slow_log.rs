@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use ddb_protocol::{SlowRequest, SlowRequests};
+use ddb_protocol::{SlowEntries, SlowEntry, SlowRequest};
 
 /// How many are remembered.
 const MAX_REQUESTS: usize = 100;
@@ -15,7 +15,7 @@ pub struct SlowLog {
     pub(crate) node: u64,
     /// The duration in milliseconds from which a request is slow; 0 turns this off.
     limit: AtomicU64,
-    last: Mutex<VecDeque<SlowRequest>>,
+    last: Mutex<VecDeque<SlowEntry>>,
     /// The wall clock, in milliseconds since 1970.
     now_ms: Box<dyn Fn() -> u64 + Send + Sync>,
 }
@@ -42,19 +42,20 @@ impl SlowLog {
     }
 
     /// The remembered requests.
-    pub fn latest(&self) -> SlowRequests {
+    pub fn latest(&self) -> SlowEntries {
         let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let requests = last.iter().rev().cloned().collect();
-        SlowRequests { node: self.node, slow_ms: self.limit.load(Ordering::Relaxed), requests }
+        SlowEntries { node: self.node, slow_ms: self.limit.load(Ordering::Relaxed), requests }
     }
 
-    pub(crate) fn record(&self, request: SlowRequest) {
-        tracing::warn!("slow request: {}", log_line(&request));
+    pub(crate) fn record(&self, entry: SlowEntry) {
+        let place = entry.database.as_ref().map_or(String::new(), |name| format!(" in database \"{name}\""));
+        tracing::warn!("slow request{place}: {}", log_line(&entry.request));
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         if last.len() == MAX_REQUESTS {
             last.pop_front();
         }
-        last.push_back(request);
+        last.push_back(entry);
     }
 }
 
@@ -92,10 +93,12 @@ mod tests {
     #[test]
     fn the_last_hundred_are_remembered() {
         let log = SlowLog::new(1, 1, || 0);
-        (0..=MAX_REQUESTS as u64).for_each(|took_ms| log.record(SlowRequest { took_ms, ..SlowRequest::default() }));
+        for took_ms in 0..=MAX_REQUESTS as u64 {
+            log.record(SlowEntry { request: SlowRequest { took_ms, ..SlowRequest::default() }, database: None });
+        }
         let requests = log.latest().requests;
         assert_eq!(
-            (requests.len(), requests[0].took_ms, requests[MAX_REQUESTS - 1].took_ms),
+            (requests.len(), requests[0].request.took_ms, requests[MAX_REQUESTS - 1].request.took_ms),
             (MAX_REQUESTS, MAX_REQUESTS as u64, 1)
         );
     }

@@ -15,7 +15,7 @@ use super::audit_log::AuditNotes;
 use super::operation::Operation;
 use super::slow_log::SlowLog;
 use ddb_model::{Filter, Table, utc};
-use ddb_protocol::SlowRequest;
+use ddb_protocol::{SlowEntry, SlowRequest};
 use ddb_sql::Scan;
 
 /// What a request waits for besides its own work.
@@ -51,6 +51,8 @@ pub(crate) struct Trace {
     idle: AtomicU64,
     /// The status of the answer; 0 before there is one.
     status: AtomicU16,
+    /// Set unless it is `default`.
+    database: OnceLock<String>,
     table: OnceLock<String>,
     search: OnceLock<Search>,
     examined: AtomicU64,
@@ -74,6 +76,7 @@ impl Trace {
             paused: AtomicU64::new(0),
             idle: AtomicU64::new(0),
             status: AtomicU16::new(0),
+            database: OnceLock::new(),
             table: OnceLock::new(),
             search: OnceLock::new(),
             examined: AtomicU64::new(0),
@@ -82,6 +85,14 @@ impl Trace {
             warnings: Mutex::default(),
             remarks: Mutex::default(),
         })
+    }
+
+    pub(crate) fn record_database(&self, name: &str) {
+        self.database.get_or_init(|| name.into());
+    }
+
+    pub(crate) fn database(&self) -> Option<&str> {
+        self.database.get().map(String::as_str)
     }
 
     pub(crate) fn record_write(&self) {
@@ -228,7 +239,7 @@ impl Drop for Trace {
     fn drop(&mut self) {
         let took = self.took();
         if self.log.is_slow(took) {
-            self.log.record(self.summary(took));
+            self.log.record(SlowEntry { request: self.summary(took), database: self.database.take() });
         }
     }
 }
@@ -260,7 +271,7 @@ mod tests {
         slow.record_table(|| Some("t".into()));
         slow.record_status(200);
         drop(slow);
-        let logged = log.latest().requests.remove(0);
+        let logged = log.latest().requests.remove(0).request;
         assert_eq!((logged.took_ms, logged.body_ms, logged.write_ms, logged.work_ms()), (1_007, 100, 900, 7));
         assert_eq!(
             log_line(&logged),

@@ -83,7 +83,7 @@ impl Session {
     /// # Errors
     /// `bad_sql`; or there is no time or memory left.
     pub async fn parse(&self, query: &Arc<SqlQuery>, deadline: Instant) -> Result<Arc<Statements>, Failure> {
-        self.parse_in(query, SqlContext::default(), deadline).await
+        self.parse_in(query, self.service.sql_context(), deadline).await
     }
 
     pub(crate) async fn parse_text(&self, query: &Arc<SqlQuery>, deadline: Instant) -> Result<Statements, Failure> {

@@ -15,7 +15,7 @@ use super::staging::PIECE_TIMEOUT;
 use crate::request::RequestOptions;
 use crate::session::Session;
 use ddb_model::{Code, FOURTH_EDITION, Failure, IdempotencyKey, LARGE_TIMEOUT, SqlQuery, WriteOutcome};
-use ddb_replication::enter_large_stage;
+use ddb_replication::{WriteLock, enter_large_stage};
 use ddb_sql::{LargeLimits, Statements, TableReferences};
 
 impl Session {
@@ -29,7 +29,13 @@ impl Session {
         self.group().local().edition() >= FOURTH_EDITION && self.may_write_any()
     }
 
-    /// The limits of a transaction that has the write lock; `secret` is that of an open one. An earlier large one has
+    /// Waits for the large transactions of other databases.
+    pub(crate) async fn acquire_large_permit(&self, lock: &mut WriteLock, deadline: Instant) -> Result<(), Failure> {
+        let is_acquired = self.group().acquire_large_permit(lock, deadline).await;
+        is_acquired.then_some(()).ok_or_else(|| busy().hint("another database runs a large transaction; try again"))
+    }
+
+    /// The limits of a transaction that has the write lock and that permit; `secret` is that of an open one. An earlier large one has
     /// lost the lock, and now loses its memory.
     pub(crate) async fn large_limits(&self, secret: Option<u128>, deadline: Instant) -> LargeLimits {
         self.service.transactions.replace_large(secret);
@@ -67,7 +73,8 @@ impl Session {
         let busy_deadline =
             || if context.is_driver { deadline.min(Instant::now() + context.busy_timeout()) } else { deadline };
         loop {
-            let lock = self.acquire_write_lock(busy_deadline()).await?;
+            let mut lock = self.acquire_write_lock(busy_deadline()).await?;
+            self.acquire_large_permit(&mut lock, busy_deadline()).await?;
             let tables = self.tables_to_lock(&self.read_latest(deadline).await?, &references, statements)?;
             lock.extend(tables.iter(), deadline).await.then_some(()).ok_or_else(busy)?;
             // The snapshot comes second, so that it does not keep the previous large transaction in memory.

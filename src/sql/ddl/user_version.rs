@@ -1,6 +1,6 @@
 //! Sets `PRAGMA user_version` and `default_sqlite_types`.
 
-use ddb_model::{Definition, EXACT_BY_DEFAULT, Need, TableKind, USER_VERSION, ViewDefinition, Write};
+use ddb_model::{Code, Definition, EXACT_BY_DEFAULT, Failure, Need, TableKind, USER_VERSION, ViewDefinition, Write};
 
 use crate::catalog::Kind;
 use crate::errors::SqlError;
@@ -12,6 +12,12 @@ impl Executor<'_> {
     }
 
     pub(super) fn set_default_kind(&mut self, is_exact: bool) -> Result<(), SqlError> {
+        if !is_exact && self.draft.view().access().database().is_some() {
+            let failure = Failure::new(Code::BadSql, "default_sqlite_types is always EXACT in a named database");
+            return Err(failure
+                .hint("for tables with the SQLite types of release 0.4, use PRAGMA sqlite_types = ON")
+                .into());
+        }
         let scope = crate::catalog::Scope::new(self.draft.view(), &self.notes);
         if let Some(table) = scope
             .all()

@@ -32,6 +32,9 @@ const ALLOWANCE_BYTES: u64 = 8 << 20;
 /// The most of the free space that the allowance may be, as a divisor.
 const ALLOWANCE_DIVISOR: u64 = 8;
 
+/// Numbers the files of indexes. The databases of a node share their directory.
+static FILES: AtomicU64 = AtomicU64::new(0);
+
 /// Measures the free bytes of a disk, and how many of them indexes have to leave.
 type DiskGauge = Box<dyn Fn() -> (u64, u64) + Send + Sync>;
 
@@ -43,7 +46,6 @@ pub struct SearchIndexes {
     temporary: OnceLock<tempfile::TempDir>,
     /// Where the temporary directory is created, if not in `TMPDIR`.
     temporary_parent: OnceLock<PathBuf>,
-    files: AtomicU64,
     state: Mutex<State>,
 }
 
@@ -101,6 +103,24 @@ impl SearchIndexes {
         view.attachment(create).unwrap_or_default()
     }
 
+    /// As `start`, for another database of the node, in the same directory.
+    #[doc(hidden)]
+    pub fn start_beside(
+        &self,
+        view: &View,
+        gauge: impl Fn() -> (u64, u64) + Send + Sync + 'static,
+    ) -> Arc<SearchIndexes> {
+        let node = self.node.as_ref().map(|(directory, _)| (directory.clone(), Box::new(gauge) as DiskGauge));
+        view.attachment(|| SearchIndexes { node, ..SearchIndexes::default() }).unwrap_or_default()
+    }
+
+    /// Frees the space of all indexes. It blocks.
+    #[doc(hidden)]
+    pub fn discard_all(&self) {
+        let all: Vec<_> = self.state().indexes.values().cloned().collect();
+        all.iter().for_each(|(index, _)| self.discard(index));
+    }
+
     /// Puts the temporary indexes of a store below this directory. Call it before the first search.
     #[doc(hidden)]
     pub fn set_temporary_parent(view: &View, directory: PathBuf) {
@@ -156,7 +176,7 @@ impl SearchIndexes {
         if free < reserved && !self.is_within_allowance(table, 0, free) {
             return Err(no_room(table));
         }
-        let name = format!("{}-{}.db", table.id, self.files.fetch_add(1, Relaxed));
+        let name = format!("{}-{}.db", table.id, FILES.fetch_add(1, Relaxed));
         let path = self.directory().map_err(|error| failed(error.to_string()))?.join(name);
         unsupervised(|| Index::create(&path, view, table, layout)).map_err(|error| failed(error.to_string()))
     }

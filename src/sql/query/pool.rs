@@ -86,6 +86,7 @@ pub(crate) struct PoolKey {
     purpose: Purpose,
     flags: ParameterFlags,
     text: Arc<str>,
+    namespace: u64,
 }
 
 impl PoolKey {
@@ -96,7 +97,14 @@ impl PoolKey {
             purpose,
             flags,
             text: text.into(),
+            namespace: 0,
         })
+    }
+
+    /// The key for the database of a view. Equal schemas in another one have other full-text indexes.
+    pub(super) fn in_database_of(self, view: &View) -> PoolKey {
+        let namespace = view.cache_namespace();
+        PoolKey { hash: self.hash.wrapping_add(namespace.wrapping_mul(0x9e37_79b9_7f4a_7c15)), namespace, ..self }
     }
 }
 

@@ -95,6 +95,7 @@ impl Session {
     ) -> Result<Self, SqlError> {
         let context = ErrorContext { view: &view, gate: cancellation, denied: &Denied::default(), notes, place: None };
         let request = Request { view: view.clone(), gate: cancellation.clone(), notes: notes.clone() };
+        let key = key.map(|key| key.in_database_of(&view));
         let connection = match key.as_ref().and_then(|key| pool::take(key, &view)) {
             Some(idle) => idle.attach(request),
             None if check_completed().is_err() => return Err(ended(cancellation).into()),

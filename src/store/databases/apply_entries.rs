@@ -118,14 +118,14 @@ impl Stores {
 
     fn create_store(&self, id: DatabaseId) -> Result<Arc<NamedStore>, StoreError> {
         let file = file_name(id, 0);
-        self.adopt(id, self.0.files.create(&file)?, file)
+        self.adopt(id, self.0.files.create(&file, self.0.cache_bytes)?, file)
     }
 
     /// Gives the other databases what this batch of `default` has made of their list, their edition and their users.
     fn follow_default(
         &self,
         index: Option<u64>,
-        default: &Catalog,
+        default: &mut Catalog,
         batch: &mut Batch<'_>,
         spare: &mut SpareStores,
     ) -> Result<(), StoreError> {
@@ -136,6 +136,7 @@ impl Stores {
             // Its store cannot be ahead of its own purge, so a replay reads the same revision.
             batch.put(keys::purged_revision(&database.name), encode(batch.file(), &named.store.view().revision())?);
             batch.delete(keys::database_position(named.id));
+            default.meter.disk_total += named.disk_total();
             if on(Mutant::FileRemovedEarly) {
                 self.0.files.remove(&[&named.file])?;
             }
@@ -147,6 +148,9 @@ impl Stores {
                 listed.insert(database.id, named);
                 continue;
             };
+            if database.dropped_ms.is_some() {
+                named.record_drop();
+            }
             named.store.set_access(default.access.in_database(&database.name));
             if let Some(changes) = &changes {
                 named.amend(index, |catalog, own_batch| changes.apply(catalog, own_batch))?;
@@ -155,7 +159,7 @@ impl Stores {
         }
         self.change_named(|named| {
             (named.list, named.listed) = (Arc::new(list), listed);
-            named.purged.extend(purged);
+            named.purged.extend(purged.into_iter().map(|purged| (purged, default.meter.disk_total)));
         });
         Ok(())
     }

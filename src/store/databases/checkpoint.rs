@@ -19,13 +19,16 @@ impl Stores {
             self.0.default.checkpoint()?;
         }
         let marks = self.0.default.checkpoint_after(&|| self.checkpoint_named())?;
+        self.divide_page_cache();
         self.remove_purged().map(|()| marks)
     }
 
     fn checkpoint_named(&self) -> Result<(), StoreError> {
         // A purge may have come after the entries that `default` has sealed.
-        for named in self.stores_with_files() {
-            named.checkpoint()?;
+        let stores = self.stores_with_files();
+        let writers = stores.iter().filter(|named| named.is_dirty()).count();
+        for named in stores {
+            named.checkpoint(writers)?;
             fail_point("database-checkpointed").map_err(|error| StoreError::io(&named.file, error))?;
         }
         Ok(())
@@ -44,9 +47,10 @@ impl Stores {
         let durable: DatabaseList =
             base.look(&keys::databases(), |record| decode(base.file(), record))?.unwrap_or_default();
         // The next checkpoint may have sealed the creation of a later one, and not yet its purge.
-        let is_gone = |named: &mut Arc<NamedStore>| named.id <= durable.last_id && durable.get(named.id).is_none();
+        let is_gone =
+            |(named, _): &mut (Arc<NamedStore>, u64)| named.id <= durable.last_id && durable.get(named.id).is_none();
         let gone: Vec<_> = self.change_named(|named| named.purged.extract_if(.., is_gone).collect());
-        self.0.files.remove(&gone.iter().map(|named| &named.file).collect::<Vec<_>>())
+        self.0.files.remove(&gone.iter().map(|(named, _)| &named.file).collect::<Vec<_>>())
     }
 
     pub fn reopen_after_full_disk(&self) -> Result<bool, StoreError> {

@@ -67,19 +67,19 @@ impl DatabaseFiles {
         Ok(names)
     }
 
-    pub(super) fn open(&self, name: &str) -> Result<Store, StoreError> {
+    pub(super) fn open(&self, name: &str, cache_bytes: usize) -> Result<Store, StoreError> {
         match self {
-            DatabaseFiles::Directory(path) => Store::open(&path.join(name)),
+            DatabaseFiles::Directory(path) => Store::open_with_cache(&path.join(name), cache_bytes),
             DatabaseFiles::Disk(disk) => Store::in_file(disk.open(name).map_err(self.error(name))?),
             DatabaseFiles::Memory => Store::in_memory(),
         }
     }
 
     /// An empty store whose name is durable. It replaces what an earlier attempt has left.
-    pub(super) fn create(&self, name: &str) -> Result<Store, StoreError> {
+    pub(super) fn create(&self, name: &str, cache_bytes: usize) -> Result<Store, StoreError> {
         self.remove(&[name])?;
         fail_point("database-create").map_err(self.error(name))?;
-        let DatabaseFiles::Disk(disk) = self else { return self.open(name) };
+        let DatabaseFiles::Disk(disk) = self else { return self.open(name, cache_bytes) };
         let store = Store::in_file(disk.create(name).map_err(self.error(name))?)?;
         disk.sync_dir().map_err(self.error(name)).map(|()| store)
     }

@@ -17,6 +17,7 @@ mod apply_entries;
 mod checkpoint;
 mod files;
 mod named_store;
+mod shares;
 mod snapshot;
 mod stores;
 
@@ -25,5 +26,6 @@ mod tests;
 
 pub use apply_entries::BatchTarget;
 pub use files::DatabaseFiles;
+pub use named_store::StoreEpoch;
 pub use snapshot::{ReceivedStores, StoreViews, StoresReceiver};
 pub use stores::Stores;

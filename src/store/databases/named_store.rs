@@ -9,6 +9,14 @@ use crate::{Store, StoreError, View};
 use ddb_model::DatabaseId;
 use ddb_mutants::{Mutant, on};
 
+/// A time in which one store serves a named database without a break.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct StoreEpoch {
+    cache_namespace: u64,
+    drops: u64,
+}
+
 pub(super) struct NamedStore {
     pub(super) id: DatabaseId,
     pub(super) store: Store,
@@ -19,6 +27,11 @@ pub(super) struct NamedStore {
     checksum_term: AtomicU64,
     /// Set unless all its changes are in the file, so that sums over many stores need not look at each.
     is_dirty: AtomicBool,
+    /// The disk cost of all its writes.
+    disk_total: AtomicU64,
+    cache_namespace: u64,
+    /// Grows whenever it is dropped.
+    drops: AtomicU64,
 }
 
 /// The running checksum of all databases is that of `default`, plus such a term for each of the others.
@@ -45,7 +58,19 @@ impl NamedStore {
         let view = store.view();
         let position = stored_position(&view, id)?.into();
         let checksum_term = checksum_term(id, view.checksum()?).into();
-        Ok(NamedStore { id, store, file, position, checksum_term, is_dirty: AtomicBool::new(false) })
+        let disk_total = view.snapshot().tip.disk_total.into();
+        let (is_dirty, drops) = Default::default();
+        Ok(NamedStore {
+            id,
+            store,
+            file,
+            position,
+            checksum_term,
+            is_dirty,
+            disk_total,
+            cache_namespace: view.cache_namespace(),
+            drops,
+        })
     }
 
     pub(super) fn position(&self) -> u64 {
@@ -60,6 +85,18 @@ impl NamedStore {
         self.is_dirty.load(SeqCst)
     }
 
+    pub(super) fn disk_total(&self) -> u64 {
+        self.disk_total.load(SeqCst)
+    }
+
+    pub(super) fn epoch(&self) -> StoreEpoch {
+        StoreEpoch { cache_namespace: self.cache_namespace, drops: self.drops.load(SeqCst) }
+    }
+
+    pub(super) fn record_drop(&self) {
+        self.drops.fetch_add(1, SeqCst);
+    }
+
     /// Whether it has the entry with this index already.
     pub(super) fn has_applied(&self, index: Option<u64>) -> bool {
         index.is_some_and(|index| index <= self.position()) && !on(Mutant::EntryAppliedTwice)
@@ -70,6 +107,7 @@ impl NamedStore {
         self.position.fetch_max(index.unwrap_or(0), SeqCst);
         self.checksum_term.store(checksum_term(self.id, checksum), SeqCst);
         self.is_dirty.store(true, SeqCst);
+        self.disk_total.store(self.store.view().snapshot().tip.disk_total, SeqCst);
     }
 
     /// Applies the effect that an entry of `default` has on it, unless it has that already.
@@ -88,10 +126,14 @@ impl NamedStore {
         Ok(())
     }
 
-    /// Makes its changes durable, if it has any or is untidy.
-    pub(super) fn checkpoint(&self) -> Result<(), StoreError> {
+    /// Makes its changes durable, if it has any or is untidy. It is one of `writers` stores with changes, or else gives up
+    /// the caches that they need.
+    pub(super) fn checkpoint(&self, writers: usize) -> Result<(), StoreError> {
+        if !self.is_dirty() {
+            self.store.release_write_caches();
+        }
         if self.is_dirty() || self.store.is_untidy() {
-            self.store.checkpoint()?;
+            self.store.checkpoint_as_one_of(writers)?;
             // In this order, a batch that is committed meanwhile leaves it set.
             self.is_dirty.store(false, SeqCst);
             self.is_dirty.fetch_or(self.store.pending_bytes() > 0, SeqCst);

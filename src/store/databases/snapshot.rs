@@ -27,6 +27,8 @@ pub struct StoreViews {
 
 /// Receives the stream of `StoreViews::export`. Dropped before the end, it leaves nothing behind.
 pub struct StoresReceiver {
+    /// The size of redb's cache for the named stores.
+    cache_bytes: usize,
     /// It makes the temporary files.
     default: Store,
     /// `None` between two stores.
@@ -104,7 +106,7 @@ impl StoresReceiver {
         if self.is_complete() {
             return if chunk.is_empty() { Ok(Vec::new()) } else { Err(bad("it has data after its end")) };
         }
-        let mut current = self.current.take().map_or_else(|| self.default.receive(), Ok)?;
+        let mut current = self.current.take().map_or_else(|| self.default.receive_with_cache(self.cache_bytes), Ok)?;
         let Some(rest) = current.write_until_end(chunk)? else {
             self.current = Some(current);
             return Ok(Vec::new());
@@ -152,7 +154,13 @@ impl Stores {
 
     pub fn receive(&self) -> Result<StoresReceiver, StoreError> {
         let default = self.0.default.clone();
-        Ok(StoresReceiver { current: Some(default.receive()?), default, complete: Vec::new(), list: None })
+        Ok(StoresReceiver {
+            current: Some(default.receive()?),
+            default,
+            cache_bytes: self.0.cache_bytes,
+            complete: Vec::new(),
+            list: None,
+        })
     }
 
     /// As `Store::install`, for a copy at a log index beyond this node's.
@@ -163,7 +171,7 @@ impl Stores {
         for (database, copy) in next.list.databases.iter().zip(received.named) {
             let file = file_name(database.id, generation);
             debug_assert!(generation == 0 || self.named().with_files().all(|named| named.file != file));
-            let store = self.0.files.create(&file)?;
+            let store = self.0.files.create(&file, self.0.cache_bytes)?;
             store.install(copy)?;
             next.listed.insert(database.id, self.adopt(database.id, store, file)?);
         }
@@ -173,6 +181,7 @@ impl Stores {
             named.store.set_access(access.in_database(&database.name));
         }
         let replaced = self.change_named(|named| std::mem::replace(named, next));
+        self.divide_page_cache();
         if replaced.with_files().next().is_some() { self.remove_leftovers() } else { Ok(()) }
     }
 }

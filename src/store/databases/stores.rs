@@ -1,12 +1,13 @@
 //! The stores of all databases: opening them, finding one, and what they amount to for the node's memory and disk.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 use super::files::{DatabaseFiles, current_file, file_name};
-use super::named_store::{NamedStore, stored_position};
-use crate::engine::lock;
+use super::named_store::{NamedStore, StoreEpoch, stored_position};
+use crate::engine::{CACHE_BYTES, lock};
 use crate::{Store, StoreError};
 use ddb_model::{DEFAULT_DATABASE_ID, DatabaseId, DatabaseList, Reason, WriteLimits};
 
@@ -23,6 +24,10 @@ pub(super) struct Shared {
     named: RwLock<NamedStores>,
     /// The memory of each store, once it is set.
     memory_bytes: Mutex<Option<usize>>,
+    /// The size of redb's cache for each named store.
+    pub(super) cache_bytes: usize,
+    /// How often `is_file_replaced` was called.
+    file_checks: AtomicUsize,
 }
 
 #[derive(Default)]
@@ -30,8 +35,8 @@ pub(super) struct NamedStores {
     pub(super) list: Arc<DatabaseList>,
     /// A store for each database in the list.
     pub(super) listed: BTreeMap<DatabaseId, Arc<NamedStore>>,
-    /// Those of purged databases, until their purge is durable.
-    pub(super) purged: Vec<Arc<NamedStore>>,
+    /// Those of purged databases, until their purge is durable; each with the disk cost of `default` after that purge.
+    pub(super) purged: Vec<(Arc<NamedStore>, u64)>,
 }
 
 impl NamedStores {
@@ -42,7 +47,7 @@ impl NamedStores {
     }
 
     pub(super) fn with_files(&self) -> impl Iterator<Item = &Arc<NamedStore>> {
-        self.listed.values().chain(&self.purged)
+        self.listed.values().chain(self.purged.iter().map(|(named, _)| named))
     }
 
     /// What they add to the running checksum of `default`.
@@ -53,14 +58,17 @@ impl NamedStores {
 
 #[doc(hidden)]
 impl Stores {
+    /// The usual size of redb's cache for one store.
+    pub const CACHE_BYTES: usize = CACHE_BYTES;
+
     /// The stores of a replay from the beginning, or from a `default` that lists no databases. It keeps new ones in memory.
     pub fn new(default: Store) -> Stores {
-        Stores::with_files(default, DatabaseFiles::Memory)
+        Stores::with_files(default, DatabaseFiles::Memory, CACHE_BYTES)
     }
 
-    fn with_files(default: Store, files: DatabaseFiles) -> Stores {
-        let (changing, named, memory_bytes) = Default::default();
-        Stores(Arc::new(Shared { default, files, changing, named, memory_bytes }))
+    fn with_files(default: Store, files: DatabaseFiles, cache_bytes: usize) -> Stores {
+        let (changing, named, memory_bytes, file_checks) = Default::default();
+        Stores(Arc::new(Shared { default, files, changing, named, memory_bytes, cache_bytes, file_checks }))
     }
 
     /// Opens the databases that `default` lists, which has applied the log up to `index`. It changes no contents.
@@ -68,8 +76,18 @@ impl Stores {
     /// # Errors
     /// A file is missing, damaged, or older than `default`.
     pub fn open(default: Store, files: DatabaseFiles, index: u64) -> Result<Stores, StoreError> {
+        Stores::open_with_cache(default, files, index, CACHE_BYTES)
+    }
+
+    /// As `open`, with this size of redb's cache for each named store.
+    pub fn open_with_cache(
+        default: Store,
+        files: DatabaseFiles,
+        index: u64,
+        cache_bytes: usize,
+    ) -> Result<Stores, StoreError> {
         let (view, names) = (default.view(), files.list()?);
-        let stores = Stores::with_files(default, files);
+        let stores = Stores::with_files(default, files, cache_bytes);
         let files = &stores.0.files;
         let mut named = NamedStores { list: Arc::new(view.databases()?), ..NamedStores::default() };
         for database in &named.list.databases {
@@ -82,7 +100,7 @@ impl Stores {
             };
             let file =
                 current_file(&names, database.id, index).ok_or_else(|| unfit(&file_name(database.id, 0), "gone"))?;
-            let own = stores.adopt(database.id, files.open(&file)?, file)?;
+            let own = stores.adopt(database.id, files.open(&file, cache_bytes)?, file)?;
             if own.position() < stored_position(&view, database.id)? {
                 return Err(unfit(&own.file, "older than the node's other files"));
             }
@@ -103,6 +121,7 @@ impl Stores {
     /// Gives the store of a named database the settings of this node.
     pub(super) fn adopt(&self, id: DatabaseId, store: Store, file: String) -> Result<Arc<NamedStore>, StoreError> {
         store.share_waiters(&self.0.default);
+        store.assign_cache_namespace();
         store.set_write_limits(self.0.default.view().write_limits());
         if let Some(bytes) = *lock(&self.0.memory_bytes) {
             store.set_memory(bytes);
@@ -139,6 +158,35 @@ impl Stores {
         self.named().in_use(id).map(|named| named.store.clone())
     }
 
+    /// Stays the same until a named database is dropped, or a snapshot replaces its store, and never comes back.
+    ///
+    /// # Errors
+    /// As for `get`.
+    pub fn epoch(&self, id: DatabaseId) -> Result<StoreEpoch, Reason> {
+        self.named().in_use(id).map(|named| named.epoch())
+    }
+
+    /// The store of a named database, with its epoch.
+    ///
+    /// # Errors
+    /// As for `get`.
+    pub fn get_with_epoch(&self, id: DatabaseId) -> Result<(Store, StoreEpoch), Reason> {
+        self.named().in_use(id).map(|named| (named.store.clone(), named.epoch()))
+    }
+
+    /// The approximate size of a database, which may be dropped.
+    pub fn bytes_of(&self, id: DatabaseId) -> u64 {
+        let named = self.named();
+        let store =
+            if id == DEFAULT_DATABASE_ID { Some(&self.0.default) } else { named.listed.get(&id).map(|own| &own.store) };
+        store.map_or(0, |store| store.view().data_bytes() + store.pending_bytes() as u64)
+    }
+
+    /// The names of the named databases' files.
+    pub fn file_names(&self) -> Vec<String> {
+        self.named().with_files().map(|named| named.file.clone()).collect()
+    }
+
     /// The log index of the last entry that any named store has. Only after a crash can `default` be behind that.
     pub fn last_index(&self) -> u64 {
         self.named().listed.values().map(|named| named.position()).max().unwrap_or(0)
@@ -149,7 +197,7 @@ impl Stores {
         id != DEFAULT_DATABASE_ID && self.named().listed.get(&id).is_some_and(|named| named.has_applied(Some(index)))
     }
 
-    fn fold<T>(&self, only_dirty: bool, first: T, add: impl FnMut(T, &Store) -> T) -> T {
+    pub(super) fn fold<T>(&self, only_dirty: bool, first: T, add: impl FnMut(T, &Store) -> T) -> T {
         let named = self.named();
         let others = named.with_files().filter(|named| !only_dirty || named.is_dirty()).map(|named| &named.store);
         std::iter::once(&self.0.default).chain(others).fold(first, add)
@@ -162,6 +210,7 @@ impl Stores {
     pub fn set_memory(&self, bytes: usize) {
         *lock(&self.0.memory_bytes) = Some(bytes);
         self.fold(false, (), |(), store| store.set_memory(bytes));
+        self.divide_page_cache();
     }
 
     pub fn set_write_limits(&self, limits: WriteLimits) {
@@ -196,13 +245,22 @@ impl Stores {
         self.fold(true, false, |found, store| found || store.has_large_backlog())
     }
 
+    /// As `View::has_pieces`.
+    pub fn has_pieces(&self) -> bool {
+        self.any(|store| store.view().has_pieces())
+    }
+
     pub fn is_untidy(&self) -> bool {
         self.any(Store::is_untidy)
     }
 
+    /// Of the named stores without changes, each call looks at only one.
     pub fn is_file_replaced(&self) -> bool {
         // The file of a purged database is removed while its store is still open.
-        self.0.default.is_file_replaced() || self.named().listed.values().any(|named| named.store.is_file_replaced())
+        let listed = &self.named().listed;
+        let turn = self.0.file_checks.fetch_add(1, Relaxed).checked_rem(listed.len());
+        let mut due = listed.values().enumerate().filter(|(at, named)| named.is_dirty() || Some(*at) == turn);
+        self.0.default.is_file_replaced() || due.any(|(_, named)| named.store.is_file_replaced())
     }
 
     pub fn disk_bytes(&self) -> u64 {
@@ -216,13 +274,6 @@ impl Stores {
 
     /// The free pages of a file serve only its own database, so this is the least of any.
     pub fn reusable_bytes(&self) -> u64 {
-        self.fold(false, u64::MAX, |least, store| least.min(store.reusable_bytes()))
-    }
-
-    pub fn disk_cost(&self) -> (u64, u64) {
-        self.fold(false, (0, 0), |(durable, pending), store| {
-            let own = store.disk_cost();
-            (durable + own.0, pending + own.1)
-        })
+        self.fold(false, u64::MAX, |least, store| if least == 0 { 0 } else { least.min(store.reusable_bytes()) })
     }
 }

@@ -40,12 +40,7 @@ pub(super) const USED: TableDefinition<(), u64> = TableDefinition::new("used");
 const FORMATS: RangeInclusive<u8> = 3..=3;
 
 /// The size of redb's own cache, of which changed pages may take half.
-const CACHE_BYTES: usize = 4 << 20;
-
-/// That size, which simulations lower so that their checkpoints exceed it too.
-pub(super) fn cache_bytes() -> usize {
-    CACHE_BYTES.min(Thresholds::current().record_bytes.saturating_mul(256))
-}
+pub(crate) const CACHE_BYTES: usize = 4 << 20;
 
 /// Calls redb; a panic becomes an error that reports damage.
 pub(crate) fn guarded<T>(file: &str, call: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
@@ -106,6 +101,8 @@ pub(crate) fn check_edition(file: &str, edition: u32) -> Result<(), StoreError> 
 pub(super) struct Opened {
     db: Option<redb::Database>,
     pub(super) lease: WriteToken,
+    /// The size of its cache.
+    pub(super) cache_bytes: usize,
     /// Whether redb's last commit is only a part of a `Transaction`.
     is_partial: AtomicBool,
 }
@@ -150,8 +147,17 @@ impl Database {
     /// Opens the database in `backend`; `file` is its name in messages. In an empty backend it creates an empty
     /// database, which is durable on return. A format unknown to this release is not changed.
     pub(crate) fn open(file: &str, backend: Arc<dyn StorageBackend>) -> Result<Database, StoreError> {
+        Database::open_with_cache(file, backend, CACHE_BYTES)
+    }
+
+    /// As `open`, with this size of redb's cache, which cannot change later.
+    pub(crate) fn open_with_cache(
+        file: &str,
+        backend: Arc<dyn StorageBackend>,
+        cache_bytes: usize,
+    ) -> Result<Database, StoreError> {
         let new = backend.len().map_err(|error| StoreError::io(file, error))? == 0;
-        let opened = open_database(file, WriteToken::new(&backend))?;
+        let opened = open_database(file, WriteToken::new(&backend), cache_bytes)?;
         let disk = Database { file: file.into(), handle: None, backend, opened };
         if new {
             disk.write(|pairs| pairs.put(&keys::format(), &[*FORMATS.end()]))?;
@@ -163,7 +169,7 @@ impl Database {
 
     /// Reopens the database after a failed write. It is at its last commit, or at the one that failed.
     pub(crate) fn reopen(&mut self) -> Result<(), StoreError> {
-        self.opened = open_database(&self.file, self.opened.lease.successor())?;
+        self.opened = open_database(&self.file, self.opened.lease.successor(), self.cache_bytes())?;
         Ok(())
     }
 
@@ -221,14 +227,21 @@ impl Database {
         &self.file
     }
 
+    pub(crate) fn cache_bytes(&self) -> usize {
+        self.opened.cache_bytes
+    }
+
     pub(crate) fn with_handle(self, handle: File) -> Database {
         Database { handle: Some(handle), ..self }
     }
 
-    /// Whether `path` is known to name another file than the open one.
+    /// Whether `path` is known to name another file than the open one, or none.
     pub(crate) fn differs_from(&self, path: &Path) -> bool {
         let Some(Ok(open)) = self.handle.as_ref().map(File::metadata) else { return false };
-        path.metadata().is_ok_and(|named| named.dev() != open.dev() || named.ino() != open.ino())
+        match path.metadata() {
+            Ok(named) => named.dev() != open.dev() || named.ino() != open.ino(),
+            Err(error) => error.kind() == std::io::ErrorKind::NotFound,
+        }
     }
 
     pub(crate) fn set_file(&mut self, file: &str) {
@@ -241,14 +254,16 @@ pub(super) fn read_used(file: &str, table: &impl ReadableTable<(), u64>) -> Resu
     Ok(used.map_or(0, |used| used.value()))
 }
 
-fn open_database(file: &str, lease: WriteToken) -> Result<Arc<Opened>, StoreError> {
+fn open_database(file: &str, lease: WriteToken, cache_bytes: usize) -> Result<Arc<Opened>, StoreError> {
+    // Simulations lower it, so that their checkpoints exceed it too.
+    let cache_bytes = cache_bytes.min(Thresholds::current().record_bytes.saturating_mul(256));
     let db = guarded(file, || {
         redb::Database::builder()
-            .set_cache_size(cache_bytes())
+            .set_cache_size(cache_bytes)
             .create_with_backend(lease.clone())
             .map_err(|error| StoreError::redb(file, error))
     })?;
-    Ok(Arc::new(Opened { db: Some(db), lease, is_partial: AtomicBool::new(false) }))
+    Ok(Arc::new(Opened { db: Some(db), lease, cache_bytes, is_partial: AtomicBool::new(false) }))
 }
 
 /// The pairs at one commit; later commits do not change it.

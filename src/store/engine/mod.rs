@@ -35,7 +35,7 @@ pub(crate) use backend::Backend;
 pub(crate) use base_scan::Pair;
 pub(crate) use change_list::ChangeList;
 pub(crate) use change_log::{Chunk, ChunkScan};
-pub(crate) use database::{Database, check_edition, check_format, unchecked};
+pub(crate) use database::{CACHE_BYTES, Database, check_edition, check_format, unchecked};
 pub(crate) use file_cursors::FileCursors;
 pub(crate) use key_space::KeySpace;
 pub(crate) use memtable::{Change, Hashed, MemTable, MemTableScan, whole};

@@ -79,6 +79,8 @@ pub(crate) struct Engine {
     /// Whether a write has found no space. redb must then be reopened for the next one; views still read its pages.
     is_closed: AtomicBool,
     memory_bytes: AtomicUsize,
+    /// Its share of the memory for pages, if there are other stores.
+    page_cache_limit: AtomicUsize,
     /// Whether the batch in progress commits a large transaction.
     pub(crate) is_batch_large: AtomicBool,
     writing: Mutex<()>,
@@ -114,6 +116,7 @@ impl Engine {
             untidy,
             is_closed,
             memory_bytes,
+            page_cache_limit: AtomicUsize::new(usize::MAX),
             is_batch_large,
             writing,
             present,
@@ -124,7 +127,24 @@ impl Engine {
 
     pub(crate) fn set_memory(&self, bytes: usize) {
         self.memory_bytes.store(bytes, Ordering::Relaxed);
-        self.snapshot().base.resize_cache(self.budget().page_cache());
+        self.snapshot().base.resize_cache(self.page_cache_bytes());
+    }
+
+    fn page_cache_bytes(&self) -> usize {
+        self.budget().page_cache().min(self.page_cache_limit.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn limit_page_cache(&self, bytes: usize) {
+        if self.page_cache_limit.swap(bytes, Ordering::Relaxed) != bytes {
+            self.snapshot().base.resize_cache(self.page_cache_bytes());
+        }
+    }
+
+    pub(crate) fn release_flushed_memtables(&self) {
+        if !self.snapshot().written.is_empty() {
+            let _disk = self.lock_disk();
+            let _released = self.change_present(|present| std::mem::take(&mut present.written));
+        }
     }
 
     pub(crate) fn set_write_limits(&self, limits: WriteLimits) {
@@ -146,7 +166,7 @@ impl Engine {
 
     /// Gives the page cache to the commit that replaces the current one, which old views may still read.
     fn move_cache_to(&self, next: &ReadTransaction) {
-        next.resize_cache(self.budget().page_cache());
+        next.resize_cache(self.page_cache_bytes());
         self.snapshot().base.resize_cache(SMALL_CACHE_BYTES);
     }
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use redb::{Durability, WriteTransaction};
 
-use super::database::{Opened, PAIRS, USED, cache_bytes, guarded, read_used};
+use super::database::{Opened, PAIRS, USED, guarded, read_used};
 use super::pairs::{ChangeRef, Pairs, Tally};
 use crate::error::StoreError;
 
@@ -83,7 +83,7 @@ impl Transaction {
             db.begin_write().map_err(|error| StoreError::redb(&self.file, error))
         })?;
         self.inner = Some(next);
-        self.commit_after = self.opened.lease.written_bytes() + (cache_bytes() / COMMITS_PER_CACHE) as u64;
+        self.commit_after = self.opened.lease.written_bytes() + (self.opened.cache_bytes / COMMITS_PER_CACHE) as u64;
         Ok(())
     }
 

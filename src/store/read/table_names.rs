@@ -73,10 +73,11 @@ impl View {
         self.view_named(USER_VERSION).and_then(|view| view.user_version()).unwrap_or(0)
     }
 
-    /// `PRAGMA default_sqlite_types`.
+    /// `PRAGMA default_sqlite_types`, which is always `EXACT` in a named database.
     #[doc(hidden)]
     pub fn default_table_kind(&self) -> TableKind {
-        if self.view_named(EXACT_BY_DEFAULT).is_some() { TableKind::Exact } else { TableKind::Legacy }
+        let is_exact = self.access().database().is_some() || self.view_named(EXACT_BY_DEFAULT).is_some();
+        if is_exact { TableKind::Exact } else { TableKind::Legacy }
     }
 
     /// The visible tables with their numbers of rows, and then the views, among them the stored settings.

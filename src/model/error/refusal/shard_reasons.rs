@@ -140,9 +140,11 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
 
     // Databases, from edition 7 on.
     /// No database has this name.
-    DatabaseNotFound { database: String } DatabaseNotFound "database \"{database}\" does not exist";
+    DatabaseNotFound { database: String } DatabaseNotFound "database \"{database}\" does not exist"
+        hint "ddb database list shows all databases";
     /// The database is dropped, and still has its data.
-    DatabaseDropped { database: String } DatabaseNotFound "database \"{database}\" was dropped";
+    DatabaseDropped { database: String } DatabaseNotFound "database \"{database}\" was dropped"
+        hint "bring it back: ddb database undrop {database}";
     /// The database of a write has been purged since it was proposed.
     DatabasePurged {} DatabaseNotFound "the database no longer exists" nothing written;
     /// The name of a new database is invalid.
@@ -151,15 +153,18 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     DatabaseExists { database: String } DatabaseExists "database \"{database}\" already exists" nothing created;
     /// A dropped one has it.
     DatabaseNameKept { database: String } DatabaseExists
-        "database \"{database}\" was dropped, and keeps its name until it is purged" nothing created;
+        "database \"{database}\" was dropped, and keeps its name until it is purged" nothing created
+        hint "bring it back with ddb database undrop {database}, or remove its data with ddb database purge {database}";
     /// A database that is in use would be purged.
     DatabaseNotDropped { database: String } DatabaseExists
-        "database \"{database}\" has to be dropped before it is purged" nothing changed;
+        "database \"{database}\" has to be dropped before it is purged" nothing changed
+        hint "ddb database drop {database}";
     /// `default` would be dropped.
     DefaultDatabaseStays {} BadRequest "database \"default\" cannot be dropped" nothing changed;
     /// The cluster has the maximum number of databases.
     TooManyDatabases { most: u64 } TooLarge
-        "a cluster can have at most {most} databases, including dropped ones" nothing created;
+        "a cluster can have at most {most} databases, including dropped ones" nothing created
+        hint "ddb database purge removes a dropped one";
     /// A cluster would get both.
     ShardsBesideDatabases {} ShardInUse "a cluster has either shards or named databases" nothing changed
         hint "use a cluster of its own";

@@ -98,7 +98,8 @@ impl Authenticator {
         self.decide(requester, |access| access.check_write(&requester.actor, write)).await
     }
 
-    async fn decide(
+    /// As `check`, for any test of the access control.
+    pub(crate) async fn decide(
         &self,
         requester: &Requester,
         check: impl Fn(&AccessControl) -> Result<(), Reason>,

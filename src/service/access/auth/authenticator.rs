@@ -55,6 +55,11 @@ impl Authenticator {
         Authenticator { group, shards, shared }
     }
 
+    /// That of another database of this node.
+    pub(crate) fn beside(&self, group: Group) -> Authenticator {
+        Authenticator { group, shards: self.shards.clone(), shared: self.shared.clone() }
+    }
+
     /// The owner of this token, or that it has expired; `None` for an unknown token.
     pub(crate) fn token_owner(&self, access: &AccessControl, digest: TokenDigest) -> Option<Result<Actor, Failure>> {
         let token = access.tokens.get(&digest)?;

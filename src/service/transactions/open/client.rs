@@ -30,22 +30,22 @@ const GRACE: Duration = Duration::from_secs(11);
 /// The store keeps the key of a commit for ten minutes; the rest is for clocks that differ.
 const KEY_LIFETIME_MS: u64 = 9 * 60_000;
 
-/// The context of a request that waits for the lock as long as it has time.
-fn until(deadline: Instant) -> SqlContext {
-    let millis = deadline.saturating_duration_since(Instant::now()).as_millis();
-    SqlContext { busy_timeout_ms: u32::try_from(millis).unwrap_or(u32::MAX), ..SqlContext::default() }
-}
-
 fn has_ended() -> Failure {
     wrong_state("the transaction was already committed")
 }
 
 impl Session {
+    /// The context of a request that waits for the lock as long as it has time.
+    fn context_until(&self, deadline: Instant) -> SqlContext {
+        let millis = deadline.saturating_duration_since(Instant::now()).as_millis();
+        SqlContext { busy_timeout_ms: u32::try_from(millis).unwrap_or(u32::MAX), ..self.service.sql_context() }
+    }
+
     /// Begins a transaction on this node.
     #[doc(hidden)]
     #[crate::boxed]
     pub async fn begin_transaction(&self, mode: TransactionMode, deadline: Instant) -> Result<TransactionId, Failure> {
-        self.begin_with(mode, None, until(deadline), deadline).await
+        self.begin_with(mode, None, self.context_until(deadline), deadline).await
     }
 
     pub(crate) async fn begin_with(
@@ -101,7 +101,7 @@ impl Session {
                 Request::Execute(query)
             }
         };
-        match self.send(id, request, until(deadline), deadline).await? {
+        match self.send(id, request, self.context_until(deadline), deadline).await? {
             Reply::Done(Executed { revision, results: TypedResults(mut results), warnings, .. }) => {
                 results.resize_with(results.len().max(1), || SqlResult { changed: Some(0), ..SqlResult::default() });
                 Ok(Committed::from_parts((revision, TypedResults(results), warnings)))
@@ -122,7 +122,7 @@ impl Session {
         self.group().await_edition(FIFTH_EDITION, deadline).await?;
         self.service.node.answers.check()?;
         let targets = targets(&write);
-        match self.send(id, Request::Command(Arc::new(write)), until(deadline), deadline).await? {
+        match self.send(id, Request::Command(Arc::new(write)), self.context_until(deadline), deadline).await? {
             Reply::Done(Executed { revision, results, warnings, .. }) => {
                 self.trace.remarks().extend(ddb_sql::command_remarks(&results.0));
                 Ok((transacted(targets, ddb_sql::command_effect(&results.0)?, revision)?, warnings))
@@ -145,7 +145,7 @@ impl Session {
     #[doc(hidden)]
     #[crate::boxed]
     pub async fn commit_transaction(&self, id: TransactionId, deadline: Instant) -> Result<Committed, Failure> {
-        self.commit_with(id, until(deadline), deadline).await
+        self.commit_with(id, self.context_until(deadline), deadline).await
     }
 
     pub(crate) async fn commit_with(
@@ -247,7 +247,7 @@ impl Session {
     pub(super) async fn send_to(&self, node: NodeId, mut call: CallTransaction) -> Result<Reply, Failure> {
         let mut deadline = Instant::now() + call.timeout;
         let reply = loop {
-            match self.service.shards.call_member(node, &call, deadline + GRACE).await {
+            match self.service.shards.call_member_in(self.service.name(), node, &call, deadline + GRACE).await {
                 Ok(reply) => match reply.map_err(Failure::from) {
                     Err(failure) if failure.is_deferred() && call.large_timeout.is_none() => {
                         deadline = self.large_deadline(deadline)?;

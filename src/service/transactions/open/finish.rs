@@ -61,7 +61,7 @@ impl Turn<'_> {
             return result;
         }
         self.deadline = self.session.large_deadline(self.deadline)?;
-        self.make_large().await;
+        self.make_large().await?;
         self.try_suspend_keys().await
     }
 

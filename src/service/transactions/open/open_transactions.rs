@@ -12,7 +12,7 @@ use super::catalog_reads::CatalogReads;
 use super::eviction::{Evictions, Occupant};
 use super::journal::Journal;
 use ddb_memory::scaled;
-use ddb_model::{Actor, Code, Failure, SqlAction, TransactionMode};
+use ddb_model::{Actor, Code, DatabaseId, Failure, SqlAction, TransactionMode};
 use ddb_protocol::LockStatus;
 use ddb_replication::{Group, WriteLock};
 use ddb_shards::NodeId;
@@ -196,28 +196,47 @@ impl Drop for Entry {
 /// The revision of a commit, or why there will never be one.
 pub(crate) type Ending = Result<u64, Failure>;
 
-/// Transactions by their secrets.
+/// The database and the secret of a transaction.
+type Key = (DatabaseId, u128);
+
+/// The transactions of all databases, which share the limits of the node.
+#[derive(Default)]
+struct Pool {
+    open: Mutex<BTreeMap<Key, Arc<Entry>>>,
+    endings: Mutex<VecDeque<(Key, Ending)>>,
+    /// The one that was the last to become large.
+    large: Mutex<Option<Key>>,
+    bytes: Arc<AtomicUsize>,
+    evictions: Evictions,
+}
+
+/// The transactions of one database, by their secrets.
 #[derive(Default)]
 pub(crate) struct OpenTransactions {
-    open: Mutex<BTreeMap<u128, Arc<Entry>>>,
-    endings: Mutex<VecDeque<(u128, Ending)>>,
-    /// The one that was the last to become large.
-    large: Mutex<Option<u128>>,
-    bytes: Arc<AtomicUsize>,
-    pub(super) evictions: Evictions,
+    database: DatabaseId,
+    pool: Arc<Pool>,
 }
 
 impl OpenTransactions {
+    /// Those of another database on this node.
+    pub(crate) fn of_database(&self, database: DatabaseId) -> OpenTransactions {
+        OpenTransactions { database, pool: self.pool.clone() }
+    }
+
+    pub(super) fn evictions(&self) -> &Evictions {
+        &self.pool.evictions
+    }
+
     pub(crate) fn insert(
         &self,
         secret: u128,
         node: u64,
         (owner, user, origin): (Actor, Option<String>, Origin),
     ) -> Result<Arc<Entry>, Failure> {
-        if lock(&self.open).len() >= MAX_OPEN {
+        if lock(&self.pool.open).len() >= MAX_OPEN {
             self.evict(user.as_deref(), |_| 1);
         }
-        let mut open = lock(&self.open);
+        let mut open = lock(&self.pool.open);
         if open.len() >= MAX_OPEN {
             let message = format!("too many open transactions on this node (limit {MAX_OPEN})");
             return Err(Failure::new(Code::Overloaded, message).hint("try again, or ask another node"));
@@ -242,9 +261,9 @@ impl OpenTransactions {
                 tables: Vec::new(),
             }),
             bytes: AtomicUsize::new(0),
-            total_bytes: self.bytes.clone(),
+            total_bytes: self.pool.bytes.clone(),
         });
-        open.insert(secret, entry.clone());
+        open.insert((self.database, secret), entry.clone());
         Ok(entry)
     }
 
@@ -261,28 +280,35 @@ impl OpenTransactions {
 
     /// Ends a transaction to make room for one of `user`, if that is due.
     fn evict(&self, user: Option<&str>, share: impl Fn(&Entry) -> usize) -> bool {
-        let entries = self.all();
-        let occupants = entries.iter().map(|(secret, entry)| Occupant {
-            key: *secret,
+        let entries = self.of_node();
+        let occupants = entries.iter().map(|(key, entry)| Occupant {
+            key: *key,
             user: entry.user.as_deref(),
             share: share(entry),
             idle: entry.idle(),
         });
-        let victim = self.evictions.choose("transactions", user, occupants);
-        victim.is_some_and(|secret| self.terminate(secret, "it was idle, and its node needed the room"))
+        let victim = self.pool.evictions.choose("transactions", user, occupants);
+        victim.is_some_and(|key| self.terminate_any(key, "it was idle, and its node needed the room"))
     }
 
     pub(super) fn all(&self) -> BTreeMap<u128, Arc<Entry>> {
-        lock(&self.open).clone()
+        let open = lock(&self.pool.open);
+        let own = open.range((self.database, 0)..=(self.database, u128::MAX));
+        own.map(|((_, secret), entry)| (*secret, entry.clone())).collect()
+    }
+
+    /// Those of all databases.
+    pub(super) fn of_node(&self) -> BTreeMap<Key, Arc<Entry>> {
+        lock(&self.pool.open).clone()
     }
 
     pub(crate) fn get(&self, secret: u128) -> Option<Arc<Entry>> {
-        lock(&self.open).get(&secret).cloned()
+        lock(&self.pool.open).get(&(self.database, secret)).cloned()
     }
 
     /// Only who gets the entry may commit the transaction, or record its ending.
     pub(crate) fn remove(&self, secret: u128) -> Option<Arc<Entry>> {
-        lock(&self.open).remove(&secret)
+        lock(&self.pool.open).remove(&(self.database, secret))
     }
 
     /// Rolls a transaction back, unless its commit has begun. The ending of a relayed one is not known here.
@@ -303,23 +329,35 @@ impl OpenTransactions {
         true
     }
 
+    /// As `terminate`, in any database.
+    pub(super) fn terminate_any(&self, (database, secret): Key, reason: &str) -> bool {
+        self.of_database(database).terminate(secret, reason)
+    }
+
+    pub(crate) fn terminate_all(&self, reason: &str) {
+        self.all().into_keys().for_each(|secret| _ = self.terminate(secret, reason));
+    }
+
     /// Rolls back the large transaction, if one is open, as only one may have that memory.
     pub(crate) fn replace_large(&self, secret: Option<u128>) {
-        let earlier = std::mem::replace(&mut *lock(&self.large), secret);
-        earlier
-            .into_iter()
-            .filter(|earlier| Some(*earlier) != secret)
-            .for_each(|earlier| _ = self.terminate(earlier, "it was idle, and another large one needed its memory"));
+        let key = secret.map(|secret| (self.database, secret));
+        let earlier = std::mem::replace(&mut *lock(&self.pool.large), key);
+        earlier.into_iter().filter(|earlier| Some(*earlier) != key).for_each(|earlier| {
+            _ = self.terminate_any(earlier, "it was idle, and another large one needed its memory")
+        });
     }
 
     pub(crate) fn record(&self, secret: u128, ending: Ending) {
-        let mut endings = lock(&self.endings);
+        let mut endings = lock(&self.pool.endings);
         endings.truncate(MAX_ENDINGS - 1);
-        endings.push_front((secret, ending));
+        endings.push_front(((self.database, secret), ending));
     }
 
     pub(crate) fn ending(&self, secret: u128) -> Option<Ending> {
-        lock(&self.endings).iter().find(|(own, _)| *own == secret).map(|(_, ending)| ending.clone())
+        lock(&self.pool.endings)
+            .iter()
+            .find(|(own, _)| *own == (self.database, secret))
+            .map(|(_, ending)| ending.clone())
     }
 
     /// Ends the transactions that exceed a limit; `elapsed` is the time since the last call.

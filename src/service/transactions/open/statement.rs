@@ -210,13 +210,18 @@ impl Turn<'_> {
             return result;
         }
         self.deadline = self.session.large_deadline(self.deadline)?;
-        self.make_large().await;
+        self.make_large().await?;
         self.run_on_thread(query, statements.clone()).await
     }
 
-    pub(super) async fn make_large(&mut self) {
+    pub(super) async fn make_large(&mut self) -> Result<(), Failure> {
+        if let Some(lock) = &mut self.open.lock {
+            let deadline = if self.context.is_driver { self.busy_deadline } else { self.deadline };
+            self.session.acquire_large_permit(lock, deadline).await?;
+        }
         let limits = self.session.large_limits(Some(self.id.secret), self.deadline).await;
         self.open.draft.iter_mut().for_each(|draft| draft.make_large(limits));
+        Ok(())
     }
 
     /// Makes a transaction large that `account` has refused for its own size, or else ends it.
@@ -227,7 +232,7 @@ impl Turn<'_> {
         }
         let is_small = self.open.draft.as_ref().is_some_and(|draft| !draft.is_large());
         if is_small && self.open.lock.is_some() && self.session.allows_large() {
-            self.make_large().await;
+            self.make_large().await.map_err(|busy| lost(&busy.message))?;
             if self.account().is_ok() {
                 return Ok(());
             }

@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 
 use super::open_transactions::{Entry, lock};
 use crate::state::Service;
-use ddb_model::{Actor, FIFTH_EDITION, Principal};
+use ddb_model::{Actor, DEFAULT_DATABASE_ID, FIFTH_EDITION, Principal};
 use ddb_protocol::{LockStatus, TransactionInfo, TransactionList, TransactionNode};
 use ddb_replication::{AlarmCode, AlarmReport};
 use ddb_shards::NodeId;
@@ -24,7 +24,7 @@ impl Service {
     }
 
     fn pool_filler(&self) -> Option<Option<String>> {
-        self.transactions.evictions.recent().or_else(|| self.streams.evictions.recent())
+        self.transactions.evictions().recent().or_else(|| self.node.streams.evictions.recent())
     }
 
     /// The transactions that run on this node.
@@ -41,29 +41,33 @@ impl Service {
     }
 
     /// Rolls back the transaction with this id in the list. False if it is not open here, or its commit has begun.
+    /// Only an admin of the cluster may do that in `default`, and finds those of all databases there.
     #[doc(hidden)]
     pub fn abort_transaction(&self, id: &str) -> bool {
         let found = self
             .transactions
-            .all()
+            .of_node()
             .into_iter()
+            .filter(|((database, _), _)| self.name.is_none() || *database == self.group.database_id())
             .find(|(_, entry)| entry.name == id && lock(&entry.activity).relay.is_none());
-        found.is_some_and(|(secret, _)| self.transactions.terminate(secret, "an admin has ended it"))
+        found.is_some_and(|(key, _)| self.transactions.terminate_any(key, "an admin has ended it"))
     }
 
     /// Updates the alarms and the metric of open transactions.
     pub(crate) fn report_transactions(&self) {
-        let (node, entries) = (self.group.id(), self.transactions.all());
+        let (node, entries) = (self.group.id(), self.transactions.of_node());
         metrics::gauge!("ddb_open_transactions").set(entries.len() as f64);
-        let blocking = entries.values().find_map(|entry| {
+        let blocking = entries.iter().find_map(|((database, _), entry)| {
             let activity = lock(&entry.activity);
+            // Every user can read alarms, also one who may not know of that database.
+            let place = if *database == DEFAULT_DATABASE_ID { "" } else { " in its named database" };
             (activity.lock == LockStatus::Held && activity.blocking_time >= BLOCKING_ALARM_TIME).then(|| AlarmReport {
                 node,
                 message: format!(
                     "a transaction on node {node} has kept others waiting for {} s",
                     activity.blocking_time.as_secs()
                 ),
-                hint: format!("see it with ddb txn list, and end it with: ddb txn abort {}", entry.name),
+                hint: format!("see it with ddb txn list{place}, and end it with: ddb txn abort {}", entry.name),
             })
         });
         self.group.report_alarms(AlarmCode::TransactionBlocking, blocking.as_slice());
@@ -85,8 +89,8 @@ impl Service {
 
     fn has_active_clients(&self) -> bool {
         let is_active = |entry: &Entry| entry.idle().is_none_or(|idle| idle < self.idle_lock_timeout());
-        self.transactions.all().values().any(|entry| is_active(entry))
-            || self.streams.was_used_within(ACTIVE_STREAM_TIME)
+        self.transactions.of_node().values().any(|entry| is_active(entry))
+            || self.node.streams.was_used_within(ACTIVE_STREAM_TIME)
     }
 
     /// Serves for `time` before the node stops, and longer for active transactions. Returns whether another node leads.

@@ -39,7 +39,7 @@ impl Engine {
         };
         let copied = self.check_space(own.disk.file(), used + leaves).and_then(|()| {
             own.tried = Some(Instant::now());
-            let (new, temporary) = new_file_for(path)?;
+            let (new, temporary) = new_file_for(path, own.disk.cache_bytes())?;
             Ok((copy(&base, &new, goes_on)?, new, temporary))
         });
         match copied {

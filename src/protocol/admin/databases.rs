@@ -1,0 +1,55 @@
+//! The bodies of `/v1/databases`.
+
+use serde::{Deserialize, Serialize};
+
+use crate::json::read_object;
+use ddb_model::{Code, Failure};
+
+/// A database of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DatabaseInfo {
+    /// Its name.
+    pub name: String,
+    /// The approximate size of its tables, indexes and history on the node that answers.
+    pub bytes: u64,
+    /// When it was created, in RFC 3339; `None` for `default`.
+    pub created: Option<String>,
+    /// When it was dropped, if it is.
+    pub dropped: Option<String>,
+}
+
+/// The answer of `GET /v1/databases`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct DatabaseInfoList {
+    /// By name.
+    pub databases: Vec<DatabaseInfo>,
+}
+
+/// Parses `{"name":"shop"}`.
+///
+/// # Errors
+/// `bad_json`.
+pub fn parse_new_database(body: &[u8]) -> Result<String, Failure> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct NewDatabase {
+        name: String,
+    }
+    read_object(body).map(|NewDatabase { name }| name)
+}
+
+/// Checks that a body is `{"dropped":false}`, the only change that a database takes.
+///
+/// # Errors
+/// `bad_json`, `bad_request`.
+pub fn parse_undrop(body: &[u8]) -> Result<(), Failure> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct DatabaseChange {
+        dropped: bool,
+    }
+    if read_object::<DatabaseChange>(body)?.dropped {
+        return Err(Failure::new(Code::BadRequest, "field \"dropped\" must be false").hint("DELETE drops a database"));
+    }
+    Ok(())
+}

@@ -1,0 +1,32 @@
+//! The requests that list, create and drop databases.
+
+use warp::reply::Response;
+
+use crate::request::RequestContext;
+use crate::response::reply::encoded;
+use ddb_model::Failure;
+use ddb_protocol::{DatabaseInfoList, parse_new_database, parse_undrop};
+use ddb_service::{DatabaseChange, Session};
+
+/// `GET /v1/databases`.
+pub(crate) async fn list(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    encoded(200, &DatabaseInfoList { databases: session.list_databases(request.deadline).await? })
+}
+
+/// `POST /v1/databases`.
+pub(crate) async fn create(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    let name = parse_new_database(&request.body)?;
+    encoded(201, &session.change_database(&name, DatabaseChange::Create, &request.write_options()?).await?)
+}
+
+/// `PATCH /v1/databases/{name}`.
+pub(crate) async fn undrop(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    parse_undrop(&request.body)?;
+    encoded(200, &session.change_database(&request.table, DatabaseChange::Undrop, &request.write_options()?).await?)
+}
+
+/// `DELETE /v1/databases/{name}?purge=`.
+pub(crate) async fn drop(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    let change = if request.params.flag("purge")? { DatabaseChange::Purge } else { DatabaseChange::Drop };
+    encoded(200, &session.change_database(&request.table, change, &request.write_options()?).await?)
+}

@@ -1,0 +1,115 @@
+//! Lists, creates and drops databases.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use crate::observe::Wait;
+use crate::request::RequestOptions;
+use crate::session::Session;
+use crate::state::Service;
+use ddb_model::{
+    AuthMode, ClusterStatus, DEFAULT_DATABASE, DEFAULT_DATABASE_ID, DatabaseStep, Failure, NamedDatabase, Need, Write,
+    check_database_name,
+};
+use ddb_protocol::{DatabaseInfo, moment};
+
+/// What happens to a database.
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub enum DatabaseChange {
+    Create,
+    Drop,
+    Undrop,
+    Purge,
+}
+
+impl DatabaseChange {
+    fn write(self, name: &str, majority_ms: u64) -> Write {
+        Write::Database(match self {
+            DatabaseChange::Create => DatabaseStep::Create(name.into()),
+            DatabaseChange::Drop => DatabaseStep::Drop(name.into(), majority_ms),
+            DatabaseChange::Undrop => DatabaseStep::Undrop(name.into()),
+            DatabaseChange::Purge => DatabaseStep::Purge(name.into()),
+        })
+    }
+}
+
+impl Session {
+    /// The databases that the client may know of, by name.
+    #[doc(hidden)]
+    #[crate::boxed]
+    pub async fn list_databases(&self, deadline: Instant) -> Result<Vec<DatabaseInfo>, Failure> {
+        self.read(self.consistency, deadline).await?;
+        let mut databases = self.describe_databases();
+        databases.retain(|database| self.may_know_of(&database.name));
+        databases.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(databases)
+    }
+
+    /// Changes a database on all nodes that answer, and returns it. One that is gone is described as it last was.
+    #[doc(hidden)]
+    #[crate::boxed]
+    pub async fn change_database(
+        &self,
+        name: &str,
+        change: DatabaseChange,
+        options: &RequestOptions<'_>,
+    ) -> Result<DatabaseInfo, Failure> {
+        check_database_name(name)?;
+        let group = self.group();
+        let describe = || self.describe_databases().into_iter().find(|database| database.name == name);
+        let before = describe();
+        // A repetition comes at another time, and is the same write.
+        let key = options.key_for(&change.write(name, 0))?;
+        let write = change.write(name, group.majority_time_ms());
+        let applied = async {
+            group.propose(&self.requester.actor, write, key, options.deadline).await?;
+            group.await_members(options.deadline).await.map_err(Failure::unknown)
+        };
+        self.trace.measure(Wait::Write, applied).await?;
+        Ok(describe().or(before).unwrap_or_else(|| DatabaseInfo { name: name.into(), ..DatabaseInfo::default() }))
+    }
+
+    /// Makes a status that of a named database. Returns whether that exists, and the client may know of it.
+    #[doc(hidden)]
+    pub fn select_in_status(&self, database: &str, status: &mut ClusterStatus) -> bool {
+        let service = self.service.database(database).ok().filter(|_| self.may_know_of(database));
+        match &service {
+            Some(service) => service.group.describe_database(status),
+            None => {
+                status.revision = 0;
+                status.history = None;
+                status.lock_holders.clear();
+            }
+        }
+        service.is_some()
+    }
+
+    /// Its database.
+    #[doc(hidden)]
+    pub fn database(&self) -> &Arc<Service> {
+        &self.service
+    }
+
+    fn may_know_of(&self, database: &str) -> bool {
+        let (access, actor) = (self.group().access(), &self.requester.actor);
+        database == DEFAULT_DATABASE
+            || self.group().auth_mode() != AuthMode::On
+            || access.check_any_right_in(database, actor, None).is_ok()
+            || [Need::Monitor, Need::Archive].into_iter().any(|need| access.check(actor, need).is_ok())
+    }
+
+    fn describe_databases(&self) -> Vec<DatabaseInfo> {
+        let group = self.group();
+        let describe = |database: &NamedDatabase| DatabaseInfo {
+            name: database.name.clone(),
+            bytes: group.database_bytes(database.id),
+            created: moment(database.created_ms),
+            dropped: database.dropped_ms.and_then(moment),
+        };
+        let bytes = group.database_bytes(DEFAULT_DATABASE_ID);
+        let default = DatabaseInfo { name: DEFAULT_DATABASE.into(), bytes, ..DatabaseInfo::default() };
+        group.list_databases().databases.iter().map(describe).chain([default]).collect()
+    }
+}

@@ -1,0 +1,57 @@
+//! What a store does so that it can share a node's caches with the stores of other databases.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use super::Store;
+use crate::tables::ExistingKeyCache;
+use crate::{StoreError, View};
+
+impl Store {
+    /// Gives it a `View::cache_namespace` of its own.
+    pub(crate) fn assign_cache_namespace(&self) {
+        static NEXT: AtomicU64 = AtomicU64::new(1);
+        self.inner.engine.snapshot().origin.serial.get_or_init(|| NEXT.fetch_add(1, Ordering::Relaxed));
+    }
+
+    /// The memory for pages of its file, if it is the only store.
+    pub(crate) fn page_cache_budget(&self) -> usize {
+        self.inner.engine.budget().page_cache()
+    }
+
+    pub(crate) fn limit_page_cache(&self, bytes: usize) {
+        self.inner.engine.limit_page_cache(bytes);
+    }
+
+    /// As `checkpoint`, for one of `writers` stores that share the memory for what was written last.
+    pub(crate) fn checkpoint_as_one_of(&self, writers: usize) -> Result<(), StoreError> {
+        self.reopen_after_full_disk()?;
+        if writers > 2 {
+            self.clear_existing_keys();
+        }
+        let engine = &self.inner.engine;
+        engine.checkpoint_after(engine.budget().flushed_memtables() / writers.max(1), &|| Ok(()))
+    }
+
+    /// Frees the caches that only serve a store which is being written.
+    pub(crate) fn release_write_caches(&self) {
+        self.clear_existing_keys();
+        self.inner.engine.release_flushed_memtables();
+    }
+
+    /// It does not wait for a batch.
+    fn clear_existing_keys(&self) {
+        if let Ok(mut writer) = self.inner.writer.try_lock()
+            && let Some((_, known)) = &mut *writer
+        {
+            *known = ExistingKeyCache::default();
+        }
+    }
+}
+
+impl View {
+    /// Tells the stores of named databases apart in a cache of the whole process. It is 0 for all other stores.
+    #[doc(hidden)]
+    pub fn cache_namespace(&self) -> u64 {
+        self.snapshot().origin.serial.get().copied().unwrap_or(0)
+    }
+}
