@@ -183,8 +183,8 @@ pub(super) fn invalid_call<C: Call>(error: postcard::Error) -> Failure {
 }
 
 pub(super) fn encode_reply<R: Serialize>(reply: Result<R, Failure>) -> Result<Vec<u8>, Failure> {
-    postcard::to_extend(&reply.map_err(DetailedFailure::from), Vec::new())
-        .map_err(|error| Failure::internal(error.to_string()))
+    // Unlike `to_extend`, this copies a text at once. A reply may have 128 MiB, and this thread may send heartbeats.
+    postcard::to_stdvec(&reply.map_err(DetailedFailure::from)).map_err(|error| Failure::internal(error.to_string()))
 }
 
 /// Decodes what `serve` has encoded.

@@ -373,7 +373,7 @@ impl Route {
     }
 
     /// Whether it concerns the nodes, users or archives of the cluster, and so works below the address of any database.
-    pub(super) fn is_of_cluster(&self) -> bool {
+    pub(crate) fn is_of_cluster(&self) -> bool {
         use Endpoint::*;
         match self.endpoint {
             Status | Nodes | ChangeNodes | RemoveNode | Lead | Verify | Upgrade | FinishUpgrade | Reload => true,

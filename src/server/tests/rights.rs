@@ -135,12 +135,17 @@ struct Closed {
     server: Server,
     admin: String,
     backup: Vec<u8>,
+    /// The named database of all requests, if they have one.
+    database: Option<&'static str>,
 }
 
 impl Closed {
-    async fn start() -> Closed {
-        let mut closed =
-            Closed { server: Server::start(Limits::default()).await, admin: String::new(), backup: vec![] };
+    async fn start(database: Option<&'static str>) -> Closed {
+        let server = Server::start(Limits::default()).await;
+        let mut closed = Closed { server, admin: String::new(), backup: vec![], database };
+        if let Some(name) = database {
+            closed.as_admin("POST", "/v1/databases", json!({"name": name})).await;
+        }
         let table = |name: &str| json!({"name": name, "columns": ["id:int", "x"]});
         closed.as_admin("POST", "/v1/tables", table("t")).await;
         assert_eq!(closed.as_admin("PUT", "/v1/tables/t/rows/1", json!({"data": {}})).await["revision"], INSERTED);
@@ -153,7 +158,7 @@ impl Closed {
             closed.as_admin("PUT", &format!("/v1/tables/big/rows/{id}"), json!({"data": {"x": noise}})).await;
         }
         // HTTP/1.0 has no chunks.
-        let mut backup = closed.send("GET /v1/backup?table=t HTTP/1.0\r\n\r\n").await;
+        let mut backup = closed.send(&format!("GET {} HTTP/1.0\r\n\r\n", closed.path("/v1/backup?table=t"))).await;
         assert_eq!(backup.head().await.0, 200);
         closed.backup = backup.rest().await;
         let password = "correct horse battery";
@@ -165,11 +170,28 @@ impl Closed {
         closed
     }
 
+    fn path(&self, route: &str) -> String {
+        self.database.map_or(route.into(), |name| format!("/db/{name}{route}"))
+    }
+
+    /// A right in the database of the requests, if it can be limited to that.
+    fn own(&self, right: &str) -> String {
+        match self.database {
+            Some(name) if !["monitor", "archive"].contains(&right) => format!("{name}/{right}"),
+            _ => right.into(),
+        }
+    }
+
+    /// The right that a request to `route` needs.
+    fn needed(&self, route: &Route, right: &str) -> String {
+        if route.is_of_cluster() || right == LOGIN { right.into() } else { self.own(right) }
+    }
+
     async fn as_admin(&self, method: &str, path: &str, body: Value) -> Value {
         let bearer = format!("Bearer {}", self.admin);
         let headers = Vec::from_iter((!self.admin.is_empty()).then_some(("authorization", bearer.as_str())));
         let body = if body.is_null() { String::new() } else { body.to_string() };
-        let answer = self.server.send(method, path, &headers, &body).await;
+        let answer = self.server.send(method, &self.path(path), &headers, &body).await;
         assert!(answer.status < 300, "{method} {path}: {}", answer.body);
         answer.json()
     }
@@ -180,20 +202,24 @@ impl Closed {
 
     /// A new token with this right, and one that no request needs.
     async fn grant(&self, right: &str) -> (String, String) {
-        self.set_rights([right, "read:other"].into_iter().filter(|own| *own != LOGIN).map(String::from).collect())
-            .await;
+        self.set_rights([right.into(), self.own("read:other")].into_iter().filter(|own| own != LOGIN).collect()).await;
         let name = ddb_world::random_uuid();
         let made = self.as_admin("POST", "/v1/tokens", json!({"name": name, "user": "u", "rights": ["as:role"]})).await;
         (name, made["token"].as_str().unwrap().into())
     }
 
     /// Takes the right from a token, and returns the status of its requests from now on.
-    async fn revoke(&self, right: &str, name: &str) -> u16 {
+    async fn revoke(&self, route: &Route, name: &str) -> u16 {
+        let (right, ..) = case(route.endpoint);
         if right == LOGIN {
             self.as_admin("DELETE", &format!("/v1/tokens/{name}?user=u"), Value::Null).await;
             return 401;
         }
-        self.set_rights(all_but(right)).await;
+        let mut rights: Vec<String> = all_but(right).iter().map(|right| self.own(right)).collect();
+        rights.push("elsewhere/admin".into());
+        rights.extend(self.database.map(|_| "schema".into()));
+        rights.extend(self.database.filter(|_| route.is_of_cluster()).map(|_| self.own("admin")));
+        self.set_rights(rights).await;
         403
     }
 
@@ -219,7 +245,7 @@ impl Closed {
             part if part.starts_with('{') => "7",
             part => part,
         };
-        let path = route.path.split('/').map(name).collect::<Vec<_>>().join("/");
+        let path = self.path(&route.path.split('/').map(name).collect::<Vec<_>>().join("/"));
         let mut head = format!("{} {path}?{query} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n", route.method);
         if !token.is_empty() {
             head += &format!("authorization: Bearer {token}\r\n");
@@ -244,11 +270,15 @@ impl Closed {
         let ask = async |token: &str| self.ask(route, token, async || {}).await;
         assert_eq!(ask("").await.0, 401, "{what} without a login");
         let (name, token) = self.grant(right).await;
-        let refused = self.revoke(right, &name).await;
+        if self.database.is_some() && !route.is_of_cluster() {
+            self.set_rights(["schema", "monitor", "archive", "elsewhere/admin"].map(String::from).into()).await;
+            assert_eq!(ask(&token).await.0, 403, "{what} without any right in its database");
+        }
+        let refused = self.revoke(route, &name).await;
         assert_eq!(ask(&token).await.0, refused, "{what} without {right}");
         let (name, token) = self.grant(right).await;
         let mut has_body = false;
-        let revoke = async || has_body = self.revoke(right, &name).await == refused;
+        let revoke = async || has_body = self.revoke(route, &name).await == refused;
         let (status, stream) = self.ask(route, &token, revoke).await;
         let (status, stream) = if has_body {
             assert_eq!(status, refused, "{what} after {right} was revoked during the request");
@@ -262,7 +292,7 @@ impl Closed {
         assert!(stream.arrives_whole().await, "{what} ended with another right than {right}");
         let (name, token) = self.grant(right).await;
         let stream = ask(&token).await.1.unwrap();
-        self.revoke(right, &name).await;
+        self.revoke(route, &name).await;
         assert!(!stream.arrives_whole().await, "{what} went on without {right}");
         true
     }
@@ -270,7 +300,16 @@ impl Closed {
 
 #[tokio::test]
 async fn every_route_and_stream_refuses_a_user_without_its_right() {
-    let closed = Closed::start().await;
+    check_all_routes(None).await;
+}
+
+#[tokio::test]
+async fn no_right_in_another_database_opens_a_route_of_a_named_one() {
+    check_all_routes(Some("shop")).await;
+}
+
+async fn check_all_routes(database: Option<&'static str>) {
+    let closed = Closed::start(database).await;
     let mut routes: Vec<&Route> = ROUTES.iter().collect();
     // The first needs the row of `t` unchanged, and the last removes the table.
     routes.sort_by_key(|route| (route.endpoint != Endpoint::Undo, route.endpoint == Endpoint::DropTable));
@@ -278,7 +317,7 @@ async fn every_route_and_stream_refuses_a_user_without_its_right() {
     for route in routes {
         let (right, ..) = case(route.endpoint);
         assert_eq!(right == NOTHING, route.access == Access::Anybody, "{route:?}");
-        if right != NOTHING && closed.check(route, right).await {
+        if right != NOTHING && closed.check(route, &closed.needed(route, right)).await {
             streams.push(route.endpoint);
         }
     }

@@ -42,7 +42,7 @@ async fn errors_of_statements_are_counted() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn transaction_reads_as_much_as_a_response_holds() {
-    let (cluster, mut stream) = (Cluster::start_for_large_writes(2).await, Stream::default());
+    let (cluster, mut stream) = (Cluster::start(2).await, Stream::default());
     stream.expect(&cluster, &[("BEGIN READONLY", "ok")]).await;
     let query = |rows| execute(&series(rows, "printf('%.100000c', 'x')"));
     let result = stream.request(&cluster, query(800)).await;

@@ -187,11 +187,14 @@ impl Runner {
         has_written: bool,
     ) -> Result<(), Failure> {
         format.begin(&mut self.out, &result.columns);
+        let mut turn_start = self.out.len();
         for (index, row) in result.rows.into_iter().enumerate() {
             format.row(&mut self.out, &row, index == 0);
-            if index % 64 == 63 {
-                self.take_turns().await;
+            // This thread may also send heartbeats, so wide rows must not keep it longer than narrow ones.
+            if self.out.len() - turn_start >= CHUNK_BYTES {
+                tokio::task::yield_now().await;
                 self.flush().await.or_else(|failure| has_written.then_some(()).ok_or(failure))?;
+                turn_start = self.out.len();
             }
         }
         Ok(())
