@@ -41,6 +41,26 @@ pub(crate) struct Background {
 
 impl Background {
     pub(crate) fn start(seed: u64, release: Release, urls: impl Fn() -> Vec<String> + Send + 'static) -> Background {
+        Background::start_with(seed, release, urls, true)
+    }
+
+    /// The same in a named database. Unless it `must_complete`, it ends without waiting for every kind of operation.
+    pub(crate) fn start_in(
+        database: &'static str,
+        seed: u64,
+        urls: impl Fn() -> Vec<String> + Send + 'static,
+        must_complete: bool,
+    ) -> Background {
+        let urls = move || urls().iter().map(|url| format!("{url}/db/{database}")).collect();
+        Background::start_with(seed, Release::Current, urls, must_complete)
+    }
+
+    fn start_with(
+        seed: u64,
+        release: Release,
+        urls: impl Fn() -> Vec<String> + Send + 'static,
+        must_complete: bool,
+    ) -> Background {
         let (stop, steps) = (Arc::<AtomicBool>::default(), Arc::<AtomicU64>::default());
         let (stopped, progress) = (stop.clone(), steps.clone());
         let run = async move || {
@@ -52,7 +72,7 @@ impl Background {
                 progress.store(workload.steps, Ordering::Relaxed);
             }
             workload.check_nodes().await?;
-            while !workload.is_complete()? {
+            while must_complete && !workload.is_complete()? {
                 workload.step().await?;
             }
             Ok(workload.steps)

@@ -37,7 +37,9 @@ pub(super) fn create_table(name: &str, shape: usize, options: Options) -> Operat
         }
         _ => {
             let columns = "k INT PRIMARY KEY, g INT, n INT NOT NULL DEFAULT 0, s TEXT, until DATETIME, x0 INT";
-            (sql(format!("CREATE TABLE {name} ({columns}); CREATE INDEX by_g ON {name} (g)")), "row_id")
+            // In a named database it would be an exact table.
+            let pragma = if options.release == Release::Current { "PRAGMA sqlite_types = OFF; " } else { "" };
+            (sql(format!("{pragma}CREATE TABLE {name} ({columns}); CREATE INDEX by_g ON {name} (g)")), "row_id")
         }
     };
     let rows: String = (1..=8).map(|row| format!("{row},{row},{},a,{row}\n", row % 3)).collect();

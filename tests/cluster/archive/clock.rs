@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::harness::{Cluster, remark};
 
 /// Starts one node. Also returns the variables, as `NAME=VALUE`, that give other programs its clock.
-pub(super) async fn start_with_clock() -> Option<(Cluster, Vec<String>)> {
+pub(crate) async fn start_with_clock() -> Option<(Cluster, Vec<String>)> {
     let library = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);
     if !Path::new(&library).exists() {
         remark("not tried: passing days need libfaketime");
@@ -27,7 +27,7 @@ pub(super) async fn start_with_clock() -> Option<(Cluster, Vec<String>)> {
     Some((cluster, variables))
 }
 
-pub(super) fn set_day(cluster: &Cluster, day: u64) {
+pub(crate) fn set_day(cluster: &Cluster, day: u64) {
     let next = cluster.path().join("clock.new");
     std::fs::write(&next, format!("+{day}d")).expect("a file");
     std::fs::rename(next, cluster.path().join("clock")).expect("a file");

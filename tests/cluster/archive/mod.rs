@@ -1,6 +1,6 @@
 //! Continuous archives in directories. `make archive` has the tests with S3, and those that take long.
 
-mod clock;
+pub(crate) mod clock;
 mod keys;
 mod law;
 mod s3;

@@ -4,7 +4,7 @@ mod as_written;
 mod driver_parameters;
 mod isolation;
 mod large_transaction_faults;
-mod large_transactions;
+pub(crate) mod large_transactions;
 mod sql;
 mod sql_writes;
 mod trigger_rights;

@@ -1,7 +1,7 @@
 //! What earlier releases stored and offered, and the answers of later ones.
 
 mod crate_api;
-mod formats;
+pub(crate) mod formats;
 mod newer_nodes;
 mod release_0_3;
 mod release_0_4;

@@ -34,6 +34,9 @@ use crate::workload::{Background, Release};
 /// Without faults, to measure the rate.
 const WARM_UP: Duration = Duration::from_secs(4);
 
+/// The mixed workload runs in these, and in `default`.
+const DATABASES: [&str; 2] = ["shop", "blog"];
+
 fn setting(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("{name} must be a number")))
 }
@@ -84,6 +87,9 @@ async fn prepare(sandbox: &Sandbox, size: u64, keyed: bool) -> Cluster {
     }
     cluster.led_by(1).await;
     cluster.post(1, "/v1/tables", json!({"name": "t", "columns": ["id", "v:int"]})).await.expect(201);
+    for name in DATABASES {
+        cluster.post(1, "/v1/databases", json!({"name": name})).await.expect(201);
+    }
     cluster
 }
 
@@ -91,6 +97,23 @@ async fn prepare(sandbox: &Sandbox, size: u64, keyed: bool) -> Cluster {
 fn start_clients(load: &Arc<Load>, seed: u64) -> Vec<JoinHandle<()>> {
     let own = |id| (id <= 6).then_some((id - 1) % load.nodes() + 1);
     (1..=8).map(|id| tokio::spawn(Client::new(load, id, own(id), seed).run())).collect()
+}
+
+/// Starts a mixed workload in each database, all with the same names of tables. Only a long run waits for every kind of
+/// operation in the named ones.
+fn start_workloads(load: &Arc<Load>, seed: u64, is_long: bool) -> Vec<Background> {
+    let urls = || {
+        let load = load.clone();
+        move || load.urls.read().unwrap().clone()
+    };
+    let named =
+        DATABASES.into_iter().zip(seed + 1..).map(|(name, seed)| Background::start_in(name, seed, urls(), is_long));
+    named.chain([Background::start(seed, Release::Current, urls())]).collect()
+}
+
+fn finish_workloads(workloads: Vec<Background>) -> Result<(), String> {
+    let results: Vec<_> = workloads.into_iter().map(Background::finish).collect();
+    results.into_iter().sum::<Result<u64, String>>().map(|steps| println!("{steps} steps of the mixed workload"))
 }
 
 /// With DDB_CHAOS_ARCHIVE=1.
@@ -117,8 +140,7 @@ async fn run(seed: u64, time: Duration, only: &str) {
     );
     // A short run, as in CI, does not judge the speed of its machine.
     let mut tally = Tally::new(seed, rate, (time > WARM_UP).then_some(syncs));
-    let addresses = load.clone();
-    let mixed = Background::start(seed, Release::Current, move || addresses.urls.read().unwrap().clone());
+    let mixed = start_workloads(&load, seed, time > WARM_UP);
 
     let random = rand::rngs::StdRng::seed_from_u64(seed);
     let mut victim = Victim { cluster, sandbox, load: load.clone(), random };
@@ -151,7 +173,7 @@ async fn run(seed: u64, time: Duration, only: &str) {
         stopped.push(watcher.await.unwrap());
     }
     let told = watchers::judge(&victim.cluster, &load, stopped).await;
-    let laws = mixed.finish().map(|steps| println!("{steps} steps of the mixed workload"));
+    let laws = finish_workloads(mixed);
     // Full disks give up the held log, so there may be gaps.
     if let Some(archiver) = archiver {
         archiver.finish(40).await;

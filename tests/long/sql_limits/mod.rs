@@ -3,6 +3,7 @@
 
 mod archive_replay;
 mod container;
+mod databases;
 mod hostile;
 mod read_routes;
 mod resources;

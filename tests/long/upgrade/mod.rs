@@ -9,6 +9,7 @@
 mod bulk_writes;
 mod changeover;
 mod commands;
+mod databases;
 mod finish;
 mod lost_writes;
 mod mixture;

@@ -1,0 +1,100 @@
+//! Many databases in 256 MiB, and three on a small disk.
+
+use std::fmt::Write as _;
+
+use serde_json::json;
+
+use super::resources::{Cgroup, leave_free, mount_disk};
+use crate::harness::{Answer, Cluster, eventually};
+
+/// Of 1 KB each.
+const ROWS: usize = 50_000;
+
+async fn sql(cluster: &Cluster, database: &str, query: &str) -> Answer {
+    cluster.post(1, &format!("/db/{database}/v1/sql?timeout=19s"), json!({"query": query, "write": true})).await
+}
+
+async fn create(cluster: &Cluster, database: &str) {
+    cluster.post(1, "/v1/databases", json!({"name": database})).await.expect(201);
+    sql(cluster, database, "CREATE TABLE t (id INTEGER PRIMARY KEY, n INT, body TEXT)").await.expect(200);
+}
+
+/// Adds about 1 MB.
+const INSERT: &str = "WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 1000)
+    INSERT INTO t (n, body) SELECT 1, hex(randomblob(500)) FROM c";
+
+#[tokio::test]
+#[ignore = "make memory-limit"]
+async fn twenty_databases_of_50_mb_are_written_and_read_by_turns() {
+    let mut cluster = Cluster::prepare(1, json!({}));
+    let Some(_cgroup) = Cgroup::around(&mut cluster) else { return };
+    cluster.spawn(1);
+    cluster.leader().await;
+    let mut rows = String::from("id,n,body\n");
+    (0..ROWS).for_each(|id| writeln!(rows, "{id},1,{}", format!("x{id:09}").repeat(100)).expect("a line"));
+    std::fs::write(cluster.path().join("rows.csv"), rows).expect("a file");
+    let databases: Vec<String> = (0..20).map(|number| format!("app{number}")).collect();
+    for database in &databases {
+        create(&cluster, database).await;
+        cluster.type_in(&format!("--database {database} import t rows.csv"), 0);
+    }
+    for round in 1..=5 {
+        for database in &databases {
+            sql(&cluster, database, &format!("UPDATE t SET n = n + 1 WHERE id % 50 = {round}")).await.expect(200);
+            let lookups = "WITH RECURSIVE c (x) AS (SELECT 0 UNION ALL SELECT x + 7 FROM c LIMIT 7000)
+                SELECT (SELECT sum(n) FROM t), count(body) FROM c JOIN t ON id = x";
+            let read = cluster.post(1, &format!("/db/{database}/v1/sql?timeout=19s"), json!({"query": lookups})).await;
+            assert_eq!(read.expect(200).json["rows"], json!([[ROWS + round * ROWS / 50, 7_000]]));
+        }
+    }
+    assert_eq!(cluster.ended(1), None);
+    cluster.kill(1);
+    cluster.spawn(1);
+    cluster.verify().await;
+}
+
+#[tokio::test]
+#[ignore = "make memory-limit"]
+async fn three_databases_fill_a_disk_together_and_a_purge_frees_it() {
+    let mut cluster = Cluster::prepare(1, json!({}));
+    let Some(()) = mount_disk(&mut cluster, 1, 128) else { return };
+    cluster.spawn(1);
+    cluster.leader().await;
+    let databases = ["a", "b", "c"];
+    for database in databases {
+        create(&cluster, database).await;
+    }
+    let fill = async |database| {
+        let mut rows = 0;
+        loop {
+            match sql(&cluster, database, INSERT).await {
+                answer if answer.status == 200 => rows += 1_000,
+                answer if matches!(answer.code(), "disk_full" | "too_large") => return rows,
+                answer => panic!("{}", answer.text),
+            }
+        }
+    };
+    let acknowledged = futures::future::join_all(databases.map(fill)).await;
+    assert!(acknowledged.iter().sum::<usize>() >= 20_000, "{acknowledged:?}");
+
+    leave_free(&cluster, 1, 6);
+    let is_refused = async || (sql(&cluster, "c", "UPDATE t SET n = 2 WHERE id = 1").await.status == 507).then_some(());
+    eventually("the disk is full", is_refused).await;
+    cluster.post(1, "/v1/databases", json!({"name": "more"})).await.expect(507);
+    for database in ["a", "b"] {
+        cluster.request(1, "DELETE", &format!("/v1/databases/{database}"), None).await.expect(200);
+    }
+    cluster.request(1, "DELETE", "/v1/databases/a?purge=true", None).await.expect(200);
+    let takes_writes =
+        async || (sql(&cluster, "c", "UPDATE t SET n = 3 WHERE id = 1").await.status == 200).then_some(());
+    eventually("the purge has made room", takes_writes).await;
+
+    cluster.kill(1);
+    cluster.spawn(1);
+    cluster.leader().await;
+    cluster.request(1, "PATCH", "/v1/databases/b", Some(json!({"dropped": false}))).await.expect(200);
+    for (database, rows) in databases.into_iter().zip(acknowledged).skip(1) {
+        let count = cluster.get(1, &format!("/db/{database}/v1/tables/t")).await.expect(200).json["rows"].take();
+        assert_eq!(count, rows, "{database}");
+    }
+}
