@@ -3,6 +3,8 @@
 //! So the browser does not have to reach or trust the nodes. Everybody on this machine can read the static files of the
 //! page, which are fetched without the login. All other requests require the key in the link. It follows `#`, so that
 //! it is not sent to servers or written to logs.
+//!
+//! Paths are forwarded as they are, so the page chooses its database as it does on a node.
 
 use std::convert::Infallible;
 use std::io;
@@ -30,6 +32,7 @@ use tokio::time::timeout;
 
 use super::{Client, Endpoint, read_only_failure};
 use crate::transport::{Http, OTHER_CLUSTER, is_misdirected};
+use ddb_model::{DATABASE_PREFIX, check_database_name, split_database_path};
 
 /// The largest body that is buffered, so that it can be sent to another node.
 const MAX_BUFFERED: u64 = 1 << 20;
@@ -67,9 +70,12 @@ impl DashboardProxy {
         Ok(DashboardProxy { listener, address, key, client, given: given.to_vec() })
     }
 
-    /// The link to the dashboard, which is valid until this process ends.
+    /// The link to the dashboard of the client's database, which is valid until this process ends.
     pub fn link(&self) -> String {
-        format!("http://{}/#key={}", self.address, self.key)
+        let endpoints = self.client.endpoints.all();
+        let database = endpoints.first().and_then(Endpoint::database);
+        let prefix = database.map_or(String::new(), |name| format!("{DATABASE_PREFIX}{name}"));
+        format!("http://{}{prefix}/#key={}", self.address, self.key)
     }
 
     /// Serves requests for ever.
@@ -99,7 +105,7 @@ impl DashboardProxy {
         if request.headers().get(HOST).is_none_or(|host| host.as_bytes() != self.address.to_string().as_bytes()) {
             return refusal(StatusCode::FORBIDDEN, "forbidden", "open the link that ddb dashboard printed");
         }
-        if matches!(*request.method(), Method::GET | Method::HEAD) && is_file(request.uri().path()) {
+        if matches!(*request.method(), Method::GET | Method::HEAD) && is_file(route(request.uri().path())) {
             return self.read(&self.client.http.clone().with(None), &request.into_parts().0).await;
         }
         if !self.has_key(request.headers()) {
@@ -151,7 +157,7 @@ impl DashboardProxy {
             };
             let streams = stream.is_some();
             let body = stream.take().unwrap_or_else(|| kept.clone().into());
-            let url = format!("{}{path}", endpoint.base());
+            let url = format!("{}{path}", endpoint.origin());
             let request = self.client.http.request(head.method.clone(), url, &verified).headers(passed(&head.headers));
             match if has_body { request.body(body) } else { request }.send().await {
                 Ok(answer) => return self.answered(index, endpoint, answer),
@@ -177,7 +183,7 @@ impl DashboardProxy {
         // Older nodes need the login for the check, even where the request goes without it.
         let send = |endpoint| async move {
             let verified = self.client.http.verify(endpoint, self.client.timeout).await?;
-            let request = http.request(head.method.clone(), format!("{}{path}", endpoint.base()), &verified);
+            let request = http.request(head.method.clone(), format!("{}{path}", endpoint.origin()), &verified);
             let answer = request.headers(passed(&head.headers)).send().await.map_err(|error| error.to_string())?;
             if is_misdirected(&answer) { Err(OTHER_CLUSTER.to_string()) } else { Ok(answer) }
         };
@@ -213,6 +219,11 @@ impl DashboardProxy {
     }
 }
 
+/// A path without its database, if that has a valid name.
+fn route(path: &str) -> &str {
+    split_database_path(path).filter(|(name, _)| check_database_name(name).is_ok()).map_or(path, |(_, route)| route)
+}
+
 /// Whether a path is that of the page or of one of its files. Only plain names pass, as the URL parser resolves many
 /// spellings of `..` before the request is sent.
 fn is_file(path: &str) -> bool {
@@ -239,7 +250,7 @@ fn refusal(status: StatusCode, code: &str, message: &str) -> Response<reqwest::B
 
 /// Whether a POST certainly changes nothing.
 fn only_reads(head: &Parts, body: &[u8]) -> bool {
-    match head.uri.path() {
+    match route(head.uri.path()) {
         "/v1/sql" => serde_json::from_slice::<serde_json::Value>(body).is_ok_and(|query| query["write"] != true),
         path => matches!(path, "/v1/verify" | "/v1/import/preview"),
     }
@@ -262,7 +273,14 @@ mod tests {
         let (address, key) = (proxy.address, proxy.key.clone());
         tokio::spawn(proxy.serve());
         let mut connections = Vec::new();
-        for (path, has_login) in [("/", false), ("/dashboard/app.js", false), ("/v1/tables", true)] {
+        for (path, has_login) in [
+            ("/", false),
+            ("/dashboard/app.js", false),
+            ("/v1/tables", true),
+            ("/db/shop/", false),
+            ("/db/shop/dashboard/app.js", false),
+            ("/db/shop/v1/tables", true),
+        ] {
             let mut browser = TcpStream::connect(address).await.unwrap();
             let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\nauthorization: Bearer {key}\r\n\r\n");
             browser.write_all(request.as_bytes()).await.unwrap();

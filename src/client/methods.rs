@@ -16,9 +16,8 @@ use ddb_model::{
     Reloaded, Upgrade, VerifyReport, WriteOutcome,
 };
 use ddb_protocol::{
-    CreatedTable, ReadLevel, RowObject, SlowRequests, TableInfo, TableList, Written, decode, encode_alter_table,
-    encode_create_index, encode_create_table, encode_finish_upgrade, encode_insert, encode_row_body, index_path,
-    row_path, table_path,
+    CreatedTable, ReadLevel, RowObject, TableInfo, TableList, Written, decode, encode_alter_table, encode_create_index,
+    encode_create_table, encode_finish_upgrade, encode_insert, encode_row_body, index_path, row_path, table_path,
 };
 use ddb_tls::client_config;
 
@@ -413,14 +412,6 @@ impl Client {
     /// As every call.
     pub async fn version(&self) -> Result<NodeVersion, ClientError> {
         self.ask(&Request::read(Method::GET, "/version")).await
-    }
-
-    /// The latest slow requests of the answering node.
-    ///
-    /// # Errors
-    /// As every call.
-    pub async fn slow(&self) -> Result<SlowRequests, ClientError> {
-        self.ask(&Request::read(Method::GET, "/v1/slow")).await
     }
 
     /// Makes the answering node reload its configuration.

@@ -3,6 +3,7 @@
 mod databases;
 mod members;
 mod shards;
+mod slow;
 mod users;
 
 pub use members::MembersChange;

@@ -96,9 +96,14 @@ impl Endpoint {
         self.text.starts_with("https://")
     }
 
+    /// The beginning of its node's URLs.
+    pub(crate) fn origin(&self) -> &str {
+        if self.socket().is_some() { "http://localhost" } else { self.node() }
+    }
+
     /// The beginning of its URLs. It leaves out `default`, so that nodes of earlier releases understand them.
     pub(crate) fn base(&self) -> Cow<'_, str> {
-        let node = if self.socket().is_some() { "http://localhost" } else { self.node() };
+        let node = self.origin();
         match self.database().filter(|name| *name != DEFAULT_DATABASE) {
             Some(name) => format!("{node}{DATABASE_PREFIX}{name}").into(),
             None => node.into(),
