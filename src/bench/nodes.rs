@@ -10,7 +10,7 @@ use serde::Deserialize;
 use super::connection::{Access, Connection, Peer, SharedConnection};
 use super::target::{Session, Target};
 use super::{Row, Via};
-use ddb_model::{ClusterStatus, Level, without_scheme};
+use ddb_model::{ClusterStatus, DATABASE_PREFIX, Level, without_scheme};
 
 /// The nodes of a run and its table.
 #[derive(Clone, Debug)]
@@ -22,6 +22,8 @@ pub struct Nodes {
     /// The id of the cluster, and the hosts that need not show it.
     cluster_id: Option<String>,
     given_hosts: Vec<String>,
+    /// What precedes each path: `/db/NAME`, or nothing for `default`.
+    prefix: String,
     table: String,
     /// The name of the level of reads.
     level: &'static str,
@@ -53,6 +55,7 @@ impl Nodes {
             access,
             cluster_id: None,
             given_hosts: Vec::new(),
+            prefix: String::new(),
             table: table.into(),
             level: if level == Level::Stale { "stale" } else { "linearizable" },
             streams: 1,
@@ -65,6 +68,13 @@ impl Nodes {
     #[must_use]
     pub fn with_level(self, level: &'static str) -> Nodes {
         Nodes { level, ..self }
+    }
+
+    /// The same nodes, with the table in this named database.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_database(self, name: Option<&str>) -> Nodes {
+        Nodes { prefix: name.map_or(String::new(), |name| format!("{DATABASE_PREFIX}{name}")), ..self }
     }
 
     /// Uses the nodes that are up now; a session changes its node when it loses the connection.
@@ -128,7 +138,7 @@ impl Target for Nodes {
             worker,
             turns: 0,
             connection,
-            table: format!("/v1/tables/{name}"),
+            table: format!("{}/v1/tables/{name}", self.prefix),
             name,
             level: self.level,
         }
@@ -172,7 +182,7 @@ impl Session for Node {
         let (method, path, body) = if by_sql {
             let query = format!("UPDATE {} SET n = $1 WHERE id = $2", self.name);
             let body = format!("{{\"query\":\"{query}\",\"params\":[{count},{key}],\"write\":true}}");
-            (Method::POST, "/v1/sql".to_string(), body)
+            (Method::POST, format!("{}/v1/sql", self.nodes.prefix), body)
         } else {
             (Method::PATCH, format!("{}/rows/{key}", self.table), format!("{{\"data\":{{\"n\":{count}}}}}"))
         };

@@ -13,6 +13,7 @@ use super::transaction::Transaction;
 use crate::arguments::{ColorChoice, Explicit, Global};
 use crate::connect::{
     ClusterChoice, SavedContext, choose_database, learned_endpoints, local_socket, logins, with_cluster_options,
+    with_database_option,
 };
 use crate::terminal::{Pages, output};
 use ddb_client::{Client, Credential, Endpoint, Warnings};
@@ -405,12 +406,12 @@ impl Context {
 }
 
 fn note(text: &str) {
-    output::remark(&format!("{}\n", escape(text)));
+    output::remark(&format!("{}\n", escape(&with_database_option(text))));
 }
 
 /// Prints a warning to stderr.
 pub(crate) fn warn(text: &str) {
-    output::remark(&format!("warning: {}\n", escape(&with_cluster_options(text))));
+    output::remark(&format!("warning: {}\n", escape(&with_cluster_options(&with_database_option(text)))));
 }
 
 /// An error with its labels in colour, if stderr supports colours.

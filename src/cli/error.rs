@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::json;
 
 use super::print::{Format, escape};
+use crate::connect::with_database_option;
 use ddb_archive::ArchiveError;
 use ddb_client::{ClientError, FailedAttempt};
 use ddb_config::ConfigError;
@@ -263,7 +264,7 @@ impl CliError {
     }
 
     fn hint(&self) -> Option<String> {
-        match self {
+        let hint = match self {
             CliError::Usage { hint, .. } => hint.clone(),
             CliError::Failed { hint, .. } => Some(hint.clone()),
             CliError::Refused(failure) => failure.hint.clone(),
@@ -290,7 +291,8 @@ impl CliError {
                 Some(format!("this machine does not know the name; --listen 0.0.0.0:{port} needs none"))
             }
             _ => None,
-        }
+        };
+        hint.as_deref().map(with_database_option)
     }
 
     /// The error as JSON, as in HTTP answers.
@@ -343,7 +345,9 @@ fn json_of(error: &Document) -> String {
 }
 
 fn encoded(failure: &Failure, write: bool) -> String {
-    String::from_utf8_lossy(&encode_failure(failure, write)).into_owned()
+    let mut failure = failure.clone();
+    failure.hint = failure.hint.as_deref().map(with_database_option);
+    String::from_utf8_lossy(&encode_failure(&failure, write)).into_owned()
 }
 
 #[cfg(test)]

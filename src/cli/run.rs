@@ -80,7 +80,7 @@ pub(super) fn local(cli: Cli, context: &Context) -> Result<(), CliError> {
     let command = match cli.command {
         Command::Serve(args) => return commands::serve::run(args, &cli.global, context),
         Command::Init(args) => return commands::init::run(&args, &cli.global, context),
-        Command::Demo(args) => return commands::demo::run(args, context),
+        Command::Demo(args) => return commands::demo::run(args, &cli.global),
         Command::Lock(args) => return block_on(false, commands::lock::run(&args, context)),
         Command::Client(ClientCommand::Txn(args)) if !args.command.is_empty() => {
             return block_on(false, commands::txn_script::run(&args.command, context));
@@ -132,6 +132,7 @@ pub(super) async fn ask(command: ClientCommand, context: &Context) -> Result<(),
         ClientCommand::Upgrade(args) => commands::upgrade::run(args, context).await,
         ClientCommand::Shard(command) => commands::shard::run(command, context).await,
         ClientCommand::Node(command) => commands::node::run(command, context).await,
+        ClientCommand::Database(command) => commands::database::run(command, context).await,
         ClientCommand::Table(command) => commands::table::run(command, context).await,
         ClientCommand::Insert(args) => commands::insert::run(args, context).await,
         ClientCommand::Get(args) => commands::get::run(args, context).await,

@@ -7,9 +7,9 @@ use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcomm
 
 use super::global::{Explicit, Global, passing_over_empty};
 use crate::commands::{
-    archive, auth, backup, bench, cert, completions, config, contexts, dashboard, delete, demo, doctor, dump, export,
-    generate, get, help, history, import, init, insert, lock, login, migrate, node, recover, restore, search, serve,
-    shard, shell, slow, sql, status, table, token, txn, undo, update, upgrade, user, verify, wait, watch,
+    archive, auth, backup, bench, cert, completions, config, contexts, dashboard, database, delete, demo, doctor, dump,
+    export, generate, get, help, history, import, init, insert, lock, login, migrate, node, recover, restore, search,
+    serve, shard, shell, slow, sql, status, table, token, txn, undo, update, upgrade, user, verify, wait, watch,
 };
 use crate::help::{EXIT_CODES, with_groups, with_short_help};
 
@@ -25,7 +25,7 @@ Examples:
 
 const TOPICS: &str = "\
 Topics: ddb help exit-codes|environment|filters|values|output|config|consistency
-        ddb help rights|scaling";
+        ddb help databases|rights|scaling";
 
 /// A replicated SQL database: run its nodes, and work with its tables.
 #[derive(Debug, Parser)]
@@ -74,6 +74,8 @@ pub(crate) enum ClientCommand {
     Dashboard(dashboard::Args),
     Upgrade(upgrade::Args),
     #[command(subcommand)]
+    Database(database::Command),
+    #[command(subcommand)]
     Table(table::Command),
     Insert(insert::Args),
     Get(get::Args),
@@ -108,6 +110,29 @@ pub(crate) enum ClientCommand {
     Auth(auth::Command),
 }
 
+impl Command {
+    /// Whether it concerns the nodes, the users or the list of databases, whichever database is selected.
+    fn is_of_cluster(&self) -> bool {
+        match self {
+            Command::Serve(_) | Command::Doctor(_) | Command::Config(_) | Command::Recover(_) => true,
+            Command::Client(command) => command.is_of_cluster(),
+            _ => false,
+        }
+    }
+}
+
+impl ClientCommand {
+    fn is_of_cluster(&self) -> bool {
+        use ClientCommand::*;
+        match self {
+            Verify(_) | Slow(_) | Upgrade(_) | Node(_) | Shard(_) | Database(_) => true,
+            Login(_) | Logout(_) | Whoami(_) | User(_) | Token(_) | Auth(_) => true,
+            Archive(command) => matches!(command, archive::Command::Run(_) | archive::Command::Forget { .. }),
+            _ => false,
+        }
+    }
+}
+
 /// The grammar of the program.
 pub(crate) fn grammar() -> clap::Command {
     with_groups(passing_over_empty(Cli::command()))
@@ -129,6 +154,7 @@ pub(crate) fn parse<T: Into<OsString> + Clone>(words: impl IntoIterator<Item = T
     let mut cli = Cli::from_arg_matches(&matches)?;
     cli.global.trailing_words = literal.unwrap_or_default();
     cli.global.explicit = Explicit::of(deepest(&matches));
+    cli.global.is_of_cluster = cli.command.is_of_cluster();
     Ok(cli)
 }
 

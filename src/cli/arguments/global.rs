@@ -109,6 +109,10 @@ pub(crate) struct Global {
     #[arg(skip)]
     pub(crate) is_completing: bool,
 
+    /// Whether they are those of a command that concerns the cluster, whichever database is selected.
+    #[arg(skip)]
+    pub(crate) is_of_cluster: bool,
+
     /// Which options were typed.
     #[arg(skip)]
     pub(crate) explicit: Explicit,

@@ -24,7 +24,7 @@ pub(crate) use pasted::{CURLY, is_curly, is_no_break, plain_query};
 pub(crate) use session_options::Options;
 pub(crate) use skip::SkipUnsupported;
 pub(crate) use sql_settings::{
-    Exact, Preamble, SQLITE_TYPES_VARIABLE, SqliteTypes, default_kind, is_legacy, offer_exact_default, read_setting,
-    sqlite_types_hint, table_kind,
+    Exact, Preamble, SQLITE_TYPES_VARIABLE, SqliteTypes, default_kind, exact_settings, is_legacy, offer_exact_default,
+    read_setting, sqlite_types_hint, table_kind,
 };
 pub(crate) use usage::refusal;

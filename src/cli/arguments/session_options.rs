@@ -110,14 +110,14 @@ impl Options {
 
     /// The words of a statement, after the options of the session.
     pub(crate) fn prepend_to(&self, statement: &[String]) -> Vec<String> {
-        // Before the name of a command, `-e` would add to the session's endpoints instead of replacing them.
+        // Before the name of a command, `-e` would add to the session's endpoints instead of replacing them, and a second
+        // `--database`, as in a pasted hint, would be refused.
         let line = std::iter::once("ddb").chain(statement.iter().map(String::as_str));
-        let has_endpoints = statement.first().is_some_and(|word| word.starts_with('-'))
-            && parse(line).is_ok_and(|cli| cli.global.explicit.endpoints);
+        let has_options = statement.first().is_some_and(|word| word.starts_with('-'));
+        let own = has_options.then(|| parse(line).ok()).flatten().map(|cli| cli.global.explicit).unwrap_or_default();
         let mut words = self.words();
-        if has_endpoints {
-            words.retain(|word| !word.starts_with("--endpoints="));
-        }
+        words.retain(|word| !(own.endpoints && word.starts_with("--endpoints=")));
+        words.retain(|word| !(own.database && word.starts_with("--database=")));
         words.extend_from_slice(statement);
         words
     }

@@ -25,11 +25,16 @@ pub(crate) enum Exact {
 }
 
 impl SqliteTypes {
-    /// The settings of a command: those of its shell, or else of the variable, with this option.
-    pub(crate) fn settings(self, of_shell: Option<SqlContext>) -> SqlContext {
+    /// The settings of a command: those of its shell, or else of its named database or the variable, with this option.
+    pub(crate) fn settings(self, context: &Context) -> SqlContext {
+        self.added_to(context.sql_settings.or_else(|| context.cluster.named_database().map(|_| exact_settings())))
+    }
+
+    /// These settings, or else those of the variable, with this option.
+    pub(crate) fn added_to(self, inherited: Option<SqlContext>) -> SqlContext {
         let variable = std::env::var(SQLITE_TYPES_VARIABLE).unwrap_or_default().to_lowercase();
         let is_set = !["", "0", "n", "no", "f", "false", "off"].contains(&variable.as_str());
-        let mut settings = of_shell.unwrap_or(SqlContext {
+        let mut settings = inherited.unwrap_or(SqlContext {
             sqlite_types: is_set,
             is_exact: (variable == "exact").then_some(true),
             ..SqlContext::default()
@@ -40,12 +45,25 @@ impl SqliteTypes {
     }
 
     pub(crate) fn is_exact(self, context: &Context) -> bool {
-        self.settings(context.sql_settings).table_kind() == Some(TableKind::Exact)
+        self.settings(context).table_kind() == Some(TableKind::Exact)
     }
 
     pub(crate) fn is_on(self, context: &Context) -> bool {
-        self.settings(context.sql_settings).sqlite_types
+        self.settings(context).sqlite_types
     }
+}
+
+/// The settings with which commands begin in a named database.
+pub(crate) fn exact_settings() -> SqlContext {
+    let mut settings = SqlContext::default();
+    settings.set_table_kind(TableKind::Exact);
+    settings
+}
+
+/// Whether a node may assume another value than that of `settings`. In a named database, `sqlite_types` is not off by itself.
+fn is_unknown_to_node(setting: Setting, settings: &SqlContext, context: &Context) -> bool {
+    setting.get(settings) != setting.get(&SqlContext::default())
+        || setting == Setting::SqliteTypes && context.cluster.named_database().is_some()
 }
 
 fn query(text: &str) -> SqlQuery {
@@ -100,24 +118,29 @@ pub(crate) fn sqlite_types_hint(column: &str) -> String {
 }
 
 /// The query that answers a PRAGMA which reads a setting, if the node does not know its value.
-pub(crate) fn read_setting(text: &str, settings: &SqlContext) -> Option<String> {
+pub(crate) fn read_setting(text: &str, settings: &SqlContext, context: &Context) -> Option<String> {
     let Ok(Some(Control::Pragma(setting, None))) = Control::parse(text) else { return None };
-    let value = setting.get(settings);
-    (value != setting.get(&SqlContext::default())).then(|| format!("SELECT {value} AS {}", setting.column()))
+    let answer = || format!("SELECT {} AS {}", setting.get(settings), setting.column());
+    is_unknown_to_node(setting, settings, context).then(answer)
 }
 
 /// The PRAGMAs in front of a script. They share its first line, so that errors have the lines of the script.
 pub(crate) struct Preamble(String);
 
 impl Preamble {
-    /// Puts the settings that are on in front of `script`.
-    pub(crate) fn insert(script: &mut String, mut settings: SqlContext) -> Preamble {
+    /// Puts the settings that the node does not know in front of `script`.
+    pub(crate) fn insert(script: &mut String, mut settings: SqlContext, context: &Context) -> Preamble {
         settings.sqlite_types &= !script.starts_with(Dump::START);
         let switches = [Setting::SqliteTypes, Setting::LegacyAlterTable, Setting::DeferForeignKeys].into_iter();
         let pragmas: String = switches
-            .filter(|setting| setting.get(&settings) != 0)
+            .filter(|setting| is_unknown_to_node(*setting, &settings, context))
             .map(|setting| {
-                format!("PRAGMA {} = {}; ", setting.name(), if setting.get(&settings) == 1 { "ON" } else { "EXACT" })
+                let value = match setting.get(&settings) {
+                    0 => "OFF",
+                    1 => "ON",
+                    _ => "EXACT",
+                };
+                format!("PRAGMA {} = {value}; ", setting.name())
             })
             .collect();
         script.insert_str(0, &pragmas);

@@ -14,8 +14,9 @@ use crate::print::escape;
 use ddb_model::{nearest, suggestion};
 
 /// The names of commands in other tools, and their equivalents.
-const ELSEWHERE: [(&[&str], &str); 14] = [
-    (&["ls", "tables", "databases"], "ddb table list"),
+const ELSEWHERE: [(&[&str], &str); 15] = [
+    (&["ls", "tables"], "ddb table list"),
+    (&["databases", "db"], "ddb database list"),
     (&["describe", "desc", "schema"], "ddb table show TABLE"),
     (&["select", "query"], "ddb sql 'SELECT …'"),
     (&["put", "set", "add", "upsert", "replace"], "ddb insert TABLE ROW_ID COLUMN=VALUE… --upsert"),

@@ -146,9 +146,10 @@ async fn begin(args: &Args, context: &Context) -> Result<Run, CliError> {
     let nodes =
         nodes.map_err(|why| no_nodes(&[&[why], &unused[..]].concat().join("; ")))?.with_level(context.level.name());
     unused.iter().for_each(|reason| context.warn(reason));
-    let endpoints = client.endpoints();
+    let endpoints: Vec<Endpoint> = client.endpoints().iter().map(|endpoint| endpoint.with_database(None)).collect();
     let given = endpoints.iter().filter(|endpoint| client.is_given(endpoint)).map(Endpoint::as_str);
     let nodes = nodes.with_streams(usize::from(args.streams)).with_access(access).pinned(client.cluster_id(), given);
+    let nodes = nodes.in_database(context.cluster.named_database().as_deref());
     make_table(&client.until(client.timeout()), args).await?;
     Ok(Run { client, status, nodes })
 }

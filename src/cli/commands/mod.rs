@@ -9,6 +9,7 @@ pub(crate) mod completions;
 pub(crate) mod config;
 pub(crate) mod contexts;
 pub(crate) mod dashboard;
+pub(crate) mod database;
 pub(crate) mod delete;
 pub(crate) mod demo;
 pub(crate) mod doctor;

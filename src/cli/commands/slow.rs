@@ -7,7 +7,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Layout, View, number, text};
 use ddb_model::Value;
-use ddb_protocol::SlowRequest;
+use ddb_protocol::{SlowEntry, SlowRequest};
 
 const EXAMPLES: &str = "\
 Each node remembers its last 100 requests that took longer than slow_ms in its
@@ -45,12 +45,18 @@ const COLUMNS: [&str; 13] = [
 const SPARE: [&str; 6] = ["status", "body_ms", "quorum_ms", "write_ms", "node", "time"];
 
 pub(crate) async fn run(context: &Context) -> Result<(), CliError> {
-    let nodes = each_node::ask(each_node::all(context).await?, context, async |client| client.slow().await).await?;
-    let mut requests: Vec<SlowRequest> = nodes.into_iter().flat_map(|node| node.requests).collect();
-    requests.sort_by_key(|request| Reverse(request.time.clone()));
-    let title =
-        if requests.is_empty() { "no request took long" } else { "requests that took long, the last one first" };
-    let view = View::list(&COLUMNS, requests.iter().map(row).collect());
+    let nodes =
+        each_node::ask(each_node::all(context).await?, context, async |client| client.slow_entries().await).await?;
+    let mut entries: Vec<SlowEntry> = nodes.into_iter().flat_map(|node| node.requests).collect();
+    entries.sort_by_key(|entry| Reverse(entry.request.time.clone()));
+    let title = if entries.is_empty() { "no request took long" } else { "requests that took long, the last one first" };
+    let mut view = View::list(&COLUMNS, entries.iter().map(|entry| row(&entry.request)).collect());
+    if entries.iter().any(|entry| entry.database.is_some()) {
+        view.columns.push("database".into());
+        for (row, entry) in view.rows.iter_mut().zip(entries) {
+            row.push(entry.database.map_or(Value::Null, text));
+        }
+    }
     context.show(&view.layout(Layout::Titled(title.into())).sparing(&SPARE))
 }
 

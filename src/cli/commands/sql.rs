@@ -119,8 +119,10 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
     if curly {
         context.note(CURLY);
     }
-    let mut settings = args.types.settings(context.sql_settings);
-    text = read_setting(&plain, &settings).unwrap_or_else(|| plain.into_owned());
+    // A backup is in no database, and needs no cluster.
+    let mut settings =
+        if args.backup.is_some() { args.types.added_to(context.sql_settings) } else { args.types.settings(context) };
+    text = read_setting(&plain, &settings, context).unwrap_or_else(|| plain.into_owned());
     if args.explain {
         text.insert_str(0, "EXPLAIN QUERY PLAN ");
     }
@@ -156,7 +158,7 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
             if all.declare() {
                 settings.set_table_kind(table_kind(&settings, &context.client()?).await?);
             }
-            let preamble = Preamble::insert(&mut query.text, settings);
+            let preamble = Preamble::insert(&mut query.text, settings, context);
             return sql_write::run(&query, &all, (args.yes, args.dry_run), context)
                 .await
                 .map_err(|error| preamble.relocate(error));
@@ -165,7 +167,7 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
         if args.explain || args.backup.is_some() || args.at.is_some() || args.shard.is_some() {
             return Err(usage("--explain, --backup, --at and --shard take one query", "run each query on its own"));
         }
-        let preamble = Preamble::insert(&mut query.text, settings);
+        let preamble = Preamble::insert(&mut query.text, settings, context);
         return sql_write::run_queries(&query, context).await.map_err(|error| preamble.relocate(error));
     }
     show_query(&query, &args, context).await

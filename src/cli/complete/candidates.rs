@@ -6,7 +6,7 @@ use clap::{Arg, Command};
 
 use super::cluster_names::ClusterNames;
 use super::cursor_context::{CursorContext, takes_value};
-use super::sql;
+use super::{databases, sql};
 use crate::connect::SavedContexts;
 use crate::help::TOPICS;
 use ddb_model::{ColumnType, OnConflict, column_name};
@@ -37,11 +37,11 @@ pub(crate) struct Candidate {
 }
 
 impl Candidate {
-    fn new(value: impl Into<String>, help: impl ToString) -> Candidate {
+    pub(super) fn new(value: impl Into<String>, help: impl ToString) -> Candidate {
         Candidate { value: value.into(), help: help.to_string(), open: false, ignores_case: false }
     }
 
-    fn open(self) -> Candidate {
+    pub(super) fn open(self) -> Candidate {
         Candidate { open: true, ..self }
     }
 
@@ -50,7 +50,7 @@ impl Candidate {
     }
 
     /// Adds what was typed before it in the same word.
-    fn behind(self, typed: &str) -> Candidate {
+    pub(super) fn behind(self, typed: &str) -> Candidate {
         Candidate { value: format!("{typed}{}", self.value), ..self }
     }
 }
@@ -155,6 +155,10 @@ fn values(place: &CursorContext<'_>, arg: &Arg, current: &str, cluster: &dyn Clu
         }
         ("create", "user") if place.option(|arg| arg.get_id() == "user").is_none() => Vec::new(),
         (_, "user") => names(cluster.users()),
+        (_, "rights") => databases::rights(current, cluster),
+        (_, "database") => databases::selectable(cluster),
+        (_, "named_database") => databases::named(cluster),
+        (_, "dropped_database") => databases::dropped(cluster),
         (_, "context" | "saved") => {
             let contexts = SavedContexts::load().unwrap_or_default().contexts;
             contexts.into_iter().map(|context| Candidate::new(context.name, context.endpoints.join(","))).collect()
@@ -170,7 +174,7 @@ fn values(place: &CursorContext<'_>, arg: &Arg, current: &str, cluster: &dyn Clu
         ("serve", "id") | (_, "node") => {
             cluster.nodes().into_iter().map(|(id, address)| Candidate::new(id.to_string(), address)).collect()
         }
-        (_, "endpoints") => endpoints(current, cluster),
+        (_, "endpoints") => databases::addresses(current, cluster).unwrap_or_else(|| endpoints(current, cluster)),
         ("wait", "conditions") => conditions(current, cluster),
         (_, "level") => ddb_protocol::ReadLevel::ALL.map(|level| Candidate::new(level.name(), "")).into(),
         ("help", "topic") => help_topics(place),
@@ -395,7 +399,7 @@ fn files(typed: &str) -> Vec<Candidate> {
 }
 
 impl Candidate {
-    fn closed_by(self, end: &str) -> Candidate {
+    pub(super) fn closed_by(self, end: &str) -> Candidate {
         Candidate { value: format!("{}{end}", self.value), ..self }
     }
 }

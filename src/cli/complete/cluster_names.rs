@@ -11,8 +11,8 @@ use crate::print::value_text;
 use ddb_client::{Client, ClientError, Search};
 use ddb_config::Config;
 use ddb_model::column_name::join_list;
-use ddb_model::{ColumnType, Filter, Level, Op, Value};
-use ddb_protocol::{RowObject, TableInfo};
+use ddb_model::{ColumnType, DEFAULT_DATABASE, Filter, Level, Op, Value};
+use ddb_protocol::{DatabaseInfo, RowObject, TableInfo};
 
 /// The timeout: the user is waiting for the completion.
 const TIMEOUT: Duration = Duration::from_millis(250);
@@ -48,6 +48,10 @@ pub(super) trait ClusterNames {
     fn revisions(&self) -> Vec<(u64, String)>;
     /// The names of the users.
     fn users(&self) -> Vec<String>;
+    /// The databases, with the dropped ones; those of another cluster if the address of a `node` is given.
+    fn databases(&self, node: Option<&str>) -> Vec<DatabaseInfo>;
+    /// The names of the tables of a database, whichever is selected.
+    fn tables_of(&self, database: &str) -> Vec<String>;
 }
 
 /// The cluster that the command would use.
@@ -69,6 +73,18 @@ impl Cluster {
         let words =
             ["endpoints", "local", "context", "database", "config", "ca", "token-file"].into_iter().filter_map(word);
         Cluster { global: Global::read(words).ok().map(|global| Global { is_completing: true, ..global }) }
+    }
+
+    /// The same cluster with this database, as if it had been typed, or else the cluster of a `node`.
+    fn selecting(&self, database: &str, node: Option<&str>) -> Cluster {
+        let mut global = self.global.clone();
+        if let Some(global) = &mut global {
+            (global.database, global.explicit.database) = (Some(database.into()), true);
+            if let Some(node) = node {
+                (global.endpoints, global.explicit.endpoints) = (vec![node.into()], true);
+            }
+        }
+        Cluster { global }
     }
 
     /// Some rows with the `chosen` columns, of which the first, or else the row id, begins with `prefix`.
@@ -200,6 +216,14 @@ impl ClusterNames for Cluster {
     fn users(&self) -> Vec<String> {
         let list = self.ask(async |client| client.users().await);
         list.map(|list| list.users.into_iter().map(|user| user.name).collect()).unwrap_or_default()
+    }
+
+    fn databases(&self, node: Option<&str>) -> Vec<DatabaseInfo> {
+        self.selecting(DEFAULT_DATABASE, node).ask(async |client| client.databases().await).unwrap_or_default()
+    }
+
+    fn tables_of(&self, database: &str) -> Vec<String> {
+        self.selecting(database, None).tables()
     }
 
     fn nodes(&self) -> Vec<(u64, String)> {

@@ -12,6 +12,7 @@
 mod candidates;
 mod cluster_names;
 mod cursor_context;
+mod databases;
 mod line;
 mod shell;
 pub(crate) mod sql;

@@ -9,6 +9,7 @@ use super::line::split;
 use crate::arguments::Cli;
 use crate::help::{TOPICS, Topic};
 use ddb_model::ColumnType;
+use ddb_protocol::DatabaseInfo;
 
 struct Said;
 
@@ -57,6 +58,20 @@ impl ClusterNames for Said {
         vec!["omar".into(), "sara".into()]
     }
 
+    fn databases(&self, _: Option<&str>) -> Vec<DatabaseInfo> {
+        let database = |(name, dropped): (&str, Option<&str>)| DatabaseInfo {
+            name: name.into(),
+            bytes: 0,
+            created: None,
+            dropped: dropped.map(String::from),
+        };
+        [("default", None), ("shop", None), ("staging", Some("2027-01-01T00:00:00Z"))].map(database).into()
+    }
+
+    fn tables_of(&self, database: &str) -> Vec<String> {
+        if database == "shop" { vec!["orders".into()] } else { self.tables() }
+    }
+
     fn nodes(&self) -> Vec<(u64, String)> {
         vec![(1, "http://a:1".into()), (2, "http://b:2".into())]
     }
@@ -80,6 +95,18 @@ fn what_may_follow_is_offered_and_nothing_else() {
         ("ddb -q table dr", &["drop"]),
         ("ddb get p", &["people", "plain"]),
         ("ddb get people ", &["1", "2"]),
+        ("ddb --database ", &["default", "shop"]),
+        ("ddb get --database=s", &["--database=shop"]),
+        ("ddb -e a:1/db/shop/,b:2/db/s", &["a:1/db/shop/,b:2/db/shop/"]),
+        ("ddb database create s", &[]),
+        ("ddb database drop ", &["shop"]),
+        ("ddb database undrop ", &["staging"]),
+        ("ddb database purge ", &["staging"]),
+        ("ddb user grant sara s", &["schema", "shop/…"]),
+        ("ddb user grant sara read shop/a", &["shop/admin"]),
+        ("ddb user revoke sara shop/write:a,o", &["shop/write:a,orders"]),
+        ("ddb token create ci read:pe", &["read:people"]),
+        ("ddb user create tom as:o", &["as:omar"]),
         ("ddb insert people ", &[]),
         ("ddb insert people --generate-id ac", &["active=…"]),
         ("ddb update people --where id=1 ac", &["active=…"]),

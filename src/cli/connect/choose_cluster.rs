@@ -18,7 +18,7 @@ use crate::print::escape;
 use crate::terminal::output;
 use ddb_client::Endpoint;
 use ddb_config::{Config, ConfigError, LOCAL};
-use ddb_model::{shell_word, without_scheme};
+use ddb_model::{DEFAULT_DATABASE, shell_word, without_scheme};
 
 /// The endpoint that a failed `ddb demo --detach` prints. Older releases and HTTP clients refuse its scheme too.
 pub(crate) const FAILED_DEMO: &str = "demo-failed://";
@@ -32,6 +32,8 @@ pub(crate) struct ClusterChoice {
     /// From `--context` or `DDB_CONTEXT`.
     context_name: Option<String>,
     database: DatabaseChoice,
+    /// Whether the command concerns the cluster, whichever database is selected.
+    is_of_cluster: bool,
     config: Option<PathBuf>,
     explicit: Explicit,
     /// Whether `-e` was typed without any node, as from a variable that is not set.
@@ -49,18 +51,22 @@ impl ClusterChoice {
         let explicit = Explicit { endpoints: global.explicit.endpoints && !given.is_empty(), ..global.explicit };
         // An option overrides the variables of the others.
         let is_overridden = |is_typed: bool| explicit.context && !is_typed;
-        ClusterChoice {
+        let choice = ClusterChoice {
             given: if is_overridden(explicit.endpoints) { Vec::new() } else { given },
             local: global.local && !is_overridden(explicit.local),
             context_name: global.context.clone().filter(|_| explicit.context || !explicit.endpoints && !explicit.local),
             database: DatabaseChoice::new(global),
+            is_of_cluster: global.is_of_cluster,
             config: global.config.clone(),
             explicit,
             has_empty_endpoints: global.explicit.endpoints && !explicit.endpoints,
             is_on_terminal: global.is_completing || stderr().is_terminal(),
             context: OnceCell::new(),
             last_login: OnceCell::new(),
-        }
+        };
+        // A usage error may have a hint before the cluster is chosen.
+        choice.name_in_hints(choice.given_database());
+        choice
     }
 
     /// The addresses as they were written, which may name a database.
@@ -74,14 +80,34 @@ impl ClusterChoice {
         })
     }
 
-    /// The selected database, if anything names one.
+    /// The selected database, if anything names one and the command uses it.
     ///
     /// # Errors
     /// A name is invalid, or two differ.
     pub(crate) fn database(&self) -> Result<Option<String>, CliError> {
         // Configurations and logins name none, and a command about one node may have neither.
         let written = self.context()?.map_or(&self.given, |context| &context.endpoints);
-        self.database.select(&parse_endpoints(written)?)
+        Ok(self.database.select(&parse_endpoints(written)?)?.filter(|_| !self.is_of_cluster))
+    }
+
+    /// The same, unless it is `default`. An invalid choice is left for the command's first request to report.
+    pub(crate) fn named_database(&self) -> Option<String> {
+        self.database().ok()?.filter(|name| name != DEFAULT_DATABASE)
+    }
+
+    /// The database that options and variables name, without a context and without regard to invalid addresses.
+    ///
+    /// # Errors
+    /// As `database`.
+    pub(crate) fn given_database(&self) -> Result<Option<String>, CliError> {
+        let endpoints: Vec<Endpoint> = self.given.iter().filter_map(|word| Endpoint::parse(word.trim()).ok()).collect();
+        Ok(self.database.select(&endpoints)?.filter(|_| !self.is_of_cluster))
+    }
+
+    /// Makes hints name a database. `default` needs that only if it was typed, perhaps to override another.
+    fn name_in_hints(&self, database: Result<Option<String>, CliError>) {
+        let is_needed = |name: &String| name != DEFAULT_DATABASE || self.explicit.database;
+        suggestions::set_database(database.ok().flatten().filter(is_needed));
     }
 
     /// The nodes, without a database. Warns, once for each, of options whose nodes are not used.
@@ -95,10 +121,11 @@ impl ClusterChoice {
             say_once(format!("warning: -e is empty, so the cluster at {} is used", addresses.join(",")));
         }
         suggestions::set_cluster_options(&self.options(&endpoints));
+        self.name_in_hints(self.database());
         Ok(endpoints.iter().map(|endpoint| endpoint.with_database(None)).collect())
     }
 
-    /// The options that another command needs to choose the same cluster and database.
+    /// The options that another command needs to choose the same cluster.
     fn options(&self, endpoints: &[Endpoint]) -> Vec<String> {
         let addresses: Vec<&str> = endpoints.iter().map(Endpoint::as_str).collect();
         let cluster = match &self.context_name {
@@ -108,11 +135,7 @@ impl ClusterChoice {
         };
         let config = self.config.as_ref().filter(|_| self.explicit.config);
         let config = config.map(|path| format!("--config {}", shell_word(&path.to_string_lossy())));
-        let database = match &self.database {
-            DatabaseChoice::Option(name) => Some(format!("--database {}", shell_word(name))),
-            DatabaseChoice::Variable(_) | DatabaseChoice::Nothing => None,
-        };
-        cluster.into_iter().chain(config).chain(database).collect()
+        cluster.into_iter().chain(config).collect()
     }
 
     /// The nodes of the configuration, which may belong to another program unless it was named.

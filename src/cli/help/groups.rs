@@ -3,7 +3,10 @@
 use clap::Command;
 
 const GROUPS: [(&str, &[&str]); 7] = [
-    ("Everyday commands", &["table", "insert", "get", "search", "update", "delete", "sql", "shell", "status"]),
+    (
+        "Everyday commands",
+        &["table", "insert", "get", "search", "update", "delete", "sql", "shell", "database", "status"],
+    ),
     ("Files", &["import", "export", "dump", "backup", "restore", "archive"]),
     ("Scripts and CI", &["demo", "migrate", "lock", "wait", "txn", "context"]),
     ("Changes", &["watch", "history", "undo"]),

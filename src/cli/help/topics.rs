@@ -23,7 +23,7 @@ impl Topic {
 pub(crate) const EXIT_CODES: &str = include_str!("topics/exit-codes.txt");
 
 /// All topics.
-pub(crate) const TOPICS: [Topic; 9] = [
+pub(crate) const TOPICS: [Topic; 10] = [
     Topic { name: "exit-codes", about: "the exit codes of commands", text: EXIT_CODES },
     Topic { name: "environment", about: "the environment variables", text: include_str!("topics/environment.txt") },
     Topic { name: "filters", about: "the syntax of filters", text: include_str!("topics/filters.txt") },
@@ -35,6 +35,7 @@ pub(crate) const TOPICS: [Topic; 9] = [
         about: "the guarantees of reads and writes",
         text: include_str!("topics/consistency.txt"),
     },
+    Topic { name: "databases", about: "how to choose a database", text: include_str!("topics/databases.txt") },
     Topic { name: "rights", about: "what users and tokens may do", text: include_str!("topics/rights.txt") },
     Topic {
         name: "scaling",

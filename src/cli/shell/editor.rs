@@ -324,6 +324,7 @@ impl Helper {
         match statement.split_once(' ') {
             Some(("\\d" | ".schema" | ".dump", table)) => return self.offers(&format!("table show {table}")),
             Some(("\\i" | "\\e" | ".read" | ".import", file)) => return self.offers(&format!("sql --file {file}")),
+            Some(("\\set", option)) if option.starts_with("database ") => return self.offers(&format!("--{option}")),
             _ => {}
         }
         if statement.starts_with(['\\', '.']) {

@@ -1,4 +1,4 @@
-//! The prompt: the context, the cluster and its leader, if known in time.
+//! The prompt: the context, the database, the cluster and its leader, if known in time.
 
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
@@ -35,14 +35,16 @@ impl Prompt {
     pub(super) fn text(&mut self, global: &Global) -> String {
         // An answer that was too late for the previous prompt.
         self.text = self.told.try_iter().last().unwrap_or(std::mem::take(&mut self.text));
-        // A late answer must not leave another context on the screen.
-        let name = Context::new(global).context_name().map_or(String::new(), |name| format!("[{name}] "));
+        // A late answer must not leave another context or database on the screen.
+        let context = Context::new(global);
+        let name = context.context_name().map_or(String::new(), |name| format!("[{name}] "));
+        let database = context.cluster.named_database().map_or(String::new(), |name| format!("{name}@"));
         // Without the thread, the prompt does not change.
         let _ = self.ask.send(global.clone());
         if let Ok(text) = self.told.recv_timeout(PROMPT_WAIT) {
             self.text = text;
         }
-        name + &self.text
+        name + &database + &self.text
     }
 }
 

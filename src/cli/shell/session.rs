@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::Instant;
 
-use ddb_model::SqlContext;
+use ddb_model::{SqlContext, TableKind};
 use tokio::runtime::Runtime;
 
 use super::statement::{Statement, first_word};
@@ -46,6 +46,8 @@ pub(crate) struct Session {
     yes: bool,
     /// What its PRAGMAs have set.
     settings: SqlContext,
+    /// Whether one has set `sqlite_types`. Until then, tables are exact while a named database is selected.
+    has_chosen_types: bool,
     /// The connections, kept between statements.
     pool: Pool,
     runtime: Runtime,
@@ -79,6 +81,7 @@ impl Session {
             inherited: Transaction::inherited(),
             yes,
             settings,
+            has_chosen_types: false,
             pool,
             runtime,
             lasting,
@@ -116,7 +119,7 @@ impl Session {
             // It ends with the transaction, which keeps it.
             Some(Control::Pragma(Setting::DeferForeignKeys, Some(1))) if in_transaction => {}
             Some(&Control::Pragma(setting, Some(value))) => {
-                setting.set(&mut self.settings, value);
+                self.apply_pragma(setting, value);
                 if !in_transaction || setting == Setting::ForeignKeys {
                     return exit::DONE;
                 }
@@ -137,10 +140,15 @@ impl Session {
             if let Control::Pragma(setting, Some(value)) = control
                 && !matches!(setting, Setting::ForeignKeys | Setting::DeferForeignKeys)
             {
-                setting.set(&mut self.settings, value);
+                self.apply_pragma(setting, value);
             }
         }
         code
+    }
+
+    fn apply_pragma(&mut self, setting: Setting, value: u32) {
+        setting.set(&mut self.settings, value);
+        self.has_chosen_types |= setting == Setting::SqliteTypes;
     }
 
     pub(super) fn words(&mut self, mut words: Vec<String>) -> After {
@@ -244,7 +252,11 @@ impl Session {
 
     fn context_with(&self, global: &Global) -> Context {
         let mut context = Context::new(global).sharing(self.pool.clone(), self.lasting);
-        context.sql_settings = Some(self.settings);
+        let mut settings = self.settings;
+        if !self.has_chosen_types && context.cluster.named_database().is_some() {
+            settings.set_table_kind(TableKind::Exact);
+        }
+        context.sql_settings = Some(settings);
         context.transaction = self.owned.as_ref().map(|owner| &owner.transaction).or(self.inherited.as_ref()).cloned();
         context
     }

@@ -10,7 +10,7 @@ use crate::print::escape;
 use ddb_client::{Client, read_only_failure};
 use ddb_model::Failure;
 
-/// Set by `ddb txn` if the cluster that it names to its command was chosen by an earlier command.
+/// Set by `ddb txn` and `ddb lock` if the cluster that they name to their command was chosen by an earlier command.
 pub(crate) const IMPLICIT_CLUSTER_VARIABLE: &str = "DDB_IMPLICIT_CLUSTER";
 
 impl Context {
@@ -92,12 +92,13 @@ impl Context {
         write(&client.until(client.timeout())).await
     }
 
-    /// A question with the cluster that it concerns, unless the command line or the directory tells.
+    /// A question with the named database that it concerns, and its cluster unless the command line or the directory tells.
     fn with_cluster(&self, what: &str) -> Result<String, CliError> {
+        let what = self.cluster.named_database().map_or(what.into(), |name| format!("{what}, in database {name}"));
         Ok(match (self.cluster.context()?, self.cluster.last_login()) {
             (Some(context), _) => format!("{what}, in context {} at {}", context.name, context.endpoints.join(",")),
             (None, Some(addresses)) => format!("{what}, in the cluster at {}", addresses.join(",")),
-            (None, None) => what.into(),
+            (None, None) => what,
         })
     }
 }

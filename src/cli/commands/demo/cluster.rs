@@ -14,7 +14,8 @@ use anyhow::{Context as _, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
-use ddb_model::NODES_PER_SHARD;
+use super::environment::Target;
+use ddb_model::{DATABASE_PREFIX, DEFAULT_DATABASE, NODES_PER_SHARD};
 use ddb_protocol::NewShard;
 use ddb_sql::LEGACY_TABLE_WARNING;
 
@@ -29,10 +30,10 @@ pub(super) fn overriding_variables() -> impl Iterator<Item = &'static str> {
     OVERRIDING_VARIABLES.into_iter().filter(|name| std::env::var_os(name).is_some())
 }
 
-/// A command that uses the demo at these endpoints, and ends with it.
-pub(super) fn command_for(program: impl AsRef<OsStr>, endpoints: &str) -> tokio::process::Command {
+/// A command that uses the demo, and ends with it.
+pub(super) fn command_for(program: impl AsRef<OsStr>, target: &Target) -> tokio::process::Command {
     let mut command = tokio::process::Command::new(program);
-    command.env("DDB_ENDPOINTS", endpoints).kill_on_drop(true);
+    command.env("DDB_ENDPOINTS", &target.endpoints).envs(target.database_variable()).kill_on_drop(true);
     for name in OVERRIDING_VARIABLES {
         command.env_remove(name);
     }
@@ -59,6 +60,8 @@ pub(super) struct Cluster {
     nodes: Vec<Node>,
     /// The number of nodes of each shard.
     size: usize,
+    /// The selected database, if any.
+    database: Option<String>,
 }
 
 struct Node {
@@ -68,11 +71,11 @@ struct Node {
 
 impl Cluster {
     /// Starts `size` nodes for each shard on free ports of the loopback address; node 1 is the master.
-    pub(super) async fn start(size: usize, shards: usize, is_exact: bool) -> Result<Cluster> {
+    pub(super) async fn start(size: usize, shards: usize, is_exact: bool, database: Option<String>) -> Result<Cluster> {
         let name = format!("{DIRECTORY_PREFIX}{}", uuid::Uuid::new_v4().simple());
         let dir = std::path::absolute(std::env::temp_dir().join(name))?;
         fs::DirBuilder::new().mode(0o700).create(&dir).with_context(|| format!("cannot make {}", dir.display()))?;
-        let mut cluster = Cluster { dir, nodes: Vec::new(), size };
+        let mut cluster = Cluster { dir, nodes: Vec::new(), size, database };
         // All are open at the same time, so that the system assigns different ports.
         let ports =
             (0..size * shards).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<std::io::Result<Vec<_>>>()?;
@@ -137,9 +140,19 @@ impl Cluster {
         self.dir.join("config.json")
     }
 
-    /// The addresses of shard 0, in the syntax of `-e`.
+    /// The selected database, unless that is `default`.
+    pub(super) fn named_database(&self) -> Option<&str> {
+        self.database.as_deref().filter(|name| *name != DEFAULT_DATABASE)
+    }
+
+    /// The addresses of shard 0 with that database, in the syntax of `-e`.
     pub(super) fn endpoints(&self) -> String {
-        self.nodes.iter().take(self.size).map(|node| node.address.as_str()).collect::<Vec<_>>().join(",")
+        let path = self.named_database().map_or(String::new(), |name| format!("{DATABASE_PREFIX}{name}/"));
+        self.nodes.iter().take(self.size).map(|node| format!("{}{path}", node.address)).collect::<Vec<_>>().join(",")
+    }
+
+    pub(super) fn target(&self) -> Target {
+        Target { endpoints: self.endpoints(), database: self.database.clone() }
     }
 
     /// The process id of a running node.

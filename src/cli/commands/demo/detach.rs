@@ -15,6 +15,7 @@ use tokio::process::Command;
 use tokio::sync::oneshot;
 
 use super::cluster::{Cluster, DIRECTORY_PREFIX, overriding_variables, warn_of_legacy_tables};
+use super::environment::Target;
 use super::fixtures::Fixture;
 use super::load::{LoadOptions, load};
 use super::tour::failed;
@@ -31,7 +32,7 @@ const PID_FILE: &str = "keeper.pid";
 /// What the keeper writes to stdout once the cluster is ready.
 #[derive(Serialize, Deserialize)]
 struct Ready {
-    endpoints: String,
+    target: Target,
     directory: String,
 }
 
@@ -47,6 +48,8 @@ pub(super) async fn detach(
     command
         .args(["demo", "--keeper", "--nodes", &nodes.to_string(), "--shards", &shards.to_string()])
         .args(options.types.is_exact(context).then_some("--sqlite-types=exact"))
+        .args(context.cluster.given_database()?.map(|name| format!("--database={name}")))
+        .env_remove("DDB_ENDPOINTS")
         .env("DDB_OUTPUT", "table");
     // It holds none of the caller's pipes, whose readers wait for their end.
     let mut keeper =
@@ -56,7 +59,7 @@ pub(super) async fn detach(
         let (mut stdin, stdout) = stdin.zip(stdout).ok_or_else(|| failed(io::Error::from(ErrorKind::BrokenPipe)))?;
         let line = BufReader::new(stdout).lines().next_line().await.map_err(failed)?;
         let ready: Ready = serde_json::from_str(&line.ok_or(CliError::Said(exit::ERROR))?).map_err(failed)?;
-        load(fixtures, options, &ready.endpoints, context).await?;
+        load(fixtures, options, &ready.target, context).await?;
         show(&ready, env, context)?;
         stdin.write_all(b"\n").await.map_err(failed)
     };
@@ -71,10 +74,11 @@ pub(super) async fn detach(
     prepared
 }
 
-/// The variables that lead later commands to these endpoints and to no others.
-fn variables(endpoints: &str, directory: &str, env: &[String]) -> String {
-    let own: String =
-        super::environment::variables(env, endpoints).map(|(name, url)| format!("{name}={url}\n")).collect();
+/// The variables that lead later commands to this target and to no other.
+fn variables(target: &Target, directory: &str, env: &[String]) -> String {
+    let endpoints = &target.endpoints;
+    let own = target.database_variable().into_iter().chain(super::environment::variables(env, endpoints));
+    let own: String = own.map(|(name, value)| format!("{name}={value}\n")).collect();
     let cleared: String = overriding_variables().map(|name| format!("{name}=\n")).collect();
     format!("DDB_ENDPOINTS={endpoints}\nDDB_DEMO={directory}\n{cleared}{own}")
 }
@@ -83,7 +87,7 @@ fn variables(endpoints: &str, directory: &str, env: &[String]) -> String {
 /// output it would list the environment, and leave the script with the cluster that it had before.
 pub(crate) fn print_failed_variables(env: &[String]) {
     // The error of the demo says more.
-    let _ = output::result(&variables(FAILED_DEMO, "", env));
+    let _ = output::result(&variables(&Target { endpoints: FAILED_DEMO.into(), database: None }, "", env));
 }
 
 /// The names after `--env` in an invalid command line.
@@ -102,11 +106,11 @@ pub(crate) fn asks_to_detach(words: &[String]) -> bool {
         && words.any(|word| word == "-d" || word.trim_start_matches('-').starts_with("det"))
 }
 
-fn show(Ready { endpoints, directory }: &Ready, env: &[String], context: &Context) -> Result<(), CliError> {
+fn show(Ready { target, directory }: &Ready, env: &[String], context: &Context) -> Result<(), CliError> {
     if context.wants_plain_values() {
-        return output::result(&variables(endpoints, directory, env));
+        return output::result(&variables(target, directory, env));
     }
-    context.show(&View::single(&["endpoints", "demo"], vec![text(endpoints), text(directory)]))
+    context.show(&View::single(&["endpoints", "demo"], vec![text(&target.endpoints), text(directory)]))
 }
 
 /// Keeps a cluster until a signal arrives, or until stdin closes before its parent has written to it.
@@ -115,7 +119,7 @@ pub(super) async fn keep(cluster: Cluster, signals: &mut Signals) -> Result<(), 
     setsid().map_err(failed)?;
     let mut file = File::create(cluster.dir().join(PID_FILE)).map_err(failed)?;
     file.lock().and_then(|()| write!(file, "{}", std::process::id())).map_err(failed)?;
-    let ready = Ready { endpoints: cluster.endpoints(), directory: cluster.dir().display().to_string() };
+    let ready = Ready { target: cluster.target(), directory: cluster.dir().display().to_string() };
     output::result(&format!("{}\n", serde_json::json!(ready)))?;
     let (sender, is_wanted) = oneshot::channel();
     // On a thread that is not joined: a signal may end the demo in the meantime.

@@ -1,8 +1,27 @@
 //! The variables through which an application finds the demo, instead of its real database.
 
+use serde::{Deserialize, Serialize};
+
+use crate::connect::choose_database;
 use crate::context::Context;
 
 const DATABASE_URL: &str = "DATABASE_URL";
+
+/// Where a demo's commands and applications connect.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Target {
+    /// The addresses, in the syntax of `-e`. They include a named database.
+    pub(super) endpoints: String,
+    /// The selected database, if any.
+    pub(super) database: Option<String>,
+}
+
+impl Target {
+    /// The variable for the database, which replaces one that names another.
+    pub(super) fn database_variable(&self) -> Option<(&str, &str)> {
+        Some((choose_database::VARIABLE, self.database.as_deref()?))
+    }
+}
 
 /// Parses the name of a variable.
 pub(super) fn variable_name(word: &str) -> Result<String, String> {

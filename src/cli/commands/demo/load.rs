@@ -8,6 +8,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 
 use super::cluster::command_for;
+use super::environment::Target;
 use super::fixtures::{Fixture, Kind, is_dump};
 use super::run::client;
 use super::tour::failed;
@@ -71,13 +72,13 @@ async fn next_fixture(waiting: &[&Fixture], endpoints: &str) -> Result<usize, Cl
 pub(super) async fn load(
     fixtures: &[Fixture],
     options: &LoadOptions,
-    endpoints: &str,
+    target: &Target,
     context: &Context,
 ) -> Result<(), CliError> {
-    let mut loader = Loader { options, endpoints, context, messages: Vec::new() };
+    let mut loader = Loader { options, target, context, messages: Vec::new() };
     let mut waiting: Vec<&Fixture> = fixtures.iter().collect();
     while !waiting.is_empty() {
-        let fixture = waiting.remove(next_fixture(&waiting, endpoints).await?);
+        let fixture = waiting.remove(next_fixture(&waiting, &target.endpoints).await?);
         let Output { status, stderr, .. } = loader.load(fixture).await?;
         // No warning joins an error in JSON.
         if !status.success() && context.format.is_json() {
@@ -112,7 +113,7 @@ fn names_import_option(message: &str) -> bool {
 
 struct Loader<'a> {
     options: &'a LoadOptions,
-    endpoints: &'a str,
+    target: &'a Target,
     context: &'a Context,
     /// Remarks and warnings that have yet to be printed.
     messages: Vec<u8>,
@@ -190,7 +191,7 @@ impl Loader<'_> {
     /// Warns if a data file gets a new table, although a similar one exists.
     async fn check_table(&mut self, fixture: &Fixture, table: &str) -> Result<(), CliError> {
         // After a backup with users, only the commands may have a login.
-        let tables = client(self.endpoints)?.tables().await.map(|list| list.tables).unwrap_or_default();
+        let tables = client(&self.target.endpoints)?.tables().await.map(|list| list.tables).unwrap_or_default();
         if tables.iter().all(|known| known.name != table)
             && let Some(similar) = tables.iter().map(|known| &known.name).find(|name| fixture.resembles(name))
         {
@@ -225,7 +226,7 @@ impl Loader<'_> {
 
     fn command(&self, words: &[&str]) -> Result<Command, CliError> {
         let is_json = self.context.format.is_json();
-        let mut command = command_for(std::env::current_exe().map_err(failed)?, self.endpoints);
+        let mut command = command_for(std::env::current_exe().map_err(failed)?, self.target);
         command.args(words).env_remove("DDB_VERBOSE").env_remove("DDB_LEVEL");
         command.envs(self.options.types.sqlite_types.map(|_| (SQLITE_TYPES_VARIABLE, "1")));
         command.envs((self.context.quiet || is_json).then_some(("DDB_QUIET", "1")));

@@ -11,6 +11,7 @@ use super::fixtures::{Fixture, find_fixtures};
 use super::load::{LoadOptions, load};
 use super::tour::{Tour, failed, until};
 use super::{detach, environment};
+use crate::arguments::{Global, exact_settings};
 use crate::commands::status::{Screen, view};
 use crate::context::Context;
 use crate::error::{CliError, exit};
@@ -19,7 +20,7 @@ use crate::process::signals::Signals;
 use crate::process::{code_of, not_run};
 use crate::terminal::output;
 use ddb_client::{Client, Endpoint};
-use ddb_model::{ClusterStatus, Level, shell_word};
+use ddb_model::{ClusterStatus, DEFAULT_DATABASE, Level, shell_word};
 
 /// The interval at which the live status is updated.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -29,6 +30,9 @@ const EXAMPLES: &str = "\
 the table of its name, or a directory of these. Of a directory, backups are
 restored first, then SQL files run as by ddb migrate, then rows are imported.
 Rollback sections never run.
+
+The demo creates and uses the database that --database, DDB_DATABASE or
+DDB_ENDPOINTS names.
 
 In a script, check that the demo has started before you export its variables:
   vars=$(ddb demo --detach) || exit; export $vars
@@ -40,7 +44,7 @@ Examples:
   ddb demo --nodes 5 -- bash     a shell with DDB_ENDPOINTS set
   ddb demo --shards 3 -- bash    the same with three shards of three nodes
   ddb demo -- ./my-test.sh       a test with its own cluster
-  ddb demo --sqlite-types=exact --env DATABASE_URL -- npm test
+  ddb demo --database shop --env DATABASE_URL -- npm test
   ddb demo --load migrations/ --load fixtures/ -- make test
   ddb demo --detach --load schema.sql > demo.env || exit
   ddb demo --stop                ends the cluster that DDB_DEMO names";
@@ -83,7 +87,12 @@ impl Args {
     }
 }
 
-pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
+pub(crate) fn run(args: Args, global: &Global) -> Result<(), CliError> {
+    let mut context = Context::new(global);
+    // The database of a saved context is not the demo's.
+    let is_named = context.cluster.given_database().ok().flatten().is_some_and(|name| name != DEFAULT_DATABASE);
+    context.sql_settings = Some(args.files.types.added_to(is_named.then(exact_settings)));
+    let context = &context;
     if args.stop {
         return detach::stop(context);
     }
@@ -146,13 +155,17 @@ fn run_cluster(args: &Args, context: &Context) -> Result<(), CliError> {
 /// Starts a cluster, waits until it is healthy, and fills it.
 async fn start(args: &Args, fixtures: &[Fixture], context: &Context) -> Result<(Cluster, Client), CliError> {
     let is_exact = args.has_tour() || args.files.types.is_exact(context);
-    let cluster = Cluster::start(args.nodes.into(), args.shards.into(), is_exact).await.map_err(failed)?;
+    let database = context.cluster.given_database()?;
+    let cluster = Cluster::start(args.nodes.into(), args.shards.into(), is_exact, database).await.map_err(failed)?;
     let client = client(&cluster.endpoints())?;
     until(&client, "the cluster is up", |status| status.healthy).await?;
     for shard in cluster.shards() {
         client.add_shard(&shard).await?;
     }
-    load(fixtures, &args.files, &cluster.endpoints(), context).await?;
+    if let Some(name) = cluster.named_database() {
+        client.create_database(name).await?;
+    }
+    load(fixtures, &args.files, &cluster.target(), context).await?;
     Ok((cluster, client))
 }
 
@@ -202,6 +215,8 @@ fn what_next(cluster: &Cluster, has_students: bool) -> String {
     let pid = cluster.pid(1).unwrap_or_default();
     let ddb = program();
     let unset: String = overriding_variables().map(|name| format!("  unset {name}\n")).collect();
+    let database =
+        cluster.target().database_variable().map_or(String::new(), |(name, value)| format!(" {name}={value}"));
     let first = match has_students {
         true => format!("search students\n  {ddb} insert students 4 name=Omar grade=B"),
         false => "table list".into(),
@@ -211,7 +226,7 @@ fn what_next(cluster: &Cluster, has_students: bool) -> String {
 The cluster runs until Ctrl-C, which also ends a node that you start, and leaves
 nothing behind. Try, in another terminal:
 
-{unset}  export DDB_ENDPOINTS={}
+{unset}  export DDB_ENDPOINTS={}{database}
   {ddb} {first}
   kill -9 {pid}
   {ddb} serve --id 1 --config {}
@@ -248,7 +263,7 @@ async fn command(
     cluster: &Cluster,
     signals: &mut Signals,
 ) -> Result<(), CliError> {
-    let mut child = command_for(program, &cluster.endpoints())
+    let mut child = command_for(program, &cluster.target())
         .envs(environment::variables(env, &cluster.endpoints()))
         .args(words)
         .spawn()

@@ -102,7 +102,7 @@ impl Tour<'_> {
     /// Runs `ddb` with these arguments and shows the command line.
     async fn ddb(&self, words: &str) -> Result<(), CliError> {
         output::result(&format!("$ ddb {words}\n"))?;
-        let mut command = command_for(std::env::current_exe().map_err(failed)?, &self.cluster.endpoints());
+        let mut command = command_for(std::env::current_exe().map_err(failed)?, &self.cluster.target());
         command.args(words.split(' '));
         command.env_remove("DDB_OUTPUT").env("DDB_COLOR", if self.context.style.color { "always" } else { "never" });
         let ended = command.status().await.map_err(failed)?;

@@ -25,7 +25,7 @@ use ddb_store::{Store, StoreError};
 /// Imports all tables of `raw`, or none.
 pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) -> Result<(), CliError> {
     let existing = context.client()?.tables().await?;
-    let kind = table_kind(&args.sqlite.settings(context.sql_settings), &context.client()?).await?;
+    let kind = table_kind(&args.sqlite.settings(context), &context.client()?).await?;
     let mut staged = stage(file, raw, args.skip.get(), kind, context)?;
     let names = staged.names()?;
     if names.is_empty() {

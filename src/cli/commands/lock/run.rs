@@ -12,6 +12,7 @@ use crate::context::Context;
 use crate::error::{CliError, exit};
 use crate::process::code_of;
 use crate::supervisor::{Job, Signals};
+use crate::terminal::IMPLICIT_CLUSTER_VARIABLE;
 use ddb_model::{Failure, check_row_id};
 
 /// How long before the lock can expire the command gets SIGTERM, and SIGKILL; less if the time to live is short.
@@ -101,6 +102,7 @@ async fn run_command(
     command.args(&args.command[1..]).env("DDB_LOCK_REVISION", lease.revision.to_string());
     if context.has_cluster_option() || context.cluster.database()?.is_some() {
         context.pass_cluster(&mut command, &lock.endpoints());
+        command.envs((!context.is_confirmed(true)).then_some((IMPLICIT_CLUSTER_VARIABLE, "1")));
     }
     let mut job = Job::spawn(&mut command).await?;
     let (term_margin, kill_margin) = (TERM_MARGIN.min(args.ttl / 4), KILL_MARGIN.min(args.ttl / 10));

@@ -333,7 +333,7 @@ impl Migrator<'_> {
     }
 
     async fn send_after(&self, prefix: &str, mut text: String, settings: SqlContext) -> Result<SqlResults, CliError> {
-        let preamble = Preamble::insert(&mut text, settings);
+        let preamble = Preamble::insert(&mut text, settings, self.context);
 
         text.insert_str(0, prefix);
         let relocate =

@@ -27,9 +27,10 @@ so jobs that run at once apply it once.
 It stops at the first failure. If an applied file has changed, nothing runs, and
 the exit code is 5. It asks no questions; --timeout applies to each request.
 
-For an application with a driver, add --sqlite-types=exact to the first run.
-Later runs remember it. It implies --enforce-keys, without which foreign keys
-that are declared after PRAGMA foreign_keys = OFF are not enforced.
+For an application with a driver, use a named database, or add
+--sqlite-types=exact to the first run; later runs remember it. Both imply
+--enforce-keys, without which foreign keys that are declared after
+PRAGMA foreign_keys = OFF are not enforced.
 
 --skip-unsupported learns from the applied files what earlier runs left out, so
 keep those in the directory.
@@ -81,7 +82,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let mut migrator = Migrator {
         client: context.client_for(DEFAULT_TIMEOUT)?,
         context,
-        kind: table_kind(&args.types.settings(context.sql_settings), &context.client_for(DEFAULT_TIMEOUT)?).await?,
+        kind: table_kind(&args.types.settings(context), &context.client_for(DEFAULT_TIMEOUT)?).await?,
         enforce_keys: args.enforce_keys,
         skip: args.skip.get(),
     };

@@ -1,0 +1,219 @@
+//! `ddb database`: creates, lists and drops the databases of a cluster.
+
+use crate::context::Context;
+use crate::error::CliError;
+use crate::print::{Format, Layout, View, bytes, number, text};
+use crate::terminal::output;
+use ddb_client::{Client, Endpoint};
+use ddb_model::{Code, DEFAULT_DATABASE, Failure, Reason, Refusal, Value, check_database_name};
+use ddb_protocol::DatabaseInfo;
+
+const EXAMPLES: &str = "\
+The databases of a cluster share its nodes and users. Commands use the one that
+--database, DDB_DATABASE or an address with /db/NAME/ names, or else default.
+See: ddb help databases
+
+Examples:
+  ddb database create shop
+  ddb --database shop import --all app.db
+  ddb database list
+  ddb database drop shop";
+
+const CREATE_EXAMPLES: &str = "\
+A name has 1 to 63 lower-case letters, digits, _ and -, and begins with a letter
+or digit. Only the address goes to stdout. Drivers and -e take it.
+
+Examples:
+  ddb database create shop
+  ddb database create shop --if-not-exists";
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  ddb database list
+  ddb database list --keys-only
+  ddb database list -o json";
+
+const DROP_EXAMPLES: &str = "\
+A dropped database refuses all requests. It keeps its data and its name for
+seven days, or until it is purged.
+
+Examples:
+  ddb database drop shop
+  ddb database drop shop --yes --if-exists";
+
+const PURGE_EXAMPLES: &str = "\
+This frees its space and its name, and cannot be undone. For a database that is
+not dropped, the exit code is 5.
+
+Examples:
+  ddb database purge shop";
+
+const COLUMNS: [&str; 4] = ["name", "bytes", "created", "dropped"];
+
+/// Create, list and drop databases.
+#[derive(Debug, clap::Subcommand)]
+#[command(after_help = EXAMPLES)]
+pub(crate) enum Command {
+    /// Create an empty database, and print its address
+    #[command(after_help = CREATE_EXAMPLES)]
+    Create {
+        /// Its name
+        name: String,
+        /// Leave an existing database unchanged, unless it is dropped
+        #[arg(long)]
+        if_not_exists: bool,
+    },
+    /// List the databases, also dropped ones
+    #[command(after_help = LIST_EXAMPLES)]
+    List {
+        /// Print only the names of those that are not dropped
+        #[arg(long)]
+        keys_only: bool,
+    },
+    /// Drop a database, which can be brought back for seven days
+    #[command(after_help = DROP_EXAMPLES)]
+    Drop {
+        /// Its name
+        #[arg(id = "named_database", value_name = "NAME")]
+        name: String,
+        /// Succeed if it does not exist, or is dropped already
+        #[arg(long)]
+        if_exists: bool,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Bring a dropped database back
+    #[command(after_help = "Examples:\n  ddb database undrop shop")]
+    Undrop {
+        /// Its name
+        #[arg(id = "dropped_database", value_name = "NAME")]
+        name: String,
+    },
+    /// Remove a dropped database at once
+    #[command(after_help = PURGE_EXAMPLES)]
+    Purge {
+        /// Its name
+        #[arg(id = "dropped_database", value_name = "NAME")]
+        name: String,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliError> {
+    match command {
+        Command::Create { name, if_not_exists } => create(&name, if_not_exists, context).await,
+        Command::List { keys_only } => list(keys_only, context).await,
+        Command::Drop { name, if_exists, yes } => drop(&name, if_exists, yes, context).await,
+        Command::Undrop { name } => {
+            check_database_name(&name)?;
+            report(&context.client()?.undrop_database(&name).await?, "brought back", context)
+        }
+        Command::Purge { name, yes } => purge(&name, yes, context).await,
+    }
+}
+
+async fn create(name: &str, if_not_exists: bool, context: &Context) -> Result<(), CliError> {
+    check_database_name(name)?;
+    let client = context.client()?;
+    let (database, note) = match client.create_database(name).await {
+        Ok(database) => (database, format!("created database {name}")),
+        Err(error) if if_not_exists && error.has_code(Code::DatabaseExists) => {
+            let existing = find_undropped(&client, name).await?.ok_or(error)?;
+            (existing, format!("database {name} already exists; nothing was written"))
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let address = node_address(&client).await.map(|node| node.with_database(Some(name)).to_string());
+    if context.wants_plain_values() {
+        context.note(&note);
+        return address.map_or(Ok(()), |address| output::result(&format!("{address}\n")));
+    }
+    let mut view = View::single(&COLUMNS, row(&database));
+    view.columns.push("address".into());
+    view.rows[0].push(address.map_or(Value::Null, text));
+    context.done(&view)
+}
+
+/// The first address of the client. Drivers cannot use a socket, so its node is asked for another.
+async fn node_address(client: &Client) -> Option<Endpoint> {
+    let first = client.endpoints().first()?.clone();
+    if first.socket().is_none() {
+        return Some(first);
+    }
+    let status = client.status().await.ok()?;
+    Endpoint::parse(&status.nodes.iter().find(|node| node.id == status.node)?.address).ok()
+}
+
+async fn find_undropped(client: &Client, name: &str) -> Result<Option<DatabaseInfo>, CliError> {
+    let all = client.linearizable().databases().await?;
+    Ok(all.into_iter().find(|database| database.name == name && database.dropped.is_none()))
+}
+
+async fn list(keys_only: bool, context: &Context) -> Result<(), CliError> {
+    let all = context.client()?.databases().await?;
+    if keys_only {
+        let undropped = all.into_iter().filter(|database| database.dropped.is_none());
+        return context.show_keys("name", undropped.map(|database| text(database.name)));
+    }
+    let mut view = View::list(&COLUMNS, all.iter().map(row).collect());
+    if context.format == Format::Table {
+        view.columns[1] = "size".into();
+        for (row, database) in view.rows.iter_mut().zip(&all) {
+            row[1] = text(bytes(database.bytes));
+        }
+    }
+    context.show(&view.layout(Layout::Titled(String::new())))
+}
+
+async fn drop(name: &str, if_exists: bool, yes: bool, context: &Context) -> Result<(), CliError> {
+    check_removable(name)?;
+    context
+        .confirm(&format!("drop database {name} with all its tables (it can be brought back for seven days)"), yes)?;
+    match context.client()?.drop_database(name).await {
+        Ok(database) => {
+            report(&database, "dropped", context)?;
+            if context.format == Format::Table {
+                context.note(&format!("to bring it back: ddb database undrop {name}"));
+            }
+            Ok(())
+        }
+        Err(error) if if_exists && error.has_code(Code::DatabaseNotFound) => {
+            context.note(&format!("database {name} does not exist; nothing was written"));
+            Ok(())
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+async fn purge(name: &str, yes: bool, context: &Context) -> Result<(), CliError> {
+    check_removable(name)?;
+    // Nobody is asked to give up a database that the cluster would keep.
+    if !context.is_confirmed(yes) && find_undropped(&context.client()?, name).await?.is_some() {
+        return Err(refused(Reason::DatabaseNotDropped { database: name.into() }));
+    }
+    context.confirm(&format!("purge database {name} with all its tables (this cannot be undone)"), yes)?;
+    report(&context.client()?.purge_database(name).await?, "purged", context)
+}
+
+/// Refuses an invalid name and `default`, before any question.
+fn check_removable(name: &str) -> Result<(), CliError> {
+    check_database_name(name)?;
+    if name == DEFAULT_DATABASE { Err(refused(Reason::DefaultDatabaseStays {})) } else { Ok(()) }
+}
+
+fn refused(reason: Reason) -> CliError {
+    Failure::from(Refusal::from(reason)).into()
+}
+
+fn report(database: &DatabaseInfo, verb: &str, context: &Context) -> Result<(), CliError> {
+    let sentence = format!("{verb} database {}", database.name);
+    context.done(&View::single(&COLUMNS, row(database)).layout(Layout::Sentence(sentence)))
+}
+
+fn row(database: &DatabaseInfo) -> Vec<Value> {
+    let time = |time: &Option<String>| time.as_ref().map_or(Value::Null, text);
+    vec![text(&database.name), number(database.bytes), time(&database.created), time(&database.dropped)]
+}
