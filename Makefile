@@ -157,6 +157,13 @@ check: ## Check the HISTORY=file of a chaos run again
 crash: ## The program ends, or its disk fails, at every durable step
 	$(TEST) --test cluster -- --include-ignored crash::
 
+DATABASE_TESTS = api:: applications:: changes:: drivers:: files:: rows:: scripts:: shell:: sql:: tables::
+ONLY_IN_DEFAULT = $(shell grep '^[a-z]' tests/cluster/databases/only_in_default.txt)
+
+# TESTS="rows:: sql::" selects tests.
+named-database: ## The tests of commands, HTTP and drivers in a named database, beside a busy one
+	@DDB_TEST_DATABASE=tested $(TEST) --test cluster -- $(or $(TESTS),$(DATABASE_TESTS)) $(ONLY_IN_DEFAULT:%=--skip %)
+
 large-transaction-faults: ## Large transactions with long waits, and a kill at each stage
 	$(TEST) --test cluster -- --ignored --test-threads=1 large_transaction_faults::
 

@@ -7,6 +7,7 @@
 #![allow(dead_code, unreachable_pub, reason = "every test file uses a part of it")]
 #![allow(clippy::print_stderr, reason = "a failed test shows the nodes' logs")]
 
+mod named_database;
 mod shortcuts;
 
 use std::fs::File;
@@ -69,6 +70,7 @@ pub struct Cluster {
     pub mounts: Vec<PathBuf>,
     /// Whether the test makes replicas differ. Otherwise it fails if a node ever reports that.
     pub may_differ: bool,
+    named: Option<named_database::NamedDatabase>,
 }
 
 impl Cluster {
@@ -98,6 +100,7 @@ impl Cluster {
     async fn started(mut self) -> Cluster {
         self.ids().into_iter().for_each(|id| self.spawn(id));
         self.leader().await;
+        self.named = self.create_named_database().await;
         self
     }
 
@@ -140,6 +143,7 @@ impl Cluster {
             uneven: true,
             mounts: Vec::new(),
             may_differ: false,
+            named: None,
         }
     }
 
@@ -170,16 +174,16 @@ impl Cluster {
     }
 
     pub fn url(&self, id: u64, path: &str) -> String {
-        format!("{}{path}", self.node(id).address)
+        format!("{}{}{path}", self.node(id).address, self.database_path())
     }
 
     pub fn endpoints(&self) -> String {
-        self.nodes.iter().map(|node| node.address.clone()).collect::<Vec<_>>().join(",")
+        self.urls()().join(",")
     }
 
     /// A function that gives the addresses that the nodes have now.
     pub fn urls(&self) -> impl Fn() -> Vec<String> + Send + use<> {
-        let urls: Vec<String> = self.nodes.iter().map(|node| node.address.clone()).collect();
+        let urls: Vec<String> = self.nodes.iter().map(|node| self.url(node.id, "")).collect();
         move || urls.clone()
     }
 

@@ -70,9 +70,11 @@ pub fn request(method: &str, path: &str, headers: &[&str], body: &[u8]) -> Vec<u
     [head.as_bytes(), b"\r\n", body].concat()
 }
 
-/// Sends `bytes` on a new connection and reads one reply.
+/// Sends `bytes` on a new connection and reads one reply. The database of the address goes in front of the request's path.
 pub async fn exchange(address: &str, bytes: &[u8]) -> Reply {
-    ask(&mut connect(address).await, bytes).await
+    let (node, database) = address.split_at(address.find("/db/").unwrap_or(address.len()));
+    let (method, rest) = bytes.split_at(bytes.iter().position(|byte| *byte == b'/').unwrap_or_default());
+    ask(&mut connect(node).await, &[method, database.as_bytes(), rest].concat()).await
 }
 
 /// Sends `bytes` and reads one reply.

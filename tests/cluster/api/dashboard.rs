@@ -75,7 +75,7 @@ async fn the_command_passes_on_what_comes_with_the_key_of_its_link() {
     let body = json!({"name": "t", "columns": ["id:int"]}).to_string();
     let created = create.header("content-type", "application/json").body(body).send().await.expect("an answer");
     assert_eq!(created.status(), 201);
-    assert_eq!(page.headers()["ddb-endpoints"], cluster.url(1, ""), "for copied commands");
+    assert_eq!(page.headers()["ddb-endpoints"], cluster.node(1).address, "for copied commands");
     // Node 1 is frozen: its connections stay open and say nothing.
     cluster.signal(1, Signal::STOP);
     let answer = http.get(format!("{address}/v1/status")).bearer_auth(key).timeout(Duration::from_secs(20)).send();

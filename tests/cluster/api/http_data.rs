@@ -79,8 +79,7 @@ async fn the_first_versions_requests_are_answered_also_as_curl_sends_them() {
     // The new routes have no clients from release 0.1.
     let body = json!({"name": "t", "columns": ["a"]}).to_string();
     let form = ["content-type: application/x-www-form-urlencoded"];
-    let refused =
-        raw::exchange(&cluster.node(1).address, &raw::request("POST", "/v1/tables", &form, body.as_bytes())).await;
+    let refused = raw::exchange(&cluster.url(1, ""), &raw::request("POST", "/v1/tables", &form, body.as_bytes())).await;
     assert_eq!(refused.expect(415).code(), "unsupported_media_type");
 }
 
@@ -222,7 +221,7 @@ async fn values_come_back_digit_by_digit_and_key_by_key() {
         let path = format!("/v1/tables/t/rows/{id}");
         let body = format!("{{\"data\":{{{data}}}}}");
         let request = raw::request("PUT", &path, &[], body.as_bytes());
-        let written = raw::exchange(&cluster.node(1).address, &request).await;
+        let written = raw::exchange(&cluster.url(1, ""), &request).await;
         written.expect(201);
         let read = cluster.get(1, &path).await.expect(200);
         let sent: Value = serde_json::from_str(&body).unwrap();
@@ -307,10 +306,10 @@ async fn a_row_id_is_any_text_encoded_once_and_integers_sort_as_such() {
         ("%22%3F%23%26%3D", "\"?#&="),
     ] {
         let put = raw::request("PUT", &format!("/v1/tables/t/rows/{word}"), &[], br#"{"data":{"note":1}}"#);
-        let written = raw::exchange(&cluster.node(1).address, &put).await.expect(201);
+        let written = raw::exchange(&cluster.url(1, ""), &put).await.expect(201);
         assert_eq!(written.json["row_id"], id, "{word}");
         let get = raw::request("GET", &format!("/v1/tables/t/rows/{word}"), &[], b"");
-        let read = raw::exchange(&cluster.node(1).address, &get).await.expect(200);
+        let read = raw::exchange(&cluster.url(1, ""), &get).await.expect(200);
         // A table without a column `id` returns its key only as `row_id`.
         assert_eq!((&read.json["row_id"], &read.json["data"]), (&json!(id), &json!({"note": 1})));
         assert_eq!(found(&cluster, &format!("row_id={}", word.replace('+', "%2B"))).await, [id]);

@@ -17,7 +17,7 @@ async fn node() -> Cluster {
 }
 
 async fn send(cluster: &Cluster, method: &str, path: &str, headers: &[&str], body: &[u8]) -> Reply {
-    let reply = raw::exchange(&cluster.node(1).address, &raw::request(method, path, headers, body)).await;
+    let reply = raw::exchange(&cluster.url(1, ""), &raw::request(method, path, headers, body)).await;
     assert_eq!(reply.header("ddb-node"), Some("1"), "{method} {path}: every answer says which node gave it");
     reply
 }
@@ -394,7 +394,7 @@ async fn a_page_of_another_site_changes_nothing() {
         let length = body.len();
         format!("POST /insert HTTP/1.1\r\nhost: {host}\r\norigin: {own}\r\ncontent-length: {length}\r\n\r\n{body}")
     };
-    raw::exchange(&own, request(5).as_bytes()).await.expect(201);
+    raw::exchange(&cluster.url(1, ""), request(5).as_bytes()).await.expect(201);
 }
 
 #[tokio::test]
@@ -451,6 +451,6 @@ async fn options_tells_what_a_path_takes() {
         assert_eq!((reply.header("allow"), reply.header("access-control-allow-methods")), (Some(allow), None));
     }
     // As a load balancer asks.
-    raw::exchange(&cluster.node(1).address, b"OPTIONS / HTTP/1.0\r\n\r\n").await.expect(204);
+    raw::exchange(&cluster.url(1, ""), b"OPTIONS / HTTP/1.0\r\n\r\n").await.expect(204);
     refused(&send(&cluster, "OPTIONS", "/nowhere", &[], b"").await, false, "404 not_found", "/nowhere", "");
 }

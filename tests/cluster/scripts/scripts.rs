@@ -15,6 +15,7 @@ pub(crate) fn at_home(command: &mut Command, cluster: &Cluster) {
     command.env_clear().env("PATH", std::env::join_paths(paths).unwrap()).current_dir(cluster.path());
     command.env("HOME", cluster.path()).env("TMPDIR", cluster.path());
     command.envs([("TERM", "dumb"), ("LC_ALL", "C.UTF-8"), ("PS1", "ready> ")]);
+    command.envs(cluster.database().map(|name| ("DDB_DATABASE", name)));
 }
 
 /// A script that runs in the background. It is killed if the test ends first.

@@ -103,7 +103,7 @@ async fn signals_end_the_command_and_roll_back() {
 #[tokio::test]
 async fn unanswered_statement_prevents_the_commit() {
     let cluster = counter().await;
-    let (proxy, node) = (TcpListener::bind("127.0.0.1:0").unwrap(), cluster.url(1, "").replace("http://", ""));
+    let (proxy, node) = (TcpListener::bind("127.0.0.1:0").unwrap(), cluster.node(1).address.replace("http://", ""));
     let address = proxy.local_addr().unwrap();
     // The proxy passes one request on and drops its answer. The rollback that follows reaches nobody.
     std::thread::spawn(move || {

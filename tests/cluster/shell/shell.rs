@@ -156,6 +156,10 @@ async fn a_session_completes_remembers_and_outlives_a_lost_leader() {
     cluster.led_by(1).await;
     let Some(mut shell) = session(&cluster) else { return };
     shell.wait_for("help lists the commands");
+    // On a busy machine, the first prompt comes before the cluster's answer.
+    shell.wait_for("> ");
+    shell.type_keys("status\r");
+    shell.wait_for("nodes up");
     shell.wait_for("test (leader 1)> ");
     shell.type_keys("ins\tstu\t7 na\tAhmed gr\t'A b'\r");
     shell.wait_for("inserted row 7 into students");

@@ -213,7 +213,8 @@ async fn a_slow_query_is_run_by_one_node_alone() {
     let cluster = school(1).await;
     let other = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     other.set_nonblocking(true).expect("a listener");
-    let endpoints = format!("{},{}", cluster.url(1, ""), other.local_addr().expect("an address"));
+    let endpoints =
+        format!("{},{}{}", cluster.url(1, ""), other.local_addr().expect("an address"), cluster.database_path());
     let query = format!("{ENDLESS} SELECT count(*) FROM c");
     let output = cluster.ddb(&["sql", &query, "--timeout", "1500ms", "-e", &endpoints]).output().expect("ddb runs");
     let said = String::from_utf8_lossy(&output.stderr);
