@@ -74,9 +74,9 @@ pub(crate) enum ClientCommand {
     Dashboard(dashboard::Args),
     Upgrade(upgrade::Args),
     #[command(subcommand)]
-    Database(database::Command),
-    #[command(subcommand)]
     Table(table::Command),
+    #[command(subcommand)]
+    Database(database::Command),
     Insert(insert::Args),
     Get(get::Args),
     Search(search::Args),
