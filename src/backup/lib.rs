@@ -12,6 +12,7 @@
 //! This module has no HTTP and no files. Restoring is a series of writes (`model::RestoreStep`).
 
 mod error;
+mod exact_default;
 mod extra_objects;
 mod offline;
 mod read;
@@ -20,6 +21,7 @@ mod tests;
 mod write;
 
 pub use error::BadBackup;
+pub use exact_default::with_exact_default;
 pub use extra_objects::ExtraObjects;
 pub use offline::{OpenError, open_backup};
 pub use read::Reader;

@@ -52,7 +52,7 @@ impl Session {
         Ok(Revisioned { value: chunks.map(move |chunk| memory.next(chunk?.into())).boxed(), revision })
     }
 
-    /// A backup of the tables with these names, or of all tables and the users.
+    /// A backup of the tables with these names, or of all tables and, in `default`, the users.
     #[doc(hidden)]
     #[crate::boxed]
     pub async fn backup(&self, names: Vec<String>, deadline: Instant) -> Result<Revisioned<ByteStream>, Failure> {

@@ -17,9 +17,9 @@ use crate::request::{RequestOptions, already_expired, read_error};
 use crate::session::Session;
 use ddb_backup::Held;
 use ddb_model::{
-    AccessControl, AccessStep, Applied, BackupHeader, Distribution, Effect, Failure, IdempotencyKey, IndexState, MAIN,
-    RestoreStep, Restored, RestoredFrom, SECOND_EDITION, ShardId, THIRD_EDITION, Table, TableRows, Token, User, Write,
-    shell_word,
+    AccessControl, AccessStep, Applied, BackupHeader, Code, DEFAULT_DATABASE_ID, Distribution, Effect, Failure,
+    IdempotencyKey, IndexState, MAIN, RestoreStep, Restored, RestoredFrom, SECOND_EDITION, ShardId, THIRD_EDITION,
+    Table, TableRows, Token, User, Write, shell_word,
 };
 use ddb_protocol::idempotency_key;
 use ddb_shards::no_shard;
@@ -36,6 +36,10 @@ impl Session {
         request: &RequestOptions<'_>,
     ) -> Result<(Restored, Vec<String>), Failure> {
         let (group, key) = (self.group(), request.key);
+        if options.users && !self.is_in_default() {
+            let failure = Failure::new(Code::BadRequest, "users can be restored only in database \"default\"");
+            return Err(failure.hint("they belong to the whole cluster; leave out --users (users=true)"));
+        }
         group
             .await_edition(if options.users { THIRD_EDITION } else { SECOND_EDITION }, request.step_deadline())
             .await?;
@@ -116,7 +120,7 @@ impl Session {
             let unchecked = Box::pin(commit).await.map_err(|failure| with_restore_hint(failure, &warnings))?;
             warnings.extend(unchecked);
             let view = latest().await?;
-            let with_users = options.users || options.table.is_none() && view.access().users.is_empty();
+            let with_users = options.users || options.table.is_none() && self.restores_users(options);
             return Ok((Loaded { revision: view.revision(), with_users, expired: 0 }, warnings));
         }
         let count = tables.len() as u64 + if options.table.is_none() { header.views } else { 0 };
@@ -149,7 +153,7 @@ impl Session {
             let reading = tokio::spawn(rest.next());
             for part in parts {
                 if let Held::Users(access) = &part {
-                    users = Some(access.clone()).filter(|_| is_whole);
+                    users = Some(access.clone()).filter(|_| is_whole && self.is_in_default());
                 }
                 let Some(name) = part.table().and_then(|table| options.name(&table.name)).map(String::from) else {
                     continue;
@@ -210,7 +214,12 @@ impl Session {
     }
 
     fn restores_users(&self, options: &RestoreOptions) -> bool {
-        options.users || self.group().access().users.is_empty()
+        self.is_in_default() && (options.users || self.group().access().users.is_empty())
+    }
+
+    /// Whether its database is `default`, which alone has users and a choice of `default_sqlite_types`.
+    pub(super) fn is_in_default(&self) -> bool {
+        self.group().database_id() == DEFAULT_DATABASE_ID
     }
 
     /// The users and the mode of logins go in one write: either alone would leave the cluster open, or lock everyone out.

@@ -39,7 +39,8 @@ impl Session {
         let tables = list.tables.into_iter().map(|table| (table.name, table.shards));
         let views = list.views.into_iter().map(|view| view.name);
         let mut warnings = Vec::from_iter(ExtraObjects::new(schemas, tables, views).warning());
-        if self.read_latest(deadline).await?.default_table_kind() == TableKind::Exact
+        if self.is_in_default()
+            && self.read_latest(deadline).await?.default_table_kind() == TableKind::Exact
             && schemas.iter().all(|table| table.stored_setting() != Some(EXACT_BY_DEFAULT))
         {
             warnings.push(ENDS_EXACT_DEFAULT.into());

@@ -10,7 +10,8 @@ use tokio::time::Instant;
 
 use crate::request::{ByteStream, read_error, run_slice, store_failure};
 use crate::session::Session;
-use ddb_model::{Actor, Failure, Level, MAIN, Need, Refusal, Requester, ShardId, ShardMap, Table};
+use ddb_backup::with_exact_default;
+use ddb_model::{Actor, DEFAULT_DATABASE_ID, Failure, Level, MAIN, Need, Refusal, Requester, ShardId, ShardMap, Table};
 use ddb_mutants::{Mutant, on};
 use ddb_replication::Group;
 use ddb_shards::{ChunkReader, Chunks, Snapshot, calls};
@@ -109,15 +110,18 @@ fn shards_of(map: &ShardMap, names: &[String]) -> Result<BTreeSet<ShardId>, Fail
 }
 
 fn open(mut view: View, names: &[String], form: Form, group: Group) -> Result<(Chunks, OpenedTables), Failure> {
-    let is_main = view.shard_id() == MAIN;
+    let (is_main, is_default) = (view.shard_id() == MAIN, group.database_id() == DEFAULT_DATABASE_ID);
     if matches!(form, Form::Backup) {
         view = view.whole(Need::Backup)?;
+        if names.is_empty() {
+            view = with_exact_default(view).map_err(read_error(&group))?;
+        }
     }
     let mut found = view.tables_named(names)?.map_err(read_error(&group))?;
     found.retain(|(table, _)| is_main || table.view().is_none());
     let schemas = found.iter().map(|(table, rows)| Ok((encode_schema(table)?, *rows))).collect::<Result<_, _>>();
     let (all, has_users): (Vec<_>, _) =
-        (found.into_iter().map(|(table, _)| table).collect(), is_main && names.is_empty());
+        (found.into_iter().map(|(table, _)| table).collect(), is_main && is_default && names.is_empty());
     let users = if has_users { view.access().users.size() as u64 } else { 0 };
     let (chunks, sequences): (Chunks, _) = match form {
         Form::Backup => (
