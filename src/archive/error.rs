@@ -24,6 +24,9 @@ pub enum ArchiveError {
     /// The moment cannot be restored; with a hint.
     #[error("{0}")]
     Unavailable(String, String),
+    /// The database was missing or dropped at the moment; with a hint.
+    #[error("{0}")]
+    NoDatabase(String, String),
     /// The cluster has refused a request, or does not answer.
     #[error(transparent)]
     Cluster(#[from] ClientError),

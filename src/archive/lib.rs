@@ -1,4 +1,4 @@
-//! Continuous archives: full copies of each shard's store, and its log since, in a directory or in S3.
+//! Continuous archives: full copies of each shard's stores, and its log since, in a directory or in S3.
 //!
 //! A *restore point* names one log index of each shard. It is written after all that it needs, so whatever a killed
 //! archiver leaves is either usable or ignored. Objects are never changed, and their names say what they hold, so a
@@ -15,6 +15,6 @@ mod write;
 
 pub use ddb_memory::set_limit as set_memory_limit;
 pub use error::ArchiveError;
-pub use read::{Catalog, Extracted, Period, ReadProgress};
+pub use read::{Catalog, Extracted, Period, ReadProgress, Replayed, Wanted};
 pub use storage::{Access, Archive, Keys};
 pub use write::{CurrentRetention, Event, Settings};

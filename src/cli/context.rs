@@ -29,6 +29,7 @@ pub(crate) type Pool = Rc<RefCell<Option<(PoolKey, Client)>>>;
 type PoolKey = (Vec<Endpoint>, Option<String>, ReadLevel, Option<SavedContext>);
 
 /// The context of a command.
+#[derive(Clone)]
 pub(crate) struct Context {
     /// The output format.
     pub(crate) format: Format,

@@ -94,6 +94,7 @@ impl From<ArchiveError> for CliError {
                 .hint("choose a new path; the old archive can still be restored")
                 .into(),
             ArchiveError::Unavailable(_, hint) => Failure::new(Code::BadBackup, message).hint(hint).into(),
+            ArchiveError::NoDatabase(_, hint) => Failure::new(Code::DatabaseNotFound, message).hint(hint).into(),
             ArchiveError::Damaged(..) => Failure::new(Code::BadBackup, message).into(),
             ArchiveError::OutOfMemory(_) => {
                 let hint =

@@ -42,6 +42,17 @@ pub struct Catalog {
 }
 
 impl Archive {
+    /// The named databases of the last moment, by name and without the dropped ones.
+    ///
+    /// # Errors
+    /// The destination fails.
+    pub async fn last_databases(&self, catalog: &Catalog) -> Result<Vec<String>> {
+        let Some((last, _)) = catalog.restorable_points().pop() else { return Ok(Vec::new()) };
+        let databases = self.get_manifest(last).await?.point.databases;
+        let names: BTreeSet<String> = databases.into_iter().filter(|own| !own.dropped).map(|own| own.name).collect();
+        Ok(names.into_iter().collect())
+    }
+
     /// Lists the archive. Points are listed first, because they are written last.
     ///
     /// # Errors
@@ -109,17 +120,20 @@ impl Catalog {
     }
 
     /// Whether the moments up to a point follow from the one before. With shards, each needs a point of its own.
-    fn continues(&self, from: &Point, to: &Point) -> bool {
+    pub(super) fn continues(&self, from: &Point, to: &Point) -> bool {
         let lacks_point = to.is_sharded && to.previous_ms > from.time_ms && !self.point_times.contains(&to.previous_ms);
         !lacks_point && self.coverage.missing_between(from, to).is_none()
     }
 
+    /// The points that can be restored, oldest first.
+    pub(super) fn restorable_points(&self) -> Vec<(&Object, &Point)> {
+        self.points().filter(|point| self.is_restorable(*point)).collect()
+    }
+
     /// The periods, oldest first.
     pub fn periods(&self) -> Vec<Period> {
-        let points: Vec<&Point> =
-            self.points().filter(|point| self.is_restorable(*point)).map(|(_, point)| point).collect();
-        let period = |run: &[&Point]| {
-            let (from, to) = (run[0], run[run.len() - 1]);
+        let period = |run: &[(&Object, &Point)]| {
+            let (from, to) = (run[0].1, run[run.len() - 1].1);
             Period {
                 from: utc_ms(from.time_ms),
                 to: utc_ms(to.time_ms),
@@ -127,7 +141,7 @@ impl Catalog {
                 to_revision: to.revision,
             }
         };
-        points.chunk_by(|from, to| self.continues(from, to)).map(period).collect()
+        self.restorable_points().chunk_by(|from, to| self.continues(from.1, to.1)).map(period).collect()
     }
 
     /// The way to a revision or a time, or to the last moment. `damage` is what an earlier attempt has met.
@@ -174,6 +188,21 @@ impl Catalog {
             format!("cannot restore {} moment: {reason}", moment.map_or("the last", |_| "that")),
             hint,
         ))
+    }
+
+    /// The way to the very write that took a revision of `default`. A point with that revision may have later writes of
+    /// other databases, so the first one serves only if no log leads to it.
+    pub(super) fn plan_write(&self, revision: u64) -> Option<Plan<'_>> {
+        let points = self.restorable_points();
+        let at =
+            points.iter().position(|(_, point)| point.revision == revision).filter(|at| !points[*at].1.is_sharded)?;
+        let (object, to) = points[at];
+        Some(match points[..at].last().filter(|(_, from)| from.revision < revision && self.continues(from, to)) {
+            Some((from, _)) => {
+                Plan { point: from, beyond: Some((to.positions[0].1, ReplayTarget::Revision(revision))) }
+            }
+            None => Plan { point: object, beyond: None },
+        })
     }
 
     /// The parts of a copy, in order.

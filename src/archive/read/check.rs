@@ -10,6 +10,7 @@ use super::memory::parallel_reads;
 use super::replay::{ReadProgress, Reader};
 use crate::error::{ArchiveError, Result};
 use crate::storage::{Archive, Content, CopyId};
+use ddb_model::DEFAULT_DATABASE;
 
 impl Archive {
     /// Reads all objects, and with a `directory` also replays them there. Returns the listing and its problems.
@@ -28,7 +29,8 @@ impl Archive {
         }
         drop(results);
         if let Some(directory) = directory {
-            damage.extend(Reader { archive: self, catalog: &catalog, directory, progress }.replay_all().await?);
+            let reader = Reader { archive: self, catalog: &catalog, database: DEFAULT_DATABASE, directory, progress };
+            damage.extend(reader.replay_all().await?);
         }
         let mut problems = catalog.missing();
         if !problems.is_empty() || !damage.is_empty() {
@@ -101,7 +103,7 @@ impl Reader<'_> {
         for (copy, point) in targets {
             let replay = async {
                 let mut replica = self.load(copy).await?;
-                self.reach(&mut replica, point, &self.archive.get_manifest(point).await?.point.shards).await
+                self.reach(&mut replica, point, &self.archive.get_manifest(point).await?.point.base.shards).await
             };
             damage.extend(damage_of(replay.await)?);
         }

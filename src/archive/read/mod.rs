@@ -3,9 +3,12 @@
 mod catalog;
 mod check;
 mod extract;
+mod find_revision;
 mod memory;
+mod moment;
 mod replay;
 
 pub use catalog::{Catalog, Period};
 pub use extract::Extracted;
+pub use moment::{Replayed, Wanted};
 pub use replay::ReadProgress;

@@ -1,4 +1,4 @@
-//! Rebuilds the store of one shard in a temporary directory, from a full copy and the log.
+//! Rebuilds the stores of one shard in a temporary directory, from a full copy and the log.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::error::{ArchiveError, Result};
 use crate::storage::{Archive, CopyId, Object, Timeline};
 use ddb_model::ShardPosition;
 use ddb_replication::{LogReplayer, ReplayTarget};
-use ddb_store::Store;
+use ddb_store::{DatabaseFiles, Store, Stores};
 
 /// Gets the name of a long step, and how many of its bytes are done.
 pub type ReadProgress<'a> = &'a dyn Fn(&str, u64, u64);
@@ -21,12 +21,14 @@ pub type ReadProgress<'a> = &'a dyn Fn(&str, u64, u64);
 pub(super) struct Reader<'a> {
     pub(super) archive: &'a Archive,
     pub(super) catalog: &'a Catalog,
+    /// The database whose revision can be the target.
+    pub(super) database: &'a str,
     pub(super) directory: &'a Path,
     pub(super) progress: ReadProgress<'a>,
 }
 
 pub(super) struct Replica {
-    pub(super) store: Store,
+    pub(super) stores: Stores,
     pub(super) replayer: LogReplayer,
     timeline: Timeline,
     _directory: TempDir,
@@ -59,34 +61,36 @@ impl Reader<'_> {
 
     pub(super) async fn load(&self, copy: CopyId) -> Result<Replica> {
         let directory = TempDir::new_in(self.directory)?;
-        let store = Store::open(&directory.path().join("store"))?;
-        store.set_memory(memory::store_bytes());
+        let default = Store::open(&directory.path().join("store"))?;
+        let files = DatabaseFiles::Directory(directory.path().into());
+        let stores = Stores::open_with_cache(default, files, 0, ddb_memory::scaled(Stores::CACHE_BYTES))?;
+        stores.set_memory(memory::store_bytes());
         let (mut receiver, mut parts) =
-            (store.receive()?, self.fetch("loading the full copy", self.catalog.parts(copy)).await?);
+            (stores.receive()?, self.fetch("loading the full copy", self.catalog.parts(copy)).await?);
         while let Some(part) = parts.try_next().await? {
             memory::check_room()?;
             receiver.write(&part)?;
         }
-        store.install(receiver.finish()?)?;
+        stores.install(receiver.finish()?, copy.index)?;
         Ok(Replica {
-            replayer: LogReplayer::new(store.clone())?,
-            store,
+            replayer: LogReplayer::new(stores.clone(), self.database)?,
+            stores,
             timeline: copy.timeline,
             _directory: directory,
         })
     }
 
-    /// Applies the log up to an index, or to `stop` if that comes first.
-    pub(super) async fn replay(&self, replica: &mut Replica, to: u64, stop: Option<ReplayTarget>) -> Result<()> {
+    /// Applies the log up to an index, or to `stop` if that comes first. Returns whether it has reached `stop`.
+    pub(super) async fn replay(&self, replica: &mut Replica, to: u64, stop: Option<ReplayTarget>) -> Result<bool> {
         let mut log =
             self.fetch("replaying the changes", self.catalog.log(replica.timeline, replica.replayer.index, to)).await?;
         while let Some(entries) = log.try_next().await? {
             if !memory::has_room() {
-                replica.store.checkpoint()?;
+                replica.stores.checkpoint()?;
                 memory::check_room()?;
             }
             match replica.replayer.apply(&entries, to, stop).await {
-                Ok(true) => return Ok(()),
+                Ok(true) => return Ok(true),
                 Ok(false) => {}
                 Err(error) if error.kind() == ErrorKind::OutOfMemory => {
                     return Err(ArchiveError::OutOfMemory(error.to_string()));
@@ -95,9 +99,17 @@ impl Reader<'_> {
             }
         }
         match replica.replayer.index {
-            index if index == to => Ok(()),
+            index if index == to => Ok(false),
             index => Err(std::io::Error::other(format!("the archive's log ends at entry {index}, not {to}")).into()),
         }
+    }
+
+    /// The stores of a shard at a point.
+    pub(super) async fn load_at(&self, point: &Object, shard: &ShardPosition) -> Result<Replica> {
+        let copy = self.catalog.coverage.base(shard.timeline, shard.position.index);
+        let mut replica =
+            self.load(copy.ok_or_else(|| ArchiveError::Damaged(point.name(), "it contradicts its name"))?).await?;
+        self.reach(&mut replica, point, &[*shard]).await.map(|()| replica)
     }
 
     /// Replays up to a point, and compares the result with what the `shards` of its manifest had then.
@@ -105,7 +117,7 @@ impl Reader<'_> {
         let timeline = replica.timeline;
         for shard in shards.iter().filter(|shard| shard.timeline == timeline) {
             self.replay(replica, shard.position.index, None).await?;
-            if replica.store.view().checksum()? != shard.position.checksum {
+            if replica.stores.views().checksum()? != shard.position.checksum {
                 return Err(ArchiveError::Damaged(
                     point.name(),
                     "replaying up to it gives other data than the cluster had",

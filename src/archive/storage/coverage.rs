@@ -11,7 +11,7 @@ pub(crate) struct CopyState {
     pub(crate) parts: Option<u64>,
     pub(crate) bytes: u64,
     pub(crate) time_ms: u64,
-    pub(crate) revision: u64,
+    pub(crate) version: u64,
 }
 
 #[derive(Default)]
@@ -26,9 +26,9 @@ impl Coverage {
     pub(crate) fn add(&mut self, object: &Object) {
         match object.content {
             Content::Point(_) | Content::Owner { .. } => {}
-            Content::CopyEnd { copy, parts, time_ms, revision } => {
+            Content::CopyEnd { copy, parts, time_ms, version } => {
                 let state = self.copies.entry(copy).or_default();
-                *state = CopyState { parts: Some(parts), time_ms, revision, ..*state };
+                *state = CopyState { parts: Some(parts), time_ms, version, ..*state };
             }
             Content::CopyPart { copy, .. } => {
                 let state = self.copies.entry(copy).or_default();

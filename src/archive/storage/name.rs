@@ -14,7 +14,7 @@ const ENCRYPTED: &str = ".age";
 /// Identifies the log of a shard.
 pub(crate) type Timeline = u32;
 
-/// A full copy of one shard.
+/// A full copy of one shard, with all its databases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct CopyId {
     pub(crate) timeline: Timeline,
@@ -29,6 +29,7 @@ pub(crate) struct CopyId {
 pub(crate) struct Point {
     /// The log index of each shard, that of shard 0 first.
     pub(crate) positions: Vec<(Timeline, u64)>,
+    /// That of `default`.
     pub(crate) revision: u64,
     pub(crate) time_ms: u64,
     /// The time of the point that it continues; 0 after a gap.
@@ -46,8 +47,8 @@ impl Point {
 pub(crate) enum Content {
     /// A `Manifest`.
     Point(Point),
-    /// Nothing; it is written after the last part of a copy.
-    CopyEnd { copy: CopyId, parts: u64, time_ms: u64, revision: u64 },
+    /// Nothing; it is written after the last part of a copy. `version` is the `data_version` of its point.
+    CopyEnd { copy: CopyId, parts: u64, time_ms: u64, version: u64 },
     /// A piece of the stream that a follower gets as a snapshot.
     CopyPart { copy: CopyId, number: u64 },
     /// The entries after one index, up to another, whose CRC and running checksum are 0 if they are unknown.
@@ -69,8 +70,8 @@ impl Content {
                 let positions = point.positions.iter().flat_map(|(timeline, index)| [u64::from(*timeline), *index]);
                 (POINTS, head.into_iter().chain(positions).collect())
             }
-            Content::CopyEnd { copy, parts, time_ms, revision } => {
-                (FULL, vec![copy.timeline.into(), copy.index, copy.attempt, parts, time_ms, revision])
+            Content::CopyEnd { copy, parts, time_ms, version } => {
+                (FULL, vec![copy.timeline.into(), copy.index, copy.attempt, parts, time_ms, version])
             }
             Content::CopyPart { copy, number } => (FULL, vec![copy.timeline.into(), copy.index, copy.attempt, number]),
             Content::Log { timeline, after, last, proof: [crc, checksum] } => {
@@ -88,8 +89,8 @@ impl Content {
                     fields[4..].as_chunks().0.iter().map(|[timeline, index]| (*timeline as Timeline, *index)).collect();
                 Content::Point(Point { positions, revision, time_ms, previous_ms, is_sharded: is_sharded == 1 })
             }
-            (FULL, &[timeline, index, attempt, parts, time_ms, revision]) => {
-                Content::CopyEnd { copy: copy(timeline, index, attempt), parts, time_ms, revision }
+            (FULL, &[timeline, index, attempt, parts, time_ms, version]) => {
+                Content::CopyEnd { copy: copy(timeline, index, attempt), parts, time_ms, version }
             }
             (FULL, &[timeline, index, attempt, number]) => {
                 Content::CopyPart { copy: copy(timeline, index, attempt), number }

@@ -16,7 +16,7 @@ use super::encryption::Keys;
 use super::name::{Content, Object, Point};
 use super::transport::root_cause;
 use crate::error::{ArchiveError, Result};
-use ddb_model::RestorePoint;
+use ddb_replication::ArchivePoint;
 
 /// An object is written once it has this much data.
 pub(crate) const OBJECT_BYTES: usize = 4 << 20;
@@ -33,7 +33,7 @@ pub(crate) struct Manifest {
     /// Release 0.5 records none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) retention: Option<Retention>,
-    pub(crate) point: RestorePoint,
+    pub(crate) point: ArchivePoint,
 }
 
 /// A recorded `--keep`. Of two, the greater is the newer.
@@ -141,18 +141,14 @@ impl Archive {
     /// Writes a restore point that continues the one with the time `previous_ms`.
     pub(crate) async fn put_point(
         &self,
-        point: RestorePoint,
+        point: ArchivePoint,
         previous_ms: u64,
         retention: Option<Retention>,
     ) -> Result<Object> {
-        let positions = point.shards.iter().map(|shard| (shard.timeline, shard.position.index)).collect();
-        let name = Point {
-            positions,
-            revision: point.revision,
-            time_ms: point.time_ms,
-            previous_ms,
-            is_sharded: point.sharded,
-        };
+        let base = &point.base;
+        let positions = base.shards.iter().map(|shard| (shard.timeline, shard.position.index)).collect();
+        let name =
+            Point { positions, revision: base.revision, time_ms: base.time_ms, previous_ms, is_sharded: base.sharded };
         let manifest = Manifest { format: FORMAT, recipients: self.keys.recipients.clone(), retention, point };
         self.put(Content::Point(name), &serde_json::to_vec(&manifest).map_err(std::io::Error::from)?).await
     }

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::full_copy::FullCopy;
-use super::history::{check_continues, claim};
+use super::history::{check_continues, claim, data_version};
 use super::log_cursor::{Advance, LogCursor, TIMEOUT};
 use super::policy::Policy;
 use super::survey::Survey;
@@ -17,6 +17,7 @@ use crate::error::{ArchiveError, Result};
 use crate::storage::{Archive, CopyState, Object, Timeline};
 use ddb_client::Client;
 use ddb_model::{ArchiveConfirmation, RestorePoint, ShardId, ShardPosition};
+use ddb_replication::ArchivePoint;
 
 /// How often an idle archiver extends the period, and checks that its objects exist.
 pub(super) const IDLE_INTERVAL: Duration = Duration::from_secs(3_600);
@@ -54,9 +55,9 @@ pub enum Event {
 #[derive(Default)]
 pub(super) struct State {
     /// The newest stored point; `None` after a gap.
-    pub(super) last: Option<(Object, RestorePoint)>,
+    pub(super) last: Option<(Object, ArchivePoint)>,
     /// The points that are not stored yet. Their log is.
-    pending: VecDeque<RestorePoint>,
+    pending: VecDeque<ArchivePoint>,
     cursors: BTreeMap<Timeline, LogCursor>,
     /// The copies for which the pending points wait, and one that holds up nothing.
     pub(super) required_copies: JoinSet<Result<Option<CopyState>>>,
@@ -76,7 +77,7 @@ pub(super) struct Archiver<'a> {
     pub(super) policy: Policy,
     pub(super) state: State,
     /// The newest point of the cluster or the archive.
-    pub(super) seen: Option<RestorePoint>,
+    pub(super) seen: Option<ArchivePoint>,
     /// When it last confirmed, and whether as current.
     pub(super) confirmed: Option<(Instant, bool)>,
     pub(super) next_copy: Instant,
@@ -112,15 +113,16 @@ impl Archiver<'_> {
             match survey.base_of(object) {
                 Ok(mut newest_copy) => {
                     if manifest.recipients != self.archive.keys.recipients
-                        || !survey.has_copies_for_keys(self.archive, &manifest.point).await?
+                        || !survey.has_copies_for_keys(self.archive, &manifest.point.base).await?
                     {
                         self.warn(
                             "--encrypt-to has changed; it applies to the moments from the next full copy on".into(),
                         );
-                        newest_copy = CopyState { revision: u64::MAX, ..CopyState::default() };
+                        newest_copy = CopyState { version: u64::MAX, ..CopyState::default() };
                     }
                     let cursors = survey
                         .advanced(manifest.point.clone(), true)
+                        .base
                         .shards
                         .iter()
                         .map(|shard| (shard.timeline, LogCursor::new(*shard)))
@@ -139,21 +141,21 @@ impl Archiver<'_> {
     /// Archives all that is acknowledged. An idle cluster gets a point only if `is_forced`.
     pub(super) async fn step(&mut self, is_forced: bool) -> Result<()> {
         let mut point = self.catch_up().await?;
-        self.id(&point).await?;
+        self.id(&point.base).await?;
         let is_new = |shard: &&ShardPosition| !self.state.cursors.contains_key(&shard.timeline);
-        let new: Vec<ShardId> = point.shards.iter().filter(is_new).map(|shard| shard.shard).collect();
+        let new: Vec<ShardId> = point.base.shards.iter().filter(is_new).map(|shard| shard.shard).collect();
         let mut is_due = is_forced;
         if !new.is_empty() {
             if !self.settings.once {
                 // The log is held from before the copy.
-                self.confirm(&point, false).await?;
+                self.confirm(&point.base, false).await?;
             }
-            let copy = self.open_copy(&point, new).await?;
+            let copy = self.open_copy(&point.base, new).await?;
             (point, is_due) = (copy.point.clone(), true);
             self.state.required_copies.spawn(copy.upload());
         } else if self.is_copy_due(&point) {
             self.next_copy = Instant::now() + COPY_PAUSE.min(self.settings.full_every);
-            let copy = self.open_copy(&point, point.shards.iter().map(|shard| shard.shard).collect()).await?;
+            let copy = self.open_copy(&point.base, point.base.shards.iter().map(|shard| shard.shard).collect()).await?;
             (point, is_due, self.state.log_bytes) = (copy.point.clone(), true, 0);
             self.state.periodic_copy.spawn(copy.upload());
         }
@@ -171,7 +173,7 @@ impl Archiver<'_> {
             .is_some_and(|(time, was_current)| was_current == is_current && time.elapsed() < CONFIRM_INTERVAL);
         if !self.settings.once
             && (is_forced || !is_recent)
-            && let Err(error) = self.confirm(&point, is_current).await
+            && let Err(error) = self.confirm(&point.base, is_current).await
         {
             self.warn(format!("cannot tell the cluster how far the archive is: {error}"));
         }
@@ -179,7 +181,7 @@ impl Archiver<'_> {
     }
 
     /// Fetches the logs up to now, or else forgets them.
-    async fn catch_up(&mut self) -> Result<RestorePoint> {
+    async fn catch_up(&mut self) -> Result<ArchivePoint> {
         loop {
             let is_fresh = !self.state.is_loaded;
             if is_fresh {
@@ -202,9 +204,10 @@ impl Archiver<'_> {
     }
 
     /// Returns false if the cluster has purged a part of the logs.
-    async fn follow(&mut self, point: &RestorePoint) -> Result<bool> {
+    async fn follow(&mut self, point: &ArchivePoint) -> Result<bool> {
         self.seen.iter().try_for_each(|seen| check_continues(seen, point))?;
         self.seen = Some(point.clone());
+        let point = &point.base;
         self.state.cursors.retain(|timeline, _| point.shards.iter().any(|shard| shard.timeline == *timeline));
         let mut since = Instant::now();
         for shard in &point.shards {
@@ -225,16 +228,18 @@ impl Archiver<'_> {
     }
 
     /// Confirmations are log entries too, so the positions change even in an idle cluster.
-    fn has_changed(&self, point: &RestorePoint) -> bool {
+    fn has_changed(&self, point: &ArchivePoint) -> bool {
         let newest = self.state.pending.back().or(self.state.last.as_ref().map(|(_, last)| last));
-        newest.is_none_or(|newest| newest.revision != point.revision || elapsed(newest.time_ms, point) >= IDLE_INTERVAL)
-            || self.state.cursors.values().any(|cursor| cursor.written_bytes > 0)
+        let is_outdated = |newest: &ArchivePoint| {
+            data_version(newest) != data_version(point) || elapsed(newest.base.time_ms, point) >= IDLE_INTERVAL
+        };
+        newest.is_none_or(is_outdated) || self.state.cursors.values().any(|cursor| cursor.written_bytes > 0)
     }
 
-    fn is_copy_due(&self, point: &RestorePoint) -> bool {
+    fn is_copy_due(&self, point: &ArchivePoint) -> bool {
         let State { newest_copy, required_copies, periodic_copy, log_bytes, .. } = &self.state;
         // A single run also copies an idle cluster, which is how a damaged copy is replaced.
-        let is_wanted = newest_copy.revision != point.revision || self.settings.once;
+        let is_wanted = newest_copy.version != data_version(point) || self.settings.once;
         let is_old = is_wanted && elapsed(newest_copy.time_ms, point) >= self.settings.full_every;
         (is_old || *log_bytes > newest_copy.bytes.max(EARLY_COPY_BYTES))
             && required_copies.is_empty()
@@ -244,16 +249,16 @@ impl Archiver<'_> {
 
     /// Asks for snapshots, and fetches the logs up to their point.
     async fn open_copy(&mut self, before: &RestorePoint, shards: Vec<ShardId>) -> Result<FullCopy> {
-        let (point, frames) = self.client.until(TIMEOUT).archive_snapshot(&shards).await?;
+        let (point, frames): (ArchivePoint, _) = self.client.until(TIMEOUT).archive_snapshot(&shards).await?;
         let is_same =
-            point.shards.iter().map(|shard| shard.timeline).eq(before.shards.iter().map(|shard| shard.timeline));
+            point.base.shards.iter().map(|shard| shard.timeline).eq(before.shards.iter().map(|shard| shard.timeline));
         if !self.follow(&point).await? || !is_same {
             return Err(std::io::Error::other("the cluster changed while a full copy began").into());
         }
-        for shard in &point.shards {
+        for shard in &point.base.shards {
             self.state.cursors.entry(shard.timeline).or_insert_with(|| LogCursor::new(*shard));
         }
-        (self.report)(Event::Note(format!("taking a full copy at revision {}", point.revision)));
+        (self.report)(Event::Note(format!("taking a full copy at revision {}", point.base.revision)));
         self.copied_bytes = Arc::default();
         Ok(FullCopy { archive: self.archive.clone(), point, shards, frames, progress: self.copied_bytes.clone() })
     }
@@ -279,8 +284,9 @@ impl Archiver<'_> {
     pub(super) async fn publish(&mut self) -> Result<()> {
         let state = &mut self.state;
         while let Some(point) = state.pending.front().filter(|_| state.required_copies.is_empty()) {
-            let previous_ms = state.last.as_ref().map_or(0, |(_, last)| last.time_ms);
-            let object = self.archive.put_point(point.clone(), previous_ms, self.policy.record(point.time_ms)).await?;
+            let previous_ms = state.last.as_ref().map_or(0, |(_, last)| last.base.time_ms);
+            let object =
+                self.archive.put_point(point.clone(), previous_ms, self.policy.record(point.base.time_ms)).await?;
             state.last = Some(object).zip(state.pending.pop_front());
         }
         Ok(())
@@ -314,6 +320,6 @@ impl Archiver<'_> {
 }
 
 /// The distance, so that a clock that was set back delays nothing.
-fn elapsed(since_ms: u64, point: &RestorePoint) -> Duration {
-    Duration::from_millis(point.time_ms.abs_diff(since_ms))
+fn elapsed(since_ms: u64, point: &ArchivePoint) -> Duration {
+    Duration::from_millis(point.base.time_ms.abs_diff(since_ms))
 }

@@ -1,8 +1,11 @@
-//! Refuses a cluster that does not continue the archive.
+//! Compares restore points, and refuses a cluster that does not continue the archive.
+
+use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use crate::error::{ArchiveError, Result};
 use crate::storage::{Archive, Content, OWNER, Object, Timeline};
 use ddb_model::{RestorePoint, ShardId};
+use ddb_replication::{ArchivePoint, DatabaseRevision};
 
 fn subject(shard: ShardId) -> String {
     if shard == ddb_model::MAIN { "the cluster".into() } else { format!("shard {shard}") }
@@ -12,15 +15,33 @@ pub(super) fn rolled_back(shard: ShardId) -> ArchiveError {
     ArchiveError::OtherHistory(format!("{} has gone back to older data", subject(shard)))
 }
 
+/// A number that changes with the revision of any database, and with their list. With only `default`, it is the revision.
+pub(super) fn data_version(point: &ArchivePoint) -> u64 {
+    if point.databases.is_empty() {
+        return point.base.revision;
+    }
+    let mut hasher = Xxh3::with_seed(point.base.revision);
+    for DatabaseRevision { id, revision, dropped, .. } in &point.databases {
+        [u64::from(*id), *revision, u64::from(*dropped)].iter().for_each(|field| hasher.update(&field.to_le_bytes()));
+    }
+    hasher.digest()
+}
+
+fn has_lost_revisions(known: &ArchivePoint, now: &ArchivePoint) -> bool {
+    let is_behind =
+        |new: &DatabaseRevision| known.databases.iter().any(|old| old.id == new.id && new.revision < old.revision);
+    // With shards, the highest revision may have been that of a removed one.
+    !now.base.sharded && now.base.revision < known.base.revision || now.databases.iter().any(is_behind)
+}
+
 /// `now` must have been read after `known`.
-pub(super) fn check_continues(known: &RestorePoint, now: &RestorePoint) -> Result<()> {
-    for new in &now.shards {
-        let Some(old) = known.shards.iter().find(|old| old.shard == new.shard) else { continue };
+pub(super) fn check_continues(known: &ArchivePoint, now: &ArchivePoint) -> Result<()> {
+    let has_lost_revisions = has_lost_revisions(known, now);
+    for new in &now.base.shards {
+        let Some(old) = known.base.shards.iter().find(|old| old.shard == new.shard) else { continue };
         if old.timeline != new.timeline {
             return Err(ArchiveError::OtherHistory(format!("{} is another one, or was recovered", subject(new.shard))));
         }
-        // With shards, the highest revision may have been that of a removed one.
-        let has_lost_revisions = !now.sharded && now.revision < known.revision;
         if new.position.index < old.position.index || new.position.contradicts(&old.position) || has_lost_revisions {
             return Err(rolled_back(new.shard));
         }
@@ -35,7 +56,7 @@ pub(super) async fn claim(archive: &Archive, point: &RestorePoint) -> Result<u32
     if owners.is_empty() {
         // Archivers that start together agree on it, but equal paths on two machines are two archives.
         let host = archive.is_directory().then(|| rustix::system::uname().nodename().to_owned());
-        let id = xxhash_rust::xxh3::xxh3_64(format!("{host:?} {}", archive.location).as_bytes()) as u32;
+        let id = xxh3_64(format!("{host:?} {}", archive.location).as_bytes()) as u32;
         written.push(archive.put(Content::Owner { timeline, id }, b"ddb archive\n").await?);
         owners = [vec![(timeline, id)], list_owners(archive).await?].concat();
     }

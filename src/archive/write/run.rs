@@ -93,7 +93,7 @@ impl Archive {
             archiver.upload_rest().await?;
         }
         archiver.verify_end().await?;
-        archiver.state.last.map(|(_, point)| point).ok_or_else(|| ArchiveError::NotFound(self.location.clone()))
+        archiver.state.last.map(|(_, point)| point.base).ok_or_else(|| ArchiveError::NotFound(self.location.clone()))
     }
 }
 
@@ -245,7 +245,7 @@ impl Archiver<'_> {
 
     fn maintenance(&self) -> impl Future<Output = Maintenance> + use<> {
         let last = self.state.last.as_ref().map(|(object, _)| object.clone());
-        let now_ms = self.seen.as_ref().map_or(0, |seen| seen.time_ms);
+        let now_ms = self.seen.as_ref().map_or(0, |seen| seen.base.time_ms);
         Maintenance::run(self.archive.clone(), last, self.policy, now_ms)
     }
 

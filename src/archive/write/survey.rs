@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::error::Result;
 use crate::storage::{Archive, Content, CopyState, Coverage, FULL, LOG, Object, POINTS, Timeline};
 use ddb_model::{LogPosition, RestorePoint};
+use ddb_replication::ArchivePoint;
 
 /// More than the points between two hourly surveys, at an interval of one second.
 const NEWEST_POINTS: usize = 4_096;
@@ -49,8 +50,8 @@ impl Survey {
     }
 
     /// Moves a point to the ends of the stored logs, which a killed archiver leaves later. With `unbroken`, only without a gap.
-    pub(super) fn advanced(&self, mut point: RestorePoint, unbroken: bool) -> RestorePoint {
-        for shard in &mut point.shards {
+    pub(super) fn advanced(&self, mut point: ArchivePoint, unbroken: bool) -> ArchivePoint {
+        for shard in &mut point.base.shards {
             let reach = if unbroken { self.coverage.reach(shard.timeline, shard.position.index) } else { u64::MAX };
             let end =
                 self.log_ends.get(&shard.timeline).filter(|end| end.index > shard.position.index && end.index <= reach);
@@ -91,7 +92,7 @@ impl Survey {
         Ok(found)
     }
 
-    /// The copies that a point is restored from, with the time and revision of the oldest; or what it lacks.
+    /// The copies that a point is restored from, with the time and version of the oldest; or what it lacks.
     pub(super) fn base_of(&self, object: &Object) -> std::result::Result<CopyState, String> {
         let point = object.point().filter(|_| self.newest_points.last() >= Some(object));
         let point = point.ok_or_else(|| format!("object {} is missing", object.name()))?;

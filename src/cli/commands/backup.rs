@@ -6,13 +6,14 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::all_databases::{BackupDirectory, Report, named_databases, warn_of_left_out};
 use crate::context::Context;
 use crate::error::{CliError, exit, unreadable, unwritable, usage};
 use crate::print::{Layout, View, number, plural, text};
 use crate::process::signals::Unfinished;
 use crate::terminal::output;
 use ddb_backup::{BadBackup, Reader};
-use ddb_model::{BackupHeader, NEWEST_EDITION};
+use ddb_model::{BackupHeader, Code, DEFAULT_DATABASE, NEWEST_EDITION};
 
 /// How long the stream may be without data, unless a timeout is given.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -32,11 +33,12 @@ The file contains schemas, indexes and rows at one revision. It replaces an
 older file with the same name once it is complete. Its first line describes it:
 head -1 FILE. Without a quorum, --level stale saves the data of a single node.
 --timeout limits how long the transfer may make no progress; here it is 30s
-unless you set it.
+unless you set it. A backup has one database, and only that of default has the
+users. With --all-databases, each is saved at a moment of its own.
 
 Examples:
   ddb backup students.ddb
-  ddb backup /var/backups/monday.ddb
+  ddb backup --all-databases /var/backups/monday
   ddb backup - --table students,teachers | ssh backups 'cat > students.ddb'
   ddb backup check students.ddb";
 
@@ -54,12 +56,15 @@ Examples:
 pub(crate) struct Args {
     #[command(subcommand)]
     command: Option<Command>,
-    /// The file, or - for stdout
+    /// The file, or - for stdout; with --all-databases, a directory
     #[arg(required = true)]
     file: Option<String>,
     /// Only these tables, separated by commas
     #[arg(long, value_name = "TABLE", value_delimiter = ',')]
     table: Vec<String>,
+    /// Write NAME.ddb for each database
+    #[arg(long)]
+    all_databases: bool,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -77,9 +82,53 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         (Some(Command::Check { file }), _) => return check(&file, context),
         (None, file) => file.unwrap_or_default(),
     };
+    if args.all_databases {
+        return save_all(&BackupDirectory::open(&file)?, &args.table, context).await;
+    }
     refuse_terminal(&file)?;
-    let mut backup = context.client_for(STALL_TIMEOUT)?.backup(&args.table).await?;
-    let target = Target::open(&file)?;
+    let header = save(&file, &args.table, context).await?;
+    if context.cluster.database()?.is_none() {
+        // The backup is complete, whatever this request meets.
+        warn_of_left_out(&named_databases(&context.client()?).await.unwrap_or_default(), context);
+    }
+    let told = header_view(&header, &format!("backed up {} to {file}", what(&header)));
+    if is_stdout(&file) { Ok(()) } else { context.done(&told) }
+}
+
+/// A database that fails does not keep the later ones from being saved, unless the cluster is gone.
+async fn save_all(directory: &BackupDirectory, tables: &[String], context: &Context) -> Result<(), CliError> {
+    let named = named_databases(&context.client_for(STALL_TIMEOUT)?).await?;
+    directory.create()?;
+    let (mut report, mut failures) = (Report::new(), Vec::new());
+    for database in [DEFAULT_DATABASE].into_iter().chain(named.iter().map(String::as_str)) {
+        let file = directory.file(database);
+        match save(&file, tables, &context.in_database(database)).await {
+            Ok(header) => {
+                let sentence = format!("backed up {} to {file} (revision {})", what(&header), header.revision);
+                let counts = counts(&header);
+                report.add(database, header, counts, &sentence, context)?;
+            }
+            // It was dropped since it was listed.
+            Err(error) if error.has_code(Code::DatabaseNotFound) => {}
+            Err(error) => failures.push((database, error)),
+        }
+        if failures.last().is_some_and(|(_, error)| error.is_outage()) {
+            break;
+        }
+    }
+    let Some((database, error)) = failures.pop() else {
+        directory.warn_of_others(&report.databases(), context);
+        return report.finish(context);
+    };
+    for (database, error) in failures {
+        context.deferred_warnings.push(&format!("database \"{database}\" failed too: {error}"));
+    }
+    Err(report.failed(database, error, None, context))
+}
+
+async fn save(file: &str, tables: &[String], context: &Context) -> Result<BackupHeader, CliError> {
+    let mut backup = context.client_for(STALL_TIMEOUT)?.backup(tables).await?;
+    let target = Target::open(file)?;
     let header = target.fill(async || Ok(backup.next().await?), context).await?;
     if header.edition > NEWEST_EDITION {
         context.warn(&format!(
@@ -88,8 +137,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             header.edition, header.release
         ));
     }
-    let told = header_view(&header, &format!("backed up {} to {file}", what(&header)));
-    if is_stdout(&file) { Ok(()) } else { context.done(&told) }
+    Ok(header)
 }
 
 /// Whether a file is stdout, also under a name such as `/dev/stdout`. A summary there would damage the backup.
@@ -109,6 +157,11 @@ pub(super) fn refuse_terminal(file: &str) -> Result<(), CliError> {
 pub(crate) fn what(header: &BackupHeader) -> String {
     let tables = format!("{} with {}", plural(header.tables.len() as u64, "table"), plural(header.rows(), "row"));
     if header.users == 0 { tables } else { format!("{tables} and {}", plural(header.users, "user")) }
+}
+
+/// The revision, and the numbers of tables and rows.
+pub(super) fn counts(header: &BackupHeader) -> [u64; 3] {
+    [header.revision, header.tables.len() as u64, header.rows()]
 }
 
 pub(super) fn header_view(header: &BackupHeader, sentence: &str) -> View {
@@ -282,7 +335,8 @@ fn keep_newer(name: &Path, revision: u64) -> Result<Option<String>, CliError> {
     Ok(Some(format!("the replaced backup has revision {old}, the new one only {revision}; {fate} {}", kept.display())))
 }
 
-fn check(file: &str, context: &Context) -> Result<(), CliError> {
+/// Checks all of a backup.
+pub(super) fn read_whole(file: &str) -> Result<BackupHeader, CliError> {
     let mut source: Box<dyn Read> = match file {
         "-" => Box::new(io::stdin()),
         _ => Box::new(File::open(file).map_err(|error| unreadable(file, &error))?),
@@ -302,7 +356,11 @@ fn check(file: &str, context: &Context) -> Result<(), CliError> {
         }
         reader.check(&piece[..length]).map_err(bad)?;
     }
-    let header = reader.finish().map_err(bad)?;
+    reader.finish().map_err(bad)
+}
+
+fn check(file: &str, context: &Context) -> Result<(), CliError> {
+    let header = read_whole(file)?;
     let file = if file == "-" { "the backup" } else { file };
     let sentence =
         format!("{file} is complete: {} of cluster {}, made at {}", what(&header), header.cluster, header.time);

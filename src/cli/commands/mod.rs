@@ -1,5 +1,6 @@
 //! The commands: one file for each, with its arguments, its work and its output.
 
+mod all_databases;
 pub(crate) mod archive;
 pub(crate) mod auth;
 pub(crate) mod backup;

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use super::all_databases::{BackupDirectory, Report, named_databases};
+use super::archive::Extraction;
 use crate::context::{Context, warn};
 use crate::error::{CliError, unreadable, usage};
 use crate::print::{Layout, View, number, plural, text};
@@ -15,7 +17,7 @@ use crate::process::signals::Scratch;
 use crate::terminal::Progress;
 use ddb_backup::{ExtraObjects, Held, Reader};
 use ddb_client::{Client, Restore};
-use ddb_model::{BackupHeader, Failure, Restored, Table};
+use ddb_model::{BackupHeader, DEFAULT_DATABASE, Failure, Restored, RestoredFrom, Table};
 
 /// How long the node may accept no data, or not respond, unless a timeout is given.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -31,18 +33,23 @@ others stay, with a warning that says how to drop them. Restored rows have new
 revisions. --timeout limits how long the transfer may make no progress; here it
 is 30s unless you set it.
 
+Any backup fits any database, but only default takes its users. --all-databases
+restores one database after the other, and default last. If one fails, run it
+again with --replace.
+
 Examples:
   ddb restore students.ddb
   ddb restore students.ddb --table students --as students_old
   ddb restore students.ddb --table students --replace --yes
   ddb restore students.ddb --dry-run
+  ddb restore --all-databases /var/backups/monday
   ddb restore --archive s3://backups/shop --at 10m --replace --yes";
 
 /// Restore the tables of a backup, all or none.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// The backup, or - for stdin
+    /// The backup, or - for stdin; with --all-databases, a directory
     #[arg(required_unless_present = "archive", conflicts_with_all = ["archive", "at", "identity"])]
     file: Option<String>,
     /// Restore from this continuous archive instead: a directory, or s3://BUCKET/PATH
@@ -54,6 +61,9 @@ pub(crate) struct Args {
     /// The secret key of an encrypted archive
     #[arg(long, value_name = "FILE", requires = "archive")]
     identity: Option<PathBuf>,
+    /// Restore each database of the directory or the archive, and create those that are missing
+    #[arg(long)]
+    all_databases: bool,
     /// Restore only these tables, separated by commas
     #[arg(long, value_name = "TABLE")]
     table: Option<String>,
@@ -80,30 +90,146 @@ pub(crate) struct Args {
     yes: bool,
 }
 
-pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let Args { file, archive, at, identity, table, name, replace, no_ttl, shards, users, dry_run, yes } = args;
-    let scratch = archive.as_ref().map(|_| Scratch::new()).transpose()?;
-    let file = scratch
-        .as_ref()
-        .map_or(file.unwrap_or_default(), |scratch| scratch.path().join("backup").display().to_string());
-    if let Some(dest) = archive {
-        let header = super::archive::extract(&dest, at.as_deref(), identity, &file, context).await?;
-        context.note(&format!("extracted the archive as of {} (revision {})", header.time, header.revision));
+impl Args {
+    fn extraction(&self, context: &Context) -> Result<Option<Extraction>, CliError> {
+        let open = |dest| Extraction::new(dest, self.at.as_deref(), self.identity.clone(), self.all_databases, context);
+        self.archive.as_deref().map(open).transpose()
+    }
+
+    /// Refuses the backup of a moment that lacks a table of `--table`.
+    fn check_moment(&self, header: &BackupHeader) -> Result<(), Failure> {
+        let mut tables = self.table.iter().flat_map(|tables| tables.split(','));
         let unknown = |failure: Failure| failure.hint("it did not exist at that moment; choose another with --at");
-        table
-            .iter()
-            .flat_map(|tables| tables.split(','))
-            .try_for_each(|table| header.check_table(table))
-            .map_err(unknown)?;
+        tables.try_for_each(|table| header.check_table(table)).map_err(unknown)
+    }
+
+    /// Asks before tables are replaced. `place` may say where.
+    fn confirm(&self, is_whole: bool, place: &str, context: &Context) -> Result<(), CliError> {
+        if !self.replace || self.dry_run {
+            return Ok(());
+        }
+        let whom = self.table.as_ref().map_or("all tables that the backup has".into(), |table| {
+            format!("table {}", self.name.as_ref().unwrap_or(table))
+        });
+        let history = if is_whole { ", and erase the history of all tables" } else { "" };
+        context.confirm(&format!("replace {whom} by what was backed up{history}{place}"), self.yes)
+    }
+}
+
+/// The file for the backup of a moment.
+fn file_in(scratch: &Scratch) -> String {
+    scratch.path().join("backup").display().to_string()
+}
+
+fn is_in_default(context: &Context) -> Result<bool, CliError> {
+    Ok(context.cluster.database()?.is_none_or(|name| name == DEFAULT_DATABASE))
+}
+
+pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
+    if args.all_databases {
+        return restore_all(&args, context).await;
+    }
+    if args.users && !is_in_default(context)? {
+        let hint = "users belong to the whole cluster; leave out --users, or restore them with --database default";
+        return Err(usage("users can be restored only in database \"default\"", hint));
+    }
+    let scratch = args.archive.as_ref().map(|_| Scratch::new()).transpose()?;
+    let file = scratch.as_ref().map_or(args.file.clone().unwrap_or_default(), file_in);
+    if let Some(extraction) = args.extraction(context)? {
+        let header = extraction.write_selected(&file, context).await?;
+        context.note(&format!("extracted the archive as of {} (revision {})", header.time, header.revision));
+        args.check_moment(&header)?;
     } else if std::path::Path::new(&file).is_dir() || file.starts_with("s3://") {
         return Err(usage(
             "this is a directory or a bucket, not a backup",
-            "for a continuous archive, write: ddb restore --archive DEST",
+            "for a continuous archive, write: ddb restore --archive DEST; for a backup of each database, add --all-databases",
         ));
     }
+    let restored = restore_file(&args, &file, context).await?;
+    context.done(&result_view(&restored, args.dry_run))?;
+    note_left_out(&restored, args.dry_run, context)
+}
+
+/// Where the backups of all databases come from.
+enum Source {
+    Directory(BackupDirectory),
+    /// One backup at a time is written to the directory.
+    Archive(Box<Extraction>, Scratch),
+}
+
+impl Source {
+    async fn file(&mut self, database: &str, args: &Args, context: &Context) -> Result<String, CliError> {
+        match self {
+            Source::Directory(directory) => Ok(directory.file(database)),
+            Source::Archive(extraction, scratch) => {
+                let file = file_in(scratch);
+                // It is that of the previous database, or missing.
+                drop(std::fs::remove_file(&file));
+                args.check_moment(&extraction.write(database, &file, context).await?)?;
+                Ok(file)
+            }
+        }
+    }
+}
+
+/// `default` comes last, because its users may end the login with which the others are restored.
+async fn restore_all(args: &Args, context: &Context) -> Result<(), CliError> {
+    let (mut databases, mut source) = match args.extraction(context)? {
+        Some(mut extraction) => {
+            (extraction.databases(context).await?, Source::Archive(Box::new(extraction), Scratch::new()?))
+        }
+        None => {
+            let directory = BackupDirectory::open(args.file.as_deref().unwrap_or_default())?;
+            (directory.databases()?, Source::Directory(directory))
+        }
+    };
+    databases.sort_by_key(|name| name == DEFAULT_DATABASE);
+    let cluster = context.in_database(DEFAULT_DATABASE);
+    args.confirm(args.table.is_none(), &format!(", in each of the databases {}", databases.join(", ")), &cluster)?;
+    let (existing, mut report) = (named_databases(&cluster.client_for(STALL_TIMEOUT)?).await?, Report::new());
+    for database in &databases {
+        let (context, exists) =
+            (context.in_database(database), database == DEFAULT_DATABASE || existing.contains(database));
+        let attempt =
+            async { restore_database(args, &source.file(database, args, &context).await?, exists, &context).await };
+        let remedy = (!args.dry_run).then_some("to finish the job, run it again with --replace");
+        let restored = attempt.await.map_err(|error| report.failed(database, error, remedy, &context))?;
+        let counts = [restored.revision, restored.tables.len() as u64, restored.rows];
+        report.add(database, restored.clone(), counts, &sentence(&restored, args.dry_run), &context)?;
+        note_left_out(&restored, args.dry_run, &context)?;
+    }
+    report.finish(context)
+}
+
+/// Restores the selected database, which is created unless it `exists`.
+async fn restore_database(args: &Args, file: &str, exists: bool, context: &Context) -> Result<Restored, CliError> {
+    if let Some(database) = context.cluster.database()?.filter(|_| !exists) {
+        read_head(file, args.table.as_deref())?;
+        if args.dry_run {
+            context.note(&format!("database \"{database}\" would be created, so only its file is checked"));
+            return Ok(preview(args, super::backup::read_whole(file)?));
+        }
+        context.client_for(STALL_TIMEOUT)?.create_database(&database).await?;
+    }
+    restore_file(args, file, context).await
+}
+
+/// What a backup would restore in an empty named database.
+fn preview(args: &Args, header: BackupHeader) -> Restored {
+    let BackupHeader { cluster, revision, time, mut tables, .. } = header;
+    tables.retain(|own| args.table.as_ref().is_none_or(|names| names.split(',').any(|name| name == own.table)));
+    args.name.iter().zip(&mut tables).for_each(|(name, own)| own.table.clone_from(name));
+    let (rows, from) = (tables.iter().map(|own| own.rows).sum(), RestoredFrom { cluster, revision, time });
+    Restored { tables, rows, users: 0, users_left_out: 0, revision: 0, from }
+}
+
+async fn restore_file(args: &Args, file: &str, context: &Context) -> Result<Restored, CliError> {
+    let Args { table, name, replace, no_ttl, shards, dry_run, .. } = args;
+    let (replace, no_ttl, dry_run, has_users) = (*replace, *no_ttl, *dry_run, is_in_default(context)?);
+    let users = args.users && has_users;
     // A pipe can be read only once.
-    let is_file = std::fs::metadata(&file).is_ok_and(|about| about.is_file());
-    let (header, schemas) = is_file.then(|| read_head(&file, table.as_deref())).transpose()?.unzip();
+    let is_file = std::fs::metadata(file).is_ok_and(|about| about.is_file());
+    let (header, schemas) = is_file.then(|| read_head(file, table.as_deref())).transpose()?.unzip();
     let is_whole = table.is_none() && header.as_ref().is_none_or(|header| !header.partial);
     // With JSON, an early warning would join a later error object.
     let has_announced = match schemas {
@@ -112,17 +238,15 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
         _ => false,
     };
-    if replace && !dry_run {
-        let whom = table.as_ref().map_or("all tables that the backup has".into(), |table| {
-            format!("table {}", name.as_ref().unwrap_or(table))
-        });
-        let history = if is_whole { ", and erase the history of all tables" } else { "" };
-        context.confirm(&format!("replace {whom} by what was backed up{history}"), yes)?;
+    if !args.all_databases {
+        args.confirm(is_whole, "", context)?;
     }
-    let in_backup = header.filter(|_| table.is_none() && !users && !dry_run).map_or(0, |header| header.users);
+    let in_backup =
+        header.filter(|_| has_users && table.is_none() && !users && !dry_run).map_or(0, |header| header.users);
     if in_backup > 0 {
-        announce_left_out(in_backup, yes, context).await?;
+        announce_left_out(in_backup, args.yes, context).await?;
     }
+    let (table, name, shards) = (table.clone(), name.clone(), shards.clone());
     let restore = Restore { table, name, replace, dry_run, no_ttl, users, beside: false, shards };
     let mut client = context.client_for(STALL_TIMEOUT)?;
     if has_announced {
@@ -132,11 +256,14 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             }
         });
     }
-    let restored = send_with(&client, &restore, &file, context).await?;
-    context.done(&result_view(&restored, dry_run))?;
+    send_with(&client, &restore, file, context).await
+}
+
+fn note_left_out(restored: &Restored, dry_run: bool, context: &Context) -> Result<(), CliError> {
     if restored.users_left_out > 0 {
         let (users, verb) = (plural(restored.users_left_out, "user"), if dry_run { "would leave" } else { "left" });
-        context.note(&format!("{verb} out {users} and their tokens: the cluster has users already"));
+        let reason = if is_in_default(context)? { "the cluster has users already" } else { "only default has users" };
+        context.note(&format!("{verb} out {users} and their tokens: {reason}"));
     }
     Ok(())
 }
@@ -223,17 +350,22 @@ fn read_head(file: &str, table: Option<&str>) -> Result<(BackupHeader, Vec<Arc<T
     }
 }
 
-fn result_view(restored: &Restored, dry_run: bool) -> View {
+fn sentence(restored: &Restored, dry_run: bool) -> String {
     let Restored { tables, rows, users, revision, from, .. } = restored;
     let mut what = format!("{} with {}", plural(tables.len() as u64, "table"), plural(*rows, "row"));
     if *users > 0 {
         what += &format!(" and {}", plural(*users, "user"));
     }
-    let sentence = if dry_run {
+    if dry_run {
         format!("{what} would be restored, as of {}; nothing was written", from.time)
     } else {
         format!("restored {what}, as of {} (revision {revision})", from.time)
-    };
+    }
+}
+
+fn result_view(restored: &Restored, dry_run: bool) -> View {
     let row = |table: &ddb_model::TableRows| vec![text(&table.table), number(table.rows)];
-    View::list(&["table", "rows"], tables.iter().map(row).collect()).layout(Layout::Sentence(sentence)).json(restored)
+    View::list(&["table", "rows"], restored.tables.iter().map(row).collect())
+        .layout(Layout::Sentence(sentence(restored, dry_run)))
+        .json(restored)
 }

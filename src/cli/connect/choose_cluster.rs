@@ -24,6 +24,7 @@ use ddb_model::{DEFAULT_DATABASE, shell_word, without_scheme};
 pub(crate) const FAILED_DEMO: &str = "demo-failed://";
 
 /// Everything that may name the cluster of one command.
+#[derive(Clone)]
 pub(crate) struct ClusterChoice {
     /// From `-e` or `DDB_ENDPOINTS`.
     given: Vec<String>,
@@ -136,6 +137,11 @@ impl ClusterChoice {
         let config = self.config.as_ref().filter(|_| self.explicit.config);
         let config = config.map(|path| format!("--config {}", shell_word(&path.to_string_lossy())));
         cluster.into_iter().chain(config).collect()
+    }
+
+    /// Selects a database, whatever else names one.
+    pub(crate) fn select_database(&mut self, name: &str) {
+        self.database = DatabaseChoice::Option(name.into());
     }
 
     /// The nodes of the configuration, which may belong to another program unless it was named.

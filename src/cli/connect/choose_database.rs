@@ -9,6 +9,7 @@ use ddb_model::check_database_name;
 pub(crate) const VARIABLE: &str = "DDB_DATABASE";
 
 /// What names the database besides the addresses.
+#[derive(Clone)]
 pub(crate) enum DatabaseChoice {
     Option(String),
     Variable(String),

@@ -8,7 +8,7 @@ use super::export::Stream;
 use crate::error::ClientError;
 use crate::methods::Client;
 use crate::transport::Request;
-use ddb_model::{ArchiveConfirmation, Failure, LogPosition, RestorePoint, ShardId};
+use ddb_model::{ArchiveConfirmation, Failure, LogPosition, ShardId};
 
 const ARCHIVE: &str = "/v1/archive";
 
@@ -51,15 +51,15 @@ impl Client {
         Ok((head.map_err(|error| Failure::internal(format!("the answer is invalid: {error}")))?, frames))
     }
 
-    /// The current position of all shards.
-    pub async fn restore_point(&self) -> Result<RestorePoint, ClientError> {
+    /// The current position of all shards and databases.
+    pub async fn restore_point<P: DeserializeOwned>(&self) -> Result<P, ClientError> {
         let (point, mut frames) = self.frames("point", &[]).await?;
         // Only an answer that is read to its end leaves the connection for the next request.
         frames.stream.next().await.map(|_| point)
     }
 
-    /// The same, with the stores of these shards. An empty frame ends each store.
-    pub async fn archive_snapshot(&self, shards: &[ShardId]) -> Result<(RestorePoint, Frames), ClientError> {
+    /// The same, with the stores of these shards. An empty frame ends those of each shard.
+    pub async fn archive_snapshot<P: DeserializeOwned>(&self, shards: &[ShardId]) -> Result<(P, Frames), ClientError> {
         self.frames("snapshot", &[("of", shards.iter().map(ShardId::to_string).collect::<Vec<_>>().join(","))]).await
     }
 
@@ -76,10 +76,11 @@ impl Client {
         frames.stream.next().await.map(|_| (positions, entries))
     }
 
-    /// Tells the cluster how far an archive is.
+    /// Tells the cluster how far an archive is, for all databases.
     pub async fn confirm_archive(&self, confirmation: &ArchiveConfirmation) -> Result<(), ClientError> {
         let body = serde_json::to_vec(confirmation).map_err(|error| Failure::internal(error.to_string()))?;
-        self.call(&Request::write(Method::POST, ARCHIVE, body)).await.map(drop)
+        let request = Request::write(Method::POST, ARCHIVE, body).header("ddb-all-databases", "true".into());
+        self.call(&request).await.map(drop)
     }
 
     /// Makes the cluster stop expecting archivers.

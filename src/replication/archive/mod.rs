@@ -1,9 +1,12 @@
 //! The log as continuous archives get it and replay it, and the alarm about late ones.
 
 mod alarm;
+mod point;
 mod read_log;
 mod replay_log;
 
+pub use alarm::OUTDATED_ARCHIVER_INTERVAL;
+pub use point::{ArchivePoint, DatabaseRevision};
 pub use read_log::LogPage;
 pub use replay_log::{LogReplayer, ReplayTarget};
 

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::point::{DatabaseRevision, described_views};
 use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::log::io_error;
@@ -15,7 +16,7 @@ use crate::raft::read_marks;
 use crate::read::blocking::blocking;
 use ddb_config::Config;
 use ddb_model::{Code, Failure, LogPosition};
-use ddb_store::View;
+use ddb_store::StoreViews;
 
 /// A page ends with the entry that exceeds this size.
 const PAGE_BYTES: usize = 1 << 20;
@@ -64,12 +65,18 @@ impl Group {
         self.core.log_hold.max_bytes.store(config.archive_hold_mb << 20, Relaxed);
     }
 
-    /// The last entry that a view has applied.
-    pub async fn position_of(&self, view: View) -> Result<LogPosition, Failure> {
+    /// The views of all databases at one log index, and what the named ones show.
+    pub async fn archive_views(&self) -> Result<(StoreViews, Vec<DatabaseRevision>), Failure> {
+        let stores = self.core.stores.clone();
+        blocking(move || Ok(described_views(&stores))).await
+    }
+
+    /// The last entry that the views have applied.
+    pub async fn position_of(&self, views: StoreViews) -> Result<LogPosition, Failure> {
         let core = self.core.clone();
         let read = move || {
-            let index = read_marks(&view.marks())?.0.map_or(0, |applied| applied.index);
-            Ok(LogPosition { checksum: view.checksum().map_err(io_error)?, ..core.log_position(index)? })
+            let index = read_marks(&views.default.marks())?.0.map_or(0, |applied| applied.index);
+            Ok(LogPosition { checksum: views.checksum().map_err(io_error)?, ..core.log_position(index)? })
         };
         blocking(move || read().map_err(unreadable)).await
     }

@@ -1,4 +1,4 @@
-//! Applies archived log entries to a store, up to an index, a revision or a time.
+//! Applies archived log entries to the stores of all databases, up to an index, a revision or a time.
 
 use std::io;
 
@@ -7,12 +7,14 @@ use openraft::EntryPayload;
 use openraft::storage::RaftStateMachine as _;
 use tokio::sync::watch;
 
+use super::point::{DatabaseRevision, described_views};
 use crate::consistency::ReplicaHashes;
 use crate::log::io_error;
 use crate::raft::encoding::Encoded;
 use crate::raft::{Entry, read_marks};
 use crate::write::Applier;
-use ddb_store::{RaftMetadata, Store, StoreError, Stores};
+use ddb_model::DEFAULT_DATABASE;
+use ddb_store::{RaftMetadata, Store, StoreError, StoreViews, Stores};
 use ddb_world::BlockingHandle;
 
 /// The most entries between two checks whether a checkpoint is due.
@@ -21,32 +23,48 @@ const STEP_ENTRIES: usize = 256;
 /// Where a replay stops.
 #[derive(Clone, Copy)]
 pub enum ReplayTarget {
-    /// After the write with this revision.
+    /// After the write with this revision, in the replayer's database.
     Revision(u64),
     /// Before the first entry with a later time, in milliseconds since 1970.
     Time(u64),
 }
 
-/// Continues a store from a snapshot.
+/// Continues the stores from a snapshot.
 pub struct LogReplayer {
-    store: Store,
+    stores: Stores,
+    /// The name of the database whose revision can be a target.
+    database: String,
     applier: Applier,
     checkpoint: Option<BlockingHandle<Result<RaftMetadata, StoreError>>>,
     /// The last applied entry.
     pub index: u64,
     /// Its time, if it was replayed.
     pub time_ms: Option<u64>,
-    /// The revision before that entry, in a replay up to a revision.
-    pub previous_revision: u64,
+    /// In a replay up to a revision, that before this entry, unless the database was missing or dropped.
+    pub previous_revision: Option<u64>,
 }
 
 impl LogReplayer {
-    /// Begins after the last entry that the store has applied.
-    pub fn new(store: Store) -> io::Result<LogReplayer> {
-        let index = read_marks(&store.marks())?.0.map_or(0, |applied| applied.index);
-        let mut applier = Applier::new(0, Stores::new(store.clone()), watch::Sender::new(0), ReplicaHashes::default());
+    /// Begins after the last entry that the stores have applied.
+    pub fn new(stores: Stores, database: &str) -> io::Result<LogReplayer> {
+        let index = read_marks(&stores.default_store().marks())?.0.map_or(0, |applied| applied.index);
+        let mut applier = Applier::new(0, stores.clone(), watch::Sender::new(0), ReplicaHashes::default());
         applier.is_offline = true;
-        Ok(LogReplayer { store, applier, checkpoint: None, index, time_ms: None, previous_revision: 0 })
+        let database = database.into();
+        Ok(LogReplayer { stores, database, applier, checkpoint: None, index, time_ms: None, previous_revision: None })
+    }
+
+    /// The views of all databases, and what the named ones show.
+    pub fn views(&self) -> (StoreViews, Vec<DatabaseRevision>) {
+        described_views(&self.stores)
+    }
+
+    /// The store that has the database's name now, unless it is dropped.
+    fn target_store(&self) -> Option<Store> {
+        if self.database == DEFAULT_DATABASE {
+            return Some(self.stores.default_store().clone());
+        }
+        self.stores.get(self.stores.list().find(&self.database).ok()?.id).ok()
     }
 
     /// Applies the entries of pages up to index `to`, and skips those that it has. Returns whether it has reached `stop`.
@@ -65,10 +83,10 @@ impl LogReplayer {
             (self.index, self.time_ms) = (self.index + 1, time_ms.or(self.time_ms));
             step.push(entry);
             if let Some(ReplayTarget::Revision(last)) = stop {
-                self.previous_revision = self.store.view().revision();
-                self.store.stop_at(last);
+                let store = self.target_store().inspect(|store| store.stop_at(last));
+                self.previous_revision = store.map(|store| store.view().revision());
                 self.flush(&mut step).await?;
-                has_stopped = self.store.view().revision() >= last;
+                has_stopped = self.target_store().is_some_and(|store| store.view().revision() >= last);
             } else if step.len() == STEP_ENTRIES {
                 self.flush(&mut step).await?;
             }
@@ -78,7 +96,7 @@ impl LogReplayer {
 
     async fn flush(&mut self, step: &mut Vec<Entry>) -> io::Result<()> {
         if let Some(mut running) = self.checkpoint.take() {
-            let result = if self.store.checkpoint_pressure() >= 2.0 {
+            let result = if self.stores.checkpoint_pressure() >= 2.0 {
                 Some((&mut running).await)
             } else {
                 (&mut running).now_or_never()
@@ -87,9 +105,9 @@ impl LogReplayer {
                 Some(result) => drop(result.map_err(io_error)?.map_err(io_error)?),
                 None => self.checkpoint = Some(running),
             }
-        } else if self.store.checkpoint_pressure() >= 1.0 {
-            let store = self.store.clone();
-            self.checkpoint = Some(ddb_world::spawn_blocking(move || store.checkpoint()));
+        } else if self.stores.checkpoint_pressure() >= 1.0 {
+            let stores = self.stores.clone();
+            self.checkpoint = Some(ddb_world::spawn_blocking(move || stores.checkpoint()));
         }
         let entries: Vec<_> = step.drain(..).map(|entry| Ok((entry, None))).collect();
         self.applier.apply(stream::iter(entries)).await

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
+use super::extract::{Extraction, extract, extract_all};
 use super::read;
 use super::run::RunArgs;
-use crate::commands::backup::{header_view, is_stdout, refuse_terminal, what};
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::{Layout, View};
@@ -13,8 +13,8 @@ const EXAMPLES: &str = "\
 DEST is a directory, or s3://BUCKET/PATH, optionally with
 ?endpoint=https://HOST&region=REGION. The credentials for S3 are read from
 AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, and the default
-region from AWS_REGION. Unlike a backup, an archive holds the history and
-deleted data.
+region from AWS_REGION. An archive holds all databases, and unlike a backup also
+the history and deleted data.
 
 Examples:
   ddb archive run archive --once
@@ -22,7 +22,8 @@ Examples:
   ddb restore --archive archive --table students --as students_then";
 
 const LIST_EXAMPLES: &str = "\
-This needs neither a cluster nor a key. Only a gap divides periods.
+This needs neither a cluster nor a key. Only a gap divides periods. The
+revisions are those of the database default.
 
 Examples:
   ddb archive list archive
@@ -38,11 +39,13 @@ Examples:
   ddb archive check archive --full";
 
 const EXTRACT_EXAMPLES: &str = "\
-This needs no cluster, but space for the whole database in TMPDIR. The exit code
-is 8 if the archive lacks the moment.
+This needs no cluster, but space for all databases in TMPDIR. A revision is one
+of the selected database. The exit code is 8 if the archive lacks the moment,
+and 4 if the database was missing or dropped then.
 
 Examples:
   ddb archive extract archive last.ddb
+  ddb archive extract archive last --all-databases
   ddb archive extract s3://backups/shop before.ddb --at 2026-03-01T09:30:00Z";
 
 const FORGET_EXAMPLES: &str = "\
@@ -81,8 +84,11 @@ pub(crate) enum Command {
     Extract {
         /// A directory, or s3://BUCKET/PATH
         dest: String,
-        /// The file, or - for stdout
+        /// The file, or - for stdout; with --all-databases, a directory
         file: String,
+        /// Write NAME.ddb for each database of the moment
+        #[arg(long)]
+        all_databases: bool,
         /// A revision, a time, or a duration before now [default: the last moment]
         #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
         at: Option<String>,
@@ -104,15 +110,13 @@ pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliEr
         Command::Run(_) => Err(usage("an archiver cannot run within ddb shell", "start it as a command of its own")),
         Command::List { dest } => read::list(&dest, context).await,
         Command::Check { dest, full, identity } => read::check(&dest, full, identity, context).await,
-        Command::Extract { dest, file, at, identity } => {
-            refuse_terminal(&file)?;
-            let header = read::extract(&dest, at.as_deref(), identity, &file, context).await?;
-            let sentence = format!("extracted {} to {file}, as of {}", what(&header), header.time);
-            if !is_stdout(&file) {
-                return context.done(&header_view(&header, &sentence));
+        Command::Extract { dest, file, at, identity, all_databases } => {
+            let extraction = Extraction::new(&dest, at.as_deref(), identity, all_databases, context)?;
+            if all_databases {
+                extract_all(extraction, &file, context).await
+            } else {
+                extract(extraction, &file, context).await
             }
-            context.note(&format!("{sentence} (revision {})", header.revision));
-            Ok(())
         }
         Command::Forget { yes } => {
             context.confirm("stop holding the log for all archivers, and stop warning when they are late", yes)?;

@@ -1,22 +1,18 @@
-//! `ddb archive list`, `check` and `extract`, which need no cluster.
+//! `ddb archive list` and `check`, which need no cluster.
 
 use std::cell::RefCell;
 use std::path::PathBuf;
 
 use serde_json::json;
 
-use crate::arguments::moment;
-use crate::commands::backup::Target;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::print::{Layout, View, bytes, escape, number, plural, text};
+use crate::print::{Format, Layout, View, bytes, escape, number, plural, text};
 use crate::process::signals::Scratch;
 use crate::terminal::Progress;
-use crate::terminal::output::remark;
+use crate::terminal::output::{self, remark};
 use ddb_archive::{Access, Archive, Catalog, Keys, Period};
 use ddb_config::Config;
-use ddb_model::BackupHeader;
-use ddb_protocol::Moment;
 
 const REPAIR: &str = "to take a new full copy, run: ddb archive run DEST --once --full-every 1ms";
 
@@ -29,7 +25,7 @@ pub(super) fn retry_notes(context: &Context) -> fn(&str) {
 }
 
 /// Opens an archive for reading, within the cgroup's memory limit.
-fn open(dest: &str, identity: Option<PathBuf>, context: &Context) -> Result<Archive, CliError> {
+pub(super) fn open(dest: &str, identity: Option<PathBuf>, context: &Context) -> Result<Archive, CliError> {
     if let Some((bytes, cgroup)) = Config::cgroup_limit() {
         ddb_archive::set_memory_limit(usize::try_from(bytes).unwrap_or(usize::MAX), cgroup);
     }
@@ -37,14 +33,14 @@ fn open(dest: &str, identity: Option<PathBuf>, context: &Context) -> Result<Arch
 }
 
 /// Shows the current step until it is dropped.
-struct Steps(RefCell<Progress>);
+pub(super) struct Steps(RefCell<Progress>);
 
 impl Steps {
-    fn new(context: &Context) -> Steps {
+    pub(super) fn new(context: &Context) -> Steps {
         Steps(RefCell::new(Progress::new(context, None)))
     }
 
-    fn show(&self, step: &str, done: u64, total: u64) {
+    pub(super) fn show(&self, step: &str, done: u64, total: u64) {
         let of = if total > 0 { format!(" of {}", bytes(total)) } else { String::new() };
         self.0.borrow_mut().show(format!("{step}: {}{of}", bytes(done)), done);
     }
@@ -66,9 +62,21 @@ fn periods_view(catalog: &Catalog) -> View {
 }
 
 pub(super) async fn list(dest: &str, context: &Context) -> Result<(), CliError> {
-    let catalog = open(dest, None, context)?.catalog().await?;
+    let archive = open(dest, None, context)?;
+    let catalog = archive.catalog().await?;
     catalog.missing().first().iter().for_each(|missing| context.warn(&format!("{missing}; see ddb archive check")));
-    context.show(&periods_view(&catalog))
+    // The periods need only the names of objects.
+    let databases = archive.last_databases(&catalog).await;
+    let databases = databases.inspect_err(|error| context.warn(&format!("cannot name the databases: {error}"))).ok();
+    let document = json!({"periods": catalog.periods(), "bytes": catalog.bytes(), "databases": databases});
+    context.show(&periods_view(&catalog).json(&document))?;
+    let Some(names) = databases.filter(|names| !names.is_empty() && !context.format.is_json()) else { return Ok(()) };
+    let line = format!("the revisions are those of default; the last moment also has: {}", names.join(", "));
+    if context.format == Format::Table {
+        return output::result(&format!("{}\n", escape(&line)));
+    }
+    context.note(&line);
+    Ok(())
 }
 
 pub(super) async fn check(
@@ -96,35 +104,4 @@ pub(super) async fn check(
     let (count, size) = (plural(periods.len() as u64, "period"), bytes(catalog.bytes()));
     let sentence = format!("the archive is complete: {count} in {size}, up to {to} (revision {to_revision})");
     context.show(&periods_view(&catalog).layout(Layout::Sentence(sentence)))
-}
-
-/// Writes the backup of a moment to a file.
-pub(crate) async fn extract(
-    dest: &str,
-    at: Option<&str>,
-    identity: Option<PathBuf>,
-    file: &str,
-    context: &Context,
-) -> Result<BackupHeader, CliError> {
-    let moment = at.map(|at| Moment::parse(&moment(at)?)).transpose()?;
-    let archive = open(dest, identity, context)?;
-    let (scratch, steps, mut extracted, mut written) = (Scratch::new()?, Steps::new(context), None, 0);
-    // The file is opened first, so that a wrong name costs no replay.
-    let next = async || {
-        let backup = match &mut extracted {
-            Some(backup) => backup,
-            none => none.insert(
-                archive.extract(moment, scratch.path(), &|step, done, total| steps.show(step, done, total)).await?,
-            ),
-        };
-        backup.warnings.drain(..).for_each(|warning| context.warn(&warning));
-        match backup.earlier_point.take() {
-            Some(warning) if context.format.is_json() => context.deferred_warnings.push(&warning),
-            Some(warning) => context.warn(&warning),
-            None => {}
-        }
-        steps.show("writing the backup", written, 0);
-        Ok(backup.next_piece()?.inspect(|piece| written += piece.len() as u64))
-    };
-    Target::open(file)?.fill(next, context).await
 }

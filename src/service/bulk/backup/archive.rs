@@ -18,10 +18,10 @@ use ddb_model::{
     Actor, ArchiveConfirmation, ArchiveStep, Code, FIFTH_EDITION, Failure, MAX_ARCHIVES, Need, RestorePoint, ShardId,
     ShardPosition, Write,
 };
-use ddb_replication::LogPage;
+use ddb_replication::{ArchivePoint, LogPage, OUTDATED_ARCHIVER_INTERVAL};
 use ddb_secrets::sha256;
 use ddb_shards::{Chunks, NodeId, calls};
-use ddb_store::View;
+use ddb_store::StoreViews;
 
 /// How long other members, which may be restarting, are asked for entries that this node has purged.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(8);
@@ -49,7 +49,7 @@ fn json_frame(value: &impl serde::Serialize) -> Result<Vec<u8>, Failure> {
 
 #[doc(hidden)]
 impl Session {
-    /// The current restore point, and the stores of these shards at that point. An empty frame ends each store.
+    /// The current restore point, and the stores of these shards at that point. An empty frame ends those of each shard.
     #[crate::boxed]
     pub async fn archive_snapshot(&self, wanted: &BTreeSet<ShardId>, deadline: Instant) -> Result<ByteStream, Failure> {
         let (memory, group) = (self.service.node.answers.stream_tables()?, self.group());
@@ -59,8 +59,10 @@ impl Session {
             slot = COPIES.acquire_by(deadline, "full copies").await?;
             group.flush_before_long_view().await;
         }
-        let view = self.read_latest(deadline).await?.whole(Need::Archive)?;
-        let (mut revision, sharded, mut parts) = (view.revision(), view.shard().is_some(), Vec::new());
+        self.read_latest(deadline).await?.check(Need::Archive)?;
+        let (views, databases) = group.archive_views().await?;
+        let (mut revision, sharded, mut parts) =
+            (views.default.revision(), views.default.shard().is_some(), Vec::new());
         if sharded {
             let snapshot =
                 Arc::new(self.service.shards.snapshot(|map| Ok(map.active().collect()), false, deadline).await?);
@@ -70,18 +72,12 @@ impl Session {
             }
             revision = snapshot.revision;
         } else {
-            let (position, chunks) = self.export_store(view).await?;
+            let (position, chunks) = self.export_stores(views).await?;
             parts.push((position, local_chunks(chunks)));
         }
         let (cluster, shards) = (group.config().cluster.clone(), parts.iter().map(|(position, _)| *position).collect());
-        let mut frames = stream::iter([json_frame(&RestorePoint {
-            cluster,
-            time_ms: group.leaders_time_ms(),
-            revision,
-            sharded,
-            shards,
-        })])
-        .boxed();
+        let base = RestorePoint { cluster, time_ms: group.leaders_time_ms(), revision, sharded, shards };
+        let mut frames = stream::iter([json_frame(&ArchivePoint { base, databases })]).boxed();
         for (_, chunks) in parts.into_iter().filter(|(position, _)| wanted.contains(&position.shard)) {
             frames = frames.chain(chunks.map(|chunk| Ok(frame(&chunk?)))).chain(stream::iter([Ok(frame(&[]))])).boxed();
         }
@@ -93,23 +89,24 @@ impl Session {
             .boxed())
     }
 
-    async fn export_store(&self, view: View) -> Result<(ShardPosition, Chunks), Failure> {
+    async fn export_stores(&self, views: StoreViews) -> Result<(ShardPosition, Chunks), Failure> {
         let group = self.group().clone();
         let id = group.random_id().ok_or_else(|| Failure::new(Code::NoLeader, "the cluster is still forming"))?;
         // The id itself stays private: without a cluster key it admits peers.
         let [a, b, c, d, ..] = sha256(&[b"ddb timeline", id.as_bytes()]);
         let position = ShardPosition {
-            shard: view.shard_id(),
+            shard: views.default.shard_id(),
             timeline: u32::from_be_bytes([a, b, c, d]),
-            position: group.position_of(view.clone()).await?,
+            position: group.position_of(views.clone()).await?,
         };
-        Ok((position, Box::new(view.export().map(move |chunk| chunk.map_err(read_error(&group))))))
+        Ok((position, Box::new(views.export().map(move |chunk| chunk.map_err(read_error(&group))))))
     }
 
     pub(crate) async fn open_store(&self, OpenStore { token, actor }: OpenStore) -> Result<ShardPosition, Failure> {
         let shards = &self.service.shards;
         let view = shards.kept_view(token)?.seen_by(&self.on_behalf_of(actor).requester)?.whole(Need::Archive)?;
-        let (position, chunks) = self.export_store(view).await?;
+        // A cluster with shards has no named databases.
+        let (position, chunks) = self.export_stores(StoreViews { default: view, named: Vec::new() }).await?;
         shards.keep_stream(token, 0, chunks).map(|()| position)
     }
 
@@ -152,6 +149,15 @@ impl Session {
             }
         }
         Ok(page)
+    }
+
+    /// What to record of an archiver's report. One that does not know of named databases is never current beside them.
+    pub fn judge_confirmation(&self, confirmation: ArchiveConfirmation, knows_databases: bool) -> ArchiveConfirmation {
+        if knows_databases || self.group().list_databases().databases.is_empty() {
+            // Only an outdated one gets that interval.
+            return ArchiveConfirmation { interval_ms: confirmation.interval_ms.max(1), ..confirmation };
+        }
+        ArchiveConfirmation { interval_ms: OUTDATED_ARCHIVER_INTERVAL, current_ms: None, ..confirmation }
     }
 
     /// Records how far an archive is, in each shard that it names. `None` forgets all archives.

@@ -1,0 +1,183 @@
+//! What `backup`, `restore` and `archive extract` share for `--all-databases`: a directory with a backup of each database, and
+//! the report of a command that handles one after the other.
+
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+
+use crate::context::Context;
+use crate::error::{CliError, unreadable, unwritable, usage};
+use crate::print::{Format, Layout, View, number, text};
+use ddb_client::Client;
+use ddb_model::{Code, DEFAULT_DATABASE, check_database_name};
+
+const SUFFIX: &str = ".ddb";
+
+impl Context {
+    /// The same command for another database.
+    pub(super) fn in_database(&self, name: &str) -> Context {
+        let mut context = self.clone();
+        context.cluster.select_database(name);
+        context
+    }
+}
+
+/// The named databases of a cluster, without the dropped ones.
+pub(super) async fn named_databases(client: &Client) -> Result<Vec<String>, CliError> {
+    let databases = match client.databases().await {
+        // Releases up to 0.6 lack the route.
+        Err(error) if error.has_code(Code::NotFound) => Vec::new(),
+        result => result?,
+    };
+    let in_use = databases.into_iter().filter(|database| database.dropped.is_none());
+    Ok(in_use.map(|database| database.name).filter(|name| name != DEFAULT_DATABASE).collect())
+}
+
+/// Warns of each of these named databases, for a command that has selected none.
+pub(super) fn warn_of_left_out(databases: &[String], context: &Context) {
+    for name in databases {
+        let warning = format!("database \"{name}\" is left out; add --all-databases, or choose one with --database");
+        if context.format.is_json() { context.deferred_warnings.push(&warning) } else { context.warn(&warning) }
+    }
+}
+
+/// A directory with the file `NAME.ddb` for each database.
+pub(super) struct BackupDirectory(PathBuf);
+
+impl BackupDirectory {
+    pub(super) fn open(path: &str) -> Result<BackupDirectory, CliError> {
+        if path == "-" || Path::new(path).metadata().is_ok_and(|about| !about.is_dir()) {
+            return Err(usage(
+                format!("--all-databases needs a directory, and \"{path}\" is none"),
+                "each database has a file of its own; for a single one, leave out --all-databases",
+            ));
+        }
+        Ok(BackupDirectory(path.into()))
+    }
+
+    /// Creates it if it is missing. Like its files, it is then only for its owner.
+    pub(super) fn create(&self) -> Result<(), CliError> {
+        DirBuilder::new().recursive(true).mode(0o700).create(&self.0).map_err(|error| unwritable(&self.0, &error))
+    }
+
+    pub(super) fn file(&self, database: &str) -> String {
+        self.0.join(format!("{database}{SUFFIX}")).display().to_string()
+    }
+
+    /// The names of its backups without their suffix, sorted.
+    fn names(&self) -> std::io::Result<Vec<String>> {
+        let mut names = Vec::new();
+        for entry in std::fs::read_dir(&self.0)? {
+            let name = entry?.file_name().to_string_lossy().into_owned();
+            names.extend(name.strip_suffix(SUFFIX).filter(|name| !name.starts_with('.')).map(String::from));
+        }
+        names.sort();
+        Ok(names)
+    }
+
+    /// The databases of which it has a backup.
+    pub(super) fn databases(&self) -> Result<Vec<String>, CliError> {
+        let path = self.0.display().to_string();
+        let names = self.names().map_err(|error| unreadable(&path, &error))?;
+        if let Some(name) = names.iter().find(|name| check_database_name(name).is_err()) {
+            let message = format!("\"{}\" does not have the name of a database", self.file(name));
+            return Err(usage(message, "rename it, or move it out of the directory"));
+        }
+        if names.is_empty() {
+            let message = format!("there is no backup NAME{SUFFIX} in \"{path}\"");
+            return Err(usage(message, "for a continuous archive, write: ddb restore --all-databases --archive DEST"));
+        }
+        Ok(names)
+    }
+
+    /// Warns of the backups that were not just written. They stay, because they may be the last ones of their databases.
+    pub(super) fn warn_of_others(&self, written: &[String], context: &Context) {
+        for name in self.names().unwrap_or_default().iter().filter(|name| !written.contains(name)) {
+            let file = self.file(name);
+            context.warn(&format!("\"{file}\" is left from before, and restore --all-databases would restore it too"));
+        }
+    }
+}
+
+/// The usual result of a command, for one of the databases.
+#[derive(Serialize)]
+struct Done<T> {
+    database: String,
+    #[serde(flatten)]
+    result: T,
+}
+
+/// The databases that are done. A person sees each at once, and a program all at the end.
+pub(super) struct Report<T> {
+    done: Vec<Done<T>>,
+    rows: Vec<Vec<ddb_model::Value>>,
+}
+
+impl<T: Serialize> Report<T> {
+    pub(super) fn new() -> Report<T> {
+        Report { done: Vec::new(), rows: Vec::new() }
+    }
+
+    /// `counts` are the revision, and the numbers of tables and rows.
+    pub(super) fn add(
+        &mut self,
+        database: &str,
+        result: T,
+        counts: [u64; 3],
+        sentence: &str,
+        context: &Context,
+    ) -> Result<(), CliError> {
+        self.done.push(Done { database: database.into(), result });
+        self.rows.push([text(database)].into_iter().chain(counts.map(number)).collect());
+        if context.format != Format::Table {
+            return Ok(());
+        }
+        context.done(&View::default().layout(Layout::Sentence(format!("{database}: {sentence}"))))
+    }
+
+    pub(super) fn databases(&self) -> Vec<String> {
+        self.done.iter().map(|done| done.database.clone()).collect()
+    }
+
+    pub(super) fn finish(self, context: &Context) -> Result<(), CliError> {
+        let view = View::list(&["database", "revision", "tables", "rows"], self.rows);
+        match context.format {
+            Format::Table => Ok(()),
+            Format::Json => context.done(&view.json(&self.done)),
+            _ => context.done(&view),
+        }
+    }
+
+    /// The error of one database, which also names those that are done. `remedy` says how to do the rest.
+    pub(super) fn failed(&self, database: &str, error: CliError, remedy: Option<&str>, context: &Context) -> CliError {
+        let done = match self.databases().join(", ") {
+            names if names.is_empty() => "none is done".into(),
+            names => format!("done: {names}"),
+        };
+        let summary = format!("database \"{database}\" failed, {done}");
+        let with_summary = |message: String| format!("{message} ({summary})");
+        let with_remedy = |hint: Option<String>| match (hint, remedy) {
+            (Some(hint), Some(remedy)) => Some(format!("{hint}; {remedy}")),
+            (hint, remedy) => hint.or(remedy.map(String::from)),
+        };
+        match error {
+            CliError::Usage { message, hint } => {
+                CliError::Usage { message: with_summary(message), hint: with_remedy(hint) }
+            }
+            CliError::Result { exit, message } => CliError::Result { exit, message: with_summary(message) },
+            error => {
+                let mut is_told = false;
+                let error = error.map_failure(|failure| {
+                    failure.message = with_summary(std::mem::take(&mut failure.message));
+                    (failure.hint, is_told) = (with_remedy(failure.hint.take()), true);
+                });
+                if !is_told {
+                    context.warn(&with_remedy(Some(summary)).unwrap_or_default());
+                }
+                error
+            }
+        }
+    }
+}
