@@ -32,7 +32,7 @@ impl GroupState {
     fn repair_hint(&self, node: u64, others: &BTreeSet<u64>) -> String {
         let backup = |id: &u64| {
             let address = self.configured(self.network.book().disk(*id)).0;
-            format!("ddb -e {address} backup node-{id}.ddb --level stale")
+            format!("ddb -e {address} backup {} --level stale", self.backup_arguments(*id))
         };
         let backups: Vec<String> = [&node].into_iter().chain(others).map(backup).collect();
         let rest: BTreeSet<u64> = self.voting_nodes().into_iter().flatten().filter(|id| *id != node).collect();

@@ -33,12 +33,21 @@ impl GroupState {
         }
     }
 
+    /// The arguments of `ddb backup` and `ddb restore` in a hint that saves all data of a node.
+    pub(crate) fn backup_arguments(&self, node: u64) -> String {
+        match self.stores.list().databases.is_empty() {
+            true => format!("node-{node}.ddb"),
+            false => format!("--all-databases node-{node}"),
+        }
+    }
+
     pub(super) fn lost_files_alarm(&self) -> Cause {
         let (id, address) = (self.id, self.configured(self.disk()).0);
+        let backup = self.backup_arguments(id);
         let hint = format!(
-            "save its rows before any restart: ddb -e {address} backup node-{id}.ddb --level stale. Then restart it. If \
+            "save its rows before any restart: ddb -e {address} backup {backup} --level stale. Then restart it. If \
              it is empty and most nodes have their data, run: ddb node replace {id}. If most are empty, ddb status names \
-             the way to recover. If all are, use the backup with the highest revision: ddb restore node-{id}.ddb"
+             the way to recover. If all are, use the backup with the highest revision: ddb restore {backup}"
         );
         Cause::new(FILES_LOST, id, format!("the data directory of node {id} was deleted or replaced"), hint)
     }
