@@ -135,6 +135,28 @@ killed_archivers() {
     assert_complete 1
 }
 
+# The copies and the log also come from a node that got its databases in a snapshot.
+databases() {
+    export DDB_SNAPSHOT_ENTRIES=10
+    start_cluster
+    write_rows 1 1
+    start_archiving
+    for name in blog shop; do
+        ddb database create "$name" -q >/dev/null
+        DDB_DATABASE=$name write_rows 40 90000
+    done
+    ddb --database blog backup blog.ddb -q
+    ddb database drop blog --yes -q
+    replace_node 1
+    DDB_DATABASE=shop write_rows 40 100
+    once --full-every 1ms -e "${urls[1]}"
+    DDB_DATABASE=shop write_rows 5 100
+    ddb --database shop backup shop.ddb -q
+    assert_complete 1
+    equals shop.ddb --database shop
+    equals blog.ddb --database blog --at 41
+}
+
 held_log() {
     export DDB_SNAPSHOT_ENTRIES=10
     start_cluster

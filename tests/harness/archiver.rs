@@ -1,4 +1,4 @@
-//! An archiver beside a test, and backups of random moments, with which its archive is compared at the end.
+//! An archiver beside a test, and backups of random databases and moments, with which its archive is compared at the end.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -18,7 +18,8 @@ pub(crate) struct Archiver {
     directory: PathBuf,
     child: Child,
     stop: oneshot::Sender<()>,
-    backups: JoinHandle<Vec<Vec<u8>>>,
+    /// Each with its database.
+    backups: JoinHandle<Vec<(String, Vec<u8>)>>,
 }
 
 fn command(directory: &Path, words: &str) -> Command {
@@ -30,6 +31,17 @@ fn command(directory: &Path, words: &str) -> Command {
 async fn stdout(directory: &Path, words: &str) -> Result<Vec<u8>, String> {
     let output = command(directory, words).output().await.expect("ddb runs");
     if output.status.success() { Ok(output.stdout) } else { Err(String::from_utf8_lossy(&output.stderr).into()) }
+}
+
+async fn databases(directory: &Path) -> Result<Vec<String>, String> {
+    let names = stdout(directory, "database list --keys-only --timeout 3s").await?;
+    Ok(String::from_utf8_lossy(&names).lines().map(String::from).collect())
+}
+
+async fn random_backup(directory: &Path) -> Result<(String, Vec<u8>), String> {
+    let database = databases(directory).await?.choose(&mut rand::rng()).expect("default").clone();
+    let backup = stdout(directory, &format!("--database {database} backup - --timeout 3s")).await?;
+    Ok((database, backup))
 }
 
 /// The revision and the contents of a backup. Reserving ids takes no revision, so the highest ones are left out.
@@ -65,39 +77,48 @@ impl Archiver {
             let mut backups = Vec::new();
             while tokio::time::timeout(Duration::from_millis(rand::random_range(0..1_000)), &mut stopped).await.is_err()
             {
-                backups.extend(stdout(&own, "backup - --timeout 3s").await);
+                backups.extend(random_backup(&own).await);
             }
             backups
         });
         Archiver { directory, child, stop, backups }
     }
 
-    /// Stops it, and compares the last backup and up to `count` others. Returns the number of periods.
+    /// Stops it, and compares the last backup of each database and up to `count` others. Returns the number of periods.
     pub(crate) async fn finish(self, count: usize) -> usize {
         let Archiver { directory, mut child, stop, backups } = self;
         let run = async |words: &str| stdout(&directory, words).await.expect(words);
         drop(stop);
-        let (mut backups, last) = (backups.await.expect("the backups"), run("backup -").await);
+        let (mut backups, mut last) = (backups.await.expect("the backups"), Vec::new());
+        for database in eventually("the databases", async || databases(&directory).await.ok()).await {
+            last.push((database.clone(), run(&format!("--database {database} backup -")).await));
+        }
         let pid = child.id().and_then(|pid| Pid::from_raw(pid as i32)).expect("a process");
         kill_process(pid, Signal::TERM).expect("a signal");
         assert!(child.wait().await.expect("an exit").success());
         let list: Value = serde_json::from_slice(&run("archive list archive -o json").await).expect("JSON");
         let periods = list["periods"].as_array().expect("periods");
-        backups.retain(|backup| {
+        backups.retain(|(database, backup)| {
+            if database != "default" {
+                // The periods do not say which of its revisions a gap has.
+                return periods.len() == 1;
+            }
             let revision = Some(contents(backup).0);
             periods
                 .iter()
                 .any(|period| (period["from_revision"].as_u64()..=period["to_revision"].as_u64()).contains(&revision))
         });
-        let chosen: Vec<_> = backups.choose_multiple(&mut rand::rng(), count).chain([&last]).collect();
+        let chosen: Vec<_> = backups.choose_multiple(&mut rand::rng(), count).chain(&last).collect();
         crate::harness::remark(&format!(
             "comparing {} moments of {} periods with their backups",
             chosen.len(),
             periods.len()
         ));
-        for (revision, expected) in chosen.into_iter().map(|backup| contents(backup)) {
-            let (reached, found) = contents(&run(&format!("archive extract archive - --at {revision}")).await);
-            assert_eq!(found.iter().zip(&expected).find(|(a, b)| a != b), None, "at revision {revision}");
+        for (database, backup) in chosen {
+            let (revision, expected) = contents(backup);
+            let extracted = run(&format!("--database {database} archive extract archive - --at {revision}")).await;
+            let (reached, found) = contents(&extracted);
+            assert_eq!(found.iter().zip(&expected).find(|(a, b)| a != b), None, "{database} at revision {revision}");
             assert_eq!((reached, found.len()), (revision, expected.len()));
         }
         run("archive check archive --full").await;

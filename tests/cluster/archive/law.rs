@@ -36,6 +36,8 @@ struct Moment {
 
 struct Scenario {
     cluster: Cluster,
+    /// The one that is written and restored.
+    database: &'static str,
     clock: Vec<String>,
     random: SmallRng,
     now: Moment,
@@ -61,7 +63,8 @@ impl Scenario {
     }
 
     async fn sql(&mut self, query: &str) {
-        self.cluster.post(1, "/v1/sql?timeout=19s", json!({"query": query, "write": true})).await.expect(200);
+        let path = format!("/db/{}/v1/sql?timeout=19s", self.database);
+        self.cluster.post(1, &path, json!({"query": query, "write": true})).await.expect(200);
         self.now.revision += 1;
     }
 
@@ -70,8 +73,8 @@ impl Scenario {
     }
 
     async fn is_restorable(&self, moment: Moment, identity: &str) -> bool {
-        let output =
-            self.output(&format!("archive extract archive - --at {} --identity {identity}", moment.revision)).await;
+        let options = format!("--database {} --at {} --identity {identity}", self.database, moment.revision);
+        let output = self.output(&format!("archive extract archive - {options}")).await;
         if output.status.code() == Some(8) {
             return false;
         }
@@ -143,7 +146,8 @@ impl Scenario {
     /// Checks the moment that a run has reported, and repairs damage as the manual says.
     async fn check_report(&mut self, output: Output, identity: &str) {
         assert!(output.status.success(), "{output:?}");
-        assert_eq!(serde_json::from_slice::<Value>(&output.stdout).unwrap()["revision"], self.now.revision);
+        let default_revision = if self.database == "default" { self.now.revision } else { 0 };
+        assert_eq!(serde_json::from_slice::<Value>(&output.stdout).unwrap()["revision"], default_revision);
         if !self.is_restorable(self.now, identity).await {
             let check = String::from_utf8(self.output("archive check archive").await.stderr).unwrap();
             let is_named =
@@ -173,11 +177,8 @@ impl Scenario {
         lines.next_line().await.unwrap();
         for _ in 0..self.random.random_range(0..3) {
             self.insert().await;
-            let field = format!("-{:08x}-", self.now.revision);
-            let has_revision = |path: &PathBuf| {
-                let name = path.file_name().unwrap().to_string_lossy();
-                name.trim_start_matches(|own| own != '-').starts_with(&field)
-            };
+            let field = format!("\"revision\":{},", self.now.revision);
+            let has_revision = |path: &PathBuf| fs::read_to_string(path).is_ok_and(|point| point.contains(&field));
             eventually("an upload", async || self.objects("points").iter().any(has_revision).then_some(())).await;
         }
         let is_broken = self.random.random_bool(0.4);
@@ -222,11 +223,15 @@ impl Scenario {
 }
 
 #[expect(clippy::print_stderr, reason = "a failed test shows its seed")]
-async fn run(seed: u64, steps: usize) {
+async fn run(seed: u64, database: &'static str, steps: usize) {
     let Some((cluster, clock)) = start_with_clock().await else { return };
-    eprintln!("SEED={seed}");
+    eprintln!("SEED={seed} in {database}");
+    if database != "default" {
+        cluster.post(1, "/v1/databases", json!({"name": database})).await.expect(201);
+    }
     let mut scenario = Scenario {
         cluster,
+        database,
         clock,
         random: SmallRng::seed_from_u64(seed),
         now: Moment { day: 0, revision: 0 },
@@ -247,7 +252,7 @@ async fn run(seed: u64, steps: usize) {
 
 #[tokio::test]
 async fn reported_moments_stay_restorable() {
-    run(1, 4).await;
+    run(1, "default", 4).await;
 }
 
 /// `SEED` is the first seed, and `SEEDS` their number.
@@ -257,6 +262,7 @@ async fn reported_moments_stay_restorable_in_long_runs() {
     let number = |name, default: u64| std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default);
     let first = number("SEED", 2);
     for seed in first..first + number("SEEDS", 1) {
-        run(seed, 16).await;
+        run(seed, "default", 16).await;
+        run(seed, "shop", 16).await;
     }
 }

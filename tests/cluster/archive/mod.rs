@@ -1,6 +1,17 @@
 //! Continuous archives in directories. `make archive` has the tests with S3, and those that take long.
 
+/// Tests that each run a function of their module's `SCRIPTS` on one node.
+macro_rules! scenarios {
+    ($($function:ident),*) => {$(
+        #[tokio::test]
+        async fn $function() {
+            run_scripts(&Cluster::start(1).await, SCRIPTS, stringify!($function));
+        }
+    )*};
+}
+
 pub(crate) mod clock;
+mod databases;
 mod keys;
 mod law;
 mod s3;
@@ -21,15 +32,6 @@ const SCRIPTS: &[&str] = &[
     "../archive/going_back",
     "../archive/moments",
 ];
-
-macro_rules! scenarios {
-    ($($function:ident),*) => {$(
-        #[tokio::test]
-        async fn $function() {
-            run_scripts(&Cluster::start(1).await, SCRIPTS, stringify!($function));
-        }
-    )*};
-}
 
 scenarios!(
     moment_is_restored_by_revision_or_time,
@@ -104,10 +106,22 @@ async fn moments_of_the_mixed_workload_equal_their_backups() {
     let mut cluster = Cluster::start_with(3, json!({"snapshot_entries": 30})).await;
     let archiver = Archiver::start(&cluster).await;
     let workload = Background::start(1, Release::Current, cluster.urls());
+    // Named databases are written in between, with a table of the workload's name.
+    let write = |cluster: &Cluster| {
+        for name in ["blog", "shop"] {
+            let sql = "CREATE TABLE IF NOT EXISTS mixed_0 (body); INSERT INTO mixed_0 VALUES (randomblob(9))";
+            cluster.run(&["--database", name, "--timeout", "1m", "sql", "--write", sql], 0);
+        }
+    };
+    cluster.type_in("database create blog", 0);
+    cluster.type_in("database create shop", 0);
     for node in cluster.ids() {
+        write(&cluster);
         workload.await_steps(40).await;
+        write(&cluster);
         cluster.kill(node);
         workload.await_steps(20).await;
+        write(&cluster);
         cluster.spawn(node);
     }
     workload.finish().unwrap();

@@ -1,0 +1,70 @@
+//! Archives and backups of a cluster with named databases.
+
+use std::fs;
+
+use serde_json::json;
+
+use crate::applications::run_scripts;
+use crate::harness::{Cluster, eventually};
+use crate::operating::divergence::commands;
+use crate::operating::health::await_alarm;
+
+const SCRIPTS: &[&str] = &["../archive/helpers", "../archive/databases"];
+
+scenarios!(
+    moments_of_each_database_equal_their_backups,
+    dropped_and_purged_databases_keep_their_past,
+    archiver_follows_writes_to_a_named_database_alone,
+    databases_that_are_left_out_get_a_warning,
+    any_backup_fits_any_database,
+    failed_restore_of_all_databases_is_finished_with_replace
+);
+
+/// Starts the only node again, with an empty directory.
+async fn lose_node(cluster: &mut Cluster) {
+    cluster.kill(1);
+    drop(fs::remove_dir_all(cluster.data(1)));
+    cluster.spawn(1);
+    cluster.leader().await;
+}
+
+#[tokio::test]
+async fn one_restore_brings_back_all_databases_and_users() {
+    let mut cluster = Cluster::start(1).await;
+    run_scripts(&cluster, SCRIPTS, "save_all_with_logins");
+    for source in ["all", "--archive archive"] {
+        lose_node(&mut cluster).await;
+        run_scripts(&cluster, SCRIPTS, &format!("restore_all_with_logins {source}"));
+    }
+}
+
+#[tokio::test]
+async fn hint_of_lost_files_saves_every_database() {
+    let mut cluster = Cluster::start(1).await;
+    run_scripts(&cluster, SCRIPTS, "create shop && insert shop 1");
+    fs::remove_dir_all(cluster.data(1)).unwrap();
+    let hint = await_alarm(&cluster, 1, ("files_lost", 1), "").await;
+    cluster.type_in(commands(&hint, "backup")[0], 0);
+    lose_node(&mut cluster).await;
+    cluster.type_in(commands(&hint, "restore")[0], 0);
+    run_scripts(&cluster, SCRIPTS, "holds shop shop1");
+}
+
+#[tokio::test]
+async fn named_database_raises_the_alarm_for_an_archiver_of_release_0_6() {
+    let cluster = Cluster::start(1).await;
+    let shard = json!({"shard": 0, "timeline": 1, "position": {"index": 1}});
+    let confirmation = json!({"id": 7, "interval_ms": 10_000, "current_ms": u64::MAX, "shards": [shard]});
+    let is_late = async || cluster.get(1, "/v1/status").await.json["archives"][0]["late"].as_bool().unwrap();
+    cluster.post(1, "/v1/archive", confirmation.clone()).await.expect(200);
+    assert!(!is_late().await);
+    cluster.type_in("database create shop", 0);
+    cluster.post(1, "/v1/archive", confirmation.clone()).await.expect(200);
+    await_alarm(&cluster, 1, ("backup_late", 1), "upgrade the archiver").await;
+    let body = Some(confirmation);
+    cluster.send(1, "POST", "/v1/archive", &[("ddb-all-databases", "true")], body).await.unwrap().expect(200);
+    eventually("the alarm ends", async || {
+        (cluster.get(1, "/v1/status").await.json["alarms"] == json!([])).then_some(())
+    })
+    .await;
+}

@@ -1,0 +1,163 @@
+# shellcheck shell=sh
+# Archives and backups of several databases. All have a table with the same name.
+
+create() { ddb database create "$1" -q >/dev/null && make_table "$1"; }
+make_table() { ddb --database "$1" sql --write -q 'CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)'; }
+insert() { ddb --database "$1" sql --write -q "INSERT INTO t VALUES ($2, '$1')"; }
+remove() { ddb database drop "$1" --yes -q && ddb database purge "$1" --yes -q; }
+holds() { prints "$2" csv --database "$1" sql 'SELECT name || id FROM t'; }
+file_holds() { prints "$2" csv sql --backup "$1" 'SELECT name || id FROM t'; }
+header_field() { head -n 1 "$1" | sed "s/.*\"$2\":\"*\([^,\"]*\).*/\1/"; }
+now() { date -u +%Y-%m-%dT%H:%M:%S.%3NZ; }
+
+# save DATABASE FILE, and then same_revision DATABASE FILE: the archive gives that backup for its revision.
+save() { ddb --database "$1" backup "$2" -q; }
+same_revision() { equals "$2" --database "$1" --at "$(header_field "$2" revision)"; }
+
+moments_of_each_database_equal_their_backups() {
+    make_table default && create shop && insert shop 1 && save shop shop-1.ddb
+    once
+    insert shop 2 && save shop shop-2.ddb
+    ddb database create blog -q >/dev/null && save blog blog-0.ddb
+    make_table blog && insert default 1 && save default default-1.ddb
+    time=$(now)
+    insert blog 1 && insert shop 3 && save blog blog-1.ddb
+    once --full-every 1ms
+    insert shop 4 && save shop shop-4.ddb
+    once
+    for backup in shop-?.ddb blog-?.ddb default-1.ddb; do same_revision "${backup%-*}" "$backup"; done
+    equals shop-4.ddb --database shop
+    equals shop-2.ddb --database shop --at "$time"
+    ok ddb archive check archive --full
+    exits 8 'ends before it' ddb --database shop archive extract archive x.ddb --at 99 && has 'works: --at 5$'
+    exits 8 'begins after it' ddb --database shop archive extract archive x.ddb --at 1 && has 'works: --at 2$'
+    # The next point has this revision of default too, and later writes of the others.
+    ok ddb archive extract archive all --all-databases --at 2
+    file_holds all/shop.ddb 'shop1 shop2' && file_holds all/blog.ddb ''
+    ok ddb --database shop archive extract archive early --all-databases --at 3
+    prints 'default.ddb shop.ddb' ls early && file_holds early/default.ddb ''
+}
+
+dropped_and_purged_databases_keep_their_past() {
+    before=$(now) && make_table default && once
+    missing=$(now)
+    create shop && insert shop 1 && save shop first.ddb
+    remove shop
+    # This point has the last revision of the purged database too.
+    ddb database create shop -q >/dev/null && once
+    make_table shop && insert shop 2 && save shop second.ddb
+    create brief && insert brief 1 && save brief brief.ddb && remove brief
+    create blog && insert blog 1 && save blog blog.ddb
+    once
+    exits 0 '"databases":\["blog","shop"\]' ddb archive list archive -o json
+    ddb database drop blog --yes -q && once
+    exits 0 '"databases":\["shop"\]' ddb archive list archive -o json
+    exits 0 'also has: shop$' ddb archive list archive
+    same_revision shop first.ddb && same_revision shop second.ddb
+    same_revision brief brief.ddb && same_revision blog blog.ddb
+    exits 4 'was dropped' ddb --database blog archive extract archive x.ddb
+    exits 4 'did not exist' ddb --database shop restore --archive archive --at "$missing"
+    exits 4 'no database "shp"' ddb --database shp archive extract archive x.ddb --at 1
+    exits 8 'begins after it' ddb --database shop archive extract archive x.ddb --at "$before"
+    # The full copy has the dropped one too.
+    once --full-every 1ms && ddb database undrop blog -q && once
+    equals blog.ddb --database blog
+}
+
+copies() { grep -lx complete archive/full/* | wc -l; }
+has_more_copies() { [ "$(copies)" -gt "$1" ]; }
+
+archiver_follows_writes_to_a_named_database_alone() {
+    create shop
+    start_archiver --full-every 1ms
+    eventually ddb archive list archive
+    insert shop 1
+    eventually mentions 'with 1 row' ddb --database shop archive extract archive x.ddb
+    eventually mentions 'was current' ddb status && lacks upgrade
+    stop_archiver
+    # The next archiver learns from the name of a copy whether another is due.
+    once --full-every 1ms && count=$(copies) && : >archiver.log
+    start_archiver --full-every 1ms
+    eventually grep -q follows archiver.log
+    prints '' sed -n '/full copy/p' archiver.log
+    insert shop 2
+    eventually has_more_copies "$count"
+    stop_archiver
+}
+
+databases_that_are_left_out_get_a_warning() {
+    make_table default && create shop && create blog && create gone && ddb database drop gone --yes -q && once
+    for command in 'backup x.ddb' 'archive extract archive x.ddb' 'restore --archive archive --replace --dry-run'; do
+        # shellcheck disable=SC2086
+        exits 0 '^warning: database "shop" is left out.*--all-databases' ddb $command && has '"blog"' && lacks gone
+        # shellcheck disable=SC2086
+        ok ddb --database default $command
+    done
+}
+
+any_backup_fits_any_database() {
+    make_table default && insert default 1 && create shop && insert shop 1
+    ddb user create sara read --no-password -q
+    ddb database create staging -q >/dev/null
+    save default default.ddb && save shop shop.ddb
+    exits 0 '"users":1' head -n 1 default.ddb
+    exits 0 '"revision":2,' head -n 1 shop.ddb && lacks users
+    ok sh -c 'ddb --database shop backup - | ddb --database staging restore -'
+    holds staging shop1
+    exits 2 'only in database "default"' ddb --database staging restore default.ddb --users --replace --yes
+    exits 0 'left out 1 user' ddb --database staging restore default.ddb --replace --yes && lacks warning
+    holds staging default1 && holds shop shop1
+    prints 2 csv --database staging sql 'PRAGMA default_sqlite_types'
+    prints 1 csv sql 'PRAGMA default_sqlite_types'
+    ok ddb restore shop.ddb --replace --yes
+    holds default shop1
+    prints 2 csv sql 'PRAGMA default_sqlite_types'
+    ok ddb user show sara
+}
+
+failed_restore_of_all_databases_is_finished_with_replace() {
+    make_table default && insert default 1
+    for name in blog shop; do create "$name" && insert "$name" 1; done
+    exits 0 '^\[\{"database":"default",.*"database":"shop"' ddb backup --all-databases all -o json
+    remove blog && remove shop && ddb table drop t --yes -q
+    exits 0 'would be created' ddb restore --all-databases all --dry-run
+    prints default ddb database list --keys-only
+    mv all/shop.ddb whole && head -c -1 whole >all/shop.ddb
+    exits 8 'database "shop" failed, done: blog' ddb restore --all-databases all && has 'again with --replace'
+    prints '' ddb table list --keys-only
+    mv whole all/shop.ddb
+    exits 5 'database "blog" failed, none is done' ddb restore --all-databases all
+    exits 2 'blog, shop, default' ddb restore --all-databases all --replace
+    ok ddb restore --all-databases all --replace --yes
+    for name in blog shop default; do holds "$name" "${name}1"; done
+    remove blog
+    exits 0 'warning: "all/blog.ddb" is left from before' ddb backup --all-databases all
+    exits 2 'needs a directory' ddb backup --all-databases -
+    exits 2 'needs a directory' ddb restore --all-databases all/shop.ddb
+    exits 2 'add --all-databases' ddb restore all
+    cp all/shop.ddb 'all/Old shop.ddb'
+    exits 2 'name of a database' ddb restore --all-databases all
+}
+
+save_all_with_logins() {
+    make_table default && insert default 1
+    for name in blog shop; do create "$name" && insert "$name" 1; done
+    require_logins
+    token operator admin && token nightly backup && token archiver archive && token app shop/read shop/backup
+    ddb logout
+    ok env DDB_TOKEN_FILE=nightly ddb backup --all-databases all
+    ok env DDB_TOKEN_FILE=archiver ddb archive run archive --once
+    exits 9 'database "default" failed, done: shop' env DDB_TOKEN_FILE=app ddb backup --all-databases own
+    prints shop.ddb ls own
+}
+
+# restore_all_with_logins SOURCE…
+restore_all_with_logins() {
+    ok ddb restore --all-databases "$@"
+    exits 9 . ddb table list
+    export DDB_TOKEN_FILE=operator
+    for name in blog shop default; do holds "$name" "${name}1"; done
+    export DDB_TOKEN_FILE=app
+    holds shop shop1
+    exits 9 blog/read ddb --database blog search t
+}
