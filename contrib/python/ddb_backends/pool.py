@@ -8,23 +8,14 @@ from contextlib import suppress
 from functools import lru_cache
 
 from turso_serverless.protocol import ProtocolError
-from turso_serverless.session import normalize_url
-from urllib3.util import Url, parse_url
 
+from .address import parse_addresses
 from .channel import LIVENESS, NETWORK_ERRORS, Channel, Node
 
 READINESS = "/readyz?for=reads"
 MAX_IDLE_CONNECTIONS = 64
 # A connection that was idle for this many seconds is probed first, because a probe can be repeated and SQL cannot.
 PROBE_AFTER = 0.5
-
-
-def _parse_address(address: str) -> Url:
-    with suppress(ValueError):
-        url = parse_url(normalize_url(address.strip()))
-        if url.scheme in ("http", "https") and url.host and not (url.auth or url.query or url.fragment):
-            return url
-    raise ValueError("each address must be a URL, such as https://db1:8080")
 
 
 class Pool:
@@ -119,9 +110,7 @@ class Pool:
 @lru_cache(maxsize=64)
 def shared_pool(addresses: str, ca_file: str | None, node_timeout: float) -> Pool:
     """Returns the pool for comma-separated URLs. It outlives DB-API connections, which Django closes very often."""
-    urls = dict.fromkeys(map(_parse_address, addresses.split(",")))
-    if len({url.scheme for url in urls}) > 1:
-        raise ValueError("the addresses must not mix http:// and https://")
+    urls = parse_addresses(addresses)
     if not 0 < node_timeout < math.inf:
         raise ValueError("node_timeout must be a positive number of seconds")
     return Pool([Node(url, ca_file, node_timeout) for url in urls])

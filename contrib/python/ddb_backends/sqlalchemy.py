@@ -1,5 +1,6 @@
 """The SQLAlchemy dialect `sqlite+ddb://`."""
 
+import re
 from collections.abc import Callable
 from typing import Any
 
@@ -11,9 +12,11 @@ from sqlalchemy.exc import ArgumentError
 from sqlalchemy.util import asbool
 
 from . import dbapi
+from .address import database_name
 
 URL_FORMAT = (
-    "sqlite+ddb://[:TOKEN@]HOST[:PORT][?host=HOST:PORT&secure=true&ca_file=PATH&timeout=SECONDS&node_timeout=SECONDS]"
+    "sqlite+ddb://[:TOKEN@]HOST[:PORT][/db/NAME/]"
+    "[?host=HOST:PORT&secure=true&ca_file=PATH&timeout=SECONDS&node_timeout=SECONDS]"
 )
 _URL_OPTIONS: dict[str, Callable[[str], object]] = {
     "ca_file": str,
@@ -27,6 +30,12 @@ _URL_OPTIONS: dict[str, Callable[[str], object]] = {
     "isolation_level": str,
     "uri": asbool,
 }
+
+
+def _with_database(host: str, database: str | None) -> str:
+    """Adds the URL's database to a `host=` that names none."""
+    node, _, path = host.partition("/")
+    return f"{node}/db/{database}/{path}" if database and not database_name(f"/{path}") else host
 
 
 def _integer_if_exact(sql: str) -> str:
@@ -66,7 +75,8 @@ class DdbDialect(SQLiteDialect_pysqlite):
         return QueuePool
 
     def create_connect_args(self, url: URL) -> ConnectArgsType:
-        if not url.host or url.username or url.database:
+        path = re.fullmatch(r"(?:db/([\w-]+)/{0,2})?", url.database or "")
+        if not url.host or url.username or not path:
             raise ArgumentError(f"invalid URL: expected {URL_FORMAT}")
         # `URL.normalized_query` fails in SQLAlchemy 2.0.0.
         query = {name: (values,) if isinstance(values, str) else values for name, values in url.query.items()}
@@ -84,8 +94,8 @@ class DdbDialect(SQLiteDialect_pysqlite):
             raise ArgumentError(f'unrecognized URL option "{min(options)}": expected {URL_FORMAT}')
         if "ca_file" in arguments and scheme == "http":
             raise ArgumentError('the URL option "ca_file" needs secure=true')
-        addresses = [str(URL.create(scheme, host=url.host, port=url.port))]
-        addresses += (f"{scheme}://{host}" for host in query.get("host", ()))
+        first = str(URL.create(scheme, host=url.host, port=url.port)).removeprefix(f"{scheme}://")
+        addresses = (f"{scheme}://{_with_database(host, path[1])}" for host in (first, *query.get("host", ())))
         return [",".join(addresses)], arguments
 
     def on_connect(self) -> None:  # type: ignore[override]

@@ -91,6 +91,8 @@ def connect(
 ) -> Connection:
     """Connects to a cluster. `url` has the addresses of its nodes, separated by commas.
 
+    The addresses select a database if they all end in `/db/NAME/`, and otherwise reach `default`.
+
     `ca_file` has the certificates to trust in place of the system's. `timeout` is the wait for the write lock, and
     `node_timeout` the wait for a silent node, in seconds. With `defer_function_errors`, `create_function` succeeds, and
     only statements that call the function fail. The other parameters are those of `sqlite3.connect`, of which

@@ -6,6 +6,8 @@ from typing import Any
 
 from django.db.backends.base.client import BaseDatabaseClient
 
+from ..address import database_name, parse_addresses
+
 
 class DatabaseClient(BaseDatabaseClient):
     executable_name = "ddb"
@@ -19,5 +21,8 @@ class DatabaseClient(BaseDatabaseClient):
         ca_file = settings_dict["OPTIONS"].get("ca_file") or os.getenv("SSL_CERT_FILE")
         if ca_file and endpoints.startswith("https:"):
             arguments.append(f"--ca={ca_file}")
-        token = settings_dict["PASSWORD"]
-        return [*arguments, *parameters], {"DDB_TOKEN": token} if token else None
+        # The caller's own DDB_DATABASE would open another database than Django's.
+        variables = {"DDB_DATABASE": database_name(parse_addresses(endpoints)[0].path) or "default"}
+        if token := settings_dict["PASSWORD"]:
+            variables["DDB_TOKEN"] = token
+        return [*arguments, *parameters], variables

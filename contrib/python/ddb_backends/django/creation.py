@@ -1,4 +1,4 @@
-"""The database of `manage.py test`. A cluster has one database, so tests need a cluster of their own."""
+"""The database of `manage.py test`. It has to exist and be empty, so the tests need no right to create one."""
 
 from contextlib import closing
 
@@ -15,7 +15,7 @@ class DatabaseCreation(BaseDatabaseCreation):
         url = str(self.connection.settings_dict["TEST"]["NAME"])
         if not url.startswith(("http://", "https://")):
             raise ImproperlyConfigured(
-                f'TEST["NAME"] of database "{self.connection.alias}" must be the URL of an empty cluster'
+                f'TEST["NAME"] of database "{self.connection.alias}" must be the URL of an empty database'
             )
         return url
 
@@ -27,9 +27,9 @@ class DatabaseCreation(BaseDatabaseCreation):
     def _create_test_db(self, verbosity: int, autoclobber: bool, keepdb: bool = False) -> str:
         url = self._get_test_db_name()
         with self._connect() as connection:
-            # The URL could name another node of the production cluster, so even --noinput drops nothing.
+            # The URL could name the production database at another node, so even --noinput drops nothing.
             if not keepdb and connection.execute(LIST_TABLES).fetchone():
-                raise ImproperlyConfigured(f"the test cluster at {url} is not empty")
+                raise ImproperlyConfigured(f"the test database at {url} is not empty")
         return url
 
     def _destroy_test_db(self, test_database_name: str, verbosity: int) -> None:

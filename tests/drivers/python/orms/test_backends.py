@@ -29,6 +29,8 @@ def engine():
         "/file.db",
         "secret@db1",
         ":secret@db1/shop",
+        ":secret@db1/db/",
+        ":secret@db1/db/shop/orders",
         ":secret@db1?ssl=true",
         "db1?secure=maybe",
         "db1?timeout=x",
@@ -61,6 +63,27 @@ def test_url_with_several_addresses():
         ["https://db1:1,https://db2:2,https://[::1]:3"],
         {"auth_token": None, "ca_file": "/a.crt", "node_timeout": 9},
     )
+
+
+@pytest.mark.parametrize("slashes", ["", "/", "//"])
+def test_database_of_url_holds_for_each_host(slashes):
+    hosts = "host=db2:2&host=[::1]:3/&host=db4:4/db/shop/&host=db5:5/level/leader"
+    url = sa.make_url(f"sqlite+ddb://db1:1/db/shop{slashes}?{hosts}")
+    (addresses,), _ = url.get_dialect()().create_connect_args(url)
+    assert addresses.split(",") == [
+        "http://db1:1/db/shop/",
+        "http://db2:2/db/shop/",
+        "http://[::1]:3/db/shop/",
+        "http://db4:4/db/shop/",
+        "http://db5:5/db/shop/level/leader",
+    ]
+
+
+@pytest.mark.parametrize("path", ["", "/db/shop/"])
+def test_host_with_another_database_is_refused(path):
+    node = f"127.0.0.1:{sa.make_url(URL).port}"
+    with pytest.raises(ValueError, match="same database"):
+        sa.create_engine(f"sqlite+ddb://{node}{path}?host={node}/db/blog/").connect()
 
 
 def test_regular_expressions(engine):
