@@ -138,7 +138,7 @@ mod tests {
         let page = ASSETS.iter().find(|asset| asset.name == PAGE).unwrap();
         let page = std::str::from_utf8(page.body).unwrap();
         for module in ASSETS.iter().filter(|asset| asset.name.ends_with(".js")) {
-            assert!(page.contains(&format!("\"dashboard/{}\"", module.name)), "{}", module.name);
+            assert!(page.contains(&format!("\"/dashboard/{}\"", module.name)), "{}", module.name);
         }
     }
 

@@ -65,7 +65,7 @@ export function AccessPage() {
         <td class="act"><button type="button" class="plain" aria-label=${`Revoke ${one.name}`} onClick=${() => revoke(one)}>✕</button></td></tr>`)}</tbody></table></div>`
       : html`<${Empty} of=${tokens} />`}</section>
     ${open && html`<${NewAccount} kind=${open} close=${() => show('')} />`}
-    ${doomed && html`<${Confirm} title=${`Drop ${doomed.name}`} action="Drop user" commands=${both(['user', 'drop', doomed.name, '--yes'], 'DELETE', `/v1/users/${doomed.name}`)} close=${() => doom(null)}
+    ${doomed && html`<${Confirm} title=${`Drop ${doomed.name}`} action="Drop user" ofCluster commands=${both(['user', 'drop', doomed.name, '--yes'], 'DELETE', `/v1/users/${doomed.name}`)} close=${() => doom(null)}
       act=${() => change(`Dropped ${doomed.name}`, ['user', 'drop', doomed.name, '--yes'], 'DELETE', `/v1/users/${encodeURIComponent(doomed.name)}`)}><p>The user’s logins and tokens end at once.</p></${Confirm}>`}`;
 }
 
@@ -116,7 +116,7 @@ function Mode({ auth }) {
     ${auth.refusals.length > 0 && html`<section aria-labelledby="refused"><h2 id="refused">${auth.mode === 'trial' ? 'Who would be refused' : 'Who was refused'}</h2>
       <div class="scroll" tabindex="0" role="region" aria-label="Refusals"><table class="data snug"><thead><tr><th scope="col">user</th><th scope="col">from</th><th scope="col">lacks</th><th scope="col" class="number">times</th><th scope="col">last</th></tr></thead>
       <tbody>${auth.refusals.map((one, at) => html`<tr key=${at}><th scope="row">${one.user ?? 'not logged in'}</th><td>${one.from}</td><td>${one.lacks}</td><td class="number">${count(one.count)}</td><td>${one.last}<${Local} time=${one.last} /></td></tr>`)}</tbody></table></div></section>`}
-    ${next && html`<${Confirm} title=${`Logins: ${next}`} action=${`Turn to ${next}`} commands=${commands} close=${() => ask('')} act=${() => change(`Logins are ${next}`, ['auth', next], 'PUT', '/v1/auth', { mode: next }, { mode: auth.mode })}>
+    ${next && html`<${Confirm} title=${`Logins: ${next}`} action=${`Turn to ${next}`} ofCluster commands=${commands} close=${() => ask('')} act=${() => change(`Logins are ${next}`, ['auth', next], 'PUT', '/v1/auth', { mode: next }, { mode: auth.mode })}>
       <p>${MODES[next]}</p>${next === 'on' && html`<p>Admins: ${auth.admins.join(', ') || 'none'}. Programs without a token are refused from then on.</p>`}</${Confirm}>`}`;
 }
 
@@ -157,6 +157,7 @@ function NewAccount({ kind, close }) {
     <label>Name <input name="name" required autocomplete="off" autocapitalize="off" spellcheck=${false} /></label>
     <label>Rights <input name="rights" placeholder="read write:orders" autocomplete="off" autocapitalize="off" spellcheck=${false} /></label>
     <p class="soft">read, insert, write, schema, monitor, backup, archive, admin, or as:USER. A colon names tables: write:orders,log_% or "read:Order Details"</p>
+    <p class="soft">Rights to tables hold in the database default. For another, put its name in front: shop/write:orders or shop/admin</p>
     ${kind === 'user' && html`<label>Password <input name="password" type="password" minlength="10" autocomplete="new-password" /></label><p class="soft">At least 10 characters. Without one nobody logs in as this user.</p>`}
     <${Failed} of=${wrong} />
     <footer><button type="button" onClick=${close}>Cancel</button><button class="primary">Create ${kind}</button></footer>

@@ -3,10 +3,10 @@
  */
 
 import { send } from './api.js';
-import { both, ddb } from './copy.js';
+import { both, ddbInDatabase } from './copy.js';
 import { Confirm, Copy, CopyButton, count, counted, Failed, News, tell, useLoad, useSteady } from './parts.js';
 import { html, useState } from './preact.js';
-import { link, Title } from './route.js';
+import { linkInDatabase, Title } from './route.js';
 import { Local } from './values.js';
 
 /**
@@ -15,6 +15,7 @@ import { Local } from './values.js';
  * @property {string} time
  * @property {string} method
  * @property {string} route
+ * @property {string} [database] absent for `default`
  * @property {string | null} table
  * @property {string[]} columns
  * @property {string | null} access
@@ -51,19 +52,22 @@ export function SlowPage() {
   }, [], 5_000);
   const steady = useSteady(/** @type {Slow[] | undefined} */ (value?.requests), (slow) => [slow.node, slow.time, slow.route, slow.took_ms].join());
   const requests = steady.shown;
+  const hasDatabases = requests.some((slow) => slow.database);
   return html`
     <header class="head"><${Title} of="Slow requests" />${value && html`<span class="soft">${value.slow_ms ? `longer than ${count(value.slow_ms)} ms, the slowest first` : 'none is kept: slow_ms is 0'}</span>`}
       <span class="tools"><${Copy} ...${both(['slow'], 'GET', '/v1/slow', { query: [['all', 'true']] })} /></span></header>
     <${Failed} of=${failure} />
     ${value && !requests.length && html`<div class="empty"><h2>Nothing took long</h2><p>Each node remembers its last 100 requests that did.</p></div>`}
     ${requests.length > 0 && html`<div class="scroll" tabindex="0" role="region" aria-label="Requests"><table class="data">
-      <thead><tr><th scope="col" class="number">took</th><th scope="col">request</th><th scope="col">table</th><th scope="col">filtered by</th><th scope="col" class="number">read</th><th scope="col" class="number">shown</th><th scope="col">where the time went</th><th scope="col">node</th><th scope="col">when</th></tr></thead>
+      <thead><tr><th scope="col" class="number">took</th><th scope="col">request</th>${hasDatabases && html`<th scope="col">database</th>`}<th scope="col">table</th><th scope="col">filtered by</th><th scope="col" class="number">read</th><th scope="col" class="number">shown</th><th scope="col">where the time went</th><th scope="col">node</th><th scope="col">when</th></tr></thead>
       <tbody>${requests.map((slow, at) => {
         const index = missing(slow);
-        const command = index && ddb('table', 'index', slow.table ?? '', 'add', index.join(','));
+        const database = slow.database ?? 'default';
+        const command = index && ddbInDatabase(database, ['table', 'index', slow.table ?? '', 'add', index.join(',')]);
         return html`<tr key=${at}>
           <td class="number"><b>${count(slow.took_ms)} ms</b></td><td>${slow.method} ${slow.route}</td>
-          <td>${slow.table && html`<a href=${link(['tables', slow.table])}>${slow.table}</a>`}</td>
+          ${hasDatabases && html`<td>${database}</td>`}
+          <td>${slow.table && html`<a href=${linkInDatabase(database, ['tables', slow.table])}>${slow.table}</a>`}</td>
           <td>${slow.columns.join(', ')} ${slow.access && html`<span class="soft">${slow.access}</span>`}</td>
           <td class="number">${count(slow.rows_examined)}</td><td class="number">${count(slow.rows_returned)}</td>
           <td class="wrap">${parts(slow)}${command && html`<br /><span class="command"><code>${command}</code><${CopyButton} text=${command} label="Copy" /></span>`}</td>

@@ -66,6 +66,17 @@ export class Failure extends Error {
 
 /** @typedef {import('./types.js').Status} Status */
 
+/** The database that the page's address names, as in `/db/shop/#/tables`. */
+export const database = /^\/db\/([^/]+)/.exec(location.pathname)?.[1] ?? 'default';
+
+/** The names of the databases that the user can see, without dropped ones. */
+export const databases = new Signal(/** @type {string[]} */ ([]));
+
+/** What precedes the paths of a database. Nodes of earlier releases know `default` only without a prefix. */
+export function databasePrefix(name = database) {
+  return name === 'default' ? '' : `/db/${name}`;
+}
+
 /** The cluster as the node last told it. @type {Signal<Status | null>} */
 export const cluster = new Signal(/** @type {Status | null} */ (null));
 
@@ -115,14 +126,14 @@ export function endpoints() {
  */
 
 /**
- * The URL of a request to this node.
+ * The URL of a request to this node, in the page's database.
  * @param {string} path
  * @param {Ask['query']} [query]
  */
 export function address(path, query = []) {
   const given = query.filter(([, value]) => value !== undefined && value !== '');
   const words = given.map(([name, value]) => `${name}=${encodeURIComponent(value ?? '')}`);
-  return path + (words.length ? `?${words.join('&')}` : '');
+  return databasePrefix() + path + (words.length ? `?${words.join('&')}` : '');
 }
 
 /**

@@ -4,14 +4,14 @@
 
 import { AccessPage } from './access.js';
 import { SlowPage, TransactionsPage } from './activity.js';
-import { away, cluster, follow, here, locked, relayed, skills, token, useSignal } from './api.js';
+import { away, cluster, database, databases, follow, here, locked, read, relayed, skills, token, useSignal } from './api.js';
 import { Cluster, verdict } from './cluster.js';
 import { Live } from './live.js';
 import { Login } from './login.js';
 import { Logs } from './logs.js';
-import { attempt, changes, close, Copy, CopyButton, Dialog, messages, tell, useKeys, Warnings } from './parts.js';
+import { attempt, changes, close, Copy, CopyButton, Dialog, messages, tell, useKeys, useLoad, Warnings } from './parts.js';
 import { html, render, useEffect, useRef, useState } from './preact.js';
-import { go, link, useRoute } from './route.js';
+import { go, link, linkAtNode, linkInDatabase, useRoute } from './route.js';
 import { ConfirmValues } from './row.js';
 import { Sql } from './sql.js';
 import { TablePage } from './table.js';
@@ -52,7 +52,7 @@ function Away() {
   const others = relayed() ? [] : (status?.nodes ?? []).filter((node) => node.id !== status?.node);
   return html`<div class="message failed" role="alert">
     <p><b>${relayed() ? 'No node answers, or ddb dashboard has ended.' : `${here()} does not answer.`}</b> This page goes on by itself when it is back, and keeps what you are editing.
-      ${others.length > 0 && html` Go on at ${others.map((node, at) => html`${at > 0 && ', '}<a key=${node.id} href=${`${node.address}/${location.hash}`} target="_blank" rel="noopener noreferrer">node ${node.id}</a>`)}.`}</p>
+      ${others.length > 0 && html` Go on at ${others.map((node, at) => html`${at > 0 && ', '}<a key=${node.id} href=${linkAtNode(node.address)} target="_blank" rel="noopener noreferrer">node ${node.id}</a>`)}.`}</p>
   </div>`;
 }
 
@@ -113,12 +113,39 @@ function Theme() {
   return html`<button type="button" class="plain" aria-label=${`Colours: ${THEMES[at][1]}`} title=${`Colours: ${THEMES[at][1]}`} onClick=${() => set((at + 1) % THEMES.length)}>${['◐', '○', '●'][at]}</button>`;
 }
 
+/**
+ * Switches between databases, if there are several. That loads the page anew, so no row, message or Undo of one reaches another.
+ * It keeps the kind of page, but not a table or query, which the other database may lack.
+ * @param {{page: string[]}} props
+ */
+export function DatabaseChooser({ page }) {
+  useLoad(async (signal) => {
+    /** @type {{databases: {name: string, dropped: string | null}[]}} */
+    const answer = JSON.parse((await read('/v1/databases', { signal })).text);
+    databases.set(answer.databases.filter(({ dropped }) => !dropped).map(({ name }) => name));
+  }, [], 10_000);
+  // The page's own database may be missing, dropped or hidden.
+  const names = [...new Set(['default', database, ...useSignal(databases)])].sort();
+  if (names.length === 1) return null;
+  /** @param {{target: HTMLSelectElement}} event */
+  const choose = ({ target }) => {
+    location.assign(linkInDatabase(target.value, page));
+    // The browser's Back button may bring back this page as it is.
+    target.value = database;
+  };
+  return html`<select class="chooser" aria-label="Database" title="Database" value=${database} onChange=${choose}>
+    ${names.map((name) => html`<option key=${name} value=${name}>${name}</option>`)}
+  </select>`;
+}
+
 function App() {
   const route = useRoute();
   const status = useSignal(cluster);
   const gone = useSignal(away) > 0;
   const isLocked = useSignal(locked);
   const able = useSignal(skills);
+  // The commands of all pages depend on the list.
+  useSignal(databases);
   const pages = PAGES.filter(([, , , skill]) => !skill || able[skill]);
   const [keys, show] = useState(false);
   const [menu, open] = useState(false);
@@ -147,6 +174,7 @@ function App() {
     <a class="skip" href="#main" onClick=${(/** @type {Event} */ e) => { e.preventDefault(); main.current?.focus(); }}>To the page</a>
     <header class="top">
       <a class="brand" href=${link([])}>ddb<span>${status?.cluster}</span></a>
+      ${!isLocked && html`<${DatabaseChooser} page=${route.path.slice(0, 1)} />`}
       <button type="button" class="plain burger" aria-expanded=${menu} aria-controls="nav" onClick=${() => open(!menu)}>Menu</button>
       <nav id="nav" aria-label="Pages" class=${menu ? 'open' : ''}>${pages.map(([path, name]) => html`<a key=${path} href=${link(path ? [path] : [])} aria-current=${(route.path[0] ?? '') === path ? 'page' : undefined}>${name}</a>`)}</nav>
       <span class="state">

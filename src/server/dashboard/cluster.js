@@ -7,7 +7,7 @@ import { both, curl, ddb } from './copy.js';
 import { dashes, Figures, Graphs } from './graph.js';
 import { attempt, Copy, CopyButton, count, size, span, tell, useLoad } from './parts.js';
 import { html, useRef, useState } from './preact.js';
-import { Title } from './route.js';
+import { linkAtNode, Title } from './route.js';
 import { Shards } from './shards.js';
 
 /**
@@ -176,7 +176,7 @@ function Nodes({ status }) {
       <tbody>${nodes.map((node) => html`<tr key=${node.id} class=${node.healthy ? '' : 'down'}>
         <th scope="row">${node.id}${node.id === status.node && html` <small class="soft">this page</small>`}</th>
         <td><span class=${`role ${node.healthy ? roleOf(node, status.quorum) : 'silent'}`}>${roleOf(node, status.quorum)}</span>${able.members && status.quorum && node.healthy && node.role === 'follower' && status.nodes.includes(node) && html` <button type="button" class="plain lead" aria-label=${`Let node ${node.id} lead`} title=${ddb('node', 'transfer', String(node.id))} onClick=${() => attempt(() => lead(node.id, status.leader?.id))}>Let it lead</button>`}</td>
-        <td>${node.id === status.node || relayed() ? node.address : html`<a href=${`${node.address}/${location.hash}`}>${node.address}</a>`}</td>
+        <td>${node.id === status.node || relayed() ? node.address : html`<a href=${linkAtNode(node.address)}>${node.address}</a>`}</td>
         <td class="number">${node.lag === null || node.lag === undefined ? '–' : node.lag ? (node.lag === 1 ? '1 entry' : `${count(node.lag)} entries`) : '0'}</td>
         <td class="number">${count(node.revision)}</td>
         <td class="number" title="99 of 100 syncs of the log took no longer">${node.fsync_p99_us ? `${(node.fsync_p99_us / 1_000).toFixed(1)} ms` : '–'}</td>

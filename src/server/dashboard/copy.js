@@ -2,7 +2,7 @@
  * Shell commands for the requests of the page, quoted so that they can be pasted.
  */
 
-import { address, endpoints, relayed, token } from './api.js';
+import { address, database, databases, endpoints, relayed, token } from './api.js';
 import { plain, quoteName } from './values.js';
 
 /**
@@ -28,7 +28,17 @@ export function isPlainName(name) {
 
 /** A command of `ddb` for this cluster, in whatever directory it is pasted. @param {string[]} words */
 export function ddb(...words) {
-  return ['ddb', '-e', endpoints(), ...words].map(quote).join(' ');
+  return ddbInDatabase(database, words);
+}
+
+/**
+ * The same for any database. Beside others, even `default` is named, because the shell may have `DDB_DATABASE`.
+ * @param {string} name
+ * @param {string[]} words
+ */
+export function ddbInDatabase(name, words) {
+  const isOnlyOne = [name, ...databases.value].every((other) => other === 'default');
+  return ['ddb', '-e', endpoints(), ...(isOnlyOne ? [] : ['--database', name]), ...words].map(quote).join(' ');
 }
 
 /**

@@ -2,7 +2,7 @@
  * Imports a file into a table: shows its first rows, then streams it from the disk, so that it is never in memory as a whole.
  */
 
-import { credentials, Failure, failure, write } from './api.js';
+import { address, credentials, Failure, failure, write } from './api.js';
 import { curl, ddb, quote, tablePath } from './copy.js';
 import { undoOf } from './history.js';
 import { changes, Copy, count, counted, Dialog, Failed, size, span, tell, Warnings } from './parts.js';
@@ -53,7 +53,7 @@ const queryOf = (pairs) => pairs.map(([name, value]) => `${name}=${encodeURIComp
 function sendFile(url, file, tell, stop) {
   return new Promise((done, failed) => {
     const request = new XMLHttpRequest();
-    request.open('POST', url);
+    request.open('POST', address(url));
     for (const [name, value] of Object.entries({ ...credentials(), 'content-type': 'text/csv' })) request.setRequestHeader(name, value);
     request.upload.onprogress = (event) => tell(event.loaded);
     request.onload = () => (request.status < 300 ? done(JSON.parse(request.responseText)) : failed(failure(request.status, request.responseText)));

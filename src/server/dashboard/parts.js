@@ -2,7 +2,7 @@
  * Components for all pages: loading, messages, dialogs, commands to copy, and number formats.
  */
 
-import { cluster, Failure, returns, Signal, useSignal } from './api.js';
+import { cluster, database, Failure, returns, Signal, useSignal } from './api.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 
 /**
@@ -203,9 +203,10 @@ export function Dialog({ title, close, wide, children }) {
 
 /**
  * Asks for confirmation of an action that cannot be undone immediately. If `name` is given, the user has to type it.
- * @param {{title: string, action: string, name?: string, commands?: Commands, close: () => void, act: () => Promise<unknown>, children?: unknown}} props
+ * It names the database, unless the action is `ofCluster`.
+ * @param {{title: string, action: string, name?: string, commands?: Commands, ofCluster?: boolean, close: () => void, act: () => Promise<unknown>, children?: unknown}} props
  */
-export function Confirm({ title, action, name, commands, close, act, children }) {
+export function Confirm({ title, action, name, commands, ofCluster, close, act, children }) {
   const [typed, type] = useState('');
   const [busy, work] = useState(false);
   /** @param {Event} event */
@@ -220,6 +221,7 @@ export function Confirm({ title, action, name, commands, close, act, children })
   };
   return html`<${Dialog} title=${title} close=${close}>
     <form onSubmit=${submit}>
+      ${!ofCluster && database !== 'default' && html`<p>In the database <b>${database}</b>.</p>`}
       ${children}
       ${name && html`<label>Type <b class="name">${name}</b> to confirm
         <input value=${typed} autocomplete="off" spellcheck=${false} onInput=${(/** @type {any} */ e) => type(e.target.value)} /></label>`}

@@ -2,6 +2,7 @@
  * The address of a view, which includes everything that is shown: `#/tables/students?filter=grade=A&order=-name`.
  */
 
+import { database, databasePrefix } from './api.js';
 import { html, useEffect, useLayoutEffect, useState } from './preact.js';
 
 /** @typedef {{path: string[], query: URLSearchParams}} Route */
@@ -11,6 +12,16 @@ export function link(path, query = []) {
   const given = query.filter(([, value]) => value !== '');
   const words = given.map(([name, value]) => `${name}=${encodeURIComponent(value).replace(/%(3D|2C|3A|20|2F)/g, readable)}`);
   return `#/${path.map(encodeURIComponent).join('/')}${words.length ? `?${words.join('&')}` : ''}`;
+}
+
+/** The address of a view in any database. @param {string} name @param {string[]} path */
+export function linkInDatabase(name, path) {
+  return `${databasePrefix(name)}/${link(path)}`;
+}
+
+/** The address of the current view at another node. @param {string} node */
+export function linkAtNode(node) {
+  return `${node}${databasePrefix()}/${location.hash}`;
 }
 
 /** Signs that may stand in an address as they are. @param {string} code */
@@ -52,7 +63,7 @@ export function useRoute() {
 /** The title of a page, which is also that of the tab. @param {{children?: unknown, of?: string}} props */
 export function Title({ children, of }) {
   useEffect(() => {
-    document.title = `${of} · ddb`;
+    document.title = database === 'default' ? `${of} · ddb` : `${of} · ${database} · ddb`;
   }, [of]);
   return html`<h1 tabindex="-1">${children ?? of}</h1>`;
 }

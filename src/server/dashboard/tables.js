@@ -2,12 +2,12 @@
  * All tables, with their sizes, and the sidebar that lists them.
  */
 
-import { read } from './api.js';
+import { database, databases, read, useSignal } from './api.js';
 import { both, identifier } from './copy.js';
 import { Import } from './import.js';
 import { Copy, count, counted, Failed, News, size, useKeys, useLoad, useSteady } from './parts.js';
 import { html, useEffect, useRef, useState } from './preact.js';
-import { go, link, Title } from './route.js';
+import { go, link, linkInDatabase, Title } from './route.js';
 import { DropTable, NewTable } from './schema.js';
 import { useDrop } from './table.js';
 
@@ -21,6 +21,14 @@ function total(table) {
 
 /** The orders of the list. @type {Record<string, (a: Table, b: Table) => number>} */
 const ORDERS = { name: () => 0, rows: (a, b) => b.rows - a.rows, size: (a, b) => total(b) - total(a) };
+
+/** Links to the other databases, for someone who finds no table in this one. */
+function OtherDatabases() {
+  const others = useSignal(databases).filter((name) => name !== database && name !== 'default');
+  if (!others.length) return null;
+  const links = others.map((name, at) => html`${at > 0 && ', '}<a key=${name} href=${linkInDatabase(name, ['tables'])}>${name}</a>`);
+  return html`<p>This is the database ${database}. You can also open ${links}.</p>`;
+}
 
 export function Tables() {
   const [word, find] = useState('');
@@ -76,6 +84,7 @@ export function Tables() {
     <${News} ...${steady} />
     ${value && !all.length && html`<div class="empty">
       <h2>No tables yet</h2><p>Drop a CSV or JSON file here and it becomes a table, or declare one.</p>
+      <${OtherDatabases} />
     </div>`}
     ${views.length > 0 && html`<section><h2>Views</h2><div class="scroll"><table class="data">
       <thead><tr><th scope="col">name</th><th scope="col">query</th></tr></thead>
