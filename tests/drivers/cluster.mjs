@@ -9,10 +9,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { Neighbour } from './neighbour.mjs';
 
 const BINARY = process.env.DDB_BINARY ?? 'ddb';
 export const PYTHON = process.env.DRIVERS_PYTHON ?? '';
 export const HAPROXY = process.env.DRIVERS_HAPROXY ?? '';
+/** If set, the tests run in this database, with no option for exact tables, and beside a busy one. */
+export const DATABASE = process.env.DRIVERS_DATABASE ?? '';
 
 // The test runner sends SIGTERM at its timeout, which would skip the exit handlers.
 for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => process.exit(1));
@@ -39,7 +42,7 @@ export async function waitFor(description, condition) {
 }
 
 /** @param {number} count */
-async function freeAddresses(count) {
+export async function freeAddresses(count) {
   const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
   await Promise.all(servers.map((server) => once(server, 'listening')));
   const ports = servers.map((server) => /** @type {import('node:net').AddressInfo} */ (server.address()).port);
@@ -49,26 +52,55 @@ async function freeAddresses(count) {
 
 export class Cluster {
   directory = mkdtempSync(join(tmpdir(), 'ddb-drivers-'));
-  /** The caller's logins, proxies and certificates must not apply. */
+  /** @type {{ DDB_CONFIG: string } & NodeJS.ProcessEnv} The caller's logins, proxies and certificates must not apply. */
   env = { PATH: process.env.PATH, HOME: this.directory, DDB_CONFIG: join(this.directory, 'config.json') };
-  /** @type {string[]} */
+  /** @type {string[]} The addresses of the database under test. */
   urls = [];
+  /** Its name, unless it is `default`. */
+  database = '';
+  /** @type {Neighbour | undefined} */
+  #neighbour;
   /** @type {import('node:child_process').ChildProcess[]} The nodes in the order of `urls`, then the load balancer. */
   processes = [];
   #onExit = () => this.stop();
 
-  /** @param {{ scheme?: 'http' | 'https', exact?: boolean, drain_ms?: number, size?: number, shard?: number, name?: string, master?: boolean }} options Unless `exact`, drivers create the tables of release 0.4. */
-  static async start({ scheme = 'http', exact = true, drain_ms = 0, size = 3, shard = 0, name, master } = {}) {
+  /** @param {{ scheme?: 'http' | 'https', exact?: boolean, drain_ms?: number, size?: number, shard?: number, name?: string, master?: boolean, database?: string }} options Unless `exact`, drivers create the tables of release 0.4. */
+  static async start({ scheme = 'http', exact = true, drain_ms = 0, size = 3, shard = 0, name, master, database = DATABASE } = {}) {
     const cluster = new this();
     process.on('exit', cluster.#onExit);
     cluster.urls = (await freeAddresses(size)).map((address) => `${scheme}://${address}`);
     const nodes = cluster.urls.map((address, index) => ({ id: 100 * shard + index + 1, address, ...(master && { role: index ? 'slave' : 'master' }) }));
-    const config = { cluster: name, data_dir: join(cluster.directory, 'data'), nodes, drain_ms, ...(shard && { shard }), ...(exact && { default_sqlite_types: 'exact' }) };
+    const config = { cluster: name, data_dir: join(cluster.directory, 'data'), nodes, drain_ms, ...(shard && { shard }), ...(exact && !database && { default_sqlite_types: 'exact' }) };
     writeFileSync(cluster.env.DDB_CONFIG, JSON.stringify(config));
     if (scheme === 'https') await cluster.run(BINARY, ['cert', 'create']);
     for (const { id } of nodes) cluster.serve(id);
     await cluster.ready();
+    if (database) await cluster.#createDatabase(database);
+    if (database && DATABASE) await cluster.#startNeighbour();
     return cluster;
+  }
+
+  /** @param {string} name */
+  async #createDatabase(name) {
+    await this.ddb('database', 'create', name);
+    this.database = this.env.DDB_DATABASE = name;
+    this.urls = this.urls.map((url) => `${url}/db/${name}/`);
+  }
+
+  async #startNeighbour() {
+    const sockets = this.urls.map((_, index) => join(this.directory, `data/node-${index + 1}/ddb.sock`));
+    const neighbour = (this.#neighbour = new Neighbour(sockets, this.database));
+    // A rejection fails the test.
+    void neighbour.run();
+    await waitFor('a write beside the test', () => neighbour.writes > 0);
+  }
+
+  /**
+   * A right in the database under test.
+   * @param {string} right
+   */
+  right(right) {
+    return this.database ? `${this.database}/${right}` : right;
   }
 
   async ready() {
@@ -94,9 +126,10 @@ export class Cluster {
    * @param {string} program
    * @param {string[]} args
    * @param {string} [cwd]
+   * @param {Record<string, string>} [env]
    */
-  spawn(program, args, cwd) {
-    const child = spawn(program, args, { cwd, env: this.env, stdio: ['pipe', 'ignore', 'pipe'] });
+  spawn(program, args, cwd, env) {
+    const child = spawn(program, args, { cwd, env: { ...this.env, ...env }, stdio: ['pipe', 'ignore', 'pipe'] });
     let log = '';
     child.stderr.on('data', (chunk) => (log += chunk));
     child.on('close', () => {
@@ -104,6 +137,7 @@ export class Cluster {
     });
     // Without a process id, kill() would signal the whole process group.
     if (child.pid) this.processes.push(child);
+    return child;
   }
 
   /**
@@ -129,7 +163,7 @@ export class Cluster {
    * @param {string} path
    */
   async importFile(path) {
-    await this.ddb('import', '--all', path, '--sqlite-types=exact');
+    await this.ddb('import', '--all', path, ...(this.database ? [] : ['--sqlite-types=exact']));
     assert.equal(await this.ddb('sql', 'PRAGMA default_sqlite_types', '-o', 'raw'), '2', 'the default is not EXACT');
   }
 
@@ -142,7 +176,7 @@ export class Cluster {
     writeFileSync(path, config.replace(/db(\d):8080/g, (_, id) => new URL(this.urls[id - 1]).host));
     this.spawn(HAPROXY, ['-db', '-f', path], this.directory);
     await waitFor('haproxy', () => fetch(`http://${address}/livez`).then((response) => response.ok, () => false));
-    return `http://${address}`;
+    return this.urls[0].replace(/^\w+:\/\/[^/]+/, `http://${address}`);
   }
 
   /** The process of the leader. */
@@ -160,6 +194,7 @@ export class Cluster {
 
   stop() {
     process.off('exit', this.#onExit);
+    this.#neighbour?.stop();
     for (const child of this.processes) child.kill('SIGKILL');
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 10 });
   }

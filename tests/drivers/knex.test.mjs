@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { after, test } from 'node:test';
 import knex from 'knex';
-import { beginOnFile, Cluster } from './cluster.mjs';
+import { beginOnFile, Cluster, DATABASE } from './cluster.mjs';
 
 /** @type {Record<string, import('knex').Knex.Migration>} */
 const migrations = {
@@ -113,7 +113,9 @@ test('migrations rebuild tables with rows', async () => {
   await rebuild(db);
 });
 
-test('the tables of release 0.4 refuse a blob in a text column', () => assert.rejects(db('customers').update({ city: Buffer.from([255]) }), /city/));
+test('the tables of release 0.4 refuse a blob in a text column', { skip: DATABASE !== '' && 'a named database has exact tables' }, async () => {
+  await assert.rejects(db('customers').update({ city: Buffer.from([255]) }), /city/);
+});
 
 test('introspection shows the changed schema', async () => {
   assert.deepEqual([await db.schema.hasTable('invoices'), await db.schema.hasColumn('customers', 'fax')], [true, false]);

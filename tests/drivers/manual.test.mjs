@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { Cluster, HAPROXY, manualBlocks, PYTHON } from './cluster.mjs';
 
-const cluster = await Cluster.start({ scheme: 'https' });
+const cluster = await Cluster.start({ scheme: 'https', database: 'shop' });
 after(() => cluster.stop());
-await cluster.ddb('user', 'create', 'shop', 'write:accounts', '--no-password');
-const writer = await cluster.ddb('token', 'create', 'web', 'write:accounts', '--user', 'shop');
-const reader = await cluster.ddb('token', 'create', 'report', 'read:accounts', '--user', 'shop');
-const revoked = await cluster.ddb('token', 'create', 'old', 'write:accounts', '--user', 'shop');
+await cluster.ddb('user', 'create', 'shop', 'shop/write:accounts', '--no-password');
+const writer = await cluster.ddb('token', 'create', 'web', 'shop/write:accounts', '--user', 'shop');
+const reader = await cluster.ddb('token', 'create', 'report', 'shop/read:accounts', '--user', 'shop');
+const revoked = await cluster.ddb('token', 'create', 'old', 'shop/write:accounts', '--user', 'shop');
 await cluster.ddb('token', 'revoke', 'old', '--user', 'shop');
 const loadBalancer = HAPROXY && (await cluster.startLoadBalancer());
 const resetAccounts = () => cluster.ddb('sql', '--write', '--yes', `DROP TABLE IF EXISTS accounts; ${manualBlocks('sql')[0]}`);

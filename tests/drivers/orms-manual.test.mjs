@@ -6,7 +6,7 @@ import { Project } from './project.mjs';
 
 for (const headings of [['Drizzle', "Commands on an application's data"], ['Kysely', 'knex']]) {
   test(`examples: ${headings.join(', ')}`, async (t) => {
-    const cluster = await Cluster.start();
+    const cluster = await Cluster.start({ database: 'shop' });
     t.after(() => cluster.stop());
     const project = new Project(cluster);
     for (const heading of headings) await project.runManualSection(heading);

@@ -56,7 +56,7 @@ test('Django finds and migrates imported tables with long names', options, async
   assert.equal(await run(['long_names.py', 'resume'], { ...env, DATABASE_URL: cluster.urls[1] }), expected);
 });
 
-test('dbshell opens ddb shell with the token and the certificate', options, async (t) => {
+test("dbshell opens ddb shell in Django's database, with the token and the certificate", options, async (t) => {
   const { cluster, cwd, run } = await startProject(t, python, 'django_project', 'https');
   const { DATABASE_URL, DDB_TOKEN, CA_FILE } = await login(cluster);
   const database = { ENGINE: 'ddb_backends.django', NAME: DATABASE_URL, PASSWORD: DDB_TOKEN, OPTIONS: { ca_file: CA_FILE } };
@@ -64,7 +64,7 @@ test('dbshell opens ddb shell with the token and the certificate', options, asyn
   symlinkSync(String(process.env.DDB_BINARY), join(cwd, 'ddb'));
   const script = 'CREATE TABLE t (n INTEGER); INSERT INTO t VALUES (1.5); SELECT n FROM t;';
   const command = ['-m', 'django', 'dbshell', '--settings=secure', '--', '-o', 'raw', '-c', script];
-  assert.match(await run(command, { PATH: cwd, DDB_CONFIG: '' }), /^1\.5$/m);
+  assert.match(await run(command, { PATH: cwd, DDB_CONFIG: '', DDB_DATABASE: 'another' }), /^1\.5$/m);
 });
 
 test('Django stores a fraction in an IntegerField as on SQLite', options, async (t) => {
@@ -80,12 +80,12 @@ test('Django reads what commands wrote, and what an undo brought back after a mi
   await run(['commands.py', String(process.env.DDB_BINARY)], env);
 });
 
-test("Django's test runner uses only an empty cluster, and leaves it empty", options, async (t) => {
+test("Django's test runner uses only an empty database, and leaves it empty", options, async (t) => {
   const { cluster, run } = await startProject(t, python, 'django_project');
   const env = { DJANGO_SETTINGS_MODULE: 'settings', DATABASE_URL: cluster.urls[0] };
   const runTests = (url = '') => run(['-m', 'django', 'test', '--noinput', 'library.tests'], { ...env, TEST_URL: url });
   await run(['-m', 'django', 'makemigrations', 'library'], env);
-  await assert.rejects(runTests(), /must be the URL of an empty cluster/);
+  await assert.rejects(runTests(), /must be the URL of an empty database/);
   await runTests(cluster.urls[1]);
   await cluster.ddb('sql', '--write', 'CREATE TABLE kept (id INTEGER PRIMARY KEY)');
   await assert.rejects(runTests(cluster.urls[1]), /is not empty/);
@@ -98,7 +98,7 @@ test('URLs, errors and lost connections of ddb-backends', options, async (t) => 
 });
 
 test('the examples of docs/python.md, with TLS and a token', options, async (t) => {
-  const cluster = await Cluster.start({ scheme: 'https' });
+  const cluster = await Cluster.start({ scheme: 'https', database: 'shop' });
   t.after(() => cluster.stop());
   const { DDB_TOKEN, CA_FILE } = await login(cluster);
   const env = { DDB_TOKEN, SSL_CERT_FILE: CA_FILE };

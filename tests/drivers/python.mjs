@@ -67,7 +67,7 @@ export function installSuites() {
 
 /** @param {string} url */
 export function dialectUrl(url, driver = 'ddb') {
-  return `sqlite+${driver}://${new URL(url).host}`;
+  return url.replace(/^\w+/, `sqlite+${driver}`);
 }
 
 /**
@@ -96,8 +96,8 @@ export async function startProject(t, python, project, scheme = 'http', size = 3
  * @param {Cluster} cluster
  */
 export async function login(cluster) {
-  await cluster.ddb('user', 'create', 'shop', 'schema', '--no-password');
-  const token = await cluster.ddb('token', 'create', 'web', 'schema', '--user', 'shop');
+  await cluster.ddb('user', 'create', 'shop', cluster.right('schema'), '--no-password');
+  const token = await cluster.ddb('token', 'create', 'web', cluster.right('schema'), '--user', 'shop');
   return { DATABASE_URL: cluster.urls.join(), DDB_TOKEN: token, CA_FILE: join(cluster.directory, 'cluster.crt') };
 }
 
@@ -107,6 +107,9 @@ export async function login(cluster) {
  */
 export async function testTransport(t, python) {
   const { cluster, run } = await startProject(t, python, 'transport', 'https');
-  const output = await run(['-m', 'pytest', '-q', '--tb=short'], { ...(await login(cluster)), HAPROXY });
+  await cluster.ddb('database', 'create', 'blog');
+  await cluster.ddb('user', 'create', 'writer', 'blog/schema', 'missing/schema', '--no-password');
+  const BLOG_TOKEN = await cluster.ddb('token', 'create', 'blog', 'blog/schema', 'missing/schema', '--user', 'writer');
+  const output = await run(['-m', 'pytest', '-q', '--tb=short'], { ...(await login(cluster)), BLOG_TOKEN, HAPROXY });
   t.diagnostic(String(output.trim().split('\n').at(-1)));
 }

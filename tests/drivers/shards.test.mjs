@@ -6,11 +6,12 @@ import { cpSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { test } from 'node:test';
 import { createClient } from '@libsql/client';
-import { Cluster } from './cluster.mjs';
+import { Cluster, DATABASE } from './cluster.mjs';
 import { Project } from './project.mjs';
 import { DJANGO, SQLALCHEMY, install } from './python.mjs';
 
 const python = install('python-edits', [...SQLALCHEMY, DJANGO]);
+const skip = DATABASE !== '' && 'a cluster has either shards or named databases';
 
 /** The changes of the models, each with writes that need it. */
 const WRITES = {
@@ -133,7 +134,7 @@ class Application extends Project {
   }
 }
 
-test('Django migrates and flushes after a move', { skip: !python }, async (t) => {
+test('Django migrates and flushes after a move', { skip: skip || !python }, async (t) => {
   const app = await Application.start(t, 'django');
   await app.migrate('initial');
   await app.compare('django-admin migrate auth 0011', `INSERT INTO auth_user
@@ -156,7 +157,7 @@ test('Django migrates and flushes after a move', { skip: !python }, async (t) =>
   await app.checkFinalState();
 });
 
-test('Alembic migrates after a move', { skip: !python }, async (t) => {
+test('Alembic migrates after a move', { skip: skip || !python }, async (t) => {
   const app = await Application.start(t, 'alembic');
   await app.sh('alembic init migrations; mv env.py migrations');
   await app.migrate('initial');
@@ -169,7 +170,7 @@ test('Alembic migrates after a move', { skip: !python }, async (t) => {
   await app.checkFinalState();
 });
 
-test('Drizzle migrates after a move', async (t) => {
+test('Drizzle migrates after a move', { skip }, async (t) => {
   const app = await Application.start(t, 'drizzle');
   await app.migrate('initial');
   await app.move();

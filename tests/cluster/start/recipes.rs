@@ -139,7 +139,7 @@ async fn libsql_page_loads_a_dump_of_that_server() {
     examples.assert_matches(&sh(&cluster, &examples.script));
     let query =
         "SELECT posts.rowid, name, length(posts.body) FROM words('fox') JOIN posts ON posts.rowid = words.rowid, users";
-    assert_eq!(expect_exit(&cluster, &format!("ddb sql \"{query}\" -o raw"), 0), "7\tSara\t14\n");
+    assert_eq!(expect_exit(&cluster, &format!("ddb --database shop sql \"{query}\" -o raw"), 0), "7\tSara\t14\n");
 }
 
 #[tokio::test]

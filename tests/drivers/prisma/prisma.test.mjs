@@ -129,4 +129,8 @@ test('Prisma goes on after the import of its file', async (t) => {
   assert.deepEqual((await compare((db) => db.ticket.findMany(), clients)).map(({ id }) => id), ['t1', 't2', 't3', 't4', 'later']);
 });
 
-test('the example in the manual', () => new Project(cluster, 'prisma').runManualSection('Prisma'));
+test('the example in the manual', async (t) => {
+  const own = await Cluster.start({ database: 'shop' });
+  t.after(() => own.stop());
+  await new Project(own, 'prisma').runManualSection('Prisma');
+});

@@ -32,7 +32,8 @@ class Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers["Content-Length"]))
         self.server.posts.append(body)
         with closing(http.client.HTTPSConnection(self.server.node.netloc, context=self.server.context)) as node:
-            node.request("POST", urlsplit(self.path).path, body, {"Authorization": self.headers["Authorization"]})
+            path = self.server.node.path.rstrip("/") + urlsplit(self.path).path
+            node.request("POST", path, body, {"Authorization": self.headers["Authorization"]})
             response = node.getresponse()
             self.server.respond(self, response.status, response.read())
 
