@@ -1,15 +1,15 @@
 //! The state that all sessions of a database share: its group, its transactions and its caches. All reads of tables and all
 //! writes of sessions pass here.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex, RwLock, Weak};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
 use super::access::Authenticator;
-use super::databases::NamedServices;
 use super::node_state::NodeState;
 use super::observe::{AuditLevel, SlowLog};
 use super::request::{blocking_trial, read_error};
@@ -32,6 +32,10 @@ use ddb_world::SocketGuard;
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(250);
 
 const DESCRIPTORS_PER_DATABASE: usize = 2;
+
+/// The services of the named databases, by name.
+#[derive(Default)]
+pub(crate) struct NamedServices(pub(super) RwLock<BTreeMap<String, Arc<Service>>>);
 
 /// A database on one node.
 pub struct Service {

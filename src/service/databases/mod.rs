@@ -6,4 +6,3 @@ mod enter;
 mod registry;
 
 pub use admin::DatabaseChange;
-pub(crate) use registry::NamedServices;

@@ -1,14 +1,10 @@
 //! The services of the named databases. Each lasts for one epoch of its store, so nothing that it holds survives a drop.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard};
+use std::sync::{Arc, PoisonError, RwLockWriteGuard};
 
-use crate::state::Service;
+use crate::state::{NamedServices, Service};
 use ddb_model::{Code, DEFAULT_DATABASE, Failure, check_database_name};
-
-/// By name.
-#[derive(Default)]
-pub(crate) struct NamedServices(RwLock<BTreeMap<String, Arc<Service>>>);
 
 impl NamedServices {
     fn get(&self, name: &str) -> Option<Arc<Service>> {

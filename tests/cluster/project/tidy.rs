@@ -259,10 +259,11 @@ fn the_service_has_no_import_cycle() {
         }
     }
     assert!(imports["crate::transactions::transaction"].contains("crate::session"), "imports are found");
-    // `state` and `session` have a field for most folders, which in turn add methods to them.
+    // These have a field for most folders, which in turn use them.
+    let is_shared = |folder: &str| matches!(folder, "state" | "node_state" | "session");
     let folder = |module: &String| module.split("::").nth(1).unwrap().to_string();
     let mut folders = BTreeMap::<String, BTreeSet<String>>::new();
-    for (module, used) in imports.iter().filter(|(module, _)| !matches!(&*folder(module), "state" | "session")) {
+    for (module, used) in imports.iter().filter(|(module, _)| !is_shared(&folder(module))) {
         folders
             .entry(folder(module))
             .or_default()

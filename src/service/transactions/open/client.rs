@@ -34,6 +34,23 @@ fn has_ended() -> Failure {
     wrong_state("the transaction was already committed")
 }
 
+#[doc(hidden)]
+impl Session {
+    /// The id as clients get it. In a named database it ends with that one's id, and so is invalid in any other.
+    pub fn format_transaction_id(&self, id: TransactionId) -> String {
+        format!("{id}{}", self.transaction_id_suffix())
+    }
+
+    /// Reads the result of `format_transaction_id`.
+    pub fn parse_transaction_id(&self, text: &str) -> Result<TransactionId, Failure> {
+        text.strip_suffix(&self.transaction_id_suffix()).unwrap_or_default().parse()
+    }
+
+    fn transaction_id_suffix(&self) -> String {
+        self.service.name.as_ref().map_or(String::new(), |_| format!("-{}", self.group().database_id()))
+    }
+}
+
 impl Session {
     /// The context of a request that waits for the lock as long as it has time.
     fn context_until(&self, deadline: Instant) -> SqlContext {

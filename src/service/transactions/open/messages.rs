@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::session::Session;
 use ddb_model::{
     Actor, Code, Detail, Failure, IdempotencyKey, ShardId, SqlContext, SqlErrorKind, SqlQuery, TransactionMode,
     TypedResults,
@@ -54,23 +53,6 @@ impl FromStr for TransactionId {
             })
         };
         parse().ok_or_else(|| Failure::new(Code::BadRequest, "invalid transaction id"))
-    }
-}
-
-#[doc(hidden)]
-impl Session {
-    /// The id as clients get it. In a named database it ends with that one's id, and so is invalid in any other.
-    pub fn format_transaction_id(&self, id: TransactionId) -> String {
-        format!("{id}{}", self.transaction_id_suffix())
-    }
-
-    /// Reads the result of `format_transaction_id`.
-    pub fn parse_transaction_id(&self, text: &str) -> Result<TransactionId, Failure> {
-        text.strip_suffix(&self.transaction_id_suffix()).unwrap_or_default().parse()
-    }
-
-    fn transaction_id_suffix(&self) -> String {
-        self.service.name.as_ref().map_or(String::new(), |_| format!("-{}", self.group().database_id()))
     }
 }
 
