@@ -340,8 +340,8 @@ with_constraint_reasons! {
     /// A step of a type change arrives after the change has ended.
     TypesNotChanging { table: String }
         BadRequest "no column of table \"{table}\" is changing its type" nothing changed;
-    /// A restore of all tables requires a cluster without tables.
-    ClusterNotEmpty { tables: u64 } NotEmpty "the cluster already has tables: {tables}" nothing restored
+    /// A restore of all tables requires a database without tables.
+    ClusterNotEmpty { tables: u64 } NotEmpty "the database already has tables: {tables}" nothing restored
         hint "--replace --yes replaces those that the backup has, and leaves others alone";
     /// A table to restore already exists.
     RestoredExists { table: String }

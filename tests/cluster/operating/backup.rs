@@ -120,7 +120,7 @@ async fn one_table_comes_back_beside_the_present_one_or_instead_of_it() {
     let all = ["export", "accounts", "--backup", "a.ddb", "id.ge=3", "-o", "csv"];
     cluster.ddb(&all).assert().success().stdout(contains("id,sum,owner\n3,10,o3\n"));
     cluster.ddb(&["export", "none", "--backup", "a.ddb"]).assert().code(4);
-    cluster.ddb(&["restore", "a.ddb"]).assert().code(5).stderr(contains("the cluster already has tables: 2"));
+    cluster.ddb(&["restore", "a.ddb"]).assert().code(5).stderr(contains("the database already has tables: 2"));
     cluster.ddb(&["restore", "a.ddb", "--table", "accounts"]).assert().code(5).stderr(contains("--as NEW"));
     let nobody = free_addresses("127.0.0.1", 1).remove(0);
     // The file itself tells, so it is not sent.
@@ -429,6 +429,6 @@ async fn a_large_backup_is_refused_with_the_reason() {
     }
     cluster.type_in("backup large.ddb", 0);
     for _ in 0..20 {
-        cluster.ddb(&["restore", "large.ddb"]).assert().code(5).stderr(contains("the cluster already has tables: 1"));
+        cluster.ddb(&["restore", "large.ddb"]).assert().code(5).stderr(contains("the database already has tables: 1"));
     }
 }
