@@ -41,7 +41,7 @@ pub(crate) struct Background {
 
 impl Background {
     pub(crate) fn start(seed: u64, release: Release, urls: impl Fn() -> Vec<String> + Send + 'static) -> Background {
-        Background::start_with(seed, release, urls, true)
+        Background::start_with(Options::shared(seed, "mixed", release), urls, true)
     }
 
     /// The same in a named database. Unless it `must_complete`, it ends without waiting for every kind of operation.
@@ -52,12 +52,12 @@ impl Background {
         must_complete: bool,
     ) -> Background {
         let urls = move || urls().iter().map(|url| format!("{url}/db/{database}")).collect();
-        Background::start_with(seed, Release::Current, urls, must_complete)
+        let options = Options { is_named: true, ..Options::shared(seed, "mixed", Release::Current) };
+        Background::start_with(options, urls, must_complete)
     }
 
     fn start_with(
-        seed: u64,
-        release: Release,
+        options: Options,
         urls: impl Fn() -> Vec<String> + Send + 'static,
         must_complete: bool,
     ) -> Background {
@@ -66,7 +66,7 @@ impl Background {
         let run = async move || {
             let client = reqwest::Client::builder().tls_backend_preconfigured(ddb::tls::client_config(None).unwrap());
             let client = client.connect_timeout(Duration::from_millis(500)).build().unwrap();
-            let mut workload = Workload::new(Http { client, urls }, Options::shared(seed, "mixed", release));
+            let mut workload = Workload::new(Http { client, urls }, options);
             while !stopped.load(Ordering::Relaxed) {
                 workload.step().await?;
                 progress.store(workload.steps, Ordering::Relaxed);

@@ -52,6 +52,9 @@ const NOT_FOR_HASHED: [&str; 24] = [
 /// Those of which it refuses unique indexes, and limits.
 const PARTLY_FOR_HASHED: [&str; 2] = ["create index", "increment"];
 
+/// The kinds that take a revision of `default`, whichever database they are sent to.
+const ONLY_IN_DEFAULT: [&str; 2] = ["user", "token rotation"];
+
 #[derive(Clone, Copy)]
 pub(crate) struct Options {
     pub(crate) seed: u64,
@@ -63,12 +66,14 @@ pub(crate) struct Options {
     pub(crate) is_exclusive: bool,
     /// Whether its tables are hashed over shards 0 to 2.
     pub(crate) is_hashed: bool,
+    /// Whether it runs in a named database.
+    pub(crate) is_named: bool,
 }
 
 impl Options {
     /// Beside other clients and faults.
     pub(crate) fn shared(seed: u64, prefix: &'static str, release: Release) -> Options {
-        Options { seed, prefix, release, is_exclusive: false, is_hashed: false }
+        Options { seed, prefix, release, is_exclusive: false, is_hashed: false, is_named: false }
     }
 }
 
@@ -166,8 +171,10 @@ impl<T: Transport> Workload<T> {
     }
 
     fn kinds(&self) -> impl Iterator<Item = Kind> + use<T> {
-        let release = self.options.release;
-        KINDS.into_iter().filter(move |(_, since, ..)| *since <= release)
+        let Options { release, is_named, .. } = self.options;
+        KINDS
+            .into_iter()
+            .filter(move |(name, since, ..)| *since <= release && !(is_named && ONLY_IN_DEFAULT.contains(name)))
     }
 
     fn missing_kind(&self) -> Option<&'static str> {
