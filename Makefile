@@ -180,7 +180,7 @@ sql-limits: CASES = hostile
 
 # Needs root. SHAPES=indexes runs fewer.
 memory-limit: ## Costly requests in 256 MiB and on small disks
-memory-limit: CASES = archive_replay container read_routes small_disks write_cost write_kinds
+memory-limit: CASES = archive_replay container databases read_routes small_disks write_cost write_kinds
 
 sql-limits bench-sql-scaling memory-limit: program
 	DDB_BINARY="$(PROGRAM)" $(LONG_TEST) --test-threads=1 $(CASES:%=sql_limits::%::)
@@ -327,6 +327,7 @@ failover: program ## How long writes wait after a leader is killed, stopped or f
 # Each of these runs the script of its name, whose first lines have its variables and needs.
 bench-application: ## A Django site, by turns with PostgreSQL
 bench-archive: ## What an archiver costs, and how long a restore takes
+bench-databases: ## What named databases cost, idle and in use
 bench-large-table: ## Gets, updates and a restart as a table grows
 bench-large-transactions: ## Rebuilds and updates of many rows in one transaction
 bench-move: ## The move of a table between shards under load
@@ -336,7 +337,7 @@ bench-scripts: ## How soon a waiting lock, a worker and a demo start
 bench-shards: ## Inserts and gets over one to five shards
 bench-text-keys: ## A driver's inserts with text keys
 
-BENCH_SCRIPTS = application archive large-table large-transactions move postgres reshard scripts shards text-keys
+BENCH_SCRIPTS = application archive databases large-table large-transactions move postgres reshard scripts shards text-keys
 
 $(BENCH_SCRIPTS:%=bench-%): bench-%: program
 	contrib/bench/$* "$(PROGRAM)"
