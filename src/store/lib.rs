@@ -37,7 +37,7 @@ pub use drafts::{Draft, DraftMark, Pipeline, RowState, SideEffects, Ticket};
 pub use error::StoreError;
 pub use handle::{BatchMemory, Store};
 pub use history::{
-    Changes, FeedPage, FeedPosition, LogSize, OversizedRevision, PastScope, PlanMemory, Reverts, RowHistory, RowImages,
+    Changes, FeedPage, FeedPosition, LogSize, OversizedRevision, PastScope, PastTable, PlanMemory, Reverts, RowHistory, RowImages,
     SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan, Version, VersionCursor, VersionQuery,
     Versions,
 };

@@ -280,12 +280,13 @@ impl Session {
             Target::Sql(references, ..) => {
                 let view = self.group().local();
                 let UsedNames { mut tables, indexes } = expand_names(&view, references, false)?;
+                tables.extend(references.past_tables.iter().cloned());
                 if !indexes.is_empty() {
                     let searched = self.searched_tables(&indexes, &tables, deadline).await?;
                     tables.extend(searched);
-                    tables.sort_unstable();
-                    tables.dedup();
                 }
+                tables.sort_unstable();
+                tables.dedup();
                 // Declaring external content needs no right on it, so the result must not depend on where a hidden one is.
                 if references.declares_content()
                     && let Ok(seen) = view.seen_by(&self.requester)

@@ -115,6 +115,7 @@ impl Executor<'_> {
         let notes = Arc::new(Notes {
             audit: Some(Audit::new(checks_order, assumed, findings.mixes_bytes)),
             spelled: self.notes.spelled.clone(),
+            past: self.notes.past.clone(),
             now_ms: self.notes.now_ms,
             parameters: self.notes.parameters,
             budget: self.notes.budget.clone(),

@@ -92,6 +92,12 @@ impl Shared {
 }
 
 impl Request {
+    /// Records that it reads the past of a table, which no write can change.
+    pub(crate) fn note_past_table(&self, table: &Arc<Table>) {
+        lock(&self.gate.tables).insert(table.name.clone());
+        lock(&self.notes.tables).push(table.clone());
+    }
+
     pub(crate) fn note_table(&self, table: &Arc<Table>) {
         lock(&self.gate.tables).extend((!self.notes.is_trigger && !table.is_temporary()).then(|| table.name.clone()));
         self.notes.reads.iter().for_each(|reads| reads.named(table));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::foreign_key_check::KeyCheck;
 use super::notes::{Notes, is_exact_driver};
+use super::past_tables::PastTables;
 use super::pool::{PoolKey, Purpose};
 use super::session::{Query, Session};
 use crate::catalog::{Scope, select_for};
@@ -122,11 +123,13 @@ pub(crate) fn run_with(
         };
         return list_orphans(&Scope::new(view.clone(), &notes), check, gate, sink);
     }
+    let is_driver = sink.drops_warnings() || sink.driver_context().is_some();
     let notes = Arc::new(Notes {
         spelled: analysis.spelled.clone(),
         cluster_catalog: sink.cluster_catalog(),
         is_strict: sink.drops_warnings(),
         is_exact: sink.driver_context().is_some_and(|context| is_exact_driver(&context, view)).into(),
+        past: PastTables::of(&query.text, view, false).filter(|_| !is_driver),
         now_ms,
         parameters: flags,
         budget: budget.clone(),

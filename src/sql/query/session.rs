@@ -125,6 +125,10 @@ impl Session {
         self.view.borrow().clone()
     }
 
+    pub(super) fn cancellation(&self) -> &QueryCancellation {
+        &self.cancellation
+    }
+
     /// Makes statements read this view from their next run on.
     pub(crate) fn set_view(&self, view: View) {
         self.connection.shared.set_view(view.clone());
@@ -243,7 +247,8 @@ impl Session {
         if let Some(expanded_tokens) = &expanded_tokens {
             named = self.named_tables(expanded_tokens)?;
         }
-        let (tables, whole) = (self.register_tables(named)?, expanded_tokens.as_ref().unwrap_or(&tokens));
+        let (mut tables, whole) = (self.register_tables(named)?, expanded_tokens.as_ref().unwrap_or(&tokens));
+        tables.extend(self.register_past(&tokens, &views)?);
         self.register_catalog(whole, &tables)?;
         let searches_vectors = self.register_top_k(whole)?;
         let mut analysis = coercion::Context::new((&tables, &views), &self.notes, &self.cancellation);
@@ -407,6 +412,7 @@ impl Session {
                 shared: self.connection.shared.clone(),
                 table: if self.notes.remote.is_none() { with_term_columns(table) } else { table.clone() },
                 stored: table.clone(),
+                past: None,
                 rows,
                 clash: is_ambiguous
                     .then(|| format!("there is another table \"{name}\" but for case, which SQL does not tell apart")),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use sqlite3_parser::dialect::TokenType::{self, *};
 
 use super::lexer::{Boundary, Tokens, with_normalized_names};
+use super::past_name::split_past_name;
 use super::simple_select::{IdCondition, SimpleSelect};
 use super::text_cache::TextCache;
 use crate::catalog::{Kind, Measure, Pragma, Relation};
@@ -29,6 +30,9 @@ static CACHE: TextCache<TableReferences> = TextCache::new();
 pub struct TableReferences {
     /// The tables and views that they read or write, without the new names of renamed tables.
     pub tables: BTreeSet<String>,
+    /// The tables whose past they read, as in `"users@41"`. These are not among the tables.
+    #[doc(hidden)]
+    pub past_tables: BTreeSet<String>,
     /// The views that they create or drop, and the stored settings that they use.
     pub defined_views: BTreeSet<String>,
     /// The indexes that they drop.
@@ -148,7 +152,7 @@ impl TableReferences {
     /// Whether they name a table, perhaps through a vector index.
     #[doc(hidden)]
     pub fn names_tables(&self) -> bool {
-        !self.tables.is_empty() || !self.searched_indexes.is_empty() || self.has_index_parameter
+        !self.tables.is_empty() || !self.past_tables.is_empty() || !self.searched_indexes.is_empty() || self.has_index_parameter
     }
 
     fn parse(text: &str, params: Option<&SqlParams>) -> Result<TableReferences, Failure> {
@@ -184,6 +188,8 @@ impl TableReferences {
                 kind => found.reads_catalog |= kind.is_some_and(Kind::reads_store),
             }
         }
+        let past = found.tables.extract_if(.., |name| split_past_name(name).is_some());
+        found.past_tables = past.filter_map(|name| Some(split_past_name(&name)?.0.to_string())).collect();
         found.tables.retain(|name| found.temporary.is_empty() || !found.temporary.contains(&placement_key(name)));
         found.reads_catalog |= found.checks_all_keys;
         found.reads_only_schemas = found.reads_catalog
@@ -304,6 +310,13 @@ impl TableReferences {
         self.tables.extend(inner.tables.into_iter().filter(|name| Relation::named(name).is_none()));
         self.searched_indexes.extend(inner.searched_indexes);
         (self.defines, self.statements) = (true, self.statements + 1);
+    }
+
+    /// The names that stand where one statement reads a table.
+    pub(super) fn read_by(tokens: &Tokens<'_>) -> BTreeSet<String> {
+        let mut found = TableReferences::default();
+        found.add_reads(tokens, 0, tokens.len());
+        found.tables
     }
 
     /// Adds the tables of each FROM, JOIN and IN.

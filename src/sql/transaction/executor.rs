@@ -19,7 +19,7 @@ use crate::full_text::kept_changes;
 use crate::limits::{Budget, QueryCancellation, Reservation};
 use crate::parse::{Statement, Statements};
 use crate::plan::VtabColumn;
-use crate::query::{KeyCheck, Notes, PoolKey, Query, Session, SqlConnection};
+use crate::query::{KeyCheck, Notes, PastTables, PoolKey, Query, Session, SqlConnection};
 use crate::query::{QuotedText, is_exact_driver};
 use crate::values::{ROWID_NAMES, row_value, value};
 use ddb_model::{
@@ -111,6 +111,8 @@ impl<'a> Executor<'a> {
         let notes = Arc::new(Notes {
             spelled: statements.words.clone(),
             reads: Some(workspace.read_set.clone()),
+            past: PastTables::of(&statements.text, workspace.draft.before(), false)
+                .filter(|_| !statements.context.is_driver),
             now_ms: workspace.now_ms,
             parameters: statements.flags,
             budget: workspace.budget.clone(),

@@ -157,7 +157,7 @@ impl Cursor {
             Some(index) => {
                 // A value that is too long to be in order may have been written since the plan was made.
                 let is_sorted =
-                    keeps_order(&self.view, table, index, &plan.order).map_err(|error| self.noted(error))?;
+                    keeps_order(&self.view, &self.source.scanned, index, &plan.order).map_err(|error| self.noted(error))?;
                 ordered_ranges(planned, index, plan, sought, notes.now_ms)
                     .filter(|_| is_sorted)
                     .map(|ranges| RowsToRead::Index(index, ranges))
@@ -201,7 +201,7 @@ impl Cursor {
         let Some(remote) = &notes.remote else {
             let opened = self.memoized(&reach, plan).and_then(|keys| {
                 let reach = keys.map_or(reach, |keys| RowsToRead::Rows(RowIdPlan::Point(keys)));
-                reach.open(&mut self.rows, &self.view, &self.source.table, walk)
+                reach.open(&mut self.rows, &self.view, &self.source.scanned, walk)
             });
             return opened.map_err(|error| self.noted(error));
         };
@@ -223,7 +223,7 @@ impl Cursor {
 
     /// Keeps the rows that the cursor begins to read for `note_reads`, if reads are recorded.
     fn track(&mut self, reach: impl FnOnce() -> RowsToRead, walk: Walk) {
-        if let Some(reads) = &self.source.notes.reads {
+        if let Some(reads) = &self.source.reads {
             let (reach, _) = self.reach.insert((reach(), walk));
             reads.begin(&self.source.table, reach);
         }
@@ -231,7 +231,7 @@ impl Cursor {
 
     /// Records what has been read: all of `reach` at its end, otherwise up to the current row.
     fn note_reads(&mut self) {
-        if let (Some(reach), Some(reads)) = (self.reach.take(), &self.source.notes.reads) {
+        if let (Some(reach), Some(reads)) = (self.reach.take(), &self.source.reads) {
             let Source { stored: table, notes, .. } = &self.source;
             if on(Mutant::CoveringNotRecorded) && self.current.covered.is_some()
                 || on(Mutant::TimeRangeNotRecorded) && self.unread.is_some()
@@ -331,7 +331,7 @@ impl Cursor {
         Ok(match place {
             VtabColumn::Column(column) => self.source.notes.probe.shown(self.source.table.columns[*column].kind, own),
             VtabColumn::Revision => {
-                self.source.notes.reads.iter().for_each(|reads| reads.has_revision.store(true, Ordering::Relaxed));
+                self.source.reads.iter().for_each(|reads| reads.has_revision.store(true, Ordering::Relaxed));
                 value::revision(own, self.view.revision())
             }
             VtabColumn::RowId => value::given(own),

@@ -20,9 +20,11 @@ use super::cursor::{Cursor, catch_panic};
 use crate::files::quoted;
 use crate::limits::QueryCancellation;
 use crate::plan::{IndexDirections, ReadPlan, VtabColumn};
-use crate::query::{Notes, Request, Shared};
+use crate::query::{Notes, PastSource, Request, Shared};
 use crate::text::distinct_names;
+use crate::transaction::ReadSet;
 use ddb_model::{ColumnType, ExactType, Table};
+use ddb_store::View;
 
 /// A table in a connection.
 pub(crate) struct Registration {
@@ -30,6 +32,8 @@ pub(crate) struct Registration {
     /// The table with its `term_columns`, and as it is stored.
     pub(crate) table: Arc<Table>,
     pub(crate) stored: Arc<Table>,
+    /// Set for a table of the past. `table` then has another name and id than `stored`.
+    pub(crate) past: Option<Arc<PastSource>>,
     /// The number of rows.
     pub(crate) rows: u64,
     /// Why SQL cannot refer to the table, if it cannot.
@@ -38,10 +42,21 @@ pub(crate) struct Registration {
     pub(crate) plans: Arc<Mutex<HashMap<String, Arc<ReadPlan>>>>,
 }
 
+impl Registration {
+    /// The view that has its rows, and `table` with the id under which they are stored.
+    fn location<'r>(&'r self, request: &'r Request) -> (&'r View, &'r Arc<Table>) {
+        self.past.as_ref().map_or((&request.view, &self.table), |past| (&past.view, &past.scanned))
+    }
+}
+
 /// What a cursor reads, and for which request.
 pub(super) struct Source {
     pub(crate) stored: Arc<Table>,
     pub(crate) table: Arc<Table>,
+    /// `table` with the id under which it is stored.
+    pub(crate) scanned: Arc<Table>,
+    /// Where its reads are recorded, if they are.
+    pub(crate) reads: Option<Arc<ReadSet>>,
     pub(crate) gate: Arc<QueryCancellation>,
     pub(crate) notes: Arc<Notes>,
     pub(crate) plans: Arc<Mutex<HashMap<String, Arc<ReadPlan>>>>,
@@ -187,7 +202,10 @@ unsafe impl VTab<'_> for Tab {
                 return Err(Error::ModuleError(why.clone()));
             }
             let request = source.shared.request()?;
-            source.shared.use_table(&request, &source.stored);
+            match source.past {
+                Some(_) => request.note_past_table(&source.stored),
+                None => source.shared.use_table(&request, &source.stored),
+            }
             let id = c_int::try_from(table.id_column().unwrap_or(0)).unwrap_or(0);
             let declared = Cow::Owned(declaration(table, &request.notes.spelled)?);
             let places = places(table);
@@ -201,12 +219,14 @@ unsafe impl VTab<'_> for Tab {
     }
 
     fn open(&mut self) -> Result<Cursor> {
-        let Request { view, gate, notes } = catch_panic(|| self.source.shared.request())?;
-        let (table, plans) = (self.source.table.clone(), self.source.plans.clone());
-        Ok(Cursor::new(
-            Source { stored: self.source.stored.clone(), table, gate, notes, plans },
-            view,
-            self.places.clone(),
-        ))
+        let request = catch_panic(|| self.source.shared.request())?;
+        let (view, scanned) = self.source.location(&request);
+        let (view, scanned) = (view.clone(), scanned.clone());
+        let Registration { table, stored, plans, past, .. } = &*self.source;
+        let Request { gate, notes, .. } = request;
+        let reads = notes.reads.clone().filter(|_| past.is_none());
+        let source =
+            Source { stored: stored.clone(), table: table.clone(), scanned, reads, gate, notes, plans: plans.clone() };
+        Ok(Cursor::new(source, view, self.places.clone()))
     }
 }

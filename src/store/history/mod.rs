@@ -8,6 +8,7 @@ mod lineage;
 mod past;
 mod past_row;
 mod past_schemas;
+mod past_table;
 mod retained;
 mod row_history;
 mod table_feed;
@@ -22,6 +23,7 @@ mod retained_tests;
 
 pub use changes::{Changes, LogSize, OversizedRevision};
 pub use past::PastScope;
+pub use past_table::PastTable;
 pub use row_history::{RowHistory, VersionQuery};
 pub use table_feed::{FeedPage, FeedPosition, RowImages};
 pub use undo::{PlanMemory, Reverts, SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan};

@@ -54,6 +54,57 @@ impl PastScope {
     }
 }
 
+/// The earlier state of the rows that have changed since a revision.
+pub(super) struct PastRows {
+    past: MemTable,
+    /// How many rows each table has gained since.
+    growth: BTreeMap<u32, i64>,
+    rows: usize,
+    bytes: usize,
+}
+
+impl PastRows {
+    pub(super) fn new(view: &View) -> PastRows {
+        PastRows { past: view.snapshot().active.sibling(), growth: BTreeMap::new(), rows: 0, bytes: 0 }
+    }
+
+    /// Takes the next change. Returns whether it is the first of its row, which has the row as it was.
+    pub(super) fn add(&mut self, row: LoggedRow<'_>) -> bool {
+        *self.growth.entry(row.table).or_default() += i64::from(row.after.is_some()) - i64::from(row.before.is_some());
+        let key = [keys::rows(row.table).as_slice(), row.key].concat();
+        let hash = self.past.hash(&key);
+        let is_first = self.past.look(hash, &key, 0, |_| ()).is_none();
+        if is_first {
+            self.rows += 1;
+            self.bytes += key.len() + row.before.map_or(0, <[u8]>::len);
+            self.past.insert(0, [Hashed { hash, key: &key, value: row.before }]);
+        }
+        is_first
+    }
+
+    /// Its memory, unless too much has changed.
+    pub(super) fn memory(&self, revision: u64) -> Result<usize, Failure> {
+        if self.bytes > MOST_BYTES {
+            let message = format!("more than {MOST_BYTES} bytes of rows have changed since revision {revision}");
+            return Err(Failure::new(Code::TooLarge, message).hint("ask for a later moment"));
+        }
+        Ok(self.bytes + self.rows * BYTES_PER_ROW)
+    }
+
+    /// The rows, and their earlier numbers.
+    pub(super) fn finish(self, view: &View) -> Result<MemTable, StoreError> {
+        let (snapshot, past) = (view.snapshot(), self.past);
+        for (id, growth) in self.growth {
+            let (key, count) = (keys::count(id), read_count(snapshot, id)?.saturating_add_signed(-growth));
+            past.insert(
+                0,
+                [Hashed { hash: past.hash(&key), key: &key, value: Some(&encode(snapshot.file(), &count)?) }],
+            );
+        }
+        Ok(past)
+    }
+}
+
 impl View {
     /// The tables at a revision, without the indexes that have entries. They have the names of that time; purged ones are
     /// missing. `reserve` is told how much memory the view takes as it grows, and lives as long as the view.
@@ -67,42 +118,20 @@ impl View {
         scope: &PastScope,
         reserve: impl Fn(usize) -> Result<(), Failure> + Send + Sync + 'static,
     ) -> Result<Result<View, Failure>, StoreError> {
-        // How many rows each table has gained since.
-        let mut growth = BTreeMap::<u32, i64>::new();
-        let snapshot = self.snapshot();
-        let past = snapshot.active.sibling();
-        let mut rows = 0;
-        let mut bytes = 0;
+        let mut rows = PastRows::new(self);
         let tables = self.tables_at(revision, scope, |table, _, row| {
             // The key of a row is made for the table that has the name now.
             if !scope.has_row(row.key) && self.is_current(table) {
                 return Ok(Ok(()));
             }
-            *growth.entry(row.table).or_default() += i64::from(row.after.is_some()) - i64::from(row.before.is_some());
-            let key = [keys::rows(row.table).as_slice(), row.key].concat();
-            let hash = past.hash(&key);
-            // The first change has the row as it was.
-            if past.look(hash, &key, 0, |_| ()).is_none() {
-                (rows, bytes) = (rows + 1, bytes + key.len() + row.before.map_or(0, <[u8]>::len));
-                past.insert(0, [Hashed { hash, key: &key, value: row.before }]);
-            }
-            if bytes > MOST_BYTES {
-                let message = format!("more than {MOST_BYTES} bytes of rows have changed since revision {revision}");
-                return Ok(Err(Failure::new(Code::TooLarge, message).hint("ask for a later moment")));
-            }
-            Ok(reserve(bytes + rows * BYTES_PER_ROW))
+            rows.add(row);
+            Ok(rows.memory(revision).and_then(&reserve))
         })?;
         let tables = match tables {
             Ok(tables) => tables,
             Err(failure) => return Ok(Err(failure)),
         };
-        for (id, growth) in growth {
-            let (key, count) = (keys::count(id), read_count(snapshot, id)?.saturating_add_signed(-growth));
-            past.insert(
-                0,
-                [Hashed { hash: past.hash(&key), key: &key, value: Some(&encode(snapshot.file(), &count)?) }],
-            );
-        }
+        let past = rows.finish(self)?;
         let without_indexes = tables.into_values().map(|mut table| {
             let vector_indexes = table.vector_indexes().map(|(index, _)| index.clone()).collect();
             Arc::make_mut(&mut table).indexes = vector_indexes;
@@ -166,7 +195,7 @@ impl View {
     }
 
     /// The live and the retained tables in a scope, with their schemas at a revision, or their first ones after it.
-    fn schemas_at(&self, revision: u64, scope: &PastScope) -> Result<BTreeMap<u32, Arc<Table>>, StoreError> {
+    pub(super) fn schemas_at(&self, revision: u64, scope: &PastScope) -> Result<BTreeMap<u32, Arc<Table>>, StoreError> {
         let (snapshot, mut tables) = (self.snapshot(), BTreeMap::new());
         let retained = retained_tables(snapshot)?.into_iter().filter(|(dropped_at, _)| *dropped_at > revision);
         let live = snapshot.schemas.values().filter(|table| !is_hidden(&table.name)).cloned();

@@ -32,7 +32,7 @@ impl Cursor {
         if let Some((known_index, end, keys)) = self.memo.get(from) {
             return Ok((known_index == position && end == to).then(|| keys.clone()));
         }
-        reach.clone().open(&mut self.rows, &self.view, &self.source.table, Walk::Forward)?;
+        reach.clone().open(&mut self.rows, &self.view, &self.source.scanned, Walk::Forward)?;
         let first = self.rows.advance()?.then(|| self.rows.key());
         // A value of another type may give a wider range.
         let only = if first.is_some() && self.rows.advance()? { None } else { Some(Vec::from_iter(first)) };

@@ -39,13 +39,14 @@ impl Tab {
             let by_id: Vec<Asked> = asked.iter().filter(|asked| asked.place == VtabColumn::RowId).cloned().collect();
             return (best(table, rows, &by_id, Needs { order, ..Needs::default() }), None);
         }
+        let (view, scanned) = self.source.location(request);
         if !asked.iter().any(|asked| asked.place == VtabColumn::RowId && asked.sign.is_equal()) {
-            add_estimates(&request.view, &self.source.stored, rows, asked);
+            add_estimates(view, &self.source.stored, rows, asked);
         }
         let partial = with_implied_indexes(table, asked);
         let planned = partial.as_ref().unwrap_or(table);
         let mut way = best(planned, rows, asked, needs);
-        let is_unsorted = |index| !keeps_order(&request.view, table, index, &way.order).unwrap_or(false);
+        let is_unsorted = |index| !keeps_order(view, scanned, index, &way.order).unwrap_or(false);
         if way.walk.and(way.index).is_some_and(is_unsorted) {
             way = best(planned, rows, asked, Needs { ties: needs.ties, ..Needs::default() });
         }
