@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
+use crate::connect::name_database_in_hints;
 use crate::context::Context;
 use crate::error::{CliError, unreadable, unwritable, usage};
 use crate::print::{Format, Layout, View, number, text};
@@ -152,6 +153,7 @@ impl<T: Serialize> Report<T> {
 
     /// The error of one database, which also names those that are done. `remedy` says how to do the rest.
     pub(super) fn failed(&self, database: &str, error: CliError, remedy: Option<&str>, context: &Context) -> CliError {
+        name_database_in_hints(Some(database.into()));
         let done = match self.databases().join(", ") {
             names if names.is_empty() => "none is done".into(),
             names => format!("done: {names}"),

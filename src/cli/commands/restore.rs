@@ -17,7 +17,7 @@ use crate::process::signals::Scratch;
 use crate::terminal::Progress;
 use ddb_backup::{ExtraObjects, Held, Reader};
 use ddb_client::{Client, Restore};
-use ddb_model::{BackupHeader, DEFAULT_DATABASE, Failure, Restored, RestoredFrom, Table};
+use ddb_model::{BackupHeader, DEFAULT_DATABASE, Failure, Reason, Refusal, Restored, RestoredFrom, Table};
 
 /// How long the node may accept no data, or not respond, unless a timeout is given.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -206,6 +206,10 @@ async fn restore_database(args: &Args, file: &str, exists: bool, context: &Conte
     if let Some(database) = context.cluster.database()?.filter(|_| !exists) {
         read_head(file, args.table.as_deref())?;
         if args.dry_run {
+            let databases = context.in_database(DEFAULT_DATABASE).client_for(STALL_TIMEOUT)?.databases().await?;
+            if databases.iter().any(|dropped| dropped.name == database) {
+                return Err(Failure::from(Refusal::from(Reason::DatabaseNameKept { database })).into());
+            }
             context.note(&format!("database \"{database}\" would be created, so only its file is checked"));
             return Ok(preview(args, super::backup::read_whole(file)?));
         }

@@ -46,7 +46,7 @@ pub(super) fn set_cluster_options(options: &[String]) {
     *OPTIONS.lock().unwrap_or_else(PoisonError::into_inner) = text;
 }
 
-pub(super) fn set_database(name: Option<String>) {
+pub(crate) fn set_database(name: Option<String>) {
     DATABASE.set(name);
 }
 

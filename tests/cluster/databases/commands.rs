@@ -162,6 +162,17 @@ async fn a_demo_creates_the_selected_database_and_passes_it_on() {
 }
 
 #[tokio::test]
+async fn backups_of_all_databases_are_told_apart_in_hints_dry_runs_and_demos() {
+    let cluster = cluster_with_shop(json!({})).await;
+    let failure = stderr_of(&cluster, "ddb backup --all-databases some --table orders", 4);
+    assert!(failure.contains("ddb --database default table list"), "{failure}");
+    let load = "ddb backup --all-databases all; ddb demo --nodes 1 --load all -- true";
+    assert!(stderr_of(&cluster, load, 0).contains("all backups go into one database"));
+    let restore = "ddb database drop shop --yes; ddb restore --all-databases all --replace --dry-run";
+    assert!(stderr_of(&cluster, restore, 5).contains("keeps its name"));
+}
+
+#[tokio::test]
 async fn tab_offers_databases_and_the_tables_of_the_selected_one() {
     let cluster = cluster_with_shop(json!({})).await;
     stdout_of(&cluster, "ddb database create old; ddb database drop old --yes");

@@ -87,6 +87,11 @@ async fn audit_log_and_slow_log_name_the_database() {
     logins.send(&logins.admin, "POST /db/shop/v1/sql", json!({"query": query})).await.expect(200);
     logins.send(&logins.admin, "DELETE /db/blog/v1/tables/t", Value::Null).await.expect(200);
     logins.cluster.says(1, r#""database":"blog","did":"DELETE /v1/tables/t""#).await;
+    logins.send(&logins.admin, "POST /v1/databases", json!({"name": "brief"})).await.expect(201);
+    logins.send(&logins.admin, "DELETE /v1/databases/brief", Value::Null).await.expect(200);
+    logins.send(&logins.admin, "DELETE /v1/databases/brief?purge=true", Value::Null).await.expect(200);
+    logins.cluster.says(1, r#""details":["database brief"]"#).await;
+    logins.cluster.says(1, r#""details":["purge true"]"#).await;
     let slow = logins.get(&logins.admin, "/v1/slow").await.json;
     let databases = |route: &str| {
         let requests = slow["requests"].as_array().unwrap().iter().filter(|request| request["route"] == route);

@@ -76,6 +76,11 @@ pub(super) async fn load(
     context: &Context,
 ) -> Result<(), CliError> {
     let mut loader = Loader { options, target, context, messages: Vec::new() };
+    let backups = Vec::from_iter(fixtures.iter().filter(|fixture| fixture.kind == Kind::Backup));
+    if let Some(default) = backups.iter().find(|backup| backups.len() > 1 && backup.path.ends_with("default.ddb")) {
+        let message = "all backups go into one database; load a single file, or run ddb restore --all-databases";
+        loader.warn(&default.path, message);
+    }
     let mut waiting: Vec<&Fixture> = fixtures.iter().collect();
     while !waiting.is_empty() {
         let fixture = waiting.remove(next_fixture(&waiting, &target.endpoints).await?);
