@@ -252,6 +252,10 @@ sql-differential: ## 500 SQL writes for each seed, compared with SQLite
 sql-plans: ## QUERIES=50000 with and without indexes, transactions and pages
 	SEED=$(SEED) SEEDS=$$((($(or $(QUERIES),50000) + 499) / 500)) $(TEST) -p ddb-sql differential::plans -- --ignored --nocapture
 
+# SEED=7 SEEDS=1 repeats one.
+undo-law: ## SEEDS=1000 random migrations are undone, and compared with a model
+	SEED=$(SEED) SEEDS=$(or $(SEEDS),1000) $(TEST) -p ddb-sql undo::law -- --ignored --nocapture
+
 FUZZ_ROUNDS ?= 1000000
 
 fuzz: ## Every parser, with more inputs than cargo test
@@ -336,8 +340,9 @@ bench-reshard: ## Resharding ten million rows while leaders are killed
 bench-scripts: ## How soon a waiting lock, a worker and a demo start
 bench-shards: ## Inserts and gets over one to five shards
 bench-text-keys: ## A driver's inserts with text keys
+bench-undo: ## The undo of a migration, beside a plain rebuild
 
-BENCH_SCRIPTS = application archive databases large-table large-transactions move postgres reshard scripts shards text-keys
+BENCH_SCRIPTS = application archive databases large-table large-transactions move postgres reshard scripts shards text-keys undo
 
 $(BENCH_SCRIPTS:%=bench-%): bench-%: program
 	contrib/bench/$* "$(PROGRAM)"

@@ -34,11 +34,11 @@ pub use admin::{
 pub use answer::{BadLine, Changed, CreatedTable, Imported, Replaced, TableInfo, TableList, Written, decode};
 pub use error::{decode_failure, encode_failure};
 pub use history::{
-    ChangeLine, Command, CommandList, DroppedTable, FeedLine, HistoryAnswer, HistoryInfo, Moment, RevisionLine,
-    RowVersion, ToldRow, Undo, UndoAnswer, UndoPreview, UndoProgress, Undone, VersionList, Why, bookmark,
-    close_changes, close_rows, decode_feed_line, decode_versions, feed_end, feed_failure, open_changes, open_rows,
-    parse_history_limits, span_text, write_altered_table, write_changed_row, write_changed_table, write_table_row,
-    write_version,
+    ChangeLine, Command, CommandList, DroppedTable, FeedLine, HistoryAnswer, HistoryInfo, MigrationOptions, Moment,
+    RevertedTable, RevisionLine, RowVersion, ToldRow, Undo, UndoAnswer, UndoPreview, UndoProgress, UndoReport,
+    UndoRequest, Undone, VersionList, Why, bookmark, close_changes, close_rows, decode_feed_line, decode_versions,
+    feed_end, feed_failure, open_changes, open_rows, parse_history_limits, span_text, write_altered_table,
+    write_changed_row, write_changed_table, write_table_row, write_version,
 };
 pub use idempotency_key::{idempotency_key, key_text, sql_key};
 pub use lines::{

@@ -33,6 +33,7 @@ mod remote;
 mod text;
 mod transaction;
 mod trigger;
+mod undo;
 mod values;
 mod vector;
 mod vtab;
@@ -58,6 +59,7 @@ pub use transaction::{
     command_effect, command_footprint, command_remarks,
 };
 pub use trigger::{CommandOutput, run_with_triggers, stale_views};
+pub use undo::{Migration, RevertedRows, UndoCounts, UndoOptions, UndoScript, explain_undo_failure};
 pub use vector::{FoundIndex, find_vector_indexes};
 // The names of release 0.2.
 pub use files::SqliteTable;

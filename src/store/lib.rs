@@ -37,9 +37,9 @@ pub use drafts::{Draft, DraftMark, Pipeline, RowState, SideEffects, Ticket};
 pub use error::StoreError;
 pub use handle::{BatchMemory, Store};
 pub use history::{
-    Changes, FeedPage, FeedPosition, LogSize, OversizedRevision, PastScope, PastTable, PlanMemory, Reverts, RowHistory, RowImages,
-    SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan, Version, VersionCursor, VersionQuery,
-    Versions,
+    ChangeSummary, ChangedObject, Changes, FeedPage, FeedPosition, LogSize, OversizedRevision, PastScope, PastTable,
+    PlanMemory, Rename, Reverts, RowChanges, RowHistory, RowImages, SelectedCommand, UndoError, UndoPlan, UndoSample,
+    UndoScope, UndropPlan, Version, VersionCursor, VersionQuery, Versions,
 };
 pub use read::{
     AllSchemas, Build, Digest, Examined, FilteredScan, KeyKind, RemoteFormats, RowCursor, RowReader, SampleDepth, Scan,

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use crate::context::Context;
 use crate::error::{CliError, usage};
-use crate::print::{Layout, View, number, plural};
+use crate::print::{Layout, View, escape, number, plural};
 use crate::process::signals::Signals;
 use crate::terminal::Progress;
-use ddb_protocol::{Undo, UndoAnswer, UndoPreview, UndoProgress};
+use ddb_protocol::{MigrationOptions, Undo, UndoAnswer, UndoPreview, UndoProgress, UndoReport, UndoRequest};
 
 /// How long a finished command waits to learn whether it can be undone.
 const SUGGESTION_TIMEOUT: Duration = Duration::from_secs(2);
@@ -24,11 +24,16 @@ the command changed, and keeps later writes to the others.
 The revision of a drop, or of an import with --replace-table, brings back the
 table with its rows, indexes and keys.
 
+The revision of a migration of exact tables puts back the schema and the values
+that it changed, and keeps what was written since. If it cannot do both, it
+changes nothing. --sql prints its script, which you can edit.
+
 Examples:
   ddb history --all                        shows the revisions
   ddb undo 42 --dry-run
   ddb undo 42
   ddb undo 42 --on-conflict update
+  ddb undo 42 --sql
   ddb undo 42..57 --table students --on-conflict skip --yes";
 
 /// Revert a whole command, by any revision that it wrote, or a range of revisions.
@@ -48,6 +53,15 @@ pub(crate) struct Args {
     /// changed columns, and update,skip leaves the rows where that fails
     #[arg(long, value_name = "WAY", default_value = "error", value_parser = ["error", "skip", "update", "update,skip"], hide_possible_values = true)]
     on_conflict: String,
+    /// Print the script that reverts a migration, and change nothing
+    #[arg(long)]
+    sql: bool,
+    /// Give up later data in the columns and tables that a migration added
+    #[arg(long)]
+    discard_new: bool,
+    /// Take all writes of the range as one migration
+    #[arg(long)]
+    migration: bool,
     /// Only show what would be reverted
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -67,23 +81,40 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         Some((from, to)) => (undo.from, undo.to) = (Some(number_of(from)?), Some(number_of(to)?)),
         None => undo.revision = Some(number_of(&args.revision)?),
     }
-    if !args.dry_run && !context.is_confirmed(args.yes) {
-        let planned = send(&undo, context).await?;
+    let options =
+        MigrationOptions { schema: true, sql: args.sql, discard_new: args.discard_new, migration: args.migration };
+    let mut request = UndoRequest { undo, options };
+    if args.sql {
+        return print_script(send(&request, context).await?, context);
+    } else if !args.dry_run && !context.is_confirmed(args.yes) {
+        let planned = send(&request, context).await?;
         if context.is_interactive() {
             show_preview(&planned, context);
         }
-        context.confirm(&describe(&planned, false), args.yes)?;
+        context.confirm(&describe_report(&planned, false), args.yes)?;
     }
-    undo.dry_run = args.dry_run;
-    let answer = send(&undo, context).await?;
-    show_preview(&answer, context);
-    if answer.done.rows == 0 && answer.tables.is_empty() {
-        context.warn("no rows to revert; undo does not revert changes of constraints, indexes or settings");
+    request.undo.dry_run = args.dry_run;
+    let report = send(&request, context).await?;
+    show_preview(&report, context);
+    if report.answer.done.rows == 0 && report.answer.tables.is_empty() && report.schema_changes.is_none() {
+        context
+            .warn("no rows to revert; undo does not revert settings, or constraints and indexes of ddb's own tables");
     }
-    let (done, would) = (answer.done, if args.dry_run { "would " } else { "" });
-    let sentence = format!("{would}{} (revision {})", describe(&answer, !args.dry_run), done.revision);
-    let row = vec![number(done.rows), number(done.transactions), number(done.revision)];
-    context.done(&View::single(&["rows", "transactions", "revision"], row).layout(Layout::Sentence(sentence)))
+    let (done, would) = (report.answer.done, if args.dry_run { "would " } else { "" });
+    let sentence = format!("{would}{} (revision {})", describe_report(&report, !args.dry_run), done.revision);
+    let mut columns = vec!["rows", "transactions", "revision"];
+    let mut row = vec![number(done.rows), number(done.transactions), number(done.revision)];
+    columns.extend(report.schema_changes.map(|_| "schema_changes"));
+    row.extend(report.schema_changes.map(number));
+    context.done(&View::single(&columns, row).layout(Layout::Sentence(sentence)))
+}
+
+fn print_script(report: UndoReport, context: &Context) -> Result<(), CliError> {
+    let script = report.sql.unwrap_or_default();
+    if context.wants_plain_values() {
+        return crate::terminal::output::result(&script);
+    }
+    context.show(&View::single(&["sql"], vec![crate::print::text(script)]))
 }
 
 /// Says how to bring back the tables that a revision has dropped, if a dry run finds that possible.
@@ -98,18 +129,29 @@ pub(super) async fn suggest(revision: u64, context: &Context) {
 }
 
 /// Shows on stderr when the changes were written, their tables, and the first rows.
-fn show_preview(answer: &UndoAnswer, context: &Context) {
-    let Some(UndoPreview { time, by, tables, rows }) = answer.preview.as_ref().filter(|_| answer.done.rows > 0) else {
+fn show_preview(UndoReport { answer, schema_changes, .. }: &UndoReport, context: &Context) {
+    let Some(UndoPreview { time, by, tables, rows }) = &answer.preview else { return };
+    let by = by.as_ref().map_or(String::new(), |user| format!(" by {user}"));
+    if schema_changes.is_some() {
+        context.note(&format!("migrated at {}{by}; to revert that:", crate::arguments::local(time)));
+        return rows.iter().for_each(|line| context.note(&format!("  {}", escape(line))));
+    } else if answer.done.rows == 0 {
         return;
-    };
+    }
     let tables: Vec<String> =
         tables.iter().map(|(table, rows)| format!("{} of {table}", plural(*rows, "row"))).collect();
-    let by = by.as_ref().map_or(String::new(), |user| format!(" by {user}"));
     context.note(&format!("written at {}{by}: {}", crate::arguments::local(time), tables.join(", ")));
     rows.iter().for_each(|row| context.note(&format!("  {row}")));
     if let more @ 1.. = answer.done.rows.saturating_sub(rows.len() as u64) {
         context.note(&format!("  and {more} more"));
     }
+}
+
+/// As `describe`, also for a migration.
+fn describe_report(report: &UndoReport, is_done: bool) -> String {
+    let Some(changes) = report.schema_changes else { return describe(&report.answer, is_done) };
+    let revert = if is_done { "reverted" } else { "revert" };
+    format!("{revert} {} and {}", plural(changes, "schema change"), plural(report.answer.done.rows, "row"))
 }
 
 /// What an undo does, or has done.
@@ -124,7 +166,8 @@ fn describe(UndoAnswer { done, tables, .. }: &UndoAnswer, is_done: bool) -> Stri
 }
 
 /// Sends the request, with its progress on a terminal. If a signal ends it, it says how far it came.
-async fn send(undo: &Undo, context: &Context) -> Result<UndoAnswer, CliError> {
+async fn send(request: &UndoRequest, context: &Context) -> Result<UndoReport, CliError> {
+    let undo = &request.undo;
     let (client, mut progress) = (context.client()?, Progress::new(context, None));
     let last = Cell::new(0);
     let show = |UndoProgress { reverted, total }| {
@@ -141,7 +184,7 @@ async fn send(undo: &Undo, context: &Context) -> Result<UndoAnswer, CliError> {
         }
     };
     let done = tokio::select! {
-        done = client.undo_with_tables(undo, show) => done.map_err(CliError::from),
+        done = client.undo_with_schema(request, show) => done.map_err(CliError::from),
         exit = interrupted => {
             let message = format!("interrupted after at least {}; run it again to continue", plural(last.get(), "row"));
             Err(CliError::Result { exit, message })

@@ -7,8 +7,8 @@ use crate::error::ClientError;
 use crate::transport::{Request, Warnings};
 use ddb_model::{Code, Failure, WriteOutcome};
 use ddb_protocol::{
-    CommandList, DroppedTable, HistoryAnswer, HistoryInfo, TableInfo, Undo, UndoAnswer, UndoProgress, Undone,
-    VersionList, decode, decode_failure, decode_versions, row_path, table_path,
+    CommandList, DroppedTable, HistoryAnswer, HistoryInfo, MigrationOptions, TableInfo, Undo, UndoAnswer, UndoProgress,
+    UndoReport, UndoRequest, Undone, VersionList, decode, decode_failure, decode_versions, row_path, table_path,
 };
 
 /// How often in a row an undo is sent again although it has not come further.
@@ -157,9 +157,22 @@ impl Client {
     pub async fn undo_with_tables(
         &self,
         undo: &Undo,
-        mut report: impl FnMut(UndoProgress),
+        report: impl FnMut(UndoProgress),
     ) -> Result<UndoAnswer, ClientError> {
+        let undo = UndoRequest { undo: undo.clone(), options: MigrationOptions::default() };
+        Ok(self.undo_with_schema(&undo, report).await?.answer)
+    }
+
+    /// As `undo_with_tables`, for an undo that may revert a migration.
+    #[doc(hidden)]
+    pub async fn undo_with_schema(
+        &self,
+        whole @ UndoRequest { undo, options }: &UndoRequest,
+        mut report: impl FnMut(UndoProgress),
+    ) -> Result<UndoReport, ClientError> {
         let mut request = undo_request(undo).header("accept", "application/x-ndjson".into());
+        let released_body = std::mem::replace(&mut request.body, serde_json::to_vec(whole).unwrap_or_default().into());
+        request.is_dry_run |= options.sql;
         // Any of its steps may be a large transaction.
         (request.is_large, request.omits_timeout) = (true, self.is_timeout_default);
         // The most rows that were reverted, and how many attempts have not come further.
@@ -168,6 +181,17 @@ impl Client {
         let mut unknown: Option<Failure> = None;
         loop {
             let stream = self.until(self.timeout).stream(&request, "the undo").await;
+            // A node of release 0.6 knows no options, and its cluster has no migration that needs them.
+            if stream.as_ref().is_err_and(|error| error.failure().is_some_and(|failure| failure.code == Code::BadJson))
+                && request.body != released_body
+            {
+                if options.needs_migration() {
+                    let failure = Failure::new(Code::BadRequest, "nodes before release 0.7 cannot revert a migration");
+                    return Err(ClientError::Failed { failure, write: false, tried: Vec::new() });
+                }
+                request.body = released_body.clone();
+                continue;
+            }
             let mut stream = stream.map_err(|error| match &unknown {
                 Some(earlier) => unfinished(error.failure().unwrap_or(earlier).clone(), reverted),
                 None => error,

@@ -66,7 +66,9 @@ impl Write {
             }
             Write::Step(ScriptStep::MoveRow { table, .. }) => check(of(TableRight::Write, table)),
             Write::Step(ScriptStep::ClaimNumber { table, .. }) => check(of(TableRight::Insert, table)),
-            Write::Step(ScriptStep::SetKeyMode(_) | ScriptStep::SetTriggersHandled(_)) => Ok(()),
+            Write::Step(
+                ScriptStep::SetKeyMode(_) | ScriptStep::SetTriggersHandled(_) | ScriptStep::NoteUndo { .. },
+            ) => Ok(()),
             Write::Step(ScriptStep::Header(header)) => header.rights.needs().try_for_each(check),
             Write::Step(ScriptStep::Staged(staged)) => staged.tables.needs().try_for_each(check),
             Write::Step(ScriptStep::ExpireRow { table, .. }) => check(of(TableRight::Write, table)),

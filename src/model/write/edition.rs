@@ -159,6 +159,7 @@ impl Write {
             Write::Step(ScriptStep::MoveRow { .. } | ScriptStep::ClaimNumber { .. } | ScriptStep::SetKeyMode(_)) => {
                 THIRD_EDITION
             }
+            Write::Step(ScriptStep::NoteUndo { .. }) => SEVENTH_EDITION,
             Write::Step(_) | Write::StagePiece { .. } => FOURTH_EDITION,
             Write::Undrop(_) | Write::PurgeTable { .. } | Write::PurgeRetained { .. } => FOURTH_EDITION,
             #[cfg(feature = "next-edition")]

@@ -120,6 +120,9 @@ pub enum ScriptStep {
     /// Builds the new indexes of a table and checks its new constraints, in at most this many steps.
     #[doc(hidden)]
     ValidateRows { table: String, steps: u32 },
+    /// Notes in the history that the script reverts the migration after `start` and up to `end`. Since edition 7.
+    #[doc(hidden)]
+    NoteUndo { start: u64, end: u64 },
 }
 
 impl ScriptStep {
@@ -131,6 +134,7 @@ impl ScriptStep {
             ScriptStep::SetKeyMode(_)
             | ScriptStep::Header(_)
             | ScriptStep::Staged(_)
+            | ScriptStep::NoteUndo { .. }
             | ScriptStep::SetTriggersHandled(_) => None,
         }
     }

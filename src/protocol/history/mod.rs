@@ -3,6 +3,7 @@
 mod change_feed;
 mod history;
 mod moment;
+mod undo_migration;
 
 pub use change_feed::{
     ChangeLine, FeedLine, RevisionLine, ToldRow, Why, bookmark, close_changes, close_rows, decode_feed_line, feed_end,
@@ -14,3 +15,4 @@ pub use history::{
     UndoProgress, Undone, VersionList, decode_versions, parse_history_limits, span_text,
 };
 pub use moment::Moment;
+pub use undo_migration::{MigrationOptions, RevertedTable, UndoReport, UndoRequest};

@@ -13,7 +13,7 @@ use warp::reply::Response;
 use crate::request::RequestContext;
 use crate::response::reply::{self, at_revision, encoded_with, failure_with_rows, with_warnings};
 use ddb_model::{Code, Failure};
-use ddb_protocol::{Undo, UndoProgress, encode_failure};
+use ddb_protocol::{UndoProgress, UndoRequest, encode_failure};
 use ddb_service::{Session, UndoOutcome};
 
 /// The type of an answer with lines of progress.
@@ -24,7 +24,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// `POST /v1/undo`.
 pub(crate) async fn undo(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let (work, reported) = session.undo(Undo::parse(&request.body)?, &request.keyed_options()?).await?;
+    let (work, reported) = session.undo(UndoRequest::parse(&request.body)?, &request.keyed_options()?).await?;
     if request.headers.get(ACCEPT).is_none_or(|kind| kind != LINES) {
         return answer(work.await);
     }

@@ -7,7 +7,7 @@ use tokio::time::{Duration, Instant};
 
 use crate::request::{Destination, RequestOptions, Revisioned, check_deadline, read_error};
 use crate::session::Session;
-use ddb_model::{Changed, Code, Failure, HistoryLimits, RowChange, SchemaChange, Table, Write, utc_ms};
+use ddb_model::{Changed, Code, Failure, HistoryLimits, RowChange, SchemaChange, Table, USER_VERSION, Write, utc_ms};
 use ddb_protocol::{Command, CommandList, HistoryInfo, write_version};
 use ddb_store::Version;
 use ddb_store::{StoreError, VersionCursor, VersionQuery, View};
@@ -235,8 +235,9 @@ fn last_commands(
         let is_wanted = move |table: &str| {
             if names.is_empty() { reader.may_see(table) } else { names.iter().any(|name| name == table) }
         };
-        for revision in view.changes(start, is_wanted)?.without_values() {
-            let mut revision = revision?;
+        let mut revisions = view.changes(start, is_wanted)?.without_values();
+        while let Some(mut revision) = revisions.next().transpose()? {
+            let redefined = if table.is_none() { revisions.redefined() } else { &[] };
             if revision.revision > end {
                 break;
             }
@@ -247,7 +248,8 @@ fn last_commands(
             // Each shard of a hashed table has changed its schema, and the first one tells that.
             let is_told =
                 !is_first_shard && revision.changes.iter().all(|change| matches!(change, Changed::Schema(..)));
-            if revision.changes.is_empty() || revision.command >= before || is_earlier || is_told {
+            let is_empty = revision.changes.is_empty() && redefined.is_empty();
+            if is_empty || revision.command >= before || is_earlier || is_told {
                 continue;
             }
             let by = Some(revision.by).filter(|by| !by.is_empty());
@@ -267,11 +269,15 @@ fn last_commands(
                     add_table(command, &table_of(change).name);
                 }
             }
+            redefined
+                .iter()
+                .for_each(|name| add_table(command, if name == USER_VERSION { "user_version" } else { name }));
             if found.len() as u64 > limit {
                 found.pop_first();
             }
         }
         if found.len() as u64 >= limit || start == from {
+            found.values_mut().filter(|command| command.op.is_empty()).for_each(|command| command.op = "alter".into());
             return Ok((found.into_values().rev().collect(), start == from));
         }
         search_bytes *= 4;

@@ -182,6 +182,13 @@ impl Executor<'_> {
         self.replace_keys(child, &changed)
     }
 
+    /// Turns off the key at this position for good, as `no-enforce` does.
+    pub(crate) fn stop_enforcing(&mut self, child: &Table, position: usize) -> Result<(), SqlError> {
+        let key =
+            child.foreign_keys().nth(position).ok_or_else(|| crate::errors::bad("there is no such foreign key"))?;
+        self.replace_keys(child, &BTreeMap::from([(position, ForeignKey { is_enforced: false, ..key.clone() })]))
+    }
+
     /// Replaces the keys at these positions. Those that follow are declared again too, because their order is visible.
     fn replace_keys(&mut self, child: &Table, changed: &BTreeMap<usize, ForeignKey>) -> Result<(), SqlError> {
         let Some((first, _)) = changed.first_key_value() else { return Ok(()) };

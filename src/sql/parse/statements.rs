@@ -85,6 +85,8 @@ pub struct Syntax {
     pub(crate) enforces_keys: bool,
     /// Whether it has `PRAGMA migration`: an unknown name in double quotes is a text.
     pub(crate) is_migration: bool,
+    /// Whether it has `PRAGMA undo_migration`: it has the functions of `undo`, and can read the tables of its snapshot.
+    pub(crate) is_undo: bool,
     /// The length of the longest statement.
     pub(crate) longest: usize,
     pub(crate) text: Box<str>,
@@ -177,7 +179,11 @@ impl Syntax {
                 return Err(ended(cancellation));
             }
             let (place, tokens) = (Part::Statement(self.all.len()), Tokens::new(&piece.text, budget)?);
-            if tokens.len() == 2 && tokens.is_any(0, &["pragma"]) && tokens.is_any(1, &["enforce_keys", "migration"]) {
+            if tokens.len() == 2
+                && tokens.is_any(0, &["pragma"])
+                && tokens.is_any(1, &["enforce_keys", "migration", "undo_migration"])
+            {
+                self.is_undo |= tokens.is_any(1, &["undo_migration"]);
                 self.is_migration |= tokens.is_any(1, &["migration"]);
                 (self.enforces_keys, self.is_query) = (true, false);
                 continue;

@@ -43,6 +43,7 @@ pub(crate) struct Notes {
     pub(crate) cluster_catalog: Option<Arc<crate::ClusterCatalog>>,
     /// Set if it may read tables of the past.
     pub(crate) past: Option<Arc<super::PastTables>>,
+    pub(crate) deferred_writes: crate::undo::DeferredWrites,
     /// What a script reads, to be checked when it is applied; `None` for a query.
     pub(crate) reads: Option<Arc<ReadSet>>,
     /// The time that `'now'` means, in milliseconds since 1970.

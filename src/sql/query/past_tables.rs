@@ -34,17 +34,17 @@ pub(crate) struct PastSource {
 pub(crate) struct PastTables {
     /// The request's snapshot, without the writes of its transaction.
     pub(crate) snapshot: View,
-    /// Whether `"users@snapshot"` names a table of that snapshot.
-    shows_snapshot: bool,
+    /// In the script of an undo, `"users@snapshot"` names a table of that snapshot.
+    pub(crate) is_for_undo: bool,
     /// By their names in lower case.
     sources: Mutex<BTreeMap<String, Arc<PastSource>>>,
 }
 
 impl PastTables {
     /// `None` if the text can name none.
-    pub(crate) fn of(text: &str, snapshot: &View, shows_snapshot: bool) -> Option<Arc<PastTables>> {
-        let new = || PastTables { snapshot: snapshot.clone(), shows_snapshot, sources: Mutex::default() };
-        (shows_snapshot || text.contains('@')).then(|| Arc::new(new()))
+    pub(crate) fn of(text: &str, snapshot: &View, is_for_undo: bool) -> Option<Arc<PastTables>> {
+        let new = || PastTables { snapshot: snapshot.clone(), is_for_undo, sources: Mutex::default() };
+        (is_for_undo || text.contains('@')).then(|| Arc::new(new()))
     }
 
     /// `None` if the name has no such meaning.
@@ -60,7 +60,7 @@ impl PastTables {
         }
         let PastTable { view, table: stored } = match split_past_name(name) {
             Some((table, Moment::Revision(revision))) => self.read(table, revision, notes, cancellation)?,
-            Some((table, Moment::Snapshot)) if self.shows_snapshot => {
+            Some((table, Moment::Snapshot)) if self.is_for_undo => {
                 let table = self.snapshot.table(table)?;
                 notes.reads.iter().for_each(|reads| reads.add_whole(&table));
                 PastTable { view: self.snapshot.clone(), table }
@@ -129,5 +129,76 @@ impl Session {
             }
         }
         Ok(tables)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::query::ask;
+    use crate::transaction::Tables;
+    use ddb_model::Code;
+
+    /// Returns the revision before the changes.
+    fn changed_users() -> (Tables, u64) {
+        let tables = Tables::with(
+            "PRAGMA sqlite_types = EXACT; CREATE TABLE users (mail TEXT PRIMARY KEY, name TEXT UNIQUE, city TEXT);
+             INSERT INTO users VALUES ('a', 'Ahmed', 'Cairo'), ('b', 'Sara', 'Doha'), ('c', NULL, 'Oslo')",
+        );
+        let revision = tables.store.view().revision();
+        let changes = "DELETE FROM users WHERE mail = 'a'; UPDATE users SET mail = 'a', name = 'Ahmed' WHERE mail = 'b';
+            UPDATE users SET name = 'Lina' WHERE mail = 'c'; ALTER TABLE users DROP COLUMN city; INSERT INTO users VALUES ('d', 'Sara')";
+        tables.write(changes).unwrap();
+        (tables, revision)
+    }
+
+    #[test]
+    fn past_is_read_beside_the_present_and_by_its_keys() {
+        let (tables, revision) = changed_users();
+        let line = |text: &str| tables.line(&text.replace('#', &revision.to_string()));
+        assert_eq!(
+            line("SELECT mail, old.city FROM users LEFT JOIN \"Users@#\" AS old USING (mail) ORDER BY 1"),
+            "a,Cairo c,Oslo d,null"
+        );
+        assert_eq!(
+            line("SELECT city FROM \"users@#\" WHERE mail IN ('b', 'd') OR name IS NULL ORDER BY 1"),
+            "Doha Oslo"
+        );
+        assert_eq!(line("SELECT city, (SELECT count(*) FROM 'users@#') FROM [users@#] WHERE name = 'Sara'"), "Doha,3");
+        assert!(line("EXPLAIN QUERY PLAN SELECT * FROM \"users@#\" WHERE mail = 'a'").contains("mail"));
+    }
+
+    #[test]
+    fn write_reads_a_past_without_its_own_changes_and_does_not_depend_on_it() {
+        let (tables, revision) = changed_users();
+        let output = tables.run(&format!("CREATE TABLE t AS SELECT * FROM \"users@{revision}\"")).unwrap();
+        assert!(output.script.seen.is_empty() && output.reads.is_empty());
+        let last = tables.store.view().revision();
+        tables
+            .write(&format!(
+                "DROP TABLE users; CREATE TABLE t (a); INSERT INTO t (a) SELECT mail FROM \"users@{last}\""
+            ))
+            .unwrap();
+        assert_eq!(tables.line("SELECT a FROM t ORDER BY a"), "a c d");
+    }
+
+    #[test]
+    fn name_has_no_such_meaning_elsewhere() {
+        let (tables, revision) = changed_users();
+        let past = format!("\"users@{revision}\"");
+        assert_eq!(tables.line(&format!("WITH {past} AS (SELECT 7 AS \"ann@42\") SELECT \"ann@42\" FROM {past}")), "7");
+        tables.write(&format!("CREATE VIEW v AS SELECT * FROM {past}; CREATE TABLE t (a)")).unwrap();
+        tables.write(&format!("CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT * FROM {past}; END")).unwrap();
+        for text in [
+            format!("SELECT * FROM {past}, v"),
+            format!("INSERT INTO t (a) SELECT mail FROM {past}"),
+            format!("DELETE FROM {past}"),
+            format!("DROP TABLE {past}"),
+            "SELECT * FROM \"users@snapshot\"".into(),
+            "SELECT * FROM \"users@-1\"".into(),
+            format!("SELECT * FROM \"v@{}\"", tables.store.view().revision()),
+        ] {
+            assert_eq!(tables.write(&text).unwrap_err().code, Code::TableNotFound, "{text}");
+        }
+        assert_eq!(ask(&tables.store.view(), "SELECT * FROM \"users@99\"").err().unwrap().code, Code::BadRequest);
     }
 }

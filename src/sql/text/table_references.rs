@@ -152,7 +152,10 @@ impl TableReferences {
     /// Whether they name a table, perhaps through a vector index.
     #[doc(hidden)]
     pub fn names_tables(&self) -> bool {
-        !self.tables.is_empty() || !self.past_tables.is_empty() || !self.searched_indexes.is_empty() || self.has_index_parameter
+        !self.tables.is_empty()
+            || !self.past_tables.is_empty()
+            || !self.searched_indexes.is_empty()
+            || self.has_index_parameter
     }
 
     fn parse(text: &str, params: Option<&SqlParams>) -> Result<TableReferences, Failure> {

@@ -111,7 +111,7 @@ impl<'a> Executor<'a> {
         let notes = Arc::new(Notes {
             spelled: statements.words.clone(),
             reads: Some(workspace.read_set.clone()),
-            past: PastTables::of(&statements.text, workspace.draft.before(), false)
+            past: PastTables::of(&statements.text, workspace.draft.before(), statements.is_undo)
                 .filter(|_| !statements.context.is_driver),
             now_ms: workspace.now_ms,
             parameters: statements.flags,
@@ -165,6 +165,8 @@ impl<'a> Executor<'a> {
             let settings = self.check_copy(index).and_then(|()| self.settings_for(index)).map_err(SqlError::from);
             let result =
                 settings.and_then(|settings| self.statement(statement, settings)).map_err(|error| match error {
+                    // Few users of an undo see its script.
+                    SqlError::Refused(failure) if statements.is_undo && !is_about_text(&failure) => failure.into(),
                     SqlError::Refused(failure) if statements.count() > 1 => {
                         Part::Statement(results.len()).says(at_statement(failure, *place)).into()
                     }
@@ -221,6 +223,9 @@ impl<'a> Executor<'a> {
             }
         };
         self.notes.computed.clear();
+        if self.statements.is_undo {
+            self.apply_deferred_writes()?;
+        }
         check_keys(self.draft, false)?;
         if may_resume_keys {
             self.resume_keys(statement)?;
@@ -363,6 +368,11 @@ impl<'a> Executor<'a> {
     }
 }
 
+fn is_about_text(failure: &Failure) -> bool {
+    use ddb_model::Code::{BadSql, TableNotFound, UnknownColumn};
+    matches!(failure.code, BadSql | TableNotFound | UnknownColumn)
+}
+
 /// Checks the foreign keys that are due at the end of a statement, or all at the end of the transaction.
 pub(super) fn check_keys(draft: &mut Draft, is_end: bool) -> Result<(), SqlError> {
     // Statements have no operations that a message could name.
@@ -378,7 +388,9 @@ pub(crate) fn open(
     let session = Session::open(draft.view(), cancellation, notes, key)?;
     let SqlConnection { sqlite, shared, is_for_scripts, .. } = &session.connection;
     if !is_for_scripts.replace(true) {
-        let own = shared.clone();
+        let (own, is_for_undo) = (shared.clone(), notes.past.as_ref().is_some_and(|past| past.is_for_undo));
+        // The same text has no such functions in another script.
+        shared.is_single_use.fetch_or(is_for_undo, std::sync::atomic::Ordering::Relaxed);
         sqlite
             .create_scalar_function("random", 0, FunctionFlags::SQLITE_UTF8, move |_| {
                 Ok(own.request()?.notes.probe.random())
@@ -387,6 +399,7 @@ pub(crate) fn open(
             .and_then(|()| ComputedRows::register(sqlite, shared))
             .and_then(|()| row_value::register(sqlite))
             .and_then(|()| crate::trigger::register_raise(sqlite, shared))
+            .and_then(|()| if is_for_undo { crate::undo::register(sqlite, shared) } else { Ok(()) })
             .map_err(|error| session.map_error(&error))?;
     }
     let session = Rc::new(session);

@@ -156,8 +156,8 @@ impl Cursor {
             None => plan.indexed_terms.is_none().then(unordered),
             Some(index) => {
                 // A value that is too long to be in order may have been written since the plan was made.
-                let is_sorted =
-                    keeps_order(&self.view, &self.source.scanned, index, &plan.order).map_err(|error| self.noted(error))?;
+                let is_sorted = keeps_order(&self.view, &self.source.scanned, index, &plan.order)
+                    .map_err(|error| self.noted(error))?;
                 ordered_ranges(planned, index, plan, sought, notes.now_ms)
                     .filter(|_| is_sorted)
                     .map(|ranges| RowsToRead::Index(index, ranges))

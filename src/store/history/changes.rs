@@ -56,6 +56,7 @@ impl View {
             resume_at: 0,
             memory_limit: None,
             oversized: None,
+            redefined: Vec::new(),
         })
     }
 
@@ -164,6 +165,7 @@ pub struct Changes {
     resume_at: usize,
     memory_limit: Option<usize>,
     oversized: Option<OversizedRevision>,
+    redefined: Vec<String>,
 }
 
 impl Changes {
@@ -185,9 +187,16 @@ impl Changes {
         self.oversized
     }
 
+    /// The wanted views and exact tables whose definitions the last item has changed without a change of their columns. Only
+    /// `without_values` finds them.
+    #[doc(hidden)]
+    pub fn redefined(&self) -> &[String] {
+        &self.redefined
+    }
+
     /// The parts of the next revision's record. Of several, those with nothing but unwanted rows are left out.
     fn next_parts(&mut self) -> Result<Vec<Bytes>, StoreError> {
-        let Changes { records, schemas, wanted, has_values, resume_at, memory_limit, oversized } = self;
+        let Changes { records, schemas, wanted, has_values, resume_at, memory_limit, oversized, .. } = self;
         if *resume_at > 0 {
             return Ok(vec![records.record.clone()]);
         }
@@ -226,7 +235,8 @@ impl Changes {
 
     fn read(&mut self) -> Result<Option<RevisionChanges>, StoreError> {
         let parts = self.next_parts()?;
-        let Changes { records, schemas, wanted, has_values, resume_at, .. } = self;
+        let Changes { records, schemas, wanted, has_values, resume_at, redefined, .. } = self;
+        redefined.clear();
         let (file, mut head, mut logged) = (records.file.as_str(), None, Vec::new());
         for part in &parts {
             let Some(record) = take(file, &mut &**part)? else { continue };
@@ -264,6 +274,9 @@ impl Changes {
                     }
                 }
                 Logged::Table { table: id, change, schema } => {
+                    if !*has_values {
+                        redefined.extend(schemas.redefined(id, revision, change, schema)?.filter(|name| wanted(name)));
+                    }
                     if let Some((table, change)) = schemas.change(id, revision, change, schema)?
                         && wanted(&table.name)
                     {

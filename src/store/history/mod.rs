@@ -2,6 +2,7 @@
 //! undo. `tables/change_log` writes it.
 
 mod by_name;
+mod change_summary;
 mod changes;
 mod last_change;
 mod lineage;
@@ -21,6 +22,7 @@ mod changes_tests;
 #[cfg(test)]
 mod retained_tests;
 
+pub use change_summary::{ChangeSummary, ChangedObject, Rename, RowChanges};
 pub use changes::{Changes, LogSize, OversizedRevision};
 pub use past::PastScope;
 pub use past_table::PastTable;

@@ -41,7 +41,7 @@ impl Schemas {
         change: TableChange,
         schema: &[u8],
     ) -> Result<Option<(Arc<Table>, SchemaChange)>, StoreError> {
-        if change == TableChange::Readers {
+        if !change.has_table() {
             return Ok(None);
         }
         let table = Arc::new(decode_table(self.snapshot.file(), schema)?);
@@ -53,10 +53,35 @@ impl Schemas {
             TableChange::Replaced => Some(SchemaChange::Replaced),
             // A column may have been dropped, and another added with its name and type.
             TableChange::Kept if ids(&*self.at(id, revision - 1)?) != ids(&table) => Some(SchemaChange::Altered),
-            TableChange::Kept | TableChange::Readers => None,
+            _ => None,
         };
         self.known.insert(id, table.clone());
         Ok(change.map(|change| (table, change)))
+    }
+}
+
+impl Schemas {
+    /// The name of a view that a change creates or drops, or of an exact table whose indexes, constraints or triggers it
+    /// changes. It has to be asked before `change`.
+    pub(crate) fn redefined(
+        &mut self,
+        id: u32,
+        revision: u64,
+        change: TableChange,
+        schema: &[u8],
+    ) -> Result<Option<String>, StoreError> {
+        if !matches!(change, TableChange::Kept | TableChange::ViewCreated | TableChange::ViewDropped) {
+            return Ok(None);
+        }
+        let table = decode_table(self.snapshot.file(), schema)?;
+        let definition = |table: &Table| {
+            let table = table.checked().with_keys(|key| key.is_enforced = true);
+            let indexes: Vec<u32> = table.indexes.iter().map(|index| index.id).collect();
+            (table.columns.clone(), indexes, table.rules().cloned().collect::<Vec<_>>())
+        };
+        let is_redefined = table.view().is_some()
+            || table.is_exact() && definition(&*self.at(id, revision - 1)?) != definition(&table);
+        Ok(is_redefined.then_some(table.name))
     }
 }
 

@@ -71,7 +71,8 @@ impl PastEntries {
                 self.entries.entry(keys::entry(row.table, index.id, &entry.key)).or_insert(None);
             }
             if let Some(entry) = earlier {
-                let value = if entry.is_unique { holder_value(&key) } else { (key.0.len() as u16).to_be_bytes().into() };
+                let value =
+                    if entry.is_unique { holder_value(&key) } else { (key.0.len() as u16).to_be_bytes().into() };
                 self.bytes += BYTES_PER_ENTRY + entry.key.len() + value.len();
                 self.entries.insert(keys::entry(row.table, index.id, &entry.key), Some(value));
             }
@@ -103,7 +104,8 @@ impl View {
         {
             return latest.read_like(self).table_at(name, revision, reserve);
         }
-        let mut candidates = Vec::from_iter(self.schemas_at(revision, &PastScope::Named(BTreeSet::new()))?.into_values());
+        let mut candidates =
+            Vec::from_iter(self.schemas_at(revision, &PastScope::Named(BTreeSet::new()))?.into_values());
         candidates.retain(|table| table.name.eq_ignore_ascii_case(name) && self.may_see(&table.name));
         let name = candidates.iter().map(|table| &*table.name).min_by_key(|own| *own != name).unwrap_or(name);
         if let Err(failure) = self.check_past_table(name, revision)? {
@@ -136,7 +138,9 @@ impl View {
         } else if self.distribution(name).is_hashed() {
             refused(format!("table \"{name}\" is hashed, so each of its shards has other revisions"))
                 .hint("read it with --at and a time")
-        } else if revision > self.revision() && self.shard().is_none_or(|local| local.map.shard_of_revision(revision) == local.id) {
+        } else if revision > self.revision()
+            && self.shard().is_none_or(|local| local.map.shard_of_revision(revision) == local.id)
+        {
             refused(format!("the last revision is {}: revision {revision} does not exist yet", self.revision()))
         } else if self.shard().is_none()
             && let Some((before, after)) = self.gap_around(revision)?
@@ -153,6 +157,7 @@ impl View {
             Some(_) => "a view has no past of its own; read its tables, or use --at",
             None => "a table that was purged since is not available; a backup may have it: ddb restore --table",
         };
-        Failure::new(Code::TableNotFound, format!("table \"{name}\" does not exist as of revision {revision}")).hint(hint)
+        Failure::new(Code::TableNotFound, format!("table \"{name}\" does not exist as of revision {revision}"))
+            .hint(hint)
     }
 }

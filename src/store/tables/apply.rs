@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use ddb_model::{
     Actor, Answer, Applied, Condition, Effect, Failure, Filter, MAX_TRANSACTION_BYTES, Naming, Part, Principal,
-    Proposal, Reason, Refusal, SECOND_EDITION, THIRD_EDITION, Table, Write, is_hidden,
+    Proposal, Reason, Refusal, SECOND_EDITION, SEVENTH_EDITION, THIRD_EDITION, Table, Write, is_hidden,
 };
 
 use super::batch::Batch;
@@ -193,6 +193,9 @@ fn execute(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &Write) -> Resul
 /// Applies the following writes with edition `to`, unless they already are.
 pub(super) fn raise_edition(catalog: &mut Catalog, batch: &mut Batch<'_>, to: u32) -> Result<(), StoreError> {
     if to > catalog.edition {
+        if catalog.edition < SEVENTH_EDITION && to >= SEVENTH_EDITION {
+            batch.put(keys::views_recorded(), encode(batch.file(), &catalog.counters.revision)?);
+        }
         catalog.edition = to;
         Arc::make_mut(&mut catalog.access).edition = to;
         batch.put(keys::edition(), encode(batch.file(), &to)?);
@@ -266,10 +269,16 @@ impl WriteExecutor<'_, '_> {
             }
             Write::CreateIndex { table, index } => self.create_index(table, index),
             Write::DropIndex { table, index } => self.all_or_nothing(|step| step.drop_index(table, index)),
-            Write::BuildIndex { table, index, rows } => self.build_index(table, index, *rows),
+            Write::BuildIndex { table, index, rows } => {
+                self.log_build_step(table, index);
+                self.build_index(table, index, *rows)
+            }
             #[cfg(feature = "next-edition")]
             Write::Truncate { table } => self.truncate(table),
-            Write::FitRows { table, rows } => self.fit_rows(table, *rows),
+            Write::FitRows { table, rows } => {
+                self.log_build_step(table, "");
+                self.fit_rows(table, *rows)
+            }
             Write::Script(script) => self.script(script, None),
             Write::TakeNext { script, filters } => self.script(script, Some(filters)),
             Write::CheckedScript { script, filters, reads, guards } => {

@@ -107,6 +107,11 @@ pub(crate) fn timeline() -> Vec<u8> {
     vec![META, b't']
 }
 
+/// The revision after which the history has the changes of views; absent before edition 7.
+pub(crate) fn views_recorded() -> Vec<u8> {
+    vec![META, b'v']
+}
+
 /// The running checksum of all writes; absent before edition 3.
 pub(crate) fn checksum() -> Vec<u8> {
     vec![META, b's']

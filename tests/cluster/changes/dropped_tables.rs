@@ -6,7 +6,7 @@ use crate::security::{ask, closed, say, token};
 
 /// Runs a script in a demo. `rev COMMAND` prints a revision, `says CODE TEXT COMMAND` expects an exit code and a
 /// message, and `is ROWS COMMAND` an output.
-fn run(shards: &str, script: &str) {
+pub(super) fn run(shards: &str, script: &str) {
     let (dir, exe) = (tempfile::tempdir().expect("a directory"), env!("CARGO_BIN_EXE_ddb"));
     let functions = r#"
         rev() { ddb "$@" -o jsonl | grep -o '"revision":[0-9]*' | cut -d: -f2 | sort -n | tail -n 1; }

@@ -5,3 +5,4 @@ mod dropped_tables;
 mod history;
 mod past;
 mod undo;
+mod undo_migrations;

@@ -3,8 +3,10 @@
 mod large_revert;
 mod merge_batches;
 mod migration_record;
+mod schema_changes;
 mod undo;
 mod undo_in_shards;
+mod undo_migration;
 mod undrop;
 
 pub use undo::UndoOutcome;

@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::large_revert::{Revert, TOO_LARGE_HINT, next_revert};
+use super::schema_changes::{MigrationReport, SchemaChanges};
 use crate::bulk::batch_writer::BatchWriter;
 use crate::history::{admit_undo, plan_memory};
 use crate::request::{RequestOptions, already_expired, blocking, store_failure};
@@ -19,7 +20,9 @@ use ddb_model::{
     Applied, Code, Effect, FOURTH_EDITION, Failure, LARGE_TIMEOUT, Reason, Refusal, SECOND_EDITION, Script,
     ScriptHeader, ShardId, Table, Write, quote_if_needed, utc_ms,
 };
-use ddb_protocol::{Undo, UndoAnswer, UndoPreview, UndoProgress, Undone, idempotency_key};
+use ddb_protocol::{
+    MigrationOptions, Undo, UndoAnswer, UndoPreview, UndoProgress, UndoReport, UndoRequest, Undone, idempotency_key,
+};
 use ddb_store::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, View};
 
 /// How often a request plans at most.
@@ -34,14 +37,14 @@ const UNORDERED_RANGE: &str = "revisions of a hashed table are not in the order 
 
 /// The end of an undo: what it has done, and its answer and warnings, or the reason why it
 /// stopped.
-pub type UndoOutcome = (Undone, Result<(UndoAnswer, Vec<String>), Failure>);
+pub type UndoOutcome = (Undone, Result<(UndoReport, Vec<String>), Failure>);
 
 impl Session {
     /// Returns the work of an undo, which can outlive the session, and its progress.
     #[doc(hidden)]
     pub async fn undo(
         &self,
-        undo: Undo,
+        UndoRequest { undo, options: migration_options }: UndoRequest,
         options: &RequestOptions<'_>,
     ) -> Result<(impl Future<Output = UndoOutcome> + use<>, watch::Receiver<UndoProgress>), Failure> {
         self.require_history(options.deadline).await?;
@@ -52,7 +55,8 @@ impl Session {
             // It may be one of another shard.
             self.service.shards.catch_up(undo.revision.or(undo.from).unwrap_or(0), options.deadline).await?;
         }
-        let task = UndoTask::new(BatchWriter::new(self, options, SECOND_EDITION), undo);
+        let mut task = UndoTask::new(BatchWriter::new(self, options, SECOND_EDITION), undo);
+        task.options = migration_options;
         let reported = task.progress.subscribe();
         Ok((task.run(), reported))
     }
@@ -88,11 +92,13 @@ impl Findings {
 pub(super) struct UndoTask {
     pub(super) writer: BatchWriter,
     pub(super) undo: Undo,
+    pub(super) options: MigrationOptions,
+    pub(super) migration: MigrationReport,
     /// Set if it is the part of one shard.
     pub(super) part: Option<SelectedCommand>,
     /// Whether it ends after its plan.
     pub(super) only_plans: bool,
-    request_hash: u64,
+    pub(super) request_hash: u64,
     pub(super) done: Undone,
     /// The tables that it has brought back, and the warnings about them.
     pub(super) tables: Vec<String>,
@@ -108,6 +114,8 @@ impl UndoTask {
         UndoTask {
             writer,
             undo,
+            options: MigrationOptions::default(),
+            migration: MigrationReport::default(),
             part: None,
             only_plans: false,
             request_hash,
@@ -134,7 +142,9 @@ impl UndoTask {
         });
         self.warnings.extend(migration);
         let answer = UndoAnswer { done: self.done, tables: self.tables, preview: self.preview };
-        (self.done, result.map(|findings| (answer, [self.warnings, findings.warnings()].concat())))
+        let MigrationReport { schema_changes, tables: reverted_tables, sql } = self.migration;
+        let report = UndoReport { answer, schema_changes, reverted_tables, sql };
+        (self.done, result.map(|findings| (report, [self.warnings, findings.warnings()].concat())))
     }
 
     pub(super) async fn revert(&mut self) -> Result<Findings, Failure> {
@@ -172,7 +182,7 @@ impl UndoTask {
         self.writer.session.group().flush_before_long_view().await;
         let admission = Arc::new(admit_undo(self.writer.deadline()).await?);
         let view = self.writer.session.read_latest(self.writer.deadline()).await?;
-        if !self.undo.dry_run && self.recall(&view)? {
+        if !self.undo.dry_run && (self.recall(&view)? || self.recall_script(&view)?) {
             return Ok(Findings::default());
         }
         let Undo { revision, from, to, table, by, dry_run, .. } = self.undo.clone();
@@ -180,8 +190,14 @@ impl UndoTask {
         let skips_conflicts = self.undo.skips_conflicts();
         let part = self.part.clone();
         let scope = UndoScope { from: revision.or(from).unwrap_or(0), to, table, by, skips_conflicts, part };
-        if self.undrop(&view, &scope).await? {
+        let changes = self.schema_changes(&view).await?;
+        let has_undropped = self.try_undrop(&view, &scope, &changes).await?;
+        let schema_warning = changes.warning(&view, has_undropped);
+        if has_undropped {
+            self.warnings.extend(schema_warning);
             return Ok(Findings::default());
+        } else if let SchemaChanges::Scripted(migration) = changes {
+            return self.revert_migration(view, migration).await.map(|()| Findings::default());
         }
         let now_ms = self.writer.session.group().leaders_time_ms();
         let planned_at = view.revision();
@@ -196,6 +212,7 @@ impl UndoTask {
         let UndoPlan { rows, expired, conflicts, cut, refusal, shards, reverts, triggers, sample } = plan?;
         let tables = sample.tables.keys().map(|name| name.to_lowercase()).collect();
         self.warnings.clone_from(&sample.warnings);
+        self.warnings.extend(schema_warning);
         self.warnings.extend(indexed.iter().filter_map(|table| outdated_documents(table, &sample)));
         self.preview = sample.first_write.filter(|_| dry_run).map(|(at_ms, by)| UndoPreview {
             time: utc_ms(at_ms),

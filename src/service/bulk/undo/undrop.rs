@@ -1,5 +1,6 @@
 //! The undo of a drop or a replacement: one write, in the shard that has retained the tables.
 
+use super::schema_changes::SchemaChanges;
 use super::undo::{Stop, UndoTask};
 use crate::bulk::backup::{local_tables_with_triggers, trigger_warnings};
 use crate::history::plan_memory;
@@ -9,9 +10,33 @@ use ddb_protocol::Undone;
 use ddb_store::{UndoScope, UndropPlan, View};
 
 impl UndoTask {
+    /// As `undrop`. If a script can revert the migration, that is preferred wherever this would not revert all of it.
+    pub(super) async fn try_undrop(
+        &mut self,
+        view: &View,
+        scope: &UndoScope,
+        changes: &SchemaChanges,
+    ) -> Result<bool, Stop> {
+        let SchemaChanges::Scripted(migration) = changes else { return self.undrop(view, scope).await };
+        if self.options.sql || !migration.has_only_drops() {
+            return Ok(false);
+        }
+        match self.undrop(view, scope).await {
+            // The table that took the name has changed since.
+            Err(Stop::Failed(Failure { code: Code::ConditionFailed | Code::TableExists, .. }))
+                if migration.has_rebuild_in(view) =>
+            {
+                Ok(false)
+            }
+            // Its columns or its name have changed, and been changed back.
+            Err(Stop::Failed(Failure { code: Code::BadRequest, .. })) => Ok(false),
+            result => result,
+        }
+    }
+
     /// Brings back the tables that the selected revision has dropped; returns false if it has dropped none.
     #[crate::boxed]
-    pub(super) async fn undrop(&mut self, view: &View, scope: &UndoScope) -> Result<bool, Stop> {
+    async fn undrop(&mut self, view: &View, scope: &UndoScope) -> Result<bool, Stop> {
         let (planned, selected) = (view.clone(), scope.clone());
         let Some(UndropPlan { undrop, record, rows, warnings, schemas }) =
             blocking(move || Ok(planned.plan_undrop(&selected, &mut plan_memory()))).await??

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::tenures::Tenures;
 use crate::history::changes::Records;
-use crate::tables::{Logged, TableChange, decode_table};
+use crate::tables::{Logged, TableChange, decode, decode_table};
 use crate::{StoreError, View};
 use ddb_model::{SHARED_TABLE_IDS, Table};
 
@@ -17,10 +17,12 @@ struct Event {
     table: u32,
     name: String,
     change: TableChange,
+    /// If it is part of the undo of a migration: the revision before that, and its last one.
+    reverted: Option<(u64, u64)>,
 }
 
 /// A rebuild: a table takes the name of another. Both existed in one revision, and the new one was neither restored
-/// nor imported.
+/// nor imported. The copy with which an undo brings back a dropped table counts too.
 #[derive(Clone)]
 pub(in crate::history) struct Succession {
     old_id: u32,
@@ -31,6 +33,8 @@ pub(in crate::history) struct Succession {
     /// Whether the old table lives on, and the new one was only created after it was renamed. A log that is rotated
     /// looks the same.
     pub(in crate::history) may_be_rotation: bool,
+    /// If the undo of a migration has made the new table: the revision whose columns and rowids that has.
+    pub(in crate::history) restores: Option<u64>,
 }
 
 impl Succession {
@@ -64,7 +68,7 @@ impl Succession {
 
 fn schema_of(view: &View, event: EventId) -> Result<Table, StoreError> {
     let mut found = None;
-    for_each_event(view, event.0, |id, table, _| {
+    for_each_event(view, event.0, |id, table, _, _| {
         if id == event {
             found = Some(table);
         }
@@ -83,7 +87,7 @@ impl Lineage {
         let mut nameless = BTreeSet::new();
         let mut vacated = BTreeMap::new();
         let mut created = BTreeMap::new();
-        for (event, Event { table, name, change }) in related_events(view, tenures, id, after)? {
+        for (event, Event { table, name, change, reverted }) in related_events(view, tenures, id, after)? {
             if change == TableChange::Dropped {
                 nameless.insert(table);
                 vacated.insert(name, (table, event));
@@ -101,10 +105,20 @@ impl Lineage {
             // How a table was created before these revisions is not known, but it had another name then.
             let is_older = tenures.of(table).first().is_some_and(|first| first.since <= after && first.name != name);
             let Some(created_at) = created.get(&table).copied().or(is_older.then_some(0)) else { continue };
-            let is_later = created_at > vacated.0;
+            let is_brought_back = reverted.is_some_and(|(start, end)| (start + 1..=end).contains(&vacated.0));
+            let is_later = created_at > vacated.0 && !(is_brought_back && nameless.contains(&old_id));
             if old_id != table && old_id.max(table) < SHARED_TABLE_IDS && !(is_later && nameless.contains(&old_id)) {
                 let may_be_rotation = is_later && tenures.current_name(old_id).is_some();
-                successions.push(Succession { old_id, new_id: table, name, vacated, taken: event, may_be_rotation });
+                let restores = reverted.map(|(start, _)| start);
+                successions.push(Succession {
+                    old_id,
+                    new_id: table,
+                    name,
+                    vacated,
+                    taken: event,
+                    may_be_rotation,
+                    restores,
+                });
             }
         }
         Ok(Lineage(successions))
@@ -146,8 +160,8 @@ fn related_events(view: &View, tenures: &Tenures, id: u32, after: u64) -> Result
         let related = ids.iter().flat_map(|id| tenures.of(*id));
         for revision in related.flat_map(|tenure| [tenure.since].into_iter().chain(tenure.until)) {
             if revision > after && revisions.insert(revision) {
-                for_each_event(view, revision, |id, table, change| {
-                    events.insert(id, Event { table: table.id, name: table.name, change });
+                for_each_event(view, revision, |id, table, change, reverted| {
+                    events.insert(id, Event { table: table.id, name: table.name, change, reverted });
                 })?;
             }
         }
@@ -157,17 +171,19 @@ fn related_events(view: &View, tenures: &Tenures, id: u32, after: u64) -> Result
 fn for_each_event(
     view: &View,
     revision: u64,
-    mut visit: impl FnMut(EventId, Table, TableChange),
+    mut visit: impl FnMut(EventId, Table, TableChange, Option<(u64, u64)>),
 ) -> Result<(), StoreError> {
     let file = view.snapshot().file();
     let mut records = Records::new(view.snapshot(), revision - 1)?;
-    let mut number = 0;
+    let (mut number, mut reverted) = (0, None);
     while let Some(record) = records.next()?.filter(|record| record.head.revision == revision) {
         record.for_each(file, |logged| {
-            if let Logged::Table { change, schema, .. } = logged
+            if let Logged::Table { change: TableChange::Undo, schema: revisions, .. } = logged {
+                reverted = Some(decode(file, revisions)?);
+            } else if let Logged::Table { change, schema, .. } = logged
                 && matches!(change, TableChange::Dropped | TableChange::Created | TableChange::Replaced)
             {
-                visit((revision, number), decode_table(file, schema)?, change);
+                visit((revision, number), decode_table(file, schema)?, change, reverted);
                 number += 1;
             }
             Ok(())
@@ -181,6 +197,24 @@ impl View {
     pub(in crate::history) fn predecessors(&self, table: &Table) -> Result<Vec<Arc<Table>>, StoreError> {
         let lineage = Lineage::read(self, &Tenures::of_all(self, 0)?, table.id, self.oldest())?;
         lineage.predecessors(table.id).filter_map(|succession| succession.committed_schema(self).transpose()).collect()
+    }
+
+    /// The revision of the last rebuild of a table since `after` that no undo has reverted. It may have changed rowids.
+    #[doc(hidden)]
+    pub fn last_rebuild(&self, table: &Table, after: u64) -> Result<Option<u64>, StoreError> {
+        if self.is_live(table) {
+            return Ok(None);
+        }
+        let lineage = Lineage::read(self, &Tenures::of_all(self, 0)?, table.id, after)?;
+        let mut until = u64::MAX;
+        for succession in Vec::from_iter(lineage.successors(table.id, after)).into_iter().rev() {
+            match succession.restores {
+                _ if succession.named_at() > until => {}
+                Some(revision) => until = revision,
+                None => return Ok(Some(succession.named_at())),
+            }
+        }
+        Ok(None)
     }
 
     /// The other names of a table and its predecessors that the reader may know, with the id of each. The names that

@@ -167,8 +167,10 @@ impl Rebuilds {
         after: u64,
     ) -> Result<Option<Rebuilds>, StoreError> {
         let schemas = steps.iter().map(|step| step.old_schema(view)).collect::<Result<Vec<_>, _>>()?;
-        let Some((original, last)) = schemas.first().zip(steps.last()) else { return Ok(None) };
-        let (mut migration, mut warnings) = (RowMigration::through(original, []), Vec::new());
+        let Some(original) = schemas.first() else { return Ok(None) };
+        let (mut original, mut warnings) = (original.clone(), Vec::new());
+        let mut migration = RowMigration::through(&original, []);
+        let mut reached = Vec::<(Arc<Table>, Rebuilds)>::new();
         for (index, (succession, old)) in steps.iter().zip(&schemas).enumerate() {
             if let Some(committed) = succession.committed_schema(view)?
                 && !view.may_read_past(&committed)?
@@ -181,21 +183,42 @@ impl Rebuilds {
                 true => Arc::new(later.clone()),
                 false => view.schema_at(succession.new_id, named_at)?,
             };
-            let old = &with_later_names(old, &succession.new_schema(view)?, &new);
-            let step = infer_migration(old, &new, fillings(view, old, &new, after)?, &mut warnings);
-            let kept: BTreeSet<usize> = (0..new.columns.len()).filter_map(|place| step.source(place)).collect();
-            let lost =
-                (0..old.columns.len()).filter(|place| !kept.contains(place)).map(|place| &old.columns[place].name);
-            warnings.extend(lost.map(|name| {
-                format!(
-                    "column \"{name}\" is gone since revision {named_at}; ddb search {} --at {} shows its values",
-                    then.name,
-                    after - 1
-                )
-            }));
-            migration = migration.then(step).then(view.migration(&new, later)?);
+            let step = if let Some(start) = succession.restores.filter(|start| *start >= after) {
+                // The rows skip a migration that was undone, and so keep the columns that it dropped.
+                let earlier = reached.iter().rfind(|(_, rebuilds)| rebuilds.revision <= start);
+                let restored = view.schema_at(earlier.map_or(then.id, |(table, _)| table.id), start)?;
+                (original, migration, warnings) = match earlier {
+                    Some((table, Rebuilds { original, migration, warnings, .. })) => {
+                        (original.clone(), migration.then(view.migration(table, &restored)?), warnings.clone())
+                    }
+                    None => (Table::clone(&restored), RowMigration::through(&restored, []), Vec::new()),
+                };
+                RowMigration::by_name(&restored, &new, |_| Value::Null)
+            } else {
+                let old = &with_later_names(old, &succession.new_schema(view)?, &new);
+                let step = infer_migration(old, &new, fillings(view, old, &new, after)?, &mut warnings);
+                let kept: BTreeSet<usize> = (0..new.columns.len()).filter_map(|place| step.source(place)).collect();
+                let lost =
+                    (0..old.columns.len()).filter(|place| !kept.contains(place)).map(|place| &old.columns[place].name);
+                warnings.extend(lost.map(|name| {
+                    format!(
+                        "column \"{name}\" is gone since revision {named_at}; ddb search {} --at {} shows its values",
+                        then.name,
+                        after - 1
+                    )
+                }));
+                step
+            };
+            let rebuilds = Rebuilds {
+                original: original.clone(),
+                migration: migration.then(step),
+                revision: named_at,
+                warnings: warnings.clone(),
+            };
+            migration = rebuilds.migration.then(view.migration(&new, later)?);
+            reached.push((new, rebuilds));
         }
-        Ok(Some(Rebuilds { original: original.clone(), migration, revision: last.named_at(), warnings }))
+        Ok(reached.pop().map(|(_, last)| Rebuilds { migration, ..last }))
     }
 
     /// Whether the table has had the same primary key before and after.

@@ -274,6 +274,10 @@ fn schema_changed(view: &View, table: &Table, change: SchemaChange, revision: u6
     }
     let message = format!("revision {revision} changed a table itself, which cannot be reverted");
     let mut hint = "--table NAME reverts the rows of another table".to_string();
+    if table.is_exact() && view.records_views_at(revision)? {
+        hint =
+            format!("ddb undo {revision} reverts that migration, and --migration takes a whole range as one; {hint}");
+    }
     if change == SchemaChange::Altered {
         hint = format!("ddb export TABLE --at {} shows it as it was; {hint}", revision - 1);
     }

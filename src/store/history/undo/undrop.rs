@@ -57,7 +57,11 @@ impl TableChanges {
         match change {
             Logged::Row(row) => self.note_change(row.table),
             Logged::Table { table: id, change, schema } => match change {
-                TableChange::Readers => {}
+                TableChange::Readers
+                | TableChange::ViewCreated
+                | TableChange::ViewDropped
+                | TableChange::BuildStep
+                | TableChange::Undo => {}
                 TableChange::Altered | TableChange::Kept => self.note_change(id),
                 TableChange::Dropped => {
                     if self.created.remove(&id).is_none() {
@@ -197,6 +201,22 @@ impl View {
 
     fn has_placement(&self, test: impl FnMut(&Placement) -> bool) -> bool {
         self.shard().is_some_and(|local| local.map.placements.values().any(test))
+    }
+
+    /// Checks the rights for bringing back a table that lost its name at a revision. `was_dropped` unless it was renamed.
+    #[doc(hidden)]
+    pub fn check_may_bring_back(
+        &self,
+        table: &Table,
+        revision: u64,
+        was_dropped: bool,
+    ) -> Result<Result<(), Failure>, StoreError> {
+        let checked = self.check_undrop_rights(table, revision);
+        match checked.and_then(|()| if was_dropped { self.check_no_new_readers(table, revision) } else { Ok(()) }) {
+            Ok(()) | Err(UndoError::Spread(..)) => Ok(Ok(())),
+            Err(UndoError::Refused(failure)) => Ok(Err(failure)),
+            Err(UndoError::Store(error)) => Err(error),
+        }
     }
 
     fn check_undrop_rights(&self, table: &Table, revision: u64) -> Result<(), UndoError> {

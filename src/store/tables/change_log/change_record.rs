@@ -27,8 +27,13 @@ const KEPT: u8 = 18;
 const DROPPED: u8 = 19;
 const REPLACED: u8 = 20;
 const READERS: u8 = 21;
+/// Since edition 7, like the next three.
+const VIEW_CREATED: u8 = 22;
+const VIEW_DROPPED: u8 = 23;
+const BUILD_STEP: u8 = 24;
+const UNDO_OF_MIGRATION: u8 = 25;
 /// The first kind that is no change.
-const UNKNOWN: u8 = 22;
+const UNKNOWN: u8 = 26;
 
 /// The marks of a record, in this order.
 const CONTINUATION: u8 = 64;
@@ -76,6 +81,21 @@ pub(crate) enum TableChange {
     Replaced,
     /// It is being dropped. In place of a schema it has the users who may read it, one per line.
     Readers,
+    /// It is a view. Only the undo of a migration and the list of commands know of these two.
+    ViewCreated,
+    ViewDropped,
+    /// More of its rows were added to an index, or checked. In place of a schema it has the name of that index, if any.
+    BuildStep,
+    /// The write reverts a migration. It has no table, and in place of a schema the revision before that, and its last one.
+    Undo,
+}
+
+impl TableChange {
+    /// Whether it comes with the schema of a table.
+    pub(crate) fn has_table(self) -> bool {
+        use TableChange::{Altered, Created, Dropped, Kept, Replaced};
+        matches!(self, Created | Altered | Kept | Dropped | Replaced)
+    }
 }
 
 /// A change in a record.
@@ -148,6 +168,10 @@ pub(crate) fn put_table(out: &mut Vec<u8>, table: u32, change: TableChange, sche
         TableChange::Dropped => DROPPED,
         TableChange::Replaced => REPLACED,
         TableChange::Readers => READERS,
+        TableChange::ViewCreated => VIEW_CREATED,
+        TableChange::ViewDropped => VIEW_DROPPED,
+        TableChange::BuildStep => BUILD_STEP,
+        TableChange::Undo => UNDO_OF_MIGRATION,
     });
     put_number(out, table.into());
     put_bytes(out, schema);
@@ -251,6 +275,10 @@ pub(super) fn take_change<'r>(bytes: &mut &'r [u8]) -> Option<Logged<'r>> {
         DROPPED => TableChange::Dropped,
         REPLACED => TableChange::Replaced,
         READERS => TableChange::Readers,
+        VIEW_CREATED => TableChange::ViewCreated,
+        VIEW_DROPPED => TableChange::ViewDropped,
+        BUILD_STEP => TableChange::BuildStep,
+        UNDO_OF_MIGRATION => TableChange::Undo,
         UNKNOWN.. => return None,
         kind => {
             let has = |flag: u8| kind & flag != 0;

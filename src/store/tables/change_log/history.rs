@@ -3,7 +3,8 @@
 //! Records before its beginning stay in the file until a checkpoint removes them, and are never read.
 
 use ddb_model::{
-    Applied, Effect, History, HistoryLimits, Need, Principal, THIRD_EDITION, Table, TableRight, WriteCost,
+    Applied, EXACT_BY_DEFAULT, Effect, History, HistoryLimits, MAIN, Need, Principal, SEVENTH_EDITION, THIRD_EDITION,
+    Table, TableRight, WriteCost, is_hidden,
 };
 
 use super::change_record::TableChange;
@@ -111,6 +112,26 @@ impl WriteExecutor<'_, '_> {
         let readers = access.users.keys().filter(|user| access.allows(&Principal::User(user.to_string()), need));
         let readers = readers.map(String::as_str).collect::<Vec<_>>().join("\n");
         self.catalog.log.table(table.id, TableChange::Readers, readers.as_bytes());
+    }
+
+    /// Records that a view is created or dropped. Other shards only have copies of the views in main.
+    pub(crate) fn log_view(&mut self, view: &Table, change: TableChange) -> Result<(), StoreError> {
+        let is_original = self.catalog.shard.as_ref().is_none_or(|local| local.id == MAIN);
+        let is_shown = !is_hidden(&view.name) && view.name != EXACT_BY_DEFAULT;
+        if self.catalog.edition >= SEVENTH_EDITION && self.catalog.log.is_on() && is_original && is_shown {
+            let schema = encode_table(self.batch.file(), view)?;
+            self.catalog.meter.write += WriteCost::change(0, Some(schema.len()));
+            self.catalog.log.table(view.id, change, &schema);
+        }
+        Ok(())
+    }
+
+    /// Records a step that builds the index with this name, or checks rows, so that its revision leads to its migration.
+    pub(crate) fn log_build_step(&mut self, table: &str, index: &str) {
+        let table = self.table(table).ok().filter(|table| self.catalog.edition >= SEVENTH_EDITION && table.is_exact());
+        if let Some(table) = table {
+            self.catalog.log.table(table.id, TableChange::BuildStep, index.as_bytes());
+        }
     }
 
     /// Records a change of a table, and keeps its previous schema `before` for earlier changes.

@@ -55,14 +55,17 @@ impl WriteExecutor<'_, '_> {
                 let table = self.declare_table(name, &[ColumnSpec::plain("id", ColumnType::Any)], naming, None)?;
                 let temporary =
                     matches!(definition, Definition::CreateTemporaryView { .. }).then_some(TableOption::Temporary);
-                self.add_table(
-                    &table.with_options([TableOption::View(view.clone())].into_iter().chain(temporary).collect()),
-                )?;
+                let table =
+                    table.with_options([TableOption::View(view.clone())].into_iter().chain(temporary).collect());
+                self.add_table(&table)?;
+                self.log_view(&table, TableChange::ViewCreated)?;
                 Ok(Effect::Built)
             }
             Definition::DropView { name } => {
                 let view = self.load(name)?.filter(|table| table.view().is_some() && !ddb_model::is_hidden(name));
-                self.remove_table(&*view.ok_or_else(|| Reason::ViewNotFound { view: name.clone() })?)?;
+                let view = view.ok_or_else(|| Reason::ViewNotFound { view: name.clone() })?;
+                self.log_view(&view, TableChange::ViewDropped)?;
+                self.remove_table(&view)?;
                 Ok(Effect::Dropped)
             }
         }

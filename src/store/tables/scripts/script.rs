@@ -8,6 +8,7 @@ use ddb_model::{
 
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::cost_meter::answer_cost;
+use crate::tables::{TableChange, encode};
 use ddb_mutants::{Mutant, on};
 
 impl WriteExecutor<'_, '_> {
@@ -96,6 +97,9 @@ impl WriteExecutor<'_, '_> {
             }
             ScriptStep::ValidateRows { table, steps } => {
                 self.all_or_nothing(|step| step.validate_in_steps(table, *steps as usize, &[]))?
+            }
+            ScriptStep::NoteUndo { start, end } => {
+                self.catalog.log.table(0, TableChange::Undo, &encode(self.batch.file(), &(start, end))?);
             }
             ScriptStep::SetKeyMode(mode) => self.catalog.key_work.mode = *mode,
             ScriptStep::SetTriggersHandled(is_handled) => self.catalog.key_work.handles_triggers = *is_handled,

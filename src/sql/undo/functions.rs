@@ -1,0 +1,226 @@
+//! The SQL functions that a script has after `PRAGMA undo_migration`.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use rusqlite::Connection;
+use rusqlite::functions::{Context, FunctionFlags};
+use rusqlite::types::{Value as SqliteValue, ValueRef};
+
+use super::migration::Migration;
+use super::preconditions::refusal;
+use crate::catalog::Kind;
+use crate::errors::{SqlError, bad};
+use crate::query::{PastTables, Request, Shared};
+use crate::transaction::Executor;
+use crate::values::value;
+use ddb_model::{Code, ColumnType, ExactType, Failure, ScriptStep, Value, Write, excerpt, sql_literal};
+
+/// Why a row prevents an undo.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    Overwritten,
+    Deleted,
+    Reused,
+    NewTable,
+    NewColumn,
+    Unmatched,
+    Converted,
+    Null,
+}
+
+const CAUSES: [(Cause, &str); 8] = [
+    (Cause::Overwritten, "overwritten"),
+    (Cause::Deleted, "deleted"),
+    (Cause::Reused, "reused key"),
+    (Cause::NewTable, "new table"),
+    (Cause::NewColumn, "new column"),
+    (Cause::Unmatched, "no key"),
+    (Cause::Converted, "converted"),
+    (Cause::Null, "null"),
+];
+
+pub(super) const CORRECT_OR_EDIT: &str = "correct the row, or edit the script that --sql prints";
+
+impl Cause {
+    pub(super) fn name(self) -> &'static str {
+        CAUSES[self as usize].1
+    }
+
+    fn refusal(self, table: &str, column: &str, row: &str) -> Failure {
+        const SKIP: &str = "--on-conflict skip keeps the later change, and reverts the rest";
+        const DISCARD: &str =
+            "--discard-new gives up such data; to keep it elsewhere, edit the script that --sql prints";
+        let row = format!("row {row} of table \"{table}\"");
+        let (why, hint) = match self {
+            Cause::Overwritten => (format!("column \"{column}\" in {row} has changed again since the migration"), SKIP),
+            Cause::Deleted => (format!("{row}, which the migration inserted, has been deleted since"), SKIP),
+            Cause::Reused => (format!("the migration deleted {row}, and a later row has its key"), SKIP),
+            Cause::NewTable => (format!("{row} was written since the migration created that table"), DISCARD),
+            Cause::NewColumn => (format!("the new column \"{column}\" has a later value in {row}"), DISCARD),
+            Cause::Unmatched => (
+                format!("{row} has changed since the migration, and no primary key tells which row it was before"),
+                "edit the script that --sql prints",
+            ),
+            Cause::Converted => {
+                (format!("the old type of column \"{column}\" would change its later value in {row}"), CORRECT_OR_EDIT)
+            }
+            Cause::Null => (format!("{row} has no value for column \"{column}\", which was NOT NULL"), CORRECT_OR_EDIT),
+        };
+        refusal(Code::ConditionFailed, &why, hint)
+    }
+}
+
+const AFFINITIES: [(ExactType, &str); 5] = [
+    (ExactType::Integer, "INTEGER"),
+    (ExactType::Real, "REAL"),
+    (ExactType::Text, "TEXT"),
+    (ExactType::Numeric, "NUMERIC"),
+    (ExactType::Blob, "BLOB"),
+];
+
+/// The affinity of a column, as `ddb_stored` takes it.
+pub(super) fn affinity_name(kind: ColumnType) -> &'static str {
+    match kind {
+        // A column that is the rowid.
+        ColumnType::Int => "INTEGER",
+        ColumnType::Exact(ExactType::Boolean) => "NUMERIC",
+        kind => AFFINITIES.iter().find(|(own, _)| ColumnType::Exact(*own) == kind).map_or("BLOB", |(_, name)| name),
+    }
+}
+
+/// What a function has asked for. It cannot write, so this happens when its statement ends.
+enum DeferredWrite {
+    /// The number of the key begins at 1.
+    TurnOffKey {
+        table: String,
+        number: usize,
+    },
+    Step(ScriptStep),
+}
+
+/// Those of the running statement.
+#[derive(Default)]
+pub(crate) struct DeferredWrites(Mutex<Vec<DeferredWrite>>);
+
+impl DeferredWrites {
+    fn lock(&self) -> MutexGuard<'_, Vec<DeferredWrite>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Executor<'_> {
+    pub(crate) fn apply_deferred_writes(&mut self) -> Result<(), SqlError> {
+        let writes = std::mem::take(&mut *self.notes.deferred_writes.lock());
+        writes.into_iter().try_for_each(|write| match write {
+            DeferredWrite::TurnOffKey { table, number } => {
+                self.stop_enforcing(&*self.altered(&table)?, number.wrapping_sub(1))
+            }
+            DeferredWrite::Step(step) => self.step("", Write::Step(step)),
+        })
+    }
+}
+
+fn is_same(one: ValueRef<'_>, other: ValueRef<'_>) -> bool {
+    match (one, other) {
+        (ValueRef::Real(one), ValueRef::Real(other)) => one.to_bits() == other.to_bits(),
+        _ => one == other,
+    }
+}
+
+fn text<'c>(call: &'c Context<'_>, at: usize) -> &'c str {
+    if at < call.len() { call.get_raw(at).as_str().unwrap_or_default() } else { "" }
+}
+
+fn integer(call: &Context<'_>, at: usize) -> u64 {
+    call.get_raw(at).as_i64().ok().and_then(|number| number.try_into().ok()).unwrap_or(0)
+}
+
+fn past_of(request: &Request) -> Result<&PastTables, Failure> {
+    request.notes.past.as_deref().ok_or_else(|| bad("only ddb sql can run the script of an undo"))
+}
+
+/// `ddb_stored(value, affinity)`: the value as a column with that affinity stores it.
+fn stored(_: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
+    let affinity = AFFINITIES.iter().find(|(_, name)| *name == text(call, 1));
+    let (kind, _) = affinity.ok_or_else(|| bad("an affinity is INTEGER, REAL, TEXT, NUMERIC or BLOB"))?;
+    let converted = kind.store(value::verbatim(call.get_raw(0))).unwrap_or(Value::Null);
+    Ok(SqliteValue::try_from(value::bound((&converted).into())).unwrap_or(SqliteValue::Null))
+}
+
+/// `ddb_refuse(cause, table, column, key…)`: fails.
+fn refuse(_: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
+    let cause = CAUSES.iter().find(|(_, name)| *name == text(call, 0));
+    let (cause, _) = cause.ok_or_else(|| bad("ddb_refuse() does not know this cause"))?;
+    let part = |at: usize| match value::verbatim(call.get_raw(at)) {
+        Value::Text(text) => excerpt(&text, 100),
+        other => excerpt(&sql_literal(&other), 100),
+    };
+    let key: Vec<String> = (3..call.len()).map(part).collect();
+    Err(cause.refusal(text(call, 1), &excerpt(text(call, 2), 255), &format!("\"{}\"", key.join(","))).into())
+}
+
+/// `ddb_check_migration(first, last, fingerprint)`: 1 if the schemas and the sender's rights allow the undo; otherwise it fails.
+/// The history then notes what the script reverts.
+fn check_migration(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
+    let view = &past_of(request)?.snapshot;
+    request.notes.reads.iter().for_each(|reads| reads.note_catalog(Kind::Master));
+    match Migration::read(view, integer(call, 0), integer(call, 1))? {
+        Some(migration) if migration.fingerprint(view) == text(call, 2) => {
+            migration.check(view)?;
+            let note = ScriptStep::NoteUndo { start: migration.start, end: migration.end };
+            request.notes.deferred_writes.lock().push(DeferredWrite::Step(note));
+            Ok(1.into())
+        }
+        _ => {
+            let why = "the history does not have the migration that this script reverts";
+            let hint = "the script only runs on its own cluster and database, and while the history has the migration";
+            Err(refusal(Code::Compacted, why, hint).into())
+        }
+    }
+}
+
+/// `ddb_last_id(table…)`: the highest rowid that any of these tables of the past has used.
+fn last_id(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
+    let mut highest = 0;
+    for name in (0..call.len()).map(|at| text(call, at)) {
+        let source = past_of(request)?.get(name, &request.notes, &request.gate)?;
+        let source = source.ok_or_else(|| bad(&format!("no such table: {name}")))?;
+        let last_row = source.view.range_back(&source.stored, &Default::default()).next().transpose()?;
+        let last_row = last_row.and_then(|(_, row)| if let Value::Int(id) = row.id { Some(id) } else { None });
+        highest = highest.max(source.view.last_deleted_id(&source.stored)?).max(last_row.unwrap_or(0));
+    }
+    Ok(highest.into())
+}
+
+/// `ddb_no_enforce(table, number)`: turns off a foreign key when the statement ends.
+fn no_enforce(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
+    let write = DeferredWrite::TurnOffKey { table: text(call, 0).into(), number: integer(call, 1) as usize };
+    request.notes.deferred_writes.lock().push(write);
+    Ok(SqliteValue::Null)
+}
+
+type Function = fn(&Request, &Context<'_>) -> Result<SqliteValue, SqlError>;
+
+/// Each with the number of its arguments, or -1 for any.
+const FUNCTIONS: [(&str, i32, Function); 5] = [
+    ("ddb_stored", 2, stored),
+    ("ddb_refuse", -1, refuse),
+    ("ddb_check_migration", 3, check_migration),
+    ("ddb_last_id", -1, last_id),
+    ("ddb_no_enforce", 2, no_enforce),
+];
+
+pub(crate) fn register(connection: &Connection, shared: &Arc<Shared>) -> rusqlite::Result<()> {
+    let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DIRECTONLY;
+    connection.create_scalar_function("ddb_same", 2, flags | FunctionFlags::SQLITE_DETERMINISTIC, |call| {
+        Ok(is_same(call.get_raw(0), call.get_raw(1)))
+    })?;
+    for (name, arguments, function) in FUNCTIONS {
+        let shared = shared.clone();
+        connection.create_scalar_function(name, arguments, flags, move |call| {
+            let request = shared.request()?;
+            function(&request, call).map_err(|error| request.notes.keep_error(error))
+        })?;
+    }
+    Ok(())
+}

@@ -1,0 +1,270 @@
+//! What a migration has done, as pairs of a table or view before it and after it.
+//!
+//! Tables and columns with the same name are the same. A name that is gone is followed through the migration's renames.
+//! Anything else was dropped or added: nothing is guessed from values, or from names such as `new_users`.
+
+use std::sync::Arc;
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::definition::is_same_definition;
+use crate::ddl::alike;
+use crate::values::ROWID_NAMES;
+use ddb_model::{MIGRATIONS_TABLE, Table, USER_VERSION};
+use ddb_store::{ChangeSummary, ChangedObject, Rename, RowChanges, StoreError, View};
+
+/// A table or view before the migration and after it. At least one of the two exists.
+pub(super) struct Pair {
+    pub(super) old: Option<Arc<Table>>,
+    pub(super) new: Option<Arc<Table>>,
+    /// For each column of `old`, its position in `new`.
+    pub(super) columns: Vec<Option<usize>>,
+    pub(super) rows: RowChanges,
+    /// The revision at which `old` lost its name.
+    pub(super) unnamed_at: Option<u64>,
+    /// Whether more than its rows has changed.
+    pub(super) is_redefined: bool,
+    /// Whether the schema of `old` or its rows have changed before it was dropped.
+    was_changed_before_drop: bool,
+}
+
+impl Pair {
+    fn new(old: Option<&ChangedObject>, new: Option<&ChangedObject>, renames: &[Rename]) -> Pair {
+        let (before, after) = (old.and_then(|old| old.before.clone()), new.and_then(|new| new.after.clone()));
+        let mut pair = Pair {
+            columns: before
+                .as_ref()
+                .zip(after.as_ref())
+                .map_or(Vec::new(), |(old, new)| match_columns(old, new, renames)),
+            old: before,
+            new: after,
+            rows: old.or(new).map(|changed| changed.rows).unwrap_or_default(),
+            unnamed_at: old.and_then(|old| old.unnamed_at),
+            is_redefined: true,
+            was_changed_before_drop: old.is_some_and(|old| old.is_altered || old.rows != RowChanges::default()),
+        };
+        pair.is_redefined = pair.both().is_none_or(|(old, new)| {
+            old.view().is_none() && pair.is_rewritten() || old.name != new.name || !is_same_definition(old, new)
+        });
+        pair
+    }
+
+    pub(super) fn both(&self) -> Option<(&Table, &Table)> {
+        self.old.as_deref().zip(self.new.as_deref())
+    }
+
+    /// Its states, the later one first.
+    pub(super) fn states(&self) -> impl Iterator<Item = &Table> {
+        self.new.as_deref().into_iter().chain(self.old.as_deref())
+    }
+
+    pub(super) fn has_name(&self, name: &str) -> bool {
+        self.states().any(|table| alike(&table.name, name))
+    }
+
+    /// Whether another table has taken the place of the old one.
+    pub(super) fn is_rebuilt(&self) -> bool {
+        self.both().is_some_and(|(old, new)| old.id != new.id)
+    }
+
+    /// Whether any value may differ without a recorded change of its row, as another table or column has its name.
+    pub(super) fn is_rewritten(&self) -> bool {
+        let Some((old, new)) = self.both() else { return false };
+        let is_other =
+            |(column, place): (_, &Option<usize>)| place.is_some_and(|place| new.columns[place].id != column);
+        old.id != new.id || old.columns.iter().map(|column| column.id).zip(&self.columns).any(is_other)
+    }
+
+    /// Whether the migration may have changed what a query of the table returns.
+    pub(super) fn has_other_content(&self) -> bool {
+        self.both().is_none()
+            || self.is_rewritten()
+            || self.rows != RowChanges::default()
+            || self.columns.contains(&None)
+    }
+
+    /// The positions of the columns that only `new` has.
+    pub(super) fn added_columns(&self) -> impl DoubleEndedIterator<Item = usize> {
+        (0..self.new.as_ref().map_or(0, |new| new.columns.len())).filter(|place| !self.columns.contains(&Some(*place)))
+    }
+
+    /// A name for the rowid that no column hides.
+    pub(super) fn rowid_name(&self) -> Option<&'static str> {
+        let is_hidden =
+            |name: &str| self.states().flat_map(|table| &table.columns).any(|column| alike(&column.name, name));
+        ROWID_NAMES.iter().copied().find(|name| !is_hidden(name))
+    }
+
+    fn is_records(&self) -> bool {
+        !self.is_redefined && self.has_name(MIGRATIONS_TABLE)
+    }
+}
+
+/// The last name that these renames have given.
+fn follow<'n>(name: &'n str, renames: impl Iterator<Item = &'n Rename>) -> &'n str {
+    renames.fold(name, |name, rename| if alike(&rename.from, name) { &rename.to } else { name })
+}
+
+/// For each old name, the position of the new name that stands for the same thing.
+fn match_names<'n>(
+    old: &[&'n str],
+    new: &[&str],
+    renames: impl Iterator<Item = &'n Rename> + Clone,
+) -> Vec<Option<usize>> {
+    let position = |name: &str| new.iter().position(|own| alike(own, name));
+    let mut matches: Vec<Option<usize>> = old.iter().map(|name| position(name)).collect();
+    for (place, name) in old.iter().enumerate() {
+        if matches[place].is_none() {
+            matches[place] = position(follow(name, renames.clone())).filter(|to| !matches.contains(&Some(*to)));
+        }
+    }
+    matches
+}
+
+fn match_columns(old: &Table, new: &Table, renames: &[Rename]) -> Vec<Option<usize>> {
+    fn names(table: &Table) -> Vec<&str> {
+        table.columns.iter().map(|column| column.name.as_str()).collect()
+    }
+    let is_own = |rename: &&Rename| {
+        let mut tables = [old, new].into_iter();
+        rename.table.as_ref().is_some_and(|(id, name)| tables.any(|table| table.id == *id || alike(&table.name, name)))
+    };
+    match_names(&names(old), &names(new), renames.iter().filter(is_own))
+}
+
+fn match_tables(summary: &ChangeSummary) -> Vec<Pair> {
+    let (old, old_names): (Vec<_>, Vec<_>) =
+        summary.tables.values().filter_map(|own| Some((own, own.before.as_ref()?.name.as_str()))).unzip();
+    let (new, new_names): (Vec<_>, Vec<_>) =
+        summary.tables.values().filter_map(|own| Some((own, own.after.as_ref()?.name.as_str()))).unzip();
+    let matches = match_names(&old_names, &new_names, summary.renames.iter().filter(|rename| rename.table.is_none()));
+    let kept = old.iter().zip(&matches).map(|(old, place)| (Some(*old), place.map(|place| new[place])));
+    let added = (0..new.len()).filter(|place| !matches.contains(&Some(*place))).map(|place| (None, Some(new[place])));
+    let pairs = kept.chain(added).map(|(old, new)| Pair::new(old, new, &summary.renames));
+    pairs.filter(|pair| pair.is_redefined || pair.rows != RowChanges::default()).collect()
+}
+
+/// Revisions that have changed the definition of a table or view, or `user_version`.
+pub struct Migration {
+    /// The revision before it.
+    pub(super) start: u64,
+    /// Its last revision.
+    pub(super) end: u64,
+    /// The time and the user of its first write.
+    pub first_write: (u64, String),
+    pub(super) tables: Vec<Pair>,
+    /// Also the view that stores `user_version`.
+    pub(super) views: Vec<Pair>,
+    unsupported: Option<&'static str>,
+}
+
+impl Migration {
+    /// Reads these revisions, whoever may read their tables. `None` if the history lacks them, or they redefine nothing.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub fn read(view: &View, first: u64, last: u64) -> Result<Option<Migration>, StoreError> {
+        if !view.has_in_history(first) {
+            return Ok(None);
+        }
+        let (start, end) = (first - 1, last.min(view.revision()));
+        let summary = view.summarize(start, end)?;
+        let views = summary.views.values().filter(|own| own.before.is_some() || own.after.is_some());
+        let mut migration = Migration {
+            start,
+            end,
+            tables: match_tables(&summary),
+            views: views.map(|own| Pair::new(Some(own), Some(own), &[])).filter(|pair| pair.is_redefined).collect(),
+            first_write: summary.first_write.unwrap_or_default(),
+            unsupported: None,
+        };
+        migration.unsupported = match () {
+            () if !view.records_views_at(first)? => Some("it is older than the upgrade to release 0.7"),
+            () if summary.has_restore => Some("it is a restore, an import or a move"),
+            () => migration.tables.iter().find_map(unsupported_table),
+        };
+        // It may have computed values with a table or column that it has dropped again.
+        let has_scratch = !migration.tables.is_empty() && summary.tables.values().any(|own| own.redefined_at > 0);
+        Ok((migration.changes_schema() || has_scratch).then_some(migration))
+    }
+
+    /// Whether a definition differs after it.
+    pub fn changes_schema(&self) -> bool {
+        self.pairs().any(|pair| pair.is_redefined)
+    }
+
+    /// Why no script can revert it, if none can.
+    pub fn unsupported(&self) -> Option<&'static str> {
+        self.unsupported
+    }
+
+    /// Whether bringing back its dropped tables and deleting its record reverts all of it.
+    pub fn has_only_drops(&self) -> bool {
+        let is_drop = |pair: &Pair| {
+            pair.old
+                .as_ref()
+                .is_some_and(|old| pair.new.as_ref().is_none_or(|new| new.id != old.id && new.name == old.name))
+                && !pair.was_changed_before_drop
+        };
+        self.views.is_empty() && self.tables.iter().all(|pair| is_drop(pair) || pair.is_records())
+    }
+
+    /// Whether it has rebuilt a table, whose predecessor has not been brought back.
+    pub fn has_rebuild_in(&self, view: &View) -> bool {
+        self.tables.iter().any(|pair| pair.is_rebuilt() && pair.old.as_ref().is_some_and(|old| !view.is_live(old)))
+    }
+
+    /// Whether all tables that it has dropped or rebuilt have been brought back.
+    pub fn has_tables_back_in(&self, view: &View) -> bool {
+        self.tables.iter().flat_map(|pair| &pair.old).all(|old| view.is_live(old))
+    }
+
+    pub(super) fn pairs(&self) -> impl Iterator<Item = &Pair> {
+        self.tables.iter().chain(&self.views)
+    }
+
+    /// Whether one of its tables or views had this name before or after it.
+    pub(super) fn has_name(&self, name: &str) -> bool {
+        self.pairs().any(|pair| pair.has_name(name))
+    }
+
+    /// The same for those that it has redefined.
+    pub(super) fn redefines(&self, name: &str) -> bool {
+        self.pairs().any(|pair| pair.is_redefined && pair.has_name(name))
+    }
+
+    /// The earlier `user_version`, if it has changed that.
+    pub(super) fn old_user_version(&self) -> Option<i32> {
+        let pair = self.views.iter().find(|pair| pair.has_name(USER_VERSION))?;
+        Some(pair.old.as_ref().and_then(|view| view.user_version()).unwrap_or(0))
+    }
+
+    /// Its revisions, for a message.
+    pub(super) fn label(&self) -> String {
+        match self.start + 1 {
+            first if first == self.end => format!("revision {first}"),
+            first => format!("revisions {first}..{}", self.end),
+        }
+    }
+
+    /// Tells it from the same revisions of another cluster or database.
+    pub(super) fn fingerprint(&self, view: &View) -> String {
+        let names: Vec<&str> = self.pairs().flat_map(Pair::states).map(|table| table.name.as_str()).collect();
+        let identity = format!("{:?}", (&self.first_write, view.access().database(), names));
+        format!("{:016x}", xxh3_64(identity.as_bytes()))
+    }
+}
+
+fn unsupported_table(pair: &Pair) -> Option<&'static str> {
+    pair.states().find_map(|table| match () {
+        () if View::is_hashed_part(table) => Some("it changes a hashed table"),
+        () if table.full_text().is_some_and(|declaration| declaration.content.as_deref() == Some("")) => {
+            Some("it changes a contentless FTS5 table")
+        }
+        () if !(table.is_exact() || pair.is_records() && table.id_column().is_some()) => {
+            Some("it changes a table that is not exact")
+        }
+        () if pair.rowid_name().is_none() => Some("it changes a table whose columns hide the rowid"),
+        () => None,
+    })
+}

@@ -1,0 +1,213 @@
+//! Refuses the undo of a migration for missing rights, or for what has happened to schemas since. The plan checks this, and
+//! its script does so again whenever it runs.
+
+use std::sync::Arc;
+
+use super::definition::{index_name, is_same_declaration, is_same_definition, is_same_text};
+use super::migration::{Migration, Pair};
+use crate::catalog::generate::separate_indexes;
+use crate::ddl::alike;
+use crate::{SqlError, TableReferences};
+use ddb_model::{Code, Failure, ForeignKey, Need, Table, TableRight, USER_VERSION};
+use ddb_store::{ChangeSummary, ChangedObject, View};
+
+pub(super) fn refusal(code: Code, why: &str, hint: impl Into<String>) -> Failure {
+    Failure::new(code, format!("{why}; nothing was changed")).hint(hint)
+}
+
+fn kind_of(table: &Table) -> &'static str {
+    if table.view().is_some() { "view" } else { "table" }
+}
+
+struct Preconditions<'a> {
+    migration: &'a Migration,
+    /// As the sender sees it, and with all tables.
+    view: &'a View,
+    whole: View,
+    /// What has happened since the migration.
+    later: ChangeSummary,
+}
+
+impl Migration {
+    /// Checks the sender's rights, and then the schemas.
+    pub(super) fn check(&self, view: &View) -> Result<(), SqlError> {
+        self.check_rights(view)?;
+        let later = view.summarize(self.end, view.revision())?;
+        let checks = Preconditions { migration: self, view, whole: view.privileged(), later };
+        self.pairs().try_for_each(|pair| checks.check_definition(pair))?;
+        self.pairs().try_for_each(|pair| checks.check_old_names(pair))?;
+        checks.check_dependents()?;
+        self.tables.iter().try_for_each(|pair| checks.check_history(pair))
+    }
+
+    fn check_rights(&self, view: &View) -> Result<(), SqlError> {
+        for pair in self.pairs().filter(|pair| !pair.has_name(USER_VERSION)) {
+            let (right, word) =
+                if pair.is_redefined { (TableRight::Schema, "schema") } else { (TableRight::Write, "write") };
+            for table in pair.states() {
+                if !view.may_see(&table.name) {
+                    let why = format!("{} changed a {} that this login may not read", self.label(), kind_of(table));
+                    return Err(refusal(Code::Forbidden, &why, format!("the undo needs the right {word} on it")).into());
+                }
+                view.check(Need::Table(right, &table.name))?;
+            }
+        }
+        let old_tables = self.tables.iter().filter_map(|pair| pair.old.as_ref());
+        let has_triggers = view.triggers().any(|(_, trigger)| trigger.tables.iter().any(|name| self.has_name(name)))
+            || old_tables.into_iter().any(|table| table.has_triggers());
+        if has_triggers || self.old_user_version().is_some() {
+            view.check(Need::ALL_SCHEMAS)?;
+        }
+        for pair in &self.tables {
+            if let Some((old, revision)) = pair.old.as_ref().zip(pair.unnamed_at) {
+                view.check_may_bring_back(old, revision, pair.new.is_none() || pair.is_rebuilt())??;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Preconditions<'_> {
+    fn present(&self, name: &str) -> Option<Arc<Table>> {
+        self.whole.named_ignoring_case(name).into_iter().min_by_key(|table| table.name != name)
+    }
+
+    /// The later changes of the tables and views that have had this name.
+    fn changes_of(&self, name: &str) -> impl Iterator<Item = &ChangedObject> {
+        let all = self.later.tables.values().chain(self.later.views.values());
+        all.filter(move |own| own.before.iter().chain(&own.after).any(|table| alike(&table.name, name)))
+    }
+
+    /// What had the name of a present table or view when the migration ended.
+    fn after_migration(&self, present: &Arc<Table>) -> Option<Arc<Table>> {
+        let mut changes = self.changes_of(&present.name).peekable();
+        match changes.peek() {
+            None => Some(present.clone()),
+            Some(_) => changes.filter_map(|own| own.before.clone()).find(|table| alike(&table.name, &present.name)),
+        }
+    }
+
+    /// A table or view in a message, if the sender may know of it.
+    fn shown(&self, table: &Table) -> String {
+        match self.view.may_see(&table.name) {
+            true => format!("{} \"{}\"", kind_of(table), table.name),
+            false => format!("another {}", kind_of(table)),
+        }
+    }
+
+    fn check_definition(&self, pair: &Pair) -> Result<(), Failure> {
+        let is_version = pair.has_name(USER_VERSION);
+        let Some(table) = pair.new.as_deref().or(pair.old.as_deref().filter(|_| is_version)) else { return Ok(()) };
+        let is_unchanged = match (&pair.new, self.present(&table.name)) {
+            (Some(new), Some(present)) => new.name == present.name && is_same_definition(new, &present),
+            (new, present) => new.is_none() && present.is_none(),
+        };
+        if is_unchanged {
+            return Ok(());
+        }
+        let label = self.migration.label();
+        let why = match is_version {
+            true => format!("user_version has changed again since {label}"),
+            false => format!("{} is no longer defined as {label} left it", self.shown(table)),
+        };
+        let hint = match self.changes_of(&table.name).map(|own| own.redefined_at).max() {
+            Some(revision @ 1..) => undo_first(revision),
+            _ => "undo the later changes first; ddb history --all lists them".into(),
+        };
+        Err(refusal(Code::ConditionFailed, &why, hint))
+    }
+
+    /// Refuses if something else has the name of a table, view, index or trigger that has to come back.
+    fn check_old_names(&self, pair: &Pair) -> Result<(), Failure> {
+        let Some(old) = &pair.old else { return Ok(()) };
+        let is_own =
+            |table: &Table| self.migration.pairs().flat_map(|pair| &pair.new).any(|new| new.name == table.name);
+        let in_use = |name: &str, user: String| {
+            let why = format!("the name \"{name}\" is in use again, by {user}");
+            Err(refusal(Code::TableExists, &why, format!("drop or rename {user} first")))
+        };
+        if let Some(present) = self.present(&old.name).filter(|present| !is_own(present)) {
+            return in_use(&old.name, self.shown(&present));
+        }
+        for other in self.whole.shown().filter(|table| pair.is_redefined && table.has_sqlite_types() && !is_own(table))
+        {
+            let mut declared = other.indexes.iter().filter_map(|index| other.declared_index_name(index));
+            let is_needed = |name: &&str| separate_indexes(old).any(|index| alike(index_name(old, index), name));
+            if let Some(name) = declared.find(is_needed) {
+                return in_use(name, format!("index \"{name}\" of {}", self.shown(other)));
+            }
+        }
+        for (other, trigger) in self.whole.triggers().filter(|(table, _)| !is_own(table)) {
+            if old.triggers().any(|own| alike(&own.name, &trigger.name)) {
+                return in_use(&trigger.name, format!("trigger \"{}\" of {}", trigger.name, self.shown(other)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses if a later foreign key, trigger or view names what the migration has redefined.
+    fn check_dependents(&self) -> Result<(), Failure> {
+        let migration = self.migration;
+        let redefined_in = |sql: &str| -> Result<Option<String>, Failure> {
+            Ok(TableReferences::of(sql)?.tables.iter().find(|name| migration.redefines(name)).cloned())
+        };
+        let depends = |object: String, name: &str| {
+            let why =
+                format!("{object} is later than {}, and names \"{name}\", which that redefined", migration.label());
+            Err(refusal(Code::ConditionFailed, &why, format!("drop {object} first")))
+        };
+        for present in self.whole.shown().chain(self.whole.views()).filter(|table| !migration.has_name(&table.name)) {
+            let then = self.after_migration(present);
+            if let Some(view) = present.view()
+                && then.as_ref().is_none_or(|then| !is_same_declaration(then, present))
+                && let Some(name) = redefined_in(&view.select)?
+            {
+                return depends(self.shown(present), &name);
+            }
+            let is_later = |key: &&ForeignKey| then.as_ref().is_none_or(|then| !has_key(then, present, key));
+            if let Some(key) = present.foreign_keys().filter(|key| migration.redefines(&key.table)).find(is_later) {
+                return depends(format!("the foreign key of {}", self.shown(present)), &key.table);
+            }
+            for trigger in present.triggers() {
+                let existed =
+                    then.iter().flat_map(|then| then.triggers()).any(|own| is_same_text(&own.sql, &trigger.sql));
+                if !existed && let Some(name) = redefined_in(&trigger.sql)? {
+                    return depends(format!("trigger \"{}\" of {}", trigger.name, self.shown(present)), &name);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn check_history(&self, pair: &Pair) -> Result<(), SqlError> {
+        let reads_rows = pair.has_other_content() || pair.added_columns().next().is_some();
+        for table in pair.states() {
+            self.view.check_not_moved(&table.name, self.migration.start)?;
+            if reads_rows && !self.view.has_rows_of(table)? {
+                let why =
+                    format!("the rows that table \"{}\" had at {} were purged", table.name, self.migration.label());
+                return Err(refusal(Code::Compacted, &why, "a backup may have them: ddb restore --table").into());
+            }
+        }
+        let by_rowid = pair.new.as_deref().filter(|new| reads_rows && new.has_rowid() && new.id_column().is_none());
+        if let Some(new) = by_rowid
+            && let Some(revision) = self.whole.last_rebuild(new, self.migration.end)?
+        {
+            let why = format!("{} was rebuilt since, which may have changed its rowids", self.shown(new));
+            return Err(refusal(Code::ConditionFailed, &why, undo_first(revision)).into());
+        }
+        Ok(())
+    }
+}
+
+fn undo_first(revision: u64) -> String {
+    format!("undo the later changes first, beginning with: ddb undo {revision}")
+}
+
+/// Whether `table` has a foreign key of `other`, from the same columns to the same parent.
+fn has_key(table: &Table, other: &Table, key: &ForeignKey) -> bool {
+    let columns = || key.columns.iter().map(|id| other.column_name(*id));
+    table
+        .foreign_keys()
+        .any(|own| alike(&own.table, &key.table) && own.columns.iter().map(|id| table.column_name(*id)).eq(columns()))
+}
