@@ -36,6 +36,29 @@ test('changes are told as they come, those of the last ten minutes first', async
   await page.context().close();
 });
 
+test('the undo of a migration shows its preview, and asks first', async () => {
+  const query = 'PRAGMA sqlite_types = EXACT; CREATE TABLE notes (id INTEGER PRIMARY KEY, body TEXT); INSERT INTO notes VALUES (1, 7)';
+  await cluster.send('POST', '/v1/sql', { query, write: true });
+  const page = await open(browser, `${cluster.address(2)}/#/sql?q=${encodeURIComponent('ALTER TABLE notes RENAME TO memos; UPDATE memos SET body = 8 WHERE id = 1')}`);
+  await page.getByRole('switch', { name: 'Allow writes' }).check();
+  await page.getByRole('textbox', { name: 'Query' }).press('Control+Enter');
+  const question = page.getByRole('dialog', { name: 'Write to the tables' });
+  await question.or(page.getByText('Changed the schema')).waitFor();
+  if (await question.isVisible()) await question.locator('button.danger').click();
+  const asked = page.getByRole('dialog', { name: /^Undo revision/ });
+  for (const answer of ['Cancel', 'Undo it']) {
+    await page.getByRole('button', { name: 'Undo', exact: true }).click();
+    await asked.getByText('rename table "memos" back to "notes"').waitFor();
+    await asked.getByText('1 row changed; values return in body').waitFor();
+    await accessible(page, 'the undo of a migration');
+    await asked.getByRole('button', { name: answer }).click();
+  }
+  await page.getByText('Reverted 1 schema change and 1 row').waitFor();
+  assert.equal((await cluster.get('/v1/tables/notes/rows/1')).data.body, '7');
+  assert.deepEqual(page.faults, []);
+  await page.context().close();
+});
+
 test('a version of a row is put back, also of one that is gone', async () => {
   const page = await open(browser, `${cluster.address(2)}/#/tables/orders/1`);
   await page.getByRole('row', { name: /insert/ }).getByRole('button', { name: 'Put back' }).click();

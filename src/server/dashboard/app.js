@@ -9,6 +9,7 @@ import { Cluster, verdict } from './cluster.js';
 import { Live } from './live.js';
 import { Login } from './login.js';
 import { Logs } from './logs.js';
+import { ConfirmUndo } from './migration.js';
 import { attempt, changes, close, Copy, CopyButton, Dialog, messages, tell, useKeys, useLoad, Warnings } from './parts.js';
 import { html, render, useEffect, useRef, useState } from './preact.js';
 import { go, link, linkAtNode, linkInDatabase, useRoute } from './route.js';
@@ -64,7 +65,7 @@ function Dock() {
   const undo = async (message) => {
     work(true);
     await attempt(async () => {
-      await message.undo?.();
+      if ((await message.undo?.()) === false) return;
       if (messages.value.includes(message)) tell({ text: `Taken back: ${message.text}` });
       changes.set(changes.value + 1);
     });
@@ -188,6 +189,7 @@ function App() {
       <div><${ConfirmValues} /></div>
       <div>${keys && html`<${Keys} close=${() => show(false)} />`}</div>
     </main>
+    <${ConfirmUndo} />
     <${Dock} />`;
 }
 

@@ -6,6 +6,7 @@ import { cluster, Failure, read, useSignal, writeKey } from './api.js';
 import { both, identifier, isPlainName } from './copy.js';
 import { save } from './download.js';
 import { undoOf } from './history.js';
+import { undoOfMigration } from './migration.js';
 import { changes, Confirm, Copy, count, counted, Failed, tell, useLoad, Warnings } from './parts.js';
 import { html, useEffect, useRef, useState } from './preact.js';
 import { changedRows, isSchema, MOST, run, sentence, wantsWord } from './query.js';
@@ -65,7 +66,7 @@ export function Sql({ query }) {
       const rows = changedRows(done);
       const schema = trial.actions.some(isSchema);
       const what = [schema && 'the schema', rows && counted(rows, 'row')].filter(Boolean).join(' and ');
-      if (what) tell({ text: `Changed ${what}`, commands: commandsOf(text, true), undo: rows && !schema ? undoOf(done.revision) : undefined });
+      if (what) tell({ text: `Changed ${what}`, commands: commandsOf(text, true), undo: (schema ? undoOfMigration : undoOf)(done.revision) });
       show(done);
       changes.set(changes.value + 1);
     } catch (error) {
