@@ -14,6 +14,7 @@ use super::generator::{GENERATED_IDS, Generator, KINDS, Kind, Operation, RENAME_
 use super::history::Command;
 use super::open_transaction::OPEN_TRANSACTION;
 use super::table::{EXPIRED, TableState};
+use super::undo_migration::UNDO_OF_MIGRATION;
 use super::undrop::Removal;
 use super::{Checked, Release, Request, Response, Transport, oracle};
 
@@ -170,6 +171,10 @@ impl<T: Transport> Workload<T> {
         self.options.release >= Release::V0_5 && !self.options.is_hashed
     }
 
+    fn can_undo_migrations(&self) -> bool {
+        self.options.release == Release::Current && !self.options.is_hashed
+    }
+
     fn kinds(&self) -> impl Iterator<Item = Kind> + use<T> {
         let Options { release, is_named, .. } = self.options;
         KINDS
@@ -188,6 +193,7 @@ impl<T: Transport> Workload<T> {
             names.extend(Removal::ALL.into_iter().filter(|way| way.suits(self.options)).map(Removal::name));
             names.push(OPEN_TRANSACTION);
         }
+        names.extend(self.can_undo_migrations().then_some(UNDO_OF_MIGRATION));
         if self.options.is_exclusive {
             names.extend(["full restore", "trimmed history"]);
         }
@@ -210,6 +216,7 @@ impl<T: Transport> Workload<T> {
         // These end the history, so they come once, and not at the start.
         let is_due = |kind| is_exclusive && self.steps > 60 && !self.counts.contains_key(kind);
         match choice {
+            _ if self.can_undo_migrations() && self.steps % 40 == 25 => self.undo_migration().await,
             0..8 => self.write_concurrently(&before).await,
             8..13 => self.repeat(&before).await,
             13..17 => {
@@ -271,7 +278,7 @@ impl<T: Transport> Workload<T> {
     ///
     /// `None` if one was refused after an attempt with an unknown outcome. A refusal before the log is not stored under
     /// the key, so that attempt may still take effect at any time. The workload then goes on with a new table.
-    async fn send_all(&mut self, requests: Vec<Request>) -> Checked<Option<Vec<Response>>> {
+    pub(super) async fn send_all(&mut self, requests: Vec<Request>) -> Checked<Option<Vec<Response>>> {
         let mut keyed = Vec::new();
         for request in requests {
             self.serial += 1;

@@ -32,6 +32,7 @@ mod sqlite_types;
 mod table;
 mod transport;
 mod triggers;
+mod undo_migration;
 mod undrop;
 mod vectors;
 
