@@ -8,6 +8,8 @@ import { PrismaLibSql } from '@prisma/adapter-libsql';
 import { beginOnFile, Cluster } from '../cluster.mjs';
 import { editAccounts, EXPECTED, IDS } from '../edits.mjs';
 import { Project } from '../project.mjs';
+import { undoEachChange } from '../undo.mjs';
+import { PRISMA } from './undo.mjs';
 
 const cluster = await Cluster.start();
 after(() => cluster.stop());
@@ -128,6 +130,8 @@ test('Prisma goes on after the import of its file', async (t) => {
   await compare(allTickets, clients);
   assert.deepEqual((await compare((db) => db.ticket.findMany(), clients)).map(({ id }) => id), ['t1', 't2', 't3', 't4', 'later']);
 });
+
+test('migrations are undone after later writes, and run again', (t) => undoEachChange(t, PRISMA));
 
 test('the example in the manual', async (t) => {
   const own = await Cluster.start({ database: 'shop' });

@@ -1,4 +1,4 @@
-"""Alembic's environment as docs/python.md has it, with the shop's tables after the CHANGES of shards.test.mjs."""
+"""Alembic's environment as docs/python.md has it, with the shop's tables after the CHANGES of a test."""
 
 import os
 
@@ -18,7 +18,11 @@ def key(parent: str) -> sa.Column:
 
 
 table("author", sa.Column("name", sa.Text, nullable="rebuild" not in changes, index=True))
-book = table("book", sa.Column("title", sa.Text, nullable="rebuild" not in changes), key("author"))
+title_type = sa.Integer if "changed type" in changes else sa.Text
+title = sa.Column("title", title_type, nullable="rebuild" not in changes, index="new index" in changes)
+book = table("book", *([] if "dropped column" in changes else [title]), key("author"))
+if "added column" in changes:
+    book.append_column(sa.Column("stock", sa.Integer, nullable=False, server_default="0"))
 if "new model" in changes and "drop" not in changes:
     table("review", key("book"))
 if "new foreign key" in changes:
