@@ -36,11 +36,13 @@ fn refuse(condition: &str, cause: Cause, state: State<'_>, column: Option<&str>)
     format!("WHEN {condition}\n    THEN ddb_refuse('{}', {table}, {column}, {})", cause.name(), state.row_name())
 }
 
-/// The FROM of a query, and a WHERE that fails for a row which a branch refuses.
-fn checked(from: &str, branches: &[String]) -> String {
-    match branches {
+/// The FROM of a query, and a WHERE that fails for a row which a branch refuses. A row without the condition `only` is
+/// left out before its other tables are joined.
+fn checked(from: &str, only: Option<&str>, branches: &[String]) -> String {
+    let check = (!branches.is_empty()).then(|| format!("CASE\n  {}\n  ELSE 1 END", branches.join("\n  ")));
+    match &Vec::from_iter(only.into_iter().chain(check.as_deref()))[..] {
         [] => from.into(),
-        _ => format!("{from}\nWHERE CASE\n  {}\n  ELSE 1 END", branches.join("\n  ")),
+        conditions => format!("{from}\nWHERE {}", conditions.join(" AND ")),
     }
 }
 
@@ -52,7 +54,7 @@ fn count(table: &Table, counts: &[(&str, String)], from: &str) -> String {
 
 /// A query that only fails, for a row with this condition.
 fn refuse_any(from: &str, condition: &str, cause: Cause, state: State<'_>) -> String {
-    format!("SELECT count(*) AS checked\nFROM {}", checked(from, &[refuse(condition, cause, state, None)]))
+    format!("SELECT count(*) AS checked\nFROM {}", checked(from, None, &[refuse(condition, cause, state, None)]))
 }
 
 fn count_if(condition: &str) -> String {
@@ -230,8 +232,10 @@ impl Merge<'_> {
 
     /// Whether a present row stays, although it did not exist before the migration.
     fn is_later(&self) -> String {
-        self.original.is_missing()
-            + &self.is_to_delete().map_or(String::new(), |is_to_delete| format!(" AND NOT {is_to_delete}"))
+        match self.may_insert() {
+            true => format!("{} AND {}", is_written_since(self.present, self.migrated), self.original.is_missing()),
+            false => self.original.is_missing(),
+        }
     }
 
     /// For each column of the old table in which a value may return, the condition that it does so in a present row.
@@ -377,7 +381,7 @@ impl Merge<'_> {
             &format!(
                 "(SELECT\n  {}\nFROM {}\nLIMIT -1)",
                 flags.join(",\n  "),
-                checked(&self.present_rows(), &branches)
+                checked(&self.present_rows(), None, &branches)
             ),
         )
     }
@@ -385,9 +389,10 @@ impl Merge<'_> {
     /// Refuses if a row that the migration inserted was deleted.
     fn check_inserted(&self) -> String {
         let from =
-            self.migrated.source() + &self.join_original(self.migrated) + &self.present.join_later(self.migrated);
+            self.migrated.source() + &self.present.join_later(self.migrated) + &self.join_original(self.migrated);
         let is_gone = format!("{} AND {}", self.original.is_missing(), self.present.is_missing());
-        refuse_any(&from, &is_gone, Cause::Deleted, self.migrated)
+        let branch = refuse(&is_gone, Cause::Deleted, self.migrated, None);
+        format!("SELECT count(*) AS checked\nFROM {}", checked(&from, Some(&self.present.is_missing()), &[branch]))
     }
 
     fn is_to_restore(&self) -> String {
@@ -398,7 +403,7 @@ impl Merge<'_> {
     fn check_deleted(&self) -> String {
         let is_reused = format!("{} AND {}", self.migrated.is_missing(), self.present.exists());
         let branch = (!self.options.skips_conflicts).then(|| refuse(&is_reused, Cause::Reused, self.original, None));
-        let from = checked(&self.original_rows(), branch.as_slice());
+        let from = checked(&self.original_rows(), Some(&self.migrated.is_missing()), branch.as_slice());
         count(self.original.table, &[("restored", count_if(&self.is_to_restore()))], &from)
     }
 
