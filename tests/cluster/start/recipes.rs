@@ -281,6 +281,12 @@ fn is_runnable(example: &str) -> bool {
         "ddb logout",
         "ddb auth",
         "--local",
+        // Each needs a database in the state that another one leaves.
+        "database create",
+        "database drop",
+        "database undrop",
+        "database purge",
+        "--database shop",
     ];
     !matches!(example, "ddb shell" | "ddb table drop students") && !kept_out.iter().any(|part| example.contains(part))
 }
