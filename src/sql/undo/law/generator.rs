@@ -63,6 +63,8 @@ pub(super) struct Schema {
     pub(super) renames: Vec<(String, String)>,
     /// The tables that have been created, by their latest names.
     pub(super) created: Vec<String>,
+    /// The table and the column that the migration has last changed in all rows.
+    backfilled: Option<(String, String)>,
 }
 
 pub(super) struct Generator {
@@ -119,7 +121,18 @@ impl Generator {
         format!("INSERT INTO {} ({}) VALUES ({})", table.name, names.join(", "), values.join(", "))
     }
 
-    pub(super) fn write(&mut self, schema: &Schema) -> String {
+    /// A write after the migration. Many aim at what that has changed.
+    pub(super) fn later_write(&mut self, schema: &Schema) -> String {
+        match &schema.backfilled {
+            Some((table, column)) if self.below(2) == 0 => {
+                let value = self.one_of(&VALUES);
+                format!("UPDATE {table} SET {column} = {value} WHERE {column} % 2 = {}", self.below(2))
+            }
+            _ => self.write(schema),
+        }
+    }
+
+    fn write(&mut self, schema: &Schema) -> String {
         let Some(table) = schema.tables.choose(&mut self.rng) else { return "SELECT 1".into() };
         let (name, first, (column, _)) = (&table.name, &table.columns[0].0, self.one_of(&table.columns));
         let condition = match self.below(3) {
@@ -185,7 +198,7 @@ impl Generator {
         let index = self.below(schema.tables.len());
         let place = self.below(schema.tables[index].columns.len());
         let (table, column) = (schema.tables[index].name.clone(), schema.tables[index].columns[place].0.clone());
-        match self.below(20) {
+        match self.below(24) {
             0 => self.create_table(schema),
             1 => format!("DROP TABLE {}", schema.tables.remove(index).name),
             2 | 3 => {
@@ -216,6 +229,10 @@ impl Generator {
             10 if let Some((kind, name)) = schema.objects.pop() => format!("DROP {kind} {name}"),
             11 => format!("PRAGMA user_version = {}", self.below(3)),
             12..16 => self.rebuild(schema, index),
+            16..22 if place > 0 => {
+                schema.backfilled = Some((table.clone(), column.clone()));
+                format!("UPDATE {table} SET {column} = coalesce({column}, 0) + 10")
+            }
             _ => self.write(schema),
         }
     }

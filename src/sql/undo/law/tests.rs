@@ -89,7 +89,7 @@ fn check(seed: u64) -> Outcome {
     run.tables.build_indexes();
     let after = State::of(&run.tables);
     run.log += "-- later\n";
-    (0..generator.below(7)).for_each(|_| _ = run.write(&generator.write(&schema)));
+    (0..=generator.below(6)).for_each(|_| _ = run.write(&generator.later_write(&schema)));
     let now = State::of(&run.tables);
 
     let options = UndoOptions { skips_conflicts: generator.below(4) == 0, discards_new: generator.below(3) == 0 };
