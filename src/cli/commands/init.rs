@@ -23,7 +23,6 @@ also creates a cluster key: their nodes accept TLS, and require logins.
 Examples:
   ddb init                      three nodes on this machine, for a test
   ddb init db1 db2 db3          one node on each of these machines
-  ddb init --sqlite-types=exact db1 db2 db3   the same for an application
   ddb init 10.0.0.1:9000 --config one.json
   ddb init --shard 1 db4 db5 db6 --config shard1.json";
 
@@ -80,11 +79,7 @@ pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(),
         context.note("cluster.key was there already and is kept; a cluster of its own needs its own key");
     }
     if args.sqlite_types.is_none() {
-        context.note(&format!(
-            "hint: for an application's tables to behave as in SQLite, add \"default_sqlite_types\": \"exact\" to {} \
-             before the first start, as ddb init --sqlite-types=exact does",
-            path.display()
-        ));
+        context.note("hint: once they run, give each application a database of its own: ddb database create NAME");
     }
     Ok(())
 }

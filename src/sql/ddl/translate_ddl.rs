@@ -177,7 +177,7 @@ fn unknown(statement: &Stmt<'_>, text: &str) -> Failure {
             let refusal = crate::catalog::Pragma::parse(text).map(|pragma| pragma.refusal());
             return refused(refusal.as_deref().unwrap_or("invalid PRAGMA"), "leave it out");
         }
-        Stmt::Attach { .. } | Stmt::Detach(_) => ("other databases to attach", crate::errors::ATTACH_HINT),
+        Stmt::Attach { .. } | Stmt::Detach(_) => ("ATTACH or DETACH", crate::errors::ATTACH_HINT),
         _ => ("VACUUM INTO", "copy the database with: ddb backup"),
     };
     refused(format!("ddb has no {what}"), instead)

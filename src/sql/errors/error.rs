@@ -279,7 +279,7 @@ fn too_long() -> Failure {
     )
 }
 
-pub(crate) const ATTACH_HINT: &str = "a cluster is one database; add the file's tables with: ddb import --all FILE";
+pub(crate) const ATTACH_HINT: &str = "a statement uses one database; add the file's tables with: ddb import --all FILE";
 
 const FUNCTION_HINT: &str = "PRAGMA function_list shows the functions; ddb runs none of the client or of extensions, so \
                              compute the value in your program";

@@ -14,7 +14,7 @@ Files:
               lines
   workbooks   Excel and OpenDocument: the first sheet, or --sheet NAME
   SQLite      the table with the same name, or --from NAME; the whole database
-              with its schema needs --all --sqlite-types=exact
+              with its schema needs --all, and in default --sqlite-types=exact
   SQL         with --all: a dump of ddb dump or of sqlite3, whole or not at all
 Files compressed with gzip or zstd are decompressed, and byte-order marks are
 recognized. One line on stderr reports what was detected. Ambiguous values are
