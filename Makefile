@@ -99,8 +99,9 @@ test-slow: test-slow-nodes ## Run the tests that are ignored as "slow"
 
 SLOW_PROGRAMS ?= cluster long sim
 
+# SLOW_SKIP="shards:: sql::" leaves some out.
 test-slow-nodes: ## Only those of the test programs in SLOW_PROGRAMS
-	@$(TEST) --no-fail-fast $(SLOW_PROGRAMS:%=--test %) -- --ignored --skip overload:: $(SLOW_FILTERS)
+	@$(TEST) --no-fail-fast $(SLOW_PROGRAMS:%=--test %) -- --ignored --skip overload:: $(SLOW_SKIP:%=--skip %) $(SLOW_FILTERS)
 
 ## Simulated nodes
 
