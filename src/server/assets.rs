@@ -47,8 +47,8 @@ static ASSETS: &[Asset] = &assets! {
     "text/javascript; charset=utf-8":
         "access.js" "activity.js" "api.js" "app.js" "change.js" "cluster.js" "copy.js" "download.js"
         "exact.js" "filter.js"
-        "graph.js" "grid.js" "history.js" "import.js" "live.js" "login.js" "logs.js" "migration.js" "parts.js"
-        "preact.js" "query.js" "route.js" "row.js" "schema.js" "shards.js" "sql.js" "table.js" "tables.js" "values.js";
+        "graph.js" "grid.js" "history.js" "import.js" "live.js" "login.js" "logs.js" "parts.js" "preact.js"
+        "query.js" "route.js" "row.js" "schema.js" "shards.js" "sql.js" "table.js" "tables.js" "values.js";
 };
 
 /// Whether a request comes from a browser.

@@ -5,8 +5,7 @@
 import { cluster, Failure, read, useSignal, writeKey } from './api.js';
 import { both, identifier, isPlainName } from './copy.js';
 import { save } from './download.js';
-import { undoOf } from './history.js';
-import { undoOfMigration } from './migration.js';
+import { undoOf, undoOfMigration } from './history.js';
 import { changes, Confirm, Copy, count, counted, Failed, tell, useLoad, Warnings } from './parts.js';
 import { html, useEffect, useRef, useState } from './preact.js';
 import { changedRows, isSchema, MOST, run, sentence, wantsWord } from './query.js';
