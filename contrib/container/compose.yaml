@@ -15,7 +15,7 @@ x-environment: &environment
   DDB_NODES: http://ddb1:8080,http://ddb2:8080,http://ddb3:8080
   # Time for the proxy to notice that a node is stopping.
   DDB_DRAIN_MS: "2000"
-  # Applications want "exact" and 10000: see docs/containers.md. An empty value means the default.
+  # A named database needs neither of these: see docs/databases.md. An empty value means the default.
   # podman-compose 1.0 does not expand a variable with an empty default after ":-".
   DDB_DEFAULT_SQLITE_TYPES: ${DDB_DEFAULT_SQLITE_TYPES}
   DDB_IDLE_LOCK_MS: ${DDB_IDLE_LOCK_MS}

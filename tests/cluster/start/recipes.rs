@@ -63,9 +63,23 @@ async fn scripts_page_prints_what_it_shows() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn other_pages_print_what_they_show() {
-    for name in
-        ["backup", "changes", "files", "how-to", "http", "output", "security", "shell", "sql", "tables", "triggers"]
-    {
+    for name in [
+        "backup",
+        "changes",
+        "exact-tables",
+        "files",
+        "how-to",
+        "http",
+        "migrations",
+        "output",
+        "security",
+        "shell",
+        "sql",
+        "tables",
+        "triggers",
+        "types",
+        "watch",
+    ] {
         check_pages(&[&format!("docs/{name}.md")]).await;
     }
 }
@@ -145,20 +159,22 @@ async fn libsql_page_loads_a_dump_of_that_server() {
 #[tokio::test]
 async fn recipes_stop_when_the_demo_fails_to_load() {
     let cluster = project().await;
-    expect_exit(&cluster, "./steps.sh; echo 'NOT SQL' > migrations/2_bad.sql", 0);
+    expect_exit(&cluster, "ddb database create shop; ./steps.sh; echo 'NOT SQL' > migrations/2_bad.sql", 0);
     for script in ["./steps.sh", "./ci.sh"] {
-        let stdout = expect_exit(&cluster, &format!("SECRET=hunter2 {script}"), 2);
+        let stdout = expect_exit(&cluster, &format!("SECRET=hunter2 DDB_DATABASE=shop {script}"), 2);
         assert!(!stdout.contains("hunter2"), "{script} has printed its environment");
     }
-    assert_eq!(expect_exit(&cluster, "cat ran; ddb table list --keys-only", 0), "test\n");
+    assert_eq!(expect_exit(&cluster, "cat ran; ddb --database shop table list --keys-only", 0), "test\n");
 }
 
 #[tokio::test]
 async fn ci_recipe_stores_a_title_that_begins_with_an_at_sign() {
     let cluster = project().await;
-    expect_exit(&cluster, "echo secret > note.txt; COMMIT_TITLE=@note.txt ./ci.sh", 0);
-    expect_exit(&cluster, "echo 'exit 5' >> deploy.sh; COMMIT_TITLE=failed ./ci.sh", 5);
-    let state = "ddb search deploys --columns title -o raw; ddb sql 'SELECT count(*) FROM users' -o raw";
+    expect_exit(&cluster, "ddb database create shop; echo secret > note.txt", 0);
+    expect_exit(&cluster, "DDB_ENDPOINTS=$DDB_ENDPOINTS/db/shop/ COMMIT_TITLE=@note.txt ./ci.sh", 0);
+    expect_exit(&cluster, "echo 'exit 5' >> deploy.sh; DDB_DATABASE=shop COMMIT_TITLE=failed ./ci.sh", 5);
+    let state = "export DDB_DATABASE=shop
+        ddb search deploys --columns title -o raw; ddb sql 'SELECT count(*) FROM users' -o raw";
     assert_eq!(expect_exit(&cluster, state, 0), "@note.txt\n0\n");
 }
 
