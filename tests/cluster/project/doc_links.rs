@@ -42,7 +42,7 @@ fn has_target(file: &Path, anchor: &str) -> bool {
 #[test]
 fn links_have_targets() {
     let mut broken = Vec::new();
-    for (path, text) in files_in(&["README.md", "ARCHITECTURE.md", "docs"]) {
+    for (path, text) in files_in(&["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "docs"]) {
         for (link, _) in prose(&text).split("](").skip(1).filter_map(|rest| rest.split_once(')')) {
             let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
             let file = if file.is_empty() { path.clone() } else { path.with_file_name(file) };

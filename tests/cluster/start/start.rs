@@ -183,7 +183,7 @@ fn readme_starts_a_cluster_and_prints_what_it_shows() {
     let section = readme.split("\n## ").find(|section| section.starts_with("Run a cluster\n")).expect("a section");
     let commands: Vec<&str> = section.lines().filter_map(|line| line.strip_prefix("    ")).collect();
     let examples = Examples::of("README.md");
-    // The session kills node 1 as the leader. Afterwards the drivers' examples read its table from node 2.
+    // The session kills node 1 as the leader. Afterwards the drivers' examples use node 2.
     let script = format!(
         "
         cp '{}/config.json' .
