@@ -67,7 +67,7 @@ spec:
           # Replace this with the name under which you have pushed the image.
           image: localhost/ddb
           imagePullPolicy: IfNotPresent
-          # Further settings, such as DDB_DEFAULT_SQLITE_TYPES and DDB_IDLE_LOCK_MS.
+          # Further settings, such as DDB_SLOW_MS.
           envFrom: [{configMapRef: {name: ddb-settings, optional: true}}]
           env:
             - name: DDB_NODES
