@@ -50,7 +50,9 @@ async fn twenty_databases_of_50_mb_are_written_and_read_by_turns() {
     assert_eq!(cluster.ended(1), None);
     cluster.kill(1);
     cluster.spawn(1);
-    cluster.verify().await;
+    cluster.leader().await;
+    // Hashing a gigabyte can take longer than `Cluster::verify` waits.
+    cluster.type_in("verify --timeout 2m", 0);
 }
 
 #[tokio::test]
