@@ -237,7 +237,9 @@ fn last_commands(
         };
         let mut revisions = view.changes(start, is_wanted)?.without_values();
         while let Some(mut revision) = revisions.next().transpose()? {
-            let redefined = if table.is_none() { revisions.redefined() } else { &[] };
+            // A rename also redefines the children of its table, but scripts expect only its two names.
+            let has_schema_change = revision.changes.iter().any(|change| matches!(change, Changed::Schema(..)));
+            let redefined = if table.is_none() && !has_schema_change { revisions.redefined() } else { &[] };
             if revision.revision > end {
                 break;
             }

@@ -48,6 +48,9 @@ history_tells_a_rename_from_a_rebuild() {
     app_sql 'CREATE TABLE n (id INTEGER PRIMARY KEY); INSERT INTO n SELECT * FROM b; DROP TABLE b; ALTER TABLE n RENAME TO b'
     exits 0 'replaced all rows' ddb history b --limit 1
     exits 0 'replaced all rows' ddb history --all --limit 1
+    ddb sql --write --sqlite-types=exact -q 'CREATE TABLE c (id INTEGER PRIMARY KEY); CREATE TABLE kid (c INT REFERENCES c)'
+    ddb table rename c d
+    exits 0 'c, d: renamed the table' ddb history --all --limit 1
 }
 
 text_among_blobs_gets_a_warning() {

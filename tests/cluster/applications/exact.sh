@@ -196,7 +196,7 @@ new_cluster_can_start_exact() {
     prints 2 ddb demo --nodes 1 --sqlite-types=exact -q -- ddb sql 'PRAGMA default_sqlite_types' -o raw
     ok ddb init --sqlite-types=exact --config new.json 127.0.0.1:1
     exits 0 '"default_sqlite_types": "exact"' cat new.json
-    exits 0 '^hint: .*--sqlite-types=exact' ddb init --config plain.json 127.0.0.1:1
+    exits 0 '^hint: .*ddb database create' ddb init --config plain.json 127.0.0.1:1
     ddb demo --nodes 1 --detach --sqlite-types=exact >vars
     prints 2 sh -c 'export $(cat vars); ddb sql "PRAGMA default_sqlite_types" -o raw; ddb demo --stop >&2'
 }
