@@ -54,13 +54,22 @@ pub(crate) async fn compact_log(core: &GroupState, kept: u64) -> u64 {
 /// Purges the log until the node stops: regularly, and when a snapshot was built. Raft's own policy is off.
 pub(crate) async fn run_purges(core: Arc<GroupState>) {
     let mut known = None;
+    let mut measured_at = None;
+    let mut named_bytes = 0;
     while !core.stopping.load(Relaxed) {
         if timeout(PURGE_INTERVAL, core.snapshot_built.notified()).await.is_ok() {
             let _ =
                 core.raft().wait(Some(PURGE_INTERVAL)).metrics(|metrics| metrics.snapshot > known, "a snapshot").await;
         }
         known = core.metrics().snapshot;
-        if let Some(upto) = purge_target(&core) {
+        // The files of named databases may be many, and grow only in a checkpoint, which ends with that of `default`.
+        let default = core.stores.default_store();
+        let checkpoint = default.durable_marks().applied;
+        if checkpoint != measured_at {
+            named_bytes = core.stores.disk_bytes().saturating_sub(default.disk_bytes());
+            measured_at = checkpoint;
+        }
+        if let Some(upto) = purge_target(&core, default.disk_bytes() + named_bytes) {
             // It fails only once Raft has stopped.
             let _ = core.raft().trigger().purge_log(upto).await;
         }
@@ -68,8 +77,8 @@ pub(crate) async fn run_purges(core: Arc<GroupState>) {
 }
 
 /// The last entry that neither followers nor archivers need, unless it is purged already.
-fn purge_target(core: &GroupState) -> Option<u64> {
-    let (metrics, keep) = (core.metrics(), core.disk_space.log_kept(core.stores.disk_bytes()));
+fn purge_target(core: &GroupState, store_bytes: u64) -> Option<u64> {
+    let (metrics, keep) = (core.metrics(), core.disk_space.log_kept(store_bytes));
     let purged = metrics.purged.map(|id| id.index);
     let held = first_held(core, purged);
     let extra = core.log.bytes().saturating_sub(keep + core.disk_space.log_growth());
