@@ -365,8 +365,7 @@ fn spelled(table: &Table, change: &Alteration) -> Result<Alteration, Failure> {
             Alteration::Constrain(Constraint::SetNotNull(known(column)?, *not_null))
         }
         Alteration::Constrain(Constraint::SetDefault(column, default)) => {
-            let place = column_of(table, column)?;
-            let column = &table.columns[place];
+            let column = &table.columns[column_of(table, column)?];
             let default = match default.clone() {
                 ColumnDefault::Constant(value) => {
                     let cell = convert_value::constant(column.kind, value);
@@ -377,11 +376,6 @@ fn spelled(table: &Table, change: &Alteration) -> Result<Alteration, Failure> {
                 }
                 other @ (ColumnDefault::Now(_) | ColumnDefault::Computed(_)) => other,
             };
-            super::vector_index::check_default_is_no_text(
-                table,
-                place,
-                table.vector_index_on(place).and(Some(&default)),
-            )?;
             Alteration::Constrain(Constraint::SetDefault(column.name.clone(), default))
         }
         other => other.clone(),

@@ -118,13 +118,7 @@ impl Executor<'_> {
             changes.extend(same.map(|key| Constraint::Drop(key.name.clone())));
         }
         if default_of(spec) != default_of(&table.spec(place)) {
-            let default = default_of(spec);
-            super::vector_index::check_default_is_no_text(
-                table,
-                place,
-                table.vector_index_on(place).and(Some(&default)),
-            )?;
-            changes.push(Constraint::SetDefault(column.name.clone(), default));
+            changes.push(Constraint::SetDefault(column.name.clone(), default_of(spec)));
         }
         let not_null = spec.not_null
             || table.auto_column() == Some(place)

@@ -97,7 +97,6 @@ impl UnboundVectorIndex {
             let hint = "give it an INTEGER PRIMARY KEY, or make it an exact table (--sqlite-types=exact) without WITHOUT ROWID";
             return Err(invalid(&format!("table \"{}\" has no rowid", table.name), hint));
         }
-        check_default_is_no_text(table, place, table.default_of(place).as_ref())?;
         Ok(VectorIndex { column: table.columns[place].id, dimensions, metric: self.metric })
     }
 }
@@ -140,18 +139,27 @@ impl Executor<'_> {
     }
 }
 
-/// Refuses a list in quotes as the default of a column with a vector index. A table that is not exact has the bytes of that
-/// text, which could pass as other numbers.
-pub(super) fn check_default_is_no_text(
-    table: &Table,
-    place: usize,
-    default: Option<&ColumnDefault>,
-) -> Result<(), Failure> {
-    match default.filter(|_| !table.is_exact()) {
+/// Refuses a change after which a column with a vector index has a list in quotes as its default. A table that is not
+/// exact has the bytes of that text, which could pass as other numbers.
+pub(super) fn check_vector_default(table: &Table, change: &Alteration) -> Result<(), Failure> {
+    let (column, default) = match change {
+        _ if table.is_exact() => return Ok(()),
+        Alteration::Constrain(Constraint::AddVectorIndex { definition, .. }) => {
+            let default = table.place_of(definition.column).and_then(|place| table.default_of(place));
+            (table.column_name(definition.column), default)
+        }
+        Alteration::Constrain(Constraint::SetDefault(column, default))
+            if table.vector_index_on(column_of(table, column)?).is_some() =>
+        {
+            (column.as_str(), Some(default.clone()))
+        }
+        _ => return Ok(()),
+    };
+    match default {
         Some(ColumnDefault::Constant(Value::Bytes(bytes)))
             if bytes.is_ascii() && matches!(bytes.trim_ascii(), [b'[', .., b']']) =>
         {
-            let what = format!("the default of column \"{}\" is a text", table.columns[place].name);
+            let what = format!("the default of column \"{column}\" is a text");
             Err(invalid(&what, "convert it with vector32(), as in DEFAULT (vector32('[1,2,3]'))"))
         }
         _ => Ok(()),
