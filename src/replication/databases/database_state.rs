@@ -9,12 +9,19 @@ use crate::write::{Batcher, Delegate, ReplicaWrites};
 use ddb_model::DatabaseId;
 use ddb_store::{Store, StoreEpoch};
 
+/// The state of a named database is valid as long as its store has this epoch.
+pub(crate) struct Validity {
+    pub(super) epoch: StoreEpoch,
+    /// After a purge, another database may have it.
+    pub(super) name: String,
+}
+
 /// The tasks of its batchers keep the `GroupState` alive, so that must not own it.
 pub(crate) struct DatabaseState {
     pub(crate) id: DatabaseId,
     pub(crate) store: Store,
-    /// It is valid as long as the store has this epoch; with `None` forever.
-    pub(super) epoch: Option<StoreEpoch>,
+    /// With `None` it is valid forever.
+    pub(super) validity: Option<Validity>,
     /// Batches that this node proposes as the leader.
     pub(crate) local: Batcher,
     /// Batches that this node sends to the leader.
@@ -32,14 +39,14 @@ impl DatabaseState {
         core: &Arc<GroupState>,
         id: DatabaseId,
         store: Store,
-        epoch: Option<StoreEpoch>,
+        validity: Option<Validity>,
     ) -> Arc<DatabaseState> {
         let proposer = core.clone();
         let forwarder = core.clone();
         Arc::new(DatabaseState {
             id,
             store,
-            epoch,
+            validity,
             local: Batcher::start(false, move |batch, _, place| {
                 proposer.clone().propose_here(Batch { database: id, ..batch }, place)
             }),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use super::database_state::DatabaseState;
+use super::database_state::{DatabaseState, Validity};
 use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::peer::{Refusal, Request, Response};
@@ -53,10 +53,13 @@ impl Databases {
         }
         let mut named = self.named();
         let (store, epoch) = core.stores.get_with_epoch(id)?;
-        if let Some(known) = named.get(&id).filter(|known| known.epoch == Some(epoch)) {
+        if let Some(known) =
+            named.get(&id).filter(|known| known.validity.as_ref().is_some_and(|own| own.epoch == epoch))
+        {
             return Ok(known.clone());
         }
-        let state = DatabaseState::start(core, id, store, Some(epoch));
+        let name = core.stores.list().get(id).ok_or(Reason::DatabasePurged {})?.name.clone();
+        let state = DatabaseState::start(core, id, store, Some(Validity { epoch, name }));
         named.insert(id, state.clone());
         Ok(state)
     }
@@ -100,11 +103,14 @@ impl Databases {
 impl DatabaseState {
     /// Refuses a handle from before a drop of its database, or before a snapshot. It never becomes valid again.
     pub(crate) fn check_open(&self, stores: &Stores) -> Result<(), Failure> {
-        let Some(epoch) = self.epoch else { return Ok(()) };
-        if stores.epoch(self.id).map_err(failure)? == epoch {
-            return Ok(());
+        let Some(Validity { epoch, name }) = &self.validity else { return Ok(()) };
+        let is_recreated = || stores.list().find(name).is_ok_and(|named| named.check_not_dropped().is_ok());
+        match stores.epoch(self.id) {
+            Ok(current) if current == *epoch => Ok(()),
+            Err(reason) if !is_recreated() => Err(failure(reason)),
+            // A node that was behind may have entered the predecessor, and must not say that there is no such database.
+            _ => Err(Failure::new(Code::NoLeader, "this node has just opened the database anew").hint("try again")),
         }
-        Err(Failure::new(Code::NoLeader, "this node has just opened the database anew").hint("try again"))
     }
 }
 

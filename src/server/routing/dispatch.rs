@@ -78,8 +78,7 @@ impl App {
                 let mut session =
                     Session::new(self.service.clone(), request.connection.origin, route.operation(), began);
                 let handled = self.handle(route, names, &mut request, &mut session, began, &mut progress);
-                let answer = catch_panic(handled).await.unwrap_or_else(|failure| {
-                    let mut failure = session.retry_if_recreated(failure);
+                let answer = catch_panic(handled).await.unwrap_or_else(|mut failure| {
                     if let Some(table) = table_in(request.path.route(), route) {
                         failure = session.redact(&table, failure);
                     }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::access::{Credentials, LOGIN_TIMEOUT};
 use crate::observe::{Access, Operation};
 use crate::session::Session;
-use ddb_model::{AuthMode, Code, DEFAULT_DATABASE, Failure, Need, Requester, check_database_name};
+use ddb_model::{AuthMode, DEFAULT_DATABASE, Failure, Need, Requester, check_database_name};
 use ddb_replication::ReadWant;
 
 impl Session {
@@ -37,18 +37,6 @@ impl Session {
         };
         self.authenticate(credentials).await?;
         self.check_any_right_in(database, table).await
-    }
-
-    /// A node that was behind may have entered a database whose name has since passed to another. The request can then be
-    /// sent again, and must not be told that there is none.
-    #[doc(hidden)]
-    pub fn retry_if_recreated(&self, failure: Failure) -> Failure {
-        let is_recreated = |name: &str| self.group().check_open().is_err() && self.group().database(name).is_ok();
-        if failure.code != Code::DatabaseNotFound || !self.service.name().is_some_and(is_recreated) {
-            return failure;
-        }
-        let retry = Failure::new(Code::NoLeader, "this node has just learned that the database was created anew");
-        Failure { fate: failure.fate, ..retry.hint("try again") }
     }
 
     /// Admits the sender to a database that this node does not know, and waits until it would know a new one.

@@ -222,14 +222,24 @@ async fn lagging_node_does_not_deny_a_recreated_database() {
         cluster.get(3, "/db/shop/v1/tables").await.expect(200);
         cluster.signal(3, Signal::STOP);
         recreate_shop(&cluster, id).await;
-        // The request waits in the node's socket, so it may overtake the log.
-        let mut socket = TcpStream::connect(cluster.url(3, "").trim_start_matches("http://")).await.unwrap();
-        let request = format!("GET /db/shop/v1/tables/t/rows/{id} HTTP/1.0\r\n\r\n");
-        socket.write_all(request.as_bytes()).await.unwrap();
+        let pipeline = json!({"requests": [{"type": "execute", "stmt": {"sql": "SELECT v FROM t"}}]}).to_string();
+        let requests = [
+            format!("GET /db/shop/v1/tables/t/rows/{id} HTTP/1.0\r\n\r\n"),
+            format!("POST /db/shop/v2/pipeline HTTP/1.0\r\ncontent-length: {}\r\n\r\n{pipeline}", pipeline.len()),
+        ];
+        // The requests wait in the node's sockets, so they may overtake the log.
+        let mut sockets = Vec::new();
+        for request in requests {
+            let mut socket = TcpStream::connect(cluster.url(3, "").trim_start_matches("http://")).await.unwrap();
+            socket.write_all(request.as_bytes()).await.unwrap();
+            sockets.push(socket);
+        }
         cluster.signal(3, Signal::CONT);
-        let mut answer = String::new();
-        socket.read_to_string(&mut answer).await.unwrap();
-        assert!(answer.contains(r#""v":"new""#) || answer.contains(r#""retryable":true"#), "{answer}");
+        for mut socket in sockets {
+            let mut answer = String::new();
+            socket.read_to_string(&mut answer).await.unwrap();
+            assert!(answer.contains(r#":"new""#) || answer.contains("opened the database anew"), "{answer}");
+        }
     }
 }
 
