@@ -26,6 +26,9 @@ use crate::tables::PreparedCommit;
 
 pub(crate) use apply_batch::Outcomes;
 
+/// What errors call a store whose file has no name.
+const UNNAMED: &str = "the store in memory";
+
 /// The tables of one database on this node. Clones are cheap and share the store.
 #[derive(Clone)]
 pub struct Store {
@@ -102,7 +105,7 @@ impl Store {
     /// # Errors
     /// None are known.
     pub fn in_memory() -> Result<Store, StoreError> {
-        Store::with_backend(InMemoryBackend::new())
+        Store::with_backend(UNNAMED, InMemoryBackend::new())
     }
 
     /// A store in the caller's file, which must not be used otherwise; an empty file becomes an empty store.
@@ -110,12 +113,12 @@ impl Store {
     /// # Errors
     /// The file is not a store, or the disk fails.
     pub fn in_file(file: Box<dyn File>) -> Result<Store, StoreError> {
-        Store::with_backend(pages(file))
+        Store::in_named_file(UNNAMED, file)
     }
 
     /// The same, with a name for its errors.
     pub(crate) fn in_named_file(name: &str, file: Box<dyn File>) -> Result<Store, StoreError> {
-        Store::start(Database::open(name, Arc::new(pages(file)))?, None)
+        Store::with_backend(name, pages(file))
     }
 
     /// A store in an empty file that nothing else uses.
@@ -126,8 +129,8 @@ impl Store {
         Store::in_file(Box::new(ddb_disk::RealFile(file)))
     }
 
-    fn with_backend(backend: impl StorageBackend) -> Result<Store, StoreError> {
-        Store::start(Database::open("the store in memory", Arc::new(backend))?, None)
+    fn with_backend(name: &str, backend: impl StorageBackend) -> Result<Store, StoreError> {
+        Store::start(Database::open(name, Arc::new(backend))?, None)
     }
 
     fn start(disk: Database, path: Option<PathBuf>) -> Result<Store, StoreError> {
