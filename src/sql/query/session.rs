@@ -28,6 +28,7 @@ use crate::limits::authorizer::{Denied, LENGTH};
 use crate::limits::{QueryCancellation, supervise, value_limit};
 use crate::plan::PlanHints;
 use crate::text::{Parameters, Tokens};
+use crate::values::coercion::RowIdAliases;
 use crate::values::value::answer_bytes;
 use crate::values::{COLLATE, coercion};
 use crate::vtab::vtab;
@@ -239,10 +240,10 @@ impl Session {
 
     fn prepare_anew(&self, text: &str, is_query: bool) -> Result<(Handle<'_>, Prepared), SqlError> {
         let schema_warning = self.check_schemas(text)?;
-        let (statement, mut prepared) = match self.prepare_converted(text, is_query, false)? {
+        let (statement, mut prepared) = match self.prepare_converted(text, is_query, RowIdAliases::Allowed)? {
             (statement, prepared) if prepared.findings.has_rejected_row_id_alias => {
                 drop(statement);
-                self.prepare_converted(text, is_query, true)?
+                self.prepare_converted(text, is_query, RowIdAliases::Ignored)?
             }
             converted => converted,
         };
@@ -254,7 +255,7 @@ impl Session {
         &self,
         text: &str,
         is_query: bool,
-        ignores_row_id_aliases: bool,
+        row_id_aliases: RowIdAliases,
     ) -> Result<(Handle<'_>, Prepared), SqlError> {
         let tokens = Tokens::new(text, &self.notes.budget)?;
         let shortcut = Shortcut::parse(&tokens);
@@ -271,7 +272,7 @@ impl Session {
         self.register_catalog(whole, &tables)?;
         let searches_vectors = self.register_top_k(whole)?;
         let mut analysis = coercion::Context::new((&tables, &views), &self.notes, &self.cancellation);
-        analysis.ignores_row_id_aliases = ignores_row_id_aliases;
+        analysis.row_id_aliases = row_id_aliases;
         let rewritten = analysis.rewrite(&tokens)?;
         let usage = self.attach_indexes(whole, (&tables, &views), &analysis, is_query)?;
         self.register_functions(whole, &tables, analysis.has_edits).map_err(|error| self.map_error(&error))?;

@@ -222,7 +222,7 @@ fn create_table(table: &Table, references: &References) -> String {
     format!("PRAGMA sqlite_types = {};\n{statement};\nPRAGMA sqlite_types = OFF;\n{others}", table.kind().as_str())
 }
 
-/// The statements for the other indexes of a table; `taken` has the names so far, in lower case.
+/// `taken` has the names so far, in lower case.
 fn create_index(table: &Table, index: &Index, taken: &mut HashSet<String>) -> String {
     let name = free_index_name(table, index, taken);
     let source =
@@ -230,6 +230,7 @@ fn create_index(table: &Table, index: &Index, taken: &mut HashSet<String>) -> St
     source.map_or_else(|| generate::create_index(table, index, &name), |sql| escape(&sql)) + ";\n"
 }
 
+/// The statements for the ordinary indexes of a table.
 fn create_indexes(table: &Table, taken: &mut HashSet<String>) -> Vec<String> {
     let ordinary = separate_indexes(table).filter(|index| table.vector_index(index).is_none());
     ordinary.map(|index| create_index(table, index, taken)).collect()

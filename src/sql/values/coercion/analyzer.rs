@@ -11,6 +11,7 @@ use super::access::Access;
 use super::collation::COMPARED_AS_TEXT;
 use super::edits::Edits;
 use super::misfit::Expectations;
+use super::row_id::RowIdAliases;
 use super::scope::{Columns, Scope};
 use super::select::{CommonTable, Usage, renamed};
 use super::types::{ColumnRef, Kind};
@@ -108,9 +109,7 @@ pub(crate) struct Context<'a> {
     /// Whether any text has edits other than collations.
     pub(crate) has_edits: bool,
     has_collations: bool,
-    /// Whether an alias `row_id` yields to the hidden column, and whether one has taken that column's place instead.
-    pub(crate) ignores_row_id_aliases: bool,
-    pub(super) has_copied_row_id_alias: bool,
+    pub(crate) row_id_aliases: RowIdAliases,
     /// How often the hidden column was read by that name so far.
     pub(super) hidden_row_id_uses: usize,
     /// Whether it follows SQLite's rules, so that no comparison is converted. It then reads none of ddb's own tables.
@@ -140,8 +139,7 @@ impl<'a> Context<'a> {
             findings: Findings::default(),
             has_edits: false,
             has_collations: false,
-            ignores_row_id_aliases: false,
-            has_copied_row_id_alias: false,
+            row_id_aliases: RowIdAliases::Allowed,
             hidden_row_id_uses: 0,
             access: Access::default(),
             is_exact: (!tables.is_empty() || notes.is_exact())
@@ -188,7 +186,7 @@ impl<'a> Context<'a> {
     pub(crate) fn into_findings(mut self, is_rejected: bool) -> Findings {
         self.findings.warnings.extend((is_rejected && self.has_collations).then_some(COMPARED_AS_TEXT));
         self.findings.warnings.extend((is_rejected && self.has_edits).then_some(NOT_CONVERTED));
-        self.findings.has_rejected_row_id_alias = is_rejected && self.has_copied_row_id_alias;
+        self.findings.has_rejected_row_id_alias = is_rejected && self.row_id_aliases == RowIdAliases::Copied;
         self.findings
     }
 

@@ -47,5 +47,5 @@ pub(crate) use convert::{
     WHOLE_DECIMAL, comparand, has_ambiguous_number, is_converted, parse_number, register_functions,
 };
 pub(crate) use expression::TIME_AS_NUMBER;
-pub(crate) use row_id::DELETED_ID;
+pub(crate) use row_id::{DELETED_ID, RowIdAliases};
 pub(crate) use scope::ROWID_NAMES;

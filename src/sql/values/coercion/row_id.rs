@@ -18,6 +18,16 @@ use crate::files::quoted;
 /// The alias of the first result in the query of a DELETE. The others are those of RETURNING, which its WHERE cannot name.
 pub(crate) const DELETED_ID: &str = "_ddb_deleted";
 
+/// What becomes of the aliases `row_id` of a statement.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RowIdAliases {
+    Allowed,
+    /// One of them has taken the place of the hidden column.
+    Copied,
+    /// They yield to the hidden column.
+    Ignored,
+}
+
 /// What has the name `row_id` in SQLite, with the position of its scope.
 enum Owner {
     Relation { level: usize, position: usize },
@@ -46,7 +56,7 @@ impl Analyzer<'_, '_> {
                 (format!("{}.row_id", self.qualifier(level, position)?), ty)
             }
             Some(Owner::Alias { level, expression }) => {
-                self.context.has_copied_row_id_alias = true;
+                self.context.row_id_aliases = RowIdAliases::Copied;
                 (self.copy_alias(level, &expression.range)?, Some(expression.ty))
             }
         };

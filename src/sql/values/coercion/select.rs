@@ -7,7 +7,7 @@ use std::rc::Rc;
 use sqlite3_parser::dialect::TokenType::{self, *};
 
 use super::analyzer::{Analyzer, Step, Stop};
-use super::row_id::DELETED_ID;
+use super::row_id::{DELETED_ID, RowIdAliases};
 use super::scope::{Column, Columns, ROWID_NAMES, Relation, Scope, Source, find};
 use super::types::{Collation, Operand, Type};
 use crate::files::quoted;
@@ -283,7 +283,7 @@ impl<'c> Analyzer<'_, 'c> {
                 return Err(Stop::Syntax);
             } else if !self.accept(TK_COMMA) {
                 let is_returning = results.first().is_some_and(|(name, _)| **name == *DELETED_ID);
-                let is_ignored = self.context.ignores_row_id_aliases;
+                let is_ignored = self.context.row_id_aliases == RowIdAliases::Ignored;
                 self.scope()?.row_id_alias = row_id_alias.filter(|_| !is_returning && !is_ignored);
                 return Ok(results);
             }
