@@ -7,6 +7,7 @@ mod release_0_3;
 mod release_0_4;
 mod release_0_5;
 mod release_0_6;
+mod release_0_7;
 pub(crate) mod release_fixture;
 
 pub(crate) use formats::copy;
