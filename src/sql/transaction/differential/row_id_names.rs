@@ -17,6 +17,7 @@ fn an_alias_comes_before_the_hidden_column() {
         SELECT id, -length(name) AS row_id FROM users ORDER BY row_id + 0, id
         SELECT id, row_number() OVER (ORDER BY id DESC) AS row_id FROM users ORDER BY row_id
         SELECT 2 AS row_id, count(*) FROM users GROUP BY row_id
+        SELECT 2 COLLATE NOCASE AS row_id, count(*) FROM users GROUP BY row_id
         SELECT a.name AS row_id, b.id FROM users a JOIN users b ON b.id = row_id
         SELECT name AS row_id FROM users a WHERE EXISTS (SELECT 1 FROM users b WHERE b.id = row_id)
         SELECT rowid + 1 AS row_id FROM users a WHERE EXISTS (SELECT 1 FROM users b WHERE b.rowid = row_id) ORDER BY 1
@@ -55,6 +56,17 @@ fn the_hidden_column_has_its_name_where_nothing_else_does() {
     ] {
         assert_eq!(shown(&pair.in_ddb(text).unwrap()), expected, "{text}");
     }
+}
+
+#[test]
+fn keywords_in_an_alias_are_not_taken_for_columns() {
+    check_script(&format!(
+        "{TABLES}
+        CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT, end INT)
+        INSERT INTO notes VALUES (1, 'u2', 0), (7, 'x', 0)
+        SELECT 'u' || CAST(id AS TEXT) AS row_id FROM notes WHERE EXISTS (SELECT 1 FROM users WHERE id = row_id)
+        SELECT CASE WHEN id > end THEN text END AS row_id FROM notes WHERE EXISTS (SELECT 1 FROM users WHERE id = row_id)"
+    ));
 }
 
 #[test]

@@ -311,6 +311,9 @@ impl Analyzer<'_, '_> {
     fn column(&mut self, start: usize) -> Step<Type> {
         let (tokens, last) = (self.tokens, self.tokens.qualified_end(start));
         self.at = last + 1;
+        if let Some(column_tokens) = self.scopes.last_mut().and_then(|scope| scope.column_tokens.as_mut()) {
+            column_tokens.push(start);
+        }
         let (qualifier, name) = ((last > start).then(|| tokens.name(last - 2)), tokens.name(last));
         let resolved = match tokens.is_any(last, &super::scope::ROWID_NAMES) {
             true => self.resolve_rowid(qualifier.as_deref(), last)?,

@@ -11,8 +11,8 @@ use std::ops::Range;
 use sqlite3_parser::dialect::TokenType::*;
 
 use super::analyzer::{Analyzer, Step};
-use super::scope::{ROWID_NAMES, Relation, Source, ambiguous, find};
-use super::types::{Operand, Type};
+use super::scope::{ROWID_NAMES, Relation, RowIdAlias, Source, ambiguous, find};
+use super::types::Type;
 use crate::files::quoted;
 
 /// The alias of the first result in the query of a DELETE. The others are those of RETURNING, which its WHERE cannot name.
@@ -31,7 +31,7 @@ pub(crate) enum RowIdAliases {
 /// What has the name `row_id` in SQLite, with the position of its scope.
 enum Owner {
     Relation { level: usize, position: usize },
-    Alias { level: usize, expression: Operand },
+    Alias { level: usize, alias: RowIdAlias },
 }
 
 impl Analyzer<'_, '_> {
@@ -55,9 +55,9 @@ impl Analyzer<'_, '_> {
                 let ty = self.scopes[level].relations[position].column("row_id");
                 (format!("{}.row_id", self.qualifier(level, position)?), ty)
             }
-            Some(Owner::Alias { level, expression }) => {
+            Some(Owner::Alias { level, alias }) => {
                 self.context.row_id_aliases = RowIdAliases::Copied;
-                (self.copy_alias(level, &expression.range)?, Some(expression.ty))
+                (self.copy_alias(level, &alias)?, Some(alias.expression.ty))
             }
         };
         self.edits.replace(token, text)?;
@@ -86,7 +86,7 @@ impl Analyzer<'_, '_> {
             let owner = match (&owners[..], &scope.row_id_alias) {
                 ([], None) => continue,
                 _ if !is_hidden => return Ok(None),
-                ([], Some(expression)) => Owner::Alias { level, expression: expression.clone() },
+                ([], Some(alias)) => Owner::Alias { level, alias: alias.clone() },
                 ([(position, _), others @ ..], _) if others.iter().all(|(_, other)| is_joined(other)) => {
                     Owner::Relation { level, position: *position }
                 }
@@ -113,32 +113,32 @@ impl Analyzer<'_, '_> {
     }
 
     /// The expression of an alias of the scope at `level`, as it has to be written in the innermost one.
-    fn copy_alias(&mut self, level: usize, expression: &Range<usize>) -> Step<String> {
-        let tokens = self.tokens;
+    fn copy_alias(&mut self, level: usize, alias: &RowIdAlias) -> Step<String> {
+        let (tokens, expression) = (self.tokens, &alias.expression.range);
         let is_nested = level + 1 < self.scopes.len();
-        let qualified = if is_nested { self.qualified_columns(level, expression)? } else { Vec::new() };
+        let qualified = if is_nested { self.qualified_columns(level, alias)? } else { Vec::new() };
         let copy = self.edits.copy_with(expression, |edits| {
             qualified.into_iter().try_for_each(|(token, text)| edits.replace(token, text))
         })?;
         // In GROUP BY, an integer would be the position of a result.
-        let is_integer =
-            expression.clone().all(|at| matches!(tokens.kind(at), TK_INTEGER | TK_PLUS | TK_MINUS | TK_LP | TK_RP));
+        let mut kinds = expression.clone().map(|at| tokens.kind(at)).take_while(|kind| *kind != TK_COLLATE);
+        let is_integer = kinds.all(|kind| matches!(kind, TK_INTEGER | TK_PLUS | TK_MINUS | TK_LP | TK_RP));
         Ok(if is_integer { format!("ifnull({copy}, NULL)") } else { format!("({copy})") })
     }
 
     /// The columns in an expression of the scope at `level`, by token, with the names of their tables, so that they mean
     /// the same in a subquery.
-    fn qualified_columns(&mut self, level: usize, expression: &Range<usize>) -> Step<Vec<(usize, String)>> {
+    fn qualified_columns(&mut self, level: usize, alias: &RowIdAlias) -> Step<Vec<(usize, String)>> {
         let tokens = self.tokens;
+        let is_call = |at| tokens.is_word(at) && tokens.kind(at + 1) == TK_LP;
+        if alias.expression.range.clone().any(|at| self.is_select(at) || self.scopes[level].is_aggregate && is_call(at))
+        {
+            return Err(ambiguous("row_id").hint("give the result another name").into());
+        }
         let mut columns = Vec::new();
-        for at in expression.clone().filter(|at| tokens.is_word(*at) && tokens.previous(*at) != TK_DOT) {
+        for &at in &alias.column_tokens {
             let (name, next) = (tokens.name(at), tokens.kind(at + 1));
-            let scope = &self.scopes[level];
-            if self.is_select(at) || next == TK_LP && scope.is_aggregate {
-                return Err(ambiguous("row_id").hint("give the result another name").into());
-            }
-            let owner = scope.relations.iter().position(|relation| match next {
-                TK_LP => false,
+            let owner = self.scopes[level].relations.iter().position(|relation| match next {
                 TK_DOT => relation.name.eq_ignore_ascii_case(&name),
                 _ => relation.column(&name).is_some() || tokens.is_any(at, &ROWID_NAMES),
             });

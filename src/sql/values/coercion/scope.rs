@@ -33,13 +33,22 @@ pub(super) struct Relation<'c> {
     pub(super) end: usize,
 }
 
+/// A result that has the alias `row_id`.
+#[derive(Clone)]
+pub(super) struct RowIdAlias {
+    pub(super) expression: Operand,
+    /// The first token of each of its columns. Other words, such as the type in a `CAST`, may look like one.
+    pub(super) column_tokens: Vec<usize>,
+}
+
 /// The names that one SELECT defines.
 #[derive(Default)]
 pub(super) struct Scope<'c> {
     pub(super) relations: Vec<Relation<'c>>,
     pub(super) results: Vec<Column>,
-    /// The result that has the alias `row_id`.
-    pub(super) row_id_alias: Option<Operand>,
+    pub(super) row_id_alias: Option<RowIdAlias>,
+    /// While a result is being analyzed: the first token of each of its columns so far.
+    pub(super) column_tokens: Option<Vec<usize>>,
     /// The first token of each `ON` condition, which may use all these names.
     pub(super) join_conditions: Vec<usize>,
     /// That of the last join, if it is a `LEFT JOIN`.

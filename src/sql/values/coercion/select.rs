@@ -8,7 +8,7 @@ use sqlite3_parser::dialect::TokenType::{self, *};
 
 use super::analyzer::{Analyzer, Step, Stop};
 use super::row_id::{DELETED_ID, RowIdAliases};
-use super::scope::{Column, Columns, ROWID_NAMES, Relation, Scope, Source, find};
+use super::scope::{Column, Columns, ROWID_NAMES, Relation, RowIdAlias, Scope, Source, find};
 use super::types::{Collation, Operand, Type};
 use crate::files::quoted;
 
@@ -267,7 +267,9 @@ impl<'c> Analyzer<'_, 'c> {
                 self.at = last + 1;
             } else {
                 let earlier_uses = self.context.hidden_row_id_uses;
+                self.scope()?.column_tokens = Some(Vec::new());
                 let operand = self.expression()?;
+                let column_tokens = self.scope()?.column_tokens.take().unwrap_or_default();
                 // SQLite has no such result, and so says nothing about its alias.
                 let reads_hidden_row_id = operand.ty.is_hidden_row_id || self.context.hidden_row_id_uses > earlier_uses;
                 if usage != Usage::Operand {
@@ -275,7 +277,7 @@ impl<'c> Analyzer<'_, 'c> {
                 }
                 let name = self.result_name(&operand.range, usage)?;
                 if self.at > operand.range.end && name.eq_ignore_ascii_case("row_id") && !reads_hidden_row_id {
-                    row_id_alias.get_or_insert_with(|| operand.clone());
+                    row_id_alias.get_or_insert_with(|| RowIdAlias { expression: operand.clone(), column_tokens });
                 }
                 results.push((name, operand));
             }
