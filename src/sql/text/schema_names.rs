@@ -16,13 +16,13 @@ pub(crate) fn unknown_schema(select: &str, is_known: impl Fn(&str) -> bool) -> O
         }
         let starts_from = kind == TK_FROM && previous != TK_DISTINCT;
         match kind {
-            TK_LP => in_from.push(is_table),
+            TK_LP => in_from.push(is_table && previous != TK_IN),
             TK_RP => _ = in_from.pop(),
             TK_FROM if starts_from => *in_from.last_mut()? = true,
             TK_SELECT | TK_VALUES | TK_WHERE | TK_GROUP | TK_ORDER | TK_LIMIT => *in_from.last_mut()? = false,
             _ => {}
         }
-        is_table = starts_from || matches!(kind, TK_JOIN | TK_COMMA | TK_LP) && *in_from.last()?;
+        is_table = starts_from || kind == TK_IN || matches!(kind, TK_JOIN | TK_COMMA | TK_LP) && *in_from.last()?;
         previous = kind;
     }
     None

@@ -187,11 +187,15 @@ async fn table_of_another_database_is_not_mistaken_for_the_own_one() {
     for database in ["default", "shop", "staging"] {
         commit(&cluster, database, TABLE).await;
     }
-    for query in ["SELECT * FROM staging.t", "INSERT INTO t SELECT s.id, s.v FROM t, staging.t AS s"] {
+    for query in [
+        "SELECT * FROM staging.t",
+        "INSERT INTO t SELECT s.id, s.v FROM t, staging.t AS s",
+        "SELECT 1 WHERE (1, 'a') IN staging.t",
+    ] {
         assert!(sql(&cluster, 1, "shop", query).await.expect(400).text.contains("there is no schema"));
         assert!(sql(&cluster, 1, "default", query).await.expect(200).text.contains("in front of a table is ignored"));
     }
-    let qualified = "SELECT count(*) FROM main.t AS a JOIN t ON (a.id = t.id), json_each(a.v)";
+    let qualified = "SELECT count(*) FROM main.t AS a JOIN t ON (a.id = t.id), json_each(a.v) WHERE 1 IN (a.id, t.id)";
     assert_eq!(value(&cluster, 1, "shop", qualified).await, 0);
 }
 
