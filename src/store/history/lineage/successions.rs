@@ -87,7 +87,7 @@ impl Lineage {
         let mut nameless = BTreeSet::new();
         let mut vacated = BTreeMap::new();
         let mut created = BTreeMap::new();
-        // What the copies of undos restore. Such a copy still does so if it is dropped, and brought back.
+        // What the copies of undos restore under their names. Such a copy still does so if it is dropped, and brought back.
         let mut copies = BTreeMap::new();
         for (event, Event { table, name, change, reverted }) in related_events(view, tenures, id, after)? {
             if change == TableChange::Dropped {
@@ -111,8 +111,8 @@ impl Lineage {
             let is_later = created_at > vacated.0 && !(is_brought_back && nameless.contains(&old_id));
             if old_id != table && old_id.max(table) < SHARED_TABLE_IDS && !(is_later && nameless.contains(&old_id)) {
                 let may_be_rotation = is_later && tenures.current_name(old_id).is_some();
-                copies.extend(reverted.map(|(start, _)| (table, start)));
-                let restores = copies.get(&table).copied();
+                copies.extend(reverted.map(|(start, _)| ((table, name.clone()), start)));
+                let restores = copies.get(&(table, name.clone())).copied();
                 successions.push(Succession {
                     old_id,
                     new_id: table,
