@@ -24,6 +24,8 @@ pub(super) struct Pair {
     pub(super) unnamed_at: Option<u64>,
     /// Whether more than its rows has changed.
     pub(super) is_redefined: bool,
+    /// Whether the rowids of `new` may have belonged to other rows in `old`.
+    pub(super) reuses_rowids: bool,
     /// Whether the schema of `old` or its rows have changed before it was dropped.
     was_changed_before_drop: bool,
 }
@@ -41,6 +43,7 @@ impl Pair {
             rows: old.or(new).map(|changed| changed.rows).unwrap_or_default(),
             unnamed_at: old.and_then(|old| old.unnamed_at),
             is_redefined: true,
+            reuses_rowids: false,
             was_changed_before_drop: old.is_some_and(|old| old.is_altered || old.rows != RowChanges::default()),
         };
         pair.is_redefined = pair.both().is_none_or(|(old, new)| {
@@ -178,6 +181,11 @@ impl Migration {
             first_write: summary.first_write.unwrap_or_default(),
             unsupported: None,
         };
+        for pair in &mut migration.tables {
+            if let Some((old, new)) = pair.both() {
+                pair.reuses_rowids = view.rowids_kept_until(old.id, new)? < u64::MAX;
+            }
+        }
         migration.unsupported = match () {
             () if !view.records_views_at(first)? => Some("it is older than the upgrade to release 0.7"),
             () if summary.has_restore => Some("it is a restore, an import or a move"),

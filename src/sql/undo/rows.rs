@@ -88,11 +88,6 @@ fn row_values(
     rowid.into_iter().chain(columns).collect()
 }
 
-/// This rowid, or null if a row of the table has it.
-fn unless_taken(table: &str, rowid_name: &str, rowid: &str) -> String {
-    format!("iif(EXISTS (SELECT 1 FROM {table} AS other WHERE other.{rowid_name} = {rowid}), NULL, {rowid})")
-}
-
 /// The condition that a present row differs from the one that the migration left, or is none of those.
 fn is_written_since(present: State<'_>, migrated: State<'_>) -> String {
     let changes = stored(present.table).map(|place| differ(&present.column(place), &migrated.column(place)));
@@ -415,12 +410,12 @@ impl Merge<'_> {
             .then(|| format!("{} <> {}", self.original.rowid(), self.present.rowid()))
     }
 
-    /// The rowid of a later row. It gets a new one if its table has none, has made its key the rowid, or was rebuilt and has
-    /// used that of an original row.
+    /// The rowid of a later row. It gets a new one if its table has none, has made its key the rowid, or has used it again.
+    /// That of a row which was deleted before the migration stays free for the undo of that deletion.
     fn later_rowid(&self) -> Option<String> {
         let (new, rowid) = (self.present.table, self.present.rowid());
-        (new.has_rowid() && new.id_column().is_none()).then(|| match self.pair.is_rebuilt() {
-            true => unless_taken(&quoted(&self.original.name()), self.original.rowid_name(), &rowid),
+        (new.has_rowid() && new.id_column().is_none()).then(|| match self.pair.reuses_rowids {
+            true => format!("iif({rowid} > (SELECT ddb_last_id({})), {rowid}, NULL)", text(&self.original.name())),
             false => rowid,
         })
     }
@@ -468,7 +463,9 @@ impl Merge<'_> {
     fn restore_deleted(&self) -> String {
         let original = self.original;
         let table = quote_if_needed(&original.table.name);
-        let rowid = unless_taken(&format!("main.{table}"), original.rowid_name(), &original.rowid());
+        let (name, rowid) = (original.rowid_name(), original.rowid());
+        let rowid =
+            format!("iif(EXISTS (SELECT 1 FROM main.{table} AS other WHERE other.{name} = {rowid}), NULL, {rowid})");
         let values = row_values(original, Some(rowid), |place| Some(original.column(place)));
         insert(original.table, &values, &self.original_rows(), Some(&self.is_to_restore()))
     }

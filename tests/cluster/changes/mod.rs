@@ -6,3 +6,4 @@ mod history;
 mod past;
 mod undo;
 mod undo_migrations;
+mod undo_rowids;

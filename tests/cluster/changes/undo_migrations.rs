@@ -94,40 +94,6 @@ fn earlier_writes_are_undone_across_a_migration_that_was_undone() {
 }
 
 #[test]
-fn row_with_a_text_key_keeps_its_identity_through_undos() {
-    let script = r#"
-        write() { rev sql --write --yes --sqlite-types=exact "$1"; }
-        write "CREATE TABLE t (k TEXT PRIMARY KEY, name, city); INSERT INTO t VALUES ('a', 'Ann', 'Cairo'), ('b', 'Bob', 'Doha')"
-        delete="DELETE FROM t WHERE k = 'a'" drop='ALTER TABLE t DROP name'
-        first=$(write 'ALTER TABLE t DROP city') second=$(write "$delete") third=$(write "$drop")
-        for at in $third $second $first; do ddb undo $at --yes; done
-        is 'a,Ann,Cairo b,Bob,Doha' sql 'SELECT * FROM t'
-
-        first=$(write 'ALTER TABLE t DROP city') second=$(write "$drop") third=$(write "$delete")
-        undone=$(rev undo $second --yes)
-        ddb undo $(rev undo $undone --yes) --yes
-        says 0 'column "name"' undo $third --yes
-        ddb undo $first --yes
-        is 'a,,Cairo b,Bob,Doha' sql 'SELECT * FROM t'
-    "#;
-    run("1", script);
-}
-
-#[test]
-fn deleted_row_returns_although_a_later_one_has_its_rowid() {
-    let script = r#"
-        write() { rev sql --write --yes --sqlite-types=exact "$1"; }
-        write "CREATE TABLE t (k TEXT PRIMARY KEY); INSERT INTO t VALUES ('a'), ('b')"
-        deleted=$(write "DELETE FROM t WHERE k = 'b'")
-        rebuilt=$(write 'CREATE TABLE n (k TEXT PRIMARY KEY NOT NULL); INSERT INTO n SELECT k FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t')
-        write "INSERT INTO t VALUES ('c')"
-        for at in $rebuilt $deleted; do ddb undo $at --yes; done
-        is 'a b c' sql 'SELECT k FROM t ORDER BY k'
-    "#;
-    run("1", script);
-}
-
-#[test]
 fn earlier_write_is_undone_after_a_migration_was_undone_twice() {
     let script = r#"
         deleted=$(rev delete users 1)

@@ -158,9 +158,8 @@ impl Model<'_> {
                 let converted = self.stored(&self.stored(value, &old.columns[own].kind), &new.columns[place].kind);
                 if converted == *value { Ok(Some(value.clone())) } else { Err(Refusal::Conversion) }
             };
-            let is_free = !is_rebuilt || old.rows.iter().all(|other| other.rowid != row.rowid);
             let rowid =
-                original.or(Some(row).filter(|_| has_separate_rowid(new) && is_free)).map(|row| row.rowid.clone());
+                original.or(Some(row).filter(|_| has_separate_rowid(new) && !is_rebuilt)).map(|row| row.rowid.clone());
             rows.push(NewRow { rowid, values: places.iter().enumerate().map(value).collect::<Result<_, _>>()? });
         }
         if new.rows.iter().any(|row| find_old(row).is_none() && find_later(now, row).is_none()) {

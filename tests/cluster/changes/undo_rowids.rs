@@ -1,0 +1,69 @@
+//! Rows whose key is not their rowid stay the same rows through rebuilds, and through the copies that undos make.
+
+use super::dropped_tables::run;
+
+const TEXT_KEYS: &str = r#"
+    write() { rev sql --write --yes --sqlite-types=exact "$1"; }
+    rebuild() { write "CREATE TABLE n (k TEXT PRIMARY KEY NOT NULL, v); INSERT INTO n SELECT k, v FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t"; }
+    undo() { for at; do ddb undo $at --yes; done; }
+    write 'CREATE TABLE t (k TEXT PRIMARY KEY, v, city)'
+    inserted=$(write "INSERT INTO t VALUES ('a', 1, 'Cairo'), ('b', 2, 'Doha')")
+"#;
+
+#[test]
+fn row_with_a_text_key_keeps_its_identity_through_undos() {
+    let script = r#"
+        write() { rev sql --write --yes --sqlite-types=exact "$1"; }
+        write "CREATE TABLE t (k TEXT PRIMARY KEY, name, city); INSERT INTO t VALUES ('a', 'Ann', 'Cairo'), ('b', 'Bob', 'Doha')"
+        delete="DELETE FROM t WHERE k = 'a'" drop='ALTER TABLE t DROP name'
+        first=$(write 'ALTER TABLE t DROP city') second=$(write "$delete") third=$(write "$drop")
+        for at in $third $second $first; do ddb undo $at --yes; done
+        is 'a,Ann,Cairo b,Bob,Doha' sql 'SELECT * FROM t'
+
+        first=$(write 'ALTER TABLE t DROP city') second=$(write "$drop") third=$(write "$delete")
+        undone=$(rev undo $second --yes)
+        ddb undo $(rev undo $undone --yes) --yes
+        says 0 'column "name"' undo $third --yes
+        ddb undo $first --yes
+        is 'a,,Cairo b,Bob,Doha' sql 'SELECT * FROM t'
+    "#;
+    run("1", script);
+}
+
+#[test]
+fn deleted_row_returns_although_a_later_one_has_its_rowid() {
+    let script = r#"
+        dropped=$(write 'ALTER TABLE t DROP city')
+        deleted=$(write "DELETE FROM t WHERE k = 'b'")
+        rebuilt=$(rebuild)
+        write "INSERT INTO t VALUES ('c', 3)"
+        undo $rebuilt $deleted $dropped
+        is 'a,1,Cairo b,2,Doha c,3,' sql 'SELECT * FROM t ORDER BY k'
+        write "DELETE FROM t WHERE k = 'c'"
+        undo $inserted
+        is 0 sql 'SELECT count(*) FROM t'
+    "#;
+    run("1", &[TEXT_KEYS, script].concat());
+}
+
+#[test]
+fn row_that_has_left_its_rowid_is_found_by_its_key() {
+    let script = r#"
+        updated=$(write "UPDATE t SET k = 'z' WHERE k = 'a'")
+        rebuilt=$(write "CREATE TABLE n (k TEXT PRIMARY KEY NOT NULL, v, city); INSERT INTO n SELECT * FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t")
+        undo $updated $rebuilt $inserted
+        is 0 sql 'SELECT count(*) FROM t'
+    "#;
+    run("1", &[TEXT_KEYS, script].concat());
+}
+
+#[test]
+fn key_that_changed_twice_returns_across_a_copy() {
+    let script = r#"
+        first=$(write "UPDATE t SET k = 'y' WHERE k = 'b'")
+        last=$(write "UPDATE t SET k = 'z' WHERE k = 'y'")
+        undo $(write 'ALTER TABLE t DROP city') $first..$last
+        is 'a b' sql 'SELECT k FROM t ORDER BY v'
+    "#;
+    run("1", &[TEXT_KEYS, script].concat());
+}
