@@ -14,6 +14,7 @@ use ddb_model::{MIGRATIONS_TABLE, Table, USER_VERSION};
 use ddb_store::{ChangeSummary, ChangedObject, Rename, RowChanges, StoreError, View};
 
 /// A table or view before the migration and after it. At least one of the two exists.
+#[derive(Clone)]
 pub(super) struct Pair {
     pub(super) old: Option<Arc<Table>>,
     pub(super) new: Option<Arc<Table>>,
@@ -148,6 +149,7 @@ fn match_tables(summary: &ChangeSummary) -> Vec<Pair> {
 }
 
 /// Revisions that have changed the definition of a table or view, or `user_version`.
+#[derive(Clone)]
 pub struct Migration {
     /// The revision before it.
     pub(super) start: u64,

@@ -18,7 +18,7 @@ use crate::full_text::rank_statement;
 use crate::limits::QueryCancellation;
 use crate::trigger::used_tables;
 use ddb_model::{Failure, ForeignKey, Index, Table, USER_VERSION, quote_if_needed, utc_ms};
-use ddb_store::View;
+use ddb_store::{RowChanges, View};
 
 /// What a user has allowed an undo to give up.
 #[derive(Clone, Copy, Debug, Default)]
@@ -182,10 +182,16 @@ impl Migration {
     /// Whether an FTS5 table has since followed the content that the migration left, so that the old content would not fit it.
     ///
     /// # Errors
-    /// The content is a view that cannot be read.
-    pub fn outdates_documents(&self, view: &View) -> Result<bool, Failure> {
+    /// The content is a view that cannot be read, or the history is damaged.
+    pub fn outdates_documents(&self, view: &View) -> Result<bool, SqlError> {
         let whole = view.privileged();
-        Ok(self.refills(&whole)?.iter().any(|table| whole.is_live(table) && whole.last_change(table) > self.end))
+        let mut tables = self.refills(&whole)?;
+        tables.retain(|table| whole.is_live(table));
+        // This is only a bound. After a restart it is the same for all tables.
+        let end = tables.iter().map(|table| whole.last_change(table)).max();
+        let Some(end) = end.filter(|end| *end > self.end) else { return Ok(false) };
+        let later = whole.summarize(self.end, end)?.tables;
+        Ok(tables.iter().filter_map(|table| later.get(&table.id)).any(|changed| changed.rows != RowChanges::default()))
     }
 
     /// The FTS5 tables whose documents or external content the migration has changed.

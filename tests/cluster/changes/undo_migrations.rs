@@ -119,6 +119,19 @@ fn copy_of_an_undo_is_an_ordinary_rebuild_under_another_name() {
 }
 
 #[test]
+fn unchanged_documents_stay_when_their_content_returns() {
+    let script = r#"
+        ddb sql --write --sqlite-types=exact "CREATE VIRTUAL TABLE words USING fts5(name, content=users, content_rowid=id);
+            INSERT INTO words (rowid, name) VALUES (1, 'Ahmed')"
+        dropped=$(rev sql --write --yes 'DROP TABLE users')
+        ddb sql --write "INSERT INTO words (words, rank) VALUES ('rank', 'bm25(2.0)')"
+        ddb undo $dropped --yes
+        is 1 sql "SELECT rowid FROM words('Ahmed OR Sara')"
+    "#;
+    run("1", &[USERS, script].concat());
+}
+
+#[test]
 fn documents_that_followed_a_rebuild_are_filled_again() {
     let script = r#"
         ddb sql --write --sqlite-types=exact "CREATE VIRTUAL TABLE words USING fts5(name, content=users, content_rowid=id)"

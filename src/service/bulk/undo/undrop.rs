@@ -5,6 +5,7 @@ use super::undo::{Stop, UndoTask};
 use crate::bulk::backup::{local_tables_with_triggers, trigger_warnings};
 use crate::history::plan_memory;
 use crate::request::blocking;
+use crate::sql::sql_failure;
 use ddb_model::{Code, Detail, Distribution, Effect, Failure, Reason, Write, WriteOutcome};
 use ddb_protocol::Undone;
 use ddb_store::{UndoScope, UndropPlan, View};
@@ -18,7 +19,12 @@ impl UndoTask {
         changes: &SchemaChanges,
     ) -> Result<bool, Stop> {
         let SchemaChanges::Scripted(migration) = changes else { return self.undrop(view, scope).await };
-        if self.options.sql || !migration.has_only_drops() || migration.outdates_documents(view)? {
+        if self.options.sql || !migration.has_only_drops() {
+            return Ok(false);
+        }
+        let (checked, present) = (migration.clone(), view.clone());
+        let outdates_documents = blocking(move || Ok(checked.outdates_documents(&present))).await?;
+        if outdates_documents.map_err(|error| sql_failure(error, self.writer.session.group()))? {
             return Ok(false);
         }
         match self.undrop(view, scope).await {
