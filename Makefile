@@ -394,7 +394,7 @@ release-program: $(RELEASES)/$(or $(BEFORE),$(LAST_RELEASE))/ddb ## The program 
 
 old-programs: $(OLD_RELEASES:%=$(RELEASES)/%/ddb) ## The programs of all earlier releases
 
-# The same flags, features and profiles as for the long tests, so that compiled dependencies are shared. Cargo tells the
+# The same flags and profiles as for the long tests, so that compiled dependencies are shared. Cargo tells the
 # crates of both releases apart by their version.
 $(RELEASES)/%/ddb: OLDER = $(TARGET)/before/$*
 $(RELEASES)/%/ddb:
@@ -404,7 +404,7 @@ $(RELEASES)/%/ddb:
 	git archive --output "$(OLDER)/source.tar" $* && tar -xf "$(OLDER)/source.tar" -C "$(OLDER)/source"
 	{ git show $*:Cargo.toml | sed '/^\[profile/,$$d'; sed '/^\[profile/,$$!d; /^ddb-/d' Cargo.toml; } > "$(OLDER)/source/Cargo.toml"
 	cd "$(OLDER)/source" && RUSTFLAGS="$${RUSTFLAGS---cfg tokio_unstable}" \
-		CARGO_TARGET_DIR="$(OLDER)" CARGO_BUILD_BUILD_DIR="$(TARGET)" $(CARGO) test --locked --profile long --no-run --test tidy
+		CARGO_TARGET_DIR="$(OLDER)" CARGO_BUILD_BUILD_DIR="$(TARGET)" $(CARGO) build --locked --profile long --bin ddb
 	cp "$(OLDER)/long/ddb" "$@.part" && mv "$@.part" "$@"
 
 # Packagers can prefix the directories with DESTDIR.
