@@ -108,12 +108,13 @@ fn earlier_write_is_undone_after_a_migration_was_undone_twice() {
 #[test]
 fn copy_of_an_undo_is_an_ordinary_rebuild_under_another_name() {
     let script = r#"
+        ddb insert users 3 name=Omar city=Oslo
         deleted=$(rev delete users 2)
         migrate 2_staging "CREATE TABLE n (id INTEGER PRIMARY KEY, full_name TEXT, city TEXT, state DEFAULT 'new')"
         ddb undo $(rev sql --write --yes 'ALTER TABLE n DROP state') --yes
         migrate 3_swap 'INSERT INTO n (id, full_name, city) SELECT * FROM users; DROP TABLE users; ALTER TABLE n RENAME TO users'
         ddb undo $deleted --yes
-        is '1,Ahmed,Cairo,new 2,Sara,Doha,new' search users
+        is '1,Ahmed,Cairo,new 2,Sara,Doha,new 3,Omar,Oslo,new' search users
     "#;
     run("1", &[USERS, script].concat());
 }
