@@ -58,6 +58,7 @@ const OTHERS: &str = "
     createTableV0 createTable dropTable alterTable createIndex dropIndex beginReplacement endReplacement dropReplacement
     beginTransaction listTransactions abortTransaction keepTransactionAlive commitTransaction rollBackTransaction
     status nodes changeNodes removeNode lead upgrade finish_upgrade reloadConfig peer
+    listDatabases createDatabase dropDatabase undropDatabase
     listShards addShard removeShard moveTables cancelMove shardCall archivePoint confirmArchive forgetArchives
     hrana2 hrana3 slow load logs livez health readyz version metrics openapi root asset
     login logout whoami listUsers getUser putUser patchUser dropUser listTokens createToken revokeToken auth setAuth";
