@@ -4,7 +4,7 @@
 use serde_json::json;
 
 use super::mixture::{before, cluster_of, release, verify};
-use crate::harness::{ddb, remark};
+use crate::harness::{Cluster, ddb, eventually, remark};
 use crate::workload::Release;
 
 const NEW_NODE: u64 = 1;
@@ -27,6 +27,12 @@ fn insert(first: u64, last: u64, odd: u64, [parent, code, amount]: [&str; 3]) ->
     )
 }
 
+/// The old node takes much longer for a large transaction, and may refuse requests until it has applied it.
+async fn wait_for_old_node(cluster: &Cluster) {
+    let has_caught_up = async || (cluster.get(OLD_NODE, "/v1/tables").await.status == 200).then_some(());
+    eventually("the old node catches up", has_caught_up).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the program of an earlier release: make upgrade"]
 async fn bulk_writes_have_the_errors_and_the_digest_of_an_earlier_release() {
@@ -47,6 +53,7 @@ async fn bulk_writes_have_the_errors_and_the_digest_of_an_earlier_release() {
         );
         write(NEW_NODE, &schema).await.expect(200);
         write(NEW_NODE, &insert(1, ROWS, 0, ["0"; 3])).await.expect(200);
+        wait_for_old_node(&cluster).await;
 
         let odd_rows = [["9", "'x'", "0"], ["NULL", "'x'", "0"], ["1", "'c7919'", "0"], ["1", "'x'", "-1"]];
         let mut refused = odd_rows.map(|odd| insert(ROWS + 1, ROWS + 300, ROWS + 200, odd)).to_vec();
@@ -69,6 +76,7 @@ async fn bulk_writes_have_the_errors_and_the_digest_of_an_earlier_release() {
             "DELETE FROM parents WHERE id <= 2",
         ] {
             write(NEW_NODE, query).await.expect(200);
+            wait_for_old_node(&cluster).await;
         }
         assert_eq!(cluster.rows(OLD_NODE, "SELECT count(*) FROM items").await, json!([[ROWS / 2]]));
         verify(&cluster);
