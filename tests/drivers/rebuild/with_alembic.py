@@ -1,6 +1,6 @@
 """Rebuilds the table of items.sql in Alembic's batch mode, to add a check. Prints the seconds that this takes.
 
-Usage: [DDB_TOKEN=TOKEN] python with_alembic.py http[s]://HOST:PORT
+Usage: [DDB_TOKEN=TOKEN] python with_alembic.py http[s]://HOST:PORT[/db/NAME/]
 """
 
 import os
@@ -14,7 +14,7 @@ from alembic.operations import Operations
 
 url = urlsplit(sys.argv[1])
 login = f":{token}@" if (token := os.getenv("DDB_TOKEN")) else ""
-engine = sa.create_engine(f"sqlite+ddb://{login}{url.netloc}?secure={url.scheme == 'https'}")
+engine = sa.create_engine(f"sqlite+ddb://{login}{url.netloc}{url.path}?secure={url.scheme == 'https'}")
 start = time.monotonic()
 with engine.begin() as connection:
     # Without BEGIN, the empty copy is committed first, and a failure leaves it behind.
