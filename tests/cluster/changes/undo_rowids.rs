@@ -47,12 +47,13 @@ fn deleted_row_returns_although_a_later_one_has_its_rowid() {
 }
 
 #[test]
-fn row_that_has_left_its_rowid_is_found_by_its_key() {
+fn row_that_has_left_its_rowid_is_a_conflict() {
     let script = r#"
         updated=$(write "UPDATE t SET k = 'z' WHERE k = 'a'")
         rebuilt=$(write "CREATE TABLE n (k TEXT PRIMARY KEY NOT NULL, v, city); INSERT INTO n SELECT * FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t")
-        undo $updated $rebuilt $inserted
-        is 0 sql 'SELECT count(*) FROM t'
+        undo $updated $rebuilt
+        says 5 'has changed since' undo $inserted --yes
+        is 'a b' sql 'SELECT k FROM t ORDER BY k'
     "#;
     run("1", &[TEXT_KEYS, script].concat());
 }
@@ -64,6 +65,17 @@ fn key_that_changed_twice_returns_across_a_copy() {
         last=$(write "UPDATE t SET k = 'z' WHERE k = 'y'")
         undo $(write 'ALTER TABLE t DROP city') $first..$last
         is 'a b' sql 'SELECT k FROM t ORDER BY v'
+    "#;
+    run("1", &[TEXT_KEYS, script].concat());
+}
+
+#[test]
+fn replaced_row_returns_to_its_rowid_across_a_copy() {
+    let script = r#"
+        dropped=$(write 'ALTER TABLE t DROP city')
+        replaced=$(write "REPLACE INTO t VALUES ('b', 9)")
+        undo $(write 'ALTER TABLE t DROP v') $replaced $dropped
+        is 'a,1,Cairo b,2,Doha' sql 'SELECT * FROM t ORDER BY k'
     "#;
     run("1", &[TEXT_KEYS, script].concat());
 }

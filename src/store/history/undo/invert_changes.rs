@@ -283,10 +283,8 @@ impl Judge {
     ) -> Result<(), StoreError> {
         let Change { table, before, after, .. } = change;
         let Some(image) = after.iter().chain(&*before).flatten().next() else { return Ok(()) };
-        // A kept rowid is used by no other row. But the row may have left it, as when an undo changed its key.
-        let kept = keeps_rowid.then(|| change.key.clone());
-        let is_in_place = keeps_rowid && self.view.row(table, &change.key)?.is_some();
-        let existing = if is_in_place { kept } else { locate(&self.view, table, image)?.or(kept) };
+        // A kept rowid is used by no other row, whereas `REPLACE` gives the key to another.
+        let existing = if keeps_rowid { Some(change.key.clone()) } else { locate(&self.view, table, image)? };
         let Some(key) =
             existing.map_or_else(|| self.new_rowids.assign(&self.view, table, image), |key| Ok(Some(key)))?
         else {
