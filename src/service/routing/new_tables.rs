@@ -81,7 +81,7 @@ impl Session {
     }
 
     /// The shard with an answer under the key, if possible the `preferred` one. An earlier attempt may have vacated its names.
-    async fn shard_with_answer(
+    pub(super) async fn shard_with_answer(
         &self,
         key: Option<&str>,
         preferred: ShardId,

@@ -4,9 +4,10 @@ use tokio::time::{Instant, timeout};
 
 use crate::request::Route;
 use crate::session::Session;
-use ddb_model::{Code, Failure};
+use ddb_model::{Code, Failure, ShardId};
 use ddb_protocol::TableInfo;
 use ddb_sql::TableReferences;
+use ddb_store::LocalShard;
 
 pub(super) fn needs_owners(references: &TableReferences) -> bool {
     !references.dropped_indexes.is_empty()
@@ -64,5 +65,16 @@ impl Session {
             }
         }
         Ok(owners.into_iter().map(|table| table.name.clone()).chain(tables).collect())
+    }
+
+    /// The shard in which an earlier attempt with this key has dropped an index or trigger, which now leads to no table.
+    #[crate::boxed]
+    pub(super) async fn former_owner(
+        &self,
+        local: &LocalShard,
+        key: Option<&str>,
+        deadline: Instant,
+    ) -> Result<Option<ShardId>, Failure> {
+        self.shard_with_answer(key, local.id, local.map.active().collect(), deadline).await
     }
 }

@@ -172,7 +172,9 @@ impl Session {
             if !is_behind {
                 self.check_split(map, &tables)?;
             }
-            let destination = match self.needed(target, &local, &tables, (key, redirect))? {
+            let is_ownerless = tables.is_empty() && matches!(target, Target::Sql(own, ..) if needs_owners(own));
+            let former_owner = if is_ownerless { self.former_owner(&local, key, deadline).await? } else { None };
+            let destination = match self.needed(target, &local, &tables, (key, redirect.or(former_owner)))? {
                 _ if is_lost && let Some(shard) = self.remaining_part(target, map, hashed_over) => {
                     // No shard serves the table, so that is not checked.
                     tables.clear();
