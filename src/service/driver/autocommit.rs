@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::request::{Payload, RequestOptions, Revisioned};
 use crate::session::Session;
 use crate::sql::RowEncoder;
-use crate::transactions::{Committed, STATEMENT_TIMEOUT, wait_for_leader};
+use crate::transactions::{Committed, STATEMENT_TIMEOUT};
 use ddb_model::{Code, Failure, Level, SqlColumn, SqlContext, SqlQuery, Value, WriteOutcome};
 use ddb_sql::{DriverStatement, Statements};
 
@@ -58,7 +58,7 @@ impl Session {
         let busy_deadline = Instant::now() + context.busy_timeout();
         let Revisioned { value, revision } = loop {
             match session.query(query.clone(), encoder.clone(), &RequestOptions::new(STATEMENT_TIMEOUT)).await {
-                Err(failure) if wait_for_leader(&failure, busy_deadline).await => {}
+                Err(failure) if self.wait_for_leader(&failure, busy_deadline).await => {}
                 result => break result.map_err(as_read_error)?,
             }
         };
@@ -96,7 +96,7 @@ impl Session {
             };
             is_in_doubt |= failure.fate == WriteOutcome::Unknown;
             let may_repeat = key.is_some() || !(is_in_doubt || self.trace.has_written());
-            if !(may_repeat && wait_for_leader(&failure, busy_deadline).await) {
+            if !(may_repeat && self.wait_for_leader(&failure, busy_deadline).await) {
                 return Err(if is_in_doubt { failure.after_unknown_outcome() } else { failure });
             }
         }

@@ -9,7 +9,7 @@ use crate::request::{Destination, RequestOptions};
 use crate::routing::{Dispatch, Target};
 use crate::session::Session;
 use crate::sql::sql_failure;
-use crate::transactions::{Request, run_blocking, with_leader};
+use crate::transactions::{Request, run_blocking};
 use ddb_model::{Failure, SqlColumn, SqlContext, SqlQuery, StatementDescription, TransactionMode, Value, WriteOutcome};
 use ddb_sql::{Control, DriverStatement, Setting, in_sqlite_words};
 use ddb_store::View;
@@ -74,7 +74,7 @@ impl Session {
         }
         let view = match draft {
             Some(draft) => draft.read_like(&self.group().local().seen_by(&self.requester)?),
-            None => with_leader(busy_deadline, || self.schemas_for(query, deadline)).await?,
+            None => self.with_leader(busy_deadline, || self.schemas_for(query, deadline)).await?,
         };
         let work = run_blocking(self, query.text.len(), deadline, move |cancellation| {
             ddb_sql::describe(view, &statements, cancellation)

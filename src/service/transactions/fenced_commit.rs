@@ -27,29 +27,32 @@ pub(crate) fn may_be_committed(failure: Failure) -> Failure {
     failure.with_consequence("the transaction may have been committed").unknown()
 }
 
-/// Pauses if an election may cure this error before `until`; returns whether to try again.
-pub(crate) async fn wait_for_leader(failure: &Failure, until: Instant) -> bool {
-    let retries = failure.code == Code::NoLeader && Instant::now() + RETRY_PAUSE < until;
-    if retries {
-        sleep(RETRY_PAUSE).await;
+impl Session {
+    /// Pauses if an election may cure this error before `until`; returns whether to try again. A closed database stays so
+    /// for this session, and only a new request can enter its successor.
+    pub(crate) async fn wait_for_leader(&self, failure: &Failure, until: Instant) -> bool {
+        let retries =
+            failure.code == Code::NoLeader && Instant::now() + RETRY_PAUSE < until && self.group().check_open().is_ok();
+        if retries {
+            sleep(RETRY_PAUSE).await;
+        }
+        retries
     }
-    retries
-}
 
-/// Repeats a step that has no lasting effect while there is no leader.
-pub(crate) async fn with_leader<T, F: Future<Output = Result<T, Failure>>>(
-    until: Instant,
-    step: impl Fn() -> F,
-) -> Result<T, Failure> {
-    loop {
-        match step().await {
-            Err(failure) if wait_for_leader(&failure, until).await => {}
-            result => return result.map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure }),
+    /// Repeats a step that has no lasting effect while there is no leader.
+    pub(crate) async fn with_leader<T, F: Future<Output = Result<T, Failure>>>(
+        &self,
+        until: Instant,
+        step: impl Fn() -> F,
+    ) -> Result<T, Failure> {
+        loop {
+            match step().await {
+                Err(failure) if self.wait_for_leader(&failure, until).await => {}
+                result => return result.map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure }),
+            }
         }
     }
-}
 
-impl Session {
     /// Proposes a script, again and again until `busy_deadline` while there is no leader.
     pub(crate) async fn propose_fenced(
         &self,
@@ -65,7 +68,7 @@ impl Session {
                 answer => return answer,
             };
             is_in_doubt |= failure.fate == WriteOutcome::Unknown;
-            if !wait_for_leader(&failure, busy_deadline).await {
+            if !self.wait_for_leader(&failure, busy_deadline).await {
                 break failure;
             }
         };
@@ -101,7 +104,7 @@ impl Session {
                 Ok(Applied { effect: Effect::Scripted { answer: Some(Err(_)), .. }, .. }) => Ok(None),
                 Ok(applied) => Ok(Some(applied)),
                 Err(failure) if failure.settled => Ok(None),
-                Err(failure) if wait_for_leader(&failure, deadline).await => continue,
+                Err(failure) if self.wait_for_leader(&failure, deadline).await => continue,
                 Err(failure) if failure.code == Code::Timeout && self.group().is_applying_large() => {
                     deadline = Instant::now() + FENCE_TIMEOUT;
                     continue;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::commit::Committed;
-use super::fenced_commit::{new_secret, with_leader};
+use super::fenced_commit::new_secret;
 use super::open::busy;
 use super::staging::PIECE_TIMEOUT;
 use crate::request::RequestOptions;
@@ -80,7 +80,7 @@ impl Session {
             // The snapshot comes second, so that it does not keep the previous large transaction in memory.
             let limits = self.large_limits(None, deadline).await;
             let mut transaction =
-                with_leader(deadline.min(Instant::now() + PIECE_TIMEOUT), || self.begin(deadline)).await?;
+                self.with_leader(deadline.min(Instant::now() + PIECE_TIMEOUT), || self.begin(deadline)).await?;
             transaction.large = Some(limits);
             let prepared = transaction.prepare(self, statements, key, dry_run, deadline).await?;
             let result = if context.is_driver && key.is_none() {

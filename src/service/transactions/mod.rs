@@ -23,7 +23,7 @@ pub use open::TransactionId;
 pub use transaction::Transaction;
 
 pub(crate) use contention::Contention;
-pub(crate) use fenced_commit::{new_secret, wait_for_leader, with_leader};
+pub(crate) use fenced_commit::new_secret;
 pub(crate) use open::{
     CallTransaction, Evictions, IDLE_TIMEOUT, Occupant, OpenTransactions, Reply, Request, STATEMENT_TIMEOUT,
     already_committed, lock, lost, outcome_unknown, wrong_state,

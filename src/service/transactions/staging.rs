@@ -5,7 +5,6 @@ use std::time::Duration;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::time::Instant;
 
-use super::fenced_commit::wait_for_leader;
 use crate::session::Session;
 use crate::sql::wait_for_memory;
 use ddb_model::{Actor, Failure, RestoreStep, StagedSteps, Write, WriteOutcome};
@@ -48,7 +47,7 @@ impl Session {
             loop {
                 match self.group().propose_borrowed(&Actor::Trusted, &write, None, deadline).await {
                     Err(failure)
-                        if wait_for_leader(&failure, until).await || wait_for_memory(&failure, until).await => {}
+                        if self.wait_for_leader(&failure, until).await || wait_for_memory(&failure, until).await => {}
                     Err(failure) if failure.fate == WriteOutcome::Unknown => {
                         return Err(Failure::new(
                             failure.code,

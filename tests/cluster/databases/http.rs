@@ -1,9 +1,12 @@
 //! Creating and dropping databases, and that none of them sees anything of another.
 
+use std::time::Duration;
+
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use super::{commit, create, drop_database, purge, sql, undrop, value};
 use crate::archive::clock::{set_day, start_with_clock};
@@ -226,7 +229,10 @@ async fn lagging_node_does_not_deny_a_recreated_database() {
         cluster.get(3, "/db/shop/v1/tables").await.expect(200);
         cluster.signal(3, Signal::STOP);
         recreate_shop(&cluster, id).await;
-        let pipeline = json!({"requests": [{"type": "execute", "stmt": {"sql": "SELECT v FROM t"}}]}).to_string();
+        // A statement that waited for the old database to return would do so for an hour.
+        let statements = ["PRAGMA busy_timeout = 3600000", "SELECT v FROM t"];
+        let pipeline = json!({"requests": statements.map(|sql| json!({"type": "execute", "stmt": {"sql": sql}}))});
+        let pipeline = pipeline.to_string();
         let requests = [
             format!("GET /db/shop/v1/tables/t/rows/{id} HTTP/1.0\r\n\r\n"),
             format!("POST /db/shop/v2/pipeline HTTP/1.0\r\ncontent-length: {}\r\n\r\n{pipeline}", pipeline.len()),
@@ -241,7 +247,7 @@ async fn lagging_node_does_not_deny_a_recreated_database() {
         cluster.signal(3, Signal::CONT);
         for mut socket in sockets {
             let mut answer = String::new();
-            socket.read_to_string(&mut answer).await.unwrap();
+            timeout(Duration::from_secs(60), socket.read_to_string(&mut answer)).await.expect("an answer").unwrap();
             assert!(answer.contains(r#":"new""#) || answer.contains("opened the database anew"), "{answer}");
         }
     }

@@ -15,7 +15,7 @@ use crate::observe::AuditLevel;
 use crate::request::{targets, transacted};
 use crate::session::Session;
 use crate::transactions::commit::Committed;
-use crate::transactions::fenced_commit::{may_be_committed, new_secret, with_leader};
+use crate::transactions::fenced_commit::{may_be_committed, new_secret};
 use ddb_model::{
     Code, FIFTH_EDITION, FOURTH_EDITION, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults,
     Write,
@@ -215,7 +215,7 @@ impl Session {
         let (shards, key) = (&self.service.shards, id.commit_key());
         if self.is_sharded() {
             let deadline = Instant::now() + ROLLBACK_TIMEOUT;
-            with_leader(deadline, || shards.refresh(deadline)).await.map_err(may_be_committed)?;
+            self.with_leader(deadline, || shards.refresh(deadline)).await.map_err(may_be_committed)?;
         }
         let shards = shards.local().map_or(vec![MAIN], |local| local.map.active().collect());
         let answers = join_all(shards.into_iter().map(|shard| self.fence(shard, &key))).await;

@@ -11,7 +11,6 @@ use super::open_transactions::{OpenTransaction, busy, lock, lost};
 use super::statement::{LeaseUse, Placed, Turn};
 use crate::request::Route;
 use crate::session::Session;
-use crate::transactions::fenced_commit::with_leader;
 use ddb_model::{
     Code, Detail, Failure, Reason, ShardId, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults,
 };
@@ -291,8 +290,10 @@ impl Turn<'_> {
                     Placed::Restart(restart) => return Ok(Reply::Restart(restart)),
                 }
             }
-            let Reply::Begun(node) =
-                with_leader(self.busy_deadline, || shards.call_once(shard, &begin, self.deadline)).await??
+            let Reply::Begun(node) = self
+                .session
+                .with_leader(self.busy_deadline, || shards.call_once(shard, &begin, self.deadline))
+                .await??
             else {
                 break;
             };

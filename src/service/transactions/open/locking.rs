@@ -13,7 +13,6 @@ use super::statement::{LeaseUse, Turn};
 use crate::request::{Route, read_error};
 use crate::routing::{expand_names, searched_in};
 use crate::session::Session;
-use crate::transactions::fenced_commit::with_leader;
 use ddb_model::{AuthMode, Code, FIFTH_EDITION, Failure, Need, TableRight, TransactionMode, check_table_name};
 use ddb_mutants::{Mutant, on};
 use ddb_protocol::LockStatus;
@@ -216,7 +215,7 @@ impl Turn<'_> {
     async fn lock_and_read(&mut self, new: &BTreeSet<String>, locks: bool, uses_tables: bool) -> Result<View, Failure> {
         let Turn { session, deadline, busy_deadline, .. } = *self;
         let group = session.group();
-        let read = || with_leader(busy_deadline, move || group.read_with_lease(&session.requester, deadline));
+        let read = || session.with_leader(busy_deadline, move || group.read_with_lease(&session.requester, deadline));
         // Without logins, the lease says that they are still off. Earlier editions have none.
         let has_lease = self.lease != LeaseUse::Refused && group.has_access_lease();
         let lacks_rights =

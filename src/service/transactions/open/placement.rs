@@ -7,7 +7,6 @@ use super::messages::Restart;
 use super::statement::{Placed, Turn};
 use crate::request::Route;
 use crate::routing::Target;
-use crate::transactions::fenced_commit::with_leader;
 use ddb_model::{Code, Failure, MAIN, SIXTH_EDITION, ShardId, SqlQuery};
 use ddb_sql::TableReferences;
 use ddb_store::View;
@@ -51,7 +50,7 @@ impl Turn<'_> {
         }
         let hint = references.id_hint(&query.params).filter(|_| self.open.draft.is_none());
         let target = Target::Sql(references.clone(), Vec::new(), hint);
-        let mut failure = match with_leader(busy_deadline, || session.routed(&target, None, deadline)).await {
+        let mut failure = match session.with_leader(busy_deadline, || session.routed(&target, None, deadline)).await {
             Ok(routed) => return Ok(routed.route),
             Err(failure) => failure,
         };
@@ -86,7 +85,7 @@ impl Turn<'_> {
         // Until an existing table decides otherwise, new tables belong in shard 0.
         let takes_new_tables = self.open.journal.is_closed || self.is_replay || view.shard_id() == MAIN;
         if takes_new_tables && !unknown.is_empty() {
-            let vacant = with_leader(busy_deadline, || session.vacant_names(&unknown, deadline)).await?;
+            let vacant = session.with_leader(busy_deadline, || session.vacant_names(&unknown, deadline)).await?;
             references.tables.retain(|name| !vacant.contains(name));
         }
         // Routing tells by a statement's tables which indexes and triggers are in its shard.

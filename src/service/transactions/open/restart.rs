@@ -12,7 +12,6 @@ use super::messages::{Executed, Outcome, ROLLBACK_TIMEOUT, Reply, Request, Resta
 use super::open_transactions::{OpenTransaction, lock, lost};
 use super::statement::{Placed, Turn};
 use crate::request::Route;
-use crate::transactions::fenced_commit::with_leader;
 use ddb_model::column_name::quote;
 use ddb_model::{Code, Failure};
 use ddb_shards::NodeId;
@@ -84,7 +83,7 @@ impl Turn<'_> {
         let shard = restart.shard;
         let begin = Request::Begin { mode: restart.mode, savepoints: Vec::new(), began_with_savepoint: false };
         let begin = session.transaction_call(self.id, begin, self.context, deadline);
-        let begun = with_leader(busy_deadline, || shards.call_once(shard, &begin, deadline)).await??;
+        let begun = session.with_leader(busy_deadline, || shards.call_once(shard, &begin, deadline)).await??;
         if let Reply::Begun(node) = begun
             && let Reply::Done(_) = self.relay(node, Request::Replay(restart)).await?
         {
