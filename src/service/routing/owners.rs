@@ -10,10 +10,11 @@ use ddb_sql::TableReferences;
 use ddb_store::LocalShard;
 
 pub(super) fn needs_owners(references: &TableReferences) -> bool {
-    !references.dropped_indexes.is_empty()
-        || !references.dropped_triggers.is_empty()
-        || !references.created_triggers.is_empty()
-        || references.checks_all_keys
+    drops_index_or_trigger(references) || !references.created_triggers.is_empty() || references.checks_all_keys
+}
+
+pub(super) fn drops_index_or_trigger(references: &TableReferences) -> bool {
+    !references.dropped_indexes.is_empty() || !references.dropped_triggers.is_empty()
 }
 
 fn has_trigger(table: &TableInfo, name: &str) -> bool {

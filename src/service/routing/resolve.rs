@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::new_tables::{HasAnswer, shards_of};
-use super::owners::needs_owners;
+use super::owners::{drops_index_or_trigger, needs_owners};
 use super::target::Target;
 use crate::request::{Destination, Route};
 use crate::session::Session;
@@ -172,7 +172,8 @@ impl Session {
             if !is_behind {
                 self.check_split(map, &tables)?;
             }
-            let is_ownerless = tables.is_empty() && matches!(target, Target::Sql(own, ..) if needs_owners(own));
+            let is_ownerless =
+                tables.is_empty() && matches!(target, Target::Sql(own, ..) if drops_index_or_trigger(own));
             let former_owner = if is_ownerless { self.former_owner(&local, key, deadline).await? } else { None };
             let destination = match self.needed(target, &local, &tables, (key, redirect.or(former_owner)))? {
                 _ if is_lost && let Some(shard) = self.remaining_part(target, map, hashed_over) => {

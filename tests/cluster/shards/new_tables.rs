@@ -106,6 +106,9 @@ async fn a_retry_gets_its_answer_after_its_tables_are_gone() {
         (response.status().as_u16(), response.text().await.unwrap())
     };
     let queries = [
+        "CREATE INDEX by_name ON p (name); CREATE TRIGGER noted INSERT ON p BEGIN SELECT 1; END",
+        "DROP INDEX by_name",
+        "DROP TRIGGER noted",
         "CREATE TABLE copy AS SELECT * FROM c; DROP TABLE c",
         "ALTER TABLE p RENAME TO q; DELETE FROM q WHERE id = 1",
         "DROP TABLE q; DROP TABLE copy",
