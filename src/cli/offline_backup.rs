@@ -8,7 +8,7 @@ use super::context::Context;
 use super::error::{CliError, exit, unreadable};
 use super::process::signals::Scratch;
 use ddb_backup::{OpenError, open_backup};
-use ddb_model::{ColumnType, Failure, Filter, FilterContext, SqlColumn, SqlQuery, Value, encode_base64};
+use ddb_model::{ColumnType, Failure, Filter, FilterContext, SqlColumn, SqlQuery, Value};
 use ddb_protocol::{LineFormat, write_csv_head, write_line};
 use ddb_sql::{QueryCancellation, SearchIndexes, Sink, SqlError, run};
 use ddb_store::{StoreError, View};
@@ -77,12 +77,7 @@ impl<R: Rows> Sink for Gathered<'_, R> {
     }
 
     fn row(&mut self, row: &[Value]) -> bool {
-        // As in the answer of a node.
-        let shown = |value: &Value| match value {
-            Value::Bytes(bytes) => Value::Text(encode_base64(bytes)),
-            other => other.clone(),
-        };
-        self.rows.push(row.iter().map(shown).collect());
+        self.rows.push(row.to_vec());
         self.rows.len() < ROWS || self.hand_over()
     }
 }

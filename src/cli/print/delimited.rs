@@ -23,7 +23,7 @@ pub(super) fn csv(out: &mut String, columns: &[String], rows: &[Vec<Value>], ter
         let text = value_text(value);
         // Quoted, as a row that equals the header would be read as one.
         let repeats = at == 0 && columns.first() == Some(&text);
-        let quoted = repeats || matches!(value, Value::Text(text) if text.is_empty());
+        let quoted = repeats || text.is_empty() && *value != Value::Null;
         (if terminal { escape(&text).into_owned() } else { text }, quoted)
     });
 }

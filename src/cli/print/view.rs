@@ -1,7 +1,7 @@
 //! The result of a command: columns and rows, with options for their presentation.
 
 use super::{Format, Printer, Style, escape, escape_multiline, framed};
-use ddb_model::Value;
+use ddb_model::{Value, encode_base64};
 
 /// A whole result.
 #[derive(Clone, Debug, Default)]
@@ -160,6 +160,7 @@ pub(crate) fn value_text(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
         Value::Text(text) => text.clone(),
+        Value::Bytes(bytes) => encode_base64(bytes),
         other => {
             let mut out = String::new();
             other.write_json(&mut out);

@@ -1,6 +1,7 @@
 //! Views in `search`, `export` and `table show`.
 
 use crate::harness::Cluster;
+use crate::start::check;
 
 const SCHEMA: &str = r#"
     CREATE TABLE t (id INTEGER PRIMARY KEY, s TEXT, n TEXT COLLATE NOCASE, b BOOLEAN, at TIMESTAMP, j JSON,
@@ -78,4 +79,14 @@ async fn a_view_may_have_any_names_and_repeated_ids() {
     assert_eq!(cluster.type_in("-q search v --count --at 1", 0), "4\n");
     cluster.type_in("search v id=1 --fail-empty", 4);
     assert!(cluster.type_in("search w", 4).contains("does not exist"));
+}
+
+#[tokio::test]
+async fn blob_prints_alike_from_a_table_a_view_and_a_backup() {
+    let transcript = r#"sql "CREATE TABLE t (id INTEGER PRIMARY KEY, a); CREATE VIEW v AS SELECT * FROM t" --sqlite-types=exact
+        sql "INSERT INTO t VALUES (1, x'00ff'), (2, x''), (3, NULL)"; ddb backup all.ddb
+        ddb search t -o csv => id,a 1,AP8= 2,"" 3,
+        ddb search v -o csv => id,a 1,AP8= 2,"" 3,
+        rows --backup all.ddb 'SELECT * FROM t' => 1,AP8= 2,"" 3,"#;
+    check(&Cluster::start(1).await, "", transcript);
 }
