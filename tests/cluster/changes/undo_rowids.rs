@@ -2,10 +2,13 @@
 
 use super::dropped_tables::run;
 
-const TEXT_KEYS: &str = r#"
+const FUNCTIONS: &str = r#"
     write() { rev sql --write --yes --sqlite-types=exact "$1"; }
-    rebuild() { write "CREATE TABLE n (k TEXT PRIMARY KEY NOT NULL, v); INSERT INTO n SELECT k, v FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t"; }
+    rebuild() { write "CREATE TABLE n (k TEXT PRIMARY KEY NOT NULL, $1); INSERT INTO n SELECT * FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t"; }
     undo() { for at; do ddb undo $at --yes; done; }
+"#;
+
+const TEXT_KEYS: &str = r#"
     write 'CREATE TABLE t (k TEXT PRIMARY KEY, v, city)'
     inserted=$(write "INSERT INTO t VALUES ('a', 1, 'Cairo'), ('b', 2, 'Doha')")
 "#;
@@ -13,11 +16,10 @@ const TEXT_KEYS: &str = r#"
 #[test]
 fn row_with_a_text_key_keeps_its_identity_through_undos() {
     let script = r#"
-        write() { rev sql --write --yes --sqlite-types=exact "$1"; }
         write "CREATE TABLE t (k TEXT PRIMARY KEY, name, city); INSERT INTO t VALUES ('a', 'Ann', 'Cairo'), ('b', 'Bob', 'Doha')"
         delete="DELETE FROM t WHERE k = 'a'" drop='ALTER TABLE t DROP name'
         first=$(write 'ALTER TABLE t DROP city') second=$(write "$delete") third=$(write "$drop")
-        for at in $third $second $first; do ddb undo $at --yes; done
+        undo $third $second $first
         is 'a,Ann,Cairo b,Bob,Doha' sql 'SELECT * FROM t'
 
         first=$(write 'ALTER TABLE t DROP city') second=$(write "$drop") third=$(write "$delete")
@@ -27,7 +29,7 @@ fn row_with_a_text_key_keeps_its_identity_through_undos() {
         ddb undo $first --yes
         is 'a,,Cairo b,Bob,Doha' sql 'SELECT * FROM t'
     "#;
-    run("1", script);
+    run("1", &[FUNCTIONS, script].concat());
 }
 
 #[test]
@@ -35,7 +37,7 @@ fn deleted_row_returns_although_a_later_one_has_its_rowid() {
     let script = r#"
         dropped=$(write 'ALTER TABLE t DROP city')
         deleted=$(write "DELETE FROM t WHERE k = 'b'")
-        rebuilt=$(rebuild)
+        rebuilt=$(rebuild v)
         write "INSERT INTO t VALUES ('c', 3)"
         undo $rebuilt $deleted $dropped
         is 'a,1,Cairo b,2,Doha c,3,' sql 'SELECT * FROM t ORDER BY k'
@@ -43,19 +45,19 @@ fn deleted_row_returns_although_a_later_one_has_its_rowid() {
         undo $inserted
         is 0 sql 'SELECT count(*) FROM t'
     "#;
-    run("1", &[TEXT_KEYS, script].concat());
+    run("1", &[FUNCTIONS, TEXT_KEYS, script].concat());
 }
 
 #[test]
 fn row_that_has_left_its_rowid_is_a_conflict() {
     let script = r#"
         updated=$(write "UPDATE t SET k = 'z' WHERE k = 'a'")
-        rebuilt=$(write "CREATE TABLE n (k TEXT PRIMARY KEY NOT NULL, v, city); INSERT INTO n SELECT * FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t")
+        rebuilt=$(rebuild 'v, city')
         undo $updated $rebuilt
         says 5 'has changed since' undo $inserted --yes
         is 'a b' sql 'SELECT k FROM t ORDER BY k'
     "#;
-    run("1", &[TEXT_KEYS, script].concat());
+    run("1", &[FUNCTIONS, TEXT_KEYS, script].concat());
 }
 
 #[test]
@@ -66,7 +68,7 @@ fn key_that_changed_twice_returns_across_a_copy() {
         undo $(write 'ALTER TABLE t DROP city') $first..$last
         is 'a b' sql 'SELECT k FROM t ORDER BY v'
     "#;
-    run("1", &[TEXT_KEYS, script].concat());
+    run("1", &[FUNCTIONS, TEXT_KEYS, script].concat());
 }
 
 #[test]
@@ -77,5 +79,5 @@ fn replaced_row_returns_to_its_rowid_across_a_copy() {
         undo $(write 'ALTER TABLE t DROP v') $replaced $dropped
         is 'a,1,Cairo b,2,Doha' sql 'SELECT * FROM t ORDER BY k'
     "#;
-    run("1", &[TEXT_KEYS, script].concat());
+    run("1", &[FUNCTIONS, TEXT_KEYS, script].concat());
 }

@@ -41,6 +41,12 @@ fn has_separate_rowid(table: &TableState) -> bool {
     table.has_rowid && !matches!(&key_columns(table)[..], [only] if table.columns[*only].kind == "INTEGER")
 }
 
+/// Whether its rowid is higher than all of this table.
+fn is_after_last_rowid(row: &Row, table: &TableState) -> bool {
+    let rowid = |row: &Row| row.rowid.parse::<i64>().ok();
+    table.rows.iter().all(|other| rowid(other) < rowid(row))
+}
+
 fn pick<'r>(row: &'r Row, places: &[usize]) -> Vec<&'r String> {
     places.iter().map(|place| &row.values[*place]).collect()
 }
@@ -158,8 +164,8 @@ impl Model<'_> {
                 let converted = self.stored(&self.stored(value, &old.columns[own].kind), &new.columns[place].kind);
                 if converted == *value { Ok(Some(value.clone())) } else { Err(Refusal::Conversion) }
             };
-            let rowid =
-                original.or(Some(row).filter(|_| has_separate_rowid(new) && !is_rebuilt)).map(|row| row.rowid.clone());
+            let keeps_rowid = has_separate_rowid(new) && (!is_rebuilt || is_after_last_rowid(row, old));
+            let rowid = original.or(keeps_rowid.then_some(row)).map(|row| row.rowid.clone());
             rows.push(NewRow { rowid, values: places.iter().enumerate().map(value).collect::<Result<_, _>>()? });
         }
         if new.rows.iter().any(|row| find_old(row).is_none() && find_later(now, row).is_none()) {
