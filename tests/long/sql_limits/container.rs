@@ -125,8 +125,11 @@ async fn an_import_hostile_sql_and_slow_readers_fit_together() {
 #[ignore = "make memory-limit"]
 async fn a_lone_query_may_use_what_is_free() {
     let Some((_cgroup, cluster)) = limited_node().await else { return };
+    let idle_mib = cluster.memory(1);
     let refused = sql(&cluster, &sort(1_000), json!([]), "19s").await.expect(413);
     assert!(refused.text.contains("this node's limit of 256 MiB"), "{}", refused.text);
+    // The allocator returns memory with a delay, in segments of 32 MiB.
+    eventually("the memory is free again", async || (cluster.memory(1) < idle_mib + 24).then_some(())).await;
     sql(&cluster, &sort(160), json!([]), "19s").await.expect(200);
 }
 
