@@ -9,11 +9,12 @@ use ddb_model::EXACT_BY_DEFAULT;
 use rand::seq::IndexedRandom as _;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use crate::harness::{Cluster, ddb, eventually};
+use crate::harness::{Cluster, ddb, eventually, remark};
 
 pub(crate) struct Archiver {
     directory: PathBuf,
@@ -32,6 +33,28 @@ fn command(directory: &Path, words: &str) -> Command {
 async fn stdout(directory: &Path, words: &str) -> Result<Vec<u8>, String> {
     let output = command(directory, words).output().await.expect("ddb runs");
     if output.status.success() { Ok(output.stdout) } else { Err(String::from_utf8_lossy(&output.stderr).into()) }
+}
+
+/// Runs an archiver until it has begun to follow the cluster; `None` if it ends before that.
+async fn spawn(directory: &Path) -> Option<Child> {
+    let mut child = command(directory, "archive run archive --interval 1s --full-every 10s")
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("ddb runs");
+    let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();
+    let (started, has_started) = oneshot::channel();
+    tokio::spawn(async move {
+        let mut started = Some(started);
+        while let Ok(Some(line)) = lines.next_line().await {
+            if let Some(started) = started.take_if(|_| line.contains("follows the cluster")) {
+                let _ = started.send(());
+            } else if !line.contains("full copy") || line.starts_with("warning") {
+                remark(&format!("archiver: {line}"));
+            }
+        }
+    });
+    has_started.await.ok().map(|()| child)
 }
 
 async fn databases(directory: &Path) -> Result<Vec<String>, String> {
@@ -70,10 +93,7 @@ fn contents(backup: &[u8]) -> (u64, Vec<String>) {
 impl Archiver {
     pub(crate) async fn start(cluster: &Cluster) -> Archiver {
         let directory = cluster.path().to_path_buf();
-        let child = command(&directory, "archive run archive --interval 1s --full-every 10s -q")
-            .stdout(Stdio::null())
-            .spawn()
-            .expect("ddb runs");
+        let child = spawn(&directory).await.expect("the archiver starts");
         eventually("the first full copy", async || stdout(&directory, "archive list archive").await.ok()).await;
         let ((stop, mut stopped), own) = (oneshot::channel(), directory.clone());
         let backups = tokio::spawn(async move {
@@ -85,6 +105,13 @@ impl Archiver {
             backups
         });
         Archiver { directory, child, stop, backups }
+    }
+
+    /// Kills it, and starts one that reads the addresses of the nodes again.
+    #[allow(dead_code, reason = "only the program `long` moves nodes")]
+    pub(crate) async fn restart(&mut self) {
+        self.child.kill().await.expect("a kill");
+        self.child = eventually("the archiver starts again", async || spawn(&self.directory).await).await;
     }
 
     /// Stops it, and compares the last backup of each database and up to `count` others. Returns the number of periods.
@@ -112,11 +139,7 @@ impl Archiver {
                 .any(|period| (period["from_revision"].as_u64()..=period["to_revision"].as_u64()).contains(&revision))
         });
         let chosen: Vec<_> = backups.choose_multiple(&mut rand::rng(), count).chain(&last).collect();
-        crate::harness::remark(&format!(
-            "comparing {} moments of {} periods with their backups",
-            chosen.len(),
-            periods.len()
-        ));
+        remark(&format!("comparing {} moments of {} periods with their backups", chosen.len(), periods.len()));
         for (database, backup) in chosen {
             let (revision, expected) = contents(backup);
             let extracted = run(&format!("--database {database} archive extract archive - --at {revision}")).await;

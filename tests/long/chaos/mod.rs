@@ -127,7 +127,7 @@ async fn run(seed: u64, time: Duration, only: &str) {
     let keyed = seed.is_multiple_of(2);
     let deck = deck(&sandbox, keyed, only);
     let cluster = prepare(&sandbox, size, keyed).await;
-    let archiver = start_archiver(&cluster).await;
+    let mut archiver = start_archiver(&cluster).await;
     let syncs = Sandbox::syncs_per_second(&cluster);
     let load = Load::new(cluster.nodes.iter().map(|node| node.address.clone()).collect());
     let clients = start_clients(&load, seed);
@@ -156,6 +156,10 @@ async fn run(seed: u64, time: Duration, only: &str) {
         println!("{:>6.1} s {}", began.elapsed().as_secs_f64(), nemesis.name());
         let effect = victim.suffer(nemesis).await;
         tally.suffered(nemesis, effect);
+        // No client can follow if all nodes move at once.
+        if let (Nemesis::Move, Some(archiver)) = (nemesis, &mut archiver) {
+            archiver.restart().await;
+        }
         // Sometimes the next fault begins before the cluster has recovered from this one.
         if victim.random.random_ratio(2, 3) {
             victim.cluster.leader().await;
