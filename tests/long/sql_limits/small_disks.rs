@@ -78,6 +78,8 @@ async fn operator_logs_in_deletes_and_restarts_to_end_full_disks() {
          CREATE VIRTUAL TABLE f USING fts5(body); INSERT INTO f VALUES ('fox')",
     );
     import(&cluster, "d", 12_000, 1_000);
+    // A node checkpoints when it stops. If the disk filled up before that, only more space would help.
+    restart_one_by_one(&mut cluster);
     sql(
         &cluster,
         "CREATE TRIGGER count AFTER DELETE ON d BEGIN UPDATE total SET deleted = deleted + 1; END;
