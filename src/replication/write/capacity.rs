@@ -9,6 +9,7 @@ use std::sync::{MutexGuard, PoisonError};
 use serde::{Deserialize, Serialize};
 
 use crate::Group;
+use crate::databases::DatabaseState;
 use crate::group_state::GroupState;
 use crate::members::node_of;
 use ddb_config::Config;
@@ -22,6 +23,9 @@ const ENTRY_MEMORY: u64 = 8 << 20;
 
 /// A checkpoint is due once unwritten changes take this part of the disk room, as a divisor. One write may take the rest.
 const UNWRITTEN_SHARE: u64 = 8;
+
+/// The usual disk cost of a write for each of its bytes: its pages, and twice its record.
+const DISK_COST_PER_BYTE: u64 = 3;
 
 /// So few rows cannot exceed the memory of a write, unless their table amplifies them.
 const FEW_ROWS: usize = 4;
@@ -104,6 +108,13 @@ impl GroupState {
         let budget = self.capacities().larger_budgets.get(&database).copied().unwrap_or(budget);
         let disk_window = budget.disk_window.saturating_sub(self.stores.disk_cost_of_others(database));
         Some(WriteBudget { disk_window, ..budget })
+    }
+
+    /// Whether the disk window seems to have room for a write of this encoded size, or for any that the limit allows.
+    pub(super) fn has_window_for(&self, database: &DatabaseState, bytes: u64) -> bool {
+        let Some(budget) = self.budget_of(database.id) else { return true };
+        let (durable, pending) = database.store.disk_cost();
+        budget.disk_window.saturating_sub(durable + pending) >= (bytes * DISK_COST_PER_BYTE).min(budget.limits.disk)
     }
 
     /// Whether unwritten changes take so much of this disk's room, or of the window, that a checkpoint is due. On a

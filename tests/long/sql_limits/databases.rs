@@ -78,9 +78,21 @@ async fn three_databases_fill_a_disk_together_and_a_purge_frees_it() {
     };
     let acknowledged = futures::future::join_all(databases.map(fill)).await;
     assert!(acknowledged.iter().sum::<usize>() >= 20_000, "{acknowledged:?}");
+    // A node checkpoints when it stops. All that it has accepted must fit, before another file takes the space.
+    cluster.terminate(1);
+    let log = cluster.log(1);
+    assert!(!log.contains("cannot checkpoint") && !log.contains("checkpoint failed"), "{log}");
+    cluster.spawn(1);
+    cluster.leader().await;
 
-    leave_free(&cluster, 1, 6);
-    let is_refused = async || (sql(&cluster, "c", "UPDATE t SET n = 2 WHERE id = 1").await.status == 507).then_some(());
+    // The node gives up its log meanwhile.
+    let is_refused = async || {
+        let metrics = cluster.get(1, "/metrics").await.text;
+        let log_bytes: u64 = metrics.lines().find_map(|line| line.strip_prefix("ddb_log_bytes ")?.parse().ok())?;
+        leave_free(&cluster, 1, 6);
+        let status = sql(&cluster, "c", "UPDATE t SET n = 2 WHERE id = 1").await.status;
+        (status == 507 && log_bytes < 8 << 20).then_some(())
+    };
     eventually("the disk is full", is_refused).await;
     cluster.post(1, "/v1/databases", json!({"name": "more"})).await.expect(507);
     for database in ["a", "b"] {
