@@ -216,9 +216,7 @@ async fn the_mixed_workload_keeps_its_laws_while_nodes_end_at_durable_steps() {
 
 /// The number of entries in a node's log.
 async fn log_entries(cluster: &Cluster, id: u64) -> u64 {
-    let metrics = cluster.get(id, "/metrics").await.expect(200).text;
-    let line = metrics.lines().find_map(|line| line.strip_prefix("ddb_log_entries ")).expect("a figure");
-    line.parse::<f64>().expect("a number") as u64
+    cluster.metric(id, "ddb_log_entries").await.expect("a figure")
 }
 
 #[tokio::test]

@@ -39,6 +39,13 @@ impl Cluster {
         self.post(1, "/v1/tables", json!({"name": name, "columns": columns})).await.expect(201);
     }
 
+    /// The value of a metric without labels; `None` if the node does not show it yet.
+    pub async fn metric(&self, node: u64, name: &str) -> Option<u64> {
+        let text = self.get(node, "/metrics").await.expect(200).text;
+        let value = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
+        Some(value.parse().expect("a whole number"))
+    }
+
     /// Runs `ddb` and checks the exit code; returns stdout and stderr.
     #[track_caller]
     pub fn run(&self, args: &[&str], code: i32) -> (String, String) {

@@ -42,8 +42,7 @@ async fn large_writes_are_recorded_and_reach_a_node_by_its_snapshot() {
     eventually("the leader's log has only later writes", async || {
         cluster.commit(1, "UPDATE docs SET body = body WHERE id = 1").await;
         writes += 1;
-        let metrics = cluster.get(1, "/metrics").await.expect(200).text;
-        let entries = metrics.lines().find_map(|line| line.strip_prefix("ddb_log_entries ")?.parse::<u64>().ok());
+        let entries = cluster.metric(1, "ddb_log_entries").await;
         // The figure lags behind the writes.
         entries.filter(|entries| entries + 40 < writes)
     })

@@ -120,9 +120,7 @@ async fn a_leader_whose_followers_are_frozen_refuses_and_keeps_nothing_for_ever(
 
 /// A metric.
 async fn figure(cluster: &Cluster, name: &str) -> u64 {
-    let text = cluster.get(1, "/metrics").await.expect(200).text;
-    let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')).expect(name);
-    line.parse().expect("a number")
+    cluster.metric(1, name).await.expect(name)
 }
 
 #[tokio::test]

@@ -163,8 +163,7 @@ async fn a_follower_catches_up_by_a_small_snapshot() {
     eventually("the leader's log has only later writes", async || {
         cluster.post(1, "/insert?timeout=19s", insert(&writes.to_string(), 1)).await.expect(201);
         writes += 1;
-        let metrics = cluster.get(1, "/metrics").await.expect(200).text;
-        let entries = metrics.lines().find_map(|line| line.strip_prefix("ddb_log_entries ")?.parse::<u64>().ok());
+        let entries = cluster.metric(1, "ddb_log_entries").await;
         // The figure lags behind the writes.
         entries.filter(|entries| entries + 40 < writes)
     })
@@ -219,9 +218,8 @@ async fn a_log_of_few_large_entries_is_compacted_by_its_bytes() {
         answer.expect(412);
     }
     eventually("most bytes are purged", async || {
-        let text = cluster.get(1, "/metrics").await.expect(200).text;
-        let bytes = text.lines().find_map(|line| line.strip_prefix("ddb_log_bytes "))?.parse::<f64>().ok()?;
-        (bytes < 90e6).then_some(())
+        let bytes = cluster.metric(1, "ddb_log_bytes").await?;
+        (bytes < 90_000_000).then_some(())
     })
     .await;
 }

@@ -87,8 +87,7 @@ async fn three_databases_fill_a_disk_together_and_a_purge_frees_it() {
 
     // The node gives up its log meanwhile.
     let is_refused = async || {
-        let metrics = cluster.get(1, "/metrics").await.text;
-        let log_bytes: u64 = metrics.lines().find_map(|line| line.strip_prefix("ddb_log_bytes ")?.parse().ok())?;
+        let log_bytes = cluster.metric(1, "ddb_log_bytes").await?;
         leave_free(&cluster, 1, 6);
         let status = sql(&cluster, "c", "UPDATE t SET n = 2 WHERE id = 1").await.status;
         (status == 507 && log_bytes < 8 << 20).then_some(())

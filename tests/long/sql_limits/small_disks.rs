@@ -150,8 +150,7 @@ async fn follower_names_the_space_that_a_snapshot_lacks() {
     eventually("the leader has purged what node 3 lacks", async || {
         ddb(&cluster, "update d 1 n+=1");
         let last = cluster.get(1, "/v1/status").await.json["nodes"][0]["last_log_index"].as_u64()?;
-        let metrics = cluster.get(1, "/metrics").await.text;
-        let kept: u64 = metrics.lines().find_map(|line| line.strip_prefix("ddb_log_entries ")?.parse().ok())?;
+        let kept = cluster.metric(1, "ddb_log_entries").await?;
         (last > missed + kept + 10).then_some(())
     })
     .await;

@@ -10,9 +10,7 @@ use crate::harness::{Cluster, ddb, eventually};
 
 /// The number of entries in the leader's log.
 async fn log_entries(cluster: &Cluster) -> u64 {
-    let figures = cluster.get(1, "/metrics").await.expect(200).text;
-    let entries = figures.lines().find_map(|line| line.strip_prefix("ddb_log_entries ")?.parse().ok());
-    entries.expect("a figure")
+    cluster.metric(1, "ddb_log_entries").await.expect("a figure")
 }
 
 /// Stops a node, writes until the leader's log lacks the entries that it missed, and restarts it with `program`.
