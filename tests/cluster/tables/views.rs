@@ -87,6 +87,8 @@ async fn blob_prints_alike_from_a_table_a_view_and_a_backup() {
         sql "INSERT INTO t VALUES (1, x'00ff'), (2, x''), (3, NULL)"; ddb backup all.ddb
         ddb search t -o csv => id,a 1,AP8= 2,"" 3,
         ddb search v -o csv => id,a 1,AP8= 2,"" 3,
-        rows --backup all.ddb 'SELECT * FROM t' => 1,AP8= 2,"" 3,"#;
+        rows --backup all.ddb 'SELECT * FROM t' => 1,AP8= 2,"" 3,
+        ddb table create copy id:int a:variant; sql 'INSERT INTO copy SELECT * FROM t; CREATE VIEW variants AS SELECT * FROM copy'
+        ddb search variants -o csv => id,a 1,AP8= 2,"" 3,"#;
     check(&Cluster::start(1).await, "", transcript);
 }
