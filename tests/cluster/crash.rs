@@ -71,10 +71,8 @@ impl Written {
         if cluster.ids().len() > 1 {
             cluster.verify().await;
         }
-        let all = cluster.get(node, "/v1/tables/t/rows?columns=n&limit=1000").await.expect(200);
-        let rows = all.json["rows"].as_array().expect("rows");
+        let rows = cluster.all_pages(node, "/v1/tables/t/rows?columns=n&limit=1000").await;
         let found: Vec<u64> = rows.iter().filter_map(|row| row["data"]["n"].as_u64()).collect();
-        assert!(all.json["cursor"].is_null(), "{case}: more rows than one page");
         for n in &self.acknowledged {
             assert!(found.contains(n), "{case}: the acknowledged row {n} is gone");
         }

@@ -29,6 +29,17 @@ impl Cluster {
         self.write(node, query).await.expect(200).json["revision"].as_u64().expect("a revision")
     }
 
+    /// The rows of all pages of a search, whose path has a query.
+    pub async fn all_pages(&self, node: u64, path: &str) -> Vec<Value> {
+        let (mut rows, mut cursor) = (Vec::new(), String::new());
+        loop {
+            let page = self.get(node, &format!("{path}{cursor}")).await.expect(200).json;
+            rows.extend_from_slice(page["rows"].as_array().expect("rows"));
+            let Some(next) = page["cursor"].as_str() else { return rows };
+            cursor = format!("&cursor={next}");
+        }
+    }
+
     /// Inserts or replaces a row.
     pub async fn put(&self, node: u64, table: &str, id: &str, data: Value) -> Answer {
         self.request(node, "PUT", &format!("/v1/tables/{table}/rows/{id}"), Some(json!({"data": data}))).await

@@ -76,15 +76,7 @@ async fn columns_change_online_and_constraints_hold() {
 /// Requires that the pages of a search together equal the whole result.
 async fn pages_make_the_whole(cluster: &Cluster, query: &str) {
     let whole = cluster.get(1, &format!("/v1/tables/t/rows?{query}")).await.expect(200).json;
-    let (mut rows, mut cursor) = (Vec::new(), String::new());
-    loop {
-        let page = cluster.get(1, &format!("/v1/tables/t/rows?{query}&limit=17{cursor}")).await.expect(200).json;
-        rows.extend(page["rows"].as_array().expect("rows").clone());
-        match page["cursor"].as_str() {
-            Some(next) => cursor = format!("&cursor={next}"),
-            None => break,
-        }
-    }
+    let rows = cluster.all_pages(1, &format!("/v1/tables/t/rows?{query}&limit=17")).await;
     assert_eq!(Value::Array(rows), whole["rows"], "{query}");
     let counted = cluster.get(1, &format!("/v1/tables/t/rows?{query}&count=1")).await.expect(200).json;
     assert_eq!((&counted["count"], &counted["rows"]), (&whole["count"], &json!([])), "{query}");
