@@ -124,3 +124,24 @@ async fn a_retry_gets_its_answer_after_its_tables_are_gone() {
         }
     }
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn only_the_drop_of_a_missing_index_or_trigger_needs_all_shards() {
+    let mut shards = three_shards().await;
+    let create =
+        "CREATE TABLE t (n INT); CREATE INDEX by_n ON t (n); CREATE TRIGGER noted INSERT ON t BEGIN SELECT 1; END";
+    shards[0].commit(1, create).await;
+    shards[2].kill(201);
+    let send = async |key: &str, query: &str| {
+        let body = json!({"query": query, "write": true});
+        shards[0].send(1, "POST", "/v1/sql?timeout=19s", &[("idempotency-key", key)], Some(body)).await.unwrap()
+    };
+    for (key, query) in [("index", "DROP INDEX IF EXISTS by_n"), ("trigger", "DROP TRIGGER IF EXISTS noted")] {
+        let dropped = send(key, query).await.expect(200);
+        assert_eq!(send(key, query).await.text, dropped.text);
+        let missing = send(&format!("missing-{key}"), query).await.expect(503);
+        assert_eq!(missing.json["error"]["message"], "shard 2 does not answer");
+        assert_eq!(missing.json["error"]["outcome"], "not_applied");
+    }
+}
