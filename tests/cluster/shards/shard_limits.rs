@@ -22,10 +22,15 @@ async fn with_large_rows(placement: &str, rows: u64) -> Vec<Cluster> {
     shards
 }
 
-fn spawn(cluster: &Cluster, words: &str) -> Child {
+fn piped_command(cluster: &Cluster, words: &str) -> Command {
     let mut command = Command::new(ddb());
     command.env_clear().current_dir(cluster.path()).args(["-e", &cluster.endpoints()]).args(words.split(' '));
-    command.stdout(Stdio::piped()).spawn().unwrap()
+    command.stdout(Stdio::piped());
+    command
+}
+
+fn spawn(cluster: &Cluster, words: &str) -> Child {
+    piped_command(cluster, words).spawn().unwrap()
 }
 
 #[tokio::test]
@@ -72,8 +77,11 @@ async fn a_broken_export_is_not_imported_and_remaining_parts_are_saved() {
     shards[0].type_in("table create copy id:int x:text", 0);
     shards[0].type_in("table create small id:int --shards 0,1", 0);
     shards[0].type_in("backup small.ddb --table small", 0);
-    let mut exports =
-        ["csv", "jsonl"].map(|format| (spawn(&shards[0], &format!("export t -o {format} --timeout 60s")), [0]));
+    let mut exports = ["csv", "jsonl"].map(|format| {
+        let mut export = piped_command(&shards[0], &format!("export t -o {format} --timeout 60s"));
+        // With a temporary file, it could read all rows ahead before the shard is killed.
+        (export.env("TMPDIR", "missing").spawn().unwrap(), [0])
+    });
     exports.iter_mut().for_each(|(export, first)| export.stdout.as_mut().unwrap().read_exact(first).unwrap());
     let part = shards[0].type_in("search t --shard 0 --keys-only", 0);
     shards[1].kill(101);
