@@ -188,8 +188,8 @@ sql-limits bench-sql-scaling memory-limit: program
 
 ## Upgrades
 
-LAST_RELEASE = bbd5a996
-OLD_RELEASES = 331d424 47c2dad 029299f b7486d8 a217745
+LAST_RELEASE = 7781c733
+OLD_RELEASES = 331d424 47c2dad 029299f b7486d8 a217745 bbd5a996
 
 # The program of each release is built once from its commit, and kept here, where `cargo clean` leaves it.
 RELEASES ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ddb-releases
