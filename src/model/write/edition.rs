@@ -31,8 +31,11 @@ pub const SIXTH_EDITION: u32 = 6;
 /// The edition of release 0.7.
 pub const SEVENTH_EDITION: u32 = 7;
 
+/// The edition of release 0.8.
+pub const EIGHTH_EDITION: u32 = 8;
+
 /// The newest edition that this release knows.
-pub const NEWEST_EDITION: u32 = if cfg!(feature = "next-edition") { 8 } else { 7 };
+pub const NEWEST_EDITION: u32 = if cfg!(feature = "next-edition") { 9 } else { 8 };
 
 /// What an edition brings, for people.
 pub fn brought_by(edition: u32) -> &'static [&'static str] {
@@ -95,6 +98,12 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "in their filters, = and != also take a value as it was typed, such as the text true in a BOOLEAN",
             "vector indexes: CREATE INDEX docs_idx ON docs (libsql_vector_idx(embedding))",
             "several databases: ddb database create shop",
+        ],
+        8 => &[
+            "a user sees the past of a table only from the moment of the grant",
+            "a purge ends the rights in its database",
+            "a restore can drop what the backup lacks: ddb restore --replace --drop-others",
+            "a write is refused unless every node has the disk space to checkpoint it",
         ],
         _ => &[],
     }

@@ -12,7 +12,7 @@ use ddb_model::{FIRST_EDITION, NEWEST_EDITION, parse_address};
 /// The protocol of release 0.1.
 pub(crate) const FIRST_PROTOCOL: u32 = 3;
 /// The newest protocol that this release speaks. Each new edition may need a new one.
-const NEWEST_PROTOCOL: u32 = if cfg!(feature = "next-edition") { 10 } else { 9 };
+const NEWEST_PROTOCOL: u32 = if cfg!(feature = "next-edition") { 11 } else { 10 };
 
 /// The protocols that a node knows: `3-4`.
 const SPEAKS: HeaderName = HeaderName::from_static("ddb-peer-speaks");

@@ -257,7 +257,7 @@ async fn the_peer_route_refuses_strangers() {
     cluster.led_by(1).await;
     // Node 2 contacts the leader, which knows it from then on.
     cluster.post(2, "/v1/tables", json!({"name": "t", "columns": ["a"]})).await.expect(201);
-    let upgrade = "connection: upgrade\r\nupgrade: ddb-peer\r\nddb-peer-editions: 1-7";
+    let upgrade = "connection: upgrade\r\nupgrade: ddb-peer\r\nddb-peer-editions: 1-8";
     for (hello, why) in [
         ("", "the nodes of the cluster"),
         ("ddb-peer:", "the nodes of the cluster"),
@@ -265,11 +265,11 @@ async fn the_peer_route_refuses_strangers() {
         ("ddb-peer: 3 2", "the nodes of the cluster"),
         ("ddb-peer: é", "the nodes of the cluster"),
         ("ddb-peer: 3 2 0123456789abcdef test", "another data directory"),
-        ("ddb-peer: 3 2 0123456789abcdef test\r\nddb-peer-editions: 1-1", "the cluster uses edition 7"),
+        ("ddb-peer: 3 2 0123456789abcdef test\r\nddb-peer-editions: 1-1", "the cluster uses edition 8"),
         ("ddb-peer: 3 1 0123456789abcdef test", "node 1 is not a peer of node 1"),
         ("ddb-peer: 3 9 0123456789abcdef test", "node 9 is not a peer of node 1"),
         ("ddb-peer: 3 2 0123456789abcdef another", "cluster \"another\" is not"),
-        ("ddb-peer: 2 2 0123456789abcdef test", "speaks peer protocol 2, and this node 3 to 9"),
+        ("ddb-peer: 2 2 0123456789abcdef test", "speaks peer protocol 2, and this node 3 to 10"),
     ] {
         let headers = if hello.is_empty() { vec![upgrade] } else { vec![hello, upgrade] };
         let reply = raw::exchange(&cluster.node(1).address, &raw::request("GET", "/peer", &headers, b"")).await;

@@ -134,7 +134,7 @@ async fn a_cluster_of_release_0_2_opens_whole_and_upgrades() {
     let changes = json!({"changes": [{"type": {"column": "n", "to": "text"}}, {"ttl": null}]});
     assert_eq!(cluster.request(1, "PATCH", "/v1/tables/leases", Some(changes.clone())).await.code(), "needs_upgrade");
     let said = cluster.type_in("upgrade finish --yes", 0);
-    assert!(said.contains("uses edition 7") && said.contains("upgrade the clients too"), "{said}");
+    assert!(said.contains("uses edition 8") && said.contains("upgrade the clients too"), "{said}");
     cluster.request(1, "PATCH", "/v1/tables/leases", Some(changes)).await.expect(200);
     assert_eq!(cluster.get(2, "/v1/tables/leases").await.expect(200).json["ttl"], json!(null));
     let again = json!({"table_name": "students", "row_id": "900", "data": {"name": "keyed"}});
