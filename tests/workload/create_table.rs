@@ -26,19 +26,17 @@ pub(super) fn create_table(name: &str, shape: usize, options: Options) -> Operat
     let (mut operation, id) = match (shape, options.release) {
         (0, _) if options.is_hashed && options.seed % 4 == 3 => (hashed_exact_table(name), "id"),
         _ if options.is_hashed => (create(hashed_table(name, shape)), ["id", "id", "row_id"][shape]),
-        (0 | 1, Release::V0_5 | Release::V0_6 | Release::Current) if options.seed % 4 == 3 => {
+        (0 | 1, release) if release >= Release::V0_5 && options.seed % 4 == 3 => {
             (exact_table(name, ["INTEGER", "TEXT NOT NULL"][shape]), "id")
         }
         (0, _) => (create(json!({"name": name, "columns": columns("id:int")})), "id"),
         (_, Release::V0_1) => (create(json!({"name": name, "columns": columns("id:text")})), "id"),
         (1, _) => (create(json!({"name": name, "columns": columns("id:text"), "ttl": "until"})), "id"),
-        (_, Release::V0_4 | Release::V0_5 | Release::V0_6 | Release::Current) if options.seed % 3 != 2 => {
-            (sqlite_table(name), "row_id")
-        }
+        (_, release) if release >= Release::V0_4 && options.seed % 3 != 2 => (sqlite_table(name), "row_id"),
         _ => {
             let columns = "k INT PRIMARY KEY, g INT, n INT NOT NULL DEFAULT 0, s TEXT, until DATETIME, x0 INT";
             // In a named database it would be an exact table.
-            let pragma = if options.release == Release::Current { "PRAGMA sqlite_types = OFF; " } else { "" };
+            let pragma = if options.release >= Release::V0_7 { "PRAGMA sqlite_types = OFF; " } else { "" };
             (sql(format!("{pragma}CREATE TABLE {name} ({columns}); CREATE INDEX by_g ON {name} (g)")), "row_id")
         }
     };

@@ -172,7 +172,7 @@ impl<T: Transport> Workload<T> {
     }
 
     fn can_undo_migrations(&self) -> bool {
-        self.options.release == Release::Current && !self.options.is_hashed
+        self.options.release >= Release::V0_7 && !self.options.is_hashed
     }
 
     fn kinds(&self) -> impl Iterator<Item = Kind> + use<T> {

@@ -24,6 +24,7 @@ pub(crate) enum Release {
     V0_4,
     V0_5,
     V0_6,
+    V0_7,
     Current,
 }
 
@@ -108,8 +109,8 @@ pub(super) const KINDS: [Kind; 53] = [
     ("reset ids", Release::V0_5, Scope::Schema, |g| g.alter(json!({"reset_ids": true}), "")),
     ("declared types", Release::V0_6, Scope::Cluster, |g| g.change_by_declared_types()),
     ("key that is off", Release::V0_6, Scope::Cluster, |g| g.insert_orphan()),
-    ("filters as typed", Release::Current, Scope::Cluster, |g| g.change_by_filters_as_typed()),
-    ("vector index", Release::Current, Scope::Cluster, |g| g.change_vectors()),
+    ("filters as typed", Release::V0_7, Scope::Cluster, |g| g.change_by_filters_as_typed()),
+    ("vector index", Release::V0_7, Scope::Cluster, |g| g.change_vectors()),
 ];
 
 pub(crate) fn kind_names() -> impl Iterator<Item = &'static str> {

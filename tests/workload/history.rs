@@ -194,7 +194,7 @@ impl<T: Transport> Workload<T> {
         // The states of another table are forgotten.
         let is_same_table = slot.states.first().is_some_and(|first| first.revision < command.revision);
         let is_last = slot.states.iter().rev().nth(1).is_some_and(|state| state.revision < command.revision);
-        let merges_columns = self.options.release == Release::Current && self.steps.is_multiple_of(2);
+        let merges_columns = self.options.release >= Release::V0_7 && self.steps.is_multiple_of(2);
         let on_conflict = if merges_columns { "update" } else { "error" };
         let request =
             Request::new("POST", "/v1/undo").json(json!({"revision": command.revision, "on_conflict": on_conflict}));

@@ -19,7 +19,7 @@ pub(crate) fn before() -> PathBuf {
 
 /// Whether the earlier release lacks the newest edition, so that an upgrade from it has to be finished.
 pub(crate) fn has_older_edition() -> bool {
-    // Releases 0.1 to 0.6 have editions 1 to 6.
+    // Releases 0.1 to 0.7 have editions 1 to 7.
     release(&before()) as u32 + 1 < ddb::model::NEWEST_EDITION
 }
 
@@ -89,6 +89,7 @@ pub(crate) fn release(program: &Path) -> Release {
         Some("0.4.0") => Release::V0_4,
         Some("0.5.0") => Release::V0_5,
         Some("0.6.0") => Release::V0_6,
+        Some("0.7.0") => Release::V0_7,
         _ => Release::Current,
     }
 }
