@@ -1,13 +1,12 @@
 //! The context of a command, derived from the options: endpoints, deadline, format, style.
 
 use std::cell::RefCell;
-use std::ffi::OsString;
-use std::io::{IsTerminal as _, stderr, stdout};
+use std::io::{IsTerminal as _, stderr};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::error::{CliError, exit, unreadable};
+use super::error::{CliError, exit, unencrypted, unreadable};
 use super::print::{Format, Layout, Style, View, escape, plural};
 use super::transaction::Transaction;
 use crate::arguments::{ColorChoice, Explicit, Global};
@@ -15,7 +14,7 @@ use crate::connect::{
     ClusterChoice, SavedContext, choose_database, learned_endpoints, local_socket, logins, with_cluster_options,
     with_database_option,
 };
-use crate::terminal::{Pages, output};
+use crate::terminal::{Pages, output, painted, style};
 use ddb_client::{Client, Credential, Endpoint, Warnings};
 use ddb_config::Config;
 use ddb_model::{Code, DEFAULT_DATABASE, Level, Value};
@@ -49,6 +48,8 @@ pub(crate) struct Context {
     pub(crate) trailing_words: usize,
     /// Whether a value that begins with `@` is text, and names no file.
     pub(crate) literal: bool,
+    /// Whether tokens and passwords may cross a network without TLS.
+    pub(crate) insecure: bool,
     /// Whether long results may use a pager.
     pub(crate) paged: bool,
     /// Whether the command is a statement in a script of the shell.
@@ -90,6 +91,7 @@ impl Context {
             format_given: global.explicit.output,
             trailing_words: global.trailing_words,
             literal: global.literal,
+            insecure: global.insecure,
             paged: !global.no_pager,
             in_script: false,
             sql_settings: None,
@@ -173,13 +175,14 @@ impl Context {
     /// # Errors
     /// As `reach`.
     pub(crate) async fn reach_members(&self, source: &Client, members: &[Endpoint]) -> Result<Client, CliError> {
-        Ok(self.reach(members, source.timeout(), Level::Stale)?.learned_from(source).await)
+        let login = self.login(members)?;
+        Ok(self.client_of(members, login, source.timeout(), Level::Stale.into())?.learned_from(source).await)
     }
 
     /// A client of the selected database at these nodes, with their login.
     ///
     /// # Errors
-    /// The token cannot be read.
+    /// The token cannot be read, or would cross a network without TLS.
     pub(crate) fn reach(
         &self,
         endpoints: &[Endpoint],
@@ -187,12 +190,26 @@ impl Context {
         level: impl Into<ReadLevel>,
     ) -> Result<Client, CliError> {
         let login = self.login(endpoints)?;
+        let would_leak = |endpoint: &&Endpoint| login.as_ref().is_some_and(|login| login.would_leak_to(endpoint));
+        match endpoints.iter().find(would_leak) {
+            Some(endpoint) => Err(unencrypted("token", endpoint)),
+            None => self.client_of(endpoints, login, timeout, level.into()),
+        }
+    }
+
+    fn client_of(
+        &self,
+        endpoints: &[Endpoint],
+        login: Option<Credential>,
+        timeout: Duration,
+        level: ReadLevel,
+    ) -> Result<Client, CliError> {
         let trusted = self.trusted(endpoints)?;
         let read_only = self.cluster.context()?.filter(|context| context.read_only);
         let database = self.cluster.database()?.filter(|name| name != DEFAULT_DATABASE);
         let endpoints: Vec<Endpoint> = endpoints.iter().map(|node| node.with_database(database.as_deref())).collect();
         let client = Client::trusting(trusted.as_deref(), &endpoints, timeout, Level::default())?;
-        let client = client.with_level(level.into()).with_login(login);
+        let client = client.with_level(level).with_login(login);
         let client = if self.has_cluster_option() { client } else { learned_endpoints::inherit(client) };
         // With JSON, a warning about learned addresses waits until one is used, so that it joins no unrelated error.
         let client = if self.format.is_json() { client } else { client.warning(warn) };
@@ -242,7 +259,7 @@ impl Context {
     /// # Errors
     /// The token cannot be read.
     pub(crate) fn login(&self, endpoints: &[Endpoint]) -> Result<Option<Credential>, CliError> {
-        logins::credential(self.token_file(), endpoints)
+        Ok(logins::credential(self.token_file(), endpoints)?.map(|login| login.insecure(self.insecure)))
     }
 
     /// Sets the variables that give another `ddb` the same cluster, database, certificates and token, in whatever directory it
@@ -259,6 +276,7 @@ impl Context {
         command.envs(database.map(|name| (choose_database::VARIABLE, name)));
         let learned = self.lasting_client.borrow().as_ref().and_then(|own| learned_endpoints::encode(own, endpoints));
         command.envs(learned.map(|value| (learned_endpoints::VARIABLE, value)));
+        self.pass_insecure(command);
         if !self.is_local() {
             command.env_remove("DDB_LOCAL");
         }
@@ -266,6 +284,11 @@ impl Context {
         let (ca, config) = (self.ca().map(PathBuf::from), self.config.clone());
         let all = [("DDB_CA", ca), ("DDB_TOKEN_FILE", self.token_file().map(PathBuf::from)), ("DDB_CONFIG", config)];
         command.envs(all.into_iter().filter_map(|(name, path)| Some((name, absolute(path?)))));
+    }
+
+    /// Lets another `ddb` send its token without TLS, if this one may.
+    pub(crate) fn pass_insecure(&self, command: &mut tokio::process::Command) {
+        command.envs(self.insecure.then_some(("DDB_INSECURE", "1")));
     }
 
     /// Whether commands use a login that `ddb login` stored.
@@ -413,78 +436,4 @@ fn note(text: &str) {
 /// Prints a warning to stderr.
 pub(crate) fn warn(text: &str) {
     output::remark(&format!("warning: {}\n", escape(&with_cluster_options(&with_database_option(text)))));
-}
-
-/// An error with its labels in colour, if stderr supports colours.
-pub(crate) fn painted(said: String, choice: ColorChoice) -> String {
-    if !is_colored(choice, stderr().is_terminal(), |name| std::env::var_os(name)) {
-        return said;
-    }
-    let line = |line: &str| match (line.strip_prefix("error:"), line.strip_prefix("hint:")) {
-        (Some(rest), _) => format!("\u{1b}[1;31merror:\u{1b}[0m{rest}\n"),
-        (_, Some(rest)) => format!("\u{1b}[1;36mhint:\u{1b}[0m{rest}\n"),
-        _ => format!("{line}\n"),
-    };
-    said.lines().map(line).collect()
-}
-
-/// The style for stdout.
-fn style(choice: ColorChoice) -> Style {
-    let terminal = stdout().is_terminal();
-    let width = if terminal { columns().or_else(terminal_width) } else { None };
-    Style { color: is_colored(choice, terminal, |name| std::env::var_os(name)), terminal, width, ..Style::default() }
-}
-
-fn is_colored(choice: ColorChoice, terminal: bool, env: impl Fn(&str) -> Option<OsString>) -> bool {
-    match choice {
-        ColorChoice::Always => true,
-        ColorChoice::Never => false,
-        // NO_COLOR applies unless it is empty: https://no-color.org
-        ColorChoice::Auto => {
-            let given = |name: &str| env(name).filter(|value| !value.is_empty());
-            // The rules of https://bixense.com/clicolors, in the same order as anstream.
-            let wanted = given("CLICOLOR").map(|value| value != "0");
-            let able = given("TERM").is_some_and(|term| term != "dumb");
-            let forced = given("CLICOLOR_FORCE").is_some_and(|value| value != "0");
-            match given("NO_COLOR") {
-                Some(_) => false,
-                None if forced => true,
-                None => wanted != Some(false) && terminal && (able || wanted == Some(true) || env("CI").is_some()),
-            }
-        }
-    }
-}
-
-fn columns() -> Option<u16> {
-    std::env::var("COLUMNS").ok()?.parse().ok().filter(|width| *width > 0)
-}
-
-fn terminal_width() -> Option<u16> {
-    rustix::termios::tcgetwinsize(stdout()).ok().map(|size| size.ws_col).filter(|width| *width > 0)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn colours_are_for_terminals_that_want_them_unless_somebody_says_otherwise() {
-        let env = |own: &'static str, value: &'static str| move |name: &str| (name == own).then(|| value.into());
-        let auto = |terminal, own, value| is_colored(ColorChoice::Auto, terminal, env(own, value));
-        assert!(auto(true, "TERM", "xterm"));
-        let mixed = |name: &str| match name {
-            "NO_COLOR" => Some("".into()),
-            "CLICOLOR" => Some("0".into()),
-            _ => Some("xterm".into()),
-        };
-        assert!(is_colored(ColorChoice::Auto, false, env("CLICOLOR_FORCE", "1")));
-        assert!(is_colored(ColorChoice::Auto, true, env("CLICOLOR", "1")));
-        assert!(is_colored(ColorChoice::Auto, true, |name| mixed(name).filter(|_| name != "CLICOLOR")));
-        assert!(!is_colored(ColorChoice::Auto, true, |name| mixed(name).filter(|_| name != "CLICOLOR_FORCE")));
-        assert!(!is_colored(ColorChoice::Auto, true, |_| Some("1".into())));
-        assert!(!auto(true, "TERM", "dumb"));
-        assert!(!auto(false, "TERM", "xterm"));
-        assert!(is_colored(ColorChoice::Always, false, env("NO_COLOR", "1")));
-        assert!(!is_colored(ColorChoice::Never, true, env("TERM", "xterm")));
-    }
 }

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::print::{Format, escape};
 use crate::connect::with_database_option;
 use ddb_archive::ArchiveError;
-use ddb_client::{ClientError, FailedAttempt};
+use ddb_client::{ClientError, Endpoint, FailedAttempt};
 use ddb_config::ConfigError;
 use ddb_model::{Code, Failure, WriteOutcome, io_message, without_scheme};
 use ddb_protocol::encode_failure;
@@ -32,7 +32,11 @@ pub(crate) mod exit {
 
 /// The hint if no node is reachable.
 const WHERE: &str = "is a node running there? ddb serve starts one; others are named by -e http://host:port, \
-                     DDB_ENDPOINTS, ./config.json or /etc/ddb/config.json, in this order";
+                     DDB_ENDPOINTS, ./config.json, ddb context use NAME or /etc/ddb/config.json, in this order";
+
+/// The hint for a node that needs a cluster key.
+const NO_KEY: &str = "copy cluster.key from another node, or create the cluster's first: ddb cert create; if the network is \
+                      protected otherwise, add --insecure. docs/security.md has the steps for a running cluster";
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
@@ -272,6 +276,7 @@ impl CliError {
             CliError::Client(ClientError::Unreachable(tried)) => {
                 Some(tried.iter().find_map(tls_hint).unwrap_or_else(|| WHERE.into()))
             }
+            CliError::Serve(ServeError::NoKey(_)) => Some(NO_KEY.into()),
             CliError::Client(ClientError::Failed { failure, write, .. }) => match &failure.hint {
                 None if *write && failure.fate == WriteOutcome::Unknown => {
                     Some("the write may have been applied; check before you send it again".into())
@@ -349,6 +354,15 @@ fn encoded(failure: &Failure, write: bool) -> String {
     let mut failure = failure.clone();
     failure.hint = failure.hint.as_deref().map(with_database_option);
     String::from_utf8_lossy(&encode_failure(&failure, write)).into_owned()
+}
+
+/// The refusal to send a secret, a token or a password, where the network could read it.
+pub(crate) fn unencrypted(secret: &str, endpoint: &Endpoint) -> CliError {
+    let over_tls = endpoint.as_str().replacen("http://", "https://", 1);
+    usage(
+        format!("the {secret} would travel to {endpoint} unencrypted; nothing was sent"),
+        format!("write {over_tls}; if the network is protected otherwise, add --insecure"),
+    )
 }
 
 #[cfg(test)]

@@ -5,13 +5,13 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 
-use super::context::{Context, painted};
+use super::context::Context;
 use super::error::{CliError, exit};
 use super::print::Format;
 use super::{commands, complete, transaction};
 use crate::arguments::{Cli, ClientCommand, ColorChoice, Command, parse, refusal};
 use crate::process::{ctrl_c, signals};
-use crate::terminal::output;
+use crate::terminal::{output, painted};
 
 /// Runs the command given to the process.
 pub fn run() -> ExitCode {

@@ -16,6 +16,8 @@ pub struct NodeSettings {
     pub idle_lock_ms: u64,
     /// The same in a named database, where it has another default.
     pub named_idle_lock_ms: u64,
+    /// Whether the node may listen beyond loopback without a cluster key and logins.
+    pub insecure: bool,
 }
 
 impl NodeSettings {
@@ -86,7 +88,8 @@ impl NodeSettings {
         let idle_lock_ms = chosen.number();
         let is_set = !matches!(chosen.origin, Origin::Default);
         let named_idle_lock_ms = if is_set { idle_lock_ms } else { NodeSettings::DEFAULT_NAMED_IDLE_LOCK_MS };
-        Ok(NodeSettings { config, idle_lock_ms, named_idle_lock_ms })
+        let insecure = environment("DDB_INSECURE").is_some_and(|value| value == "1");
+        Ok(NodeSettings { config, idle_lock_ms, named_idle_lock_ms, insecure })
     }
 }
 

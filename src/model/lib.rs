@@ -33,7 +33,7 @@ pub use cluster::{
     LeaderRequest, LockHolder, LogPosition, MAX_ARCHIVES, MAX_DATABASES, Member, MemberChange, Members, MembersAnswer,
     MembersRequest, NamedDatabase, NodeDigest, NodeStatus, NodeVersion, OTHER_CLUSTER, REPLICAS_DIFFER, Reloaded,
     ReplacedNode, RestorePoint, Role, SetNode, ShardPosition, Upgrade, UpgradeNode, VerifyReport, Voters,
-    check_database_name, editions_up_to, parse_address, parse_site, split_database_path, without_scheme,
+    check_database_name, editions_up_to, is_loopback, parse_address, parse_site, split_database_path, without_scheme,
 };
 pub use error::{
     Code, Detail, Failure, Names, Part, Position, Reason, Refusal, RowName, SqlErrorKind, StoredFailure, WriteOutcome,

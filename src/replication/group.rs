@@ -16,6 +16,7 @@ use super::read::Barrier;
 use ddb_config::Config;
 use ddb_model::{AccessControl, AccessStep, Actor, AuthMode, Failure, Level, Requester, Write};
 use ddb_store::{StoreError, View};
+use ddb_world::Exposure;
 
 /// How long a request waits for a leader with a quorum. With the time to notice the loss, a minority refuses requests
 /// within two seconds.
@@ -165,9 +166,15 @@ impl Group {
         let _ = timeout_at(until, health.changed()).await;
     }
 
-    /// Whether logins are required, as far as this node knows.
+    /// Who can reach this node.
+    pub fn exposure(&self) -> Exposure {
+        self.core.world.exposure
+    }
+
+    /// Whether this node requires logins.
     pub fn auth_mode(&self) -> AuthMode {
         match self.core.stores.default_store().auth_mode() {
+            _ if self.exposure() == Exposure::Secured => AuthMode::On,
             Some(mode) => mode,
             None if self.must_enable_logins() => AuthMode::On,
             None => AuthMode::Off,
@@ -203,7 +210,9 @@ impl Group {
 
     /// Whether peers without the cluster key are refused.
     pub fn peers_need_key(&self) -> bool {
-        self.core.stores.default_store().access().switch.peers || self.must_enable_logins()
+        self.exposure() == Exposure::Secured
+            || self.core.stores.default_store().access().switch.peers
+            || self.must_enable_logins()
     }
 
     /// The nodes that have not shown the cluster key to this node.

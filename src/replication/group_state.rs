@@ -276,6 +276,7 @@ impl GroupState {
             stalled: self.stalled_followers(&metrics),
             alarms: self.reported_alarms(),
             keys: self.key_ids(),
+            insecure: self.world.exposure == ddb_world::Exposure::Insecure,
             healthy: None,
         }
     }

@@ -64,7 +64,7 @@ impl Node {
             let change = UserChange::Put { rights: Right::parse_all(&[right]).unwrap(), must_be_new: true };
             self.root.change_user(name, change, Some(PASSWORD.into()), &options).await.unwrap();
         }
-        self.root.set_auth(Some(AuthMode::On), None, &options).await.unwrap();
+        self.root.set_auth(AuthMode::On, &options).await.unwrap();
     }
 
     async fn log_in(&self, user: &str) -> Session {

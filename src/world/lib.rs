@@ -16,7 +16,7 @@ mod tasks;
 pub mod threads;
 
 pub use clock::{Clock, WallClock};
-pub use environment::World;
+pub use environment::{Exposure, World};
 pub use network::{Dialled, Listener, Network, Origin, Stream, Tcp};
 pub use random::{Chance, random_bytes, random_u64, random_uuid, simulate, simulated, time_uuid, time_uuids};
 pub use sockets::{SocketGuard, free_sockets, set_socket_limit};

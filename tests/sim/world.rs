@@ -184,7 +184,7 @@ impl Shared {
     pub(crate) async fn recover(&self, id: u64) -> Result<(), StartError> {
         let (disk, offset) = self.with(id, |node| (node.disk.clone(), node.clock.clone()));
         let (network, clock) = (Arc::new(SimNetwork), Arc::new(SimClock(offset)));
-        let world = World { network, clock, disk: Some(Arc::new(disk)), edition: None };
+        let world = World { network, clock, disk: Some(Arc::new(disk)), ..World::default() };
         Recovery::in_place(&world, &self.config(id), self.identity(id).1).await
     }
 
@@ -249,6 +249,7 @@ pub(crate) async fn node(shared: Rc<Shared>, id: u64) -> turmoil::Result {
         clock: Arc::new(SimClock(offset)),
         disk: Some(Arc::new(disk.clone())),
         edition,
+        ..World::default()
     };
     let listener = SimListener(turmoil::net::TcpListener::bind((Ipv4Addr::UNSPECIFIED, port(id))).await?);
     let before = disk.operations();
@@ -295,7 +296,7 @@ pub(crate) async fn copy(shared: Rc<Shared>, id: u64, host: String, disk: SimDis
     let (mut config, id) = (shared.config(id), shared.identity(id).1);
     config.nodes[(id % NODES_PER_SHARD) as usize - 1].address = format!("http://{host}:{PORT}");
     let clock = Arc::new(SimClock(Arc::default()));
-    let world = World { network: Arc::new(SimNetwork), clock, disk: Some(Arc::new(disk)), edition: None };
+    let world = World { network: Arc::new(SimNetwork), clock, disk: Some(Arc::new(disk)), ..World::default() };
     let listener = SimListener(turmoil::net::TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?);
     let group = match Group::start_in(world, config, id).await {
         Err(error) if error.to_string().contains("is a copy") => {

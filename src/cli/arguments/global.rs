@@ -53,6 +53,11 @@ pub(crate) struct Global {
     #[arg(long, global = true, env = "DDB_CA", hide_env_values = true, value_name = "FILE")]
     pub(crate) ca: Option<String>,
 
+    /// For a network that is protected otherwise: send tokens without TLS, and serve other machines without a key and logins
+    #[arg(long, global = true, env = "DDB_INSECURE", hide_env_values = true)]
+    #[arg(value_parser = FalseyValueParser::new())]
+    pub(crate) insecure: bool,
+
     /// How results are written: table, json, jsonl, csv, excel, tsv, raw, line or markdown
     #[arg(short, long, global = true, env = "DDB_OUTPUT", hide_env_values = true)]
     #[arg(value_name = "FORMAT", value_enum, default_value = "table", hide_possible_values = true)]

@@ -16,13 +16,14 @@ pub(crate) struct Options {
 
 impl Options {
     /// The names, as after `--`.
-    pub(crate) const NAMES: [&'static str; 17] = [
+    pub(crate) const NAMES: [&'static str; 18] = [
         "endpoints",
         "local",
         "context",
         "database",
         "token-file",
         "ca",
+        "insecure",
         "output",
         "no-header",
         "decimal",
@@ -49,6 +50,7 @@ impl Options {
             "no-header" => flag(global.no_header),
             "token-file" => global.token_file.as_ref().map(|path| path.display().to_string()),
             "ca" => global.ca.clone(),
+            "insecure" => flag(global.insecure),
             "output" => name(global.output.to_possible_value()),
             "decimal" => global.decimal.map(|mark| char::from(mark).to_string()),
             "timeout" => global.timeout.map(format_duration),
@@ -129,7 +131,7 @@ impl Options {
 }
 
 fn is_flag(name: &str) -> bool {
-    matches!(name, "local" | "quiet" | "verbose" | "no-pager" | "no-header" | "literal")
+    matches!(name, "local" | "insecure" | "quiet" | "verbose" | "no-pager" | "no-header" | "literal")
 }
 
 fn words<'a>(values: impl IntoIterator<Item = &'a (&'static str, String)>) -> Vec<String> {

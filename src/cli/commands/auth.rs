@@ -12,7 +12,8 @@ use ddb_protocol::{AuthBody, AuthInfo, PlainInfo, RefusalInfo};
 const EXAMPLES: &str = "\
 To close a running cluster without interruption, create an admin and log in. Run
 ddb auth trial until ddb auth status lists no legitimate requests, and then
-ddb auth on. ddb auth off opens the cluster again.
+ddb auth on. ddb auth off opens the cluster again. A node that other machines can
+reach always requires logins, unless it was started with --insecure.
 
 Examples:
   ddb auth status
@@ -41,13 +42,6 @@ pub(crate) enum Command {
         #[arg(long)]
         yes: bool,
     },
-    /// Refuse nodes without the cluster key, or accept them again
-    #[command(after_help = "Examples:\n  ddb auth peers on")]
-    Peers {
-        /// on or off
-        #[arg(value_parser = ["on", "off"], hide_possible_values = true)]
-        peers: String,
-    },
     /// Allow everything without a login
     #[command(after_help = "Examples:\n  ddb auth off --yes")]
     Off {
@@ -58,24 +52,18 @@ pub(crate) enum Command {
 }
 
 pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliError> {
-    let set = async |body: AuthBody, said: &str| {
-        let state = context.client()?.set_auth(&body).await?;
+    let set = async |mode: &str, said: &str| {
+        let state = context.client()?.set_auth(&AuthBody { mode: mode.into() }).await?;
         let row = vec![text(&state.mode), text(&state.peers)];
         context.done(&View::single(&["mode", "peers"], row).layout(Layout::Sentence(said.into())).json(&state))
     };
-    let mode = |mode: &str| AuthBody { mode: Some(mode.into()), ..AuthBody::default() };
     match command {
         Command::Status => status(context).await,
-        Command::Peers { peers } => {
-            let said =
-                if peers == "on" { "only nodes with the cluster key are accepted" } else { "all nodes are accepted" };
-            set(AuthBody { peers: Some(peers), ..AuthBody::default() }, said).await
-        }
         Command::Trial { yes } => {
             if context.client()?.auth().await?.mode == "on" {
                 context.confirm("allow everything to everyone who can reach a node during the trial", yes)?;
             }
-            set(mode("trial"), "no request is refused; ddb auth status lists those that would be").await
+            set("trial", "no request is refused; ddb auth status lists those that would be").await
         }
         Command::On { yes } => {
             let client = context.client()?;
@@ -86,11 +74,11 @@ pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliEr
             let admins: Vec<&str> = state.admins.iter().map(String::as_str).collect();
             context.note(&format!("admins: {}; tokens: {}", list(&admins), list(&tokens)));
             context.confirm("require logins", yes)?;
-            set(mode("on"), "logins are required").await
+            set("on", "logins are required").await
         }
         Command::Off { yes } => {
             context.confirm("allow everything to everyone who can reach a node", yes)?;
-            set(mode("off"), "logins are not required: everything is allowed").await
+            set("off", "logins are not required: everything is allowed").await
         }
     }
 }

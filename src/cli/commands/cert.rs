@@ -84,7 +84,8 @@ pub(crate) fn create(config: &Path) -> Result<bool, CliError> {
         let mut file = File::options().write(true).create_new(true).mode(mode).open(path)?;
         file.write_all(text.as_bytes()).and_then(|()| file.sync_all())
     };
-    key.parent().map_or(Ok(()), fs::create_dir_all).map_err(|error| cannot(&key, error.to_string()))?;
+    // Nodes that share the directory start together, and none may find a key that is half written.
+    let _lock = lock_directory_of(&key).map_err(|error| cannot(&key, error.to_string()))?;
     match write(&key, 0o600, &secret) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(false),
         written => written.map_err(|error| cannot(&key, error.to_string()))?,
@@ -94,6 +95,15 @@ pub(crate) fn create(config: &Path) -> Result<bool, CliError> {
     write(&certificate, 0o644, &public).map_err(|error| cannot(&certificate, error.to_string()))?;
     for_nodes(&key);
     Ok(true)
+}
+
+/// Creates the directory of a file, and locks it until the result is dropped.
+fn lock_directory_of(file: &Path) -> std::io::Result<File> {
+    let directory = std::path::absolute(file)?.with_file_name("");
+    fs::create_dir_all(&directory)?;
+    let lock = File::open(directory)?;
+    lock.lock()?;
+    Ok(lock)
 }
 
 /// Lets the system user `ddb` of the package read a key that root has created.

@@ -19,7 +19,7 @@ a node, http://localhost:8080 shows the same page.
 
 Examples:
   ddb dashboard
-  ddb dashboard -e http://db1:8080 --no-open";
+  ddb dashboard -e https://db1:8080 --no-open";
 
 /// Open the dashboard of the cluster in a browser.
 #[derive(Debug, clap::Args)]

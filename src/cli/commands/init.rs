@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{ErrorKind, Write as _};
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::Ipv6Addr;
 use std::path::{Path, PathBuf};
 
 use super::cert;
@@ -12,7 +12,7 @@ use crate::arguments::Global;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::{View, number, text};
-use ddb_model::{MAX_SHARD, NODES_PER_SHARD, ShardId, parse_address, without_scheme};
+use ddb_model::{MAX_SHARD, NODES_PER_SHARD, ShardId, is_loopback, parse_address, without_scheme};
 use ddb_server::inspect;
 
 const EXAMPLES: &str = "\
@@ -106,12 +106,6 @@ fn next_step(path: &Path, addresses: &[String], keyed: bool) -> String {
 
 fn host(address: &str) -> &str {
     without_scheme(address).rsplit_once(':').map_or(address, |(host, _)| host)
-}
-
-/// Whether only this machine can reach an address.
-fn is_loopback(address: &str) -> bool {
-    let host = host(address).trim_matches(['[', ']']);
-    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 /// The addresses of the nodes on these machines.

@@ -2,11 +2,11 @@
 
 use crate::connect::logins::{self, SavedLogin};
 use crate::context::Context;
-use crate::error::{CliError, usage};
+use crate::error::{CliError, unencrypted, usage};
 use crate::print::{Layout, View, text};
 use crate::terminal::{confirm_locally, password};
-use ddb_client::Endpoint;
-use ddb_model::{Value, without_scheme};
+use ddb_client::{Credential, Endpoint};
+use ddb_model::Value;
 use ddb_protocol::Login;
 
 const EXAMPLES: &str = "\
@@ -15,7 +15,7 @@ nodes of this cluster. Programs take a token instead: ddb token create.
 
 Examples:
   ddb login sara
-  ddb login sara -e http://db1:8080 --yes
+  ddb login sara -e https://db1:8080 --ca cluster.crt
   ddb login ci --password-file ci.password";
 
 /// Log in to a cluster
@@ -27,7 +27,7 @@ pub(crate) struct Args {
     /// Read the password from the first line of a file; - is stdin
     #[arg(long, value_name = "FILE")]
     password_file: Option<String>,
-    /// Send the password over the network unencrypted without asking
+    /// With --insecure, send the password over the network unencrypted without asking
     #[arg(long)]
     yes: bool,
 }
@@ -44,7 +44,10 @@ pub(crate) struct WhoamiArgs {}
 
 pub(crate) async fn login(args: Args, context: &Context) -> Result<(), CliError> {
     let endpoints = context.endpoints()?;
-    if let Some(open) = endpoints.iter().find(|endpoint| !is_private(endpoint)) {
+    if let Some(open) = endpoints.iter().find(|endpoint| !endpoint.is_private()) {
+        if !context.insecure {
+            return Err(unencrypted("password", open));
+        }
         let of_context = context.context_name().map_or(String::new(), |name| format!(" of context {name}"));
         confirm_locally(&format!("send the password to {open}{of_context} unencrypted"), args.yes)?;
     }
@@ -56,7 +59,7 @@ pub(crate) async fn login(args: Args, context: &Context) -> Result<(), CliError>
     let made = client.login(&Login { user, password, expires: None }).await?;
     // The node that accepted the password names the other nodes of the cluster.
     let mut known: Vec<String> = endpoints.iter().map(|endpoint| endpoint.as_str().into()).collect();
-    let own = ddb_client::Credential::new(&made.token, Some(&endpoints));
+    let own = credential(&made.token, &endpoints, context);
     let client = client.with_login(own);
     if let Ok(status) = client.status().await {
         // A token that was received over TLS is never sent without it.
@@ -64,7 +67,7 @@ pub(crate) async fn login(args: Args, context: &Context) -> Result<(), CliError>
         let safe = |address: String| if over_tls { address.replacen("http://", "https://", 1) } else { address };
         let nodes = status.nodes.into_iter().chain(status.other_nodes);
         let members: Vec<Endpoint> = nodes.filter_map(|node| Endpoint::parse(&safe(node.address)).ok()).collect();
-        let login = ddb_client::Credential::new(&made.token, Some(&members));
+        let login = credential(&made.token, &members, context);
         let checked = context.reach_members(&client, &members).await?.with_login(login).verify_endpoints().await;
         known.extend(checked.iter().filter(|(_, result)| result.is_ok()).map(|(member, _)| member.to_string()));
     }
@@ -84,12 +87,8 @@ pub(crate) async fn login(args: Args, context: &Context) -> Result<(), CliError>
     Ok(())
 }
 
-/// Whether nobody can intercept the request.
-fn is_private(endpoint: &Endpoint) -> bool {
-    let host = without_scheme(endpoint.as_str());
-    let host = host.rsplit_once(':').map_or(host, |(host, _)| host).trim_matches(['[', ']']);
-    let is_here = host.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback());
-    endpoint.socket().is_some() || endpoint.is_tls() || is_here || host == "localhost"
+fn credential(token: &str, endpoints: &[Endpoint], context: &Context) -> Option<Credential> {
+    Credential::new(token, Some(endpoints)).map(|login| login.insecure(context.insecure))
 }
 
 pub(crate) async fn logout(context: &Context) -> Result<(), CliError> {
@@ -97,8 +96,8 @@ pub(crate) async fn logout(context: &Context) -> Result<(), CliError> {
     let Some(login) = logins::find(&endpoints) else {
         return Err(usage("there is no login for this cluster", "ddb whoami shows how you are identified"));
     };
-    let own = ddb_client::Credential::new(&login.token, Some(&endpoints));
-    let ended = context.client()?.with_login(own).logout().await;
+    let own = credential(&login.token, &endpoints, context);
+    let ended: Result<_, CliError> = async { Ok(context.client()?.with_login(own).logout().await?) }.await;
     // The login is removed here in any case; a node that cannot be reached keeps it until it expires.
     logins::save(&login.endpoints, None)?;
     if let Err(error) = ended {

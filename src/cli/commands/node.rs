@@ -19,7 +19,7 @@ ddb node list shows it with the command that adds it.
 Examples:
   ddb node list
   ddb node replace 3
-  ddb node add 4 http://db4:8080 5 http://db5:8080
+  ddb node add 4 https://db4:8080 5 https://db5:8080
   ddb node remove 5 --yes";
 
 const LIST_EXAMPLES: &str = "\
@@ -34,7 +34,7 @@ URL of a waiting node is known.
 
 Examples:
   ddb node add 4
-  ddb node add 2 http://db2:8080 3 http://db3:8080 --dry-run
+  ddb node add 2 https://db2:8080 3 https://db3:8080 --dry-run
   ddb node add 6 --replica";
 
 const REPLACE_EXAMPLES: &str = "\
@@ -43,7 +43,7 @@ its usual command line, then run this. The old disk is refused for ever.
 
 Examples:
   ddb node replace 3
-  ddb node replace 3 http://db9:8080";
+  ddb node replace 3 https://db9:8080";
 
 const REMOVE_EXAMPLES: &str = "\
 A removed node stops; its files are not touched.
@@ -201,7 +201,7 @@ fn added(words: &[String], replica: bool) -> Result<Vec<AddedNode>, CliError> {
         match (word.parse(), nodes.last_mut()) {
             (Ok(id), _) => nodes.push(AddedNode { id, address: None, member }),
             (Err(_), Some(node)) if node.address.is_none() => node.address = Some(address(word)?),
-            _ => return Err(usage(format!("\"{word}\" must follow a node id"), "ddb node add 4 http://db4:8080")),
+            _ => return Err(usage(format!("\"{word}\" must follow a node id"), "ddb node add 4 https://db4:8080")),
         }
     }
     Ok(nodes)
@@ -311,7 +311,7 @@ mod tests {
     fn each_id_may_be_followed_by_a_url() {
         let nodes = |words: &str| added(&words.split(' ').map(String::from).collect::<Vec<_>>(), false);
         let seen = |words| nodes(words).unwrap().into_iter().map(|node| (node.id, node.address)).collect::<Vec<_>>();
-        assert_eq!(seen("2 3 db3:1 4"), [(2, None), (3, Some("http://db3:1".into())), (4, None)]);
+        assert_eq!(seen("2 3 db3:1 4"), [(2, None), (3, Some("https://db3:1".into())), (4, None)]);
         for wrong in ["db3:1", "2 db2:1 db3:1", "2 db2"] {
             assert_eq!(nodes(wrong).unwrap_err().exit(), exit::USAGE, "{wrong}");
         }

@@ -2,9 +2,10 @@
 
 use std::io::Read as _;
 use std::net::{SocketAddr, UdpSocket};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::cert;
 use crate::arguments::Global;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
@@ -12,7 +13,7 @@ use crate::process::{log, runtime};
 use crate::terminal::output;
 use ddb_client::{BadEndpoint, ClientError, Endpoint};
 use ddb_config::{Config, ConfigError, NodeSettings};
-use ddb_model::{Level, without_scheme};
+use ddb_model::{Level, MAIN, without_scheme};
 use ddb_server::{Ended, ServeError, StartError, inspect, serve_with};
 
 /// The timeout for getting the name of the cluster to join.
@@ -26,6 +27,9 @@ Without a configuration the node is a cluster of one: it listens on
 http://127.0.0.1:8080 and keeps its data in ./data. ddb init writes the
 configuration of a larger cluster; DDB_NODES=URL,URL,URL does without a file.
 
+A node that listens beyond loopback needs a cluster key (ddb cert create), and
+requires logins. --insecure lifts both, for a network that is protected otherwise.
+
 The log goes to stderr. log in the configuration, or DDB_LOG, sets the level:
 info, debug, ddb=debug,warn. SIGHUP reloads the configuration.
 
@@ -34,7 +38,7 @@ Examples:
   ddb serve --id 1
   ddb serve --id 2 --config /etc/ddb/config.json --data-dir /var/lib/ddb
   ddb serve --id 1 --listen 0.0.0.0:8080
-  ddb serve --id 4 --address http://db4:8080 --join http://db1:8080";
+  ddb serve --id 4 --address https://db4:8080 --join https://db1:8080";
 
 /// Run a node of the cluster, whether it is new or restarted.
 #[derive(Debug, clap::Args)]
@@ -55,6 +59,9 @@ pub(crate) struct Args {
     /// Keep the data in DIR/node-N [default: data_dir of the configuration]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<String>,
+    /// Use DIR/cluster.key if no other key is configured; a new cluster creates it
+    #[arg(long, value_name = "DIR", env = "DDB_KEY_DIR", hide_env_values = true)]
+    key_dir: Option<PathBuf>,
     /// Stop when stdin closes, so that the node ends with the program that started it
     #[arg(long, hide = true)]
     until_stdin_closes: bool,
@@ -71,8 +78,13 @@ pub(crate) fn run(args: Args, global: &Global, context: &Context) -> Result<(), 
         let cluster = cluster_at(join, &settings.config, id.unwrap_or_default(), context)?;
         flags.push(("cluster", cluster));
     }
+    if let Some(directory) = &args.key_dir {
+        let (settings, _) = read(explicit.as_deref(), &flags, &place)?;
+        flags.extend(key_in(directory, &settings.config, global.insecure)?.map(|key| ("cluster_key", key)));
+    }
     let read = move || read(explicit.as_deref(), &flags, &place);
-    let (settings, is_alone) = read()?;
+    let (mut settings, is_alone) = read()?;
+    settings.insecure = global.insecure;
     let config = &settings.config;
     let id = args.id.map_or_else(|| own_id(config), Ok)?;
     let runtime = runtime::with_threads(config.threads).map_err(CliError::Runtime)?;
@@ -157,6 +169,23 @@ fn read(
         },
     };
     Ok((settings, false))
+}
+
+/// The cluster key in `directory`, unless the configuration has one. It is created for a new cluster, if all its nodes will
+/// see it: they share the directory, or there is only one.
+fn key_in(directory: &Path, config: &Config, insecure: bool) -> Result<Option<String>, CliError> {
+    if config.cluster_key.is_some() {
+        return Ok(None);
+    }
+    let has_data = config.nodes.iter().any(|node| config.data_dir.join(format!("node-{}", node.id)).exists());
+    let is_new = !has_data && config.join.is_none() && config.shard == MAIN;
+    let is_shared = !std::path::absolute(directory).is_ok_and(|path| path.starts_with(&config.data_dir));
+    let beside = directory.join("config.json");
+    if is_new && !insecure && (is_shared || config.nodes.len() == 1) {
+        cert::create(&beside)?;
+    }
+    let [key, _] = cert::files(&beside);
+    Ok(key.exists().then(|| key.display().to_string()))
 }
 
 /// The name of the cluster that node `id` joins: from its data directory, else from the node `join`.

@@ -15,7 +15,7 @@ cluster are shard 0. Any node answers every request.
 
 Examples:
   ddb shard list
-  ddb shard add 1 http://db4:8080
+  ddb shard add 1 https://db4:8080
   ddb shard remove 1 --yes";
 
 const LIST_EXAMPLES: &str = "\
@@ -27,7 +27,7 @@ Write the configuration of the new nodes with ddb init --shard, and start them
 first. They need the name of the cluster, and its key if it has one.
 
 Examples:
-  ddb shard add 1 http://db4:8080";
+  ddb shard add 1 https://db4:8080";
 
 const REMOVE_EXAMPLES: &str = "\
 The nodes of a removed shard stop; their files are not touched.

@@ -175,6 +175,11 @@ fn title(status: &ClusterStatus) -> String {
         let owner = user.as_ref().map_or(String::new(), |user| format!(" of user \"{}\"", escape(user)));
         title += &format!("\na transaction{owner} on node {node} has held the write lock for {seconds} s");
     }
+    let insecure = nodes.iter().chain(&status.other_nodes).filter(|node| node.insecure);
+    let insecure: Vec<String> = insecure.map(|node| node.id.to_string()).collect();
+    if !insecure.is_empty() {
+        title += &format!("\nstarted with --insecure: node {}", insecure.join(", "));
+    }
     if status.open_to_peers {
         title += &format!("\n{}", ddb_model::PEERS_OPEN);
     } else if status.open {
@@ -182,8 +187,8 @@ fn title(status: &ClusterStatus) -> String {
             "\nanyone who can reach these nodes can do everything; docs/security.md explains how to turn logins on";
     }
     match status.keyless.as_deref() {
-        None => {}
-        Some([]) => title += "\nall nodes have shown the cluster key; to refuse others: ddb auth peers on",
+        Some([]) if status.open => title += "\nall nodes have shown the cluster key",
+        None | Some([]) => {}
         Some(nodes) => {
             let nodes: Vec<String> = nodes.iter().map(ToString::to_string).collect();
             title += &format!("\nwithout the cluster key: node {}", nodes.join(", "));
@@ -275,6 +280,7 @@ mod tests {
             impairment: None,
             stalled: Vec::new(),
             keys: Vec::new(),
+            insecure: false,
             healthy: None,
             alarms: Vec::new(),
         };
@@ -353,7 +359,7 @@ mod tests {
         let open =
             "anyone who can reach these nodes can do everything; docs/security.md explains how to turn logins on";
         assert_eq!(shown(vec![2, 3]), [open, "without the cluster key: node 2, 3"]);
-        assert_eq!(shown(vec![])[1], "all nodes have shown the cluster key; to refuse others: ddb auth peers on");
+        assert_eq!(shown(vec![])[1], "all nodes have shown the cluster key");
     }
 
     #[test]

@@ -6,8 +6,10 @@ mod pager;
 pub(crate) mod password;
 mod progress;
 mod row_output;
+mod style;
 
 pub(crate) use confirm::{IMPLICIT_CLUSTER_VARIABLE, confirm_locally};
 pub(crate) use pager::{Pages, height};
 pub(crate) use progress::Progress;
 pub(crate) use row_output::{RowOutput, interrupt};
+pub(crate) use style::{painted, style};

@@ -6,7 +6,8 @@ use std::fmt;
 use std::path::Path;
 
 use ddb_model::{
-    Code, DATABASE_PREFIX, DEFAULT_DATABASE, Failure, check_database_name, parse_address, split_database_path,
+    Code, DATABASE_PREFIX, DEFAULT_DATABASE, Failure, check_database_name, is_loopback, parse_address,
+    split_database_path,
 };
 
 /// The prefix of the path of a socket.
@@ -96,6 +97,11 @@ impl Endpoint {
         self.text.starts_with("https://")
     }
 
+    /// Whether the network cannot read what is sent to it.
+    pub fn is_private(&self) -> bool {
+        self.is_tls() || self.socket().is_some() || is_loopback(self.node())
+    }
+
     /// The beginning of its node's URLs.
     pub(crate) fn origin(&self) -> &str {
         if self.socket().is_some() { "http://localhost" } else { self.node() }
@@ -176,6 +182,17 @@ mod tests {
         assert_eq!(base("a:1", Some("default")), "http://a:1");
         assert_eq!(base("unix:/db/x/ddb.sock", Some("shop")), "http://localhost/db/shop");
         assert_eq!(base("unix:/db/x/ddb.sock", None), "http://localhost");
+    }
+
+    #[test]
+    fn only_tls_loopback_and_sockets_are_private() {
+        let is_private = |text| Endpoint::parse(text).unwrap().is_private();
+        for text in ["https://db1:1", "unix:a", "127.8.0.1:1/db/a", "LocalHost:1", "[::1]:1", "[::ffff:127.0.0.1]:1"] {
+            assert!(is_private(text), "{text}");
+        }
+        for text in ["db1:1", "192.0.2.1:1", "localhost.example:1", "127.0.0.1.example:1", "[2001:db8::1]:1"] {
+            assert!(!is_private(text), "{text}");
+        }
     }
 
     #[test]

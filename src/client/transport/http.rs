@@ -31,15 +31,30 @@ pub struct Credential {
     value: HeaderValue,
     /// `None` means all.
     endpoints: Option<Arc<RwLock<Vec<Endpoint>>>>,
+    /// Whether it may cross a network without TLS.
+    insecure: bool,
 }
 
 impl Credential {
-    /// A token for these endpoints, or for all; `None` if the text is invalid in a header.
+    /// A token for these endpoints, or for all; `None` if the text is invalid in a header. It is only sent to those
+    /// that are private, unless `DDB_INSECURE` is 1.
     pub fn new(token: &str, endpoints: Option<&[Endpoint]>) -> Option<Credential> {
         let mut value = HeaderValue::try_from(format!("Bearer {token}")).ok()?;
         // Keeps the token out of logs.
         value.set_sensitive(true);
-        Some(Credential { value, endpoints: endpoints.map(|known| Arc::new(RwLock::new(known.to_vec()))) })
+        let endpoints = endpoints.map(|known| Arc::new(RwLock::new(known.to_vec())));
+        Some(Credential { value, endpoints, insecure: std::env::var("DDB_INSECURE").is_ok_and(|value| value == "1") })
+    }
+
+    /// The same token, which may or may not cross a network without TLS.
+    #[must_use]
+    pub fn insecure(self, insecure: bool) -> Credential {
+        Credential { insecure, ..self }
+    }
+
+    /// Whether a request to the endpoint would need the token, and the network could read it there.
+    pub fn would_leak_to(&self, endpoint: &Endpoint) -> bool {
+        !self.insecure && !endpoint.is_private() && self.is_for(endpoint)
     }
 
     fn is_for(&self, endpoint: &Endpoint) -> bool {
@@ -131,8 +146,12 @@ impl Http {
         }
     }
 
-    /// Checks that an endpoint was given, or belongs to the same cluster; the error is the reason.
+    /// Checks that the login can go to an endpoint, and that this was given, or belongs to the same cluster; the error is
+    /// the reason.
     pub(crate) async fn verify<'a>(&self, endpoint: &'a Endpoint, timeout: Duration) -> Result<Verified<'a>, String> {
+        if self.credential.as_ref().is_some_and(|credential| credential.would_leak_to(endpoint)) {
+            return Err("a token is only sent there over TLS; write https://".into());
+        }
         if self.pinning.is_given(endpoint) {
             return Ok(Verified { endpoint, identity: None });
         }
@@ -194,7 +213,9 @@ impl Http {
     }
 
     fn authorize(&self, request: RequestBuilder, endpoint: &Endpoint) -> RequestBuilder {
-        match self.credential.as_ref().filter(|credential| credential.is_for(endpoint)) {
+        // The members of the cluster may have joined the login's endpoints since `verify`.
+        let may_send = |credential: &&Credential| credential.is_for(endpoint) && !credential.would_leak_to(endpoint);
+        match self.credential.as_ref().filter(may_send) {
             Some(credential) => request.header(AUTHORIZATION, credential.value.clone()),
             None => request,
         }
@@ -234,6 +255,18 @@ pub fn short_socket_path(socket: &Path) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_token_is_refused_before_a_connection_that_the_network_could_read() {
+        let endpoints = [Endpoint::parse("db1.invalid:1").unwrap()];
+        let verify = async |insecure| {
+            let client = crate::Client::new(&endpoints, Duration::from_secs(1), Default::default()).unwrap();
+            let credential = Credential::new("secret", None).unwrap().insecure(insecure);
+            client.with_login(Some(credential)).verify_endpoints().await.remove(0).1
+        };
+        assert!(verify(false).await.unwrap_err().contains("over TLS"));
+        assert_eq!(verify(true).await, Ok(()));
+    }
 
     #[test]
     fn a_login_is_only_sent_to_members_that_a_node_with_the_login_has_named() {

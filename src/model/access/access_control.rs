@@ -20,7 +20,7 @@ pub(super) const DEEPEST: usize = 16;
 
 /// The warning for a cluster that requires logins, and accepts peers without the cluster key.
 pub const PEERS_OPEN: &str = "logins are required, but anyone who can reach a node can pose as a peer and do everything; \
-                              give all nodes a cluster key (docs/security.md), then run: ddb auth peers on";
+                              give all nodes a cluster key (docs/security.md), and start them without --insecure";
 
 /// The stored form of a password: Argon2id.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,5 +1,7 @@
 //! The rules for a node's address, `http://host:port` or `https://host:port`, and for the origin of a web site.
 
+use std::net::IpAddr;
+
 const BAD_PORT: &str = "its port is not a number from 1 to 65535";
 
 /// Checks an address and returns it without a trailing slash.
@@ -22,6 +24,12 @@ pub fn parse_address(text: &str) -> Result<String, &'static str> {
 /// The host and port of an address.
 pub fn without_scheme(address: &str) -> &str {
     address.split_once("://").map_or(address, |(_, rest)| rest)
+}
+
+/// Whether an address names this machine in a way that needs no lookup, so that no network carries what is sent to it.
+pub fn is_loopback(address: &str) -> bool {
+    let host = without_scheme(address).rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']']);
+    host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback())
 }
 
 /// Checks the address of a web site, `https://host` or `https://host:port`, and returns it as browsers write it.

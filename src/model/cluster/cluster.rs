@@ -122,6 +122,9 @@ pub struct NodeStatus {
     /// The cluster keys that it accepts, by the beginning of their fingerprints. It uses the first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keys: Vec<String>,
+    /// Whether it listens beyond loopback with `--insecure`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub insecure: bool,
     /// `is_healthy`, for other programs; set by the node that collects the status.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub healthy: Option<bool>,
@@ -189,6 +192,7 @@ impl NodeStatus {
             stalled: Vec::new(),
             alarms: Vec::new(),
             keys: Vec::new(),
+            insecure: false,
             healthy: None,
         }
     }

@@ -9,7 +9,7 @@ mod member;
 mod reload;
 mod upgrade;
 
-pub use address::{parse_address, parse_site, without_scheme};
+pub use address::{is_loopback, parse_address, parse_site, without_scheme};
 pub use archive::{
     ArchiveConfirmation, ArchiveSlot, ArchiveStatus, ArchiveStep, LogPosition, MAX_ARCHIVES, RestorePoint,
     ShardPosition,

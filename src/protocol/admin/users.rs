@@ -67,15 +67,11 @@ pub struct TokenBody {
 }
 
 /// The body of `PUT /v1/auth`.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuthBody {
     /// `off`, `trial` or `on`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mode: Option<String>,
-    /// `on` or `off`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub peers: Option<String>,
+    pub mode: String,
 }
 
 /// The answer to a login.

@@ -2,7 +2,7 @@
 
 use warp::reply::Response;
 
-use crate::request::{RequestContext, bad};
+use crate::request::RequestContext;
 use crate::response::reply::{at_revision, encoded, revisioned};
 use ddb_model::Failure;
 use ddb_protocol::{AuthBody, parse_mode, parse_secret};
@@ -33,15 +33,5 @@ pub(crate) async fn auth(session: &Session, request: RequestContext) -> Result<R
 /// `PUT /v1/auth`.
 pub(crate) async fn set_auth(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let body: AuthBody = parse_secret(&request.body)?;
-    let mode = body.mode.as_deref().map(parse_mode).transpose()?;
-    let peers = match body.peers.as_deref() {
-        None => None,
-        Some("on") => Some(true),
-        Some("off") => Some(false),
-        Some(_) => return Err(bad("\"peers\" must be on or off")),
-    };
-    if mode.is_none() && peers.is_none() {
-        return Err(bad("nothing to change: give \"mode\" or \"peers\""));
-    }
-    revisioned(200, &session.set_auth(mode, peers, &request.write_options()?).await?)
+    revisioned(200, &session.set_auth(parse_mode(&body.mode)?, &request.write_options()?).await?)
 }

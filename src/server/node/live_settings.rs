@@ -84,7 +84,7 @@ impl LiveSettings {
         };
         let bad = |why: String| Failure::new(Code::BadRequest, format!("{why}; nothing was changed"));
         let reader = self.reader.as_ref().ok_or_else(|| bad("this node has no configuration to read".into()))?;
-        let NodeSettings { config: new, idle_lock_ms, named_idle_lock_ms } = reader().map_err(bad)?;
+        let NodeSettings { config: new, idle_lock_ms, named_idle_lock_ms, .. } = reader().map_err(bad)?;
         self.group.list_nodes(&new);
         let (now, mut changed, restart) = config.reloaded(new);
         let before = self.service.replace_idle_lock_ms(idle_lock_ms, named_idle_lock_ms);

@@ -20,7 +20,7 @@ use ddb_config::{Config, NodeSettings};
 use ddb_model::without_scheme;
 use ddb_replication::{DirectoryError, Group, StartError};
 use ddb_service::Service;
-use ddb_world::{Listener as _, spawn_blocking};
+use ddb_world::{Exposure, Listener as _, World, spawn_blocking};
 
 /// Why a node does not run.
 #[derive(Debug, thiserror::Error)]
@@ -28,6 +28,9 @@ pub enum ServeError {
     /// The configuration is not valid, and nothing was started.
     #[error("{0}")]
     Config(String),
+    /// Other machines could reach the node at this address, and it has no cluster key.
+    #[error("other machines can reach {0}, so this node needs a cluster key")]
+    NoKey(SocketAddr),
     /// The node could not start.
     #[error(transparent)]
     Start(#[from] StartError),
@@ -50,6 +53,7 @@ impl ServeError {
     pub fn is_config(&self) -> bool {
         match self {
             ServeError::Config(_)
+            | ServeError::NoKey(_)
             | ServeError::Removed(_)
             | ServeError::Start(StartError::Directory(
                 DirectoryError::Foreign { .. } | DirectoryError::Copy { .. } | DirectoryError::ShardCopy(..),
@@ -103,7 +107,7 @@ pub fn serve_with(
 }
 
 async fn run_node(
-    NodeSettings { config, idle_lock_ms, named_idle_lock_ms }: NodeSettings,
+    NodeSettings { config, idle_lock_ms, named_idle_lock_ms, insecure }: NodeSettings,
     id: u64,
     listen: Option<String>,
     reader: SettingsReader,
@@ -115,6 +119,7 @@ async fn run_node(
     memory_limit::init(&config);
     let listeners = bind(&address).await?;
     let bound = listeners[0].local_addr().map_err(unbound)?;
+    let exposure = exposure(&config, (bound, listeners.is_loopback()), insecure)?;
     let mut terminate = signal(SignalKind::terminate()).map_err(unbound)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(unbound)?;
     let mut hangup = signal(SignalKind::hangup()).map_err(unbound)?;
@@ -123,7 +128,7 @@ async fn run_node(
     let limits = crate::connection::files::fit(memory_limit::limits(config.max_connections));
     let directory = config.data_dir.join(format!("node-{id}"));
     let security = TlsFiles::load(&config, id, bound.ip())?;
-    let group = Group::start_in(security.world(), config, id).await?;
+    let group = Group::start_in(World { exposure, ..security.world() }, config, id).await?;
     let service = Service::start(group.clone(), limits.answers);
     service.replace_idle_lock_ms(idle_lock_ms, named_idle_lock_ms);
     let live = LiveSettings::new(&group, service, listeners.is_loopback(), limits.connections, Some(reader));
@@ -134,7 +139,7 @@ async fn run_node(
     };
     let (close, closed) = oneshot::channel::<()>();
     let mut serving = tokio::spawn(run_by(live.clone(), listeners, group.clone(), limits, closed));
-    let keeping = ddb_world::spawn(security.watch_files(group.clone(), live.is_loopback()));
+    let keeping = ddb_world::spawn(security.watch_files(group.clone()));
     ddb_world::spawn(memory_limit::monitor(group.clone()));
     on_ready(bound);
     notify("READY=1");
@@ -179,6 +184,20 @@ async fn run_node(
     // Nobody is there any more who would answer.
     let _ = std::fs::remove_file(directory.join(local_socket::LOCAL_SOCKET));
     ended
+}
+
+/// Who can reach a node that listens on `bound`. Beyond loopback it needs a cluster key, unless it is `insecure`.
+fn exposure(config: &Config, (bound, is_loopback): (SocketAddr, bool), insecure: bool) -> Result<Exposure, ServeError> {
+    if is_loopback {
+        Ok(Exposure::Loopback)
+    } else if insecure {
+        tracing::warn!("--insecure: other machines can reach this node, and it does not insist on a key and logins");
+        Ok(Exposure::Insecure)
+    } else if config.cluster_key.is_some() {
+        Ok(Exposure::Secured)
+    } else {
+        Err(ServeError::NoKey(bound))
+    }
 }
 
 fn announce_stop(drain: std::time::Duration) {

@@ -20,9 +20,6 @@ use ddb_world::{Network, Tcp, World, spawn_blocking};
 /// How often the files are checked for changes.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// After how many checks the warning about an open node is repeated: an hour.
-const CHECKS_PER_REMINDER: u32 = 720;
-
 /// The TLS settings of a node.
 pub(super) struct TlsFiles {
     pub(super) acceptor: Option<Arc<Acceptor>>,
@@ -164,12 +161,12 @@ impl TlsFiles {
         }
     }
 
-    /// Reloads the files when they change, and logs reminders about logins.
-    pub(super) async fn watch_files(mut self, group: Group, is_loopback: bool) {
+    /// Reloads the files when they change, and tells how to create the first user.
+    pub(super) async fn watch_files(mut self, group: Group) {
         let mut looks = interval(CHECK_INTERVAL);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut told, mut complaint) = (false, None);
-        for look in 0_u32.. {
+        loop {
             looks.tick().await;
             if let Some(network) = &self.network {
                 network.require(group.peers_need_key());
@@ -186,14 +183,6 @@ impl TlsFiles {
             if is_closed && !told && group.has_vote() && group.access().users.is_empty() {
                 told = true;
                 tracing::info!("nobody can log in yet: ddb --local user create YOUR-NAME admin");
-            }
-            let reminds = !is_loopback && look.is_multiple_of(CHECKS_PER_REMINDER);
-            if reminds && is_closed && !group.peers_need_key() {
-                tracing::warn!("{}", ddb_model::PEERS_OPEN);
-            } else if reminds && !is_closed {
-                tracing::warn!(
-                    "anyone who can reach this node can do everything; docs/security.md explains how to turn logins on"
-                );
             }
         }
     }

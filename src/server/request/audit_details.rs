@@ -22,7 +22,6 @@ struct Body {
     revoke: Vec<String>,
     password: Option<IgnoredAny>,
     mode: Option<String>,
-    peers: Option<String>,
     revision: Option<u64>,
     operations: Vec<BTreeMap<String, Body>>,
     add: Vec<Body>,
@@ -62,7 +61,6 @@ pub(crate) fn audit_details(route: &Route, query: &str, body: &[u8], user: Optio
     body.tables.iter().for_each(|table| add("table", Some(table)));
     add("new", body.password.map(|_| "password"));
     add("logins", body.mode.as_deref());
-    add("peers", body.peers.as_deref());
     let mut add_number = |label: &str, number: Option<u64>| add(label, number.map(|it| it.to_string()).as_deref());
     for (label, nodes) in [("add node", &body.add), ("replace node", &body.replace), ("set node", &body.set)] {
         nodes.iter().for_each(|node| add_number(label, node.id));

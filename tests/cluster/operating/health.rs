@@ -184,19 +184,18 @@ async fn a_member_that_forms_a_new_cluster_of_one_serves_nothing_and_rejoins() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn a_missing_key_raises_an_alarm_and_ends_a_restarted_node() {
-    let mut cluster = cluster_with_a_row().await;
+    let mut cluster = Cluster::prepare(3, json!({}));
     say(&cluster, "cert create", 0);
-    say(&cluster, "cert create --config new/config.json", 0);
-    cluster.ids().into_iter().for_each(|id| cluster.kill(id));
     cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
-    eventually("all have shown the key", async || cluster.ddb(&["auth", "peers", "on"]).ok().ok()).await;
+    cluster.type_in("--local auth off --yes --timeout 30s", 0);
+    cluster.type_in("table create t id", 0);
+    cluster.type_in("insert t 1", 0);
     cluster.verify().await;
     let (key, away) = (cluster.path().join("cluster.key"), cluster.path().join("away"));
     fs::rename(&key, &away).unwrap();
     await_alarm(&cluster, 1, ("key_unusable", 3), "cluster.key").await;
     cluster.terminate(3);
     cluster.spawn(3);
-    cluster.type_in("auth peers off", 0);
     assert_eq!(exit_code(&mut cluster, 3).await, Some(2));
     assert!(cluster.log(3).contains("this node needs the cluster key: copy cluster.key"));
     fs::rename(&away, &key).unwrap();

@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 
 use super::logins::{PASSWORD, ask, closed, saved_token, say, token};
-use crate::harness::{Cluster, ddb, eventually, free_addresses};
+use crate::harness::{ddb, eventually};
 use crate::raw;
 
 /// The last line of a feed, which must end.
@@ -232,27 +232,4 @@ async fn sql_asks_for_the_right_that_a_statement_needs() {
         let refused = sql(&statement.replace('_', table)).await.expect(403).json;
         assert_eq!(refused["error"]["message"], format!("user \"collector\" lacks schema:{table}"), "{statement}");
     }
-}
-
-#[tokio::test]
-async fn logins_without_a_cluster_key_are_warned_about() {
-    // The node listens on all addresses, which is what the warning is about; it is only reached by its own.
-    let address = free_addresses("0.0.0.0", 1).remove(0);
-    let mut cluster = Cluster::at(vec![address], json!({}));
-    cluster.spawn(1);
-    cluster.leader().await;
-    std::fs::write(cluster.path().join("password"), PASSWORD).unwrap();
-    say(&cluster, "user create sara admin --password-file password", 0);
-    let login = cluster.post(1, "/v1/login", json!({"user": "sara", "password": PASSWORD})).await.expect(200).json;
-    let sara = login["token"].as_str().unwrap();
-    std::fs::write(cluster.path().join("sara"), sara).unwrap();
-    let on = ask(&cluster, 1, sara, ("PUT", "/v1/auth"), Some(json!({"mode": "on"}))).await.expect(200).json;
-    assert!(on["warnings"][0].as_str().unwrap().ends_with("ddb auth peers on"), "{on}");
-    assert!(say(&cluster, "status --token-file sara", 0).contains("can pose as a peer"));
-    let doctor = cluster.ddb(&["doctor", "--token-file", "sara"]).output().unwrap();
-    let report = String::from_utf8_lossy(&doctor.stdout);
-    assert!(report.lines().any(|line| line.contains("WARN") && line.contains("pose as a peer")), "{report}");
-    cluster.terminate(1);
-    cluster.spawn(1);
-    cluster.says(1, "can pose as a peer").await;
 }

@@ -3,6 +3,7 @@
 mod access;
 mod audit;
 mod dumps;
+mod exposure;
 mod logins;
 mod tls;
 mod tokens;

@@ -74,7 +74,6 @@ async fn a_key_is_brought_to_a_running_cluster_node_by_node() {
     cluster.type_in("table create t id n:int", 0);
     let said = say(&cluster, &format!("get t 1 -e {}", secure(&cluster)), 3);
     assert!(said.contains("it does not speak TLS\n") && said.contains("hint: write http://"), "{said}");
-    assert!(say(&cluster, "auth peers on", 5).contains("has not shown the cluster key"));
     say(&cluster, "cert create", 0);
     for node in [2, 3, 1] {
         cluster.terminate(node);
@@ -84,8 +83,7 @@ async fn a_key_is_brought_to_a_running_cluster_node_by_node() {
         cluster.leader().await;
     }
     eventually("all nodes have shown the key", async || {
-        let args = ["auth", "peers", "on", "-q"];
-        cluster.ddb(&args).output().unwrap().status.success().then_some(())
+        (cluster.get(1, "/v1/status").await.json["keyless"] == json!([])).then_some(())
     })
     .await;
     // Logins are still off, and the port accepts both protocols.
@@ -105,7 +103,7 @@ async fn a_key_is_brought_to_a_running_cluster_node_by_node() {
     let addresses: Vec<&str> =
         status["nodes"].as_array().unwrap().iter().filter_map(|n| n["address"].as_str()).collect();
     assert_eq!(addresses.join(","), cluster.endpoints());
-    assert_eq!((&status["open"], &status["keyless"]), (&Value::Null, &Value::Null));
+    assert_eq!(status["open"], Value::Null);
     cluster.verify().await;
 }
 
@@ -117,7 +115,6 @@ async fn a_node_with_rows_gets_a_key_and_then_tls() {
     cluster.terminate(1);
     cluster.spawn(1);
     cluster.leader().await;
-    eventually("the node has shown the key", async || cluster.ddb(&["auth", "peers", "on"]).ok().ok()).await;
     cluster.use_tls();
     cluster.terminate(1);
     cluster.spawn(1);
@@ -132,7 +129,6 @@ async fn a_running_cluster_without_tables_stays_open_when_it_gets_a_key() {
     cluster.terminate(1);
     cluster.spawn(1);
     cluster.leader().await;
-    assert!(say(&cluster, "status", 0).contains("to refuse others: ddb auth peers on"));
     cluster.type_in("table create t id n:int", 0);
     let state: Value = serde_json::from_str(&say(&cluster, "auth status -o json", 0)).unwrap();
     assert_eq!((&state["mode"], &state["peers"]), (&json!("off"), &json!("off")));

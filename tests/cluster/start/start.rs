@@ -96,7 +96,7 @@ fn commands_look_at_the_file_of_the_machine_before_its_port() {
 error: no endpoint could be reached; nothing was sent
   http://127.0.0.1:8080: connection refused
 hint: is a node running there? ddb serve starts one; others are named by -e http://host:port, DDB_ENDPOINTS, \
-                  ./config.json or /etc/ddb/config.json, in this order
+                  ./config.json, ddb context use NAME or /etc/ddb/config.json, in this order
 exit 3
 there is no ./config.json and no /etc/ddb/config.json: only the options are shown
 SKIP  quorum          no node is given: use -e, DDB_ENDPOINTS or a configuration

@@ -67,6 +67,8 @@ pub(crate) fn enter() -> Option<bool> {
         .arg(own)
         .args(["--include-ignored", "--nocapture", "--exact", test])
         .env(INSIDE, "1")
+        // The nodes listen on a bridge that nobody else can reach, and their clients have no logins.
+        .env("DDB_INSECURE", "1")
         .status();
     Some(status.expect("runs again in namespaces").success())
 }

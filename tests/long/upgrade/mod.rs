@@ -10,6 +10,7 @@ mod bulk_writes;
 mod changeover;
 mod commands;
 mod databases;
+mod exposed;
 mod finish;
 mod lost_writes;
 mod mixture;

@@ -202,7 +202,7 @@ fn logins(answered: &[&Asked]) -> Finding {
         Some(status) if status.open_to_peers => Finding::warn(
             name,
             format!("logins are required, but anyone who can reach node {} can pose as a peer", status.node),
-            "give all nodes a cluster key (docs/security.md), then run: ddb auth peers on",
+            "give all nodes a cluster key (docs/security.md), and start them without --insecure",
         ),
         Some(status) => Finding::warn(
             name,

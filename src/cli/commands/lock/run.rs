@@ -100,6 +100,7 @@ async fn run_command(
 ) -> Result<ExitStatus, CliError> {
     let mut command = Command::new(&args.command[0]);
     command.args(&args.command[1..]).env("DDB_LOCK_REVISION", lease.revision.to_string());
+    context.pass_insecure(&mut command);
     if context.has_cluster_option() || context.cluster.database()?.is_some() {
         context.pass_cluster(&mut command, &lock.endpoints());
         command.envs((!context.is_confirmed(true)).then_some((IMPLICIT_CLUSTER_VARIABLE, "1")));

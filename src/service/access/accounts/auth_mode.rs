@@ -7,7 +7,7 @@ use crate::request::{RequestOptions, Revisioned};
 use crate::session::Session;
 use ddb_model::{AccessControl, AccessStep, AuthMode, Code, Failure, Need, PEERS_OPEN, Write};
 use ddb_protocol::{AuthInfo, PlainInfo, RefusalInfo, mode_name, moment};
-use ddb_world::Origin;
+use ddb_world::{Exposure, Origin};
 
 impl Session {
     #[doc(hidden)]
@@ -18,31 +18,31 @@ impl Session {
         Ok(Revisioned { value: self.auth_info(view.access()), revision: view.revision() })
     }
 
-    /// Sets whether clients need a login, and whether peers need the cluster key.
+    /// Sets whether clients need a login.
     #[doc(hidden)]
     #[crate::boxed]
     pub async fn set_auth(
         &self,
-        mode: Option<AuthMode>,
-        peers: Option<bool>,
+        mode: AuthMode,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<AuthInfo>, Failure> {
-        let keyless = if peers == Some(true) { self.group().without_key() } else { Vec::new() };
-        if let Some(node) = keyless.first() {
-            let message = format!("node {node} has not shown the cluster key; nothing was changed");
-            return Err(
-                Failure::new(Code::NodeUnfit, message).hint("copy cluster.key to its machine, and restart the node")
-            );
+        let exposure = self.group().exposure();
+        if mode != AuthMode::On && exposure == Exposure::Secured {
+            let node = self.group().id();
+            let message =
+                format!("node {node} requires logins, because other machines can reach it; nothing was changed");
+            return Err(Failure::new(Code::ConditionFailed, message)
+                .hint("if the network is protected otherwise, start all nodes with --insecure"));
         }
-        if mode == Some(AuthMode::On) {
+        if mode == AuthMode::On {
             self.prevent_lockout(options.deadline).await?;
         }
-        let revision = self.write(Write::Access(AccessStep::Switch { mode, peers }), options).await?.revision;
-        if mode.is_some() {
-            self.service.auth.shared.refusals.clear();
-        }
+        let switch = AccessStep::Switch { mode: Some(mode), peers: None };
+        let revision = self.write(Write::Access(switch), options).await?.revision;
+        self.service.auth.shared.refusals.clear();
         let access = self.access_after(revision, options.deadline).await?;
-        let warnings = (access.is_on() && !access.switch.peers).then(|| PEERS_OPEN.into()).into_iter().collect();
+        let is_open_to_peers = access.is_on() && exposure == Exposure::Insecure && !access.switch.peers;
+        let warnings = is_open_to_peers.then(|| PEERS_OPEN.into()).into_iter().collect();
         Ok(Revisioned { value: AuthInfo { warnings, ..self.auth_info(&access) }, revision })
     }
 
@@ -73,9 +73,10 @@ impl Session {
             count: count.times,
             last: last(count),
         };
+        let is_secured = self.group().exposure() == Exposure::Secured;
         AuthInfo {
-            mode: mode_name(access.switch.mode.unwrap_or_default()).into(),
-            peers: if access.switch.peers { "on" } else { "off" }.into(),
+            mode: mode_name(if is_secured { AuthMode::On } else { access.switch.mode.unwrap_or_default() }).into(),
+            peers: if is_secured || access.switch.peers { "on" } else { "off" }.into(),
             admins: access.admins().map(String::from).collect(),
             refusals: self.service.auth.shared.refusals.all().into_iter().map(refusal).collect(),
             plain: self.service.auth.shared.plaintext.all().into_iter().map(plain).collect(),

@@ -8,7 +8,7 @@ use super::credentials::Credentials;
 use crate::observe::{Access, Operation};
 use ddb_model::{AccessControl, Actor, AuthMode, Code, Failure, Lacks, Need, Reason, Refusal, Requester, Write};
 use ddb_secrets::digest_of;
-use ddb_world::Origin;
+use ddb_world::{Exposure, Origin};
 
 impl Authenticator {
     /// The sender of an operation, if it is admitted without hashing a password or asking the quorum. This is the common
@@ -31,7 +31,7 @@ impl Authenticator {
             (AuthMode::Off, Credentials::Token(token)) => Actor::Token(digest_of(token)),
             (AuthMode::Off, _) => Actor::Anonymous,
             (AuthMode::On, Credentials::Token(token)) => {
-                let access = self.group.access();
+                let access = Some(self.group.access()).filter(|access| access.is_on())?;
                 let actor = self.token_owner(&access, digest_of(token))?.ok()?;
                 operation.need().map_or(Ok(()), |need| access.check(&actor, need)).ok()?;
                 actor
@@ -69,6 +69,9 @@ impl Authenticator {
         };
         if mode != AuthMode::Off {
             self.check(requester, operation.need()).await?;
+        }
+        if self.group.exposure() == Exposure::Secured && !self.group.access().is_on() {
+            self.turn_logins_on().await?;
         }
         Ok(())
     }

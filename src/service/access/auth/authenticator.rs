@@ -12,11 +12,12 @@ use super::local_logins::LocalLogins;
 use super::passwords::Passwords;
 use super::tally::Tally;
 use ddb_model::{
-    AccessControl, Actor, Code, Failure, MAIN, Reason, Refusal, Requester, Right, Token, TokenDigest, utc,
+    AccessControl, AccessStep, Actor, AuthMode, Code, Failure, MAIN, Reason, Refusal, Requester, Right, Token,
+    TokenDigest, Write, WriteOutcome, utc,
 };
 use ddb_replication::{Group, ReadWant};
 use ddb_secrets::{digest_of, is_mistyped};
-use ddb_shards::Shards;
+use ddb_shards::{Propose, Shards};
 use ddb_world::Origin;
 
 /// How many requests may ask the quorum about unknown tokens at the same time.
@@ -133,6 +134,31 @@ impl Authenticator {
         }
         let view = self.group.read(&Requester::trusted(), ReadWant::default(), Instant::now() + LOGIN_TIMEOUT).await?;
         Ok(view.access().clone())
+    }
+
+    /// Turns logins on in the whole cluster, before a secured node serves a client who has logged in. The node refuses
+    /// all others by itself, but views and apply limit a user to their rights only by the stored setting.
+    ///
+    /// It waits for that client, so that a node which was started without `--insecure` by mistake locks nobody out of
+    /// the other nodes.
+    pub(super) async fn turn_logins_on(&self) -> Result<(), Failure> {
+        if self.confirmed_access().await?.is_on() {
+            return Ok(());
+        }
+        let deadline = Instant::now() + LOGIN_TIMEOUT;
+        let write = Write::Access(AccessStep::Switch { mode: Some(AuthMode::On), peers: None });
+        let answer = match self.shards.local() {
+            None => self.group.propose(&Actor::Trusted, write, None, deadline).await,
+            Some(own) if own.id == MAIN => self.shards.write(&Actor::Trusted, &write, None, deadline).await,
+            Some(_) => self.shards.call(MAIN, &Propose { actor: Actor::Trusted, write, key: None }, deadline).await,
+        };
+        // Whatever became of this write, the client's request has not begun.
+        answer.map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure })?;
+        tracing::warn!("logins are now required on all nodes, because other machines can reach this one");
+        if self.confirmed_access().await?.is_on() {
+            return Ok(());
+        }
+        Err(Failure::new(Code::Overloaded, "logins are being turned on; nothing was done"))
     }
 }
 
