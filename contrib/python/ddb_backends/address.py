@@ -1,7 +1,9 @@
 """The addresses of nodes, whose paths may name a database: `https://db1:8080/db/shop/`."""
 
+import os
 import re
 from contextlib import suppress
+from ipaddress import ip_address
 
 from turso_serverless.session import normalize_url
 from urllib3.util import Url, parse_url
@@ -31,3 +33,21 @@ def parse_addresses(addresses: str) -> list[Url]:
     if len({database_name(url.path) for url in urls}) > 1:
         raise ValueError("the addresses must all name the same database, or all name none")
     return urls
+
+
+def _is_private(url: Url) -> bool:
+    if url.scheme == "https" or url.host == "localhost":
+        return True
+    with suppress(ValueError):
+        return ip_address(str(url.host).strip("[]")).is_loopback
+    return False
+
+
+def check_private(addresses: str) -> None:
+    """Refuses addresses at which the network could read a token, unless `DDB_INSECURE` is 1."""
+    exposed = [url for url in parse_addresses(addresses) if not _is_private(url)]
+    if exposed and os.getenv("DDB_INSECURE") != "1":
+        raise ValueError(
+            f"the token would travel to {exposed[0]} unencrypted; use https://, or secure=true in SQLAlchemy's URL. "
+            "If the network is protected otherwise, set DDB_INSECURE=1"
+        )

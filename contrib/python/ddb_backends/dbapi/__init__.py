@@ -23,6 +23,7 @@ from sqlite3 import (
     register_converter,
 )
 
+from ..address import check_private
 from ..pool import shared_pool
 from ..session import PooledSession
 from .connection import LEGACY_TRANSACTION_CONTROL, Connection
@@ -98,6 +99,8 @@ def connect(
     only statements that call the function fail. The other parameters are those of `sqlite3.connect`, of which
     `check_same_thread`, `cached_statements` and `uri` have no effect.
     """
+    if auth_token:
+        check_private(url)
     pool = shared_pool(url, os.path.abspath(ca_file) if ca_file else None, node_timeout)
     return factory(
         PooledSession(pool, auth_token),

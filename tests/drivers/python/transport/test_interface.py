@@ -134,3 +134,16 @@ def test_token_cannot_add_a_header(connect):
     with pytest.raises(ValueError, match="Authorization") as error:
         connect(auth_token="secret\r\nHost: other").execute("SELECT 1")
     assert "secret" not in str(error.value)
+
+
+def test_token_leaves_the_machine_only_over_tls(monkeypatch):
+    monkeypatch.delenv("DDB_INSECURE", raising=False)
+    for url in ("http://db1.invalid:8080", "http://127.0.0.1:1,http://localhost.invalid:1"):
+        with pytest.raises(ValueError, match="the token would travel to .* unencrypted"):
+            dbapi.connect(url, auth_token="secret")
+    # A connection sends nothing before its first statement.
+    for url in ("https://db1.invalid:8080", "http://localhost:1", "http://127.0.0.2:1", "http://[::1]:1"):
+        dbapi.connect(url, auth_token="secret").close()
+    dbapi.connect("http://db1.invalid:8080").close()
+    monkeypatch.setenv("DDB_INSECURE", "1")
+    dbapi.connect("http://db1.invalid:8080", auth_token="secret").close()
