@@ -1,4 +1,5 @@
-# Three nodes behind http://127.0.0.1:8080. They have no logins, so the port is published on loopback only.
+# Three nodes with a cluster key and logins, behind port 8080 of this machine. It takes both https:// and http://, so it is
+# published on loopback only.
 x-node: &node
   image: ${DDB_IMAGE:-ddb}
   # The image comes from `make image`; one of that name in a registry would be somebody else's.
@@ -13,12 +14,16 @@ x-node: &node
 
 x-environment: &environment
   DDB_NODES: http://ddb1:8080,http://ddb2:8080,http://ddb3:8080
+  # The first node that starts creates the key in the volume that they share.
+  DDB_KEY_DIR: /etc/ddb
   # Time for the proxy to notice that a node is stopping.
   DDB_DRAIN_MS: "2000"
   # A named database needs neither of these: see docs/databases.md. An empty value means the default.
   # podman-compose 1.0 does not expand a variable with an empty default after ":-".
   DDB_DEFAULT_SQLITE_TYPES: ${DDB_DEFAULT_SQLITE_TYPES}
   DDB_IDLE_LOCK_MS: ${DDB_IDLE_LOCK_MS}
+  # 1 does without the key and logins.
+  DDB_INSECURE: ${DDB_INSECURE}
 
 services:
   ddb1:
@@ -26,19 +31,19 @@ services:
     environment:
       <<: *environment
       DDB_NODE_ID: "1"
-    volumes: ["data1:/var/lib/ddb"]
+    volumes: ["data1:/var/lib/ddb", "keys:/etc/ddb"]
   ddb2:
     <<: *node
     environment:
       <<: *environment
       DDB_NODE_ID: "2"
-    volumes: ["data2:/var/lib/ddb"]
+    volumes: ["data2:/var/lib/ddb", "keys:/etc/ddb"]
   ddb3:
     <<: *node
     environment:
       <<: *environment
       DDB_NODE_ID: "3"
-    volumes: ["data3:/var/lib/ddb"]
+    volumes: ["data3:/var/lib/ddb", "keys:/etc/ddb"]
   proxy:
     image: ${HAPROXY_IMAGE:-haproxy:lts}
     restart: unless-stopped
@@ -49,3 +54,4 @@ volumes:
   data1:
   data2:
   data3:
+  keys:

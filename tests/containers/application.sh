@@ -44,7 +44,7 @@ run_application() {
 
 # The Compose file, with little memory and small disks.
 application() {
-    local -x DDB_ENDPOINTS=http://127.0.0.1:8080 DDB_MEMORY_LIMIT=256m
+    local -x DDB_ENDPOINTS=http://127.0.0.1:8080 DDB_MEMORY_LIMIT=256m DDB_TOKEN
     local id disks=()
     podman volume prune --force
     for id in 1 2 3; do
@@ -54,6 +54,7 @@ application() {
     done
     compose up -d
     pin_bridge_address test_default
+    DDB_TOKEN=$(admin_token test_ddb1_1)
     ddb wait --for nodes=all --for leader
     manual_config | sed 's/ ssl ca-file cluster.crt//' > manual.cfg
     start_manual_proxy
@@ -77,9 +78,7 @@ all_faults() {
             -e DDB_DRAIN_MS=10000 -e DDB_NODES=https://ddb1:8080,https://ddb2:8080,https://ddb3:8080 ddb
     done
     pin_bridge_address fixed
-    inside test_ddb1_1 wait --for nodes=all --for leader
-    inside test_ddb1_1 user create operator admin --no-password
-    DDB_TOKEN=$(inside test_ddb1_1 token create test admin --user operator)
+    DDB_TOKEN=$(admin_token test_ddb1_1)
     compose_config_with_tls > compose.cfg
     podman run -d --name test_proxy_1 --network fixed -p 127.0.0.1:8080:8080 -v "$DDB_CA:/cluster.crt:ro" \
         -v ./compose.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro proxy

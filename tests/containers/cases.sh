@@ -6,12 +6,16 @@ export DDB_TIMEOUT=60s
 healthy() { eventually podman healthcheck run "$1"; }
 unhealthy() { ! podman healthcheck run "$1"; }
 
+requires_login() { [ "$(curl -s -o /dev/null -w '%{http_code}' "$DDB_ENDPOINTS/v1/backup")" = 401 ]; }
+
 single_node() {
-    local -x DDB_ENDPOINTS=http://127.0.0.1:8081
+    local -x DDB_ENDPOINTS=http://127.0.0.1:8081 DDB_TOKEN
     local start=(podman run -d --name single -p 127.0.0.1:8081:8080 -v single:/var/lib/ddb ddb)
     "${start[@]}"
     healthy single
     [ "$(stat -c %u "$(podman volume inspect single --format '{{.Mountpoint}}')/node-1")" = 65532 ]
+    requires_login
+    DDB_TOKEN=$(admin_token single)
     ddb table create t id:int
     ddb insert t 1
     podman stop --time 60 single
@@ -19,14 +23,15 @@ single_node() {
     podman rm single
     "${start[@]}"
     healthy single
-    podman exec single ddb get t 1
+    podman cp single:/var/lib/ddb/cluster.crt single.crt
+    ddb -e https://127.0.0.1:8081 --ca single.crt get t 1
     podman run -d --name any-user --user 12345:0 --read-only ddb
     healthy any-user
 }
 
 # Names resolve from /etc/hosts and by DNS, and modules in nsswitch.conf are not loaded.
 static_lookups() {
-    podman run -d --name server --network test --network-alias by-dns ddb
+    podman run -d --name server --network test --network-alias by-dns -e DDB_INSECURE=1 ddb
     healthy server
     local address
     address=$(podman inspect server --format '{{.NetworkSettings.Networks.test.IPAddress}}')
@@ -61,7 +66,7 @@ kill_leader() {
     podman rm --force --time 0 "test_ddb${leader}_1"
     writes_continue
 }
-leader_id() { curl -fsS "$DDB_ENDPOINTS/v1/status" | jq -e '.leader.id | numbers'; }
+leader_id() { curl -fsS --oauth2-bearer "$DDB_TOKEN" "$DDB_ENDPOINTS/v1/status" | jq -e '.leader.id | numbers'; }
 
 rejoins() {
     healthy "test_ddb$1_1"
@@ -70,11 +75,15 @@ rejoins() {
 }
 
 compose_cluster() {
-    local -x DDB_ENDPOINTS=http://127.0.0.1:8080
+    local -x DDB_ENDPOINTS=http://127.0.0.1:8080 DDB_TOKEN
     local leader writer
     compose up -d
     pin_bridge_address test_default
-    ddb wait --for nodes=all --for leader
+    DDB_TOKEN=$(admin_token test_ddb1_1)
+    eventually requires_login
+    # As the archiver does it.
+    podman run --rm --network test_default --user 65533:65533 -v test_keys:/etc/ddb:ro -e DDB_TOKEN ddb \
+        -e https://ddb2:8080 --ca /etc/ddb/cluster.crt status
     ddb table create t id:int
     touch acknowledged
     write_rows &

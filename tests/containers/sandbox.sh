@@ -65,6 +65,13 @@ eventually() {
 }
 
 inside() { podman exec -i -e DDB_TIMEOUT "$1" ddb --local "${@:2}"; }
+# Prints the token of a new admin of the cluster in container $1.
+admin_token() {
+    inside "$1" wait --for nodes=all --for leader >&2
+    inside "$1" user create operator admin --no-password >&2
+    inside "$1" token create test admin --user operator
+}
+
 remove_containers() { podman rm --all --force --time 0; }
 
 # A bridge takes the lowest MAC address of its ports. If that changes, containers lose DNS until their ARP entry expires.
