@@ -1,24 +1,22 @@
 //! Chooses the cluster of a command. The first of these counts: an option, a variable, the configuration of the
-//! directory, on a terminal the context of `ddb context use`, the configuration of the machine, a local node, and on a
-//! terminal the last login.
+//! directory, on a terminal the context of `ddb context use`, the configuration of the machine, and a local node.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::io::{IsTerminal as _, stderr};
-use std::net::TcpStream;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
 use super::choose_database::DatabaseChoice;
 use super::saved_contexts::{SavedContext, SavedContexts};
-use super::{local_socket, logins, suggestions};
+use super::{local_socket, suggestions};
 use crate::arguments::{Explicit, Global};
 use crate::error::{CliError, usage};
 use crate::print::escape;
 use crate::terminal::output;
 use ddb_client::Endpoint;
-use ddb_config::{Config, ConfigError, LOCAL};
-use ddb_model::{DEFAULT_DATABASE, shell_word, without_scheme};
+use ddb_config::{Config, ConfigError};
+use ddb_model::{DEFAULT_DATABASE, shell_word};
 
 /// The endpoint that a failed `ddb demo --detach` prints. Older releases and HTTP clients refuse its scheme too.
 pub(crate) const FAILED_DEMO: &str = "demo-failed://";
@@ -41,9 +39,8 @@ pub(crate) struct ClusterChoice {
     has_empty_endpoints: bool,
     /// Whether a person sees what the command says.
     is_on_terminal: bool,
-    /// These are decided once, so that a change goes where its confirmation said, whatever happens in between.
+    /// This is decided once, so that a change goes where its confirmation said, whatever happens in between.
     context: OnceCell<Option<SavedContext>>,
-    last_login: OnceCell<Option<Vec<String>>>,
 }
 
 impl ClusterChoice {
@@ -63,7 +60,6 @@ impl ClusterChoice {
             has_empty_endpoints: global.explicit.endpoints && !explicit.endpoints,
             is_on_terminal: global.is_completing || stderr().is_terminal(),
             context: OnceCell::new(),
-            last_login: OnceCell::new(),
         };
         // A usage error may have a hint before the cluster is chosen.
         choice.name_in_hints(choice.given_database());
@@ -72,12 +68,11 @@ impl ClusterChoice {
 
     /// The addresses as they were written, which may name a database.
     fn addresses(&self) -> Result<Vec<Endpoint>, CliError> {
-        Ok(match (self.context()?, self.last_login()) {
-            (Some(context), _) => parse_endpoints(&context.endpoints)?,
-            _ if self.is_local() => vec![local_socket::socket(self.config.as_deref())?],
-            (_, Some(addresses)) => parse_endpoints(addresses)?,
-            _ if self.given.is_empty() => parse_endpoints(&self.configured()?)?,
-            _ => parse_endpoints(&self.given)?,
+        Ok(match self.context()? {
+            Some(context) => parse_endpoints(&context.endpoints)?,
+            None if self.is_local() => vec![local_socket::socket(self.config.as_deref())?],
+            None if self.given.is_empty() => parse_endpoints(&self.configured()?)?,
+            None => parse_endpoints(&self.given)?,
         })
     }
 
@@ -86,7 +81,7 @@ impl ClusterChoice {
     /// # Errors
     /// A name is invalid, or two differ.
     pub(crate) fn database(&self) -> Result<Option<String>, CliError> {
-        // Configurations and logins name none, and a command about one node may have neither.
+        // A configuration names none, and a command about one node may lack one.
         let written = self.context()?.map_or(&self.given, |context| &context.endpoints);
         Ok(self.database.select(&parse_endpoints(written)?)?.filter(|_| !self.is_of_cluster))
     }
@@ -213,22 +208,7 @@ impl ClusterChoice {
 
     /// Whether the cluster comes from an earlier command, so that whoever wrote this one may have meant another.
     pub(crate) fn is_remembered(&self) -> bool {
-        self.last_login().is_some() || self.context_name.is_none() && self.context().is_ok_and(|own| own.is_some())
-    }
-
-    /// The addresses of the last login, if the command goes there: for a person on a machine without a configuration
-    /// and without a node. They are printed once, also with `--quiet`.
-    pub(crate) fn last_login(&self) -> Option<&[String]> {
-        let find = || {
-            let is_chosen = self.is_named() || !matches!(self.context(), Ok(None));
-            if is_chosen || !self.is_on_terminal || Config::found(self.config.as_deref()).is_some() {
-                return None;
-            }
-            let login = logins::last().filter(|_| TcpStream::connect(without_scheme(LOCAL)).is_err())?;
-            say_once(format!("using the cluster of the last login: {}", login.endpoints.join(",")));
-            Some(login.endpoints)
-        };
-        self.last_login.get_or_init(find).as_deref()
+        self.context_name.is_none() && self.context().is_ok_and(|own| own.is_some())
     }
 
     /// Whether there are addresses, and none of them is a node of the configuration.

@@ -48,11 +48,6 @@ pub(crate) fn find(endpoints: &[Endpoint]) -> Option<SavedLogin> {
     read(&path()?).ok()?.logins.into_iter().rev().find(is_for)
 }
 
-/// The latest login.
-pub(crate) fn last() -> Option<SavedLogin> {
-    read(&path()?).ok()?.logins.pop()
-}
-
 fn read(path: &Path) -> io::Result<Document> {
     let text = match fs::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Document::default()),

@@ -95,10 +95,9 @@ impl Context {
     /// A question with the named database that it concerns, and its cluster unless the command line or the directory tells.
     fn with_cluster(&self, what: &str) -> Result<String, CliError> {
         let what = self.cluster.named_database().map_or(what.into(), |name| format!("{what}, in database {name}"));
-        Ok(match (self.cluster.context()?, self.cluster.last_login()) {
-            (Some(context), _) => format!("{what}, in context {} at {}", context.name, context.endpoints.join(",")),
-            (None, Some(addresses)) => format!("{what}, in the cluster at {}", addresses.join(",")),
-            (None, None) => what,
+        Ok(match self.cluster.context()? {
+            Some(context) => format!("{what}, in context {} at {}", context.name, context.endpoints.join(",")),
+            None => what,
         })
     }
 }

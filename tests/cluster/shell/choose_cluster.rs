@@ -68,50 +68,16 @@ async fn a_demo_leaves_the_local_node_alone() {
 }
 
 #[tokio::test]
-async fn yes_does_not_confirm_changes_in_the_cluster_of_the_last_login() {
-    let has_own_node = Path::new("/etc/ddb/config.json").exists() || TcpStream::connect("127.0.0.1:8080").is_ok();
-    if has_own_node || std::process::Command::new("setsid").arg("--version").output().is_err() {
-        return remark("this machine has a node, or lacks setsid: the fallback to the last login is not tested");
+async fn a_command_does_not_fall_back_on_the_cluster_of_the_last_login() {
+    if Path::new("/etc/ddb/config.json").exists() || TcpStream::connect("127.0.0.1:8080").is_ok() {
+        return remark("this machine has a node: a command without one is not tested");
     }
-    let cluster = closed(1).await;
-    say(&cluster, "table create fallback_rows id n until:timestamp", 0);
-    let inserted = say(&cluster, "insert fallback_rows 1 n=1 until=2001-01-01T00:00:00Z -o json", 0);
-    let inserted: serde_json::Value = serde_json::from_str(&inserted).unwrap();
-    let (address, empty) = (cluster.endpoints(), tempfile::tempdir().unwrap());
-    let start = |line: &str| {
-        let mut terminal = Terminal::start("sh", &["-c", line], |command| {
-            command.env_clear().env("PATH", "/usr/bin:/bin").env("DDB", DDB).current_dir(empty.path());
-            command.env("XDG_CONFIG_HOME", cluster.path().join("home"));
-        });
-        if !line.contains(" -e ") {
-            terminal.wait_for(&format!("using the cluster of the last login: {address}"));
-        }
-        terminal
-    };
-    let answer = |line: &str, answer: &str| {
-        let mut terminal = start(line);
-        terminal.wait_for(&format!("in the cluster at {address} (--yes applies only if you name it with -e)? [y/N]"));
-        terminal.type_keys(answer);
-        terminal.wait_for_end()
-    };
-    let before = say(&cluster, "search fallback_rows -o json", 0);
-    for line in [
-        "$DDB delete fallback_rows --all --yes -q",
-        "echo y | $DDB update fallback_rows --all n=2 --yes -q",
-        "echo 1 | $DDB delete fallback_rows - --yes -q",
-        "$DDB sql --write --yes -q 'DELETE FROM fallback_rows'",
-        "echo 'DELETE FROM fallback_rows;' | $DDB shell --yes -q",
-        "$DDB table alter fallback_rows ttl until --yes -q",
-        "$DDB table drop fallback_rows --yes -q",
-        &format!("$DDB undo {} --yes -q", inserted["revision"]),
-    ] {
-        assert_eq!(answer(line, "n\n"), Some(2), "{line}");
-    }
-    assert_eq!(say(&cluster, "search fallback_rows -o json", 0), before);
-
-    assert_eq!(start("$DDB insert fallback_rows 2 -q").wait_for_end(), Some(0));
-    assert_eq!(answer("echo 1 | $DDB delete fallback_rows - --yes -q", "y\n"), Some(0));
-    assert_eq!(say(&cluster, "search fallback_rows --keys-only", 0), "2\n");
-    assert_eq!(start(&format!("$DDB -e {address} delete fallback_rows --all --yes -q")).wait_for_end(), Some(0));
-    assert_eq!(say(&cluster, "search fallback_rows --count", 0), "0\n");
+    let (cluster, empty) = (closed(1).await, tempfile::tempdir().unwrap());
+    say(&cluster, "table create t id", 0);
+    let mut terminal = Terminal::start(DDB, &["insert", "t", "1", "--timeout", "500ms"], |command| {
+        command.env_clear().env("XDG_CONFIG_HOME", cluster.path().join("home")).current_dir(empty.path());
+    });
+    terminal.wait_for("ddb context use NAME");
+    assert_eq!(terminal.wait_for_end(), Some(3));
+    assert_eq!(say(&cluster, "search t --count", 0), "0\n");
 }

@@ -100,6 +100,11 @@ async fn the_context_of_use_counts_on_a_terminal_and_is_named_in_questions() {
     };
     for line in [
         "ddb delete far_table --all --yes -q",
+        "echo y | ddb update far_table --all n=2 --yes -q",
+        "echo 1 | ddb delete far_table - --yes -q",
+        "ddb sql --write --yes -q 'DELETE FROM far_table'",
+        "echo 'DELETE FROM far_table;' | ddb shell --yes -q",
+        "ddb table drop far_table --yes -q",
         "ddb table alter far_table drop n",
         "ddb sql --write 'ALTER TABLE far_table DROP n'",
     ] {
