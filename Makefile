@@ -85,8 +85,11 @@ lint-deploy: ## Validate the workflows, Compose and Kubernetes files
 doc: ## Build the documentation of the crates
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --no-deps --document-private-items
 
+# With QUICK_PROFILE=long, as in CI, these tests and the slow ones share one build.
+QUICK_PROFILE ?= test
+
 test: ## Run cargo test
-	$(CARGO) test --locked --no-fail-fast
+	$(CARGO) test --locked --no-fail-fast --profile $(QUICK_PROFILE)
 
 # Other ignored tests need something, and have their own targets.
 SLOW_TESTS = $(shell grep -rh -A1 --include='*.rs' '\[ignore = "slow"\]' src tests | sed -n 's/.*fn \([a-z0-9_]*\).*/\1/p')
@@ -94,7 +97,7 @@ SLOW_FILTERS = $(or $(SLOW_TESTS),$(error no slow tests were found))
 
 # The unit tests are too short to repay a second build. Those of overload need the machine to themselves.
 test-slow: test-slow-nodes ## Run the tests that are ignored as "slow"
-	@$(CARGO) test --locked --no-fail-fast --lib -- --ignored $(SLOW_FILTERS)
+	@$(CARGO) test --locked --no-fail-fast --profile $(QUICK_PROFILE) --lib -- --ignored $(SLOW_FILTERS)
 	$(TEST) --test cluster -- --ignored --test-threads=1 overload::
 
 SLOW_PROGRAMS ?= cluster long sim
