@@ -156,6 +156,17 @@ fn every_crate_is_a_default_member() {
 }
 
 /// A missing library could get other features in `cargo test -p`, which would rebuild everything above it.
+/// `cargo install --git` asks for the name of a package if the repository has several with binaries.
+#[test]
+fn no_other_package_has_a_binary() {
+    let files: Vec<PathBuf> = ["src", "tests", "fuzz"].into_iter().flat_map(sources).map(|(path, _)| path).collect();
+    let is_binary =
+        |path: &&PathBuf| path.ends_with("src/main.rs") || path.parent().is_some_and(|dir| dir.ends_with("src/bin"));
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let binaries: Vec<&PathBuf> = files.iter().filter(is_binary).collect();
+    assert_eq!(binaries, [&root.join("src/main.rs")]);
+}
+
 #[test]
 fn the_testing_crate_lists_every_library() {
     let listed = manifest_keys("src/testing/Cargo.toml", "dependencies");
