@@ -64,7 +64,8 @@ fn filter(option: Option<&str>, configured: &str) -> Result<EnvFilter, CliError>
     // A level alone applies to ddb; the log of libraries has to be requested by name.
     let bare = wanted.chars().all(|c| c.is_ascii_alphabetic());
     let filter = if bare { format!("off,ddb={wanted}") } else { with_crate_targets(wanted) };
-    EnvFilter::try_new(filter).map_err(|error| {
+    // Only the setting `audit` decides about those lines. Of two directives for one target, the later one holds.
+    EnvFilter::try_new(format!("{filter},ddb::audit=info")).map_err(|error| {
         let name = if is_set { "DDB_LOG" } else { "log" };
         usage(format!("{name}: {error}"), "write info or debug, or name a library: info,openraft=info")
     })
@@ -211,7 +212,7 @@ mod tests {
     fn filters_and_lines_name_crates_by_their_public_path() {
         let (seen, lines) = channel();
         let log = Log::new(move |line: &[u8]| drop(seen.send(String::from_utf8_lossy(line).into_owned())));
-        let filter = filter(None, "warn,ddb::store=debug,ddb::audit=info").unwrap();
+        let filter = filter(None, "warn,ddb::store=debug,ddb::audit=off").unwrap();
         let subscriber = tracing_subscriber::fmt().with_env_filter(filter).with_writer(log).with_ansi(false);
         tracing::subscriber::with_default(subscriber.without_time().finish(), || {
             tracing::debug!(target: "ddb_store::engine", "table ddb_locks");

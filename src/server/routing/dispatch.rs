@@ -314,16 +314,26 @@ fn check_tls<S>(request: &Request<S>, session: &Session) -> Result<(), Failure> 
 
 /// Tells the session how its request was answered, for its logs.
 fn finish<S>(session: &Session, route: &Route, request: &Request<S>, body: &[u8], answer: &Response) {
+    let path = request.path.route();
+    let without_id = without_row_id(path, route);
     let outcome = Outcome {
         verb: request.method.as_str(),
-        object: request.path.route(),
+        object: without_id.as_deref().unwrap_or(path),
         status: answer.status().as_u16(),
         // A node that waits to join is refused all the time, and is no user.
         error: answer.extensions().get().filter(|_| route.endpoint != Endpoint::Peer),
         revision: answer.headers().get(reply::DDB_REVISION).and_then(|value| value.to_str().ok()?.parse().ok()),
     };
-    session.record_table(|| table_in(request.path.route(), route));
+    session.record_table(|| table_in(path, route));
     session.finish(&outcome, || audit_details(route, &request.query, body, session.user()));
+}
+
+/// The path of a row, with `{id}` in place of its id, which is a value and may be a secret. `None` for other routes.
+fn without_row_id(path: &str, route: &Route) -> Option<String> {
+    match route.path.contains("{id}").then(|| find(route.method, path))? {
+        Found::Route(_, [table, _]) => Some(route.path.replace("{table}", table)),
+        _ => Some(route.path.into()),
+    }
 }
 
 /// The names in a path, decoded once and checked: a table and a row id, empty if the route has none. A node's id takes

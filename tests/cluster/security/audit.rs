@@ -77,3 +77,15 @@ async fn replacing_a_table_is_logged_by_default() {
     eventually("the audit log has the replacement", async || cluster.log(1).lines().any(is_replacement).then_some(()))
         .await;
 }
+
+#[tokio::test]
+async fn a_line_has_no_row_id_and_does_not_depend_on_the_log_level() {
+    let mut cluster = Cluster::prepare(1, json!({"audit": "all"}));
+    cluster.launch(1, "DDB_LOG", "warn");
+    eventually("the node answers", async || cluster.try_request(1, "GET", "/livez", None).await.ok()).await;
+    for (prefix, suffix) in [("", ""), ("/db/default", "/history")] {
+        cluster.get(1, &format!("{prefix}/v1/tables/sessions/rows/secret-key{suffix}")).await;
+        expect_line(&cluster, json!({"did": format!("GET /v1/tables/sessions/rows/{{id}}{suffix}")})).await;
+    }
+    assert!(!cluster.log(1).contains("secret-key"));
+}
