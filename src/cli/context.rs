@@ -46,7 +46,7 @@ pub(crate) struct Context {
     pub(crate) format_given: bool,
     /// How many words of the command line come after `--`.
     pub(crate) trailing_words: usize,
-    /// Whether a value that begins with `@` is text, and names no file.
+    /// Whether a value may begin with `@`, and none is read from a file.
     pub(crate) literal: bool,
     /// Whether tokens and passwords may cross a network without TLS.
     pub(crate) insecure: bool,

@@ -105,7 +105,7 @@ pub(crate) struct Global {
     #[arg(value_parser = FalseyValueParser::new())]
     pub(crate) no_pager: bool,
 
-    /// Take values and parameters as they are: a leading @ names no file
+    /// Accept values and parameters that begin with @, and read none from a file
     #[arg(long, global = true, env = "DDB_LITERAL", hide_env_values = true)]
     #[arg(value_parser = FalseyValueParser::new())]
     pub(crate) literal: bool,

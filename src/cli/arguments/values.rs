@@ -1,4 +1,6 @@
-//! Column values on the command line: `name=text`, `age:=json`, `bio=@file`, `=@-` for stdin.
+//! Column values on the command line: `name=text`, `age:=json`, `bio@=file`, `bio@=-` for stdin.
+//!
+//! A file is asked for before the `=`, because a script may put any text after it.
 
 use std::borrow::Cow;
 
@@ -18,23 +20,42 @@ pub(crate) const HELP: &str = "\
 Values:
   name=Ahmed     text, converted to the column's type
   age:=29        JSON: a number, true, null, \"text\", [1,2], {\"a\":1}
-  bio=@file      the text of a file, or its bytes; bio:=@file reads JSON
-  bio=@-         the text of stdin; bio:=@- reads JSON
-  handle=@@me    text that begins with @
-  a=\"$A\"         from a variable: add --literal, so that @ names no file";
+  bio@=file      the text of a file, or its bytes; bio:@=file reads JSON
+  bio@=-         the text of stdin; bio:@=- reads JSON
+  handle=@me     text that begins with @ needs --literal";
 
-/// Reads the source named after `@`: a file, or `-` for stdin. Without one, `@` is an ordinary character.
+/// Reads the source named after `@=`: a file, or `-` for stdin. `None` with `--literal`.
 type Read<'a> = Option<&'a mut dyn FnMut(&str) -> std::io::Result<String>>;
+
+/// The left side without its `@`, and the source, of an argument that reads a file or stdin.
+pub(crate) fn file(word: &str) -> Option<(&str, &str)> {
+    let (left, source) = column_name::split_assignment(word)?;
+    Some((left.strip_suffix('@')?, source))
+}
+
+/// The left side of an argument without the signs for a file and for JSON.
+pub(crate) fn without_signs(left: &str) -> &str {
+    let left = left.strip_suffix('@').unwrap_or(left);
+    left.strip_suffix(':').unwrap_or(left)
+}
+
+/// Refuses a value that begins with `@`. Until release 0.7 it named a file, so a script may mean either.
+pub(crate) fn check_unambiguous(word: &str) -> Result<(), CliError> {
+    let Some((left, value)) = column_name::split_assignment(word) else { return Ok(()) };
+    if !value.starts_with('@') || left.ends_with(['@', '+', '-']) {
+        return Ok(());
+    }
+    Err(usage(
+        format!("the value of \"{}\" begins with @, which names no file", short(without_signs(left))),
+        format!("to read a file write {}@=FILE; to keep the value as it is add --literal", short(left)),
+    ))
+}
 
 /// The arguments, with the base64 of each file that is named for a `bytes` column of `table`.
 ///
 /// # Errors
 /// Such a file cannot be read.
 async fn with_binary_files(words: &[String], table: &str, context: &Context) -> Result<Vec<String>, CliError> {
-    fn file(word: &str) -> Option<(&str, &str)> {
-        column_name::split_assignment(word)
-            .and_then(|(name, value)| Some((name, value.strip_prefix('@').filter(|file| !file.starts_with('@'))?)))
-    }
     let mut files = words.iter().filter_map(|word| file(word)).peekable();
     // A missing file is reported before anything is sent.
     if context.literal
@@ -121,7 +142,7 @@ pub(crate) async fn changes(words: &[String], table: &str, context: &Context) ->
     let mut names = words
         .iter()
         .filter_map(|word| word.split_once('='))
-        .map(|(name, _)| name.strip_suffix([':', '+', '-']).unwrap_or(name));
+        .map(|(name, _)| name.strip_suffix(['+', '-']).unwrap_or_else(|| without_signs(name)));
     // A name with punctuation is a usage error unless the table has it.
     let has_punctuation = names.any(|name| !name.is_empty() && check_name("column", name).is_err());
     let columns = if has_punctuation { known_columns(table, context).await } else { Vec::new() };
@@ -150,6 +171,9 @@ fn read_and_parse(
 }
 
 fn parse(words: &[String], columns: &[ColumnSpec], mut read: Read<'_>) -> Result<Vec<(String, Cell)>, CliError> {
+    if read.is_some() {
+        words.iter().try_for_each(|word| check_unambiguous(word))?;
+    }
     let mut cells: Vec<(String, Cell)> = Vec::with_capacity(words.len());
     for word in words {
         let (name, cell) = cell(word, columns, &mut read)?;
@@ -185,19 +209,9 @@ fn cell(word: &str, columns: &[ColumnSpec], read: &mut Read<'_>) -> Result<(Stri
             digits.starts_with(|c: char| c.is_ascii_digit()).then(|| Value::parse_json(&format!("{sign}{digits}")));
         return Ok((column.into(), Cell::increment(column, amount.and_then(Result::ok))?));
     }
-    let (name, json) = name.strip_suffix(':').map_or((name, false), |name| (name, true));
-    let name = &resolve(name)?;
-    let text = match value.strip_prefix('@').zip(read.as_mut()) {
-        None => value.to_string(),
-        Some((rest, _)) if rest.starts_with('@') => rest.to_string(),
-        Some((source, read)) => read(source).map_err(|error| {
-            let from = if source == "-" { "stdin".into() } else { format!("\"{}\"", short(source)) };
-            usage(
-                format!("column \"{name}\": cannot read {from}: {}", io_message(&error.to_string())),
-                format!("for text that begins with @ write {name}=@@…, or add --literal"),
-            )
-        })?,
-    };
+    let (is_file, json) = (name.ends_with('@'), name.ends_with(':') || name.ends_with(":@"));
+    let name = &resolve(without_signs(name))?;
+    let text = if is_file { read_source(name, value, read)? } else { value.to_string() };
     if !json {
         return Ok((name.into(), Cell::Text(text)));
     }
@@ -208,6 +222,18 @@ fn cell(word: &str, columns: &[ColumnSpec], read: &mut Read<'_>) -> Result<(Stri
             format!("for text write {name}=… or {name}:='\"…\"'"),
         )),
     }
+}
+
+/// The text of the file, or of stdin, that is named for a column.
+fn read_source(column: &str, source: &str, read: &mut Read<'_>) -> Result<String, CliError> {
+    let from = if source == "-" { "stdin".into() } else { format!("\"{}\"", short(source)) };
+    let cannot_read = |why: &str| format!("column \"{column}\": cannot read {from}: {why}");
+    let Some(read) = read else {
+        return Err(usage(cannot_read("--literal reads no file"), "leave out --literal, and unset DDB_LITERAL"));
+    };
+    read(source).map_err(|error| {
+        usage(cannot_read(&io_message(&error.to_string())), format!("for the text itself write {column}=TEXT"))
+    })
 }
 
 /// The column in an argument of the form COLUMN=VALUE.
@@ -243,14 +269,14 @@ mod tests {
 
     #[test]
     fn a_word_is_text_json_a_file_or_stdin() {
-        let words = ["a=Ahmed", "b:=29", "c=@-", "d:=@list.json", "e=@@me", "f==x:=y", "g=", "h:=null", "i:=\"7\""];
+        let words = ["a=Ahmed", "b:=29", "c@=-", "d:@=list.json", "e=me@=x", "f==x:=y", "g=", "h:=null", "i:=\"7\""];
         let text = |text: &str| Cell::Text(text.into());
         let wanted = [
             ("a", text("Ahmed")),
             ("b", Cell::Exact(Value::Int(29))),
             ("c", text("from stdin\n")),
             ("d", Cell::Exact(Value::Json("[1,2.50]".into()))),
-            ("e", text("@me")),
+            ("e", text("me@=x")),
             ("f", text("=x:=y")),
             ("g", text("")),
             ("h", Cell::Exact(Value::Null)),
@@ -279,7 +305,11 @@ mod tests {
             (&["a:=Ahmed"], "column \"a\": \"Ahmed\" is not valid"),
             (&["a:=9223372036854775808"], "does not fit in 64 bits"),
             (&["a:={\"k\":1,\"k\":2}"], "is given twice"),
-            (&["a=@nowhere"], "column \"a\": cannot read \"nowhere\""),
+            (&["a@=nowhere"], "column \"a\": cannot read \"nowhere\""),
+            (&["a=@list.json"], "the value of \"a\" begins with @"),
+            (&["a:=@list.json"], "the value of \"a\" begins with @"),
+            (&["a=@-"], "the value of \"a\" begins with @"),
+            (&["a=@@me"], "the value of \"a\" begins with @"),
         ] {
             let error = read(words).unwrap_err();
             assert_eq!(error.exit(), 2, "{words:?}");

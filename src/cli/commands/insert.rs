@@ -20,7 +20,7 @@ use ddb_protocol::{TableInfo, Written};
 const EXAMPLES: &str = "\
 Examples:
   ddb insert students 1 name=Ahmed grade=A
-  ddb insert people -7 age:=29 tags:='[\"a\",\"b\"]' bio=@bio.txt
+  ddb insert people -7 age:=29 tags:='[\"a\",\"b\"]' bio@=bio.txt
   ddb insert students --generate-id name=Noor
   ddb insert students 1 name=Sara --upsert
   ddb insert teams 5 --key name=red        by its primary key, such as team_id
@@ -78,6 +78,9 @@ async fn insert(args: &Args, row_id: &str, context: &Context) -> Result<(), CliE
         && let Some((schema, error)) = misplaced_value(&client, args, &row_id).await?
         && client.row(&args.table, &row_id).await.is_err()
     {
+        if !context.literal {
+            values::check_unambiguous(&row_id)?;
+        }
         let first = values::cells(&[row_id], &args.table, context).await.unwrap_or_default();
         let is_valid = first.iter().any(|(name, _)| cells.iter().all(|(other, _)| other != name));
         cells.splice(..0, first);
@@ -141,7 +144,7 @@ async fn put(
 /// The table's schema and the error, if the word in place of the row id gives a column a value.
 async fn misplaced_value(client: &Client, args: &Args, word: &str) -> Result<Option<(TableInfo, CliError)>, CliError> {
     let Some((name, _)) = column_name::split_assignment(word) else { return Ok(None) };
-    let (plain, name) = (values::column(word), name.strip_suffix(':').unwrap_or(name));
+    let (plain, name) = (values::column(word), values::without_signs(name));
     let schema = match client.schema(&args.table).await {
         Err(_) if plain.is_none() => return Ok(None),
         schema => schema?,

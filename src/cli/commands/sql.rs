@@ -68,7 +68,7 @@ pub(crate) struct Args {
     /// Read the query from a file, or from - for stdin
     #[arg(short, long, value_name = "FILE")]
     file: Option<String>,
-    /// The value of a parameter :NAME; :=JSON, =@FILE as for insert. For a value from a variable add --literal
+    /// The value of a parameter :NAME; :=JSON and @=FILE as for insert
     #[arg(short, long = "param", value_name = "NAME=VALUE")]
     params: Vec<String>,
     /// Show how the query would be run, without running it

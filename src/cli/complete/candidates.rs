@@ -7,6 +7,7 @@ use clap::{Arg, Command};
 use super::cluster_names::ClusterNames;
 use super::cursor_context::{CursorContext, takes_value};
 use super::{databases, sql};
+use crate::arguments::values::without_signs;
 use crate::connect::SavedContexts;
 use crate::help::TOPICS;
 use ddb_model::{ColumnType, OnConflict, column_name};
@@ -210,7 +211,7 @@ fn in_sql(current: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
 /// A column as a word takes it: in quotes if it needs them, or if `typed` begins with one.
 fn column_word(name: &str, typed: &str) -> String {
     let needs_quotes = name.contains(['=', '.', '!', '<', '>', '~', '^', '*', ','])
-        || name.ends_with([':', '+', '-'])
+        || name.ends_with([':', '+', '-', '@'])
         || name.starts_with('-');
     if needs_quotes || typed.starts_with('"') { column_name::quote(name) } else { name.into() }
 }
@@ -264,14 +265,11 @@ fn changes(place: &CursorContext<'_>, table: &str, current: &str, cluster: &dyn 
 /// `name=` for each column without a value; after it, the possible values.
 fn assigned(place: &CursorContext<'_>, table: &str, current: &str, cluster: &dyn ClusterNames) -> Vec<Candidate> {
     if let Some((name, value)) = column_name::split_assignment(current) {
-        let found = match value.strip_prefix('@') {
-            Some(path) => files(path).into_iter().map(|file| file.behind("@")).collect(),
-            None => words_of(table, name, value, cluster),
-        };
+        let found = if name.ends_with('@') { files(value) } else { words_of(table, name, value, cluster) };
         return found.into_iter().map(|candidate| candidate.behind(&format!("{name}="))).collect();
     }
     let given = |name: &str| {
-        let named = |word: &str| word.split('=').next().is_some_and(|own| own.trim_end_matches(':') == name);
+        let named = |word: &str| word.split('=').next().is_some_and(|own| without_signs(own) == name);
         place.given.iter().any(|(id, word)| *id == "values" && named(word))
     };
     // The row id is a separate word.

@@ -199,7 +199,7 @@ impl ClusterNames for Cluster {
             .map(|(_, value)| value);
         let texts =
             values.filter(|value| !matches!(value, Value::Null | Value::Bytes(_))).map(|value| value_text(&value));
-        // A word that begins with @ would name a file.
+        // A value that begins with @ would be refused.
         BTreeSet::from_iter(texts.filter(|text| (1..=MAX_VALUE_BYTES).contains(&text.len()) && !text.starts_with('@')))
             .into_iter()
             .collect()

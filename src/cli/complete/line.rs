@@ -137,7 +137,8 @@ mod tests {
         for (text, kept) in [
             ("ddb insert t 1 grade=", "grade=".len()),
             ("ddb insert t 1 grade=A", "grade=".len()),
-            ("ddb insert t 1 a:=@f", "a:=".len()),
+            ("ddb insert t 1 a:@=f", "a:@=".len()),
+            ("ddb insert t 1 a=@f", "a=".len()),
             ("ddb get t a'b'c", 0),
             ("ddb insert t 1 'a=b", 0),
             ("ddb insert t 1 a='b=c", 2),

@@ -87,6 +87,8 @@ export function idWord(id) {
 export function cellWords(cells) {
   return [...cells].map(([name, cell]) => {
     if ('raw' in cell) return `${quoteName(name)}:=${cell.raw}`;
-    return `${quoteName(name)}=${cell.text.startsWith('@') ? '@' : ''}${cell.text}`;
+    // After a plain = it would need --literal.
+    if (cell.text.startsWith('@')) return `${quoteName(name)}:=${JSON.stringify(cell.text)}`;
+    return `${quoteName(name)}=${cell.text}`;
   });
 }

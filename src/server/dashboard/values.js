@@ -114,7 +114,7 @@ export function typeText({ type, declared_type, description }) {
 
 /** A column's name for a filter, an order, a list or an assignment: in double quotes if it could be misread. @param {string} name */
 export function quoteName(name) {
-  return /[=.!<>~^*,"]|^[-\s]|[-+:\s]$/.test(name) ? `"${name.replaceAll('"', '""')}"` : name;
+  return /[=.!<>~^*,"]|^[-\s]|[-+:@\s]$/.test(name) ? `"${name.replaceAll('"', '""')}"` : name;
 }
 
 /** The names in a list such as `a,"b,c"`. @param {string} list */

@@ -337,11 +337,11 @@ async fn other_files_have_their_marks_and_line_ends() {
     write("txn", b"\xef\xbb\xbf{\"insert\":{\"table\":\"t\",\"row_id\":\"1\",\"data\":{}}}\r\n\r\n");
     cluster.pipe("txn -f txn", "").success();
     write("text", b"\xff\xfea\0\r\0\n\0");
-    cluster.pipe("update t 1 a=@text", "").success();
+    cluster.pipe("update t 1 a@=text", "").success();
     write("query", "\u{feff}SELECT\u{a0}a FROM t -- all\rWHERE a > ''\r".as_bytes());
     cluster.pipe("sql -f query -o json", "").success().stdout("[\n  {\"a\":\"a\\r\\n\"}\n]\n");
     write("text", b"Jos\xe9");
-    cluster.pipe("update t 1 a=@text", "").code(2).stderr(predicate::str::contains("line 1, column 4: byte 0xe9"));
+    cluster.pipe("update t 1 a@=text", "").code(2).stderr(predicate::str::contains("line 1, column 4: byte 0xe9"));
 }
 
 const TYPES: &str = "id:int text:text n:int x:float ok:bool j:json at:timestamp born:date";

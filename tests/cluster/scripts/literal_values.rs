@@ -42,7 +42,9 @@ async fn send_literals(count: usize) {
     }
     cluster.type_in("update t 1 photo=@note.txt --literal", 8);
     cluster.type_in("update t 1 a:=@note.txt --literal", 2);
-    let script = "update t 2 a=@note.txt\n\\set literal off\nupdate t 2 b=@note.txt\n";
+    cluster.type_in("update t 1 a@=note.txt --literal", 2);
+    cluster.type_in("update t 1 photo@=note.txt --literal", 2);
+    let script = "update t 2 a=@note.txt\n\\set literal off\nupdate t 2 b@=note.txt\n";
     cluster.ddb(&["shell", "--literal"]).write_stdin(script).assert().success();
     assert_eq!(cluster.type_in("get t 2 --columns a", 0), "@note.txt\n");
     assert_eq!(cluster.type_in("get t 2 --columns b", 0), "\"secret\"\n");
@@ -57,4 +59,20 @@ async fn literal_values_from_bash_name_no_file() {
 #[tokio::test]
 async fn two_literal_values_name_no_file() {
     send_literals(2).await;
+}
+
+#[tokio::test]
+async fn only_the_left_side_names_a_file() {
+    let cluster = Cluster::start(1).await;
+    let transcript = r#"ddb table create t id:int a:text photo:bytes; printf '"secret"' > note.txt
+        ddb insert t 1 a=@note.txt ~> 2 write a@=FILE; to keep the value as it is add --literal
+        ddb insert t 1 a:=@note.txt ~> 2 write a:@=FILE
+        ddb insert t a=@note.txt ~> 2 write a@=FILE
+        ddb sql 'SELECT :v' --param v=@note.txt ~> 2 write v@=FILE
+        echo 'insert t 1 photo=@note.txt' | ddb shell ~> 2 write photo@=FILE
+        ddb insert t a@=note.txt ~> 2 the row id is missing
+        ddb insert t 1 a:@=note.txt photo@=note.txt -q; rows 'SELECT a, length(photo) FROM t' => secret,8
+        echo 7 | rows 'SELECT :v + 1' --param v:@=- => 8
+        ddb search t a=@note.txt --count => 0"#;
+    crate::start::check(&cluster, "", transcript);
 }

@@ -125,7 +125,7 @@ async fn a_wait_outlasts_a_lost_quorum_and_takes_one_row() {
     let waiting = [
         ("update jobs --where n=0 --limit 1 n+=1 --wait 2m --keys-only", "1\n"),
         ("delete jobs --where n=7 --limit 1 --wait 2m --returning n", "7\n"),
-        ("update jobs --where n=8 --limit 1 n=@five --wait 2m --keys-only", "4\n"),
+        ("update jobs --where n=8 --limit 1 n@=five --wait 2m --keys-only", "4\n"),
         ("lock a --wait 2m --ttl 10s -- echo locked", "locked\n"),
     ]
     .map(|(words, output)| (Script::start(&cluster, &format!("exec ddb --timeout 1s {words}")), output));

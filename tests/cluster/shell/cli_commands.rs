@@ -234,7 +234,7 @@ async fn values_are_text_json_or_files_and_integers_keep_every_digit() {
         "x=0.1",
         "ok=true",
         "doc:={\"b\":[1,2],\"a\":null}",
-        "any=@bio.txt",
+        "any@=bio.txt",
         "at=2024-02-29T12:00:00Z",
     ];
     cluster.ok(&set);
@@ -244,7 +244,7 @@ async fn values_are_text_json_or_files_and_integers_keep_every_digit() {
     assert_eq!(row["id"], -3);
     assert_eq!(row["doc"], json!({"b": [1, 2], "a": null}));
     assert_eq!(row["any"], "two\nlines");
-    cluster.ddb(&["insert", "t", "4", "any=@-"]).write_stdin("from stdin").assert().success();
+    cluster.ddb(&["insert", "t", "4", "any@=-"]).write_stdin("from stdin").assert().success();
     assert_eq!(json_of(&cluster, &["get", "t", "4"])["any"], "from stdin");
     failure(&cluster, &["insert", "t", "5", "n=twelve"], 8, "does not fit column \"n\"");
     failure(&cluster, &["insert", "t", "5", "n:=9223372036854775808"], 2, "64");

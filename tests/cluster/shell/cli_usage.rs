@@ -79,7 +79,7 @@ fn a_bad_word_is_refused_before_anything_is_sent() {
         (&["insert", "t", "1", "name"][..], "\"name\" is not COLUMN=VALUE"),
         (&["insert", "t", "1", "a=1", "a=2"], "column \"a\" is given twice"),
         (&["insert", "t", "1", "a:=Ahmed"], "\"Ahmed\" is not valid"),
-        (&["update", "t", "1", "a=@nowhere"], "cannot read \"nowhere\""),
+        (&["update", "t", "1", "a@=nowhere"], "cannot read \"nowhere\""),
         (&["search", "t", "grade"], "it has no ="),
         (&["search", "t", "grade.near=1"], "has the unknown operator \".near\""),
         (&["table", "create", "t", "a:word"], "unknown type \"word\""),

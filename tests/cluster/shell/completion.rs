@@ -187,8 +187,8 @@ fn complete_generated_names(seeds: std::ops::Range<u64>) {
         for typed in ["N_", "'N_", "\"N_", "N_'", "N_\"", "N'_'"] {
             assert_completes(&mut bash, &format!("import t {}\t", typed.replace('N', &seed.to_string())), &name);
         }
-        let typed = ["x=@", "x=\"@", "'x=@"][seed as usize % 3];
-        assert_completes(&mut bash, &format!("insert t 1 {typed}{seed}_\t"), &format!("x=@{name}"));
+        let typed = ["x@=", "x@=\"", "'x@="][seed as usize % 3];
+        assert_completes(&mut bash, &format!("insert t 1 {typed}{seed}_\t"), &format!("x@={name}"));
     }
     assert!(!cluster.path().join("ran").exists());
 }
@@ -212,14 +212,14 @@ fn bash_keeps_the_at_sign_and_expands_only_a_typed_home() {
     }
     let mut bash = echoing_bash(&cluster);
     for (keys, wanted) in [
-        ("insert t 1 title=@no\t", "title=@note.txt"),
+        ("insert t 1 title@=no\t", "title@=note.txt"),
         ("import t me@\t", "me@host"),
         ("import t ~r\t", "~root"),
         ("import t ~/no\t", &format!("{}/note.txt", cluster.path().display())),
         ("import t \"a\t$\t", "a$1"),
         ("import t 'O\tB\t", "O'Brien"),
         ("get t; shopt -u hostcomplete", "t"),
-        ("insert t 1 title=@no\t", "title=@note.txt"),
+        ("insert t 1 title@=no\t", "title@=note.txt"),
     ] {
         assert_completes(&mut bash, keys, wanted);
     }

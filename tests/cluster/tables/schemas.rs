@@ -94,7 +94,7 @@ async fn who_may_only_insert_sends_the_bytes_of_a_file() {
     let cluster = shop(1).await;
     let script = "echo 'correct horse battery' > password; ddb -q user create boss admin --password-file password
         ddb -q login boss --password-file password; ddb -q token create adds insert:orders > adds; ddb -q auth on --yes
-        printf AAAA > file; ddb -q --token-file adds insert orders 3 photo=@file
+        printf AAAA > file; ddb -q --token-file adds insert orders 3 photo@=file
         ddb search orders id=3 --columns photo -o raw";
     assert_eq!(stdout_of(&cluster, script), "QUFBQQ==\n");
 }

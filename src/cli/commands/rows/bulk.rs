@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::show::{default_shape, show_rows};
 use super::take::take;
+use crate::arguments::values::file;
 use crate::arguments::{duration, filters};
 use crate::context::Context;
 use crate::error::{CliError, usage};
@@ -83,7 +84,7 @@ impl RowSelector {
         values: &[String],
         context: &Context,
     ) -> Result<Self, CliError> {
-        let Some(wait) = self.wait.filter(|_| values.iter().any(|word| word.contains("=@"))) else { return Ok(self) };
+        let Some(wait) = self.wait.filter(|_| values.iter().any(|word| file(word).is_some())) else { return Ok(self) };
         let began = std::time::Instant::now();
         // The next request reports an error.
         let _ = context.client()?.until(wait).schema(table).await;
