@@ -23,7 +23,8 @@ mod write;
 
 pub use access::{
     AccessChange, AccessControl, AccessDone, AccessStep, Actor, AuthMode, AuthSwitch, Lacks, MAX_TOKENS, MAX_USERS,
-    Need, PEERS_OPEN, PasswordHash, Principal, Requester, Right, TableRight, Token, TokenDigest, User, check_account,
+    Need, PEERS_OPEN, PasswordHash, Principal, ReadGrants, Requester, Right, TableRight, Token, TokenDigest, User,
+    check_account,
 };
 pub use backup::{BackupHeader, Restored, RestoredFrom, TableRows};
 pub use cluster::{

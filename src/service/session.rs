@@ -347,6 +347,7 @@ impl Session {
         let is_throttled = matches!(code, Some(Code::TooManyTries | Code::Overloaded));
         let missing_right = match outcome.error.and_then(Failure::detail) {
             Some(Detail::MissingRight { right }) => Some(right.as_str()),
+            Some(Detail::BeforeRight { .. }) => Some("admin"),
             _ => None,
         };
         self.count_refusals(is_denied.then(|| missing_right.unwrap_or("login")));

@@ -38,8 +38,8 @@ pub use error::StoreError;
 pub use handle::{BatchMemory, Store};
 pub use history::{
     ChangeSummary, ChangedObject, Changes, FeedPage, FeedPosition, LogSize, OversizedRevision, PastScope, PastTable,
-    PlanMemory, Rename, Reverts, RowChanges, RowHistory, RowImages, SelectedCommand, UndoError, UndoPlan, UndoSample,
-    UndoScope, UndropPlan, Version, VersionCursor, VersionQuery, Versions,
+    PlanMemory, ReadablePast, Rename, Reverts, RowChanges, RowHistory, RowImages, SelectedCommand, UndoError, UndoPlan,
+    UndoSample, UndoScope, UndropPlan, Version, VersionCursor, VersionQuery, Versions,
 };
 pub use read::{
     AllSchemas, Build, Digest, Examined, FilteredScan, KeyKind, RemoteFormats, RowCursor, RowReader, SampleDepth, Scan,

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep_until};
 
 use super::read_changes::{End, Piece, compacted};
+use super::rights::{check_readable, with_readable_since};
 use super::rows::Rows;
 use super::selection::Selection;
 use super::shared::{Shared, read, unreadable};
@@ -71,8 +72,8 @@ impl Feed {
     /// A feed of `selection`, which has been checked; `view` is the current state.
     ///
     /// # Errors
-    /// `compacted`, with the revision after which the history begins; `shutting_down`.
-    pub fn new(
+    /// `compacted`, or `forbidden` before the watcher's right, with the revision after which a feed can begin; `shutting_down`.
+    pub async fn new(
         feeds: &Arc<Feeds>,
         view: View,
         selection: Selection,
@@ -96,7 +97,12 @@ impl Feed {
                     End::Dropped => (Failure::internal("a feed ended before it began"), None),
                 });
             }
-            start => start,
+            Start::After(after) => match check_readable(&feeds.group, &view, &selection, after).await {
+                Ok(()) => start,
+                Err(failure) if terms.heals && failure.readable_since().is_some() => Start::Rows,
+                Err(failure) => return Err(with_readable_since(failure)),
+            },
+            Start::Rows => start,
         };
         let (rows, position) = match start {
             Start::After(after) => (None, after + u64::from(on(Mutant::SkippedOnResume))),

@@ -5,13 +5,14 @@
 //! (`shared`). One task per node wakes all watchers (`wake_watchers`). `feed` is the feed of one watcher.
 //! With shards, `merged_feed` reads each of them through `shard_reader`, whose calls `remote` answers.
 //!
-//! Not here: HTTP and access rights (`server`).
+//! Not here: HTTP, and the rights to the tables (`server`). `rights` only checks how far back they reach.
 
 mod feed;
 mod memory;
 mod merged_feed;
 mod read_changes;
 mod remote;
+mod rights;
 mod rows;
 mod selection;
 mod shard_reader;

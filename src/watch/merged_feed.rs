@@ -16,6 +16,7 @@ use super::feed::{BOOKMARK_INTERVAL, Terms, line};
 use super::memory::UNCOUNTED_BYTES;
 use super::read_changes::{End, compacted};
 use super::remote::{Changes, LONG_POLL, OpenFeed, OpenRows, ReadChanges, layout};
+use super::rights::with_readable_since;
 use super::selection::Selection;
 use super::shard_reader::{CALL_TIMEOUT, ShardReader};
 use super::wake_watchers::{Feeds, LEADERLESS_TIMEOUT};
@@ -139,13 +140,18 @@ impl MergedFeed {
             ended: false,
         };
         let begun = match feeds.ending().map_or(Ok(()), Err) {
-            Ok(()) => feed.begin(since, deadline).await,
+            Ok(()) => match feed.begin(since, deadline).await {
+                Err(End::Failed(failure)) if terms.heals && failure.readable_since().is_some() => {
+                    feed.begin(None, deadline).await
+                }
+                begun => begun,
+            },
             Err(failure) => Err(failure.into()),
         };
         match begun {
             Ok(()) => Ok(feed),
             Err(End::Compacted(failure, oldest)) => Err((failure, Some(oldest))),
-            Err(End::Failed(failure)) => Err((failure, None)),
+            Err(End::Failed(failure)) => Err(with_readable_since(failure)),
             Err(End::Dropped) => Err((Failure::internal("a feed ended before it began"), None)),
         }
     }

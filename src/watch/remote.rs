@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::read_changes::{End, compacted, encode_changes};
+use super::rights::check_readable;
 use super::rows::Rows;
 use super::selection::Selection;
 use super::shared::unreadable;
@@ -147,6 +148,10 @@ pub(super) async fn open(group: &Group, call: OpenFeed, deadline: Instant) -> Re
     let at_time = at_time.map_err(unreadable)?.flatten();
     let hidden = since.or(at_time).map(|after| view.unreadable_through(after, |table| selection.has(table)));
     let oldest = hidden.transpose().map_err(unreadable)?.flatten().unwrap_or(view.oldest());
+    // The caller refuses a revision before `oldest`, but may move a time there.
+    if let Some(after) = since.filter(|since| *since >= oldest).or(at_time.map(|after| after.max(oldest))) {
+        check_readable(group, &view, &selection, after).await?;
+    }
     let anchor = selection.anchor.map(|table| encode_schema(&with_id(&table, view.cursor_id(&table))));
     Ok(Opened { revision: view.revision(), at_time, oldest, anchor: anchor.transpose().map_err(unreadable)? })
 }
@@ -244,10 +249,14 @@ fn read_view(view: &View, call: ReadChanges) -> Result<Result<Changes, Failure>,
     if let Some(table) = selection.anchor.as_ref().and_then(|anchor| view.table(&anchor.name).ok()) {
         selection.sample_formats(view, &table)?;
     }
-    if let Some(seen) = seen
-        && let Some(oldest) = seen.unreadable_through(after, |table| selection.has(table))?
-    {
-        return Ok(Ok(Changes { end: Some(compacted(after, oldest)), ..none }));
+    if let Some(seen) = seen {
+        let end = match seen.unreadable_through(after, |table| selection.has(table))? {
+            Some(oldest) => Some(compacted(after, oldest)),
+            None => seen.check_changes_readable(after, &selection.tables)?.err().map(End::Failed),
+        };
+        if end.is_some() {
+            return Ok(Ok(Changes { end, ..none }));
+        }
     }
     let (upto, is_left_out, mut ends) = (final_revision(view, &selection), is_left_out(view, &selection), Vec::new());
     let piece =

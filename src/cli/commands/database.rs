@@ -42,8 +42,8 @@ Examples:
   ddb database drop shop --yes --if-exists";
 
 const PURGE_EXAMPLES: &str = "\
-This frees its space and its name, and cannot be undone. For a database that is
-not dropped, the exit code is 5.
+This frees its space and its name, ends the rights of users and tokens in it,
+and cannot be undone. For a database that is not dropped, the exit code is 5.
 
 Examples:
   ddb database purge shop";
@@ -194,7 +194,7 @@ async fn purge(name: &str, yes: bool, context: &Context) -> Result<(), CliError>
     if !context.is_confirmed(yes) && find_undropped(&context.client()?, name).await?.is_some() {
         return Err(refused(Reason::DatabaseNotDropped { database: name.into() }));
     }
-    context.confirm(&format!("purge database {name} with all its tables (this cannot be undone)"), yes)?;
+    context.confirm(&format!("purge database {name} with all its tables and rights (this cannot be undone)"), yes)?;
     report(&context.client()?.purge_database(name).await?, "purged", context)
 }
 

@@ -58,6 +58,34 @@ impl AccessControl {
         Ok(change)
     }
 
+    /// The state without the rights that name a database. A token that has no others stays, and allows nothing.
+    pub fn without_rights_in(&self, database: &str) -> AccessChange {
+        let (users, tokens) = Default::default();
+        let mut change = AccessChange { access: self.clone(), done: AccessDone::Changed, users, tokens };
+        let remaining = |rights: &BTreeSet<Right>| {
+            let others = rights.iter().filter(|right| !right.names_database(database));
+            rights.iter().any(|right| right.names_database(database)).then(|| others.cloned().collect())
+        };
+        for (name, user) in &self.users {
+            if let Some(rights) = remaining(&user.rights) {
+                change.set_user(name, Some(User { rights, ..User::clone(user) }));
+            }
+        }
+        for (digest, token) in &self.tokens {
+            if let Some(rights) = remaining(&token.rights) {
+                change.set_token(*digest, Some(Token { rights, ..Token::clone(token) }));
+            }
+        }
+        change
+    }
+
+    /// Whether a right of any user or token names this database.
+    pub fn has_rights_in(&self, database: &str) -> bool {
+        let of_users = self.users.values().flat_map(|user| &user.rights);
+        let of_tokens = self.tokens.values().flat_map(|token| &token.rights);
+        of_users.chain(of_tokens).any(|right| right.names_database(database))
+    }
+
     /// Refuses rights of a user as an unknown user, and circular rights.
     fn check_roles(&self, name: &String) -> Result<(), Reason> {
         let (mut seen, mut next) = (BTreeSet::new(), Vec::from_iter(self.users.get(name)));

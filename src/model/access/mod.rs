@@ -5,6 +5,7 @@ mod access_control;
 mod access_format;
 mod access_step;
 mod check_rights;
+mod read_grants;
 mod required_rights;
 mod right;
 
@@ -14,4 +15,5 @@ pub use access_control::{
     TokenDigest, User,
 };
 pub use access_step::{AccessDone, AccessStep};
+pub use read_grants::ReadGrants;
 pub use right::{Need, Right, TableRight, check_account};

@@ -101,6 +101,11 @@ impl Right {
         }
     }
 
+    /// Whether it begins with the name of this database.
+    pub(super) fn names_database(&self, database: &str) -> bool {
+        matches!(self, Right::InDatabase(name, _) if name == database)
+    }
+
     /// Whether it allows anything in a named database.
     pub(super) fn applies_to(&self, database: &str) -> bool {
         match self {

@@ -26,7 +26,7 @@ pub enum DatabaseStep {
     Drop(String, u64),
     /// Takes that back.
     Undrop(String),
-    /// Removes a dropped database with its data.
+    /// Removes a dropped database with its data, and since edition 8 the rights that name it.
     Purge(String),
     /// The same once its time is over, unless it has been brought back or dropped anew since the leader looked.
     Expire {

@@ -250,6 +250,12 @@ impl Failure {
         self.detail() == Some(&Detail::UnknownPath)
     }
 
+    /// The revision after which the past is open to the sender, if the request needed an earlier change.
+    #[doc(hidden)]
+    pub fn readable_since(&self) -> Option<u64> {
+        if let Some(Detail::BeforeRight { revision }) = self.detail() { Some(*revision) } else { None }
+    }
+
     /// The hint for what only a table with release 0.4's SQLite types refuses.
     #[doc(hidden)]
     pub const EXACT_HINT: &str = "only an exact table allows this: create it after PRAGMA default_sqlite_types = EXACT, or with --sqlite-types=exact";

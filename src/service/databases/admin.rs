@@ -9,8 +9,8 @@ use crate::request::RequestOptions;
 use crate::session::Session;
 use crate::state::Service;
 use ddb_model::{
-    AuthMode, ClusterStatus, DEFAULT_DATABASE, DEFAULT_DATABASE_ID, DatabaseStep, Failure, NamedDatabase, Need, Write,
-    check_database_name,
+    AuthMode, ClusterStatus, Code, DEFAULT_DATABASE, DEFAULT_DATABASE_ID, DatabaseStep, EIGHTH_EDITION, Failure,
+    NamedDatabase, Need, Write, check_database_name,
 };
 use ddb_protocol::{DatabaseInfo, moment};
 
@@ -58,6 +58,9 @@ impl Session {
     ) -> Result<DatabaseInfo, Failure> {
         check_database_name(name)?;
         let group = self.group();
+        if matches!(change, DatabaseChange::Purge) {
+            self.check_purge_ends_rights(name, options.deadline).await?;
+        }
         let describe = || self.describe_databases().into_iter().find(|database| database.name == name);
         let before = describe();
         // A repetition comes at another time, and is the same write.
@@ -69,6 +72,22 @@ impl Session {
         };
         self.trace.measure(Wait::Write, applied).await?;
         Ok(describe().or(before).unwrap_or_else(|| DatabaseInfo { name: name.into(), ..DatabaseInfo::default() }))
+    }
+
+    /// Before edition 8 a purge leaves the rights in its database, which would open the next one of that name.
+    async fn check_purge_ends_rights(&self, name: &str, deadline: Instant) -> Result<(), Failure> {
+        let view = self.read_latest(deadline).await?;
+        let is_dropped = self.group().list_databases().find(name).is_ok_and(|database| database.dropped_ms.is_some());
+        if view.edition() >= EIGHTH_EDITION || !is_dropped || !view.access().has_rights_in(name) {
+            return Ok(());
+        }
+        self.group().await_edition(EIGHTH_EDITION, deadline).await.map_err(|failure| match failure.code {
+            Code::NeedsUpgrade => Failure {
+                message: format!("users or tokens have rights in database \"{name}\", which a purge ends; {failure}"),
+                ..failure.hint("finish the upgrade (see ddb upgrade), or first revoke those rights and tokens")
+            },
+            _ => failure,
+        })
     }
 
     /// Makes a status that of a named database. Returns whether that exists, and the client may know of it.

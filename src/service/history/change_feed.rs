@@ -63,7 +63,7 @@ impl Session {
         }
         let view = self.resolve_selection(&mut selection, deadline).await.map_err(|failure| (failure, None))?;
         let (revision, start) = (view.revision(), self.feed_start(&view, since, terms)?);
-        let feed = Feed::new(&self.service.feeds, view, selection, start, terms)?;
+        let feed = Feed::new(&self.service.feeds, view, selection, start, terms).await?;
         let client = (self.service.clone(), self.requester.actor.clone());
         let lines = stream::unfold(Some((feed, client)), |state| async move {
             let (mut feed, client) = state?;

@@ -77,9 +77,9 @@ impl Session {
                 hidden.map_or(view.oldest(), |dropped| dropped - 1).max(table.map_or(0, |table| view.moved_at(table)));
             let from = since.unwrap_or(oldest).max(oldest);
             let before = cursor.unwrap_or(u64::MAX);
-            let (commands, is_exhausted) =
+            let (commands, is_whole) =
                 last_commands(&view, table, (oldest, from), before, limit + 1).map_err(read_error(&group))?;
-            Ok(CommandList { commands, cursor: None, complete: is_exhausted && oldest == 0, revision: view.revision() })
+            Ok(CommandList { commands, cursor: None, complete: is_whole && oldest == 0, revision: view.revision() })
         })
         .await
     }
@@ -209,7 +209,7 @@ fn write_versions(
 }
 
 /// The last commands after `from` and before `before`, newest first, and whether all of the available history was
-/// searched.
+/// searched, and open to the reader.
 fn last_commands(
     view: &View,
     table: Option<&str>,
@@ -226,6 +226,7 @@ fn last_commands(
         table.is_none_or(|name| name == own.name)
             || former_names.iter().any(|(id, name)| *id == own.id && *name == own.name)
     };
+    let (rights, mut has_hidden) = (view.readable_past()?, false);
     loop {
         let start = view.revision_before_last(search_bytes)?.unwrap_or(from).max(from);
         let mut found: BTreeMap<(u64, Option<String>), Command> = BTreeMap::new();
@@ -245,6 +246,9 @@ fn last_commands(
             }
             let renamed = renamed_tables(&revision.changes);
             revision.changes.retain(|change| is_listed(table_of(change)));
+            let is_open = |name: &str| rights.has(name, revision.revision);
+            has_hidden |= revision.changes.extract_if(.., |change| !is_open(&table_of(change).name)).count() > 0;
+            let redefined: Vec<_> = redefined.iter().filter(|name| is_open(name)).collect();
             // A command that began earlier may have changed rows there, unless that is no longer in the history.
             let is_earlier = revision.command <= start && start > oldest;
             // Each shard of a hashed table has changed its schema, and the first one tells that.
@@ -273,14 +277,14 @@ fn last_commands(
             }
             redefined
                 .iter()
-                .for_each(|name| add_table(command, if name == USER_VERSION { "user_version" } else { name }));
+                .for_each(|name| add_table(command, if *name == USER_VERSION { "user_version" } else { name }));
             if found.len() as u64 > limit {
                 found.pop_first();
             }
         }
         if found.len() as u64 >= limit || start == from {
             found.values_mut().filter(|command| command.op.is_empty()).for_each(|command| command.op = "alter".into());
-            return Ok((found.into_values().rev().collect(), start == from));
+            return Ok((found.into_values().rev().collect(), start == from && !has_hidden));
         }
         search_bytes *= 4;
     }

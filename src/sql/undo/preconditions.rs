@@ -63,7 +63,8 @@ impl Migration {
                 view.check_may_bring_back(old, revision, pair.new.is_none() || pair.is_rebuilt())??;
             }
         }
-        Ok(())
+        let past = view.readable_past()?;
+        Ok(self.pairs().flat_map(Pair::states).try_for_each(|table| past.check(&table.name, self.start + 1))?)
     }
 }
 

@@ -86,6 +86,10 @@ fn find_index(view: &View, name: &str) -> Result<FoundIndex, Failure> {
             .hint(format!("put the name of its table in front, as in '{first}_{shown}'")));
     }
     found.pop().ok_or_else(|| {
+        let withheld = find_vector_indexes(view.withheld_tables(), name).pop();
+        if let Some(refusal) = withheld.and_then(|index| view.refusal_if_withheld(&index.table.name)) {
+            return refusal;
+        }
         let names = view.shown().flat_map(|table| table.vector_indexes()).map(|(index, _)| index.name.as_str());
         let failure = Failure::new(Code::IndexNotFound, format!("there is no vector index \"{shown}\""));
         Failure { hint: suggestion(name, names), ..failure }

@@ -151,11 +151,16 @@ impl Stores {
             if database.dropped_ms.is_some() {
                 named.record_drop();
             }
-            named.store.set_access(default.access.in_database(&database.name));
-            if let Some(changes) = &changes {
-                named.amend(index, |catalog, own_batch| changes.apply(catalog, own_batch))?;
+            let access = default.access.in_database(&database.name);
+            if changes.concern(&access) {
+                named.amend(index, |catalog, own_batch| {
+                    // A view with a new right, but without its time, would open all of the past.
+                    catalog.access = Arc::new(access.clone());
+                    changes.apply(catalog, own_batch)
+                })?;
                 put_position(batch, named.id, index)?;
             }
+            named.store.set_access(access);
         }
         self.change_named(|named| {
             (named.list, named.listed) = (Arc::new(list), listed);

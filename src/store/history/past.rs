@@ -11,7 +11,7 @@ use super::past_schemas::schemas_after;
 use super::retained::retained_tables;
 use crate::StoreError;
 use crate::engine::{Hashed, MemTable};
-use crate::read::View;
+use crate::read::{View, WithheldTable};
 use crate::tables::{CommitState, Logged, LoggedRow, TableChange, encode, keys, read_count};
 
 /// The most bytes of rows changed since then that a view of the past may hold.
@@ -52,6 +52,14 @@ impl PastScope {
     fn has_row(&self, key: &[u8]) -> bool {
         !matches!(self, PastScope::Row(_, wanted) if wanted.0 != key)
     }
+}
+
+/// The tables of a scope at a revision.
+pub(super) struct TablesAt {
+    /// By id.
+    pub(super) readable: BTreeMap<u32, Arc<Table>>,
+    /// Those that have changed between that revision and the reader's right.
+    withheld: Vec<WithheldTable>,
 }
 
 /// The earlier state of the rows that have changed since a revision.
@@ -111,7 +119,7 @@ impl View {
     ///
     /// # Errors
     /// The store's file cannot be read, or is damaged. The inner failure: `compacted` if the history does not reach
-    /// back far enough, `too_large` if too much has changed since; that of `reserve`.
+    /// back far enough, `too_large` if too much has changed since, `forbidden` before the reader's right; that of `reserve`.
     pub fn at(
         &self,
         revision: u64,
@@ -127,17 +135,17 @@ impl View {
             rows.add(row);
             Ok(rows.memory(revision).and_then(&reserve))
         })?;
-        let tables = match tables {
+        let TablesAt { readable, withheld } = match tables {
             Ok(tables) => tables,
             Err(failure) => return Ok(Err(failure)),
         };
         let past = rows.finish(self)?;
-        let without_indexes = tables.into_values().map(|mut table| {
+        let without_indexes = readable.into_values().map(|mut table| {
             let vector_indexes = table.vector_indexes().map(|(index, _)| index.clone()).collect();
             Arc::make_mut(&mut table).indexes = vector_indexes;
             table
         });
-        Ok(Ok(self.with(revision, without_indexes, past, Arc::new(reserve))))
+        Ok(Ok(self.with(revision, without_indexes, past, Arc::new(reserve)).withholding(withheld)))
     }
 
     fn is_current(&self, table: &Table) -> bool {
@@ -145,13 +153,13 @@ impl View {
     }
 
     /// Finds the tables of a scope that existed at a revision, and that the reader may see. `visit` gets each later
-    /// change of their rows, with its revision.
+    /// change of their rows, with its revision. A scope of one table is refused if that is withheld.
     pub(super) fn tables_at(
         &self,
         revision: u64,
         scope: &PastScope,
         mut visit: impl FnMut(&Table, u64, LoggedRow<'_>) -> Result<Result<(), Failure>, StoreError>,
-    ) -> Result<Result<BTreeMap<u32, Arc<Table>>, Failure>, StoreError> {
+    ) -> Result<Result<TablesAt, Failure>, StoreError> {
         let oldest = self.oldest();
         if revision < oldest {
             let message = format!("the history begins after revision {oldest}, and revision {revision} is older");
@@ -162,10 +170,20 @@ impl View {
         let last_change = |table: &Arc<Table>| if self.is_current(table) { self.last_change(table) } else { u64::MAX };
         let end = tables.values().map(last_change).max().unwrap_or(0);
         let mut records = Records::new(self.snapshot(), revision)?;
-        let mut dropped = BTreeSet::new();
+        let (mut dropped, mut hidden) = (BTreeSet::new(), BTreeSet::new());
+        let rights = self.readable_past()?;
+        let stored = tables.values().filter(|table| table.view().is_none() && self.may_see(&table.name));
+        let since: BTreeMap<u32, u64> = stored.map(|table| (table.id, rights.since(&table.name))).collect();
         while let Some(record) = records.next()?.filter(|record| record.head.revision <= end) {
             for change in record.iter(self.snapshot().file()) {
-                match change? {
+                let change = change?;
+                let changed = match &change {
+                    Logged::Row(row) => Some(row.table),
+                    Logged::Table { table, change, .. } => change.has_table().then_some(*table),
+                };
+                hidden.extend(changed.filter(|id| since.get(id) >= Some(&record.head.revision)));
+                match change {
+                    Logged::Row(row) if hidden.contains(&row.table) => {}
                     Logged::Row(row) => {
                         if let Some(table) = tables.get(&row.table).filter(|_| read.contains(&row.table))
                             && let Err(failure) = visit(table, record.head.revision, row)?
@@ -191,7 +209,12 @@ impl View {
                 tables.remove(&id);
             }
         }
-        Ok(Ok(tables))
+        let withhold = |id| Some(WithheldTable { table: tables.remove(&id)?, since: *since.get(&id)? });
+        let withheld: Vec<_> = hidden.into_iter().filter_map(withhold).collect();
+        Ok(match withheld.first().filter(|_| !matches!(scope, PastScope::Named(_))) {
+            Some(only) => Err(only.refusal()),
+            None => Ok(TablesAt { readable: tables, withheld }),
+        })
     }
 
     /// The live and the retained tables in a scope, with their schemas at a revision, or their first ones after it.

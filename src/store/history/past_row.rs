@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::by_name::name_holder;
-use super::past::PastScope;
+use super::past::{PastScope, TablesAt};
 use crate::engine::Hashed;
 use crate::tables::{LoggedRow, holder_value, keys};
 use crate::{StoreError, View};
@@ -69,7 +69,7 @@ impl View {
             let search = searches.entry(table.id).or_insert_with(|| RowSearch::new(table, row_id));
             search.visit(snapshot.file(), table, revision, row).map(Ok)
         })?;
-        Ok(tables.map(|tables| {
+        Ok(tables.map(|TablesAt { readable: tables, .. }| {
             let past = snapshot.active.sibling();
             let overlays = searches.into_iter().filter_map(|(id, search)| Some(search.into_overlay(tables.get(&id)?)));
             for (key, value) in overlays.flatten() {

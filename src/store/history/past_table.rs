@@ -119,7 +119,7 @@ impl View {
             }
             Ok(rows.memory(revision).and_then(|bytes| reserve(bytes + entries.bytes)))
         })?;
-        let mut table = match tables.map(|tables| tables.into_values().find(|table| table.view().is_none())) {
+        let mut table = match tables.map(|tables| tables.readable.into_values().find(|table| table.view().is_none())) {
             Ok(Some(table)) => table,
             Ok(None) => return Ok(Err(self.missing_past_table(name, revision))),
             Err(failure) => return Ok(Err(failure)),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::by_name::NameVersions;
 use super::lineage::identity;
+use super::readable_past::ReadablePast;
 use super::versions::{Version, VersionCursor, Versions};
 use crate::tables::keys;
 use crate::{StoreError, View};
@@ -40,6 +41,7 @@ pub struct RowHistory<'q> {
     predecessors: Option<std::vec::IntoIter<Arc<Table>>>,
     /// The last schema for which the reader's rights were checked.
     readable: Arc<Table>,
+    rights: ReadablePast,
     upcoming: Option<(Version, VersionCursor)>,
     /// Whether the row existed before the last version that was read.
     had_before: bool,
@@ -65,6 +67,7 @@ impl View {
             source,
             predecessors: None,
             readable: table.clone(),
+            rights: self.readable_past()?,
             upcoming: None,
             had_before: false,
             is_cut: false,
@@ -133,14 +136,18 @@ impl RowHistory<'_> {
                 None => (None, 0, false),
             };
             match version.transpose()? {
-                Some(version) if self.may_read(&version.table)? => {
+                Some(version)
+                    if self.rights.has(&version.table.name, version.revision) && self.may_read(&version.table)? =>
+                {
+                    // Nor must a cursor tell of a deletion that is hidden.
+                    let deleted = if self.rights.has(&version.table.name, deleted) { deleted } else { 0 };
                     let cursor = VersionCursor { revision: version.revision, deleted: Some(deleted) };
                     self.query.cursor = Some(VersionCursor { deleted: None, ..cursor });
                     self.had_before = version.had_before;
                     self.is_cut = false;
                     return Ok(Some((version, cursor)));
                 }
-                // The answer must not tell whether a hidden table had the row.
+                // The answer must not tell whether a hidden table, or a hidden past, had the row.
                 Some(_) => self.is_cut |= self.had_before,
                 None => self.is_cut |= is_cut,
             }

@@ -49,7 +49,7 @@ pub struct Versions {
 }
 
 impl View {
-    /// The row that has a primary key, or else the last that had it. `None` if the history knows none.
+    /// The row that has a primary key, or else the last that had it. `None` if the reader's history knows none.
     #[doc(hidden)]
     pub fn last_row_with_key(
         &self,
@@ -59,7 +59,7 @@ impl View {
         let key = &table.normalize_key(key);
         let live = self.resolve_key(table, key)?;
         let (Ok(None), Ok(entries)) = (&live, table.key_entries(key)) else { return Ok(live) };
-        let revisions = self.active_revisions(table)?;
+        let (revisions, rights) = (self.active_revisions(table)?, self.readable_past()?);
         let (mut records, file, mut last) =
             (Records::new(self.snapshot(), revisions.start)?, self.snapshot().file(), None);
         while let Some(record) = records.next()?.filter(|record| record.head.revision <= revisions.end) {
@@ -71,6 +71,7 @@ impl View {
                     && let key = RowKey(key.to_vec())
                     && let Some(entry) = table.key_entry(&key, &row.into_row(table, &key).values)
                     && entries.iter().any(|wanted| wanted.key == entry.key)
+                    && rights.has(&schema_at(self.snapshot(), id, record.head.revision)?.name, record.head.revision)
                 {
                     last = Some(key.text(table));
                 }

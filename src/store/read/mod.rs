@@ -32,3 +32,4 @@ pub use table_names::{AllSchemas, VisibleSchemas};
 pub use view::{Build, Digest, Scan, TableSize, View};
 
 pub(crate) use view::bounds;
+pub(crate) use viewer::WithheldTable;

@@ -119,7 +119,9 @@ impl View {
             return Err(Refusal::from(Reason::IsView { view: name.into() }).into());
         }
         let known = || schemas.keys().map(String::as_str).filter(|known| self.may_see(known));
-        table.ok_or_else(|| limits::table_not_found(name, known()).into())
+        table.ok_or_else(|| {
+            self.refusal_if_withheld(name).unwrap_or_else(|| limits::table_not_found(name, known()).into())
+        })
     }
 
     /// The answer that `write` would get at `now_ms`, without applying it.

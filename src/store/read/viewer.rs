@@ -5,15 +5,33 @@ use std::sync::{Arc, PoisonError};
 
 use ddb_model::{AccessControl, Failure, Lacks, Need, Principal, Reason, Refusal, Requester, Table, TableRight, Write};
 
-use crate::View;
+use crate::history::before_right;
+use crate::{StoreError, View};
 
 /// The reader.
+#[derive(Clone)]
 pub(crate) struct Viewer {
     access: Arc<AccessControl>,
     /// `None` only during a trial, when no login is needed.
     who: Option<Principal>,
     /// Only during a trial: missing rights are recorded here, and nothing is refused.
     trial: Option<Lacks>,
+    /// Only in a view of the past.
+    withheld: Vec<WithheldTable>,
+}
+
+/// A table that a view of the past lacks, because that state of it is older than the reader's right.
+#[derive(Clone)]
+pub(crate) struct WithheldTable {
+    pub(crate) table: Arc<Table>,
+    /// The revision after which the reader has had the right.
+    pub(crate) since: u64,
+}
+
+impl WithheldTable {
+    pub(crate) fn refusal(&self) -> Failure {
+        before_right(&self.table.name, self.since)
+    }
 }
 
 impl Viewer {
@@ -27,7 +45,7 @@ impl Viewer {
         match who {
             Some(Principal::Trusted) => Ok(None),
             None if trial.is_none() => Err(access.check(&by.actor, Need::Admin).err().map_or_else(lost, worded)),
-            who => Ok(Some(Arc::new(Viewer { access: access.clone(), who, trial }))),
+            who => Ok(Some(Arc::new(Viewer { access: access.clone(), who, trial, withheld: Vec::new() }))),
         }
     }
 
@@ -87,14 +105,39 @@ impl View {
         self
     }
 
-    /// Whether the rights of `latest` would newly show a table of this view whose name has since lost its meaning.
+    /// The same view, in which a request for one of these missing tables is refused.
+    pub(crate) fn withholding(mut self, withheld: Vec<WithheldTable>) -> View {
+        if let Some(viewer) = &mut self.viewer {
+            Arc::make_mut(viewer).withheld = withheld;
+        }
+        self
+    }
+
+    /// The tables that this view of the past lacks for its reader.
     #[doc(hidden)]
-    pub fn would_reveal_dropped(&self, latest: &View) -> bool {
-        let Some(viewer) = &self.viewer else { return false };
+    pub fn withheld_tables(&self) -> impl Iterator<Item = &Arc<Table>> {
+        self.viewer.iter().flat_map(|viewer| &viewer.withheld).map(|withheld| &withheld.table)
+    }
+
+    /// The refusal for a name of one of those, in any case.
+    #[doc(hidden)]
+    pub fn refusal_if_withheld(&self, name: &str) -> Option<Failure> {
+        let mut withheld = self.viewer.as_ref()?.withheld.iter();
+        withheld.find(|own| own.table.name.eq_ignore_ascii_case(name)).map(WithheldTable::refusal)
+    }
+
+    /// Whether the rights of `latest` would newly show a table of this view that is gone, or may have changed before the grant.
+    #[doc(hidden)]
+    pub fn would_reveal_past(&self, latest: &View) -> Result<bool, StoreError> {
+        let Some(viewer) = &self.viewer else { return Ok(false) };
+        if latest.viewer.as_ref().is_some_and(|now| now.has_same_rights(viewer)) {
+            return Ok(false);
+        }
+        let past = latest.readable_past()?;
         let is_gone = |table: &Table| latest.schema_for_write(&table.name).is_none_or(|now| now.id != table.id);
-        !latest.viewer.as_ref().is_some_and(|now| now.has_same_rights(viewer))
-            && (self.snapshot().schemas.values())
-                .any(|table| is_gone(table) && !self.may_see(&table.name) && latest.may_see(&table.name))
+        let is_outdated = |name: &str| past.since(name) > self.revision() && latest.has_changed_since(self, name);
+        let is_new = |table: &&Arc<Table>| !self.may_see(&table.name) && latest.may_see(&table.name);
+        Ok(self.snapshot().schemas.values().filter(is_new).any(|table| is_gone(table) || is_outdated(&table.name)))
     }
 
     /// The same view, limited to the rights of the requester.

@@ -1,22 +1,24 @@
 //! The list of named databases in the store of `default`, and the state that their stores take over from it.
 
-use ddb_model::{Applied, DatabaseList, DatabaseStep, Effect, History, Reason};
+use ddb_model::{AccessControl, Applied, DatabaseList, DatabaseStep, EIGHTH_EDITION, Effect, History, Reason};
 
 use super::apply::{Outcome, raise_edition};
 use super::batch::Batch;
 use super::catalog::Catalog;
 use super::change_log::history;
-use super::keys;
+use super::grants::{self, GrantChange};
 use super::records::{decode, encode};
+use super::{keys, users};
 use crate::error::StoreError;
 
 pub(crate) fn list(batch: &Batch<'_>) -> Result<DatabaseList, StoreError> {
     Ok(batch.look(&keys::databases(), |record| decode(batch.file(), record))?.unwrap_or_default())
 }
 
-/// Changes only the list. `Stores` makes the stores follow it.
-pub(super) fn apply(catalog: &Catalog, batch: &mut Batch<'_>, step: &DatabaseStep) -> Result<Outcome, StoreError> {
-    let mut list = list(batch)?;
+/// Changes the list, and ends the rights in a database that leaves it. `Stores` makes the stores follow it.
+pub(super) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &DatabaseStep) -> Result<Outcome, StoreError> {
+    let before = list(batch)?;
+    let mut list = before.clone();
     let result = match step {
         DatabaseStep::Create(_) if catalog.shard.is_some() => Err(Reason::ShardsBesideDatabases {}),
         step => list.apply(step, catalog.counters.now_ms),
@@ -25,6 +27,11 @@ pub(super) fn apply(catalog: &Catalog, batch: &mut Batch<'_>, step: &DatabaseSte
         return Ok(Err(reason.into()));
     }
     batch.put(keys::databases(), encode(batch.file(), &list)?);
+    if catalog.edition >= EIGHTH_EDITION {
+        for purged in before.databases.iter().filter(|database| list.get(database.id).is_none()) {
+            users::end_rights_in(catalog, batch, &purged.name)?;
+        }
+    }
     Ok(Ok(Applied { revision: catalog.counters.revision, effect: Effect::Built }))
 }
 
@@ -49,16 +56,23 @@ pub(crate) struct ClusterChanges {
     new_edition: Option<u32>,
     /// The keys of `keys::user_created` that it has changed, and whether each exists now.
     users: Vec<(Vec<u8>, bool)>,
+    grants: Vec<GrantChange>,
 }
 
 impl ClusterChanges {
-    /// `None` if it means nothing.
-    pub(crate) fn of(catalog: &Catalog, batch: &Batch<'_>) -> Result<Option<ClusterChanges>, StoreError> {
+    pub(crate) fn of(catalog: &Catalog, batch: &Batch<'_>) -> Result<ClusterChanges, StoreError> {
         let (from, to) = ([keys::USER_CREATED], keys::end(&[keys::USER_CREATED]));
         let users = batch.changed(&from, &to).map(|key| Ok((key.to_vec(), batch.look(key, |_| Ok(()))?.is_some())));
         let users: Vec<_> = users.collect::<Result<_, StoreError>>()?;
         let new_edition = Some(catalog.edition).filter(|edition| *edition > batch.snapshot.tip.edition);
-        Ok((new_edition.is_some() || !users.is_empty()).then_some(ClusterChanges { new_edition, users }))
+        Ok(ClusterChanges { new_edition, users, grants: grants::changes_in(batch)? })
+    }
+
+    /// Whether they change the store of the database for which `access` decides.
+    pub(crate) fn concern(&self, access: &AccessControl) -> bool {
+        self.new_edition.is_some()
+            || !self.users.is_empty()
+            || self.grants.iter().any(|change| access.may_grant_read(&change.right))
     }
 
     /// Applies them to a named database, where they take no revision.
@@ -72,6 +86,7 @@ impl ClusterChanges {
                 false => batch.delete(key),
             }
         }
-        Ok(())
+        let mut grants = self.grants.iter().filter(|change| catalog.access.may_grant_read(&change.right));
+        grants.try_for_each(|change| change.record(batch, catalog.counters.revision))
     }
 }

@@ -39,8 +39,10 @@ pub(crate) const USER_CREATED: u8 = 16;
 pub(crate) const REFERRERS: u8 = 17;
 /// Revision of a drop, table id → the schema of a dropped table whose data is retained. Since edition 4.
 pub(crate) const RETAINED: u8 = 18;
+/// User name, right → the revision after which the user has held it. Since edition 8.
+pub(crate) const GRANT: u8 = 19;
 /// After all key spaces.
-pub(crate) const END: u8 = 19;
+pub(crate) const END: u8 = 20;
 
 /// The format of the file.
 pub(crate) fn format() -> Vec<u8> {

@@ -12,6 +12,7 @@ mod cost_meter;
 pub(crate) mod databases;
 mod existing_keys;
 pub(crate) mod garbage_collection;
+pub(crate) mod grants;
 pub(crate) mod idempotency;
 mod indexes;
 pub(crate) mod keys;

@@ -1,5 +1,6 @@
 //! Users, tokens and login settings in the keyspace, and their changes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ddb_model::{
@@ -9,8 +10,8 @@ use ddb_model::{
 use super::apply::Outcome;
 use super::batch::Batch;
 use super::catalog::Catalog;
-use super::keys;
 use super::records::{decode, encode};
+use super::{grants, keys};
 use crate::error::StoreError;
 
 /// Reads them from pairs in key order.
@@ -44,8 +45,9 @@ pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &AccessS
         Ok(change) => change,
         Err(reason) => return Ok(Err(reason.into())),
     };
-    replace(catalog, batch, access, users.iter(), tokens.iter())?;
-    catalog.counters.revision = catalog.next_revision();
+    let revision = catalog.next_revision();
+    replace(catalog, batch, (access, revision), users.iter(), tokens.iter())?;
+    catalog.counters.revision = revision;
     let effect = match done {
         AccessDone::Created => Effect::Inserted(Ids::Text),
         AccessDone::Changed => Effect::Updated(Ids::Text),
@@ -71,19 +73,27 @@ pub(crate) fn restore(
     if catalog.access.is_on() {
         next.switch.mode = catalog.access.switch.mode;
     }
-    replace(catalog, batch, next, restored.users.keys(), restored.tokens.keys())?;
+    let revision = catalog.next_revision();
+    replace(catalog, batch, (next, revision), restored.users.keys(), restored.tokens.keys())?;
     Ok(true)
 }
 
-/// Stores the next state, which differs at most in these users and tokens.
+/// Ends the rights in a database that is purged. Like the purge, this takes no revision.
+pub(super) fn end_rights_in(catalog: &mut Catalog, batch: &mut Batch<'_>, database: &str) -> Result<(), StoreError> {
+    let AccessChange { access, users, tokens, .. } = catalog.access.without_rights_in(database);
+    let revision = catalog.counters.revision;
+    replace(catalog, batch, (access, revision), users.iter(), tokens.iter())
+}
+
+/// Stores the state after a revision, which differs at most in these users and tokens.
 pub(super) fn replace<'k>(
     catalog: &mut Catalog,
     batch: &mut Batch<'_>,
-    next: AccessControl,
+    (next, revision): (AccessControl, u64),
     users: impl Iterator<Item = &'k String>,
     tokens: impl Iterator<Item = &'k TokenDigest>,
 ) -> Result<(), StoreError> {
-    let file = batch.file();
+    let (file, no_rights) = (batch.file(), BTreeSet::new());
     if next.switch != catalog.access.switch {
         batch.put(keys::auth_switch(), encode(file, &next.switch)?);
     }
@@ -94,6 +104,8 @@ pub(super) fn replace<'k>(
             let created = exists.then(|| encode(file, &catalog.next_revision())).transpose()?;
             put(batch, keys::user_created(name), created);
         }
+        let rights = next.users.get(name).map_or(&no_rights, |user| &user.rights);
+        grants::record_changes(catalog, batch, name, rights, revision)?;
     }
     for digest in tokens {
         put(batch, keys::token(digest), next.tokens.get(digest).map(|token| encode(file, token)).transpose()?);

@@ -222,7 +222,7 @@ async fn a_dropped_table_is_only_shown_to_those_who_could_read_it() {
     assert!(!watch("late", 5).contains("secret"));
     assert!(!say(&cluster, "history t --token-file late", 0).contains("inserted"));
     let since = seen.trim_end().rsplit(' ').next().unwrap();
-    assert!(say(&cluster, &format!("watch t --since {since} --no-follow --token-file late"), 0).contains("create"));
+    assert!(say(&cluster, &format!("watch t --since {since} --no-follow --token-file late"), 9).contains("older than"));
     // A later user of the same name is somebody else.
     say(&cluster, "user drop early --yes", 0);
     token("early");

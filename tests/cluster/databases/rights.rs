@@ -1,9 +1,12 @@
 //! What users with rights in one database see of the others. The server's own test tries every route.
 
+use std::path::Path;
+
 use serde_json::{Value, json};
 
 use super::{commit, create};
 use crate::harness::{Answer, Cluster};
+use crate::upgrading::formats::copy;
 
 struct Logins {
     cluster: Cluster,
@@ -99,4 +102,49 @@ async fn audit_log_and_slow_log_name_the_database() {
     };
     assert!(databases("/v1/sql").contains(&json!("shop")), "{slow}");
     assert_eq!(databases("/v1/login"), [Value::Null]);
+}
+
+#[tokio::test]
+async fn purge_ends_the_rights_in_its_database_and_no_others() {
+    let logins = Logins::start().await;
+    let admin = async |request: &str, body| logins.send(&logins.admin, request, body).await;
+    let role = logins.token("role", &["shop/admin", "blog/read"], &["as:role"]).await;
+    let member = logins.token("member", &["as:role"], &["shop/read", "blog/read"]).await;
+    let narrow = logins.token("wide", &["admin"], &["shop/write"]).await;
+    let statuses = async |database: &str| {
+        let path = format!("/db/{database}/v1/tables");
+        [logins.get(&role, &path).await, logins.get(&member, &path).await, logins.get(&narrow, &path).await]
+            .map(|answer| answer.status)
+    };
+    admin("DELETE /v1/databases/shop", Value::Null).await.expect(200);
+    admin("PATCH /v1/databases/shop", json!({"dropped": false})).await.expect(200);
+    assert_eq!(statuses("shop").await, [200; 3]);
+
+    admin("DELETE /v1/databases/shop", Value::Null).await.expect(200);
+    admin("DELETE /v1/databases/shop?purge=true", Value::Null).await.expect(200);
+    let next = logins.token("next", &["shop/read"], &["shop/read"]).await;
+    admin("POST /v1/databases", json!({"name": "shop"})).await.expect(201);
+    assert_eq!((statuses("shop").await, statuses("blog").await), ([403; 3], [200, 200, 403]));
+    logins.get(&next, "/db/shop/v1/tables").await.expect(200);
+    assert_eq!(admin("GET /v1/users/role", Value::Null).await.json["rights"], json!(["blog/read"]));
+
+    admin("PATCH /v1/users/role", json!({"grant": ["shop/read"]})).await.expect(200);
+    assert_eq!(statuses("shop").await, [200, 403, 403]);
+}
+
+#[tokio::test]
+async fn edition_7_refuses_a_purge_that_would_leave_rights() {
+    let mut cluster = Cluster::prepare(1, json!({}));
+    copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/formats/0.7/databases"), &cluster.data(1));
+    cluster.spawn(1);
+    cluster.led_by(1).await;
+    for words in ["create unused", "drop unused --yes", "purge unused --yes"] {
+        cluster.type_in(&format!("database {words}"), 0);
+    }
+    cluster.type_in("database drop live --yes", 0);
+    let refused = cluster.request(1, "DELETE", "/v1/databases/live?purge=true", None).await;
+    assert_eq!(refused.code(), "needs_upgrade");
+    cluster.type_in("upgrade finish --yes", 0);
+    cluster.type_in("database purge live --yes", 0);
+    assert_eq!(cluster.get(1, "/v1/users/app").await.json["rights"], json!(["other/admin"]));
 }

@@ -5,6 +5,7 @@ mod audit;
 mod dumps;
 mod exposure;
 mod logins;
+mod past;
 mod tls;
 mod tokens;
 

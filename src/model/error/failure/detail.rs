@@ -33,6 +33,11 @@ pub enum Detail {
     TruncatedUpload,
     /// The node has no such route.
     UnknownPath,
+    /// The request needs a change that is older than the sender's right to read its table.
+    BeforeRight {
+        /// The revision after which the sender may read the table's changes.
+        revision: u64,
+    },
 }
 
 /// What is wrong with an SQL statement. Each kind has an SQLSTATE of its own.

@@ -181,9 +181,11 @@ impl Turn<'_> {
             self.validate_catalog_reads().await.inspect_err(|_| self.open.lock = None)?;
         }
         let Some(draft) = &mut self.open.draft else { return self.begin_draft(latest.clone()).map(|()| latest) };
-        // Rights go by name, so one that was granted for a new table would also cover its predecessor.
-        if draft.snapshot().would_reveal_dropped(&latest) {
-            return Err(lost("its user's rights have changed, and its snapshot has a table that is gone"));
+        // A new right would also cover what the snapshot has under that name.
+        if draft.snapshot().would_reveal_past(&latest).map_err(read_error(self.session.group()))? {
+            return Err(lost(
+                "its user's rights have changed, and its snapshot has a table that is gone or has changed",
+            ));
         }
         draft.set_rights(&latest)?;
         let (snapshot, tables) = (draft.snapshot(), &self.open.tables);

@@ -43,13 +43,15 @@ impl View {
         Ok(through)
     }
 
-    /// Whether this view's reader may read tables of that name, and could when `revision` dropped this one.
+    /// Whether this view's reader may read tables of that name, and has been able to since `revision` dropped this one.
     pub(crate) fn may_read_dropped(&self, table: &Table, revision: u64) -> Result<bool, StoreError> {
-        Ok(self.may_see(&table.name) && self.was_reader(table.id, revision)?)
+        Ok(self.may_see(&table.name)
+            && self.was_reader(table.id, revision)?
+            && self.readable_past()?.has(&table.name, revision))
     }
 
     /// The reader's user, unless that is an admin or there is none.
-    fn limited_user(&self) -> Option<String> {
+    pub(in crate::history) fn limited_user(&self) -> Option<String> {
         let user = self.viewer.as_ref()?.principal()?.user()?.to_string();
         (!self.access().allows(&Principal::User(user.clone()), Need::Admin)).then_some(user)
     }

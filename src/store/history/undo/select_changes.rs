@@ -274,6 +274,11 @@ fn schema_changed(
     change: SchemaChange,
     revision: u64,
 ) -> Result<Failure, StoreError> {
+    if view.may_see(&table.name)
+        && let Err(failure) = view.readable_past()?.check(&table.name, revision)
+    {
+        return Ok(failure);
+    }
     if view.retained_drops(&table.name)?.contains(&revision) {
         let message = format!("revision {revision} dropped or replaced a table, which a range cannot revert");
         return Ok(Failure::new(Code::BadRequest, message).hint(format!("ddb undo {revision} brings it back")));

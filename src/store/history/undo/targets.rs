@@ -98,6 +98,7 @@ impl<'a> Targets<'a> {
         let Some(now) = fate.now.clone().filter(|now| view.may_see(&now.name)) else {
             return Err(table_is_gone(view, name, revision)?.into());
         };
+        view.readable_past()?.check(name, revision)?;
         if only.is_some_and(|only| only != now.name) {
             let message = format!("table \"{name}\" was renamed after revision {revision}; nothing was written");
             return Err(Failure::new(Code::TableNotFound, message).hint(format!("write --table {}", now.name)).into());

@@ -125,7 +125,7 @@ impl WriteExecutor<'_, '_> {
         update.users.iter().for_each(|(name, user)| access.set_user(name, user.clone().map(Arc::new)));
         update.tokens.iter().for_each(|(digest, token)| access.set_token(*digest, token.clone().map(Arc::new)));
         let (names, digests) = (update.users.iter().map(|own| &own.0), update.tokens.iter().map(|own| &own.0));
-        users::replace(self.catalog, self.batch, access, names, digests)?;
+        users::replace(self.catalog, self.batch, (access, self.revision), names, digests)?;
         history::limit(self.catalog, self.batch, update.limits).map(drop)?;
         // A name may pass between a view and a table, in either direction.
         for (name, _) in &update.views {

@@ -5,6 +5,7 @@ mod child_index;
 mod existing_keys;
 mod garbage_collection;
 mod goldens;
+mod grants;
 mod imports;
 mod indexes;
 mod limits;
