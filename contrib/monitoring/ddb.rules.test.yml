@@ -33,7 +33,6 @@ tests:
       - {series: 'ddb_alarm{job="ddb",instance="b",code="shard_unreachable",node="2"}', values: '1x300'}
       - {series: 'ddb_alarm{job="ddb",instance="b",code="shard_lost",node="2"}', values: '1x300'}
       - {series: 'ddb_alarm{job="ddb",instance="b",code="shard_fenced",node="2"}', values: '1x300'}
-      - {series: 'ddb_alarm{job="ddb",instance="b",code="shard_rolled_back",node="2"}', values: '1x300'}
       - {series: 'ddb_alarm{job="ddb",instance="b",code="other_cluster",node="2"}', values: '1x300'}
       - {series: 'ddb_alarm{job="ddb",instance="b",code="shard_not_added",node="2"}', values: '1x300'}
       - {series: 'ddb_alarm{job="ddb",instance="b",code="move_stalled",node="2"}', values: '1x300'}
@@ -50,7 +49,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="DdbAlarm"}', value: 3}
           - {labels: '{alertname="DdbCertificateExpires"}', value: 1}
-          - {labels: '{alertname="DdbShardUnavailable"}', value: 3}
+          - {labels: '{alertname="DdbShardUnavailable"}', value: 2}
           - {labels: '{alertname="DdbWrongDataDirectory"}', value: 2}
           - {labels: '{alertname="DdbDiskFillsUp"}', value: 1}
           - {labels: '{alertname="DdbDiskLow"}', value: 1}

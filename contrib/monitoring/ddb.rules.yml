@@ -103,7 +103,7 @@ groups:
           description: Replace the files of tls_cert and tls_key. The node reloads them without a restart.
 
       - alert: DdbShardUnavailable
-        expr: max by (job, code, node) (ddb_alarm{code=~"shard_unreachable|shard_recovering|shard_lost|shard_fenced"}) == 1
+        expr: max by (job, code, node) (ddb_alarm{code=~"shard_unreachable|shard_recovering|shard_lost"}) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -111,7 +111,7 @@ groups:
           description: ddb status names the shard, and says what to do.
 
       - alert: DdbWrongDataDirectory
-        expr: max by (job, code, node) (ddb_alarm{code=~"shard_rolled_back|other_cluster"}) == 1
+        expr: max by (job, code, node) (ddb_alarm{code=~"shard_fenced|other_cluster"}) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -142,7 +142,7 @@ groups:
           description: Look at ddb status and ddb txn list.
 
       - alert: DdbAlarm
-        expr: max by (job, code, node) (ddb_alarm{code!~"node_silent|no_tolerance|disk_low|disk_full|replicas_differ|files_lost|cert_expires|shard_unreachable|shard_recovering|shard_lost|shard_fenced|shard_rolled_back|other_cluster|transaction_blocking|backup_late"}) == 1
+        expr: max by (job, code, node) (ddb_alarm{code!~"node_silent|no_tolerance|disk_low|disk_full|replicas_differ|files_lost|cert_expires|shard_unreachable|shard_recovering|shard_lost|shard_fenced|other_cluster|transaction_blocking|backup_late"}) == 1
         for: 10m
         labels: {severity: warning}
         annotations:

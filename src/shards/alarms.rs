@@ -71,7 +71,6 @@ impl Shards {
                 local.as_ref().filter(|_| recovered_as.is_none() && self.group.is_leader()).map(|local| &local.map);
             self.group.report_alarms(AlarmCode::ShardUnreachable, &self.outages.alarms(self.id(), map));
             let map = map.filter(|_| self.id() == MAIN);
-            self.group.report_alarms(AlarmCode::ShardRolledBack, &self.rollback_alarms(map));
             report(AlarmCode::ShardLost, map.and_then(lost_tables));
             if map.and_then(|_| self.move_status()?.problem).is_none() {
                 last_progress = Instant::now();

@@ -16,7 +16,6 @@ use super::call::{Call, decode_reply, invalid_call};
 use super::link::{Body, Caller, Connection, Exchange, Freshness, HEADER, Head, Links, Node};
 use super::shared_snapshot::SharedSnapshots;
 use super::snapshot::KeptViews;
-use super::sync_points::Rollback;
 use ddb_model::{
     Actor, Answer, Code, Failure, MAIN, MAX_SHARD, MapChange, Reason, Refusal, Requester, ShardId, ShardNodes,
     ShardState, ShardStep, Write, WriteOutcome,
@@ -68,8 +67,6 @@ pub struct Shards {
     pub(super) last_contact: Mutex<Instant>,
     /// Why the last attempt to come back after a recovery has failed.
     pub(super) rejoin_problem: Mutex<Option<String>>,
-    /// What main's leader has found, by the shard whose sync points do not match.
-    pub(super) rollbacks: Mutex<BTreeMap<ShardId, Rollback>>,
     /// When another shard last called this node although it has no catalog.
     pub(super) last_stray_call: Mutex<Option<Instant>>,
 }
@@ -104,7 +101,6 @@ impl Shards {
             has_fetched: AtomicBool::new(false),
             last_contact: Mutex::new(Instant::now()),
             rejoin_problem: Mutex::default(),
-            rollbacks: Mutex::default(),
             last_stray_call: Mutex::default(),
         });
         ddb_world::spawn(shards.clone().coordinate());

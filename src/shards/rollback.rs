@@ -1,5 +1,7 @@
-//! Notices that a whole shard runs on an older copy of its data: another shard has a catalog in which it has taken part, and
-//! which it does not know. It would serve tables that have left, so it stops until it is recovered or has its data again.
+//! Stops a whole shard that runs on an older copy of its data, until it is recovered or has its data again. It would serve
+//! outdated rows, and tables that have left.
+//!
+//! Either another shard has a catalog in which it has taken part, and which it does not know; or `sync_points` shows the loss.
 
 use tokio::time::Instant;
 
@@ -11,12 +13,10 @@ use ddb_store::LocalShard;
 /// Takes the place of a recovered group's id. No catalog has it, so the shard adopts none.
 pub(super) const ROLLED_BACK: &str = "rolled-back";
 
-pub(super) const ROLLBACK_HINT: &str =
-    "stop its nodes; put their current directories back, or go on with this copy by ddb recover";
-
 pub(super) fn rolled_back(shard: ShardId) -> Failure {
-    let message = format!("shard {shard} runs on an older copy of its data, and has missed changes of the catalog");
-    Failure::new(Code::NoLeader, message).hint(ROLLBACK_HINT)
+    let message = format!("shard {shard} runs on an older copy of its data, and has stopped serving");
+    Failure::new(Code::NoLeader, message)
+        .hint("stop its nodes; put their current directories back, or go on with this copy by ddb recover")
 }
 
 /// Whether `newer` has given this shard a name by a move that it does not know. No move commits before its targets know it.

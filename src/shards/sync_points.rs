@@ -2,7 +2,7 @@
 //!
 //! While writes go on, each shard logs sync points, and main logs each of them afterwards. A shard logs the next only when
 //! main has the last, so main's point is always one of the shard's last two. Otherwise one side runs on an older copy.
-//! Neither then logs another, so the alarm lasts until the current directories are back, or a recovery starts a new count.
+//! That side fences itself. No other can do it, as the current directories may be back before its call arrives.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +11,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use super::catalog_ids::CatalogStamp;
-use super::link::lock;
 use super::node::Shards;
-use super::rollback::ROLLBACK_HINT;
-use ddb_model::{Actor, FOURTH_EDITION, Failure, MAIN, MapChange, ShardId, ShardMap, ShardStep, SyncPoint};
+use ddb_model::{Actor, FOURTH_EDITION, Failure, MAIN, MapChange, ShardId, ShardStep, SyncPoint};
 use ddb_mutants::{Mutant, on};
-use ddb_replication::AlarmReport;
 use ddb_replication::blocking::read_error;
 use ddb_store::View;
 
@@ -37,12 +34,19 @@ pub(crate) struct SyncReport {
     edition: u32,
 }
 
-/// A shard that has lost writes.
-#[derive(Clone, Copy)]
-pub(super) struct Rollback {
-    shard: ShardId,
-    /// The last point that the other side has.
-    lost: SyncPoint,
+/// The side that runs on an older copy of its data.
+#[derive(Debug, PartialEq, Eq)]
+enum Older {
+    Main,
+    Shard,
+}
+
+/// Compares the last point that main has `recorded` with the shard's last two. A node that only lags looks older too.
+fn older_side(recorded: SyncPoint, [previous, latest]: [SyncPoint; 2]) -> Option<Older> {
+    if latest.pair_id != recorded.pair_id || [previous, latest].contains(&recorded) || on(Mutant::SyncPointIgnored) {
+        return None;
+    }
+    Some(if recorded.number < previous.number { Older::Main } else { Older::Shard })
 }
 
 impl Shards {
@@ -68,18 +72,14 @@ impl Shards {
         if latest.pair_id != recorded.pair_id {
             return Ok(());
         }
-        if recorded != previous && recorded != latest && !on(Mutant::SyncPointIgnored) {
+        if let Some(older) = older_side(recorded, [previous, latest]) {
             // This node alone may lag.
-            if self.sync_points(&self.read(deadline).await?, shard)?[1] == recorded {
-                let rollback = match recorded.number < previous.number {
-                    true => Rollback { shard: MAIN, lost: previous },
-                    false => Rollback { shard, lost: recorded },
-                };
-                lock(&self.rollbacks).insert(shard, rollback);
+            if older == Older::Main && self.sync_points(&self.read(deadline).await?, shard)?[1] == recorded {
+                self.required()?;
+                return Err(self.fence_rolled_back(deadline).await);
             }
             return Ok(());
         }
-        lock(&self.rollbacks).remove(&shard);
         if recorded != latest {
             self.propose(ShardStep::Sync { shard, point: latest }, deadline).await?;
             tracing::debug!("logged a sync point of shard {shard} at revision {}", latest.revision);
@@ -113,26 +113,25 @@ impl Shards {
             let point = SyncPoint { number, id, revision, catalog_version, ..latest };
             self.propose(ShardStep::Sync { shard: self.id(), point }, deadline).await?;
         }
-        report(self.read(deadline).await?)
+        let current = report(self.read(deadline).await?)?;
+        if older_side(recorded, current.points) == Some(Older::Shard) {
+            self.required()?;
+            return Err(self.fence_rolled_back(deadline).await);
+        }
+        Ok(current)
     }
+}
 
-    /// An alarm for the first node of each shard that has lost writes. `map` is `None` unless this node leads main.
-    pub(super) fn rollback_alarms(&self, map: Option<&ShardMap>) -> Vec<AlarmReport> {
-        let (view, mut rollbacks) = (self.group.local(), lock(&self.rollbacks));
-        rollbacks.retain(|shard, rollback| {
-            map.is_some_and(|map| map.is_active(*shard))
-                && view.sync_points(*shard).is_ok_and(|[_, latest]| latest.pair_id == rollback.lost.pair_id)
-        });
-        let alarm = |&Rollback { shard, lost }: &Rollback| {
-            let message = format!(
-                "shard {shard} runs on an older copy of its data, from before revision {}; acknowledged writes may be missing",
-                lost.revision
-            );
-            let node = *map?.shards.get(&shard)?.nodes.addresses.keys().next()?;
-            Some(AlarmReport { node, message, hint: ROLLBACK_HINT.into() })
-        };
-        let mut alarms: Vec<AlarmReport> = rollbacks.values().filter_map(alarm).collect();
-        alarms.dedup_by_key(|alarm| alarm.node);
-        alarms
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_side_that_lacks_a_point_of_the_other_is_older() {
+        let point = |number| SyncPoint { number, id: number, ..SyncPoint::default() };
+        let sides = [4, 5, 6, 7].map(|recorded| older_side(point(recorded), [point(5), point(6)]));
+        assert_eq!(sides, [Some(Older::Main), None, None, Some(Older::Shard)]);
+        let before_recovery = SyncPoint { pair_id: 1, ..point(7) };
+        assert_eq!(older_side(before_recovery, [point(5), point(6)]), None);
     }
 }

@@ -86,7 +86,7 @@ impl<S: Subscriber> Layer<S> for Listening {
             self.said.differences.fetch_add(1, Ordering::Relaxed);
         } else if text.starts_with("acknowledged log entries are gone") {
             assert!(self.said.expects_rollback.load(Ordering::Relaxed), "{text}");
-        } else if ["shard_rolled_back:", "shard_fenced:", "other_cluster:"].iter().any(|code| text.contains(code)) {
+        } else if ["shard_fenced:", "other_cluster:"].iter().any(|code| text.contains(code)) {
             self.said.shard_alarms.fetch_add(1, Ordering::Relaxed);
         } else if text.starts_with("move ") {
             self.said.moves.lock().unwrap().push(text.clone());

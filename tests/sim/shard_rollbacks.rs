@@ -92,11 +92,26 @@ impl Run<'_> {
         self.until(0, (method, path), Some(body), |status, _| matches!(status, 200 | 201));
     }
 
-    fn await_alarm(&mut self, shard: usize, codes: &'static [&str]) {
+    fn await_alarm(&mut self, shard: usize, code: &str) {
         self.until(shard, ("GET", "/v1/status"), None, |_, status| {
             let mut alarms = status["alarms"].as_array().into_iter().flatten();
-            status["healthy"] == false && alarms.any(|alarm| codes.iter().any(|code| alarm["code"] == *code))
+            status["healthy"] == false && alarms.any(|alarm| alarm["code"] == code)
         });
+    }
+
+    /// Checks that no shard reads or writes a table of this one.
+    fn check_unavailable(&mut self, shard: usize) {
+        let tables = self.tables;
+        for table in (0..3).filter(|table| tables[*table].0 == shard) {
+            for asked in [shard, (shard + 1) % 3] {
+                let path = format!("/v1/tables/{}/rows/1", TABLES[table]);
+                for (method, body) in [("GET", None), ("PUT", Some(json!({"data": {"n": 0}})))] {
+                    let (node, path) = (self.nodes[asked][0], path.clone());
+                    let (status, body) = self.block_on(async move { ask(node, method, &path, body).await }).unwrap();
+                    assert_eq!(status, 503, "{method} of {} through shard {asked}: {body}", TABLES[table]);
+                }
+            }
+        }
     }
 
     fn create(&mut self, table: usize) {
@@ -197,7 +212,7 @@ impl Run<'_> {
                 let listed = *self.nodes[shard].last().unwrap() as usize;
                 self.each_node(shard, |scene, node| (scene.lists(node, listed), scene.shared.write_config(node)));
                 let current = self.swap_disks(shard, copies.iter().map(|_| SimDisk::default()).collect());
-                self.await_alarm(shard, &["other_cluster"]);
+                self.await_alarm(shard, "other_cluster");
                 for path in ["/v1/tables", "/readyz", "/readyz?for=reads"] {
                     self.until(shard, ("GET", path), None, |status, _| status == 503);
                 }
@@ -206,7 +221,9 @@ impl Run<'_> {
             Fault::Recovery => self.recover(shard),
             Fault::Rollback(repair) => {
                 let current = self.swap_disks(shard, copies);
-                self.await_alarm((shard + 1) % 3, &["shard_rolled_back", "shard_fenced"]);
+                self.await_alarm(shard, "shard_fenced");
+                self.await_alarm((shard + 1) % 3, "shard_fenced");
+                self.check_unavailable(shard);
                 self.repair(shard, repair, current);
             }
             Fault::DivergedCatalog(repair) => {
@@ -216,7 +233,7 @@ impl Run<'_> {
                 let current = self.swap_disks(0, copies);
                 (0..12).for_each(|_| self.create_token());
                 (1..3).for_each(|other| drop(self.each_node(other, Scene::restart)));
-                self.await_alarm(0, &["shard_fenced"]);
+                self.await_alarm(0, "shard_fenced");
                 self.repair(0, repair, current);
             }
         }

@@ -28,9 +28,8 @@ pub enum AlarmCode {
     ShardLost,
     /// A move of tables makes no progress.
     MoveStalled,
-    /// A shard serves from an older copy of its data.
-    ShardRolledBack,
-    /// This shard has stopped serving, as its data is an older copy that has missed changes of the catalog.
+    /// This shard has stopped serving, as its data is an older copy. Peers of release 0.7 report it under two names.
+    #[serde(alias = "shard_rolled_back")]
     ShardFenced,
     /// Other shards take this node for a part of their cluster, whose catalog it lacks.
     OtherCluster,
@@ -56,7 +55,6 @@ impl AlarmCode {
             AlarmCode::ShardUnreachable => "shard_unreachable",
             AlarmCode::ShardLost => "shard_lost",
             AlarmCode::MoveStalled => "move_stalled",
-            AlarmCode::ShardRolledBack => "shard_rolled_back",
             AlarmCode::ShardFenced => "shard_fenced",
             AlarmCode::OtherCluster => OTHER_CLUSTER,
             AlarmCode::TransactionBlocking => "transaction_blocking",

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::alarms::DISK_FULL;
-use super::external_alarms::{AlarmCode, AlarmReports};
+use super::external_alarms::AlarmReports;
 use super::progress::mark_stalled;
 use crate::group::Group;
 use crate::group_state::GroupState;
@@ -153,7 +153,7 @@ impl Group {
         let mut problems = problems(&nodes, leader.is_none().then_some(no_leader), silent);
         problems.extend(leader.and_then(|leader| core.deputy_problem(leader)));
         let alarms = core.alarms();
-        let is_problem = |code: &str| [DISK_FULL, REPLICAS_DIFFER, AlarmCode::ShardRolledBack.as_str()].contains(&code);
+        let is_problem = |code: &str| [DISK_FULL, REPLICAS_DIFFER].contains(&code);
         problems.extend(alarms.iter().filter(|alarm| is_problem(&alarm.code)).map(|alarm| alarm.message.clone()));
         ClusterStatus {
             archives: self.archives(),

@@ -120,7 +120,7 @@ async fn emptied_shard_refuses_requests_and_can_be_added_anew() {
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn shard_that_lost_writes_fails_the_status_check() {
+async fn shard_that_lost_writes_stops_serving() {
     let mut shards = with_table().await;
     let other = shards[1].path().join("other");
     copy_data(&mut shards[1], &other);
@@ -135,8 +135,14 @@ async fn shard_that_lost_writes_fails_the_status_check() {
     shards[0].kill(1);
     swap_data(&mut shards[1], &other);
     start(&mut shards[0]);
-    await_raised(&shards[0], 1, ("shard_rolled_back", 101), "shard 1 runs on an older copy").await;
+    await_raised(&shards[1], 101, ("shard_fenced", 101), "shard 1 runs on an older copy").await;
+    await_alarm(&shards[0], 1, ("shard_fenced", 101), "shard 1 runs on an older copy").await;
+    for (shard, node) in [(&shards[0], 1), (&shards[1], 101)] {
+        shard.get(node, "/v1/tables/t/rows/1").await.expect(503);
+        shard.request(node, "PUT", "/v1/tables/t/rows/3", Some(json!({"data": {}}))).await.expect(503);
+    }
     shards.iter().for_each(|shard| drop(shard.type_in("status --check", 6)));
     swap_data(&mut shards[1], &other);
     await_healthy(&shards[0]).await;
+    shards[0].type_in("get t 2 --timeout 60s", 0);
 }
