@@ -115,7 +115,7 @@ impl Group {
         let dialer = Dialer::new(peers, &config.cluster, disk, directory.clone(), addresses, lease, knows);
         dialer.set_id(disk);
         joined.iter().for_each(|(_, cluster)| dialer.book.set_cluster(cluster));
-        dialer.check_not_copy(config.shard, store.view(), log.clone()).await?;
+        dialer.check_not_copy(&config, store.view(), log.clone()).await?;
         let dialer = Arc::new(dialer);
         let network = Arc::new(Network::new(dialer.clone(), lease * 2));
         let (hashes, differences) = (ReplicaHashes::default(), Differences::load(&directory, disk, !waits)?);

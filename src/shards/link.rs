@@ -22,7 +22,8 @@ use super::call::decode_reply;
 use super::pool::Pool;
 use ddb_model::{Code, Failure, ShardId, ShardNodes, io_message, without_scheme};
 use ddb_mutants::{Mutant, on};
-use ddb_world::{Network, Origin, SocketGuard};
+use ddb_replication::Group;
+use ddb_world::{Origin, SocketGuard};
 
 /// The header of a request from another shard: the id of the receiver's group, the version of the sender's catalog, the
 /// origin of the client, the move by which it was split, the sender's fencing token, and the cluster's name.
@@ -160,9 +161,7 @@ type Found = (Option<Node>, Option<Node>);
 
 /// The connections of this node to other shards.
 pub struct Links {
-    network: Arc<dyn Network>,
-    /// The cluster's name.
-    cluster: String,
+    group: Group,
     /// How long a node may take to connect, or to tell its leader. A probe may take twice as long.
     patience: Duration,
     idle: Mutex<Pool<(Sender, SocketGuard)>>,
@@ -175,9 +174,9 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
 }
 
 impl Links {
-    pub(super) fn new(network: Arc<dyn Network>, cluster: String, patience: Duration) -> Arc<Links> {
+    pub(super) fn new(group: Group, patience: Duration) -> Arc<Links> {
         let (idle, searches, probes) = Default::default();
-        Arc::new(Links { network, cluster, patience, idle, searches, probes })
+        Arc::new(Links { group, patience, idle, searches, probes })
     }
 
     /// Connects to a shard, to its leader if possible.
@@ -291,6 +290,9 @@ impl Links {
     /// An idle connection to a node, or a new one. The error continues the name of the node.
     #[crate::boxed]
     pub(super) async fn open(&self, node: &Node) -> Result<Connection, String> {
+        if self.group.may_be_copy() {
+            return Err("is not called before this node has found its own shard from its new address".into());
+        }
         let take = || lock(&self.idle).take(&node.address);
         while let Some((mut sender, socket)) = take() {
             if sender.ready().await.is_ok() {
@@ -299,7 +301,7 @@ impl Links {
         }
         lock(&self.idle).make_room();
         let socket = SocketGuard::acquire();
-        let stream = timeout(4 * self.patience, self.network.connect(without_scheme(&node.address))).await;
+        let stream = timeout(4 * self.patience, self.group.network().connect(without_scheme(&node.address))).await;
         let stream = stream.map_err(|_| "does not answer")?;
         let stream = stream.map_err(|error| format!("cannot be reached: {}", io_message(&error.to_string())))?;
         let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
@@ -326,8 +328,13 @@ impl Links {
         };
         let [split_id, token] =
             [caller.split_id, caller.fencing_token].map(|own| own.map_or("-".into(), |number| number.to_string()));
-        let sender_info =
-            format!("{} {} {} {split_id} {token} {}", node.group, caller.version, caller.origin, self.cluster);
+        let sender_info = format!(
+            "{} {} {} {split_id} {token} {}",
+            node.group,
+            caller.version,
+            caller.origin,
+            self.group.config().cluster
+        );
         let request = http::Request::builder().method(method).uri(path).header(HEADER, sender_info);
         let mut request = request.header(HOST, without_scheme(&node.address)).body(body).map_err(|e| e.to_string())?;
         request.headers_mut().extend(headers);

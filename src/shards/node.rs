@@ -85,7 +85,7 @@ impl Shards {
     pub fn start(group: Group) -> Arc<Shards> {
         let patience = Duration::from_millis(group.config().election_timeout_ms);
         let shards = Arc::new(Shards {
-            links: Links::new(group.network(), group.config().cluster.clone(), patience),
+            links: Links::new(group.clone(), patience),
             group,
             changed: Notify::new(),
             adopting: Default::default(),

@@ -124,6 +124,15 @@ pub enum DirectoryError {
         "{0}; if the node has really moved, delete {1}. To copy a cluster with shards, restore a backup into a new one"
     )]
     ShardCopy(String, PathBuf),
+    /// Its node has a new address, and a configuration without the other members.
+    #[doc(hidden)]
+    #[error("{why}; if the node has really moved, list them there, or add --join. {copy_hint}")]
+    MovedAlone {
+        /// Both addresses.
+        why: String,
+        /// What to do if it is a copy.
+        copy_hint: String,
+    },
 }
 
 /// An open, locked data directory.

@@ -34,6 +34,12 @@ impl Group {
         Some(ShardNodes { addresses: addresses.collect(), cluster: book.cluster()? })
     }
 
+    /// Whether this node has a new address that may be that of a copy, which must not call the original's other shards.
+    #[doc(hidden)]
+    pub fn may_be_copy(&self) -> bool {
+        self.core.network.book().may_be_copy()
+    }
+
     /// The size of this node's store in bytes.
     #[doc(hidden)]
     pub fn store_bytes(&self) -> u64 {

@@ -3,6 +3,9 @@
 //! An address may be outdated, in the configuration or, while a node moves, in the list of members. All known addresses
 //! of a peer are tried in turn, beginning with the one where it last responded. A wrong address does no harm, because
 //! peers are identified by their id and the instance of their data directory.
+//!
+//! The exception is a node that is not at its own stored address. It may be a copy for staging, which the stored addresses
+//! would lead to production. So it uses them only once its configuration has led it to a member that has stayed in place.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,7 +14,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::members::node_of;
-use ddb_model::{Contact, Members};
+use ddb_model::{Contact, Members, without_scheme};
 
 /// How long a waiting node is remembered after its last request to join, which it repeats all the time.
 const CONTACT_REMEMBERED: Duration = Duration::from_secs(5);
@@ -43,6 +46,8 @@ pub(crate) struct AddressBook(Mutex<State>);
 
 #[derive(Default)]
 struct State {
+    /// This node's disk.
+    own: u64,
     /// The addresses in the configuration, by node id.
     file: BTreeMap<u64, String>,
     /// The addresses in Raft's list of members, by disk.
@@ -66,10 +71,23 @@ struct State {
 }
 
 impl State {
+    /// Whether a member announces its stored address, with any scheme; `None` if one of the two is unknown.
+    fn is_in_place(&self, disk: u64) -> Option<bool> {
+        Some(without_scheme(self.told.get(&disk)?) == without_scheme(self.members.get(&disk)?))
+    }
+
+    /// Whether this node has a new address, and has met none of the other members at its stored one.
+    fn may_be_copy(&self) -> bool {
+        let others = || self.members.keys().filter(|disk| node_of(**disk) != node_of(self.own));
+        self.is_in_place(self.own) == Some(false)
+            && others().next().is_some()
+            && others().all(|disk| self.is_in_place(*disk) != Some(true))
+    }
+
     /// The possible addresses of a disk, likeliest first.
     fn candidates(&self, disk: u64) -> Vec<&String> {
         let node = node_of(disk);
-        let (file, member) = (self.file.get(&node), self.members.get(&disk));
+        let (file, member) = (self.file.get(&node), self.members.get(&disk).filter(|_| !self.may_be_copy()));
         // For a disk that was added later, the list of members has the newer address.
         let known = if disk == node { [file, member] } else { [member, file] };
         let mut found: Vec<&String> = Vec::new();
@@ -95,6 +113,16 @@ impl AddressBook {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Sets this node's disk.
+    pub(crate) fn set_own(&self, disk: u64) {
+        self.state().own = disk;
+    }
+
+    /// Whether this node must not use the addresses that its data has stored.
+    pub(crate) fn may_be_copy(&self) -> bool {
+        self.state().may_be_copy()
     }
 
     /// Takes over the stored members.
@@ -306,6 +334,21 @@ mod tests {
         assert_eq!((book.moved(), book.elsewhere()), (None, vec![3]));
         book.tried(new, "http://e:1", true);
         assert_eq!((book.moved(), book.elsewhere()), (Some((new, "http://e:1".into())), vec![]));
+    }
+
+    #[test]
+    fn a_node_at_a_new_address_uses_stored_ones_only_after_meeting_a_member_in_place() {
+        let book = book();
+        book.set_own(3);
+        book.learn((1..=4).map(|disk| (disk, format!("http://old{disk}:1"))).collect(), &Members::default());
+        book.learn_address(3, "https://old3:1");
+        assert!(!book.may_be_copy(), "only its scheme has changed");
+        book.learn_address(3, "http://c:1");
+        book.learn_address(2, "http://b:1");
+        book.tried(1, "http://a:1", false);
+        assert_eq!([1, 4].map(|disk| book.address(disk)), [Some("http://a:1".into()), None]);
+        book.learn_address(1, "http://old1:1");
+        assert_eq!(book.address(4), Some("http://old4:1".into()));
     }
 
     #[tokio::test(start_paused = true)]

@@ -119,6 +119,7 @@ impl Dialer {
     /// Makes this node take part as the disk `id` from now on.
     pub(crate) fn set_id(&self, id: u64) {
         self.id.store(id, Ordering::Relaxed);
+        self.book.set_own(id);
         // Its own address is certain.
         if let Some(address) = &self.address {
             self.book.learn_address(id, address);

@@ -2,6 +2,8 @@
 //!
 //! The only voter of a shard has no peer that would refuse it, and its catalog leads to the other shards of the original.
 //! So before it serves at a new address, it asks at its stored one whether the original still runs.
+//!
+//! A node with peers finds them at a new address only through its configuration (`addresses`), so that has to name one.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -12,12 +14,13 @@ use tokio::time::timeout;
 use super::copies::{COPY_FILE, IS_COPY, still_runs};
 use super::dial::Dialer;
 use super::handshake::Hello;
-use crate::directory::read_json;
+use crate::directory::{DirectoryError, read_json};
 use crate::log::LogStore;
 use crate::members::node_of;
 use crate::raft::{Item, Membership, read_marks};
 use crate::start::StartError;
-use ddb_model::{Code, Failure, MAIN, Members, ShardId, Write};
+use ddb_config::Config;
+use ddb_model::{Code, Failure, MAIN, Members, Write, without_scheme};
 use ddb_mutants::{Mutant, on};
 use ddb_store::View;
 
@@ -67,11 +70,16 @@ impl StoredGroup {
 }
 
 impl Dialer {
-    /// Refuses a directory that was found to be a copy, now or before. `shard` is that of the configuration.
+    /// Refuses a directory that was found to be a copy, now or before, or that only a copy would start with this configuration.
     #[crate::boxed]
-    pub(crate) async fn check_not_copy(&self, shard: ShardId, view: View, mut log: LogStore) -> Result<(), StartError> {
+    pub(crate) async fn check_not_copy(
+        &self,
+        config: &Config,
+        view: View,
+        mut log: LogStore,
+    ) -> Result<(), StartError> {
         let (applied, list) = read_marks(&view.marks())?;
-        let is_sharded = shard != MAIN || view.shard().is_some();
+        let is_sharded = config.shard != MAIN || view.shard().is_some();
         let mut stored = StoredGroup { list, members: view.members()?.1, is_sharded };
         if stored.address(self.id()) != self.own_address() {
             stored.scan_log(&mut log, applied.map_or(0, |applied| applied.index + 1)).await?;
@@ -81,7 +89,26 @@ impl Dialer {
             None => self.probe_original(&stored).await.inspect(|why| self.end_as_copy(why)),
             why => why,
         };
-        why.map_or(Ok(()), |why| Err(self.copy_error(why).into()))
+        let error = why.map(|why| self.copy_error(why)).or_else(|| self.moved_alone(config, &stored));
+        error.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    /// The error if this node has a new address, and `config` names none of the other members.
+    fn moved_alone(&self, config: &Config, stored: &StoredGroup) -> Option<DirectoryError> {
+        let (node, old, new) = (node_of(self.id()), stored.address(self.id())?, self.own_address()?);
+        let others = || stored.list.nodes().map(|(disk, _)| node_of(*disk)).filter(|other| *other != node);
+        let names_member = config.join.is_some() || others().any(|other| config.node(other).is_some());
+        if without_scheme(old) == without_scheme(new) || names_member || others().next().is_none() {
+            return None;
+        }
+        let why = format!(
+            "node {node} was at {old} and is now at {new}, and its configuration names no other member of its cluster"
+        );
+        let copy_hint = match stored.is_sharded {
+            true => "To copy a cluster with shards, restore a backup into a new one".into(),
+            false => format!("To use a copy by itself, run: ddb recover --id {node} --fork"),
+        };
+        Some(DirectoryError::MovedAlone { why, copy_hint })
     }
 
     /// Why this is a copy, if it is the only voter of a shard and the original answers.

@@ -56,7 +56,10 @@ impl ServeError {
             | ServeError::NoKey(_)
             | ServeError::Removed(_)
             | ServeError::Start(StartError::Directory(
-                DirectoryError::Foreign { .. } | DirectoryError::Copy { .. } | DirectoryError::ShardCopy(..),
+                DirectoryError::Foreign { .. }
+                | DirectoryError::Copy { .. }
+                | DirectoryError::ShardCopy(..)
+                | DirectoryError::MovedAlone { .. },
             )) => true,
             ServeError::Start(error) => error.is_newer(),
             ServeError::Listen(_, error) => error.kind() == std::io::ErrorKind::InvalidInput,

@@ -23,18 +23,16 @@ async fn staging_copy(production: &mut Cluster, size: u64) -> Cluster {
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn a_copy_stays_refused_until_it_is_forked() {
+async fn a_copy_that_names_only_itself_does_not_start_until_it_is_forked() {
     let mut production = cluster_with_a_row().await;
     let mut staging = staging_copy(&mut production, 1).await;
-    staging.launch(1, "UNUSED", "");
-    assert_eq!(exit_code(&mut staging, 1).await, Some(2));
-    assert!(staging.log(1).contains(&format!("node 1 still runs at {}", production.node(1).address)));
-    let hint = await_alarm(&production, 1, ("node_copied", 1), &staging.node(1).address).await;
     production.terminate(1);
     staging.launch(1, "UNUSED", "");
     assert_eq!(exit_code(&mut staging, 1).await, Some(2));
+    let log = staging.log(1);
+    assert!(log.contains("its configuration names no other member"), "{log}");
 
-    let fork = format!("{} --yes", commands(&hint, "fork")[0]);
+    let fork = format!("{} --yes", commands(log.trim_end(), "fork")[0]);
     assert!(production.type_in(&fork, 5).contains("no address of the original"));
     fs::write(staging.config(), fs::read_to_string(staging.config()).unwrap().replace("\"test\"", "\"staging\""))
         .unwrap();
@@ -48,17 +46,34 @@ async fn a_copy_stays_refused_until_it_is_forked() {
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn copies_of_all_nodes_end_and_one_moves_once_its_original_is_down() {
+async fn a_copy_contacts_only_the_nodes_of_its_configuration() {
     let mut production = cluster_with_a_row().await;
     let mut staging = staging_copy(&mut production, 3).await;
-    staging.ids().into_iter().for_each(|id| staging.launch(id, "UNUSED", ""));
-    for id in staging.ids() {
-        assert_eq!(exit_code(&mut staging, id).await, Some(2));
-        await_alarm(&production, 1, ("node_copied", id), "").await;
-        write_row(&production, id).await;
-    }
-    await_healthy(&production).await;
     production.terminate(3);
+    staging.spawn(3);
+    for _ in 0..2 {
+        staging.request(3, "DELETE", &format!("{ROW}?timeout=2s"), None).await.expect(503);
+    }
+    production.get(1, ROW).await.expect(200);
+    production.spawn(3);
+    await_healthy(&production).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn a_copy_that_names_a_member_is_refused_and_moves_once_its_original_is_down() {
+    let mut production = cluster_with_a_row().await;
+    let mut staging = staging_copy(&mut production, 3).await;
+    // It finds the leader through this follower.
+    staging.set_address(2, production.node(2).address.clone());
+    staging.launch(3, "UNUSED", "");
+    assert_eq!(exit_code(&mut staging, 3).await, Some(2));
+    assert!(staging.log(3).contains(&format!("node 3 still runs at {}", production.node(3).address)));
+    await_alarm(&production, 1, ("node_copied", 3), &staging.node(3).address).await;
+    write_row(&production, 3).await;
+    production.terminate(3);
+    staging.launch(3, "UNUSED", "");
+    assert_eq!(exit_code(&mut staging, 3).await, Some(2));
     fs::remove_file(staging.data(3).join("copy.json")).unwrap();
     staging.spawn(3);
     let is_current = async || (staging.get(3, ROW).await.json["data"]["v"] == 3).then_some(());
