@@ -31,6 +31,7 @@ mod formats;
 use ddb_boxed::boxed;
 
 pub use archive::{ArchivePoint, DatabaseRevision, LogPage, LogReplayer, OUTDATED_ARCHIVER_INTERVAL, ReplayTarget};
+pub use databases::find_damaged_store;
 pub use directory::{DirectoryError, Inspected, LEAST_FREE, Scratch, inspect, least_free};
 pub use group::{Check, Group, ReadWant};
 pub use health::{AlarmCode, AlarmReport};

@@ -27,7 +27,7 @@ use ddb_boxed::boxed;
 pub use connection::files::{most_open_files, raise_open_files};
 pub use connection::limits::Limits;
 pub use connection::local_socket::LOCAL_SOCKET;
-pub use ddb_replication::{Inspected, Recovery, StartError, inspect, least_free};
+pub use ddb_replication::{Inspected, Recovery, StartError, find_damaged_store, inspect, least_free};
 pub use node::{Ended, Reader, ServeError, run, serve, serve_with};
 pub use observe::http_metrics::install_metrics;
 pub use observe::recent_log::RecentLog;

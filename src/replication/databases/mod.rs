@@ -6,5 +6,6 @@ mod open_stores;
 mod registry;
 
 pub(crate) use database_state::DatabaseState;
+pub use open_stores::find_damaged_store;
 pub(crate) use open_stores::{database_files, level_stores, open_stores};
 pub(crate) use registry::Databases;

@@ -1,6 +1,7 @@
 //! Opens the stores of all databases, and brings them to one position of the log before Raft starts.
 
 use std::io;
+use std::path::Path;
 
 use futures::TryStreamExt as _;
 use openraft::storage::RaftStateMachine as _;
@@ -10,10 +11,10 @@ use crate::consistency::ReplicaHashes;
 use crate::directory::Directory;
 use crate::log::LogStore;
 use crate::raft::applied_index;
-use crate::start::StartError;
+use crate::start::{STORE, StartError};
 use crate::write::Applier;
 use ddb_mutants::{Mutant, on};
-use ddb_store::{DatabaseFiles, Store, Stores};
+use ddb_store::{DatabaseFiles, Store, StoreError, Stores};
 
 pub(crate) fn database_files(directory: &Directory) -> DatabaseFiles {
     match directory.lock() {
@@ -33,6 +34,17 @@ pub(crate) fn open_stores(directory: &Directory, default: Store, log: &LogStore)
         stores.remove_leftovers()?;
     }
     Ok(stores)
+}
+
+/// The missing, outdated or damaged file of a database with which the stopped node in `path` would not start.
+#[doc(hidden)]
+pub fn find_damaged_store(path: &Path) -> Option<StoreError> {
+    let open = |default: Store| {
+        let index = applied_index(&default.marks()).unwrap_or(u64::MAX);
+        Stores::open(default, DatabaseFiles::Directory(path.into()), index)
+    };
+    let default = Some(path.join(STORE)).filter(|file| file.exists())?;
+    Store::open(&default).and_then(open).err().filter(|error| matches!(error, StoreError::Damaged { .. }))
 }
 
 /// Applies the entries that some files had before a crash, and others lack. They were committed, or none would have them.

@@ -14,6 +14,9 @@ use ddb_model::{DEFAULT_DATABASE_ID, DatabaseId, DatabaseList, Reason, WriteLimi
 /// A database whose writes have cost less disk space than this has none worth reusing.
 const SMALL_DATABASE_BYTES: u64 = 4 << 20;
 
+/// In how many calls of `is_file_replaced` each file has its turn.
+const FILE_CHECK_ROUND: usize = 8;
+
 /// Clones share the stores. Methods with the names of `Store`'s answer for all of them together.
 #[derive(Clone)]
 pub struct Stores(pub(super) Arc<Shared>);
@@ -254,16 +257,18 @@ impl Stores {
         self.any(|store| store.view().has_pieces())
     }
 
+    /// Also true if a checkpoint would free the caches of a named store that is no longer written.
     pub fn is_untidy(&self) -> bool {
-        self.any(Store::is_untidy)
+        self.any(Store::is_untidy) || self.named().listed.values().any(|named| named.has_write_caches())
     }
 
-    /// Of the named stores without changes, each call looks at only one.
+    /// Of the named stores without changes, each call looks at only a part, so that `FILE_CHECK_ROUND` calls cover all.
     pub fn is_file_replaced(&self) -> bool {
         // The file of a purged database is removed while its store is still open.
         let listed = &self.named().listed;
-        let turn = self.0.file_checks.fetch_add(1, Relaxed).checked_rem(listed.len());
-        let mut due = listed.values().enumerate().filter(|(at, named)| named.is_dirty() || Some(*at) == turn);
+        let turn = self.0.file_checks.fetch_add(1, Relaxed) % FILE_CHECK_ROUND;
+        let mut due =
+            listed.values().enumerate().filter(|(at, named)| named.is_dirty() || at % FILE_CHECK_ROUND == turn);
         self.0.default.is_file_replaced() || due.any(|(_, named)| named.store.is_file_replaced())
     }
 

@@ -101,6 +101,8 @@ async fn node_notices_a_deleted_file_and_does_not_start_without_it() {
     eventually("the alarm is raised", is_noticed).await;
     cluster.kill(1);
     assert!(refusal_to_start(&cluster).contains("this file of database \"live\" is gone"));
+    let doctor = String::from_utf8(cluster.ddb(&["doctor"]).output().unwrap().stdout).unwrap();
+    assert!(doctor.contains("this file of database \"live\" is gone"), "{doctor}");
     let recover = cluster.ddb(&["recover", "--id", "1", "--lost", "1", "--dry-run"]).output().unwrap();
     assert!(String::from_utf8(recover.stderr).unwrap().contains("database-1-0.redb is damaged"));
     fs::write(&file, saved).unwrap();

@@ -12,7 +12,7 @@ use super::finding::Finding;
 use crate::print::bytes;
 use ddb_config::{Config, ConfigError, NODES, NodeConfig, outdated_nodes};
 use ddb_model::without_scheme;
-use ddb_server::{Limits, inspect, least_free, most_open_files};
+use ddb_server::{Limits, find_damaged_store, inspect, least_free, most_open_files};
 
 /// Less free space than this gives a warning.
 const WARN_FREE_BYTES: u64 = 1 << 30;
@@ -119,6 +119,16 @@ fn data(config: &Config, node: &NodeConfig) -> Finding {
             ),
             "check cluster and data_dir in the configuration: a node takes no data of another",
         ),
+        Ok(Some(stamp))
+            if !stamp.in_use
+                && let Some(damage) = find_damaged_store(&path) =>
+        {
+            let hint = format!(
+                "if other nodes have the data, move the directory away, start the node, and run: ddb node replace {}",
+                node.id
+            );
+            Finding::fail(name, damage.to_string(), hint)
+        }
         Ok(Some(stamp)) => {
             let used = if stamp.in_use { "in use by a running node" } else { "not in use" };
             Finding::pass(name, format!("{shown} belongs to node {}, {used}", node.id))
