@@ -133,7 +133,7 @@ impl Service {
     }
 
     async fn expire_clients(default: Weak<Service>) {
-        // The files of named databases leave fewer descriptors for connections.
+        // The files of named databases, and those of a snapshot beside them, leave fewer descriptors for connections.
         let mut descriptors = Vec::new();
         while let Some(default) = default.upgrade() {
             let count = DESCRIPTORS_PER_DATABASE * default.group.list_databases().databases.len();

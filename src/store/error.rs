@@ -69,6 +69,12 @@ impl StoreError {
         matches!(self, StoreError::Io { source, .. } if source.kind() == io::ErrorKind::OutOfMemory)
     }
 
+    /// Whether a file could not be opened because the process or the system has no file descriptor left.
+    #[doc(hidden)]
+    pub fn lacks_descriptor(&self) -> bool {
+        matches!(self, StoreError::Io { source, .. } if ddb_disk::lacks_descriptor(source))
+    }
+
     /// Classifies an I/O error of `file`.
     pub(super) fn io(file: &str, source: io::Error) -> StoreError {
         let file = file.to_string();

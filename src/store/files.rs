@@ -25,6 +25,11 @@ impl crate::Store {
     pub fn compact_file(path: &Path) -> Result<(), StoreError> {
         open_file(path, CACHE_BYTES)?.compact()
     }
+
+    /// Makes a received file the store at `path`, durably. It opens nothing.
+    pub(crate) fn from_received(received: Received, path: &Path) -> Result<crate::Store, StoreError> {
+        crate::Store::start(rename_received(received, path)?, Some(path.into()))
+    }
 }
 
 /// The file of that name with `suffix` after it, in the same directory.
@@ -97,8 +102,8 @@ fn open_disk(file: &str, open: fs::File, cache_bytes: usize) -> Result<Database,
         Err(TryLockError::WouldBlock) => return Err(StoreError::InUse { file: file.into() }),
         Err(TryLockError::Error(error)) => return Err(StoreError::io(file, error)),
     }
-    let handle = open.try_clone().map_err(|error| StoreError::io(file, error))?;
-    Ok(Database::open_with_cache(file, Arc::new(pages(Box::new(RealFile(open)))), cache_bytes)?.with_handle(handle))
+    let metadata = open.metadata().map_err(|error| StoreError::io(file, error))?;
+    Ok(Database::open_with_cache(file, Arc::new(pages(Box::new(RealFile(open)))), cache_bytes)?.with_inode(&metadata))
 }
 
 /// redb cannot open a file if a crash interrupted its creation, so it gets its name only when it is complete.
@@ -118,13 +123,12 @@ pub(super) fn create_file(path: &Path, cache_bytes: usize) -> Result<Database, S
     Ok(disk)
 }
 
-pub(super) fn rename_over(disk: &mut Database, received: Received, path: &Path) -> Result<(), StoreError> {
+pub(super) fn rename_received(received: Received, path: &Path) -> Result<Database, StoreError> {
     let Received { disk: mut new, temporary, .. } = received;
     let file = path.display().to_string();
     temporary.map_or(Ok(()), |temporary| temporary.rename(path)).map_err(|error| StoreError::io(&file, error))?;
     new.set_file(&file);
-    *disk = new;
-    Ok(())
+    Ok(new)
 }
 
 /// Without a file to rename, one transaction replaces all pairs.

@@ -21,7 +21,7 @@ use super::engine::{BeforeFlush, CACHE_BYTES, Database, Engine, lock};
 use super::read::View;
 use super::tables::{Catalog, ExistingKeyCache, RaftMetadata, garbage_collection};
 use super::transfer::{Received, Receiver};
-use crate::files::{RECEIVED, copy_over, create_file, new_beside, open_file, pages, remove_leftovers, rename_over};
+use crate::files::{RECEIVED, copy_over, create_file, new_beside, open_file, pages, remove_leftovers, rename_received};
 use crate::tables::PreparedCommit;
 
 pub(crate) use apply_batch::Outcomes;
@@ -133,7 +133,7 @@ impl Store {
         Store::start(Database::open(name, Arc::new(backend))?, None)
     }
 
-    fn start(disk: Database, path: Option<PathBuf>) -> Result<Store, StoreError> {
+    pub(crate) fn start(disk: Database, path: Option<PathBuf>) -> Result<Store, StoreError> {
         let engine = Engine::new(disk, path, garbage_collection::collect_garbage)?;
         let inner = Inner {
             engine,
@@ -442,7 +442,7 @@ impl Store {
         }
         let mut writer = lock(&self.inner.writer);
         self.inner.engine.install(|disk| match self.inner.engine.path() {
-            Some(path) => rename_over(disk, received, path),
+            Some(path) => rename_received(received, path).map(|new| *disk = new),
             None => copy_over(disk, &received.disk),
         })?;
         *writer = None;

@@ -16,9 +16,10 @@ mod tasks;
 pub mod threads;
 
 pub use clock::{Clock, WallClock};
+pub use ddb_disk::lacks_descriptor;
 pub use environment::{Exposure, World};
 pub use network::{Dialled, Listener, Network, Origin, Stream, Tcp};
 pub use random::{Chance, random_bytes, random_u64, random_uuid, simulate, simulated, time_uuid, time_uuids};
-pub use sockets::{SocketGuard, free_sockets, set_socket_limit};
+pub use sockets::{SocketGuard, descriptor_shortage, free_sockets, report_descriptor_shortage, set_socket_limit};
 pub use tasks::{BlockingHandle, spawn, spawn_blocking, spawn_low_priority};
 pub use threads::{is_throttled, stop_throttling, throttle};

@@ -41,6 +41,8 @@ pub enum AlarmCode {
     BackupLate,
     /// A node has turned clients away at its limit of connections.
     ConnectionsFull,
+    /// A node's own work has found no free file descriptor.
+    TooManyFiles,
     /// An alarm of a later release.
     #[serde(other)]
     Other,
@@ -61,6 +63,7 @@ impl AlarmCode {
             AlarmCode::PoolFull => "pool_full",
             AlarmCode::BackupLate => "backup_late",
             AlarmCode::ConnectionsFull => "connections_full",
+            AlarmCode::TooManyFiles => "too_many_files",
             AlarmCode::Other => "other",
         }
     }

@@ -11,7 +11,7 @@ use super::progress::{Progress, STALL_TIMEOUT};
 use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::health::alarms::{Cause, KEY_UNUSABLE};
-use crate::peer::SnapshotSpace;
+use crate::peer::{SnapshotFailure, SnapshotSpace};
 use ddb_model::{Code, EXPIRY_OVERDUE, Failure, Impairment, MAIN};
 
 /// The pause between two checks.
@@ -31,6 +31,7 @@ pub(crate) struct Findings {
     /// While the disk is full, the space that compacting the store would return.
     pub(crate) reclaimable_bytes: AtomicU64,
     pub(crate) snapshot_space: SnapshotSpace,
+    pub(crate) snapshot_failure: SnapshotFailure,
     /// Why the files for TLS cannot be loaded.
     key_error: Mutex<Option<String>>,
     /// The cluster keys in use.

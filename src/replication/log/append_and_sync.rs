@@ -44,11 +44,14 @@ pub(super) enum AppendError {
 }
 
 impl AppendError {
-    /// Classifies the error of a write; a failed sync is always fatal.
+    /// Classifies the error of a write; a failed sync is always fatal. It asks for a descriptor if that is lacking.
     fn of(error: io::Error) -> AppendError {
         match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => AppendError::Full(error),
-            _ if lacks_descriptor(&error) => AppendError::Full(error),
+            _ if lacks_descriptor(&error) => {
+                ddb_world::report_descriptor_shortage();
+                AppendError::Full(error)
+            }
             _ => AppendError::Fatal(error),
         }
     }

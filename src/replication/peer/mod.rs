@@ -15,6 +15,7 @@ mod pipeline;
 pub(crate) mod round_trips;
 mod send_snapshot;
 mod server;
+mod snapshot_failure;
 mod snapshot_space;
 mod startup_probe;
 mod wire;
@@ -34,6 +35,7 @@ pub(crate) use dial::{Dialer, upgraded};
 pub(crate) use handshake::{FIRST_PROTOCOL, Hello, Knows};
 pub(crate) use network::{Factory, Network};
 pub(crate) use server::serve;
+pub(crate) use snapshot_failure::SnapshotFailure;
 pub(crate) use snapshot_space::SnapshotSpace;
 pub(crate) use wire::{ReadIndex, Request, Response};
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use tokio::io::{AsyncRead, AsyncWriteExt as _};
 use tokio::sync::{Semaphore, mpsc, watch};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::client::drain_frames;
 use super::dial::Greeted;
@@ -26,6 +26,9 @@ const MAX_IN_FLIGHT: usize = 1024;
 
 /// The timeout for closing a connection gracefully.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The delay of the answer when a snapshot has failed, because the leader begins again at once.
+const FAILURE_DELAY: Duration = Duration::from_secs(1);
 
 /// Serves a peer's connection until it closes, or closes it gracefully when `ending` becomes true.
 #[crate::boxed]
@@ -151,7 +154,11 @@ fn receive_snapshots(core: Arc<GroupState>, answers: mpsc::UnboundedSender<Bytes
     ddb_world::spawn(async move {
         let mut incoming = None;
         while let Some((id, request)) = requests.recv().await {
+            let was_receiving = incoming.is_some() || matches!(request, Request::SnapshotBegin(_));
             let response = receive_snapshot(&core, &mut incoming, request).await;
+            if was_receiving && response.is_err() {
+                sleep(FAILURE_DELAY).await;
+            }
             send(&answers, id, &response.unwrap_or_else(Response::Fault));
         }
     });
@@ -165,7 +172,12 @@ async fn receive_snapshot(
 ) -> Result<Response, String> {
     let said = |error: StoreError, transfer: &Transfer| match error {
         StoreError::NoSpace { .. } => core.abandon_transfer(transfer),
-        error => error.to_string(),
+        error => {
+            if error.lacks_descriptor() {
+                ddb_world::report_descriptor_shortage();
+            }
+            core.snapshot_failed(error)
+        }
     };
     match request {
         _ if core.is_fenced() => Err(core.fence_reason()),
@@ -192,8 +204,8 @@ async fn receive_snapshot(
             let Incoming { vote, receiver, transfer } = incoming.take().ok_or("an end without a beginning")?;
             let received = ddb_world::spawn_blocking(move || receiver.finish());
             let received = received.await.map_err(|e| e.to_string())?.map_err(|e| said(e, &transfer))?;
-            core.prepare_for_edition(received.edition())?;
-            let snapshot = received_snapshot(received).map_err(|e| e.to_string())?;
+            core.prepare_for_edition(received.edition()).map_err(|e| core.snapshot_failed(e))?;
+            let snapshot = received_snapshot(received).map_err(|e| core.snapshot_failed(e))?;
             core.check_history(vote, snapshot.meta.last_log_id.into_iter())?;
             let installed = core.raft().install_full_snapshot(vote, snapshot).await.map_err(|e| e.to_string())?;
             Ok(Response::Installed(installed.vote))

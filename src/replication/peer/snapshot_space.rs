@@ -7,13 +7,11 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::group_state::GroupState;
 use crate::members::node_of;
 
-/// The delay of a refusal, because the leader begins again at once.
-const REFUSAL_DELAY: Duration = Duration::from_secs(1);
 /// How long a failed transfer counts, as the data may shrink.
 const RETRY_INTERVAL: Duration = Duration::from_secs(600);
 
@@ -70,9 +68,7 @@ impl GroupState {
         let needed = recent.map_or(0, |shortage| shortage.needed).max(size + self.disk_space.floor());
         let free = self.free_for_snapshot();
         if free < needed {
-            let refusal = self.refuse_snapshot(needed, recent.and_then(|shortage| shortage.measured));
-            sleep(REFUSAL_DELAY).await;
-            return Err(refusal);
+            return Err(self.refuse_snapshot(needed, recent.and_then(|shortage| shortage.measured)));
         }
         *self.shortage() = None;
         Ok(Transfer { size, received: 0, free_before: free })

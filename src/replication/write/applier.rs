@@ -247,6 +247,10 @@ impl Applier {
             match stores.apply_entries(target, entries, marks.clone(), memory) {
                 Err(error) if error.is_out_of_memory() => Ok(None),
                 Err(full @ StoreError::NoSpace { .. }) => Err(io::Error::new(io::ErrorKind::StorageFull, full)),
+                Err(error) if error.lacks_descriptor() => {
+                    ddb_world::report_descriptor_shortage();
+                    Err(io::Error::new(io::ErrorKind::ResourceBusy, error))
+                }
                 result => result.map(Some).map_err(io_error),
             }
         })
@@ -265,14 +269,14 @@ impl Applier {
         spawn_blocking(apply).await.map_err(io_error)?
     }
 
-    /// As `apply_ordinary`. If the disk has no room for the file of a new database, a node waits until it has.
+    /// As `apply_ordinary`. If there is no space or no descriptor for the file of a new database, a node waits for it.
     async fn apply_with_space(&mut self, entries: &[PendingEntry]) -> io::Result<Option<Outcomes>> {
         let mut has_warned = false;
         loop {
             match self.apply_ordinary(entries).await {
-                Err(error) if error.kind() == io::ErrorKind::StorageFull && self.log.is_some() => {
+                Err(error) if is_shortage(&error) && self.log.is_some() => {
                     if !std::mem::replace(&mut has_warned, true) {
-                        tracing::error!("this node applies no writes until there is disk space: {error}");
+                        tracing::error!("this node applies no writes until it can create a file: {error}");
                     }
                     sleep(apply_memory::FULL_DISK_PAUSE).await;
                 }
@@ -400,6 +404,11 @@ impl Applier {
         }
         Ok(())
     }
+}
+
+/// Whether a batch has changed nothing, for lack of disk space or of a descriptor.
+fn is_shortage(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::ResourceBusy)
 }
 
 /// The error if the items of a committed entry cannot be decoded.

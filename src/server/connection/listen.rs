@@ -31,7 +31,7 @@ use super::socket::{Everywhere, Socket, Traffic};
 use super::streams::Streams;
 use crate::observe::http_metrics;
 use ddb_tls::{Accepted, Acceptor, Shown};
-use ddb_world::{Origin, Stream};
+use ddb_world::{Origin, Stream, descriptor_shortage, lacks_descriptor, report_descriptor_shortage};
 
 mod connection_limiter;
 #[cfg(test)]
@@ -94,19 +94,27 @@ pub(crate) async fn serve<S, B>(
     let mut connections = JoinSet::new();
     let mut failed = None;
     let mut shutdown = pin!(shutdown);
+    let mut shortage = pin!(descriptor_shortage());
     let mut end: Option<Instant> = None;
     while end.is_none_or(|end| Instant::now() < end) {
         tokio::select! {
             biased;
             () = &mut shutdown, if end.is_none() => end = Some(Instant::now() + LAST_CALL),
             Some(_) = connections.join_next() => {}
+            () = &mut shortage => {
+                shortage.set(descriptor_shortage());
+                doors.shed_clients();
+            }
             accepted = accept(&*listener, &mut failed) => {
                 let Some((stream, origin)) = accepted else { continue };
                 let traffic = Arc::new(Traffic { everywhere: everywhere.clone(), ..Traffic::default() });
                 if let Some(place) = doors.enter(&traffic, origin == Origin::LocalSocket).await {
                     let (service, stopping) = (service.clone(), stopping.clone());
-                    let stream = (stream, origin, tls.clone());
-                    connections.spawn(connection(stream, place, traffic, limits, service, stopping));
+                    let (stream, is_reserve) = ((stream, origin, tls.clone()), place.is_reserve());
+                    let task = connections.spawn(connection(stream, place, traffic.clone(), limits, service, stopping));
+                    if !is_reserve {
+                        doors.add_client(traffic, task);
+                    }
                 }
             }
             // The listener was polled again: no connection is waiting.
@@ -140,6 +148,10 @@ async fn accept(listener: &dyn DynListener, failed: &mut Option<Instant>) -> Opt
                 tracing::warn!(%error, "cannot accept connections for the moment");
             }
             tokio::time::sleep(RETRY_ACCEPT).await;
+            // It may be a peer's.
+            if lacks_descriptor(&error) {
+                report_descriptor_shortage();
+            }
             None
         }
     }

@@ -41,7 +41,7 @@ impl Stores {
     /// how a node groups entries. An entry that its database `has_applied` must come without its proposals.
     ///
     /// # Errors
-    /// After `NoSpace`, which only a new database causes, nothing has changed, and the batch can be applied again.
+    /// Only a new database can lack disk space or a descriptor. Then nothing has changed, and the batch can be repeated.
     pub fn apply_entries<'p>(
         &self,
         target: BatchTarget,

@@ -8,8 +8,8 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::{Store, StoreError};
-use ddb_disk::{Disk, RealDisk, fail_point};
+use crate::{Received, Store, StoreError};
+use ddb_disk::{Disk, RealDisk, fail_point, lacks_descriptor};
 use ddb_model::DatabaseId;
 
 const PREFIX: &str = "database-";
@@ -84,7 +84,16 @@ impl DatabaseFiles {
         disk.sync_dir().map_err(self.error(name)).map(|()| store)
     }
 
-    /// Removes files durably, if they exist.
+    /// The store of a received copy, whose name is durable. In a directory it needs no further descriptor.
+    pub(super) fn install(&self, name: &str, copy: Received, cache_bytes: usize) -> Result<Store, StoreError> {
+        if let DatabaseFiles::Directory(path) = self {
+            return Store::from_received(copy, &path.join(name));
+        }
+        let store = self.create(name, cache_bytes)?;
+        store.install(copy).map(|()| store)
+    }
+
+    /// Removes files if they exist, and durably if a descriptor is free for that. A start removes those that come back.
     pub(super) fn remove(&self, names: &[impl AsRef<str>]) -> Result<(), StoreError> {
         let Some(disk) = self.disk() else { return Ok(()) };
         let mut has_removed = false;
@@ -94,6 +103,9 @@ impl DatabaseFiles {
                 result => has_removed = result.map(|()| true).map_err(self.error(name))?,
             }
         }
-        if has_removed { disk.sync_dir().map_err(self.error("")) } else { Ok(()) }
+        match if has_removed { disk.sync_dir() } else { Ok(()) } {
+            Err(error) if lacks_descriptor(&error) => Ok(()),
+            result => result.map_err(self.error("")),
+        }
     }
 }

@@ -27,6 +27,8 @@ pub(super) struct NamedStore {
     checksum_term: AtomicU64,
     /// Set unless all its changes are in the file, so that sums over many stores need not look at each.
     is_dirty: AtomicBool,
+    /// Set from a checkpoint until it has given up the caches that this has filled.
+    has_write_caches: AtomicBool,
     /// The disk cost of all its writes.
     disk_total: AtomicU64,
     cache_namespace: u64,
@@ -59,7 +61,7 @@ impl NamedStore {
         let position = stored_position(&view, id)?.into();
         let checksum_term = checksum_term(id, view.checksum()?).into();
         let disk_total = view.snapshot().tip.disk_total.into();
-        let (is_dirty, drops) = Default::default();
+        let (is_dirty, has_write_caches, drops) = Default::default();
         Ok(NamedStore {
             id,
             store,
@@ -67,6 +69,7 @@ impl NamedStore {
             position,
             checksum_term,
             is_dirty,
+            has_write_caches,
             disk_total,
             cache_namespace: view.cache_namespace(),
             drops,
@@ -83,6 +86,10 @@ impl NamedStore {
 
     pub(super) fn is_dirty(&self) -> bool {
         self.is_dirty.load(SeqCst)
+    }
+
+    pub(super) fn has_write_caches(&self) -> bool {
+        self.has_write_caches.load(SeqCst)
     }
 
     pub(super) fn disk_total(&self) -> u64 {
@@ -129,10 +136,11 @@ impl NamedStore {
     /// Makes its changes durable, if it has any or is untidy. It is one of `writers` stores with changes, or else gives up
     /// the caches that they need.
     pub(super) fn checkpoint(&self, writers: usize) -> Result<(), StoreError> {
-        if !self.is_dirty() {
-            self.store.release_write_caches();
+        if !self.is_dirty() && self.has_write_caches() && self.store.release_write_caches()? {
+            self.has_write_caches.store(false, SeqCst);
         }
         if self.is_dirty() || self.store.is_untidy() {
+            self.has_write_caches.store(true, SeqCst);
             self.store.checkpoint_as_one_of(writers)?;
             // In this order, a batch that is committed meanwhile leaves it set.
             self.is_dirty.store(false, SeqCst);

@@ -1,6 +1,9 @@
 //! The stores of all databases at one log index, and their copy to another node.
 //!
 //! The stream is that of `default`, followed by that of each database in its list. Without any, it is a single store's.
+//!
+//! Each received file stays open, and so all descriptors are taken while a failure only costs the transfer. The install, whose
+//! failure would stop the node, needs none.
 
 use std::sync::Arc;
 
@@ -111,8 +114,10 @@ impl StoresReceiver {
             self.current = Some(current);
             return Ok(Vec::new());
         };
-        let received = current.finish()?;
-        if self.list.is_none() {
+        let mut received = current.finish()?;
+        if let Some(default) = self.complete.first() {
+            received.set_aside(default)?;
+        } else {
             let base = received.disk.base()?;
             self.list = Some(base.look(&keys::databases(), |record| decode(base.file(), record))?.unwrap_or_default());
         }
@@ -171,8 +176,7 @@ impl Stores {
         for (database, copy) in next.list.databases.iter().zip(received.named) {
             let file = file_name(database.id, generation);
             debug_assert!(generation == 0 || self.named().with_files().all(|named| named.file != file));
-            let store = self.0.files.create(&file, self.0.cache_bytes)?;
-            store.install(copy)?;
+            let store = self.0.files.install(&file, copy, self.0.cache_bytes)?;
             next.listed.insert(database.id, self.adopt(database.id, store, file)?);
         }
         self.0.default.install(received.default)?;
@@ -182,6 +186,6 @@ impl Stores {
         }
         let replaced = self.change_named(|named| std::mem::replace(named, next));
         self.divide_page_cache();
-        if replaced.with_files().next().is_some() { self.remove_leftovers() } else { Ok(()) }
+        self.remove_unused(replaced.with_files().map(|named| named.file.clone()).collect())
     }
 }

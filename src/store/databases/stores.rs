@@ -119,7 +119,11 @@ impl Stores {
 
     /// Removes the files that are not in use: those of a purge, of a snapshot, or of a creation that the log will repeat.
     pub fn remove_leftovers(&self) -> Result<(), StoreError> {
-        let mut names = self.0.files.list()?;
+        self.remove_unused(self.0.files.list()?)
+    }
+
+    /// Removes those of these files that are not in use.
+    pub(super) fn remove_unused(&self, mut names: Vec<String>) -> Result<(), StoreError> {
         names.retain(|name| self.named().with_files().all(|named| named.file != *name));
         self.0.files.remove(&names)
     }

@@ -216,6 +216,26 @@ fn a_creation_on_a_full_disk_changes_nothing_and_can_be_repeated() {
 }
 
 #[test]
+fn a_creation_without_a_descriptor_changes_nothing_and_can_be_repeated() {
+    let (disk, stores) = at_entry(2);
+    let before = state(&stores);
+    disk.set_lacks_descriptors(true);
+    assert!(catch_up(&stores, 3).unwrap_err().lacks_descriptor());
+    assert_eq!(state(&stores), before);
+    disk.set_lacks_descriptors(false);
+    catch_up(&stores, 7).unwrap();
+    assert_eq!(state(&stores), state(&at_entry(7).1));
+}
+
+#[test]
+fn a_checkpoint_is_wanted_until_idle_databases_have_freed_their_caches() {
+    let (_disk, stores) = at_entry(7);
+    assert!(stores.pending_bytes() == 0 && stores.is_untidy());
+    stores.checkpoint().unwrap();
+    assert!(!stores.is_untidy() && stores.get(2).unwrap().kept_bytes().is_empty());
+}
+
+#[test]
 fn a_snapshot_replaces_the_files_in_a_real_directory() {
     let directory = tempfile::tempdir().unwrap();
     let open = || {

@@ -6,14 +6,17 @@
 //! After one failed write redb refuses all further use, including reads. The database is then reopened over the same
 //! backend, and the write token of the old one is revoked, so that none of its pending writes can reach the file. Only
 //! a commit writes: closing revokes the token first.
+//!
+//! Reopening is also the only way to empty redb's cache. The new database knows nothing of the old one's readers, so that is
+//! done only while all of them read the last commit, and they then keep a reader of the new database alive.
 
-use std::fs::File;
+use std::fs::Metadata;
 use std::ops::RangeInclusive;
 use std::os::unix::fs::MetadataExt as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use redb::{
     ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata as _, StorageBackend, TableDefinition,
@@ -137,8 +140,8 @@ impl Drop for Opened {
 /// The open database, which has only one writer.
 pub(crate) struct Database {
     file: Arc<str>,
-    /// The backend's file, if it has a path.
-    handle: Option<File>,
+    /// The device and the inode of the backend's file, if it has a path.
+    inode: Option<(u64, u64)>,
     backend: Arc<dyn StorageBackend>,
     opened: Arc<Opened>,
 }
@@ -158,7 +161,7 @@ impl Database {
     ) -> Result<Database, StoreError> {
         let new = backend.len().map_err(|error| StoreError::io(file, error))? == 0;
         let opened = open_database(file, WriteToken::new(&backend), cache_bytes)?;
-        let disk = Database { file: file.into(), handle: None, backend, opened };
+        let disk = Database { file: file.into(), inode: None, backend, opened };
         if new {
             disk.write(|pairs| pairs.put(&keys::format(), &[*FORMATS.end()]))?;
         } else {
@@ -171,6 +174,25 @@ impl Database {
     pub(crate) fn reopen(&mut self) -> Result<(), StoreError> {
         self.opened = open_database(&self.file, self.opened.lease.successor(), self.cache_bytes())?;
         Ok(())
+    }
+
+    /// About the size of the pages in redb's cache. Lookups and scans do not go through it.
+    pub(super) fn cached_bytes(&self) -> usize {
+        self.opened.lease.written_bytes().min(self.cache_bytes() as u64) as usize
+    }
+
+    /// Empties redb's cache, and returns what replaces `last`, the reader of the last commit; `None` if an older commit is
+    /// still being read.
+    pub(super) fn empty_cache(&mut self, last: &ReadTransaction) -> Result<Option<Arc<ReadTransaction>>, StoreError> {
+        debug_assert!(Arc::ptr_eq(&last.opened, &self.opened));
+        if Arc::strong_count(&self.opened) > 2 {
+            return Ok(None);
+        }
+        self.opened.lease.end();
+        self.opened = open_database(&self.file, self.opened.lease.heir(), self.cache_bytes())?;
+        let base = self.base()?;
+        last.heir.get_or_init(|| base.clone());
+        Ok(Some(base))
     }
 
     /// Moves the pages in use to the beginning of the file, and truncates it. It must have no readers.
@@ -203,7 +225,7 @@ impl Database {
         let tree = tree.map_err(|error| StoreError::io(&file, error))?;
         let (opened, backend) = (self.opened.clone(), self.backend.clone());
         let tip = CommitState::default();
-        let mut base = ReadTransaction { table, tree, used, _opened: opened, backend, file, tip };
+        let mut base = ReadTransaction { table, tree, used, opened, heir: OnceLock::new(), backend, file, tip };
         check_format(&base.file, base.get(&keys::format())?.as_deref())?;
         base.tip = CommitState::load(&base.file, |key| base.get(key))?;
         check_edition(&base.file, base.tip.edition)?;
@@ -231,15 +253,15 @@ impl Database {
         self.opened.cache_bytes
     }
 
-    pub(crate) fn with_handle(self, handle: File) -> Database {
-        Database { handle: Some(handle), ..self }
+    pub(crate) fn with_inode(self, file: &Metadata) -> Database {
+        Database { inode: Some((file.dev(), file.ino())), ..self }
     }
 
     /// Whether `path` is known to name another file than the open one, or none.
     pub(crate) fn differs_from(&self, path: &Path) -> bool {
-        let Some(Ok(open)) = self.handle.as_ref().map(File::metadata) else { return false };
+        let Some(open) = self.inode else { return false };
         match path.metadata() {
-            Ok(named) => named.dev() != open.dev() || named.ino() != open.ino(),
+            Ok(named) => (named.dev(), named.ino()) != open,
             Err(error) => error.kind() == std::io::ErrorKind::NotFound,
         }
     }
@@ -272,7 +294,9 @@ pub(crate) struct ReadTransaction {
     /// The same pairs, for reading their pages directly.
     tree: Option<PageTree>,
     /// Keeps the database open while it is read.
-    _opened: Arc<Opened>,
+    opened: Arc<Opened>,
+    /// The same commit in the database that has replaced `opened`, which would otherwise reuse its pages.
+    heir: OnceLock<Arc<ReadTransaction>>,
     backend: Arc<dyn StorageBackend>,
     file: Arc<str>,
     tip: CommitState,

@@ -36,6 +36,11 @@ impl MemoryBudget {
         self.total_bytes / 8
     }
 
+    /// The memory for the pages that redb keeps between checkpoints, in all named databases together.
+    pub(crate) fn redb_caches(self) -> usize {
+        self.total_bytes / 8
+    }
+
     /// The memory for flushed memtables. Less than two full ones, so that there are never three.
     pub(crate) fn flushed_memtables(self) -> usize {
         self.write_buffer().min(SMALL_BUFFER_BYTES) / 4

@@ -139,8 +139,7 @@ impl PageTree {
     fn read(&self, extent: Range<u64>, mut buffer: BytesMut) -> io::Result<Bytes> {
         buffer.resize((extent.end - extent.start) as usize, 0);
         self.file.read(extent.start, &mut buffer)?;
-        // Another database may have changed the pages since it opened the file.
-        self.file.check_readable().map(|()| buffer.freeze())
+        Ok(buffer.freeze())
     }
 }
 

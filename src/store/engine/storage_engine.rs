@@ -4,6 +4,7 @@
 //! or the moment when a memtable becomes immutable), `present` (only for an instant: nothing reads a file or waits
 //! while holding it).
 
+mod release_memory;
 mod shrink_file;
 
 use std::path::PathBuf;
@@ -137,13 +138,6 @@ impl Engine {
     pub(crate) fn limit_page_cache(&self, bytes: usize) {
         if self.page_cache_limit.swap(bytes, Ordering::Relaxed) != bytes {
             self.snapshot().base.resize_cache(self.page_cache_bytes());
-        }
-    }
-
-    pub(crate) fn release_flushed_memtables(&self) {
-        if !self.snapshot().written.is_empty() {
-            let _disk = self.lock_disk();
-            let _released = self.change_present(|present| std::mem::take(&mut present.written));
         }
     }
 

@@ -46,6 +46,11 @@ impl WriteToken {
         WriteToken::of_generation(&self.backend, self.rights.generation + 1, self.rights.writing_generation.clone())
     }
 
+    /// The token of a database that takes over from this one, and keeps the pages that its readers need.
+    pub(super) fn heir(&self) -> WriteToken {
+        WriteToken::of_generation(&self.backend, self.rights.generation, self.rights.writing_generation.clone())
+    }
+
     fn of_generation(
         backend: &Arc<dyn StorageBackend>,
         generation: u64,
@@ -134,7 +139,8 @@ impl StorageBackend for WriteToken {
                 }
             }
         }
-        Ok(())
+        // A later database may have changed the pages.
+        self.check_readable()
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {

@@ -28,14 +28,16 @@ impl Store {
         if writers > 2 {
             self.clear_existing_keys();
         }
-        let engine = &self.inner.engine;
-        engine.checkpoint_after(engine.budget().flushed_memtables() / writers.max(1), &|| Ok(()))
+        let (engine, writers) = (&self.inner.engine, writers.max(1));
+        engine.checkpoint_after(engine.budget().flushed_memtables() / writers, &|| Ok(()))?;
+        engine.limit_redb_cache(engine.budget().redb_caches() / writers).map(drop)
     }
 
-    /// Frees the caches that only serve a store which is being written.
-    pub(crate) fn release_write_caches(&self) {
+    /// Frees the caches that only serve a store which is being written. Returns false if some have to stay for now.
+    pub(crate) fn release_write_caches(&self) -> Result<bool, StoreError> {
         self.clear_existing_keys();
-        self.inner.engine.release_flushed_memtables();
+        self.inner.engine.release_memtables();
+        self.inner.engine.limit_redb_cache(0)
     }
 
     /// It does not wait for a batch.

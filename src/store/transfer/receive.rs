@@ -3,6 +3,7 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::stream::{Frame, bad, parse};
 use crate::engine::{Database, Snapshot, Transaction, check_edition, check_format};
@@ -14,12 +15,12 @@ use ddb_disk::fail_point;
 pub(crate) struct Temporary {
     path: PathBuf,
     /// Opened at the beginning: after the rename nothing may fail for lack of a file descriptor.
-    directory: fs::File,
+    directory: Arc<fs::File>,
 }
 
 impl Temporary {
     pub(crate) fn new(path: PathBuf) -> io::Result<Temporary> {
-        let directory = fs::File::open(directory(&path))?;
+        let directory = Arc::new(fs::File::open(directory(&path))?);
         Ok(Temporary { path, directory })
     }
 
@@ -165,6 +166,14 @@ pub struct Received {
 }
 
 impl Received {
+    /// Gives up what it does not need while it waits beside `first`: redb's cache, and a descriptor of their directory.
+    pub(crate) fn set_aside(&mut self, first: &Received) -> Result<(), StoreError> {
+        if let Some((own, first)) = self.temporary.as_mut().zip(first.temporary.as_ref()) {
+            own.directory = first.directory.clone();
+        }
+        self.disk.reopen()
+    }
+
     /// The Raft metadata of the copy.
     pub fn marks(&self) -> &RaftMetadata {
         &self.tip.marks

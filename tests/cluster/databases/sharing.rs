@@ -48,7 +48,7 @@ async fn large_transaction_delays_only_the_large_ones_of_other_databases() {
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn hundred_databases_take_no_threads_and_two_descriptors_each() {
+async fn hundred_databases_take_no_threads_and_one_descriptor_each() {
     let mut cluster = Cluster::start(1).await;
     let count =
         |cluster: &Cluster, what: &str| std::fs::read_dir(format!("/proc/{}/{what}", cluster.pid(1))).unwrap().count();
@@ -61,7 +61,7 @@ async fn hundred_databases_take_no_threads_and_two_descriptors_each() {
     cluster.spawn(1);
     commit(&cluster, "99", "CREATE TABLE t (a)").await;
     let is_idle = async || {
-        (count(&cluster, "task") <= threads + 8 && count(&cluster, "fd") <= descriptors + 2 * 99 + 8).then_some(())
+        (count(&cluster, "task") <= threads + 8 && count(&cluster, "fd") <= descriptors + 99 + 8).then_some(())
     };
     eventually("the node is back to its threads and descriptors", is_idle).await;
 }

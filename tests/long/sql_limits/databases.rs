@@ -57,6 +57,24 @@ async fn twenty_databases_of_50_mb_are_written_and_read_by_turns() {
 
 #[tokio::test]
 #[ignore = "make memory-limit"]
+async fn each_of_99_databases_takes_writes_and_then_frees_its_caches() {
+    let mut cluster = Cluster::prepare(1, json!({}));
+    let Some(_cgroup) = Cgroup::around(&mut cluster) else { return };
+    cluster.spawn(1);
+    cluster.leader().await;
+    for number in 0..99 {
+        let database = format!("app{number}");
+        create(&cluster, &database).await;
+        for _ in 0..2 {
+            sql(&cluster, &database, INSERT).await.expect(200);
+        }
+    }
+    let is_freed = async || (cluster.metric(1, "ddb_memory_used_bytes").await? < 100 << 20).then_some(());
+    eventually("the caches are freed", is_freed).await;
+}
+
+#[tokio::test]
+#[ignore = "make memory-limit"]
 async fn three_databases_fill_a_disk_together_and_a_purge_frees_it() {
     let mut cluster = Cluster::prepare(1, json!({}));
     let Some(()) = mount_disk(&mut cluster, 1, 128) else { return };

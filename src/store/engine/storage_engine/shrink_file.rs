@@ -56,6 +56,10 @@ impl Engine {
             }
             Ok((Copied::Dense, ..)) => own.dense = true,
             Err(damaged @ StoreError::Damaged { .. }) => return Err(damaged),
+            Err(error) if error.lacks_descriptor() => {
+                ddb_world::report_descriptor_shortage();
+                own.tried = None;
+            }
             // The file is unchanged.
             Ok((Copied::Stopped, ..)) | Err(_) => {}
         }

@@ -23,6 +23,29 @@ fn a_checkpoint_is_found_again_after_a_loss_of_power() {
 }
 
 #[test]
+fn views_outlast_the_release_of_the_write_caches() {
+    let disk = SimDisk::new();
+    let store = on(&disk);
+    let overwrite = |round: usize| {
+        apply(&store, (0..200).map(|id| put("t", id, &[("v", &round.to_string().repeat(100))])));
+        store.checkpoint_and_keep(0).unwrap();
+    };
+    apply(&store, [create("t", &["id:int", "v"])]);
+    overwrite(0);
+    let (view, expected) = (store.view(), contents(&on(&disk.after_power_loss(0)).view()));
+    assert!(store.release_write_caches().unwrap());
+    for round in 1..6 {
+        overwrite(round);
+        assert!(!store.release_write_caches().unwrap(), "an older commit is being read");
+    }
+    assert_eq!(contents(&view), expected);
+    drop(view);
+    assert!(store.release_write_caches().unwrap());
+    overwrite(6);
+    assert_eq!(contents(&on(&disk.after_power_loss(0)).view()), contents(&store.view()));
+}
+
+#[test]
 fn without_a_checkpoint_the_last_one_is_found_with_its_marks() {
     let disk = SimDisk::new();
     let store = on(&disk);
