@@ -158,6 +158,10 @@ pub(super) async fn ask(command: ClientCommand, context: &Context) -> Result<(),
         ClientCommand::Token(command) => commands::token::run(command, context).await,
         ClientCommand::Auth(command) => commands::auth::run(command, context).await,
     };
+    let result = match result {
+        Err(error) => Err(commands::other_databases::with_other_databases(error, context).await),
+        done => done,
+    };
     let warnings = context.deferred_warnings.take();
     if result.is_ok() || !context.format.is_json() {
         warnings.iter().for_each(|warning| context.warn(warning));

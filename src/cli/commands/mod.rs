@@ -29,6 +29,7 @@ pub(crate) mod login;
 pub(crate) mod migrate;
 pub(crate) mod node;
 mod open_transactions;
+pub(crate) mod other_databases;
 mod own_tables;
 pub(crate) mod recover;
 pub(crate) mod restore;

@@ -42,7 +42,7 @@ const COLUMNS: [&str; 13] = [
 ];
 
 /// The columns to omit on a narrow terminal.
-const SPARE: [&str; 6] = ["status", "body_ms", "quorum_ms", "write_ms", "node", "time"];
+const SPARE: [&str; 8] = ["status", "body_ms", "quorum_ms", "write_ms", "columns", "shown", "access", "node"];
 
 pub(crate) async fn run(context: &Context) -> Result<(), CliError> {
     let nodes =
@@ -78,4 +78,20 @@ fn row(request: &SlowRequest) -> Vec<Value> {
         number(request.write_ms),
         count(request.status.map(u64::from)),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::print::{Format, Style};
+
+    #[test]
+    fn narrow_terminal_keeps_the_time_and_the_node() {
+        let cells =
+            ["2027-01-05T12:00:00.000Z", "1", "POST /v1/transactions", "orders", "", "scan", "100000", "10", "1200"];
+        let row = cells.into_iter().chain(["0"; 4]).map(text).collect();
+        let view = View::list(&COLUMNS, vec![row]).layout(Layout::Titled("slow".into())).sparing(&SPARE);
+        let shown = view.render(Format::Table, Style { terminal: true, width: Some(110), ..Style::default() });
+        assert!(shown.ends_with("(not shown: status, body_ms, quorum_ms, write_ms, columns)\n"), "{shown}");
+    }
 }

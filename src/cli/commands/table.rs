@@ -211,10 +211,11 @@ async fn create(
 async fn list(context: &Context) -> Result<(), CliError> {
     let body = context.client()?.table_json(None).await?;
     let (list, json): (TableList, serde_json::Value) = (decode(body.get().as_bytes())?, decode(body.get().as_bytes())?);
+    let is_for_person = context.format == Format::Table && context.style.terminal;
     // People see columns as they are typed, programs as the node sends them.
     let columns = |table: &TableInfo, json: &serde_json::Value| match context.format.is_json() {
         true => Value::Json(json["columns"].to_string()),
-        false => text(declarations(table, json)),
+        false => text(declarations(table, json, is_for_person)),
     };
     let width = 4 + usize::from(list.tables.iter().any(|table| !table.shards.is_empty()));
     let row = |(index, table): (usize, &TableInfo)| {
@@ -226,10 +227,16 @@ async fn list(context: &Context) -> Result<(), CliError> {
         };
         [text(&table.name), columns, row_count(table), number(table.revision), shards][..width].to_vec()
     };
-    context.show(&View::list(
-        &["name", "columns", "rows", "revision", "shards"][..width],
-        list.tables.iter().enumerate().map(row).collect(),
-    ))?;
+    let headings = &["name", "columns", "rows", "revision", "shards"][..width];
+    let mut view = View::list(headings, list.tables.iter().enumerate().map(row).collect());
+    if is_for_person && list.tables.iter().any(|table| table.sqlite_types) {
+        view.columns.push("kind".into());
+        view.rows.iter_mut().zip(&list.tables).for_each(|(row, table)| row.push(kind(table)));
+    }
+    context.show(&view)?;
+    if list.tables.is_empty() && context.format == Format::Table {
+        super::other_databases::other_databases_hint(context).await.iter().for_each(|hint| context.note(hint));
+    }
     if list.tables.iter().any(|table| table.rows == TableInfo::UNKNOWN_ROWS) {
         context.note("tables without figures are lost, or their shard does not answer; see: ddb status");
     }
@@ -240,6 +247,17 @@ async fn list(context: &Context) -> Result<(), CliError> {
         ));
     }
     Ok(())
+}
+
+/// The kind of a table, unless its shard is down.
+fn kind(table: &TableInfo) -> Value {
+    match table {
+        TableInfo { rows: TableInfo::UNKNOWN_ROWS, .. } => Value::Null,
+        TableInfo { fts5: Some(_), .. } => text("fts5"),
+        TableInfo { exact: true, .. } => text("exact"),
+        TableInfo { sqlite_types: true, .. } => text("sqlite_types"),
+        _ => text("ddb"),
+    }
 }
 
 /// The number of rows, unless the shard of the table is down.

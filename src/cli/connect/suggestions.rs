@@ -50,6 +50,10 @@ pub(crate) fn set_database(name: Option<String>) {
     DATABASE.set(name);
 }
 
+pub(crate) fn hints_name_a_database() -> bool {
+    DATABASE.with_borrow(Option::is_some)
+}
+
 /// Adds those options to the commands in a message, which would otherwise change the default cluster.
 pub(crate) fn with_cluster_options(message: &str) -> String {
     let Some((reason, commands)) = message.split_once(LEAD) else { return message.into() };

@@ -69,6 +69,18 @@ async fn table_show_says_what_columns_hold() {
 }
 
 #[tokio::test]
+async fn table_list_shows_a_person_declared_types_and_kinds() {
+    let cluster = Cluster::start(1).await;
+    create_orders(&cluster, "EXACT");
+    let mut shown = terminal(&cluster, "COLUMNS=200 ddb table list");
+    shown.wait_for("at:DATETIME total:DECIMAL");
+    shown.wait_for("exact");
+    shown.wait_for_end();
+    let piped = stdout_of(&cluster, "ddb table list -o table; ddb table list -o csv");
+    assert!(piped.contains("at:variant") && !piped.contains("DATETIME") && !piped.contains("kind"), "{piped}");
+}
+
+#[tokio::test]
 async fn terminal_asks_before_a_misfit_unless_told_not_to() {
     let cluster = Cluster::start(1).await;
     create_orders(&cluster, "EXACT");

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::harness::Cluster;
+use crate::harness::{Cluster, eventually};
 use crate::scripts::{Script, at_home, stderr_of, stdout_of};
 use crate::terminal::Terminal;
 
@@ -170,6 +170,37 @@ async fn backups_of_all_databases_are_told_apart_in_hints_dry_runs_and_demos() {
     assert!(stderr_of(&cluster, load, 0).contains("all backups go into one database"));
     let restore = "ddb database drop shop --yes; ddb restore --all-databases all --replace --dry-run";
     assert!(stderr_of(&cluster, restore, 5).contains("keeps its name"));
+}
+
+#[tokio::test]
+async fn missing_table_in_default_names_the_other_databases() {
+    let cluster = cluster_with_shop(json!({})).await;
+    let others = "--database selects another: shop";
+    for command in ["ddb search orders", "ddb sql 'SELECT * FROM orders'"] {
+        assert!(stderr_of(&cluster, command, 4).contains(others), "{command}");
+    }
+    assert!(!stderr_of(&cluster, "ddb --database default search orders", 4).contains(others));
+    assert!(stderr_of(&cluster, "ddb table drop t --yes; ddb table list -o table", 0).contains(others));
+}
+
+#[tokio::test]
+async fn watch_does_not_start_over_in_a_later_database_of_the_same_name() {
+    let mut cluster = cluster_with_shop(json!({})).await;
+    let watch = Script::start(&cluster, "exec ddb --database shop watch t --initial --limit 2 -o jsonl >seen");
+    let seen = cluster.path().join("seen");
+    eventually("the first row", async || std::fs::read_to_string(&seen).ok().filter(|text| text.contains("away")))
+        .await;
+    // The watch misses the drop, and finds its connection lost.
+    watch.signal(rustix::process::Signal::STOP);
+    cluster.kill(1);
+    cluster.spawn(1);
+    cluster.leader().await;
+    let script = "ddb database drop shop --yes; ddb database purge shop --yes; ddb database create shop
+        export DDB_DATABASE=shop; ddb table create t id v; ddb insert t 1 v=stranger";
+    stdout_of(&cluster, script);
+    watch.signal(rustix::process::Signal::CONT);
+    assert!(watch.finish(4).1.contains("another one now has its name"));
+    assert!(!std::fs::read_to_string(&seen).unwrap().contains("stranger"));
 }
 
 #[tokio::test]

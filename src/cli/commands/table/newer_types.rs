@@ -14,12 +14,16 @@ pub(super) fn has_unknown_type(table: &TableInfo, json: &Json) -> bool {
     (0..table.columns.len()).any(|index| unknown_type(json, index).is_some())
 }
 
-/// The columns as declared on the command line.
-pub(super) fn declarations(table: &TableInfo, json: &Json) -> String {
+/// The columns as declared on the command line. With `shows_declared`, a `variant` has the type that SQL gave it.
+pub(super) fn declarations(table: &TableInfo, json: &Json, shows_declared: bool) -> String {
     let declaration = |(index, column): (usize, &ColumnSpec)| {
         let mut text = column.to_string();
         if let Some(kind) = unknown_type(json, index) {
             text.insert_str(column.name.len(), &format!(":{kind}"));
+        } else if let Some(declared) = column.options.declared_type.as_ref().filter(|_| shows_declared)
+            && let Some(rest) = text.strip_prefix(&format!("{}:{}", column.name, ColumnType::Variant))
+        {
+            text = format!("{}:{declared}{rest}", column.name);
         }
         text
     };

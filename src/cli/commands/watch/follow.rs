@@ -29,11 +29,23 @@ pub(crate) struct Follower<'c> {
     pub(super) known: Option<(u64, String)>,
     /// The only shard whose changes are read.
     pub(super) shard: Option<u64>,
+    /// When its named database was created. A feed that may start over must not do so in a later one of that name.
+    created: Option<String>,
 }
 
 impl<'c> Follower<'c> {
     pub(crate) fn new(context: &'c Context, watch: Watch) -> Follower<'c> {
-        Follower { context, watch, client: None, feed: None, began: false, lost: None, known: None, shard: None }
+        Follower {
+            context,
+            watch,
+            client: None,
+            feed: None,
+            began: false,
+            lost: None,
+            known: None,
+            shard: None,
+            created: None,
+        }
     }
 
     /// A follower that uses a client which has reached the cluster, and so tries on if no node answers.
@@ -118,6 +130,9 @@ impl<'c> Follower<'c> {
         }
         match client.until(client.timeout()).watch(&self.watch).await {
             Ok(feed) => {
+                if self.watch.initial {
+                    self.check_same_database(&client).await?;
+                }
                 if let Some(lost) = self.lost.take() {
                     self.context.note(&format!("{lost}; continuing at {}", feed.endpoint()));
                 }
@@ -143,6 +158,19 @@ impl<'c> Follower<'c> {
                 Err(CliError::from(error).map_failure(name_options))
             }
         }
+    }
+
+    /// Fails if the database was purged and created again since the first feed.
+    async fn check_same_database(&mut self, client: &Client) -> Result<(), CliError> {
+        let Some(name) = self.context.cluster.database()? else { return Ok(()) };
+        // The feed will tell if the node is lost.
+        let databases = client.until(client.timeout()).databases().await.unwrap_or_default();
+        let created = databases.into_iter().find(|database| database.name == name).and_then(|own| own.created);
+        if created.is_some_and(|created| *self.created.get_or_insert_with(|| created.clone()) != created) {
+            let message = format!("database \"{name}\" was dropped, and another one now has its name");
+            return Err(refused(Failure::new(Code::DatabaseNotFound, message)));
+        }
+        Ok(())
     }
 
     /// Whether the feed has begun, and goes on while no table has its name.
