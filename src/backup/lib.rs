@@ -13,7 +13,6 @@
 
 mod error;
 mod exact_default;
-mod extra_objects;
 mod offline;
 mod read;
 #[cfg(test)]
@@ -22,7 +21,6 @@ mod write;
 
 pub use error::BadBackup;
 pub use exact_default::with_exact_default;
-pub use extra_objects::ExtraObjects;
 pub use offline::{OpenError, open_backup};
 pub use read::Reader;
 pub use write::Packer;

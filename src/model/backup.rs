@@ -69,7 +69,10 @@ pub struct Restored {
     /// The number of users of the backup that were left out, because the cluster has some already.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub users_left_out: u64,
-    /// The revision at which they became visible.
+    /// The tables and views that were dropped, because the backup lacks them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dropped: Vec<String>,
+    /// The revision at which the restored tables became visible.
     pub revision: u64,
     /// The backup that was restored.
     pub from: RestoredFrom,
@@ -90,6 +93,19 @@ impl BackupHeader {
     /// The number of rows in all tables.
     pub fn rows(&self) -> u64 {
         self.tables.iter().map(|table| table.rows).sum()
+    }
+
+    /// Checks that the backup tells which tables its database had, so that a restore may drop the others.
+    ///
+    /// # Errors
+    /// `bad_request`.
+    #[doc(hidden)]
+    pub fn check_whole(&self) -> Result<(), Failure> {
+        if !self.partial {
+            return Ok(());
+        }
+        let failure = Failure::new(Code::BadRequest, "the backup has only selected tables; nothing was restored");
+        Err(failure.hint("leave out --drop-others (drop_others=true), which needs a whole backup"))
     }
 
     /// Checks that the backup has a table that is to be restored.

@@ -391,6 +391,12 @@ impl TableList {
         let tables: Vec<_> = tables.iter().map(|(table, rows)| TableInfo::new(table, *rows)).collect();
         TableList { count: tables.len() as u64, tables, views: Vec::new(), revision }
     }
+
+    /// The names of its tables and views.
+    #[doc(hidden)]
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.tables.iter().map(|table| table.name.as_str()).chain(self.views.iter().map(|view| view.name.as_str()))
+    }
 }
 
 /// Parses an answer of any type in this module: `Written`, `CreatedTable`, `TableInfo`, `TableList`, `RowObject`,

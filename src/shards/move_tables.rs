@@ -299,25 +299,31 @@ impl Shards {
         self.call(shard, &CountRestored { job }, deadline).await.ok()
     }
 
-    /// Makes the tables of a restore appear in all their shards at once; returns the write that does.
+    /// Closes the names of a restore. Returns the write that makes its tables appear in all their shards at once, and drops
+    /// those with these names.
     #[crate::boxed]
-    pub async fn close_restore(&self, job: u64, deadline: Instant) -> Result<MapChange, Failure> {
+    pub async fn close_restore(&self, job: u64, dropped: &[String], deadline: Instant) -> Result<MapChange, Failure> {
         self.change_map(&Actor::Trusted, MapChange::Advance { job, attempt: 0, step: MoveStep::Close }, deadline)
             .await?;
-        self.closed_commit(job, deadline).await
+        let least = self.closed_revision(job, deadline).await?;
+        Ok(match dropped {
+            [] => MapChange::Advance { job, attempt: 1, step: MoveStep::Commit(least) },
+            _ => MapChange::CommitRestore { job, least, dropped: dropped.to_vec() },
+        })
     }
 
     /// Commits a move that copies nothing.
     async fn commit_closed(self: &Arc<Self>, job: u64, deadline: Instant) -> Result<(), Failure> {
-        self.change_and_tell(job, self.closed_commit(job, deadline).await?).await
+        let step = MoveStep::Commit(self.closed_revision(job, deadline).await?);
+        self.change_and_tell(job, MapChange::Advance { job, attempt: 1, step }).await
     }
 
-    /// Makes all shards of a move close its names, and returns its commit.
-    async fn closed_commit(&self, job: u64, deadline: Instant) -> Result<MapChange, Failure> {
+    /// Makes all shards of a move close its names, and returns the highest of their revisions.
+    async fn closed_revision(&self, job: u64, deadline: Instant) -> Result<u64, Failure> {
         self.tell_participants(job, deadline).await?;
         let revision = async |shard| self.call(shard, &Raise { to: 0 }, deadline).await;
         let revisions = try_join_all(self.participants(job).into_iter().map(revision)).await?;
-        Ok(MapChange::Advance { job, attempt: 1, step: MoveStep::Commit(revisions.into_iter().max().unwrap_or(0)) })
+        Ok(revisions.into_iter().max().unwrap_or(0))
     }
 
     /// Copies the next piece of each source, in the target; returns the positions afterwards.

@@ -329,10 +329,9 @@ later_tables_in_shards() {
     app_sql 'CREATE VIEW v AS SELECT * FROM profiles'
     ddb table move users profiles --shards 1 --yes -q
     exits 0 'has not checked' ddb restore all.ddb --table users --replace --dry-run
-    for mode in --yes --dry-run; do exits 8 linked ddb restore all.ddb --replace "$mode"; done
-    has 'table "h", table "profiles", table "t", view "v"'
-    follow_warning
-    for mode in --dry-run --yes; do ok ddb restore all.ddb --replace "$mode"; done
+    for mode in --yes --dry-run; do exits 5 'lacks: h, profiles, t, v;' ddb restore all.ddb --replace "$mode"; done
+    for mode in --dry-run --yes; do ok ddb restore all.ddb --replace --drop-others "$mode"; done
+    prints users ddb table list --keys-only
 }
 
 start_one_node() {

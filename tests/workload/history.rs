@@ -259,10 +259,21 @@ impl<T: Transport> Workload<T> {
         }
     }
 
-    /// Replaces all tables by their backup, which ends the history and all idempotency keys.
+    /// Replaces all tables by their backup, which drops later ones, and ends the history and all idempotency keys.
     pub(super) async fn restore_all(&mut self) -> Checked {
         let file = self.back_up("").await?;
-        self.send(restore(file, "&users=true")).await?.filter(Response::is_ok).ok_or("L4: the backup was refused")?;
+        let query = "CREATE TABLE after_backup (n INT); CREATE VIEW after_backup_view AS SELECT n FROM after_backup";
+        let create = Request::new("POST", "/v1/sql").json(json!({"query": query, "write": true}));
+        self.send(create).await?.filter(Response::is_ok).ok_or("the later table was refused")?;
+        let refused = self.send(restore(file.clone(), "")).await?;
+        refused.filter(|response| response.code() == "not_empty").ok_or("L4: a restore has left a later table")?;
+        let restored = self.send(restore(file, "&users=true&drop_others=true")).await?;
+        restored.filter(Response::is_ok).ok_or("L4: the backup was refused")?;
+        let node = self.node();
+        if String::from_utf8_lossy(&self.transport.get(node, "/v1/tables".into()).await?.body).contains("after_backup")
+        {
+            return Err("L4: a restore has not dropped a later table or view".into());
+        }
         self.count("full restore");
         self.slots.iter_mut().for_each(|slot| slot.acknowledged.clear());
         self.restart_history("L4").await

@@ -1,7 +1,7 @@
 //! What `backup`, `restore` and `archive extract` share for `--all-databases`: a directory with a backup of each database, and
-//! the report of a command that handles one after the other.
+//! the report of a command that handles one after the other. Without that option, they must not leave out a database unasked.
 
-use std::fs::DirBuilder;
+use std::fs::{DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
@@ -13,8 +13,12 @@ use crate::error::{CliError, unreadable, unwritable, usage};
 use crate::print::{Format, Layout, View, number, text};
 use ddb_client::Client;
 use ddb_model::{Code, DEFAULT_DATABASE, check_database_name};
+use ddb_protocol::DatabaseInfo;
 
 const SUFFIX: &str = ".ddb";
+
+/// What is appended to the file of a database that no longer exists.
+const DROPPED_SUFFIX: &str = ".dropped";
 
 impl Context {
     /// The same command for another database.
@@ -25,23 +29,53 @@ impl Context {
     }
 }
 
+/// All databases of a cluster, with `default` and the dropped ones.
+pub(super) async fn list_databases(client: &Client) -> Result<Vec<DatabaseInfo>, CliError> {
+    match client.databases().await {
+        // Releases up to 0.6 lack the route.
+        Err(error) if error.has_code(Code::NotFound) => Ok(Vec::new()),
+        result => Ok(result?),
+    }
+}
+
 /// The named databases of a cluster, without the dropped ones.
 pub(super) async fn named_databases(client: &Client) -> Result<Vec<String>, CliError> {
-    let databases = match client.databases().await {
-        // Releases up to 0.6 lack the route.
-        Err(error) if error.has_code(Code::NotFound) => Vec::new(),
-        result => result?,
-    };
-    let in_use = databases.into_iter().filter(|database| database.dropped.is_none());
+    let in_use = list_databases(client).await?.into_iter().filter(|database| database.dropped.is_none());
     Ok(in_use.map(|database| database.name).filter(|name| name != DEFAULT_DATABASE).collect())
 }
 
-/// Warns of each of these named databases, for a command that has selected none.
-pub(super) fn warn_of_left_out(databases: &[String], context: &Context) {
-    for name in databases {
-        let warning = format!("database \"{name}\" is left out; add --all-databases, or choose one with --database");
-        if context.format.is_json() { context.deferred_warnings.push(&warning) } else { context.warn(&warning) }
+/// Databases as a part of a message.
+pub(super) fn name_databases(names: &[String]) -> String {
+    let noun = if names.len() == 1 { "database" } else { "databases" };
+    format!("{noun} \"{}\"", names.join("\", \""))
+}
+
+/// Fails if a command that has saved all of `default` to `file` has left out these named databases. `remedy` saves them all.
+pub(super) fn refuse_left_out(databases: &[String], file: &str, remedy: &str) -> Result<(), CliError> {
+    if databases.is_empty() {
+        return Ok(());
     }
+    let file = if file == "-" { "stdout".into() } else { format!("\"{file}\"") };
+    let message = format!("database \"default\" was saved to {file}, which lacks {}", name_databases(databases));
+    Err(usage(message, format!("save all with {remedy}, or choose one, as in --database default")))
+}
+
+/// As `refuse_left_out`, for the databases of the cluster, unless the user has chosen a database or `tables`.
+pub(super) async fn check_nothing_left_out(
+    tables: &[String],
+    file: &str,
+    remedy: &str,
+    client: &Client,
+    context: &Context,
+) -> Result<(), CliError> {
+    if !tables.is_empty() || context.cluster.database()?.is_some() {
+        return Ok(());
+    }
+    let unlisted = |error: CliError| {
+        context.deferred_warnings.push("database \"default\" was saved, but there may be others");
+        error
+    };
+    refuse_left_out(&named_databases(client).await.map_err(unlisted)?, file, remedy)
 }
 
 /// A directory with the file `NAME.ddb` for each database.
@@ -93,12 +127,21 @@ impl BackupDirectory {
         Ok(names)
     }
 
-    /// Warns of the backups that were not just written. They stay, because they may be the last ones of their databases.
-    pub(super) fn warn_of_others(&self, written: &[String], context: &Context) {
-        for name in self.names().unwrap_or_default().iter().filter(|name| !written.contains(name)) {
+    /// Renames the backups of all but the `found` databases, so that a restore of all leaves them out. They stay, because they
+    /// may be the last ones of their databases.
+    pub(super) fn set_aside_others(&self, found: &[String], context: &Context) -> Result<(), CliError> {
+        let failed = |error| unwritable(&self.0, &error);
+        let is_other = |name: &&String| !found.contains(name) && check_database_name(name).is_ok();
+        for name in self.names().map_err(failed)?.iter().filter(is_other) {
             let file = self.file(name);
-            context.warn(&format!("\"{file}\" is left from before, and restore --all-databases would restore it too"));
+            let kept = format!("{file}{DROPPED_SUFFIX}");
+            std::fs::rename(&file, &kept).map_err(|error| unwritable(Path::new(&kept), &error))?;
+            File::open(&self.0).and_then(|directory| directory.sync_all()).map_err(failed)?;
+            if !context.format.is_json() {
+                context.note(&format!("there is no database \"{name}\"; its earlier backup is kept as \"{kept}\""));
+            }
         }
+        Ok(())
     }
 }
 
@@ -138,7 +181,7 @@ impl<T: Serialize> Report<T> {
         context.done(&View::default().layout(Layout::Sentence(format!("{database}: {sentence}"))))
     }
 
-    pub(super) fn databases(&self) -> Vec<String> {
+    fn databases(&self) -> Vec<String> {
         self.done.iter().map(|done| done.database.clone()).collect()
     }
 

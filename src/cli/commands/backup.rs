@@ -6,7 +6,7 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::all_databases::{BackupDirectory, Report, named_databases, warn_of_left_out};
+use super::all_databases::{BackupDirectory, Report, check_nothing_left_out, named_databases};
 use crate::context::Context;
 use crate::error::{CliError, exit, unreadable, unwritable, usage};
 use crate::print::{Layout, View, number, plural, text};
@@ -34,7 +34,9 @@ older file with the same name once it is complete. Its first line describes it:
 head -1 FILE. Without a quorum, --level stale saves the data of a single node.
 --timeout limits how long the transfer may make no progress; here it is 30s
 unless you set it. A backup has one database, and only that of default has the
-users. With --all-databases, each is saved at a moment of its own.
+users. If the cluster has named databases, choose with --database or --table, or
+save each at a moment of its own with --all-databases. Otherwise default is
+saved, and the exit code is 2.
 
 Examples:
   ddb backup students.ddb
@@ -87,10 +89,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     refuse_terminal(&file)?;
     let header = save(&file, &args.table, context).await?;
-    if context.cluster.database()?.is_none() {
-        // The backup is complete, whatever this request meets.
-        warn_of_left_out(&named_databases(&context.client()?).await.unwrap_or_default(), context);
-    }
+    check_nothing_left_out(&args.table, &file, "--all-databases", &context.client_for(STALL_TIMEOUT)?, context).await?;
     let told = header_view(&header, &format!("backed up {} to {file}", what(&header)));
     if is_stdout(&file) { Ok(()) } else { context.done(&told) }
 }
@@ -100,6 +99,7 @@ async fn save_all(directory: &BackupDirectory, tables: &[String], context: &Cont
     let named = named_databases(&context.client_for(STALL_TIMEOUT)?).await?;
     directory.create()?;
     let (mut report, mut failures) = (Report::new(), Vec::new());
+    let mut found = [vec![DEFAULT_DATABASE.into()], named.clone()].concat();
     for database in [DEFAULT_DATABASE].into_iter().chain(named.iter().map(String::as_str)) {
         let file = directory.file(database);
         match save(&file, tables, &context.in_database(database)).await {
@@ -109,16 +109,18 @@ async fn save_all(directory: &BackupDirectory, tables: &[String], context: &Cont
                 report.add(database, header, counts, &sentence, context)?;
             }
             // It was dropped since it was listed.
-            Err(error) if error.has_code(Code::DatabaseNotFound) => {}
+            Err(error) if error.has_code(Code::DatabaseNotFound) => found.retain(|name| name != database),
             Err(error) => failures.push((database, error)),
         }
         if failures.last().is_some_and(|(_, error)| error.is_outage()) {
             break;
         }
     }
+    // Whoever may not save all databases may not see all in the list either.
+    let is_list_whole = failures.iter().all(|(_, error)| error.exit() != exit::FORBIDDEN);
+    let set_aside = if is_list_whole { directory.set_aside_others(&found, context) } else { Ok(()) };
     let Some((database, error)) = failures.pop() else {
-        directory.warn_of_others(&report.databases(), context);
-        return report.finish(context);
+        return set_aside.and_then(|()| report.finish(context));
     };
     for (database, error) in failures {
         context.deferred_warnings.push(&format!("database \"{database}\" failed too: {error}"));
@@ -287,11 +289,11 @@ impl Target {
     }
 }
 
-/// Whether a file is a node's store or an SQLite database, which a user may have meant as the source of the backup.
+/// Whether a file is one of a node's stores or an SQLite database, which a user may have meant as the source of the backup.
 fn is_database(path: &Path) -> bool {
     let mut magic = [0; 16];
     let is_read = File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok();
-    let is_store = path.ends_with("store.redb") && path.with_file_name("node.json").exists();
+    let is_store = path.extension().is_some_and(|end| end == "redb") && path.with_file_name("node.json").exists();
     is_store || (is_read && &magic == b"SQLite format 3\0")
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::all_databases::check_nothing_left_out;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::print::escape;
@@ -16,7 +17,9 @@ A dump has the tables of one revision with their rows, constraints, indexes,
 triggers and views, but neither users nor expiry. Both sqlite3 and
 ddb import --all load it, though sqlite3 refuses vector indexes. Only a complete
 one ends with COMMIT. --timeout limits how long the transfer may make no
-progress; here it is 30s unless you set it.
+progress; here it is 30s unless you set it. If the cluster has named databases,
+choose with --database or --table. Otherwise default is written, and the exit
+code is 2.
 
 Examples:
   ddb dump > school.sql
@@ -37,7 +40,8 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let mut dump = context.client_for(STALL_TIMEOUT)?.dump(&args.table, args.schema_only).await?;
+    let client = context.client_for(STALL_TIMEOUT)?;
+    let mut dump = client.dump(&args.table, args.schema_only).await?;
     // A piece may end within a character, so a terminal gets whole lines. A dump ends with one.
     let mut line = Vec::new();
     let mut remark = RemarkFinder::default();
@@ -55,6 +59,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             }
         }
     }
+    check_nothing_left_out(&args.table, "-", "ddb backup --all-databases", &client, context).await?;
     if dump.is_partial() {
         context.warn("the dump has only the tables and views that you may read; a complete one needs the right read");
     }

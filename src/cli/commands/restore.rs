@@ -1,23 +1,24 @@
 //! `ddb restore`: restores the tables of a backup, all or none.
 
-use std::fs::File;
-use std::io::Read as _;
+mod check;
+
 use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use super::all_databases::{BackupDirectory, Report, named_databases};
+use self::check::{Head, check_new_databases, check_tables};
+use super::all_databases::{BackupDirectory, Report, list_databases, name_databases};
 use super::archive::Extraction;
-use crate::context::{Context, warn};
+use crate::context::Context;
 use crate::error::{CliError, unreadable, usage};
 use crate::print::{Layout, View, number, plural, text};
 use crate::process::signals::Scratch;
 use crate::terminal::Progress;
-use ddb_backup::{ExtraObjects, Held, Reader};
-use ddb_client::{Client, Restore};
-use ddb_model::{BackupHeader, DEFAULT_DATABASE, Failure, Reason, Refusal, Restored, RestoredFrom, Table};
+use ddb_client::Restore;
+use ddb_model::{BackupHeader, DEFAULT_DATABASE, Failure, Restored, RestoredFrom};
+use ddb_protocol::TableList;
 
 /// How long the node may accept no data, or not respond, unless a timeout is given.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -27,21 +28,22 @@ const REDRAW: Duration = Duration::from_millis(200);
 
 const EXAMPLES: &str = "\
 The whole file is checked before anything changes. The tables appear at one
-revision; a failed restore leaves nothing behind. Without --table the cluster
-must have no tables; with --replace, the tables in the backup are replaced, and
-others stay, with a warning that says how to drop them. Restored rows have new
-revisions. --timeout limits how long the transfer may make no progress; here it
-is 30s unless you set it.
+revision; a failed restore leaves nothing behind. Without --table the database
+must have no tables, unless you pass --replace. It then becomes exactly the
+backup: tables and views that the backup lacks refuse the restore, unless
+--drop-others drops them. Restored rows have new revisions. --timeout limits how
+long the transfer may make no progress; here it is 30s unless you set it.
 
 Any backup fits any database, but only default takes its users. --all-databases
-restores one database after the other, and default last. If one fails, run it
-again with --replace.
+checks all databases, then restores one after the other, and default last. If
+one fails, run it again with --replace. An archive with named databases needs
+--all-databases, --database or --table.
 
 Examples:
   ddb restore students.ddb
   ddb restore students.ddb --table students --as students_old
   ddb restore students.ddb --table students --replace --yes
-  ddb restore students.ddb --dry-run
+  ddb restore students.ddb --replace --drop-others --dry-run
   ddb restore --all-databases /var/backups/monday
   ddb restore --archive s3://backups/shop --at 10m --replace --yes";
 
@@ -73,6 +75,9 @@ pub(crate) struct Args {
     /// Replace existing tables by those of the backup
     #[arg(long)]
     replace: bool,
+    /// Also drop the tables and views that the backup lacks; this cannot be undone
+    #[arg(long, requires = "replace", conflicts_with = "table")]
+    drop_others: bool,
     /// Turn expiry off in the restored tables, so that rows whose time has passed stay
     #[arg(long)]
     no_ttl: bool,
@@ -96,23 +101,32 @@ impl Args {
         self.archive.as_deref().map(open).transpose()
     }
 
-    /// Refuses the backup of a moment that lacks a table of `--table`.
-    fn check_moment(&self, header: &BackupHeader) -> Result<(), Failure> {
-        let mut tables = self.table.iter().flat_map(|tables| tables.split(','));
-        let unknown = |failure: Failure| failure.hint("it did not exist at that moment; choose another with --at");
-        tables.try_for_each(|table| header.check_table(table)).map_err(unknown)
+    /// The tables of `--table`.
+    fn tables(&self) -> impl Iterator<Item = &str> {
+        self.table.iter().flat_map(|tables| tables.split(','))
     }
 
-    /// Asks before tables are replaced. `place` may say where.
-    fn confirm(&self, is_whole: bool, place: &str, context: &Context) -> Result<(), CliError> {
+    /// Refuses the backup of a moment that lacks a table of `--table`.
+    fn check_moment(&self, header: &BackupHeader) -> Result<(), Failure> {
+        let unknown = |failure: Failure| failure.hint("it did not exist at that moment; choose another with --at");
+        self.tables().try_for_each(|table| header.check_table(table)).map_err(unknown)
+    }
+
+    /// Asks before tables are replaced. `dropped` has the others as far as they are known, and `place` may say where.
+    fn confirm(&self, is_whole: bool, dropped: &[String], place: &str, context: &Context) -> Result<(), CliError> {
         if !self.replace || self.dry_run {
             return Ok(());
         }
         let whom = self.table.as_ref().map_or("all tables that the backup has".into(), |table| {
             format!("table {}", self.name.as_ref().unwrap_or(table))
         });
+        let others = match dropped {
+            _ if !self.drop_others => String::new(),
+            [] => ", drop all other tables and views".into(),
+            names => format!(", drop all other tables and views ({})", names.join(", ")),
+        };
         let history = if is_whole { ", and erase the history of all tables" } else { "" };
-        context.confirm(&format!("replace {whom} by what was backed up{history}{place}"), self.yes)
+        context.confirm(&format!("replace {whom} by what was backed up{others}{history}{place}"), self.yes)
     }
 }
 
@@ -135,7 +149,12 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     let scratch = args.archive.as_ref().map(|_| Scratch::new()).transpose()?;
     let file = scratch.as_ref().map_or(args.file.clone().unwrap_or_default(), file_in);
-    if let Some(extraction) = args.extraction(context)? {
+    if let Some(mut extraction) = args.extraction(context)? {
+        let left_out = extraction.left_out(context).await?;
+        if args.table.is_none() && !left_out.is_empty() {
+            let message = format!("the archive also has {}; nothing was restored", name_databases(&left_out));
+            return Err(usage(message, "restore all with --all-databases, or choose one, as in --database default"));
+        }
         let header = extraction.write_selected(&file, context).await?;
         context.note(&format!("extracted the archive as of {} (revision {})", header.time, header.revision));
         args.check_moment(&header)?;
@@ -158,14 +177,26 @@ enum Source {
 }
 
 impl Source {
-    async fn file(&mut self, database: &str, args: &Args, context: &Context) -> Result<String, CliError> {
+    async fn head(&mut self, database: &str, args: &Args, context: &Context) -> Result<Head, CliError> {
+        match self {
+            Source::Directory(directory) => Head::of_file(&directory.file(database), args),
+            Source::Archive(extraction, _) => {
+                let mut backup = extraction.replayed(context).await?.extract(database)?;
+                let head = Head::read(|| Ok(backup.next_piece()?))?;
+                args.check_moment(&head.header)?;
+                Ok(head)
+            }
+        }
+    }
+
+    async fn file(&mut self, database: &str, context: &Context) -> Result<String, CliError> {
         match self {
             Source::Directory(directory) => Ok(directory.file(database)),
             Source::Archive(extraction, scratch) => {
                 let file = file_in(scratch);
                 // It is that of the previous database, or missing.
                 drop(std::fs::remove_file(&file));
-                args.check_moment(&extraction.write(database, &file, context).await?)?;
+                extraction.write(database, &file, context).await?;
                 Ok(file)
             }
         }
@@ -185,13 +216,26 @@ async fn restore_all(args: &Args, context: &Context) -> Result<(), CliError> {
     };
     databases.sort_by_key(|name| name == DEFAULT_DATABASE);
     let cluster = context.in_database(DEFAULT_DATABASE);
-    args.confirm(args.table.is_none(), &format!(", in each of the databases {}", databases.join(", ")), &cluster)?;
-    let (existing, mut report) = (named_databases(&cluster.client_for(STALL_TIMEOUT)?).await?, Report::new());
+    let (listed, mut report) = (list_databases(&cluster.client_for(STALL_TIMEOUT)?).await?, Report::new());
+    let exists = |name: &str| {
+        name == DEFAULT_DATABASE || listed.iter().any(|database| database.name == name && database.dropped.is_none())
+    };
+    check_new_databases(&Vec::from_iter(databases.iter().filter(|name| !exists(name))), &listed)?;
+    let mut dropped = Vec::new();
     for database in &databases {
-        let (context, exists) =
-            (context.in_database(database), database == DEFAULT_DATABASE || existing.contains(database));
+        let context = context.in_database(database);
+        let check = async {
+            check_database(args, &source.head(database, args, &context).await?, exists(database), &context).await
+        };
+        let names = check.await.map_err(|error| report.failed(database, error, None, &context))?;
+        dropped.extend(names.iter().map(|name| format!("{database}/{name}")));
+    }
+    let place = format!(", in each of the databases {}", databases.join(", "));
+    args.confirm(args.table.is_none(), &dropped, &place, &cluster)?;
+    for database in &databases {
+        let context = context.in_database(database);
         let attempt =
-            async { restore_database(args, &source.file(database, args, &context).await?, exists, &context).await };
+            async { restore_database(args, &source.file(database, &context).await?, exists(database), &context).await };
         let remedy = (!args.dry_run).then_some("to finish the job, run it again with --replace");
         let restored = attempt.await.map_err(|error| report.failed(database, error, remedy, &context))?;
         let counts = [restored.revision, restored.tables.len() as u64, restored.rows];
@@ -201,15 +245,16 @@ async fn restore_all(args: &Args, context: &Context) -> Result<(), CliError> {
     report.finish(context)
 }
 
+/// Refuses a restore of the selected database, which is empty unless it `exists`. Returns what it would drop.
+async fn check_database(args: &Args, head: &Head, exists: bool, context: &Context) -> Result<Vec<String>, CliError> {
+    let list = if exists { context.client_for(STALL_TIMEOUT)?.tables().await? } else { TableList::new(&[], 0) };
+    Ok(check_tables(args, head, &list)?)
+}
+
 /// Restores the selected database, which is created unless it `exists`.
 async fn restore_database(args: &Args, file: &str, exists: bool, context: &Context) -> Result<Restored, CliError> {
     if let Some(database) = context.cluster.database()?.filter(|_| !exists) {
-        read_head(file, args.table.as_deref())?;
         if args.dry_run {
-            let databases = context.in_database(DEFAULT_DATABASE).client_for(STALL_TIMEOUT)?.databases().await?;
-            if databases.iter().any(|dropped| dropped.name == database) {
-                return Err(Failure::from(Refusal::from(Reason::DatabaseNameKept { database })).into());
-            }
             context.note(&format!("database \"{database}\" would be created, so only its file is checked"));
             return Ok(preview(args, super::backup::read_whole(file)?));
         }
@@ -224,43 +269,36 @@ fn preview(args: &Args, header: BackupHeader) -> Restored {
     tables.retain(|own| args.table.as_ref().is_none_or(|names| names.split(',').any(|name| name == own.table)));
     args.name.iter().zip(&mut tables).for_each(|(name, own)| own.table.clone_from(name));
     let (rows, from) = (tables.iter().map(|own| own.rows).sum(), RestoredFrom { cluster, revision, time });
-    Restored { tables, rows, users: 0, users_left_out: 0, revision: 0, from }
+    Restored { tables, rows, users: 0, users_left_out: 0, dropped: Vec::new(), revision: 0, from }
 }
 
 async fn restore_file(args: &Args, file: &str, context: &Context) -> Result<Restored, CliError> {
-    let Args { table, name, replace, no_ttl, shards, dry_run, .. } = args;
-    let (replace, no_ttl, dry_run, has_users) = (*replace, *no_ttl, *dry_run, is_in_default(context)?);
+    let Args { table, name, replace, drop_others, no_ttl, shards, dry_run, .. } = args;
+    let (replace, drop_others, no_ttl, dry_run) = (*replace, *drop_others, *no_ttl, *dry_run);
+    let has_users = is_in_default(context)?;
     let users = args.users && has_users;
     // A pipe can be read only once.
     let is_file = std::fs::metadata(file).is_ok_and(|about| about.is_file());
-    let (header, schemas) = is_file.then(|| read_head(file, table.as_deref())).transpose()?.unzip();
-    let is_whole = table.is_none() && header.as_ref().is_none_or(|header| !header.partial);
-    // With JSON, an early warning would join a later error object.
-    let has_announced = match schemas {
-        Some(schemas) if is_whole && replace && !context.format.is_json() => {
-            announce_extra_objects(&schemas, context).await?
+    let head = is_file.then(|| Head::of_file(file, args)).transpose()?;
+    if replace && !args.all_databases {
+        let is_whole = table.is_none() && head.as_ref().is_none_or(|head| !head.header.partial);
+        // If the tables cannot be listed, the restore itself reports why.
+        let mut dropped = Vec::new();
+        if let Some(head) = head.as_ref().filter(|_| is_whole)
+            && let Ok(list) = context.client()?.tables().await
+        {
+            dropped = check_tables(args, head, &list)?;
         }
-        _ => false,
-    };
-    if !args.all_databases {
-        args.confirm(is_whole, "", context)?;
+        args.confirm(is_whole, &dropped, "", context)?;
     }
     let in_backup =
-        header.filter(|_| has_users && table.is_none() && !users && !dry_run).map_or(0, |header| header.users);
+        head.filter(|_| has_users && table.is_none() && !users && !dry_run).map_or(0, |head| head.header.users);
     if in_backup > 0 {
         announce_left_out(in_backup, args.yes, context).await?;
     }
     let (table, name, shards) = (table.clone(), name.clone(), shards.clone());
-    let restore = Restore { table, name, replace, dry_run, no_ttl, users, beside: false, shards };
-    let mut client = context.client_for(STALL_TIMEOUT)?;
-    if has_announced {
-        client = client.warning(|text| {
-            if !ExtraObjects::is_warning(text) {
-                warn(text);
-            }
-        });
-    }
-    send_with(&client, &restore, file, context).await
+    send(&Restore { table, name, replace, drop_others, dry_run, no_ttl, users, beside: false, shards }, file, context)
+        .await
 }
 
 fn note_left_out(restored: &Restored, dry_run: bool, context: &Context) -> Result<(), CliError> {
@@ -270,17 +308,6 @@ fn note_left_out(restored: &Restored, dry_run: bool, context: &Context) -> Resul
         context.note(&format!("{verb} out {users} and their tokens: {reason}"));
     }
     Ok(())
-}
-
-/// Warns of the tables and views that the backup lacks, which the node would do only at the end. Returns whether it did.
-async fn announce_extra_objects(schemas: &[Arc<Table>], context: &Context) -> Result<bool, CliError> {
-    // Errors are reported by the restore itself.
-    let Ok(list) = context.client()?.tables().await else { return Ok(false) };
-    let tables = list.tables.into_iter().map(|table| (table.name, table.shards));
-    let views = list.views.into_iter().map(|view| view.name);
-    let Some(warning) = ExtraObjects::new(schemas, tables, views).warning() else { return Ok(false) };
-    context.warn(&warning);
-    Ok(true)
 }
 
 /// Asks or warns if the backup's users will be left out.
@@ -301,10 +328,7 @@ async fn announce_left_out(users: u64, yes: bool, context: &Context) -> Result<(
 
 /// Sends the backup and waits until it is restored, with a progress bar on a terminal.
 pub(super) async fn send(restore: &Restore, file: &str, context: &Context) -> Result<Restored, CliError> {
-    send_with(&context.client_for(STALL_TIMEOUT)?, restore, file, context).await
-}
-
-async fn send_with(client: &Client, restore: &Restore, file: &str, context: &Context) -> Result<Restored, CliError> {
+    let client = context.client_for(STALL_TIMEOUT)?;
     let size = std::fs::metadata(file).ok().filter(std::fs::Metadata::is_file).map(|about| about.len());
     let mut progress = Progress::new(context, size);
     let sent = Arc::new(AtomicU64::new(0));
@@ -325,45 +349,21 @@ async fn send_with(client: &Client, restore: &Restore, file: &str, context: &Con
     Ok(restored.map_err(|error| unreadable(file, &error))??)
 }
 
-/// The header and the schemas. Refuses a file that does not begin like a backup, or lacks `table`, before it is sent.
-fn read_head(file: &str, table: Option<&str>) -> Result<(BackupHeader, Vec<Arc<Table>>), CliError> {
-    let failed = |error| unreadable(file, &error);
-    let mut source = File::open(file).map_err(failed)?;
-    let (mut reader, mut piece) = (Reader::default(), vec![0; 64 << 10]);
-    let mut schemas = Vec::new();
-    loop {
-        if let Some(header) = reader.header()
-            && schemas.len() as u64 >= header.views.saturating_add(header.tables.len() as u64)
-        {
-            table.iter().flat_map(|tables| tables.split(',')).try_for_each(|table| header.check_table(table))?;
-            return Ok((header.clone(), schemas));
-        }
-        let length = source.read(&mut piece).map_err(failed)?;
-        if length == 0 {
-            return Ok((reader.finish().map_err(Failure::from)?, schemas));
-        }
-        let mut parts = reader.take_some(&piece[..length]).map_err(Failure::from)?;
-        while !parts.is_empty() {
-            for part in parts {
-                if let Held::Table(schema) = part {
-                    schemas.push(schema);
-                }
-            }
-            parts = reader.take_some(&[]).map_err(Failure::from)?;
-        }
-    }
-}
-
 fn sentence(restored: &Restored, dry_run: bool) -> String {
-    let Restored { tables, rows, users, revision, from, .. } = restored;
+    let Restored { tables, rows, users, dropped, revision, from, .. } = restored;
     let mut what = format!("{} with {}", plural(tables.len() as u64, "table"), plural(*rows, "row"));
     if *users > 0 {
         what += &format!(" and {}", plural(*users, "user"));
     }
+    let drops = match dropped.join(", ") {
+        names if names.is_empty() => names,
+        names if dry_run => format!(", and {names} would be dropped"),
+        names => format!(", and dropped {names}"),
+    };
     if dry_run {
-        format!("{what} would be restored, as of {}; nothing was written", from.time)
+        format!("{what} would be restored, as of {}{drops}; nothing was written", from.time)
     } else {
-        format!("restored {what}, as of {} (revision {revision})", from.time)
+        format!("restored {what}, as of {}{drops} (revision {revision})", from.time)
     }
 }
 

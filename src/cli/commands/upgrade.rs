@@ -87,7 +87,7 @@ fn view(upgrade: &Upgrade) -> View {
 /// The age of the last backup, by the clock of a node.
 fn last_backup(upgrade: &Upgrade, now_ms: Option<u64>) -> String {
     let Some(time) = &upgrade.last_backup else {
-        return "no node knows of a backup; ddb backup FILE makes one".into();
+        return "no node knows of a backup; ddb backup --all-databases DIR makes one".into();
     };
     let age = instant(time).zip(now_ms).map(|(then, now)| (i128::from(now) - then / 1_000_000).max(0) / 60_000);
     let age = age.map_or(String::new(), |minutes| match minutes as u64 {

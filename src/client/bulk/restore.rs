@@ -35,6 +35,8 @@ pub struct Restore {
     pub name: Option<String>,
     /// Whether existing tables may be replaced.
     pub replace: bool,
+    /// Whether, with `replace`, the tables and views that a whole backup lacks are dropped. Otherwise they refuse it.
+    pub drop_others: bool,
     /// Whether to only check the backup.
     pub dry_run: bool,
     /// Whether the restored tables have no expiry.
@@ -75,10 +77,9 @@ impl Client {
         if restore.replace {
             request = request.param("replace", "true").param("yes", "true");
         }
-        for (name, _) in [("no_ttl", restore.no_ttl), ("users", restore.users), ("beside", restore.beside)]
-            .iter()
-            .filter(|(_, is_set)| *is_set)
-        {
+        let Restore { drop_others, no_ttl, users, beside, .. } = *restore;
+        let flags = [("drop_others", drop_others), ("no_ttl", no_ttl), ("users", users), ("beside", beside)];
+        for (name, _) in flags.iter().filter(|(_, is_set)| *is_set) {
             request = request.param(name, "true");
         }
         if let Some(Err(error)) = (!restore.dry_run).then(|| self.check_allowed(&request)) {

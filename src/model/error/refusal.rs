@@ -342,7 +342,7 @@ with_constraint_reasons! {
         BadRequest "no column of table \"{table}\" is changing its type" nothing changed;
     /// A restore of all tables requires a database without tables.
     ClusterNotEmpty { tables: u64 } NotEmpty "the database already has tables: {tables}" nothing restored
-        hint "--replace --yes replaces those that the backup has, and leaves others alone";
+        hint "--replace --yes replaces those that the backup has, and --drop-others drops the rest";
     /// A table to restore already exists.
     RestoredExists { table: String }
         TableExists "table \"{table}\" already exists" nothing restored

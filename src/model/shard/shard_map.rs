@@ -116,7 +116,7 @@ pub struct Placement {
     pub first_id: Option<u32>,
     /// The shard that was recovered without its table.
     pub lost_in: Option<ShardId>,
-    /// The last revision that dropped its hashed or lost table.
+    /// The last revision at which the map dropped its table: a hashed or lost one, or any in a restore.
     pub dropped: u64,
     /// The `SchemaUpdate` of its epoch, encoded, and the id of the table if that creates one.
     pub update: Option<(Bytes, u32)>,

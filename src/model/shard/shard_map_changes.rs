@@ -45,8 +45,7 @@ impl ShardMap {
             MapChange::Remove { id, is_lost } => self.remove(*id, *is_lost, revision),
             MapChange::Forget(name) if !self.is_lost(name) => Err(Reason::CatalogChanged {}),
             MapChange::Forget(name) => {
-                let placement = self.place(name, Distribution::default(), revision, revision);
-                (placement.history_start, placement.dropped) = (revision, revision);
+                self.forget(name, revision);
                 Ok(())
             }
             MapChange::Begin { kind, names, first_ids, target } => {
@@ -82,7 +81,36 @@ impl ShardMap {
             }
             MapChange::Advance { job, attempt, step } => self.advance(*job, *attempt, *step, revision),
             MapChange::Cancel(job) => self.moves.remove(job).map(drop).ok_or(Reason::CatalogChanged {}),
+            MapChange::CommitRestore { job, least, dropped } => self.commit_restore(*job, *least, dropped, revision),
         }
+    }
+
+    /// Gives main the name of a lost table.
+    fn forget(&mut self, name: &str, revision: u64) {
+        let placement = self.place(name, Distribution::default(), revision, revision);
+        (placement.history_start, placement.dropped) = (revision, revision);
+    }
+
+    fn commit_restore(&mut self, job: u64, least: u64, dropped: &[String], revision: u64) -> Result<(), Reason> {
+        let names = self.moves.get(&job).ok_or(Reason::CatalogChanged {})?.names.clone();
+        if !dropped.iter().all(|name| self.is_lost(name) || names.contains_key(&placement_key(name))) {
+            return Err(Reason::CatalogChanged {});
+        }
+        self.advance(job, 1, MoveStep::Commit(least), revision)?;
+        for name in dropped {
+            let key = placement_key(name);
+            // If the move spells it otherwise, a restored table takes its place.
+            let is_vacated = names.get(&key) == Some(name);
+            if self.is_lost(name) {
+                self.forget(name, revision);
+            } else if let Some(placement) = self.placements.get_mut(&key) {
+                placement.dropped = revision;
+                if is_vacated && placement.distribution.is_hashed() {
+                    placement.distribution = Distribution::default();
+                }
+            }
+        }
+        Ok(())
     }
 
     fn active_shard(&mut self, id: ShardId) -> Result<&mut Shard, Reason> {

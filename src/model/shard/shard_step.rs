@@ -144,6 +144,15 @@ pub enum MapChange {
     },
     /// Begins a move of tables again, as a new job.
     Restart(u64),
+    /// Commits the closed move of a restore, and drops tables and views at the same revision. Since edition 8.
+    CommitRestore {
+        /// The move.
+        job: u64,
+        /// As in `MoveStep::Commit`.
+        least: u64,
+        /// What the backup lacks. All but lost tables are among the names of the move.
+        dropped: Vec<String>,
+    },
 }
 
 /// What is done to a hashed table.

@@ -162,6 +162,7 @@ impl Write {
             | Write::LimitHistory(_)
             | Write::Expire { .. }
             | Write::ReserveIds { .. } => SECOND_EDITION,
+            Write::Shard(ShardStep::Change(crate::MapChange::CommitRestore { .. })) => EIGHTH_EDITION,
             Write::Shard(ShardStep::AdoptWithId(..) | ShardStep::Sync { .. }) => FOURTH_EDITION,
             Write::Define(definition) => definition.needs().max(THIRD_EDITION),
             Write::Revert { .. } | Write::AppendRows { .. } | Write::Shard(_) => THIRD_EDITION,
@@ -218,6 +219,7 @@ impl RestoreStep {
                 access.edition_of_rights()
             }
             RestoreStep::LastNumber { .. } => THIRD_EDITION,
+            RestoreStep::ShowAlone { .. } => EIGHTH_EDITION,
             RestoreStep::Begin { .. }
             | RestoreStep::Rows { .. }
             | RestoreStep::Show { .. }

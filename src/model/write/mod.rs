@@ -20,7 +20,10 @@ pub use edition::{
     EIGHTH_EDITION, FIFTH_EDITION, FIRST_EDITION, FOURTH_EDITION, NEWEST_EDITION, SECOND_EDITION, SEVENTH_EDITION,
     SIXTH_EDITION, THIRD_EDITION, brought_by,
 };
-pub use restore::{RestoreStep, Restoring, hidden_name, hidden_parts, is_hidden, replaced_table, replacement};
+pub use restore::{
+    LOCKS_TABLE, RestoreStep, Restoring, extra_objects, hidden_name, hidden_parts, is_hidden, replaced_table,
+    replacement,
+};
 pub use script::{
     Choice, Guard, KeyMode, LARGE_TIMEOUT, MAX_KEPT_ANSWER, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, RangeRead, Script,
     ScriptAnswer, ScriptStep, Seen, SeenPart, SqlAction, SqlResult,

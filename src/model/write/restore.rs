@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccessControl, MAX_COLUMNS, MAX_INDEXES, Naming, Retype, RowKey, Table, TableOption, Value};
+use crate::{
+    AccessControl, MAX_COLUMNS, MAX_INDEXES, Naming, Retype, RowKey, STORED_SETTINGS, Table, TableOption, Value,
+};
 
 /// A step of a restore. Its tables are hidden until the last step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -93,9 +95,41 @@ pub enum RestoreStep {
         /// The number.
         number: i64,
     },
+    /// Like `Show` or `ShowAll` for a whole backup that replaces tables, and drops its `extra_objects`. It is not for a
+    /// cluster with shards. Since edition 8.
+    ShowAlone {
+        /// The restore.
+        restore: String,
+        /// The number of its tables.
+        tables: u64,
+        /// The users, tokens and login settings of the backup, if it has any.
+        access: Option<Arc<AccessControl>>,
+    },
+}
+
+/// The table of `ddb lock`. A restore may run under a lock, and so never drops it.
+pub const LOCKS_TABLE: &str = "ddb_locks";
+
+/// Those of a database's tables and views that a whole backup lacks, sorted. Its restore drops them, or is refused.
+pub fn extra_objects<'a>(
+    in_database: impl Iterator<Item = &'a str>,
+    in_backup: impl Iterator<Item = &'a str>,
+) -> Vec<String> {
+    let present: BTreeSet<&str> = in_database.collect();
+    let expected: BTreeSet<&str> = in_backup.chain(STORED_SETTINGS).chain([LOCKS_TABLE]).collect();
+    present.difference(&expected).map(|name| name.to_string()).collect()
 }
 
 impl RestoreStep {
+    /// The users that it restores if the cluster has none.
+    pub fn access(&self) -> Option<&Arc<AccessControl>> {
+        match self {
+            RestoreStep::ShowAll { access, .. } => Some(access),
+            RestoreStep::ShowAlone { access, .. } => access.as_ref(),
+            _ => None,
+        }
+    }
+
     /// The step that adds a hidden table.
     pub fn add_table(table: Table) -> RestoreStep {
         match table.options().to_vec() {

@@ -10,7 +10,7 @@ impl Write {
             Write::Access(AccessStep::PutUser { create, .. }) => !create,
             Write::Access(AccessStep::ChangeUser { revoke, password, .. }) => !revoke.is_empty() || password.is_some(),
             Write::Access(step) => !matches!(step, AccessStep::PutToken { .. } | AccessStep::Merge(_)),
-            write => matches!(write, Write::Restore(crate::RestoreStep::ShowAll { .. })),
+            write => matches!(write, Write::Restore(step) if step.access().is_some()),
         }
     }
 
@@ -29,7 +29,7 @@ impl Write {
     pub fn affects_other_databases(&self) -> bool {
         match self {
             Write::Continue { write, .. } => write.affects_other_databases(),
-            Write::Restore(step) => matches!(step, crate::RestoreStep::ShowAll { .. }),
+            Write::Restore(step) => step.access().is_some(),
             write => matches!(write, Write::RaiseEdition { .. } | Write::Access(_) | Write::Database(_)),
         }
     }

@@ -62,8 +62,11 @@ pub enum HoldScope {
 impl HoldScope {
     /// The tables that a write changes.
     pub(crate) fn of(write: &Write) -> HoldScope {
-        if let Write::Restore(RestoreStep::Show { replace: true, .. } | RestoreStep::ShowAll { replace: true, .. }) =
-            write
+        if let Write::Restore(
+            RestoreStep::Show { replace: true, .. }
+            | RestoreStep::ShowAll { replace: true, .. }
+            | RestoreStep::ShowAlone { .. },
+        ) = write
         {
             return HoldScope::All;
         }

@@ -9,7 +9,7 @@ use ddb_model::{Code, Failure, check_table_name, new_name};
 use ddb_protocol::parse_shard_list;
 use ddb_service::{RestoreOptions, Session, Upload};
 
-/// `POST /v1/restore?table=&as=&replace=&yes=&dry_run=&no_ttl=&users=&beside=`.
+/// `POST /v1/restore?table=&as=&replace=&drop_others=&yes=&dry_run=&no_ttl=&users=&beside=`.
 pub(crate) async fn restore(
     session: &Session,
     request: RequestContext,
@@ -29,7 +29,12 @@ fn restore_options(request: &RequestContext) -> Result<RestoreOptions, Failure> 
     if table.is_none_or(|tables| tables.contains(',')) && name.is_some() {
         return Err(Failure::new(Code::BadRequest, "parameter \"as\" requires \"table\" with one name"));
     }
-    let replace = request.params.flag("replace")?;
+    let (replace, beside) = (request.params.flag("replace")?, request.params.flag("beside")?);
+    let drop_others = request.params.flag("drop_others")?;
+    if drop_others && (!replace || beside || table.is_some()) {
+        let message = "parameter \"drop_others\" requires \"replace\", and cannot be used with \"table\" or \"beside\"";
+        return Err(Failure::new(Code::BadRequest, message));
+    }
     if replace && !request.params.flag("yes")? && !request.params.flag("dry_run")? {
         let message = "existing tables would be replaced by those of the backup; nothing was restored";
         return Err(Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true"));
@@ -41,5 +46,5 @@ fn restore_options(request: &RequestContext) -> Result<RestoreOptions, Failure> 
         return Err(Failure::new(Code::BadRequest, "parameters \"users\" and \"table\" cannot be used together"));
     }
     let shards = request.params.get("shards").map(parse_shard_list).transpose()?;
-    Ok(RestoreOptions { shards, table, replace, no_ttl, users, beside: request.params.flag("beside")? })
+    Ok(RestoreOptions { shards, table, replace, drop_others, no_ttl, users, beside })
 }

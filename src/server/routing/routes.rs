@@ -176,7 +176,8 @@ const TABLE: &str = "/v1/tables/{table}";
 const TRANSACTION: &str = "/v1/sql/transactions/{transaction}";
 const DATABASE: &str = "/v1/databases/{name}";
 const USER: &str = "/v1/users/{name}";
-const RESTORE_PARAMS: &[&str] = &["table", "as", "replace", "yes", "dry_run", "no_ttl", "users", "beside", "shards"];
+const RESTORE_PARAMS: &[&str] =
+    &["table", "as", "replace", "drop_others", "yes", "dry_run", "no_ttl", "users", "beside", "shards"];
 
 const READ: Access = Access::Table(TableRight::Read);
 const INSERT: Access = Access::Table(TableRight::Insert);

@@ -15,7 +15,9 @@ scenarios!(
     moments_of_each_database_equal_their_backups,
     dropped_and_purged_databases_keep_their_past,
     archiver_follows_writes_to_a_named_database_alone,
-    databases_that_are_left_out_get_a_warning,
+    command_that_leaves_out_a_database_fails,
+    vanished_database_is_kept_but_not_restored_with_all,
+    restore_of_all_databases_checks_each_before_it_changes_one,
     any_backup_fits_any_database,
     failed_restore_of_all_databases_is_finished_with_replace
 );

@@ -85,14 +85,79 @@ archiver_follows_writes_to_a_named_database_alone() {
     stop_archiver
 }
 
-databases_that_are_left_out_get_a_warning() {
-    make_table default && create shop && create blog && create gone && ddb database drop gone --yes -q && once
-    for command in 'backup x.ddb' 'archive extract archive x.ddb' 'restore --archive archive --replace --dry-run'; do
+command_that_leaves_out_a_database_fails() {
+    make_table default && insert default 1 && create gone && ddb database drop gone --yes -q
+    ok ddb backup x.ddb
+    create shop && create blog && once
+    for command in 'backup x.ddb' 'archive extract archive x.ddb' dump; do
+        rm -f x.ddb
         # shellcheck disable=SC2086
-        exits 0 '^warning: database "shop" is left out.*--all-databases' ddb $command && has '"blog"' && lacks gone
+        exits 2 '^error: database "default" was saved to .*lacks databases "blog", "shop"$' ddb -q $command
+        has '^hint: .*--all-databases.*--database default' && lacks ^warning
+        if [ "$command" = dump ]; then has '^COMMIT;'; else file_holds x.ddb default1; fi
         # shellcheck disable=SC2086
         ok ddb --database default $command
     done
+    insert default 2
+    for mode in --dry-run --yes; do
+        exits 2 '"shop"; nothing was restored' ddb restore --archive archive --replace "$mode"
+    done
+    holds default 'default1 default2'
+    for command in 'backup x.ddb' dump 'restore --archive archive --replace --dry-run'; do
+        # shellcheck disable=SC2086
+        ok ddb $command --table t
+    done
+    ok ddb --database default restore --archive archive --replace --yes
+    holds default default1
+}
+
+vanished_database_is_kept_but_not_restored_with_all() {
+    create gone && insert gone 1 && create shop && once
+    set -- 'backup --all-databases nightly' 'archive extract archive moment --all-databases'
+    # shellcheck disable=SC2086
+    for command; do ok ddb $command; done
+    remove gone && once
+    # shellcheck disable=SC2086
+    for command; do exits 0 'kept as ".*/gone.ddb.dropped"' ddb $command -o table && lacks ^warning; done
+    for directory in nightly moment; do
+        prints 'default.ddb gone.ddb.dropped shop.ddb' ls "$directory"
+        remove shop
+        ok ddb restore --all-databases "$directory"
+        prints 'default shop' ddb database list --keys-only
+    done
+    ok ddb restore nightly/gone.ddb.dropped
+    holds default gone1
+}
+
+restore_of_all_databases_checks_each_before_it_changes_one() {
+    for name in a m z; do create "$name"; done
+    ddb backup --all-databases all -q && once
+    remove a && insert m 1
+    # refused CODE PATTERN OPTION…
+    refused() {
+        wanted=$1 text=$2 && shift 2
+        for source in all '--archive archive'; do
+            # shellcheck disable=SC2086
+            for mode in --dry-run --yes; do exits "$wanted" "$text" ddb restore --all-databases $source "$mode" "$@"; done
+        done
+        exits 4 . ddb --database a table list
+    }
+    refused 5 'already has tables.*"m" failed, none is done'
+    refused 5 '"t" already exists' --table t
+    ddb --database z table create later id -q
+    refused 5 'backup lacks: later.*"z" failed, none is done' --replace
+    ddb database drop z --yes -q
+    refused 5 '"z" was dropped' --replace --drop-others
+    ddb database undrop z -q
+    cp -r all many && for n in $(seq 97); do cp all/a.ddb "many/branch$n.ddb"; done
+    for mode in --dry-run --yes; do
+        exits 8 'add 98 databases to 3, but .* at most 100' ddb restore --all-databases many --replace --drop-others "$mode"
+    done
+    prints 'default m z' ddb database list --keys-only
+    holds m m1
+    exits 2 'views \(z/later\)' ddb restore --all-databases all --replace --drop-others
+    ok ddb restore --all-databases --archive archive --replace --drop-others --yes
+    for name in a m z; do holds "$name" '' && prints t ddb --database "$name" table list --keys-only; done
 }
 
 any_backup_fits_any_database() {
@@ -130,8 +195,6 @@ failed_restore_of_all_databases_is_finished_with_replace() {
     exits 2 'blog, shop, default' ddb restore --all-databases all --replace
     ok ddb restore --all-databases all --replace --yes
     for name in blog shop default; do holds "$name" "${name}1"; done
-    remove blog
-    exits 0 'warning: "all/blog.ddb" is left from before' ddb backup --all-databases all
     exits 2 'needs a directory' ddb backup --all-databases -
     exits 2 'needs a directory' ddb restore --all-databases all/shop.ddb
     exits 2 'add --all-databases' ddb restore all
@@ -147,8 +210,10 @@ save_all_with_logins() {
     ddb logout
     ok env DDB_TOKEN_FILE=nightly ddb backup --all-databases all
     ok env DDB_TOKEN_FILE=archiver ddb archive run archive --once
+    # This token does not see blog, which says nothing about that file.
+    mkdir own && cp all/blog.ddb own
     exits 9 'database "default" failed, done: shop' env DDB_TOKEN_FILE=app ddb backup --all-databases own
-    prints shop.ddb ls own
+    prints 'blog.ddb shop.ddb' ls own
 }
 
 # restore_all_with_logins SOURCE…

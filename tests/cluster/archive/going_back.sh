@@ -12,27 +12,49 @@ bad_migration_is_taken_back() {
         CREATE TABLE tags (profile_id INTEGER REFERENCES profiles); CREATE VIEW later AS SELECT * FROM profiles;
         ALTER TABLE users DROP COLUMN name; INSERT INTO profiles VALUES (1, 1), (2, NULL); INSERT INTO tags VALUES (1)'
     set -- ddb restore --archive archive --replace
-    lacking='^warning: the backup lacks table "profiles", table "tags", view "later", which'
-    exits 2 "$lacking" "$@"
-    exits 0 "$lacking" "$@" --dry-run -o json
-    exits 0 "$lacking" "$@" --dry-run
-    [ "$(grep -c ^warning err)" = 1 ] || fail 'a repeated warning'
+    lacking='backup lacks: later, profiles, tags; nothing was restored'
+    before=$(revision)
+    for mode in '' --dry-run --yes '--yes -o json'; do
+        # shellcheck disable=SC2086
+        exits 5 "$lacking" "$@" $mode && has drop-others
+    done
     app_sql 'INSERT INTO users VALUES (2); INSERT INTO profiles VALUES (3, 2)'
-    exits 5 'DROP TABLE' "$@" --dry-run -o json && lacks ^warning
-    exits 5 'still referenced' "$@" --yes && mv err real
-    exits 5 'still referenced' "$@" --dry-run
-    cmp -s err real || fail "the real run said: $(cat real)"
-    follow_warning
-    ok "$@" --yes
+    exits 2 'drop all other tables and views \(later, profiles, tags\)' "$@" --drop-others
+    exits 0 'later, profiles, tags would be dropped' "$@" --drop-others --dry-run -o table && lacks ^warning
+    prints $((before + 1)) revision
+    exits 0 '"dropped":\["later","profiles","tags"\]' "$@" --drop-others --yes -o json && lacks ^warning
     rows 1,a 'SELECT * FROM users'
+    rows 'ids users' 'SELECT name FROM sqlite_master ORDER BY name'
+}
+
+whole_restore_gives_exactly_the_backup_or_nothing() {
+    ddb database create shop -q >/dev/null && export DDB_DATABASE=shop
+    mkdir m && echo 'CREATE TABLE users (name TEXT)' >m/1.sql
+    ddb migrate m/ -q && ddb backup all.ddb -q && ddb backup some.ddb --table users -q
+    echo 'CREATE TABLE notes (body TEXT); CREATE UNIQUE INDEX one_name ON users (name);
+        CREATE TRIGGER noted AFTER INSERT ON notes BEGIN DELETE FROM users; END' >m/2.sql
+    ddb migrate m/ -q
+    # The client cannot look into a pipe, so these refusals are the node's.
+    for mode in --dry-run --yes; do
+        exits 5 'backup lacks: notes;' ddb restore - --replace "$mode" <all.ddb
+        exits 2 'only selected tables' ddb restore - --replace --drop-others "$mode" <some.ddb
+    done
+    exits 2 'requires --replace' ddb restore all.ddb --drop-others --yes
+    exits 2 'cannot be used' ddb restore all.ddb --table users --replace --drop-others --yes
+    ddb restore some.ddb --replace --yes -q 2>/dev/null
+    rows 0 'SELECT count(*) FROM notes'
+    ok ddb lock restore -- ddb restore all.ddb --replace --drop-others --yes
+    prints 'ddb_locks ddb_migrations users' ddb table list --keys-only
+    ok ddb restore all.ddb --replace --yes
+    ok ddb migrate m/
+    exits 5 UNIQUE\|unique ddb sql --write "INSERT INTO users VALUES ('a'), ('a')"
 }
 
 suggested_command_names_the_cluster() {
+    app_sql 'CREATE TABLE tree (id INTEGER PRIMARY KEY, parent INTEGER REFERENCES tree)'
     ddb backup all.ddb -q
-    app_sql 'CREATE TABLE later (a)'
-    exits 0 'run: ddb --config config.json sql' ddb --config config.json restore all.ddb --replace --dry-run
+    exits 0 'run: ddb --config config.json table' ddb --config config.json restore all.ddb --table tree --as copy
     follow_warning
-    prints '' ddb table list --keys-only
 }
 
 search_in_the_past_warns_of_values_that_an_import_changes() {

@@ -51,6 +51,7 @@ scenarios!(
     restored_copy_leaves_index_names_to_the_original,
     restored_copy_of_a_tree_refers_to_itself,
     bad_migration_is_taken_back,
+    whole_restore_gives_exactly_the_backup_or_nothing,
     suggested_command_names_the_cluster,
     search_in_the_past_warns_of_values_that_an_import_changes,
     dry_run_finds_missing_parents_and_taken_names,

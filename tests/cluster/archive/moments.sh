@@ -24,7 +24,7 @@ moment_without_a_zone_is_local() {
 
 revision_that_a_restore_skipped_is_refused() {
     app_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY)'
-    ddb backup empty.ddb -q
+    ddb backup empty.ddb --table t -q
     once
     app_sql 'CREATE TABLE c (id INTEGER REFERENCES t); INSERT INTO t VALUES (1); INSERT INTO c VALUES (1)'
     exits 5 'still referenced' ddb restore empty.ddb --replace --yes

@@ -55,9 +55,9 @@ backup_does_not_overwrite_a_database() {
     once
     mkdir copy
     echo '{}' >copy/node.json
-    echo rows >copy/store.redb
+    echo rows | tee copy/store.redb >copy/database-1-0.redb
     printf 'SQLite format 3\000rows' >app.db
-    for file in copy/store.redb app.db; do
+    for file in copy/store.redb copy/database-1-0.redb app.db; do
         exits 2 'is a database' ddb backup "$file"
         exits 2 'is a database' ddb archive extract "$DEST" "$file"
         exits 1 'not a complete backup' ddb backup check "$file"

@@ -162,7 +162,11 @@ async fn keys_from_before_are_forgotten_and_a_restore_may_be_repeated_under_its_
     };
     let first = insert().await.expect(201);
     assert_eq!(insert().await.expect(201).text, first.text);
-    let url = cluster.url(1, "/v1/restore?replace=1&yes=1");
+    cluster.ddb(&["table", "create", "later", "id"]).assert().success();
+    for query in ["drop_others=1", "drop_others=1&replace=1&yes=1&table=accounts"] {
+        assert_eq!(cluster.request(1, "POST", &format!("/v1/restore?{query}"), None).await.code(), "bad_request");
+    }
+    let url = cluster.url(1, "/v1/restore?replace=1&drop_others=1&yes=1");
     let mut revisions = Vec::new();
     for _ in 0..2 {
         let request = cluster.http.post(&url).header("idempotency-key", "r").body(file.clone());

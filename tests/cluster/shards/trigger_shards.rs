@@ -50,7 +50,7 @@ async fn restore_keeps_the_tables_of_a_trigger_in_one_shard() {
         ddb restore all.ddb --table t --shards 1,2 ~> 8 triggers
         ddb restore all.ddb --table t; ddb table show t ~> 0 in shard 1
         ddb table drop audit --yes; ddb restore all.ddb --table audit --shards 1,2 ~> 8 trigger "added"
-        ddb restore all.ddb --replace --yes --shards 1
+        ddb restore all.ddb --replace --drop-others --yes --shards 1
         ddb -q insert t 1 n=1; fired => +1"#;
     check_in_shards(transcript).await;
 }

@@ -41,7 +41,8 @@ Examples:
 const EXTRACT_EXAMPLES: &str = "\
 This needs no cluster, but space for all databases in TMPDIR. A revision is one
 of the selected database. The exit code is 8 if the archive lacks the moment,
-and 4 if the database was missing or dropped then.
+and 4 if the database was missing or dropped then. If the moment has named
+databases and you select none, default is written, and the exit code is 2.
 
 Examples:
   ddb archive extract archive last.ddb

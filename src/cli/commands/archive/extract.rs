@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use super::read::{Steps, open};
 use crate::arguments::moment;
-use crate::commands::all_databases::{BackupDirectory, Report, warn_of_left_out};
+use crate::commands::all_databases::{BackupDirectory, Report, refuse_left_out};
 use crate::commands::backup::{Target, counts, header_view, is_stdout, refuse_terminal, what};
 use crate::context::Context;
 use crate::error::CliError;
@@ -36,7 +36,7 @@ impl Extraction {
         Ok(Extraction { archive, moment, selected, is_for_all, scratch: Scratch::new()?, replayed: None })
     }
 
-    async fn replayed(&mut self, context: &Context) -> Result<&Replayed, CliError> {
+    pub(crate) async fn replayed(&mut self, context: &Context) -> Result<&Replayed, CliError> {
         if let Some(replayed) = self.replayed.take() {
             return Ok(self.replayed.insert(replayed));
         }
@@ -80,14 +80,15 @@ impl Extraction {
         Target::open(file)?.fill(next, context).await
     }
 
-    /// Writes the backup of the selected database, or else of `default` with a warning about the others.
-    pub(crate) async fn write_selected(mut self, file: &str, context: &Context) -> Result<BackupHeader, CliError> {
-        let selected = self.selected.clone();
-        let header = self.write(selected.as_deref().unwrap_or(DEFAULT_DATABASE), file, context).await?;
-        if selected.is_none() {
-            warn_of_left_out(&self.replayed(context).await?.databases(), context);
-        }
-        Ok(header)
+    /// Writes the backup of the selected database, or else of `default`.
+    pub(crate) async fn write_selected(&mut self, file: &str, context: &Context) -> Result<BackupHeader, CliError> {
+        let database = self.selected.clone().unwrap_or_else(|| DEFAULT_DATABASE.into());
+        self.write(&database, file, context).await
+    }
+
+    /// The named databases of the moment, unless a database is selected.
+    pub(crate) async fn left_out(&mut self, context: &Context) -> Result<Vec<String>, CliError> {
+        Ok(if self.selected.is_none() { self.replayed(context).await?.databases() } else { Vec::new() })
     }
 }
 
@@ -95,9 +96,10 @@ fn sentence(header: &BackupHeader, file: &str) -> String {
     format!("extracted {} to {file}, as of {}", what(header), header.time)
 }
 
-pub(super) async fn extract(extraction: Extraction, file: &str, context: &Context) -> Result<(), CliError> {
+pub(super) async fn extract(mut extraction: Extraction, file: &str, context: &Context) -> Result<(), CliError> {
     refuse_terminal(file)?;
     let header = extraction.write_selected(file, context).await?;
+    refuse_left_out(&extraction.left_out(context).await?, file, "--all-databases")?;
     if !is_stdout(file) {
         return context.done(&header_view(&header, &sentence(&header, file)));
     }
@@ -108,13 +110,14 @@ pub(super) async fn extract(extraction: Extraction, file: &str, context: &Contex
 pub(super) async fn extract_all(mut extraction: Extraction, path: &str, context: &Context) -> Result<(), CliError> {
     let (directory, mut report) = (BackupDirectory::open(path)?, Report::new());
     directory.create()?;
-    for database in extraction.databases(context).await? {
+    let databases = extraction.databases(context).await?;
+    directory.set_aside_others(&databases, context)?;
+    for database in databases {
         let file = directory.file(&database);
         let header = extraction.write(&database, &file, context).await;
         let header = header.map_err(|error| report.failed(&database, error, None, context))?;
         let (counts, told) = (counts(&header), format!("{} (revision {})", sentence(&header, &file), header.revision));
         report.add(&database, header, counts, &told, context)?;
     }
-    directory.warn_of_others(&report.databases(), context);
     report.finish(context)
 }

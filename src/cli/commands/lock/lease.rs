@@ -15,7 +15,7 @@ use crate::print::value_text;
 use ddb_client::{Client, ClientError, Search};
 use ddb_model::{Alteration, Cell, Check, Code, Filter, Op, Operation, Precondition, PutMode};
 
-const TABLE: &str = "ddb_locks";
+const TABLE: &str = ddb_model::LOCKS_TABLE;
 const COLUMNS: [&str; 5] = ["id:text", "holder:text", "owner:text", "since:timestamp", "until:timestamp"];
 
 /// The pause after a request that reached no leader.

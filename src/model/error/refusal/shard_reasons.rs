@@ -170,6 +170,13 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
         hint "use a cluster of its own";
     /// A named database would change what belongs to the cluster.
     WriteOfCluster {} BadRequest "only database \"default\" has the cluster's users, nodes and archives" nothing changed;
+
+    // Restores, from edition 8 on.
+
+    /// A whole restore would leave tables or views of another moment.
+    BackupLacks { names: Names } NotEmpty
+        "the database has tables or views that the backup lacks: {names}" nothing restored
+        hint "--replace --drop-others (drop_others=true) drops them for good; to keep them, restore with --table";
 } } }
 
 pub(super) use with_shard_reasons;

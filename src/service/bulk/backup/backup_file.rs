@@ -101,6 +101,8 @@ pub(super) struct Loaded {
     pub(super) with_users: bool,
     /// The number of rows that had already expired.
     pub(super) expired: u64,
+    /// The tables and views that the backup lacks.
+    pub(super) dropped: Vec<String>,
 }
 
 /// The checked backup file, which is read a second time.

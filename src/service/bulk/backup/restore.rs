@@ -49,9 +49,12 @@ impl Session {
             options.check(&self.read_latest(request.step_deadline()).await?)?;
         }
         let (file, header) = receive(group, upload, idle_timeout).await?;
+        if options.drop_others {
+            header.check_whole()?;
+        }
         let tables = options.tables(&header)?;
         let key = key.map(|key| commit_key(key, options, &tables)).transpose()?;
-        let (Loaded { revision, with_users, expired }, mut warnings) =
+        let (Loaded { revision, with_users, expired, dropped }, mut warnings) =
             self.restore_file(file, (&header, &tables), options, key, request).await?;
         let remedy = "to keep them, restore again with --no-ttl (no_ttl=true)";
         warnings.extend((expired > 0).then(|| already_expired(expired, remedy)));
@@ -66,7 +69,7 @@ impl Session {
         }
         let rows = tables.iter().map(|table| table.rows).sum();
         let from = RestoredFrom { cluster, revision: at, time };
-        let restored = Restored { tables, rows, users, users_left_out, revision, from };
+        let restored = Restored { tables, rows, users, users_left_out, dropped, revision, from };
         Ok((restored, warnings))
     }
 
@@ -81,7 +84,7 @@ impl Session {
     ) -> Result<(Loaded, Vec<String>), Failure> {
         let latest = || self.read_latest(request.step_deadline());
         let (file, schemas) = file.schemas().await?;
-        let plan = match options.shards.and_then(|shards| shards.shards().last()) {
+        let mut plan = match options.shards.and_then(|shards| shards.shards().last()) {
             _ if self.is_sharded() => {
                 let plan = self.plan_restore(&schemas, header, options, request.step_deadline()).await;
                 // After the plan: an attempt that commits later does so where this one would, or a move outdates the plan.
@@ -96,18 +99,15 @@ impl Session {
             Some(shard) if shard != MAIN => return Err(no_shard(shard)),
             _ => Plan::default(),
         };
-        let existing = self.tables_with_triggers(plan.shards(), request.step_deadline()).await?;
-        let mut warnings = options.trigger_warnings(&schemas, &existing);
-        warnings.extend(schemas.iter().filter_map(|table| unbuilt_index_warning(table, options)));
-        warnings.extend(schemas.iter().filter_map(|table| unenforced_key_warning(table, options)));
-        let is_whole = options.is_whole(header);
-        if is_whole {
-            warnings.extend(self.whole_restore_warnings(&schemas, request.step_deadline()).await?);
-        }
         let is_repeated = match &key {
             Some(key) => latest().await?.revision_under(&key.key).map_err(read_error(self.group()))?.is_some(),
             None => false,
         };
+        let is_whole = options.is_whole(header);
+        if is_whole && !is_repeated {
+            plan.dropped = self.objects_to_drop(&schemas, options, request.step_deadline()).await?;
+        }
+        let mut warnings = self.schema_warnings(&schemas, &plan, (options, header), request.step_deadline()).await?;
         if !is_repeated {
             if key.is_some() && header.partial {
                 // Apply only requires an empty cluster for a backup of all tables.
@@ -117,18 +117,37 @@ impl Session {
         }
         if request.dry_run {
             let commit = self.dry_run_commit(file, &schemas, &plan, options, is_whole, request.step_deadline());
-            let unchecked = Box::pin(commit).await.map_err(|failure| with_restore_hint(failure, &warnings))?;
+            let unchecked = Box::pin(commit).await.map_err(with_restore_hint)?;
             warnings.extend(unchecked);
             let view = latest().await?;
             let with_users = options.users || options.table.is_none() && self.restores_users(options);
-            return Ok((Loaded { revision: view.revision(), with_users, expired: 0 }, warnings));
+            return Ok((Loaded { revision: view.revision(), with_users, expired: 0, dropped: plan.dropped }, warnings));
         }
         let count = tables.len() as u64 + if options.table.is_none() { header.views } else { 0 };
         if !plan.targets.is_empty() {
             Box::pin(self.claim_names(&plan)).await?;
         }
         let loaded = self.load(file, (&plan, options, header), count, key).await;
-        Ok((loaded.map_err(|failure| with_restore_hint(failure, &warnings))?, warnings))
+        Ok((loaded.map_err(with_restore_hint)?, warnings))
+    }
+
+    /// The warnings that follow from the schemas of a backup.
+    async fn schema_warnings(
+        &self,
+        schemas: &[Arc<Table>],
+        plan: &Plan,
+        (options, header): (&RestoreOptions, &BackupHeader),
+        deadline: Instant,
+    ) -> Result<Vec<String>, Failure> {
+        let mut existing = self.tables_with_triggers(plan.shards(), deadline).await?;
+        existing.retain(|table| !plan.dropped.contains(&table.name));
+        let mut warnings = options.trigger_warnings(schemas, &existing);
+        warnings.extend(schemas.iter().filter_map(|table| unbuilt_index_warning(table, options)));
+        warnings.extend(schemas.iter().filter_map(|table| unenforced_key_warning(table, options)));
+        if options.is_whole(header) {
+            warnings.extend(self.exact_default_warning(schemas, deadline).await?);
+        }
+        Ok(warnings)
     }
 
     /// Writes this many tables and views into their shards, and makes them visible.
@@ -171,11 +190,15 @@ impl Session {
                 reading.await.map_err(|error| Failure::internal(format!("the restore was interrupted: {error}")))??;
         }
         let (restore, replace, users_key) = (staging.restore.clone(), options.replace, key.as_ref().map(users_key));
+        if is_whole && plan.is_sharded {
+            self.check_no_new_objects(plan, Instant::now() + STEP_TIMEOUT).await?;
+        }
         let show = match users.clone() {
+            access if !plan.dropped.is_empty() => RestoreStep::ShowAlone { restore, tables, access },
             Some(access) => RestoreStep::ShowAll { restore, tables, replace, access },
             None => RestoreStep::Show { restore, tables, whole: is_whole, replace },
         };
-        let Applied { revision, effect } = staging.commit(show, key).await?;
+        let Applied { revision, effect } = staging.commit(plan, show, key).await?;
         if is_whole {
             tracing::warn!("all tables of a backup were restored: the history begins anew after revision {revision}");
         }
@@ -186,7 +209,7 @@ impl Session {
             self.restore_users(access, users_key).await?;
             with_users = true;
         }
-        Ok(Loaded { revision, with_users, expired })
+        Ok(Loaded { revision, with_users, expired, dropped: plan.dropped.clone() })
     }
 
     /// Finishes a restore whose tables are in place. The earlier attempt may have ended before the users.
@@ -210,7 +233,7 @@ impl Session {
                 with_users = true;
             }
         }
-        Ok(Loaded { revision: answer.revision, with_users, expired: 0 })
+        Ok(Loaded { revision: answer.revision, with_users, expired: 0, dropped: Vec::new() })
     }
 
     fn restores_users(&self, options: &RestoreOptions) -> bool {

@@ -30,10 +30,15 @@ pub(super) struct CrossingKey {
     parent: Option<Source>,
 }
 
-/// The keys that the commit has to check, if these `schemas` are restored into `view`.
-pub(super) fn crossing_keys(view: &View, schemas: &[Arc<Table>], options: &RestoreOptions) -> Vec<CrossingKey> {
+/// The keys that the commit has to check, if these `schemas` are restored into `view`, which loses the `dropped` tables.
+pub(super) fn crossing_keys(
+    view: &View,
+    schemas: &[Arc<Table>],
+    options: &RestoreOptions,
+    dropped: &[String],
+) -> Vec<CrossingKey> {
     let mut tables = BTreeMap::new();
-    for table in view.shown() {
+    for table in view.shown().filter(|table| !dropped.contains(&table.name)) {
         tables.insert(table.name.as_str(), (table.clone(), Source::Cluster(table.clone())));
     }
     for table in schemas {

@@ -12,6 +12,8 @@ pub struct RestoreOptions {
     pub table: Option<(String, String)>,
     /// Whether existing tables are replaced.
     pub replace: bool,
+    /// Whether the tables and views that a whole backup lacks are dropped. Otherwise they refuse the restore.
+    pub drop_others: bool,
     /// Whether the restored tables have no expiry.
     pub no_ttl: bool,
     /// Whether the backup's users are added to those of the cluster.

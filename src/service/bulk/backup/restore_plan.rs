@@ -24,6 +24,9 @@ pub(crate) struct Plan {
     pub(super) vacant: BTreeMap<String, Distribution>,
     /// A restored table with an enforced key to one that is not restored, and that one.
     pub(super) outside_key: Option<(String, String)>,
+    /// The tables and views that the backup lacks, and that the commit drops.
+    pub(super) dropped: Vec<String>,
+    pub(super) is_sharded: bool,
 }
 
 impl Plan {
@@ -70,9 +73,15 @@ impl Plan {
         !self.is_local() && (is_whole || self.shards().len() > 1)
     }
 
-    /// Whether all of it goes to main.
+    /// Whether all of it goes to main, and no other shard may have a table to drop.
     pub(super) fn is_local(&self) -> bool {
         self.targets.values().all(|shards| *shards == Distribution::default())
+            && (self.dropped.is_empty() || !self.is_sharded)
+    }
+
+    /// The names of its move. Those of the backup come last, so that their spelling counts.
+    pub(super) fn moved_names(&self, map: &ShardMap) -> Vec<String> {
+        self.dropped.iter().filter(|name| !map.is_lost(name)).chain(self.targets.keys()).cloned().collect()
     }
 }
 
@@ -135,7 +144,7 @@ impl Session {
         }
         let owner =
             |name: &str| found.iter().any(|own| own.name.eq_ignore_ascii_case(name)).then(|| map.distribution(name));
-        let mut plan = Plan::default();
+        let mut plan = Plan { is_sharded: true, ..Plan::default() };
         let inherited = inherited_placements(&restored, owner);
         for (table, name) in &restored {
             let beside_parent = || inherited.get(&placement_key(name)).copied();
@@ -165,7 +174,9 @@ impl Session {
     /// Refuses links to tables that are not restored. No shard can refuse the commit of a move, so that can check no key.
     pub(super) async fn check_unlinked(&self, plan: &Plan, deadline: Instant) -> Result<(), Failure> {
         let linked = self.check_remaining_tables(plan, deadline).await;
-        let linked = plan.outside_key.as_ref().map_or(linked, |(table, parent)| Err(across(table, parent)));
+        let is_dropped = |table: &str| plan.dropped.iter().any(|name| name.eq_ignore_ascii_case(table));
+        let outside_key = plan.outside_key.as_ref().filter(|(_, parent)| !is_dropped(parent));
+        let linked = outside_key.map_or(linked, |(table, parent)| Err(across(table, parent)));
         linked.map_err(|failure| match failure.code {
             Code::CrossShard => {
                 let message =
@@ -180,7 +191,7 @@ impl Session {
     async fn check_remaining_tables(&self, plan: &Plan, deadline: Instant) -> Result<(), Failure> {
         let shards = &self.service.shards;
         let map = &shards.required()?.map;
-        let names: Vec<String> = plan.targets.keys().chain(plan.vacant.keys()).cloned().collect();
+        let names: Vec<String> = plan.moved_names(map).into_iter().chain(plan.vacant.keys().cloned()).collect();
         // Older nodes do not list their schemas, and can only refuse links in both directions.
         let lacks_schemas = self.group().local().edition() < FOURTH_EDITION;
         // This also gives the shards the newest map, after which they accept no new link.

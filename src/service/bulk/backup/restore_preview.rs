@@ -1,4 +1,4 @@
-//! What is known before a restore writes: what it leaves or resets, and for a dry run what its commit would refuse.
+//! What is known before a restore writes: what it drops or resets, and for a dry run what its commit would refuse.
 
 use std::sync::Arc;
 
@@ -11,41 +11,62 @@ use super::restore_plan::Plan;
 use super::restore_space::SPACE_HINT;
 use crate::request::blocking;
 use crate::session::Session;
-use ddb_backup::ExtraObjects;
-use ddb_model::{Code, EXACT_BY_DEFAULT, Failure, Reason, Refusal, Table, TableKind};
+use ddb_model::{Code, EIGHTH_EDITION, EXACT_BY_DEFAULT, Failure, Reason, Refusal, Table, TableKind, extra_objects};
 
 const ENDS_EXACT_DEFAULT: &str = "restoring this backup resets default_sqlite_types from EXACT to ON; \
     to set it again, run: ddb sql --write 'PRAGMA default_sqlite_types = EXACT'";
 const KEYS_NOT_CHECKED: &str = "the dry run has not checked the foreign keys from and to tables that are not restored";
 
-/// Replaces the hints that are meant for ordinary writes. `warnings` are those of the restore.
-pub(super) fn with_restore_hint(failure: Failure, warnings: &[String]) -> Failure {
-    match (failure.code, warnings.iter().find(|text| ExtraObjects::is_warning(text))) {
-        (Code::DiskFull, _) => failure.hint(SPACE_HINT),
-        (Code::ForeignKeyViolation | Code::CrossShard, Some(extra_objects)) => failure.hint(extra_objects.clone()),
-        _ => failure,
+/// Replaces the hint that is meant for ordinary writes.
+pub(super) fn with_restore_hint(failure: Failure) -> Failure {
+    if failure.code == Code::DiskFull { failure.hint(SPACE_HINT) } else { failure }
+}
+
+fn refuse_extra_objects(names: &[String]) -> Result<(), Failure> {
+    if names.is_empty() {
+        return Ok(());
     }
+    Err(Refusal::from(Reason::BackupLacks { names: names.iter().map(String::as_str).collect() }).into())
 }
 
 impl Session {
-    /// The warnings for a restore of a whole backup with these schemas.
+    /// The tables and views that a whole backup with these schemas lacks, if the options allow dropping them.
     #[crate::boxed]
-    pub(super) async fn whole_restore_warnings(
+    pub(super) async fn objects_to_drop(
         &self,
         schemas: &[Arc<Table>],
+        options: &RestoreOptions,
         deadline: Instant,
     ) -> Result<Vec<String>, Failure> {
         let list = self.list_tables(false, deadline).await?;
-        let tables = list.tables.into_iter().map(|table| (table.name, table.shards));
-        let views = list.views.into_iter().map(|view| view.name);
-        let mut warnings = Vec::from_iter(ExtraObjects::new(schemas, tables, views).warning());
-        if self.is_in_default()
-            && self.read_latest(deadline).await?.default_table_kind() == TableKind::Exact
-            && schemas.iter().all(|table| table.stored_setting() != Some(EXACT_BY_DEFAULT))
-        {
-            warnings.push(ENDS_EXACT_DEFAULT.into());
+        let names = extra_objects(list.names(), schemas.iter().map(|table| table.name.as_str()));
+        if !options.drop_others {
+            refuse_extra_objects(&names)?;
+        } else if !names.is_empty() {
+            self.group().await_edition(EIGHTH_EDITION, deadline).await?;
         }
-        Ok(warnings)
+        Ok(names)
+    }
+
+    /// Refuses tables and views that were created since the plan was made. Apply can do so only for its own shard.
+    #[crate::boxed]
+    pub(super) async fn check_no_new_objects(&self, plan: &Plan, deadline: Instant) -> Result<(), Failure> {
+        let list = self.list_tables(false, deadline).await?;
+        let planned = plan.targets.keys().chain(&plan.dropped).map(String::as_str);
+        refuse_extra_objects(&extra_objects(list.names(), planned))
+    }
+
+    /// The warning if a whole backup with these schemas ends the default of exact tables.
+    #[crate::boxed]
+    pub(super) async fn exact_default_warning(
+        &self,
+        schemas: &[Arc<Table>],
+        deadline: Instant,
+    ) -> Result<Option<String>, Failure> {
+        let is_reset = self.is_in_default()
+            && self.read_latest(deadline).await?.default_table_kind() == TableKind::Exact
+            && schemas.iter().all(|table| table.stored_setting() != Some(EXACT_BY_DEFAULT));
+        Ok(is_reset.then(|| ENDS_EXACT_DEFAULT.into()))
     }
 
     /// Makes the checks of the commit. Returns a warning if it cannot make all.
@@ -81,7 +102,7 @@ impl Session {
                 return Err(Refusal::from(Reason::RestoredExists { table: name.into() }).into());
             }
         }
-        let keys = crossing_keys(&view, schemas, options);
+        let keys = crossing_keys(&view, schemas, options, &plan.dropped);
         match blocking(move || keys.iter().try_for_each(|key| key.check(&view, &mut file))).await {
             Err(failure) if failure.code == Code::Overloaded => {
                 Ok(Some(format!("{KEYS_NOT_CHECKED}: {}", failure.message)))

@@ -49,7 +49,7 @@ impl Staging {
         }
         let begin = MapChange::Begin {
             kind: MoveKind::Restore { is_whole },
-            names: plan.targets.keys().cloned().collect(),
+            names: plan.moved_names(&shards.required()?.map),
             first_ids: BTreeMap::new(),
             target: Distribution::default(),
         };
@@ -72,13 +72,13 @@ impl Staging {
     }
 
     /// Makes the tables visible: by the commit of its move, else by `show`.
-    pub(super) async fn commit(mut self, show: RestoreStep, key: Option<IdempotencyKey>) -> Answer {
+    pub(super) async fn commit(mut self, plan: &Plan, show: RestoreStep, key: Option<IdempotencyKey>) -> Answer {
         let (has_key, deadline) = (key.is_some(), Instant::now() + STEP_TIMEOUT);
         let key = key.unwrap_or_else(|| self.key());
         let answer = match self.job {
             None => self.propose(self.targets.first().copied().unwrap_or(MAIN), show, key).await,
             Some(job) => {
-                let change = self.session.service.shards.close_restore(job, deadline).await?;
+                let change = self.session.service.shards.close_restore(job, &plan.dropped, deadline).await?;
                 self.session.propose(Write::Shard(ShardStep::Change(change)), Some(key), deadline).await
             }
         };

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ddb_model::{
-    Applied, Effect, Ids, IndexState, Reason, RestoreStep, RowKey, STORED_SETTINGS, THIRD_EDITION, Table, Value,
-    hidden_name, hidden_parts,
+    Applied, EIGHTH_EDITION, Effect, Ids, IndexState, Reason, RestoreStep, RowKey, STORED_SETTINGS, THIRD_EDITION,
+    Table, Value, extra_objects, hidden_name, hidden_parts, is_hidden,
 };
 
 use ddb_mutants::{Mutant, on};
@@ -24,6 +24,20 @@ use crate::tables::{idempotency, keys, users};
 
 /// The highest initial revision of a restore, so that revisions never run out.
 const MOST: u64 = 1 << 60;
+
+/// What a restore does with the tables that exist.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Existing {
+    Keep,
+    Replace,
+    ReplaceAndDropOthers,
+}
+
+impl Existing {
+    fn new(replace: bool) -> Existing {
+        if replace { Existing::Replace } else { Existing::Keep }
+    }
+}
 
 /// Applies a step. Those between the first and the last change nothing visible, and take no revision.
 pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &RestoreStep) -> Result<Outcome, StoreError> {
@@ -42,15 +56,15 @@ pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &Restore
         }
         RestoreStep::Rows { table, rows } => work.put_hidden(table, rows).map(|()| now),
         RestoreStep::Show { restore, tables, whole, replace } => {
-            work.show(restore, *tables, *whole, *replace).map(|()| next)
+            work.show(restore, *tables, *whole, Existing::new(*replace)).map(|()| next)
         }
-        RestoreStep::ShowAll { restore, tables, replace, access } => {
-            work.show(restore, *tables, true, *replace).and_then(|()| {
-                if users::restore(work.catalog, work.batch, access)? {
-                    effect = Effect::Inserted(Ids::Text);
-                }
-                Ok(next)
-            })
+        RestoreStep::ShowAll { restore, tables, replace, .. } => {
+            work.show(restore, *tables, true, Existing::new(*replace)).map(|()| next)
+        }
+        // The tables of other shards would stay.
+        RestoreStep::ShowAlone { .. } if work.catalog.shard.is_some() => Err(Reason::CatalogChanged {}.into()),
+        RestoreStep::ShowAlone { restore, tables, .. } => {
+            work.show(restore, *tables, true, Existing::ReplaceAndDropOthers).map(|()| next)
         }
         RestoreStep::Copy { restore, table } => work.copy(restore, table, now, false).map(|()| now),
         RestoreStep::CopyWhole { restore, table } => work.copy(restore, table, now, true).map(|()| now),
@@ -65,6 +79,11 @@ pub(crate) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &Restore
     };
     match done {
         Ok(revision) => {
+            if let Some(access) = step.access()
+                && users::restore(catalog, batch, access)?
+            {
+                effect = Effect::Inserted(Ids::Text);
+            }
             catalog.counters.revision = revision;
             Ok(Ok(Applied { revision, effect }))
         }
@@ -235,9 +254,16 @@ impl WriteExecutor<'_, '_> {
         })
     }
 
+    fn drop_table_or_view(&mut self, name: &str) -> Result<(), ApplyError> {
+        match self.load(name)?.filter(|table| table.view().is_some()) {
+            Some(view) => Ok(self.remove_table(&view)?),
+            None => self.drop_table(name).map(drop),
+        }
+    }
+
     /// Gives the tables of a restore their real names, and drops the tables that had them.
-    fn show(&mut self, restore: &str, tables: u64, whole: bool, replace: bool) -> Result<(), ApplyError> {
-        let hidden = self.catalog.hidden(restore);
+    fn show(&mut self, restore: &str, tables: u64, whole: bool, existing: Existing) -> Result<(), ApplyError> {
+        let (hidden, replace) = (self.catalog.hidden(restore), existing != Existing::Keep);
         if hidden.len() as u64 != tables {
             return Err(Reason::RestoreEnded {}.into());
         }
@@ -257,10 +283,21 @@ impl WriteExecutor<'_, '_> {
         if let Some(table) = there.first().filter(|_| !replace && !on(Mutant::ReplacedUnasked)) {
             return Err(Reason::RestoredExists { table: table.to_string() }.into());
         }
-        if shown - there.len() + hidden.len() > MAX_TABLES {
+        let mut others = Vec::new();
+        if whole && self.catalog.edition >= EIGHTH_EDITION {
+            let present = self.catalog.tables.keys().map(String::as_str).filter(|name| !is_hidden(name));
+            others = extra_objects(present, hidden.iter().map(|(_, name)| name.as_str()));
+        }
+        if !others.is_empty() && existing != Existing::ReplaceAndDropOthers {
+            return Err(Reason::BackupLacks { names: others.iter().map(String::as_str).collect() }.into());
+        }
+        if shown - there.len() - others.len() + hidden.len() > MAX_TABLES {
             return Err(Reason::TooManyTables { most: MAX_TABLES as u64 }.into());
         }
-        self.name_all(&hidden, true)?;
+        self.all_or_nothing(|step| {
+            others.iter().try_for_each(|name| step.drop_table_or_view(name))?;
+            step.name_all(&hidden, true)
+        })?;
         // A backup without such a view has that setting's default.
         for view in settings.iter().filter(|view| whole && hidden.iter().all(|(_, name)| *name != view.name)) {
             self.remove_table(view)?;

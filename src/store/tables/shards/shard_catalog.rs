@@ -92,6 +92,7 @@ impl WriteExecutor<'_, '_> {
         }
         let least = match change {
             MapChange::Advance { step: MoveStep::Commit(least), .. } if !on(Mutant::RevisionNotRaised) => *least,
+            MapChange::CommitRestore { least, .. } => *least,
             _ => 0,
         };
         if let MapChange::Advance { job, attempt, step: MoveStep::Commit(_) } = change
@@ -107,6 +108,12 @@ impl WriteExecutor<'_, '_> {
         }
         (local.map.version, local.map.revision) = (local.map.version + 1, revision);
         self.begin_at(revision);
+        if let MapChange::CommitRestore { dropped, .. } = change {
+            // Tables follow the map, and the views of other shards follow those of main.
+            for name in dropped {
+                self.define_if_possible(&Definition::DropView { name: name.clone() })?;
+            }
+        }
         self.follow_map(local)
     }
 

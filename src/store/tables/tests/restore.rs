@@ -136,3 +136,25 @@ fn ids_continue_after_a_replacement_that_has_generated_lower_ones() {
     let ids: Vec<Value> = contents(&store.view()).remove(0).2.into_iter().map(|(_, row)| row.id).collect();
     assert_eq!(ids, [Value::Int(1), Value::Int(51)]);
 }
+
+#[test]
+fn whole_restore_leaves_a_later_table_only_before_the_eighth_edition() {
+    let names = |store: &Store| Vec::from_iter(store.view().shown().map(|table| table.name.clone()));
+    let filled = |edition| {
+        let store = Store::in_memory().unwrap();
+        apply(&store, [Write::RaiseEdition { to: edition }, create("t", &["w"]), create("ddb_locks", &["w"])]);
+        let tables = fill(&store, &source(), step(&store, RestoreStep::Begin { least: 0 }).unwrap());
+        apply(&store, [create("later", &["w"])]);
+        (store, tables)
+    };
+    let (store, tables) = filled(7);
+    step(&store, show(tables, true, true)).unwrap();
+    assert_eq!(names(&store), ["ddb_locks", "later", "t", "u"]);
+
+    let (store, tables) = filled(8);
+    assert_eq!(step(&store, show(tables, true, true)), Err(Code::NotEmpty));
+    assert_eq!(names(&store), ["ddb_locks", "later", "t"]);
+    let before = store.view().revision();
+    assert_eq!(step(&store, RestoreStep::ShowAlone { restore: "r".into(), tables, access: None }), Ok(before + 1));
+    assert_eq!(names(&store), ["ddb_locks", "t", "u"]);
+}
