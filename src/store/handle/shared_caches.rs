@@ -26,7 +26,7 @@ impl Store {
     pub(crate) fn checkpoint_as_one_of(&self, writers: usize) -> Result<(), StoreError> {
         self.reopen_after_full_disk()?;
         if writers > 2 {
-            self.clear_existing_keys();
+            self.release_writer_memory();
         }
         let (engine, writers) = (&self.inner.engine, writers.max(1));
         engine.checkpoint_after(engine.budget().flushed_memtables() / writers, &|| Ok(()))?;
@@ -35,16 +35,17 @@ impl Store {
 
     /// Frees the caches that only serve a store which is being written. Returns false if some have to stay for now.
     pub(crate) fn release_write_caches(&self) -> Result<bool, StoreError> {
-        self.clear_existing_keys();
+        self.release_writer_memory();
         self.inner.engine.release_memtables();
         self.inner.engine.limit_redb_cache(0)
     }
 
-    /// It does not wait for a batch.
-    fn clear_existing_keys(&self) {
+    /// Frees what one batch leaves for the next. It does not wait for a batch.
+    fn release_writer_memory(&self) {
         if let Ok(mut writer) = self.inner.writer.try_lock()
-            && let Some((_, known)) = &mut *writer
+            && let Some((catalog, known)) = &mut *writer
         {
+            catalog.log.release_buffer();
             *known = ExistingKeyCache::default();
         }
     }

@@ -229,8 +229,14 @@ impl Recorder {
             _ => std::mem::take(&mut self.records).into(),
         };
         self.records.clear();
-        self.records.shrink_to(2 * PART_BYTES);
+        // A refused write may have needed more, and brings no checkpoint nearer that would free it.
+        self.records.shrink_to(2 * records.len().clamp(CHUNK_BYTES, PART_BYTES));
         self.first.take().map(|first| (first, records))
+    }
+
+    /// Frees the room that it keeps for the next batch.
+    pub(crate) fn release_buffer(&mut self) {
+        self.records.shrink_to_fit();
     }
 }
 
