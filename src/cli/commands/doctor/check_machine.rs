@@ -141,6 +141,13 @@ fn data(config: &Config, node: &NodeConfig) -> Finding {
     }
 }
 
+/// The disk space of all databases in a node's directory, whose files are sparse.
+fn data_bytes(directory: &Path) -> u64 {
+    let files = fs::read_dir(directory).into_iter().flatten().flatten();
+    let stores = files.filter(|file| file.path().extension().is_some_and(|extension| extension == "redb"));
+    stores.filter_map(|file| file.metadata().ok()).map(|file| file.blocks() * 512).sum()
+}
+
 fn free_space(place: &Path) -> Finding {
     let name = "free space";
     let shown = place.display();
@@ -154,8 +161,7 @@ fn free_space(place: &Path) -> Finding {
     let (free, all) = (space.f_bavail.saturating_mul(space.f_frsize), space.f_blocks.saturating_mul(space.f_frsize));
     let facts = format!("{} of {} free in {shown}", bytes(free), bytes(all));
     let least = least_free(all);
-    // The file is sparse.
-    let data = place.join("store.redb").metadata().map_or(0, |file| file.blocks() * 512);
+    let data = data_bytes(place);
     if free < least {
         let hint = format!("free some space: below {} writes are refused", bytes(least));
         Finding::fail(name, facts, hint)
@@ -312,6 +318,15 @@ mod tests {
         assert_eq!(found.verdict, Verdict::Warn);
         assert_eq!(found.facts, "a node started from here may have 1024 open: room for 896 client connections");
         assert_eq!(open_files(4_096, 65_536).verdict, Verdict::Pass);
+    }
+
+    #[test]
+    fn the_data_is_that_of_all_databases() {
+        let dir = tempfile::tempdir().unwrap();
+        for name in ["store.redb", "database-1-0.redb", "database-2-70.redb", "store.redb.new"] {
+            fs::write(dir.path().join(name), vec![1; 1 << 20]).unwrap();
+        }
+        assert_eq!(data_bytes(dir.path()) >> 20, 3);
     }
 
     #[test]
