@@ -19,5 +19,5 @@ mod tests;
 pub use failpoint::fail_point;
 pub use file::{Disk, File};
 pub use nonblocking::{check_completed, check_may_block, consume_budget, is_nonblocking, try_nonblocking};
-pub use real::{RealDisk, RealFile, lacks_descriptor, supports_nonblocking_reads};
+pub use real::{RealDisk, RealFile, disable_copy_on_write, lacks_descriptor, punch_hole, supports_nonblocking_reads};
 pub use sim::SimDisk;

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -109,6 +110,43 @@ fn read_cached(_: &fs::File, _: u64, _: &mut [u8]) -> Result<usize, Errno> {
 /// Whether the system can tell if a read of this file would wait for the disk.
 pub fn supports_nonblocking_reads(file: &fs::File) -> bool {
     matches!(read_cached(file, 0, &mut [0]), Ok(_) | Err(Errno::AGAIN))
+}
+
+/// Gives the space of these bytes back to the file system. They read as zeros afterwards.
+///
+/// # Errors
+/// The file system's error; not all can do this.
+pub fn punch_hole(file: &fs::File, bytes: Range<u64>) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    {
+        use rustix::fs::{FallocateFlags, fallocate};
+        let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+        Ok(fallocate(file, flags, bytes.start, bytes.end - bytes.start)?)
+    }
+    #[cfg(not(target_os = "linux"))]
+    {
+        let _ = (file, bytes);
+        Err(io::ErrorKind::Unsupported.into())
+    }
+}
+
+/// Makes btrfs overwrite the files that are created in a directory from now on, like `chattr +C`. Otherwise it keeps an old
+/// extent as long as any part of it is in use.
+///
+/// # Errors
+/// The file system's error; most have no such attribute.
+pub fn disable_copy_on_write(directory: &Path) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    {
+        use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
+        let directory = fs::File::open(directory)?;
+        Ok(ioctl_setflags(&directory, ioctl_getflags(&directory)? | IFlags::NOCOW)?)
+    }
+    #[cfg(not(target_os = "linux"))]
+    {
+        let _ = directory;
+        Err(io::ErrorKind::Unsupported.into())
+    }
 }
 
 /// An open file of the file system.

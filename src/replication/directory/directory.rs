@@ -386,6 +386,10 @@ fn make(path: &Path) -> Result<fs::File, DirectoryError> {
     let io = |e| DirectoryError::Io(path.to_path_buf(), e);
     let naming = naming(path);
     fs::create_dir_all(path).map_err(io)?;
+    if !path.join(STAMP).exists() {
+        // Only btrfs needs it, and has it.
+        drop(ddb_disk::disable_copy_on_write(path));
+    }
     naming.into_iter().try_for_each(sync_directory).map_err(io)?;
     let lock = fs::File::options().create(true).truncate(false).write(true).open(path.join("lock")).map_err(io)?;
     if rustix::fs::flock(&lock, rustix::fs::FlockOperation::NonBlockingLockExclusive).is_err() {
