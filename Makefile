@@ -184,7 +184,7 @@ sql-limits: CASES = hostile
 
 # Needs root. SHAPES=indexes runs fewer.
 memory-limit: ## Costly requests in 256 MiB and on small disks
-memory-limit: CASES = archive_replay container databases read_routes small_disks write_cost write_kinds
+memory-limit: CASES = archive_replay container databases filled_disks read_routes small_disks write_cost write_kinds
 
 sql-limits bench-sql-scaling memory-limit: program
 	DDB_BINARY="$(PROGRAM)" $(LONG_TEST) --test-threads=1 $(CASES:%=sql_limits::%::)

@@ -70,7 +70,7 @@ groups:
         annotations:
           summary: The disk of node {{ $labels.node }} of {{ $labels.job }} is nearly full.
           description: >-
-            Make room on it, or give it more, before writes are refused. ddb table list --sizes says which tables are large;
+            Make room on it, or give it more, before writes are refused. ddb database list and ddb table list --sizes say what is large;
             deletions are taken on a full disk too.
 
       - alert: DdbDiskFillsUp
@@ -79,7 +79,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} is full within two days if it goes on like this.
-          description: Give it more room, or delete what is not needed; ddb table list --sizes says which tables are large.
+          description: Give it more room, or delete what is not needed; ddb database list and ddb table list --sizes say what is large.
 
       - alert: DdbReplicasDiffer
         expr: max by (job, node) (ddb_alarm{code="replicas_differ"}) == 1

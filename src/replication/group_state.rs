@@ -28,7 +28,7 @@ use super::raft::{Answers, Batch, Item, Raft, RaftMetrics};
 use super::write::{Capacities, InFlightPermit};
 use ddb_config::Config;
 use ddb_disk::fail_point;
-use ddb_model::{Code, Configured, Failure, NodeStatus, Role, editions_up_to};
+use ddb_model::{Code, Configured, Failure, NodeStatus, Reason, Role, editions_up_to};
 use ddb_store::{StoreError, Stores, View};
 use ddb_world::World;
 
@@ -158,9 +158,20 @@ impl GroupState {
             Box::pin(self.enter_edition()).await?;
         }
         match self.takes(SpaceLeft::Enough) {
-            Ok(()) => self.append(batch).await,
+            Ok(()) if self.has_room_for_entry(batch.items.len()) => self.append(batch).await,
+            Ok(()) => Box::pin(self.append_maintenance(&batch)).await,
             Err(full) => Box::pin(self.append_freeing(&batch, full)).await,
         }
+    }
+
+    /// Appends the items that need no room in the disk window, and postpones the rest of the batch.
+    async fn append_maintenance(&self, batch: &Batch) -> Result<Answers, Refusal> {
+        let postponed = Failure::from(ddb_model::Refusal::from(Reason::Postponed {}));
+        let store = self.stores.get(batch.database).map_err(|_| Refusal::NotLeader(None))?;
+        let is_due = |item: &Item| space_needed(item, &store.view()) <= SpaceLeft::Maintenance;
+        let encoded = |item: postcard::Result<Item>| item.ok().filter(is_due)?.encode().ok();
+        self.append_some(batch, batch.items().map(|item| encoded(item).ok_or_else(|| postponed.clone())).collect())
+            .await
     }
 
     /// Appends the items that may use the reserve, and refuses the rest of the batch.
@@ -169,12 +180,19 @@ impl GroupState {
         let store = self.stores.get(batch.database).map_err(|_| Refusal::Refused(full.clone()))?;
         let items: Vec<Result<Bytes, Failure>> =
             batch.items().map(|item| freeing(item, &store.view(), self.disk_space.left(), &full)).collect();
-        let freeing: Vec<&[u8]> = items.iter().flatten().map(|item| &item[..]).collect();
-        if freeing.is_empty() {
+        if items.iter().all(Result::is_err) {
             return Err(Refusal::Refused(full));
         }
-        let mut answers =
-            self.append(Batch { database: batch.database, ..freeing.concat().into() }).await?.0.into_iter();
+        self.append_some(batch, items).await
+    }
+
+    /// Appends the items of a batch that have no answer yet.
+    async fn append_some(&self, batch: &Batch, items: Vec<Result<Bytes, Failure>>) -> Result<Answers, Refusal> {
+        let taken: Vec<&[u8]> = items.iter().flatten().map(|item| &item[..]).collect();
+        let mut answers = match taken.is_empty() {
+            true => Vec::new().into_iter(),
+            false => self.append(Batch { database: batch.database, ..taken.concat().into() }).await?.0.into_iter(),
+        };
         let answers = items.into_iter().map(|item| item.map_or_else(|full| Some(Err(full)), |_| answers.next()));
         answers.collect::<Option<_>>().map(Answers).ok_or_else(|| Refusal::Unknown("an answer is missing".into()))
     }
@@ -182,6 +200,7 @@ impl GroupState {
     /// Appends a batch to Raft's log, and waits until it is applied.
     pub(super) async fn append(&self, batch: Batch) -> Result<Answers, Refusal> {
         let (responder, answer) = ProgressResponder::complete_only();
+        let _log_space = self.take_log_space(batch.items.len());
         let batch = Batch { at_ms: self.stamp(), budget: self.budget_of(batch.database), ..batch };
         if let Err(e) = self.raft().client_write_ff(batch, Some(responder)).await {
             return Err(Refusal::Unknown(format!("this node's Raft has stopped: {e}")));
@@ -348,12 +367,12 @@ impl GroupState {
             ("no majority of the nodes has room on its disks".into(), hint)
         };
         let way_out = match self.disk_space.left() {
-            SpaceLeft::Nothing => "",
-            SpaceLeft::Maintenance => "use ddb table drop, or ",
-            SpaceLeft::Deletions | SpaceLeft::Enough => "use ddb delete --where, then ",
+            SpaceLeft::Nothing => "restart the nodes one by one",
+            SpaceLeft::Maintenance => "use ddb table drop",
+            SpaceLeft::Deletions | SpaceLeft::Enough => "use ddb delete --where, or ddb table drop",
         };
         Failure::new(Code::DiskFull, format!("{whose}; nothing was written"))
-            .hint(format!("{hint}. To free it in ddb, {way_out}restart the nodes one by one"))
+            .hint(format!("{hint}. To free it in ddb, {way_out}"))
     }
 
     fn is_full(&self) -> bool {

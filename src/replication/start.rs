@@ -179,7 +179,7 @@ impl Group {
             ddb_world::spawn(super::leadership::elect_and_hand_back::run(core.clone()));
         }
         ddb_world::spawn(super::directory::checkpoint_timer::run(core.clone()));
-        ddb_world::spawn(super::directory::measure_reclaimable(core.clone()));
+        ddb_world::spawn(super::directory::release_free_pages(core.clone()));
         ddb_world::spawn(super::members::follow::run(core.clone()));
         ddb_world::spawn(super::members::steps::run(core.clone()));
         ddb_world::spawn(super::members::find_members(core.clone()));

@@ -407,10 +407,9 @@ impl Store {
         (durable, snapshot.tip.disk_total.saturating_sub(durable))
     }
 
-    /// A low estimate of the free space within the file.
-    #[doc(hidden)]
-    pub fn reusable_bytes(&self) -> u64 {
-        self.inner.engine.reusable_bytes()
+    /// Gives the free pages of its file back to the disk. It reads a fiftieth of the file, while checkpoints wait.
+    pub(crate) fn release_free_pages(&self) -> Result<(), StoreError> {
+        self.inner.engine.release_free_pages()
     }
 
     /// Starts receiving a copy of another store.

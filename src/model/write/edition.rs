@@ -103,7 +103,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "a user sees the past of a table only from the moment of the grant",
             "a purge ends the rights in its database",
             "a restore can drop what the backup lacks: ddb restore --replace --drop-others",
-            "a write is refused unless every node has the disk space to checkpoint it",
+            "a write is refused unless a majority has the disk space for the pages that it changes",
         ],
         _ => &[],
     }

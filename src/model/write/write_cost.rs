@@ -1,6 +1,7 @@
 //! What a write costs to apply and to store, and how much it may cost.
 //!
-//! Replicas refuse writes by this measure, so its formulas are part of edition 5 and never change.
+//! Replicas refuse writes by this measure, so its formulas are part of edition 5, or of edition 8 for copied pages, and
+//! never change.
 
 use std::ops::{Add, AddAssign};
 
@@ -16,6 +17,13 @@ const TOMBSTONE_BYTES: u64 = 96;
 /// A larger pair gets a page of its own in the file, whose size is a power of two.
 const SHARED_PAGE_BYTES: u64 = 2 << 10;
 
+/// What a page has for each pair besides its key and value.
+const STORED_PAIR_BYTES: u64 = 12;
+
+/// The gaps between so few keys are not worth measuring. Between more, they are on a disk with less room than this.
+const FEW_KEYS: u64 = 32;
+const ROOMY_DISK_BYTES: u64 = 16 << 30;
+
 /// The memory that a write always gets, so that a low `transaction_mb` does not stop ordinary batches.
 const MIN_MEMORY: u64 = 32 << 20;
 
@@ -30,20 +38,45 @@ pub struct WriteCost {
     pub record: u64,
     /// The part of the record that is old rows.
     pub old_rows: u64,
+    /// The number of its rows, index entries and tombstones.
+    pub keys: u64,
 }
 
 impl WriteCost {
+    /// The size of an ordinary page of the file.
+    pub const PAGE_BYTES: u64 = 4 << 10;
+
+    /// What a checkpoint may copy for a key: its page, which may split in two, and the branch above.
+    pub const KEY_BYTES: u64 = 3 * WriteCost::PAGE_BYTES;
+
+    /// The space that a pair of this size takes in a page.
+    pub fn stored_bytes(bytes: usize) -> u64 {
+        bytes as u64 + STORED_PAIR_BYTES
+    }
+
+    /// What a checkpoint may copy of the pairs between two changed keys. `gap` is their size, up to the `last_pair` that
+    /// completes a page. Pages are at least a third full, and a larger pair may share its page with those before it.
+    pub fn copies_of_gap(gap: u64, last_pair: u64) -> u64 {
+        let large_page = if last_pair > WriteCost::PAGE_BYTES { last_pair.next_power_of_two() } else { 0 };
+        3 * gap.min(WriteCost::PAGE_BYTES) + large_page
+    }
+
+    /// The space that may stay unused beside a new pair of this size, if `pair` does not count it: pages split in halves.
+    pub fn unused_beside(bytes: usize) -> u64 {
+        if bytes as u64 + PAIR_BYTES > SHARED_PAGE_BYTES { 0 } else { bytes as u64 }
+    }
+
     /// The cost of putting or deleting a pair of this size.
     pub fn pair(bytes: usize) -> WriteCost {
         let pairs = bytes as u64 + PAIR_BYTES;
         let pages = if pairs > SHARED_PAGE_BYTES { pairs.next_power_of_two() } else { pairs };
-        WriteCost { pairs, pages, ..WriteCost::default() }
+        WriteCost { pairs, pages, keys: 1, ..WriteCost::default() }
     }
 
     /// The cost of recording a change from `before` to `after` bytes; `None` is a deletion.
     pub fn change(before: usize, after: Option<usize>) -> WriteCost {
         let record = CHANGE_BYTES + before as u64 + after.map_or(TOMBSTONE_BYTES, |bytes| bytes as u64);
-        WriteCost { record, old_rows: before as u64, ..WriteCost::default() }
+        WriteCost { record, old_rows: before as u64, keys: after.is_none().into(), ..WriteCost::default() }
     }
 
     /// The peak memory of applying it. Pairs are copied from the batch to the memtable.
@@ -51,7 +84,7 @@ impl WriteCost {
         2 * self.pairs + self.record
     }
 
-    /// The disk space of its checkpoint. A large record fills only half of its pages.
+    /// The disk space of its checkpoint, without the pages that this copies. A large record fills only half of its pages.
     pub fn disk(self) -> u64 {
         self.pages + 2 * self.record
     }
@@ -66,6 +99,7 @@ impl Add for WriteCost {
             pages: self.pages + other.pages,
             record: self.record + other.record,
             old_rows: self.old_rows + other.old_rows,
+            keys: self.keys + other.keys,
         }
     }
 }
@@ -92,6 +126,11 @@ impl WriteLimits {
     /// The memory limit that `check` enforces.
     pub fn max_memory(self) -> u64 {
         self.memory.max(MIN_MEMORY)
+    }
+
+    /// Whether the copied pages of so many keys are measured, because `WriteCost::KEY_BYTES` for each would matter.
+    pub fn measures_gaps(self, keys: u64) -> bool {
+        keys * WriteCost::KEY_BYTES > self.disk / 16 || keys > FEW_KEYS && self.disk < ROOMY_DISK_BYTES
     }
 
     /// Refuses a cost beyond the limits.

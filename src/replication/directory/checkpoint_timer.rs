@@ -18,7 +18,7 @@ const QUICK_TICK: Duration = Duration::from_millis(50);
 const QUICK_TICK_PRESSURE: f64 = 0.25;
 /// The time after which any write is checkpointed, and garbage collected.
 const CHECKPOINT_TIME: Duration = Duration::from_secs(15);
-const FULL_DISK_CHECKPOINT_TIME: Duration = Duration::from_secs(1);
+const LOW_DISK_CHECKPOINT_TIME: Duration = Duration::from_secs(1);
 
 /// The pause after a checkpoint has found no space, and for readers to finish after the file was reopened.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -36,7 +36,9 @@ pub(crate) async fn run(core: Arc<GroupState>) {
         let (wanted, pressure) =
             (core.stores.pending_bytes() > 0 || core.stores.is_untidy(), core.stores.checkpoint_pressure());
         let is_tight = core.is_disk_tight();
-        let interval = if core.disk_space.is_full() { FULL_DISK_CHECKPOINT_TIME } else { CHECKPOINT_TIME };
+        // Only a checkpoint frees the pages of what was deleted.
+        let needs_space = core.disk_space.is_short() || core.disk_space.is_low() && core.stores.is_untidy();
+        let interval = if needs_space { LOW_DISK_CHECKPOINT_TIME } else { CHECKPOINT_TIME };
         let is_due = pressure >= 1.0 || is_tight || (wanted && checkpointed.elapsed() >= interval);
         if if failed { checkpointed.elapsed() >= RETRY_PAUSE } else { is_due } {
             let stores = core.stores.clone();

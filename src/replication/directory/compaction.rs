@@ -1,5 +1,8 @@
-//! Compacts the store of a node that starts on a full disk. Deletions only free pages within its file, and a running node shrinks
-//! that by a copy, for which there is no room then. So a running node only measures what a restart would gain.
+//! Gives the free pages of the stores back to a disk that is low on space. Deletions only free pages within a file, and no
+//! write can count on these.
+//!
+//! A running node punches holes in their place. For file systems that cannot do that, a node that starts on a full disk
+//! compacts its files.
 
 use std::fs::File;
 use std::io;
@@ -16,7 +19,7 @@ use super::disk_stats::allocated;
 use crate::group_state::GroupState;
 use crate::start::STORE;
 use ddb_disk::Disk;
-use ddb_store::{Store, View};
+use ddb_store::Store;
 
 /// redb needs about a sixteenth of the file's size in memory, up to this much.
 const MAX_MEMORY: u64 = 256 << 20;
@@ -24,29 +27,27 @@ const MAX_MEMORY: u64 = 256 << 20;
 /// The least disk space for its commits.
 const WORKING_BYTES: u64 = 2 << 20;
 
-/// The least pause between two measurements, and the pause as a multiple of the time that one takes.
-const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
-const MEASURE_PAUSE_FACTOR: u32 = 20;
+/// The least pause between two searches for free pages, and the pause as a multiple of the time that one takes.
+const RELEASE_INTERVAL: Duration = Duration::from_secs(1);
+const RELEASE_PAUSE_FACTOR: u32 = 10;
 
-/// While the disk is full, measures how much space a compaction would return. It runs until the node stops.
-pub(crate) async fn measure_reclaimable(core: Arc<GroupState>) {
-    // A simulated store is never compacted.
+/// Runs until the node stops.
+pub(crate) async fn release_free_pages(core: Arc<GroupState>) {
+    let mut has_warned = false;
+    // A simulated file has no holes.
     while core.directory.lock().is_some() && !core.stopping.load(Relaxed) {
         let began = Instant::now();
-        let bytes = if core.disk_space.is_full() { reclaimable_bytes(&core).await } else { None };
-        core.findings.reclaimable_bytes.store(bytes.unwrap_or(0), Relaxed);
-        sleep(MEASURE_INTERVAL.max(began.elapsed() * MEASURE_PAUSE_FACTOR)).await;
+        if core.disk_space.is_low() {
+            let stores = core.stores.clone();
+            if let Ok(Err(error)) = ddb_world::spawn_blocking(move || stores.release_free_pages()).await {
+                core.note(&error);
+                if !std::mem::replace(&mut has_warned, true) {
+                    tracing::warn!("cannot give free pages back to the disk: {error}; on a full disk, a restart does");
+                }
+            }
+        }
+        sleep(RELEASE_INTERVAL.max(began.elapsed() * RELEASE_PAUSE_FACTOR)).await;
     }
-}
-
-async fn reclaimable_bytes(core: &GroupState) -> Option<u64> {
-    let stores = core.stores.clone();
-    let in_use = ddb_world::spawn_blocking(move || {
-        let views = stores.views();
-        views.named.iter().map(|(_, view)| view).chain([&views.default]).map(View::page_bytes).sum::<Option<u64>>()
-    });
-    let in_use = in_use.await.ok()??;
-    Some(core.allocated_store_bytes().saturating_sub(in_use))
 }
 
 impl GroupState {

@@ -169,14 +169,13 @@ impl DiskSpace {
         self.is_checkpoint_failing.swap(is_failing, Ordering::Relaxed)
     }
 
-    /// The space that the next checkpoint may take, if the store's file has `reusable` bytes. Writes leave enough for
-    /// deletions, which get a part of whatever is left.
-    pub(crate) fn checkpoint_room(&self, reusable: u64) -> u64 {
+    /// The space that the log and the next checkpoint may take, if they can also have `held` bytes of the log. Writes leave
+    /// enough for deletions, which get a part of whatever is left. Free pages within a file do not count: they may be too
+    /// scattered, in use by a view, or in the file of another database.
+    pub(crate) fn checkpoint_room(&self, held: u64) -> u64 {
         let free = self.free.load(Ordering::Relaxed);
         let room = free.saturating_sub(self.eighths(LEFT_BY_WRITES)).max((free / 8 * 3).min(RESERVE_STEP));
-        // Free pages may be too scattered for a large record, which would then take the reserve.
-        let reusable = if self.is_full() { 0 } else { reusable };
-        if self.is_checkpoint_failing() { 0 } else { room.saturating_add(reusable) }
+        if self.is_checkpoint_failing() { 0 } else { room.saturating_add(held) }
     }
 
     /// Records the free space of a peer, or that it did not answer; `voters` are the sets of voters.
@@ -284,6 +283,11 @@ impl DiskSpace {
     /// The most log to hold for archivers, if the next checkpoint takes `unwritten` bytes. It is 0 before writes are refused.
     pub(crate) fn archive_room(&self, unwritten: u64) -> u64 {
         self.free.load(Ordering::Relaxed).saturating_sub(unwritten.saturating_add(2 * self.least)) / 3
+    }
+
+    /// Whether there is an alarm about its space.
+    pub(crate) fn is_low(&self) -> bool {
+        self.free.load(Ordering::Relaxed) < low_space(self.size)
     }
 
     /// Whether little is left before writes are refused.

@@ -1,7 +1,5 @@
 //! The alarms about disk space, each with its way out.
 
-use std::sync::atomic::Ordering::Relaxed;
-
 use super::alarms::{Cause, DISK_FULL};
 use crate::group_state::GroupState;
 use ddb_model::NodeStatus;
@@ -19,12 +17,18 @@ impl GroupState {
 
     /// The alarm that follows from a node's free space alone.
     pub(super) fn free_space_alarm(&self, id: u64, free: u64) -> Option<Cause> {
-        disk(id, free, self.disk_space.least_of(id), self.disk_space.low_of(id))
+        disk(
+            id,
+            free,
+            self.disk_space.least_of(id),
+            self.disk_space.low_of(id),
+            self.stores.list().databases.is_empty(),
+        )
     }
 
     /// The alarm about this node's disk, if it can say more than its free space does.
     pub(super) fn own_disk_alarm(&self) -> Option<Cause> {
-        self.checkpoint_alarm().or_else(|| self.snapshot_alarm()).or_else(|| self.compaction_alarm())
+        self.checkpoint_alarm().or_else(|| self.snapshot_alarm())
     }
 
     fn checkpoint_alarm(&self) -> Option<Cause> {
@@ -47,26 +51,15 @@ impl GroupState {
         };
         Some(Cause::new(DISK_FULL, id, message, hint))
     }
-
-    /// The alarm of a full disk that would take writes again after a compaction.
-    fn compaction_alarm(&self) -> Option<Cause> {
-        let gain = Some(self.findings.reclaimable_bytes.load(Relaxed)).filter(|gain| *gain > 0)?;
-        let free = self.disk_space.free()?;
-        if !(free + 1..=free + gain).contains(&self.disk_space.least()) {
-            return None;
-        }
-        let full = self.free_space_alarm(self.id, free)?;
-        Some(Cause {
-            message: format!("{}, and a restart would free about {} MiB", full.message, gain.div_ceil(1 << 20)),
-            hint: "restart the nodes one by one, each after: ddb wait --for nodes=all".into(),
-            ..full
-        })
-    }
 }
 
 /// The alarm that a disk with this much free space is full or getting full.
-fn disk(id: u64, free: u64, least: u64, low: u64) -> Option<Cause> {
-    let hint = "make room on it, or give it more; ddb table list --sizes says which tables are large";
+fn disk(id: u64, free: u64, least: u64, low: u64, has_only_default: bool) -> Option<Cause> {
+    let hint = if has_only_default {
+        "make room on it, or give it more; ddb table list --sizes says which tables are large"
+    } else {
+        "make room on it, or give it more; ddb database list says which databases are large"
+    };
     let (code, state, then) = match free {
         free if free < least => (DISK_FULL, "full", "writes need"),
         free if free < low => ("disk_low", "getting full", "writes end at"),
@@ -83,7 +76,7 @@ mod tests {
 
     #[test]
     fn a_disk_is_low_before_it_is_full() {
-        let code = |free: u64| disk(2, free << 20, 64 << 20, 4 << 30).map(|cause| cause.code);
+        let code = |free: u64| disk(2, free << 20, 64 << 20, 4 << 30, true).map(|cause| cause.code);
         assert_eq!([5_000, 4_095, 64, 63].map(code), [None, Some("disk_low"), Some("disk_low"), Some("disk_full")]);
     }
 }

@@ -1,6 +1,6 @@
 //! Checks this node's own health, and keeps what it finds for its status.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -28,8 +28,6 @@ pub(crate) struct Findings {
     pub(super) has_rival: AtomicBool,
     /// Whether the process is so near its memory limit that it takes no writes.
     pub(crate) lacks_memory: AtomicBool,
-    /// While the disk is full, the space that compacting the store would return.
-    pub(crate) reclaimable_bytes: AtomicU64,
     pub(crate) snapshot_space: SnapshotSpace,
     pub(crate) snapshot_failure: SnapshotFailure,
     /// Why the files for TLS cannot be loaded.

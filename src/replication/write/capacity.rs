@@ -1,6 +1,9 @@
 //! How much memory and disk space the members have for writes, and the budget that follows from it.
 //!
 //! Every member must apply a write, so the least memory counts. Only a majority must store it.
+//!
+//! An entry takes its own space in the log before apply can refuse it. So the leader counts the bytes that it appends, takes
+//! those since a node's report from that node's window, and appends no entry for which the rest is too small.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
@@ -9,7 +12,6 @@ use std::sync::{MutexGuard, PoisonError};
 use serde::{Deserialize, Serialize};
 
 use crate::Group;
-use crate::databases::DatabaseState;
 use crate::group_state::GroupState;
 use crate::members::node_of;
 use ddb_config::Config;
@@ -43,33 +45,39 @@ pub(crate) struct Capacity {
     disk_window: Option<u64>,
     /// The size of its keys and values, which a snapshot takes at least.
     pub(crate) data_bytes: Option<u64>,
-    /// The database whose file has the most free pages, and the room that these give it beyond that of all others.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    extra_room: Option<(DatabaseId, u64)>,
-}
-
-impl Capacity {
-    /// The capacity for the writes of one database.
-    fn for_database(self, database: DatabaseId) -> Capacity {
-        let extra = self.extra_room.filter(|(id, _)| *id == database).map_or(0, |(_, bytes)| bytes);
-        Capacity {
-            disk_room: self.disk_room.map(|room| room.saturating_add(extra - extra / UNWRITTEN_SHARE)),
-            disk_window: self.disk_window.map(|window| window.saturating_add(extra)),
-            ..self
-        }
-    }
+    /// On the leader: the bytes of its entries that had been applied when it got this report.
+    #[serde(skip)]
+    logged_before: u64,
 }
 
 /// The last known capacity of each node, and the budget for them.
 #[derive(Default)]
 pub(crate) struct Capacities {
     nodes: BTreeMap<u64, Capacity>,
+    /// Its window also covers the `logged` bytes.
     budget: Option<WriteBudget>,
-    /// Those of the databases for which a node has extra room.
-    larger_budgets: BTreeMap<DatabaseId, WriteBudget>,
+    /// The bytes of all entries that this node has appended as the leader, and of those that are not applied yet.
+    logged: u64,
+    in_flight: u64,
+}
+
+/// The bytes of an entry, from before it is appended until it is applied.
+pub(crate) struct LogSpace<'a> {
+    core: &'a GroupState,
+    bytes: u64,
+}
+
+impl Drop for LogSpace<'_> {
+    fn drop(&mut self) {
+        self.core.capacities().in_flight -= self.bytes;
+    }
 }
 
 impl Capacities {
+    fn applied_log_bytes(&self) -> u64 {
+        self.logged - self.in_flight
+    }
+
     /// The highest value that node `own` and a majority of each set of voters reach.
     fn of_majority(&self, own: u64, voters: &[BTreeSet<u64>], field: impl Fn(&Capacity) -> Option<u64>) -> u64 {
         let value = |node: &u64| self.nodes.get(node).and_then(&field).unwrap_or(u64::MAX);
@@ -94,7 +102,9 @@ impl GroupState {
     }
 
     pub(crate) fn record_capacity(&self, node: u64, capacity: Capacity) {
-        self.capacities().nodes.insert(node, capacity);
+        let mut all = self.capacities();
+        let logged_before = all.applied_log_bytes();
+        all.nodes.insert(node, Capacity { logged_before, ..capacity });
     }
 
     /// The budget of the next log entry, if the edition has one.
@@ -105,20 +115,30 @@ impl GroupState {
     /// The same for an entry of this database, whose store compares the window only with its own writes.
     pub(crate) fn budget_of(&self, database: DatabaseId) -> Option<WriteBudget> {
         let budget = self.budget()?;
-        let budget = self.capacities().larger_budgets.get(&database).copied().unwrap_or(budget);
-        let disk_window = budget.disk_window.saturating_sub(self.stores.disk_cost_of_others(database));
-        Some(WriteBudget { disk_window, ..budget })
+        let used = self.stores.disk_cost_of_others(database) + self.capacities().logged;
+        Some(WriteBudget { disk_window: budget.disk_window.saturating_sub(used), ..budget })
     }
 
-    /// Whether the disk window seems to have room for a write of this encoded size, or for any that the limit allows.
-    pub(super) fn has_window_for(&self, database: &DatabaseState, bytes: u64) -> bool {
-        let Some(budget) = self.budget_of(database.id) else { return true };
-        let (durable, pending) = database.store.disk_cost();
-        budget.disk_window.saturating_sub(durable + pending) >= (bytes * DISK_COST_PER_BYTE).min(budget.limits.disk)
+    /// Counts an entry that is about to be appended.
+    pub(crate) fn take_log_space(&self, bytes: usize) -> LogSpace<'_> {
+        let (mut all, bytes) = (self.capacities(), bytes as u64);
+        (all.logged, all.in_flight) = (all.logged + bytes, all.in_flight + bytes);
+        LogSpace { core: self, bytes }
+    }
+
+    /// Whether the window has room for an entry of this size, and for the usual cost of it and those in flight. An entry that
+    /// apply postpones takes the space of the checkpoint that it waits for.
+    pub(crate) fn has_room_for_entry(&self, bytes: usize) -> bool {
+        // If checkpoints fail, apply gives the right refusal.
+        let Some(budget) = self.budget().filter(|budget| budget.limits.disk > 0) else { return true };
+        let ((durable, pending), bytes) = (self.stores.disk_cost(), bytes as u64);
+        let all = self.capacities();
+        let used = durable + pending + all.logged + all.in_flight * DISK_COST_PER_BYTE;
+        budget.disk_window.saturating_sub(used) >= (bytes + bytes * DISK_COST_PER_BYTE).min(budget.limits.disk)
     }
 
     /// Whether unwritten changes take so much of this disk's room, or of the window, that a checkpoint is due. On a
-    /// full disk any change does, because its cost leaves out the pages that it rewrites.
+    /// full disk any change does, because before edition 8 its cost leaves out the pages that it rewrites.
     pub(crate) fn is_disk_tight(&self) -> bool {
         let room = self.capacity_of(self.id).disk_room.unwrap_or(u64::MAX).min(self.cluster_view().write_limits().disk);
         self.stores.disk_cost().1 > if self.disk_space.is_full() { 0 } else { room / UNWRITTEN_SHARE }
@@ -126,48 +146,40 @@ impl GroupState {
 
     /// Measures this node's disk, and computes the budget again.
     pub(crate) fn update_budget(&self) {
-        // In this order, a checkpoint that ends meanwhile does not widen the window.
-        let (durable_cost, reusable) = (self.stores.disk_cost().0, self.stores.reusable_bytes());
-        let most_reusable = self.stores.most_reusable_bytes();
+        // In this order, neither a checkpoint nor an entry that ends meanwhile widens the window.
+        let durable_cost = self.stores.disk_cost().0;
+        let logged_before = self.capacities().applied_log_bytes();
         self.disk_space.check();
         // The log that is held for archivers is given up when a checkpoint needs its space.
-        let room_with = |reusable| self.disk_space.checkpoint_room(reusable + self.log_hold.held_bytes.load(Relaxed));
-        let room = room_with(reusable);
-        let extra_room = most_reusable.map(|(database, bytes)| (database, room_with(bytes).saturating_sub(room)));
+        let room = self.disk_space.checkpoint_room(self.log_hold.held_bytes.load(Relaxed));
         let (members, voters, is_leader) =
             (self.network.book().nodes(), self.voting_nodes(), self.metrics().state.is_leader());
         let leader = self.health.borrow().leader.filter(|_| !is_leader).map_or(self.id, node_of);
         let mut all = self.capacities();
         let own = all.nodes.entry(self.id).or_default();
         own.data_bytes = Some(self.stores.data_bytes());
-        own.extra_room = extra_room.filter(|(_, bytes)| *bytes > 0);
+        own.logged_before = logged_before;
         (own.disk_room, own.disk_window) =
             (Some(room - room / UNWRITTEN_SHARE), Some(durable_cost.saturating_add(room)));
         // A member that is down counts too, as it will apply the write later. Release 0.4 survives half more than it reports.
         let memory = members.keys().chain([&self.id]).filter_map(|node| all.nodes.get(node));
         let memory =
             memory.filter_map(|node| node.write_bytes.or(node.transaction_bytes.map(|bytes| bytes / 2 * 3))).min();
-        let budget_for = |capacity: &dyn Fn(Capacity) -> Capacity| WriteBudget {
-            limits: WriteLimits {
-                memory: memory.unwrap_or(u64::MAX),
-                disk: all.of_majority(leader, &voters, |node| capacity(*node).disk_room),
-            },
-            entry_memory: ENTRY_MEMORY.min(Thresholds::current().record_bytes as u64),
-            disk_window: all.of_majority(leader, &voters, |node| capacity(*node).disk_window),
+        let limits = WriteLimits {
+            memory: memory.unwrap_or(u64::MAX),
+            disk: all.of_majority(leader, &voters, |node| node.disk_room),
         };
-        let budget = budget_for(&|node| node);
-        let with_extra_room = all.nodes.values().filter_map(|node| Some(node.extra_room?.0));
-        let larger_budgets: BTreeMap<DatabaseId, WriteBudget> =
-            with_extra_room.map(|database| (database, budget_for(&|node| node.for_database(database)))).collect();
-        all.budget = Some(budget);
-        all.larger_budgets.clone_from(&larger_budgets);
+        let window = |node: &Capacity| Some(node.disk_window?.saturating_add(node.logged_before));
+        all.budget = Some(WriteBudget {
+            limits,
+            entry_memory: ENTRY_MEMORY.min(Thresholds::current().record_bytes as u64),
+            disk_window: all.of_majority(leader, &voters, window),
+        });
         drop(all);
         // Without a window, changes that wait for a checkpoint have to be subtracted.
         let unwritten = if self.budget().is_some() { 0 } else { self.stores.pending_bytes() as u64 };
-        self.stores.set_write_limits(|database| {
-            let limits = larger_budgets.get(&database).unwrap_or(&budget).limits;
-            WriteLimits { disk: limits.disk.saturating_sub(unwritten).max(limits.disk / 4), ..limits }
-        });
+        let disk = limits.disk.saturating_sub(unwritten).max(limits.disk / 4);
+        self.stores.set_write_limits(WriteLimits { disk, ..limits });
     }
 }
 

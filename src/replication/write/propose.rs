@@ -127,8 +127,7 @@ impl Group {
             };
             match self.attempt(leader, bytes.clone(), gated, deadline).await {
                 Ok(Err(failure))
-                    if matches!(failure.reason(), Some(Reason::Postponed {}))
-                        && self.await_room(bytes.len(), began, deadline).await =>
+                    if matches!(failure.reason(), Some(Reason::Postponed {})) && back_off(began, deadline).await =>
                 {
                     (leader_until, refused_until) = (self.leader_until(deadline), None);
                     continue;
@@ -167,17 +166,6 @@ impl Group {
             }
             self.leadership_moved(deadline.min(Instant::now() + LEADER_CHECK_INTERVAL)).await;
         }
-    }
-
-    /// Pauses before a postponed write is proposed again; false if too little time would be left for it. Each attempt adds
-    /// its `bytes` to the log, so futile ones would take the space of the checkpoint that they wait for.
-    async fn await_room(&self, bytes: usize, began: Instant, deadline: Instant) -> bool {
-        while back_off(began, deadline).await {
-            if self.core.has_window_for(&self.database, bytes as u64) {
-                return true;
-            }
-        }
-        false
     }
 
     /// One attempt through `leader`. A `gated` write has yet to pass that node's gate.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::files::file_name;
 use super::named_store::{NamedStore, checksum_term, put_position};
+use super::purged::PurgedDatabase;
 use super::stores::Stores;
 use crate::engine::lock;
 use crate::handle::Outcomes;
@@ -19,7 +20,6 @@ use ddb_model::{
     Actor, DEFAULT_DATABASE_ID, DatabaseId, DatabaseStep, MAX_DATABASES, NamedDatabase, Proposal, Refusal, Write,
     WriteBudget,
 };
-use ddb_mutants::{Mutant, on};
 
 /// The database of a batch, and its place in the log.
 #[derive(Clone, Copy)]
@@ -68,6 +68,10 @@ impl Stores {
         let ((answers, mut checksums), ()) = self.0.default.apply_and_amend(entries.clone(), marks, memory, follow)?;
         // If this fails, the next creation or start removes them.
         drop(self.0.files.remove(&spare.values().map(|unused| &unused.file).collect::<Vec<_>>()));
+        if affects_others {
+            // If this fails, the next checkpoint tries again.
+            drop(self.remove_purged_files());
+        }
         if has_others {
             let terms = self.named().checksum_terms();
             checksums.iter_mut().flatten().for_each(|checksum| *checksum = checksum.wrapping_add(terms));
@@ -137,9 +141,6 @@ impl Stores {
             batch.put(keys::purged_revision(&database.name), encode(batch.file(), &named.store.view().revision())?);
             batch.delete(keys::database_position(named.id));
             default.meter.disk_total += named.disk_total();
-            if on(Mutant::FileRemovedEarly) {
-                self.0.files.remove(&[&named.file])?;
-            }
         }
         for database in &list.databases {
             let Some(named) = listed.get(&database.id) else {
@@ -164,7 +165,9 @@ impl Stores {
         }
         self.change_named(|named| {
             (named.list, named.listed) = (Arc::new(list), listed);
-            named.purged.extend(purged.into_iter().map(|purged| (purged, default.meter.disk_total)));
+            named
+                .purged
+                .extend(purged.into_iter().map(|own| PurgedDatabase::new(own, index, default.meter.disk_total)));
         });
         Ok(())
     }

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use super::named_store::NamedStore;
 use super::stores::Stores;
 use crate::StoreError;
-use crate::tables::{RaftMetadata, decode, keys};
+use crate::tables::RaftMetadata;
 use ddb_disk::fail_point;
-use ddb_model::DatabaseList;
 use ddb_mutants::{Mutant, on};
 
 #[doc(hidden)]
@@ -20,10 +19,12 @@ impl Stores {
         }
         let marks = self.0.default.checkpoint_after(&|| self.checkpoint_named())?;
         self.divide_page_cache();
-        self.remove_purged().map(|()| marks)
+        self.remove_purge_markers().map(|()| marks)
     }
 
     fn checkpoint_named(&self) -> Result<(), StoreError> {
+        // What cannot be removed now goes once its purge is durable.
+        drop(self.remove_purged_files());
         // A purge may have come after the entries that `default` has sealed.
         let stores = self.stores_with_files();
         let writers = stores.iter().filter(|named| named.is_dirty()).count();
@@ -38,19 +39,10 @@ impl Stores {
         self.named().with_files().cloned().collect()
     }
 
-    /// Removes the files of the databases whose purge is durable.
-    fn remove_purged(&self) -> Result<(), StoreError> {
-        if self.named().purged.is_empty() {
-            return Ok(());
-        }
-        let base = self.0.default.view().snapshot().base.clone();
-        let durable: DatabaseList =
-            base.look(&keys::databases(), |record| decode(base.file(), record))?.unwrap_or_default();
-        // The next checkpoint may have sealed the creation of a later one, and not yet its purge.
-        let is_gone =
-            |(named, _): &mut (Arc<NamedStore>, u64)| named.id <= durable.last_id && durable.get(named.id).is_none();
-        let gone: Vec<_> = self.change_named(|named| named.purged.extract_if(.., is_gone).collect());
-        self.0.files.remove(&gone.iter().map(|(named, _)| &named.file).collect::<Vec<_>>())
+    /// Gives the free pages of all files back to the disk.
+    pub fn release_free_pages(&self) -> Result<(), StoreError> {
+        self.0.default.release_free_pages()?;
+        self.stores_with_files().iter().try_for_each(|named| named.store.release_free_pages())
     }
 
     pub fn reopen_after_full_disk(&self) -> Result<bool, StoreError> {

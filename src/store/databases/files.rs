@@ -12,7 +12,7 @@ use crate::{Received, Store, StoreError};
 use ddb_disk::{Disk, RealDisk, fail_point, lacks_descriptor};
 use ddb_model::DatabaseId;
 
-const PREFIX: &str = "database-";
+pub(super) const PREFIX: &str = "database-";
 const SUFFIX: &str = ".redb";
 
 /// Where the stores of named databases are kept.
@@ -82,6 +82,15 @@ impl DatabaseFiles {
         let DatabaseFiles::Disk(disk) = self else { return self.open(name, cache_bytes) };
         let store = Store::in_named_file(name, disk.create(name).map_err(self.error(name))?)?;
         disk.sync_dir().map_err(self.error(name)).map(|()| store)
+    }
+
+    /// Creates a file without contents durably, unless it exists.
+    pub(super) fn create_empty(&self, name: &str) -> Result<(), StoreError> {
+        let Some(disk) = self.disk() else { return Ok(()) };
+        match disk.create(name) {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(self.error(name)(error)),
+            _ => disk.sync_dir().map_err(self.error(name)),
+        }
     }
 
     /// The store of a received copy, whose name is durable. In a directory it needs no further descriptor.

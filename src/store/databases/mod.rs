@@ -7,7 +7,7 @@
 //! - A batch is committed to the named stores first, and then to `default` (`apply_entries`).
 //! - A checkpoint seals `default`, makes the others durable, and only then flushes `default` (`checkpoint`).
 //! - A snapshot is put into new files, which come into use with its `default` (`files`, `snapshot`).
-//! - A file is removed once the durable `default` no longer lists it.
+//! - The file of a purged database leaves a marker, until the durable `default` no longer lists it (`purged`).
 //!
 //! So after a crash a named file may be ahead of `default`, but never behind. The caller then applies the log up to
 //! `Stores::last_index`, and each store skips what it has. For that it must apply no entry to a named store before the entry is
@@ -17,6 +17,7 @@ mod apply_entries;
 mod checkpoint;
 mod files;
 mod named_store;
+mod purged;
 mod shares;
 mod snapshot;
 mod stores;

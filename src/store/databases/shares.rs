@@ -56,16 +56,16 @@ impl Stores {
     }
 
     /// As `Store::disk_cost`. Neither sum may jump at a purge, as nodes compare them: `default` takes over the cost of the
-    /// purged database, whose own file counts until that is durable.
+    /// purged database, which counts by itself until that is durable.
     pub fn disk_cost(&self) -> (u64, u64) {
         let named = self.named();
         let (default_durable, default_pending) = self.0.default.disk_cost();
         let durable_cost = |named: &Arc<NamedStore>| {
             if named.is_dirty() { named.store.disk_cost().0 } else { named.disk_total() }
         };
-        let in_handover = named.purged.iter().filter(|(_, default_total)| default_durable < *default_total);
-        let files = named.listed.values().chain(in_handover.map(|(purged, _)| purged));
-        let durable = default_durable + files.map(durable_cost).sum::<u64>();
+        let in_handover = named.purged.iter().filter(|purged| default_durable < purged.default_total);
+        let others = named.listed.values().map(durable_cost).chain(in_handover.map(|purged| purged.marker.disk_total));
+        let durable = default_durable + others.sum::<u64>();
         let total = default_durable + default_pending + named.listed.values().map(|own| own.disk_total()).sum::<u64>();
         (durable, total.saturating_sub(durable))
     }

@@ -7,12 +7,10 @@ use std::time::Duration;
 
 use super::files::{DatabaseFiles, current_file, file_name};
 use super::named_store::{NamedStore, StoreEpoch, stored_position};
+use super::purged::{PurgeMarker, PurgedDatabase};
 use crate::engine::{CACHE_BYTES, lock};
 use crate::{Store, StoreError};
 use ddb_model::{DEFAULT_DATABASE_ID, DatabaseId, DatabaseList, Reason, WriteLimits};
-
-/// A database whose writes have cost less disk space than this has none worth reusing.
-const SMALL_DATABASE_BYTES: u64 = 4 << 20;
 
 /// In how many calls of `is_file_replaced` each file has its turn.
 const FILE_CHECK_ROUND: usize = 8;
@@ -26,6 +24,8 @@ pub(super) struct Shared {
     pub(super) files: DatabaseFiles,
     /// Held while a batch or a snapshot changes the stores, and before any of their own locks.
     pub(super) changing: Mutex<()>,
+    /// Held while the files of purged databases change.
+    pub(super) removing: Mutex<()>,
     /// Never held while a store is written.
     named: RwLock<NamedStores>,
     /// The memory of each store, once it is set.
@@ -41,8 +41,8 @@ pub(super) struct NamedStores {
     pub(super) list: Arc<DatabaseList>,
     /// A store for each database in the list.
     pub(super) listed: BTreeMap<DatabaseId, Arc<NamedStore>>,
-    /// Those of purged databases, until their purge is durable; each with the disk cost of `default` after that purge.
-    pub(super) purged: Vec<(Arc<NamedStore>, u64)>,
+    /// The purged databases, until their purge is durable.
+    pub(super) purged: Vec<PurgedDatabase>,
 }
 
 impl NamedStores {
@@ -53,7 +53,7 @@ impl NamedStores {
     }
 
     pub(super) fn with_files(&self) -> impl Iterator<Item = &Arc<NamedStore>> {
-        self.listed.values().chain(self.purged.iter().map(|(named, _)| named))
+        self.listed.values().chain(self.purged.iter().filter_map(|purged| purged.store.as_ref()))
     }
 
     /// What they add to the running checksum of `default`.
@@ -73,8 +73,8 @@ impl Stores {
     }
 
     fn with_files(default: Store, files: DatabaseFiles, cache_bytes: usize) -> Stores {
-        let (changing, named, memory_bytes, file_checks) = Default::default();
-        Stores(Arc::new(Shared { default, files, changing, named, memory_bytes, cache_bytes, file_checks }))
+        let (changing, removing, named, memory_bytes, file_checks) = Default::default();
+        Stores(Arc::new(Shared { default, files, changing, removing, named, memory_bytes, cache_bytes, file_checks }))
     }
 
     /// Opens the databases that `default` lists, which has applied the log up to `index`. It changes no contents.
@@ -104,9 +104,11 @@ impl Stores {
                     format!("this file of database \"{}\" is {state}; {advice}", database.name),
                 )
             };
-            let file =
-                current_file(&names, database.id, index).ok_or_else(|| unfit(&file_name(database.id, 0), "gone"))?;
-            let own = stores.adopt(database.id, files.open(&file, cache_bytes)?, file)?;
+            let own = match (PurgeMarker::find(&names, database.id), current_file(&names, database.id, index)) {
+                (Some(marker), _) => stores.adopt(database.id, marker.to_store()?, marker.name())?,
+                (None, Some(file)) => stores.adopt(database.id, files.open(&file, cache_bytes)?, file)?,
+                (None, None) => return Err(unfit(&file_name(database.id, 0), "gone")),
+            };
             if own.position() < stored_position(&view, database.id)? {
                 return Err(unfit(&own.file, "older than the node's other files"));
             }
@@ -223,9 +225,8 @@ impl Stores {
         self.divide_page_cache();
     }
 
-    pub fn set_write_limits(&self, limits: impl Fn(DatabaseId) -> WriteLimits) {
-        self.0.default.set_write_limits(limits(DEFAULT_DATABASE_ID));
-        self.named().listed.values().for_each(|named| named.store.set_write_limits(limits(named.id)));
+    pub fn set_write_limits(&self, limits: WriteLimits) {
+        self.fold(false, (), |(), store| store.set_write_limits(limits));
     }
 
     pub fn pending_bytes(&self) -> usize {
@@ -283,22 +284,5 @@ impl Stores {
     /// As `View::data_bytes`.
     pub fn data_bytes(&self) -> u64 {
         self.fold(false, 0, |sum, store| sum + store.view().data_bytes())
-    }
-
-    /// The free pages of a file serve only its own database, so this is the least of any.
-    pub fn reusable_bytes(&self) -> u64 {
-        self.fold(false, u64::MAX, |least, store| if least == 0 { 0 } else { least.min(store.reusable_bytes()) })
-    }
-
-    /// The database with the most free space within its file, and that space; `None` if there is only `default`.
-    pub fn most_reusable_bytes(&self) -> Option<(DatabaseId, u64)> {
-        let named = self.named();
-        if named.listed.is_empty() {
-            return None;
-        }
-        // Each file that is measured costs a system call.
-        let large = named.listed.values().filter(|named| named.disk_total() >= SMALL_DATABASE_BYTES);
-        let stores = large.map(|named| (named.id, &named.store)).chain([(DEFAULT_DATABASE_ID, &self.0.default)]);
-        stores.map(|(id, store)| (id, store.reusable_bytes())).max_by_key(|(_, bytes)| *bytes)
     }
 }

@@ -236,6 +236,31 @@ fn a_checkpoint_is_wanted_until_idle_databases_have_freed_their_caches() {
 }
 
 #[test]
+fn a_purge_removes_the_file_although_checkpoints_fail() {
+    let (disk, stores) = at_entry(16);
+    disk.fail_after(0, ErrorKind::StorageFull);
+    assert!(matches!(stores.checkpoint(), Err(StoreError::NoSpace { .. })));
+    disk.heal();
+    apply(&stores, 17, 0, log().remove(16).1).unwrap();
+    let expected = state(&at_entry(22).1);
+    let mut disk = disk.after_power_loss(0);
+    // The second start follows one that has applied the purge again.
+    for _ in 0..2 {
+        assert_eq!(disk.list().unwrap(), ["database-1-0.redb", "database-2-purged-17-3-0", DEFAULT_FILE]);
+        let stores = open(&disk).unwrap();
+        assert_eq!(stores.last_index(), 17);
+        for (index, (database, write)) in (1..=17).zip(log()).skip(12) {
+            apply(&stores, index, database, write).unwrap();
+        }
+        disk = disk.after_power_loss(0);
+    }
+    let stores = open(&disk).unwrap();
+    catch_up(&stores, 22).unwrap();
+    assert_eq!(state(&stores), expected);
+    assert_eq!(disk.list().unwrap(), ["database-1-0.redb", "database-3-0.redb", DEFAULT_FILE]);
+}
+
+#[test]
 fn a_snapshot_replaces_the_files_in_a_real_directory() {
     let directory = tempfile::tempdir().unwrap();
     let open = || {

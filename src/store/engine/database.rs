@@ -10,13 +10,15 @@
 //! Reopening is also the only way to empty redb's cache. The new database knows nothing of the old one's readers, so that is
 //! done only while all of them read the last commit, and they then keep a reader of the new database alive.
 
+mod free_pages;
+
 use std::fs::Metadata;
 use std::ops::RangeInclusive;
 use std::os::unix::fs::MetadataExt as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use redb::{
     ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata as _, StorageBackend, TableDefinition,
@@ -108,6 +110,8 @@ pub(super) struct Opened {
     pub(super) cache_bytes: usize,
     /// Whether redb's last commit is only a part of a `Transaction`.
     is_partial: AtomicBool,
+    /// All open read transactions.
+    readers: Mutex<Vec<Weak<ReadTransaction>>>,
 }
 
 impl Opened {
@@ -229,7 +233,10 @@ impl Database {
         check_format(&base.file, base.get(&keys::format())?.as_deref())?;
         base.tip = CommitState::load(&base.file, |key| base.get(key))?;
         check_edition(&base.file, base.tip.edition)?;
-        Ok(Arc::new(base))
+        let (base, mut readers) = (Arc::new(base), super::lock(&self.opened.readers));
+        readers.retain(|reader| reader.strong_count() > 0);
+        readers.push(Arc::downgrade(&base));
+        Ok(base)
     }
 
     /// Runs `work` in one transaction, which is durable on return or has no effect.
@@ -285,7 +292,13 @@ fn open_database(file: &str, lease: WriteToken, cache_bytes: usize) -> Result<Ar
             .create_with_backend(lease.clone())
             .map_err(|error| StoreError::redb(file, error))
     })?;
-    Ok(Arc::new(Opened { db: Some(db), lease, cache_bytes, is_partial: AtomicBool::new(false) }))
+    Ok(Arc::new(Opened {
+        db: Some(db),
+        lease,
+        cache_bytes,
+        is_partial: AtomicBool::new(false),
+        readers: Mutex::default(),
+    }))
 }
 
 /// The pairs at one commit; later commits do not change it.

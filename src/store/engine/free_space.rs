@@ -15,16 +15,11 @@ impl View {
     pub fn data_bytes(&self) -> u64 {
         self.snapshot().base.used()
     }
-
-    /// The size of the pages that hold them; `None` if these cannot be read. It blocks.
-    pub fn page_bytes(&self) -> Option<u64> {
-        self.snapshot().base.current_tree()?.page_bytes().ok()
-    }
 }
 
 impl Engine {
     /// A low estimate of the free space within the file. Its pages may be only two fifths full.
-    pub(crate) fn reusable_bytes(&self) -> u64 {
+    fn reusable_bytes(&self) -> u64 {
         let used = self.snapshot().base.used();
         let file = self.path().filter(|_| used > 0).and_then(|path| path.metadata().ok());
         file.map_or(0, |file| (file.blocks() * 512).saturating_sub(used / 2 * 5))

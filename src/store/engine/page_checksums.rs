@@ -13,6 +13,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use redb::StorageBackend;
@@ -41,6 +42,14 @@ struct Sums {
 /// The position in the file of redb's offset.
 fn place(offset: u64) -> u64 {
     offset + (offset / GROUP + 1) * PAGE
+}
+
+/// The parts of the file that have these bytes of redb.
+pub(super) fn places(bytes: Range<u64>) -> impl Iterator<Item = Range<u64>> {
+    (bytes.start / GROUP..bytes.end.div_ceil(GROUP)).map(move |group| {
+        let (start, end) = (bytes.start.max(group * GROUP), bytes.end.min((group + 1) * GROUP));
+        place(start)..place(start) + (end - start)
+    })
 }
 
 /// Splits `length` bytes at redb's `offset` at page boundaries, into offsets and lengths.

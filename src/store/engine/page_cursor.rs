@@ -4,6 +4,7 @@
 //! redb's `docs/design.md` describes the format. The pages of a commit do not change as long as a read transaction uses
 //! them, so the root that the commit wrote leads only to valid pages. Their checksums are verified when they are read.
 
+mod pages_in_use;
 mod reverse;
 
 use std::io;
@@ -15,6 +16,9 @@ use redb::StorageBackend;
 
 use super::page_cache::PageCache;
 use super::write_token::WriteToken;
+
+#[cfg(test)]
+pub(crate) use pages_in_use::PageSet;
 
 const PAGE: u64 = 4096;
 /// The version of redb's format that is known here.
@@ -41,10 +45,8 @@ pub(crate) struct PageTree {
 impl PageTree {
     /// Finds the table `name`, which has `length` pairs, at the last commit; `None` if the file has another layout.
     pub(crate) fn find(file: &WriteToken, name: &str, length: u64) -> io::Result<Option<PageTree>> {
-        let mut head = [0; 320];
-        file.read(0, &mut head)?;
-        // The first bit of this byte tells which of two commits is the last one.
-        let commit = &head[64 + 128 * usize::from(head[9] & 1)..][..128];
+        let head = read_head(file)?;
+        let commit = last_commit(&head);
         let numbers = (number(&head, 12), number(&head, 16), number(&head, 20), wide(commit, 8));
         let (Some(page), Some(header), Some(data), Some(root)) = numbers else { return Ok(None) };
         if page as u64 != PAGE || commit[..2] != [VERSION, 1] {
@@ -101,26 +103,6 @@ impl PageTree {
         }
         let range = value_begin(&page, at).zip(value_end(&page, at)).map(|(begin, end)| begin..end);
         range.filter(|range| page.get(range.clone()).is_some()).map(|range| Some(page.slice(range))).ok_or_else(invalid)
-    }
-
-    /// The size of all its pages. It reads only one leaf of each branch, as a page's number tells its size.
-    pub(crate) fn page_bytes(&self) -> io::Result<u64> {
-        let size = |page| self.extent(page).end - self.extent(page).start;
-        let mut total = size(self.root);
-        let mut pending = vec![vec![self.root]];
-        while let Some(siblings) = pending.pop() {
-            for number in siblings {
-                let page = self.read(self.extent(number), BytesMut::new())?;
-                // The siblings of a leaf are leaves.
-                if page.first() != Some(&BRANCH) {
-                    break;
-                }
-                let children: Vec<u64> = (0..).map_while(|place| child(&page, place)).collect();
-                total += children.iter().copied().map(size).sum::<u64>();
-                pending.push(children);
-            }
-        }
-        Ok(total)
     }
 
     /// A page, through the cache.
@@ -335,6 +317,17 @@ impl PageCursor {
         (self.next, self.end, self.key, self.value) = (next, end, key..key, value..value);
         Ok(())
     }
+}
+
+/// The file's header, with its two commits.
+fn read_head(file: &WriteToken) -> io::Result<[u8; 320]> {
+    let mut head = [0; 320];
+    file.read(0, &mut head).map(|()| head)
+}
+
+fn last_commit(head: &[u8; 320]) -> &[u8] {
+    // The first bit of this byte tells which it is.
+    &head[64 + 128 * usize::from(head[9] & 1)..][..128]
 }
 
 fn invalid() -> io::Error {

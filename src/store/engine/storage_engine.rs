@@ -63,6 +63,8 @@ struct Writable {
     dense: bool,
     /// When the last attempt to make the file smaller began.
     tried: Option<Instant>,
+    /// Whether pages may have become free since the last were given back to the disk.
+    has_free_pages: bool,
 }
 
 /// The key-value engine: memtables over a file.
@@ -104,7 +106,8 @@ impl Engine {
         let dense = base.used() == 0;
         let present = Snapshot::of(base, 0)?;
         let (health, began) = (Health::Good, Instant::now());
-        let disk = Mutex::new(Writable { disk, health, has_garbage: true, began, dense, tried: None });
+        let disk =
+            Mutex::new(Writable { disk, health, has_garbage: true, began, dense, tried: None, has_free_pages: true });
         let (waiting, untidy) = (Arc::default(), AtomicBool::new(false));
         let (writing, present) = (Mutex::new(()), RwLock::new(Arc::new(present)));
         let (is_closed, memory_bytes, is_batch_large) = Default::default();
@@ -330,7 +333,7 @@ impl Engine {
         });
         match written.and_then(|has_garbage| Ok((has_garbage, own.disk.base()?))) {
             Ok((has_garbage, base)) => {
-                (own.has_garbage, own.dense) = (has_garbage, false);
+                (own.has_garbage, own.dense, own.has_free_pages) = (has_garbage, false, true);
                 let mut written = self.snapshot().written.to_vec();
                 if let Some(sealed) = &sealed {
                     match written.first().filter(|newest| newest.bytes() + bytes <= MERGED_BYTES.min(keep)) {

@@ -79,6 +79,7 @@ impl Transaction {
         let next = guarded(&self.file, || {
             inner.set_durability(Durability::None).map_err(|error| StoreError::redb(&self.file, error))?;
             let db = self.opened.begin_partial(&self.file)?;
+            self.opened.lease.recent_writes().clear();
             inner.commit().map_err(|error| StoreError::redb(&self.file, error))?;
             db.begin_write().map_err(|error| StoreError::redb(&self.file, error))
         })?;
@@ -99,6 +100,7 @@ impl Transaction {
             inner.set_durability(Durability::Immediate).map_err(|error| StoreError::redb(&self.file, error))?;
             // After a crash the file opens at once, whatever its size.
             inner.set_quick_repair(true);
+            *self.opened.lease.recent_writes() = Vec::new();
             inner.commit().map_err(|error| StoreError::redb(&self.file, error))
         })?;
         self.opened.end_partial();

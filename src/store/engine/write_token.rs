@@ -8,6 +8,7 @@
 //! whose failure earlier data may be lost. So one failed write makes all later writes and syncs of the token fail.
 
 use std::io;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -29,6 +30,8 @@ struct Rights {
     /// The kind and the message of the first write that has failed.
     failure: OnceLock<(io::ErrorKind, String)>,
     written_bytes: AtomicU64,
+    /// The bytes that it has written since the last commit began.
+    recent_writes: Mutex<Vec<Range<u64>>>,
     /// How often the file was reopened before this token, and the same for the last token that has begun to write.
     generation: u64,
     writing_generation: Arc<AtomicU64>,
@@ -62,6 +65,7 @@ impl WriteToken {
             ended: false.into(),
             failure: OnceLock::new(),
             written_bytes: AtomicU64::new(0),
+            recent_writes: Mutex::default(),
             generation,
             writing_generation,
         };
@@ -114,6 +118,11 @@ impl WriteToken {
         self.rights.written_bytes.load(Ordering::Relaxed)
     }
 
+    /// Further writes wait for the guard.
+    pub(super) fn recent_writes(&self) -> MutexGuard<'_, Vec<Range<u64>>> {
+        self.rights.recent_writes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn is_held(&self) -> bool {
         self.rights.held.load(Ordering::Acquire)
     }
@@ -158,6 +167,7 @@ impl StorageBackend for WriteToken {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.check_writable()?;
+        self.recent_writes().push(offset..offset + data.len() as u64);
         if self.is_held() {
             self.waiting().push((offset, data.to_vec()));
             return Ok(());

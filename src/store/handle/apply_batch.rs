@@ -90,7 +90,7 @@ impl Store {
                 if std::mem::take(&mut catalog.log.has_recorded_undo) {
                     self.inner.last_undo_ms.store(proposal.at_ms, Ordering::Relaxed);
                 }
-                catalog.meter.end_write();
+                catalog.meter.end_write(catalog.edition);
                 checksums.push(catalog.checksum);
             }
         }

@@ -271,13 +271,13 @@ impl WriteExecutor<'_, '_> {
             Write::DropIndex { table, index } => self.all_or_nothing(|step| step.drop_index(table, index)),
             Write::BuildIndex { table, index, rows } => {
                 self.log_build_step(table, index);
-                self.build_index(table, index, *rows)
+                self.build_within_budget(|step| step.build_index(table, index, *rows))
             }
             #[cfg(feature = "next-edition")]
             Write::Truncate { table } => self.truncate(table),
             Write::FitRows { table, rows } => {
                 self.log_build_step(table, "");
-                self.fit_rows(table, *rows)
+                self.build_within_budget(|step| step.fit_rows(table, *rows))
             }
             Write::Script(script) => self.script(script, None),
             Write::TakeNext { script, filters } => self.script(script, Some(filters)),

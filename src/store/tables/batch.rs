@@ -69,6 +69,11 @@ impl Spill {
     }
 }
 
+/// Whether a key is that of a row, an index entry or a tombstone.
+fn is_of_row(key: &[u8]) -> bool {
+    matches!(key[0], keys::ROW | keys::INDEX | keys::TOMBSTONE)
+}
+
 impl<'a> Batch<'a> {
     /// An empty batch with capacity for this many changes.
     pub(crate) fn new(snapshot: &'a Snapshot, known: &'a mut ExistingKeyCache, changes: usize) -> Batch<'a> {
@@ -94,9 +99,8 @@ impl<'a> Batch<'a> {
 
     pub(super) fn spill(&mut self) {
         let (Some(spill), Some((draft, seq))) = (&mut self.spill, &self.snapshot.draft) else { return };
-        let is_moved = |key: &[u8]| matches!(key[0], keys::ROW | keys::INDEX | keys::TOMBSTONE);
-        draft.insert(*seq, self.staged.iter().filter(|change| is_moved(change.key)));
-        self.staged.retain(|key| !is_moved(key));
+        draft.insert(*seq, self.staged.iter().filter(|change| is_of_row(change.key)));
+        self.staged.retain(|key| !is_of_row(key));
         self.sorted.take();
         spill.left_bytes = self.staged.iter().map(|change| change.value.map_or(0, <[u8]>::len)).sum();
         (spill.bytes, spill.is_cancelled) = (0, spill.is_cancelled || !(spill.may_continue)(draft.bytes()));
@@ -157,7 +161,7 @@ impl<'a> Batch<'a> {
     pub(crate) fn range(&self, from: &[u8], to: &[u8], most: usize, bytes: usize) -> Result<ChangeList, StoreError> {
         self.depend_on(from);
         let mut sorted = self.sorted.borrow_mut();
-        let mut staged = sorted.range(&self.staged, from, to).peekable();
+        let mut staged = sorted.range(&self.staged, self.staged.len(), from, to).peekable();
         let mut below = self.snapshot.range(from.to_vec(), to.to_vec())?;
         // Whether `below` is at a pair; `None` until it has moved past the last one that was used.
         let mut is_at_pair = None;
@@ -257,6 +261,30 @@ impl<'a> Batch<'a> {
     /// The keys from `from` (inclusive) to `to` (exclusive) that the batch changes.
     pub(crate) fn changed<'b>(&'b self, from: &'b [u8], to: &'b [u8]) -> impl Iterator<Item = &'b [u8]> {
         self.staged.iter().map(|change| change.key).filter(move |key| *key >= from && *key < to)
+    }
+
+    /// The rows, index entries and tombstones that have changed since the savepoint, in key order.
+    pub(super) fn changes_since_savepoint(&self) -> impl Iterator<Item = Hashed<'_>> {
+        let key = |position: &u32| self.staged.get(*position).key;
+        let mut positions: Vec<u32> =
+            self.staged.since_savepoint().filter(|position| is_of_row(key(position))).collect();
+        // A stable sort is quick for keys that mostly ascend.
+        positions.sort_by_key(key);
+        positions.dedup();
+        positions.into_iter().map(|position| self.staged.get(position))
+    }
+
+    /// Shows `look` the keys from `from` (inclusive) to `to` (exclusive) that had changed before the savepoint, in key order.
+    pub(super) fn with_changes_before_savepoint<T>(
+        &self,
+        from: &[u8],
+        to: &[u8],
+        look: impl FnOnce(&mut dyn Iterator<Item = Hashed<'_>>) -> T,
+    ) -> T {
+        match self.staged.len_at_savepoint().unwrap_or(self.staged.len()) {
+            0 => look(&mut std::iter::empty()),
+            length => look(&mut self.sorted.borrow_mut().range(&self.staged, length, from, to)),
+        }
     }
 
     /// Keeps the changes since the savepoint.

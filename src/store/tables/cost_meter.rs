@@ -8,7 +8,7 @@ use std::io;
 use super::apply::{ApplyError, WriteExecutor};
 use crate::StoreError;
 use crate::engine::ChangeList;
-use ddb_model::{Reason, Refusal, RowKey, Table, Value, WriteBudget, WriteCost, WriteLimits};
+use ddb_model::{EIGHTH_EDITION, Reason, Refusal, RowKey, Table, Value, WriteBudget, WriteCost, WriteLimits};
 
 /// Changes of schemas up to this size need no budget, so that a table can be dropped from a full disk.
 const FREE_BYTES: u64 = 1 << 20;
@@ -20,6 +20,8 @@ pub(crate) struct CostMeter {
     budget: Option<WriteBudget>,
     /// The cost of the current write. A draft is one write.
     pub(crate) write: WriteCost,
+    /// How many of its keys have been charged for the pages that they make a checkpoint copy.
+    charged_keys: u64,
     /// The memory of the earlier writes in the entry, and in the batch.
     entry_memory: u64,
     batch_memory: u64,
@@ -46,8 +48,17 @@ impl CostMeter {
         (self.budget, self.entry_memory) = (budget, 0);
     }
 
-    pub(crate) fn end_write(&mut self) {
-        let cost = std::mem::take(&mut self.write);
+    pub(super) fn limits(&self) -> Option<WriteLimits> {
+        self.budget.map(|budget| budget.limits)
+    }
+
+    pub(crate) fn end_write(&mut self, edition: u32) {
+        let mut cost = std::mem::take(&mut self.write);
+        // These are few: those of a single row, which cannot be rolled back, and that of a stored answer.
+        let uncharged_keys = cost.keys - std::mem::take(&mut self.charged_keys);
+        if edition >= EIGHTH_EDITION {
+            cost.pages += uncharged_keys * WriteCost::KEY_BYTES;
+        }
         self.entry_memory += cost.memory();
         self.batch_memory += cost.memory();
         self.disk_total += self.budget.map_or(0, |_| cost.disk());
@@ -80,12 +91,22 @@ impl CostMeter {
         Ok(())
     }
 
+    /// As `charge`, for the pages that a checkpoint copies for so many of the write's keys.
+    pub(super) fn charge_copies(&mut self, keys: u64, bytes: u64) -> Result<(), ApplyError> {
+        self.charge(WriteCost { pages: bytes, ..WriteCost::default() })?;
+        self.charged_keys += keys;
+        Ok(())
+    }
+
     /// Adds the cost of a prepared commit, if the budget allows it and no later write of the batch will be applied.
-    pub(super) fn admit_prepared(&mut self, cost: WriteCost) -> bool {
+    pub(super) fn admit_prepared(&mut self, cost: WriteCost, copied_bytes: u64) -> bool {
         let ends_batch = self.is_last_write || self.budget.is_some_and(|budget| cost.memory() > budget.entry_memory);
         // Its memory is in use already.
         let limit = self.max_batch_memory.take();
-        let is_admitted = ends_batch && self.charge(cost).is_ok();
+        let is_admitted = ends_batch && self.charge(WriteCost { pages: cost.pages + copied_bytes, ..cost }).is_ok();
+        if is_admitted && copied_bytes > 0 {
+            self.charged_keys += cost.keys;
+        }
         self.max_batch_memory = limit.filter(|_| !is_admitted);
         is_admitted
     }

@@ -8,6 +8,7 @@ mod catalog;
 mod catalog_summary;
 mod cells;
 mod change_log;
+mod copied_pages;
 mod cost_meter;
 pub(crate) mod databases;
 mod existing_keys;

@@ -96,6 +96,14 @@ impl StagedChanges {
         self.savepoint.as_ref().map(|savepoint| savepoint.entries)
     }
 
+    /// The positions of the keys that have changed since the savepoint; some may come twice.
+    pub(super) fn since_savepoint(&self) -> impl Iterator<Item = u32> {
+        self.savepoint.iter().flat_map(|savepoint| {
+            let replaced = savepoint.replaced.iter().map(|(position, _)| *position);
+            replaced.chain(savepoint.entries as u32..self.len() as u32)
+        })
+    }
+
     pub(super) fn release(&mut self) {
         self.savepoint = None;
     }

@@ -20,10 +20,11 @@ struct Positions {
 pub(super) struct StagedOrder(BTreeMap<Vec<u8>, Positions>);
 
 impl StagedOrder {
-    /// The changes from `from` (inclusive) to `to` (exclusive), in key order.
+    /// Those of the first `length` changes that are from `from` (inclusive) to `to` (exclusive), in key order.
     pub(super) fn range<'s>(
         &'s mut self,
         staged: &'s StagedChanges,
+        length: usize,
         from: &'s [u8],
         to: &'s [u8],
     ) -> impl Iterator<Item = Hashed<'s>> {
@@ -31,13 +32,13 @@ impl StagedOrder {
         let is_in_space = to.starts_with(space.prefix()) || to == keys::end(space.prefix());
         let prefix = if is_in_space { space.prefix() } else { &[] };
         let positions = self.0.entry(prefix.to_vec()).or_default();
-        let new = (positions.seen as u32..staged.len() as u32).map(|position| (staged.get(position).key, position));
+        let new = (positions.seen as u32..length as u32).map(|position| (staged.get(position).key, position));
         positions
             .by_key
             .extend(new.filter(|(key, _)| key.starts_with(prefix)).map(|(key, position)| (key.into(), position)));
-        positions.seen = staged.len();
+        positions.seen = positions.seen.max(length);
         let inside = positions.by_key.range::<[u8], _>((Included(from), Excluded(to.max(from))));
-        inside.map(|(_, position)| staged.get(*position))
+        inside.filter(move |(_, position)| (**position as usize) < length).map(|(_, position)| staged.get(*position))
     }
 
     /// Forgets the changes from this position on.

@@ -132,7 +132,7 @@ async fn three_databases_fill_a_disk_together_and_a_purge_frees_it() {
 
 #[tokio::test]
 #[ignore = "make memory-limit"]
-async fn database_reuses_its_free_pages_on_a_nearly_full_disk() {
+async fn database_gives_its_free_pages_back_to_a_nearly_full_disk() {
     let mut cluster = Cluster::prepare(1, json!({}));
     let Some(()) = mount_disk(&mut cluster, 1, 256) else { return };
     cluster.spawn(1);
@@ -144,7 +144,7 @@ async fn database_reuses_its_free_pages_on_a_nearly_full_disk() {
     cluster.type_in("--database shop history --max-mb 1", 0);
     cluster.type_in("--database shop delete t --where id.gt=1000 --yes", 0);
     cluster.terminate(1);
-    // The reserve is 32 MiB, and a node with less than 36 would shrink its files.
+    // The reserve is 32 MiB, and a node with less than 36 would compact its files when it starts.
     leave_free(&cluster, 1, 38);
     cluster.spawn(1);
     cluster.leader().await;

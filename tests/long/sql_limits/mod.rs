@@ -4,6 +4,7 @@
 mod archive_replay;
 mod container;
 mod databases;
+mod filled_disks;
 mod hostile;
 mod read_routes;
 mod resources;

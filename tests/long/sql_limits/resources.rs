@@ -56,12 +56,27 @@ impl Drop for Cgroup {
 
 /// Gives a node a disk of its own. A `tmpfs` would count as its memory.
 pub(crate) fn mount_disk(cluster: &mut Cluster, id: u64, mib: u64) -> Option<()> {
-    let script = format!(
-        "truncate -s {mib}M {id}.img && mkfs.ext4 -q -F -m 0 -b 4096 {id}.img && mkdir -p \"$0\" && mount -o loop {id}.img \"$0\""
-    );
+    mount(
+        cluster,
+        id,
+        &format!("truncate -s {mib}M {id}.img && mkfs.ext4 -q -F -m 0 -b 4096 {id}.img && mount -o loop {id}.img"),
+    )
+}
+
+pub(crate) fn mount_btrfs(cluster: &mut Cluster, id: u64, mib: u64) -> Option<()> {
+    mount(cluster, id, &format!("truncate -s {mib}M {id}.img && mkfs.btrfs -q {id}.img && mount -o loop {id}.img"))
+}
+
+pub(crate) fn mount_tmpfs(cluster: &mut Cluster, id: u64, mib: u64) -> Option<()> {
+    mount(cluster, id, &format!("mount -t tmpfs -o size={mib}M tmpfs"))
+}
+
+/// Runs commands, the last of which takes the node's directory.
+fn mount(cluster: &mut Cluster, id: u64, commands: &str) -> Option<()> {
+    let script = format!("mkdir -p \"$0\" && {commands} \"$0\"");
     let output = Command::new("sh").args(["-c", &script]).arg(cluster.data(id)).current_dir(cluster.path()).output();
     if !output.is_ok_and(|output| output.status.success()) {
-        remark("\nnot tried: small disks need root and loop mounts");
+        remark("\nnot tried: small disks need root, loop mounts and the tools of their file system");
         return None;
     }
     cluster.mounts.push(cluster.data(id));

@@ -69,7 +69,7 @@ async fn fill_until(cluster: &Cluster, what: &str, is_full: impl Fn() -> bool) {
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn operator_logs_in_deletes_and_restarts_to_end_full_disks() {
+async fn operator_logs_in_and_deletes_to_end_full_disks() {
     let Some(mut cluster) = start(3, &[1, 2, 3]).await else { return };
     sql(
         &cluster,
@@ -110,9 +110,8 @@ async fn operator_logs_in_deletes_and_restarts_to_end_full_disks() {
     assert_eq!(ddb(&cluster, "search total deleted=101 --count"), "1\n");
     ddb(&cluster, "delete d --where id.lt=6000 --yes");
 
-    let names_gain = || ddb(&cluster, "status -o table").matches("a restart would free about").count() == 3;
-    fill_until(&cluster, "the status names the way out", names_gain).await;
-    restart_one_by_one(&mut cluster);
+    let has_room = async || ddb(&cluster, "status -o table").contains("1 more may fail").then_some(());
+    eventually("the deleted rows have made room", has_room).await;
     ddb(&cluster, "insert d 1 n=1");
     assert_eq!(ddb(&cluster, "search d --count"), "6001\n");
     ddb(&cluster, "verify");

@@ -1,4 +1,4 @@
-//! Decides whether to replace a sparse file by a smaller copy, and switches the engine to that.
+//! Makes the file take less space: by holes in place of its free pages, or by a smaller copy that replaces it.
 
 use std::time::{Duration, Instant};
 
@@ -14,6 +14,16 @@ const AGAIN: Duration = Duration::from_secs(600);
 const LEAVES: usize = 128 << 20;
 
 impl Engine {
+    /// Gives the free pages of the file back to the disk, unless a checkpoint has failed and may need them.
+    pub(crate) fn release_free_pages(&self) -> Result<(), StoreError> {
+        let mut own = super::lock(&self.disk);
+        let has_failed = own.health != Health::Good || self.is_closed() || self.snapshot().sealed.is_some();
+        if let Some(path) = self.path.as_ref().filter(|_| own.has_free_pages && !has_failed) {
+            own.has_free_pages = own.disk.release_free_pages(path)?;
+        }
+        Ok(())
+    }
+
     pub(super) fn is_too_large(&self, own: &Writable) -> bool {
         let base = self.snapshot().base.clone();
         self.path.is_some() && !own.dense && is_sparse(base.bytes(), base.used())

@@ -4,6 +4,7 @@ mod checkpoint;
 mod crash;
 mod damage;
 mod files;
+mod free_pages;
 mod map;
 mod pages;
 mod runs;

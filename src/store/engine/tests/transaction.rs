@@ -74,7 +74,9 @@ fn a_large_transaction_writes_each_page_about_once() {
         let before = backend.written_bytes.load(Relaxed);
         fill(&disk, (0..16_000).step_by(step), &[7; 990]).unwrap().commit().unwrap();
         let written = backend.written_bytes.load(Relaxed) - before;
-        let pages = disk.base().unwrap().current_tree().unwrap().page_bytes().unwrap();
+        let mut pages = crate::engine::page_cursor::PageSet::default();
+        disk.base().unwrap().current_tree().unwrap().add_pages_to(&mut pages).unwrap();
+        let pages = pages.bytes();
         assert!(written * 10 < pages * 12, "{written} bytes written for {pages}");
     }
 }

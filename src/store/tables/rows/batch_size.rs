@@ -10,8 +10,8 @@ use crate::tables::catalog::Catalog;
 use crate::tables::existing_keys::ExistingKeyCache;
 use crate::{StoreError, View};
 use ddb_model::{
-    Action, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, Precondition, Reason, Refusal, Table, Thresholds, Write, WriteCost,
-    WriteLimits,
+    Action, MAX_OPERATIONS, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, Precondition, Reason, Refusal, Table, Thresholds,
+    Write, WriteCost, WriteLimits,
 };
 
 /// The memory at which a batch ends.
@@ -19,7 +19,12 @@ const BATCH_MEMORY: u64 = 12 << 20;
 
 /// Whether a batch of this cost should take no more rows. The pages of a batch are only free several checkpoints later.
 pub(crate) fn fills_batch(cost: WriteCost, limits: WriteLimits) -> bool {
-    cost.memory() > BATCH_MEMORY || cost.disk() > limits.disk / 8
+    cost.memory() > BATCH_MEMORY || cost.disk() > limits.disk / 8 || has_too_many_keys(cost.keys, limits)
+}
+
+/// Whether a batch would be near the limit if its keys were scattered.
+fn has_too_many_keys(keys: u64, limits: WriteLimits) -> bool {
+    keys * WriteCost::KEY_BYTES > limits.disk / 2
 }
 
 /// The progress of a batch that is being tried.
@@ -99,7 +104,9 @@ impl View {
     /// Whether a batch of the usual size may cost too much for a table, apart from actions.
     #[doc(hidden)]
     pub fn has_costly_batches(&self, table: &Table) -> bool {
-        table.amplifies_writes() || self.write_limits().disk < 2 * BATCH_MEMORY
+        // A row may leave a tombstone, and each of its index entries may move.
+        let (keys, limits) = (MAX_OPERATIONS * 2 * (1 + table.indexes.len()), self.write_limits());
+        table.amplifies_writes() || limits.disk < 2 * BATCH_MEMORY || has_too_many_keys(keys as u64, limits)
     }
 
     /// Tries a write, and returns its refusal if that is for its cost or for the size of a row.

@@ -218,10 +218,12 @@ impl WriteExecutor<'_, '_> {
         }
         self.batch.savepoint();
         self.catalog.savepoint();
+        let keys_before = self.catalog.meter.write.keys;
         let mut result = work(self);
         if result.is_ok() && !self.catalog.key_work.checks.is_empty() && !self.catalog.key_work.is_draft {
             result = self.check_keys(true).and(result);
         }
+        let result = result.and_then(|done| self.charge_copied_pages(keys_before).map(|()| done));
         if result.is_ok() {
             self.batch.keep();
             self.catalog.keep();

@@ -127,9 +127,12 @@ impl WriteExecutor<'_, '_> {
             |prepared: &mut Box<PreparedCommit>| encode(FILE, &steps).is_ok_and(|steps| steps == prepared.steps);
         let Some(prepared) = self.catalog.prepared.take_if(is_own) else { return Ok(false) };
         let Some(restamp) = Restamp::new(prepared.revision, self.revision) else { return Ok(false) };
-        if !prepared.is_current(self.catalog, self.batch)?
-            || !self.catalog.meter.admit_prepared(prepared.catalog.meter.write)
-        {
+        if !prepared.is_current(self.catalog, self.batch)? {
+            return Ok(false);
+        }
+        let cost = prepared.catalog.meter.write;
+        let copied_bytes = self.copied_bytes_of_prepared(cost.keys, &prepared.rows)?;
+        if !self.catalog.meter.admit_prepared(cost, copied_bytes) {
             return Ok(false);
         }
         let PreparedCommit { mut catalog, rows, other_pairs, mut record, .. } = *prepared;

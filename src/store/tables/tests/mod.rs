@@ -2,6 +2,7 @@
 
 mod cascades;
 mod child_index;
+mod copied_pages;
 mod existing_keys;
 mod garbage_collection;
 mod goldens;
