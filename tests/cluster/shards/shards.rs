@@ -377,8 +377,8 @@ fn a_feed_hides_an_earlier_table_of_its_name_in_another_shard() {
         ddb watch t --cursor c --no-follow
         ddb insert t 1 s=secret
         ddb table rename t hidden
-        ddb table create t id s
         ddb user create sara read:t --no-password
+        ddb table create t id s
         ddb watch t --since "$(cat c)" --no-follow | grep secret
         DDB_TOKEN=$(ddb token create own read:t --user sara)
         export DDB_TOKEN
