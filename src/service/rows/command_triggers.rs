@@ -8,11 +8,21 @@ use tokio::time::Instant;
 use crate::session::{Sender, Session};
 use crate::sql::sql_failure;
 use crate::transactions::{COMMIT_MARGIN, Runs, retries_exhausted, run_blocking};
-use ddb_model::{Answer, Distribution, Failure, IdempotencyKey, MAIN, Reason, Write};
+use ddb_model::{Answer, Distribution, Failure, IdempotencyKey, MAIN, Reason, Refusal, Write};
 use ddb_replication::ReadWant;
 use ddb_sql::{CommandOutput, NewIds, run_with_triggers};
 use ddb_store::View;
 use ddb_world::time_uuids;
+
+/// Refuses tables that a move or a restore has closed, and may have replaced by now. Apply cannot do that for a script that
+/// only stores a refusal, because it names no table.
+fn check_not_closed(view: &View, tables: &[String]) -> Result<(), Failure> {
+    let Some(local) = view.shard() else { return Ok(()) };
+    match tables.iter().find(|name| local.map.is_closed(name) && !view.named_ignoring_case(name).is_empty()) {
+        Some(table) => Err(Refusal::from(Reason::WrongShard { table: table.clone() }).into()),
+        None => Ok(()),
+    }
+}
 
 impl Session {
     async fn run_as_script(&self, view: View, write: Arc<Write>, deadline: Instant) -> Result<CommandOutput, Failure> {
@@ -67,6 +77,7 @@ impl Session {
         loop {
             let run = Box::pin(async {
                 let view = self.service.read(requester, ReadWant::default(), deadline).await?;
+                check_not_closed(&view, &own_tables)?;
                 let script = self.run_as_script(view, write.clone(), deadline).await?.write;
                 script.each_table(|_, table| _ = tables.insert(table.to_lowercase()));
                 Ok::<_, Failure>(self.propose_as_is(sender, &script, key, deadline).await)
