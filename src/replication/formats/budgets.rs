@@ -1,7 +1,7 @@
 //! Log entries with the budgets of edition 5.
 
 use super::*;
-use ddb_model::{PutMode, WriteBudget, WriteLimits};
+use ddb_model::{PutMode, SEVENTH_EDITION, WriteBudget, WriteLimits};
 
 type Payload = EntryPayload<Batch, openraft::Membership<u64, openraft::BasicNode>>;
 
@@ -58,9 +58,10 @@ pub(super) fn postponed_response() -> Response {
 #[tokio::test]
 async fn write_beyond_its_budget_changes_nothing_and_can_be_repeated() {
     let store = Store::in_memory().unwrap();
+    // Later editions also charge copied pages, for which the window of these entries is too small.
     store
         .apply(
-            &[Proposal { write: Write::RaiseEdition { to: NEWEST_EDITION }, key: None, at_ms: 0 }],
+            &[Proposal { write: Write::RaiseEdition { to: SEVENTH_EDITION }, key: None, at_ms: 0 }],
             Default::default(),
         )
         .unwrap();
