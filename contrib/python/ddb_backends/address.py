@@ -35,8 +35,9 @@ def parse_addresses(addresses: str) -> list[Url]:
     return urls
 
 
-def _is_private(url: Url) -> bool:
-    if url.scheme == "https" or url.host == "localhost":
+def is_loopback(url: Url) -> bool:
+    """Whether an address names this machine in a way that needs no lookup."""
+    if url.host == "localhost":
         return True
     with suppress(ValueError):
         return ip_address(str(url.host).strip("[]")).is_loopback
@@ -45,7 +46,7 @@ def _is_private(url: Url) -> bool:
 
 def check_private(addresses: str) -> None:
     """Refuses addresses at which the network could read a token, unless `DDB_INSECURE` is 1."""
-    exposed = [url for url in parse_addresses(addresses) if not _is_private(url)]
+    exposed = [url for url in parse_addresses(addresses) if url.scheme == "http" and not is_loopback(url)]
     if exposed and os.getenv("DDB_INSECURE") != "1":
         raise ValueError(
             f"the token would travel to {exposed[0]} unencrypted; use https://, or secure=true in SQLAlchemy's URL. "

@@ -18,6 +18,7 @@ import urllib3
 from urllib3.connection import HTTPConnection, HTTPSConnection
 from urllib3.util import Url, parse_url
 
+from .address import is_loopback
 from .response import Response
 
 NETWORK_ERRORS = (
@@ -73,6 +74,9 @@ def _tls_context(ca_file: str | None) -> ssl.SSLContext:
 
 def _find_proxy(url: Url) -> Url | None:
     """Returns the proxy that `http_proxy`, `https_proxy` and `no_proxy` select."""
+    # A token may go to this machine without TLS, so it must not take a way through another one.
+    if url.scheme == "http" and is_loopback(url):
+        return None
     proxy = urllib.request.getproxies().get(str(url.scheme))
     if not proxy or urllib.request.proxy_bypass(str(url.netloc)):
         return None

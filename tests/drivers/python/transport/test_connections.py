@@ -83,14 +83,17 @@ def test_certificate_must_be_trusted(connect, monkeypatch):
         echo(connect(ca_file="missing"))
 
 
-def test_proxy_variables(connect, first, second, dead, monkeypatch):
+def test_proxy_variables(connect, first, second, monkeypatch):
     monkeypatch.setenv("https_proxy", first.url)
     monkeypatch.setenv("http_proxy", second.url)
     echo(connect(url=first.node.geturl()))
-    echo(connect(url=dead))
+    monkeypatch.setenv("DDB_INSECURE", "1")
+    echo(connect(url="http://db1.invalid:8080"))
+    # Loopback gets a token without TLS, so it is reached directly.
+    echo(connect(url=first.url))
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     echo(connect())
-    assert (len(first.sockets), len(second.posts)) == (1, 1)
+    assert (len(first.sockets), len(first.posts), len(second.posts)) == (2, 1, 1)
 
 
 @pytest.mark.parametrize("url", ["", "a:1", "http://a,", "http://a:x", "https://a,http://b", "http://u:secret@a"])
