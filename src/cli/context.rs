@@ -48,8 +48,6 @@ pub(crate) struct Context {
     pub(crate) trailing_words: usize,
     /// Whether a value may begin with `@`, and none is read from a file.
     pub(crate) literal: bool,
-    /// Whether tokens and passwords may cross a network without TLS.
-    pub(crate) insecure: bool,
     /// Whether long results may use a pager.
     pub(crate) paged: bool,
     /// Whether the command is a statement in a script of the shell.
@@ -70,6 +68,7 @@ pub(crate) struct Context {
     explicit: Explicit,
     token_file: Option<PathBuf>,
     ca: Option<String>,
+    insecure: bool,
     config: Option<PathBuf>,
     color: ColorChoice,
 }
@@ -170,6 +169,13 @@ impl Context {
         Ok(client)
     }
 
+    /// How to reach a node at an address that its cluster or the configuration has: over TLS, if the command uses that.
+    pub(crate) fn member(&self, address: &str) -> Option<Endpoint> {
+        let endpoint = Endpoint::parse(address).ok()?;
+        let uses_tls = !self.is_insecure() && self.endpoints().is_ok_and(|own| own.iter().any(Endpoint::is_tls));
+        Some(if uses_tls { endpoint.to_private() } else { endpoint })
+    }
+
     /// A client of addresses that the cluster of `source` has named. It uses only those that belong to that cluster.
     ///
     /// # Errors
@@ -190,11 +196,8 @@ impl Context {
         level: impl Into<ReadLevel>,
     ) -> Result<Client, CliError> {
         let login = self.login(endpoints)?;
-        let would_leak = |endpoint: &&Endpoint| login.as_ref().is_some_and(|login| login.would_leak_to(endpoint));
-        match endpoints.iter().find(would_leak) {
-            Some(endpoint) => Err(unencrypted("token", endpoint)),
-            None => self.client_of(endpoints, login, timeout, level.into()),
-        }
+        check_private(login.as_ref(), endpoints)?;
+        self.client_of(endpoints, login, timeout, level.into())
     }
 
     fn client_of(
@@ -233,6 +236,11 @@ impl Context {
         saved.and_then(|context| context.ca.as_deref()).or(self.ca.as_deref())
     }
 
+    /// Whether tokens and passwords may cross a network without TLS.
+    pub(crate) fn is_insecure(&self) -> bool {
+        self.insecure || self.cluster.context().ok().flatten().is_some_and(|context| context.insecure)
+    }
+
     /// The certificates from `--ca`, which is a file or the text itself; else those in `cluster.crt` beside the
     /// configuration and those of the last login. `None` if no endpoint uses TLS.
     ///
@@ -246,7 +254,8 @@ impl Context {
             Some(text) if text.contains("-----BEGIN") => Ok(Some(text.into())),
             Some(file) => std::fs::read(file).map(Some).map_err(|error| unreadable(file, &error)),
             None => {
-                let beside = Config::found(self.config.as_deref()).map(|config| config.with_file_name("cluster.crt"));
+                let config = Config::found(self.config.as_deref());
+                let beside = config.map(|config| Config::key_file(&config).with_extension("crt"));
                 let of_login = logins::find(endpoints).and_then(|login| login.ca).map(String::into_bytes);
                 let known = [beside.and_then(|path| std::fs::read(path).ok()), of_login];
                 Ok(known.into_iter().flatten().reduce(|one, other| [one, other].join(&b'\n')))
@@ -259,7 +268,7 @@ impl Context {
     /// # Errors
     /// The token cannot be read.
     pub(crate) fn login(&self, endpoints: &[Endpoint]) -> Result<Option<Credential>, CliError> {
-        Ok(logins::credential(self.token_file(), endpoints)?.map(|login| login.insecure(self.insecure)))
+        Ok(logins::credential(self.token_file(), endpoints)?.map(|login| login.insecure(self.is_insecure())))
     }
 
     /// Sets the variables that give another `ddb` the same cluster, database, certificates and token, in whatever directory it
@@ -288,7 +297,7 @@ impl Context {
 
     /// Lets another `ddb` send its token without TLS, if this one may.
     pub(crate) fn pass_insecure(&self, command: &mut tokio::process::Command) {
-        command.envs(self.insecure.then_some(("DDB_INSECURE", "1")));
+        command.envs(self.is_insecure().then_some(("DDB_INSECURE", "1")));
     }
 
     /// Whether commands use a login that `ddb login` stored.
@@ -426,6 +435,14 @@ impl Context {
         if !self.quiet {
             note(text);
         }
+    }
+}
+
+/// Refuses endpoints at which the network could read the login.
+pub(crate) fn check_private(login: Option<&Credential>, endpoints: &[Endpoint]) -> Result<(), CliError> {
+    match endpoints.iter().find(|endpoint| login.is_some_and(|login| login.would_leak_to(endpoint))) {
+        Some(endpoint) => Err(unencrypted("token", endpoint)),
+        None => Ok(()),
     }
 }
 

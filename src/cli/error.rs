@@ -358,10 +358,9 @@ fn encoded(failure: &Failure, write: bool) -> String {
 
 /// The refusal to send a secret, a token or a password, where the network could read it.
 pub(crate) fn unencrypted(secret: &str, endpoint: &Endpoint) -> CliError {
-    let over_tls = endpoint.as_str().replacen("http://", "https://", 1);
     usage(
         format!("the {secret} would travel to {endpoint} unencrypted; nothing was sent"),
-        format!("write {over_tls}; if the network is protected otherwise, add --insecure"),
+        format!("write {}; if the network is protected otherwise, add --insecure", endpoint.to_private()),
     )
 }
 

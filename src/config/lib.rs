@@ -8,6 +8,7 @@
 mod error;
 mod explain;
 mod file;
+mod key_file;
 mod memory;
 mod node_settings;
 mod nodes;

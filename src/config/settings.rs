@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::file::{Entry, File};
+use super::key_file::existing_key;
 use super::{ConfigError, NodeConfig, NodeSettings, nodes};
 use ddb_model::{Configured, ShardId, parse_site, suggestion};
 
@@ -265,7 +266,7 @@ impl Config {
             slow_ms: slow.number(),
             // They were checked before.
             origins: sites(&origins.text).filter_map(|site| parse_site(site).ok()).collect(),
-            cluster_key: cluster_key?.or_else(|| beside(file)),
+            cluster_key: cluster_key?.or_else(|| existing_key(&file.path, env)),
             tls_cert: tls_cert?,
             tls_key: tls_key?,
             audit: audit.text,
@@ -392,11 +393,6 @@ fn blame(file: &File, origin: &Origin<'_>, reason: String) -> ConfigError {
         Origin::Outside(name) => ConfigError::Setting { origin: name.clone(), reason },
         Origin::Default => file.malformed(&file.text, reason),
     }
-}
-
-/// The cluster key beside a configuration, if there is one.
-fn beside(file: &File) -> Option<PathBuf> {
-    std::path::absolute(file.path.with_file_name("cluster.key")).ok().filter(|key| key.exists())
 }
 
 /// The items of a comma-separated list.

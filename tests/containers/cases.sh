@@ -128,7 +128,7 @@ answers() { [ "$(curl -s --cacert secret/cluster.crt -o /dev/null -w '%{http_cod
 secured_cluster() {
     local -x DDB_ENDPOINTS=https://127.0.0.1:8091 DDB_CA=secret/cluster.crt
     mkdir -m 755 secret
-    podman run --rm --user 0 -v ./secret:/etc/ddb ddb cert create
+    podman run --rm --user 0 -v ./secret:/etc/ddb ddb cert create --config config.json
     chgrp 65532 secret/*
     chmod 440 secret/*
     start_pod 1

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::{FalseyValueParser, Resettable};
+use clap::builder::{BoolishValueParser, FalseyValueParser, Resettable};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches as _, ValueEnum};
 
@@ -55,7 +55,7 @@ pub(crate) struct Global {
 
     /// For a network that is protected otherwise: send tokens without TLS, and serve other machines without a key and logins
     #[arg(long, global = true, env = "DDB_INSECURE", hide_env_values = true)]
-    #[arg(value_parser = FalseyValueParser::new())]
+    #[arg(value_parser = BoolishValueParser::new())]
     pub(crate) insecure: bool,
 
     /// How results are written: table, json, jsonl, csv, excel, tsv, raw, line or markdown
@@ -148,6 +148,7 @@ pub(crate) struct Explicit {
     pub(crate) database: bool,
     pub(crate) config: bool,
     pub(crate) ca: bool,
+    pub(crate) insecure: bool,
     pub(crate) token_file: bool,
     pub(crate) output: bool,
 }
@@ -163,6 +164,7 @@ impl Explicit {
             database: is_typed("database"),
             config: is_typed("config"),
             ca: is_typed("ca"),
+            insecure: is_typed("insecure"),
             token_file: is_typed("token_file"),
             output: is_typed("output"),
         }

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::arguments::Global;
 use crate::context::Context;
@@ -34,11 +34,14 @@ pub(crate) enum Command {
 }
 
 pub(crate) fn run(command: &Command, global: &Global, context: &Context) -> Result<(), CliError> {
-    let config = Config::found(global.config.as_deref()).unwrap_or_else(|| "config.json".into());
-    let [key, certificate] = files(&config);
+    let key = match &global.config {
+        Some(config) if global.explicit.config => config.with_file_name("cluster.key"),
+        config => Config::key_file(&Config::found(config.as_deref()).unwrap_or_else(|| "config.json".into())),
+    };
+    let certificate = key.with_extension("crt");
     match command {
         Command::Create => {
-            if !create(&config)? {
+            if !create(&key)? {
                 let message = format!("{} already exists; nothing was written", key.display());
                 return Err(CliError::Result { exit: exit::CONFLICT, message });
             }
@@ -64,36 +67,31 @@ pub(crate) fn run(command: &Command, global: &Global, context: &Context) -> Resu
     }
 }
 
-/// The key and the certificate beside a configuration.
-pub(crate) fn files(config: &Path) -> [PathBuf; 2] {
-    ["cluster.key", "cluster.crt"].map(|name| config.with_file_name(name))
-}
-
-/// Writes a new key and its certificate beside the configuration. `false` if there is a key already.
+/// Writes a new key, and its certificate beside it. `false` if there is a key already.
 ///
 /// # Errors
 /// They cannot be written.
-pub(crate) fn create(config: &Path) -> Result<bool, CliError> {
-    let [key, certificate] = files(config);
+pub(crate) fn create(key: &Path) -> Result<bool, CliError> {
+    let certificate = key.with_extension("crt");
     let cannot = |path: &Path, why: String| CliError::Result {
         exit: exit::ERROR,
         message: format!("cannot write {}: {why}", path.display()),
     };
-    let (secret, public) = new_cluster_key().map_err(|error| cannot(&key, error.to_string()))?;
+    let (secret, public) = new_cluster_key().map_err(|error| cannot(key, error.to_string()))?;
     let write = |path: &Path, mode, text: &str| {
         let mut file = File::options().write(true).create_new(true).mode(mode).open(path)?;
         file.write_all(text.as_bytes()).and_then(|()| file.sync_all())
     };
     // Nodes that share the directory start together, and none may find a key that is half written.
-    let _lock = lock_directory_of(&key).map_err(|error| cannot(&key, error.to_string()))?;
-    match write(&key, 0o600, &secret) {
+    let _lock = lock_directory_of(key).map_err(|error| cannot(key, error.to_string()))?;
+    match write(key, 0o600, &secret) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(false),
-        written => written.map_err(|error| cannot(&key, error.to_string()))?,
+        written => written.map_err(|error| cannot(key, error.to_string()))?,
     }
     // An old certificate is useless without its key.
     let _ = fs::remove_file(&certificate);
     write(&certificate, 0o644, &public).map_err(|error| cannot(&certificate, error.to_string()))?;
-    for_nodes(&key);
+    for_nodes(key);
     Ok(true)
 }
 

@@ -12,7 +12,7 @@ use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::{Layout, View, number, text};
 use crate::process::signals;
-use ddb_client::{Client, Endpoint};
+use ddb_client::Client;
 use ddb_config::{Config, Explained, NodeConfig};
 use ddb_model::{ConfigChange, Configured, Member, NodeStatus};
 
@@ -146,7 +146,8 @@ async fn reload(id: Option<u64>, context: &Context) -> Result<(), CliError> {
             let all: Vec<String> = nodes.iter().map(|node| node.id.to_string()).collect();
             let unknown = || usage(format!("there is no node {id}"), format!("the nodes are {}", all.join(", ")));
             let node = nodes.iter().find(|node| node.id == id).ok_or_else(unknown)?;
-            let endpoint = Endpoint::parse(&node.address).map_err(|bad| usage(bad.to_string(), "name it with -e"))?;
+            let bad = || usage(format!("node {id} has the invalid address {}", node.address), "name it with -e");
+            let endpoint = context.member(&node.address).ok_or_else(bad)?;
             vec![(endpoint.clone(), context.reach_members(&client, &[endpoint]).await?)]
         }
     };

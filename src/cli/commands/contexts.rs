@@ -141,7 +141,7 @@ fn new_context(name: &str, read_only: bool, global: &Global) -> Result<SavedCont
     let typed = global.database.clone().filter(|_| global.explicit.database);
     let database = typed.map_or(DatabaseChoice::Nothing, DatabaseChoice::Option).select(&endpoints)?;
     let endpoints = endpoints.iter().map(|node| node.with_database(database.as_deref()).to_string()).collect();
-    Ok(SavedContext { name: name.into(), endpoints, ca, token_file, read_only })
+    Ok(SavedContext { name: name.into(), endpoints, ca, token_file, read_only, insecure: global.explicit.insecure })
 }
 
 /// Saves a context. Adding the same one again succeeds, so that a setup script can run twice.

@@ -59,10 +59,11 @@ pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(),
     };
     let types = args.sqlite_types.map_or("\n", |_| "\n  \"default_sqlite_types\": \"exact\",\n");
     write(&path, &document(&addresses, args.shard).replacen('\n', types, 1))?;
-    let has_key = path.with_file_name("cluster.key").exists();
+    let key = path.with_file_name("cluster.key");
+    let has_key = key.exists();
     if keyed && args.shard.is_none() {
         // An existing key is kept: a cluster may use it.
-        cert::create(&path)?;
+        cert::create(&key)?;
     }
     let row = |(id, address): (u64, &String)| vec![number(id), text(address)];
     context.done(&View::list(&["id", "address"], (first_id(args.shard)..).zip(&addresses).map(row).collect()))?;

@@ -45,7 +45,7 @@ pub(crate) struct WhoamiArgs {}
 pub(crate) async fn login(args: Args, context: &Context) -> Result<(), CliError> {
     let endpoints = context.endpoints()?;
     if let Some(open) = endpoints.iter().find(|endpoint| !endpoint.is_private()) {
-        if !context.insecure {
+        if !context.is_insecure() {
             return Err(unencrypted("password", open));
         }
         let of_context = context.context_name().map_or(String::new(), |name| format!(" of context {name}"));
@@ -88,7 +88,7 @@ pub(crate) async fn login(args: Args, context: &Context) -> Result<(), CliError>
 }
 
 fn credential(token: &str, endpoints: &[Endpoint], context: &Context) -> Option<Credential> {
-    Credential::new(token, Some(endpoints)).map(|login| login.insecure(context.insecure))
+    Credential::new(token, Some(endpoints)).map(|login| login.insecure(context.is_insecure()))
 }
 
 pub(crate) async fn logout(context: &Context) -> Result<(), CliError> {
@@ -97,7 +97,7 @@ pub(crate) async fn logout(context: &Context) -> Result<(), CliError> {
         return Err(usage("there is no login for this cluster", "ddb whoami shows how you are identified"));
     };
     let own = credential(&login.token, &endpoints, context);
-    let ended: Result<_, CliError> = async { Ok(context.client()?.with_login(own).logout().await?) }.await;
+    let ended = context.client()?.with_login(own).logout().await;
     // The login is removed here in any case; a node that cannot be reached keeps it until it expires.
     logins::save(&login.endpoints, None)?;
     if let Err(error) = ended {

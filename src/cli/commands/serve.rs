@@ -2,7 +2,7 @@
 
 use std::io::Read as _;
 use std::net::{SocketAddr, UdpSocket};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use super::cert;
@@ -59,9 +59,6 @@ pub(crate) struct Args {
     /// Keep the data in DIR/node-N [default: data_dir of the configuration]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<String>,
-    /// Use DIR/cluster.key if no other key is configured; a new cluster creates it
-    #[arg(long, value_name = "DIR", env = "DDB_KEY_DIR", hide_env_values = true)]
-    key_dir: Option<PathBuf>,
     /// Stop when stdin closes, so that the node ends with the program that started it
     #[arg(long, hide = true)]
     until_stdin_closes: bool,
@@ -78,11 +75,10 @@ pub(crate) fn run(args: Args, global: &Global, context: &Context) -> Result<(), 
         let cluster = cluster_at(join, &settings.config, id.unwrap_or_default(), context)?;
         flags.push(("cluster", cluster));
     }
-    if let Some(directory) = &args.key_dir {
-        let (settings, _) = read(explicit.as_deref(), &flags, &place)?;
-        flags.extend(key_in(directory, &settings.config, global.insecure)?.map(|key| ("cluster_key", key)));
-    }
     let read = move || read(explicit.as_deref(), &flags, &place);
+    if let Some(directory) = Config::key_directory().filter(|_| !global.insecure) {
+        create_key(&directory, &read()?.0.config)?;
+    }
     let (mut settings, is_alone) = read()?;
     settings.insecure = global.insecure;
     let config = &settings.config;
@@ -171,21 +167,17 @@ fn read(
     Ok((settings, false))
 }
 
-/// The cluster key in `directory`, unless the configuration has one. It is created for a new cluster, if all its nodes will
-/// see it: they share the directory, or there is only one.
-fn key_in(directory: &Path, config: &Config, insecure: bool) -> Result<Option<String>, CliError> {
-    if config.cluster_key.is_some() {
-        return Ok(None);
-    }
+/// Creates the key of a new cluster that has none, if all its nodes will see it: they share `directory`, or there is only one.
+fn create_key(directory: &Path, config: &Config) -> Result<(), CliError> {
+    let key = std::path::absolute(directory.join("cluster.key")).map_err(CliError::Runtime)?;
     let has_data = config.nodes.iter().any(|node| config.data_dir.join(format!("node-{}", node.id)).exists());
     let is_new = !has_data && config.join.is_none() && config.shard == MAIN;
-    let is_shared = !std::path::absolute(directory).is_ok_and(|path| path.starts_with(&config.data_dir));
-    let beside = directory.join("config.json");
-    if is_new && !insecure && (is_shared || config.nodes.len() == 1) {
-        cert::create(&beside)?;
+    let is_seen_by_all = config.nodes.len() == 1 || !key.starts_with(&config.data_dir);
+    // If another node is writing this key, `create` waits for it.
+    if is_new && is_seen_by_all && config.cluster_key.as_ref().is_none_or(|own| *own == key) {
+        cert::create(&key)?;
     }
-    let [key, _] = cert::files(&beside);
-    Ok(key.exists().then(|| key.display().to_string()))
+    Ok(())
 }
 
 /// The name of the cluster that node `id` joins: from its data directory, else from the node `join`.

@@ -20,6 +20,8 @@ pub(crate) struct SavedContext {
     pub(crate) ca: Option<String>,
     pub(crate) token_file: Option<PathBuf>,
     pub(crate) read_only: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) insecure: bool,
 }
 
 impl SavedContext {

@@ -222,11 +222,26 @@ async fn follow(known: &Weak<Known>, http: &Http, asker: Client) {
     }
 }
 
-/// The addresses of the nodes that can serve requests, with the database of `teller`. A node that is reached through TLS names no others.
+/// The addresses of the nodes that can serve requests, with the database of `teller`. If that is reached through TLS, so
+/// are they.
 fn members(teller: &Endpoint, nodes: &[NodeStatus]) -> Vec<Endpoint> {
     let scheme = |endpoint: &Endpoint| endpoint.as_str().split("://").next().map(String::from);
     let serving = nodes.iter().filter(|node| is_serving(node));
     let endpoints = serving.filter_map(|node| Endpoint::parse(&node.address).ok());
+    let endpoints = endpoints.map(|endpoint| if teller.is_tls() { endpoint.to_private() } else { endpoint });
     let endpoints = endpoints.filter(|endpoint| scheme(endpoint) == scheme(teller));
     endpoints.map(|endpoint| endpoint.with_database(teller.database())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn members_are_reached_over_tls_if_their_teller_is() {
+        let node = NodeStatus::silent(2, "http://db2:1".into(), ddb_model::Configured::Slave, None);
+        let member = |teller| members(&Endpoint::parse(teller).unwrap(), std::slice::from_ref(&node)).remove(0);
+        assert_eq!(member("https://db1:1/db/shop/").as_str(), "https://db2:1/db/shop/");
+        assert_eq!(member("http://db1:1").as_str(), "http://db2:1");
+    }
 }

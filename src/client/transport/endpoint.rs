@@ -102,6 +102,15 @@ impl Endpoint {
         self.is_tls() || self.socket().is_some() || is_loopback(self.node())
     }
 
+    /// The same endpoint, with TLS unless it is private already. A node with a cluster key takes TLS at any address.
+    #[must_use]
+    pub fn to_private(&self) -> Endpoint {
+        if self.is_private() {
+            return self.clone();
+        }
+        Endpoint::of_node(self.node().replacen("http://", "https://", 1)).with_database(self.database())
+    }
+
     /// The beginning of its node's URLs.
     pub(crate) fn origin(&self) -> &str {
         if self.socket().is_some() { "http://localhost" } else { self.node() }

@@ -19,8 +19,8 @@ pub type TokenDigest = [u8; 32];
 pub(super) const DEEPEST: usize = 16;
 
 /// The warning for a cluster that requires logins, and accepts peers without the cluster key.
-pub const PEERS_OPEN: &str = "logins are required, but anyone who can reach a node can pose as a peer and do everything; \
-                              give all nodes a cluster key (docs/security.md), and start them without --insecure";
+pub const PEERS_OPEN: &str = "logins are required, but anyone who can reach a node can pose as a peer and do everything, \
+                              until all nodes have a cluster key and run without --insecure; see docs/security.md";
 
 /// The stored form of a password: Argon2id.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

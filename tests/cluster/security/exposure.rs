@@ -147,11 +147,18 @@ fn a_token_or_a_password_leaves_the_machine_only_over_tls() {
         echo 'table list' | code ddb shell --insecure
         DDB_TOKEN= DDB_INSECURE=1 code ddb login sara --password-file password --yes
         DDB_TOKEN= code ddb whoami
-        DDB_TOKEN= code ddb logout
-        DDB_TOKEN= code ddb whoami";
+        DDB_TOKEN= code ddb logout --insecure
+        DDB_TOKEN= code ddb whoami
+        code ddb doctor
+        DDB_INSECURE=disabled code ddb table list
+        ddb context add plain -e 10.0.0.1:8080 --insecure -q
+        code ddb --context plain table list";
     let error = "error: the token would travel to http://10.0.0.1:8080 unencrypted; nothing was sent";
     let hint = "hint: write https://10.0.0.1:8080; if the network is protected otherwise, add --insecure";
-    check(script, &["2", error, hint, "2", "2", "2", r#""plain":[]"#, "0", "0", "0", "0", "2", "0", "9"]);
+    check(
+        script,
+        &["2", error, hint, "2", "2", "2", r#""plain":[]"#, "0", "0", "0", "0", "2", "0", "9", "2", "2", "0"],
+    );
 }
 
 #[test]
@@ -162,6 +169,8 @@ fn only_a_new_cluster_whose_nodes_all_see_the_directory_creates_its_key() {
         ready
         stop
         code ddb serve
+        ddb cert create -q
+        code ddb cert show
 
         export DDB_DATA_DIR=alone DDB_KEY_DIR=alone
         for start in first second; do
@@ -176,5 +185,20 @@ fn only_a_new_cluster_whose_nodes_all_see_the_directory_creates_its_key() {
         for id in 1 2; do DDB_DATA_DIR=$id DDB_KEY_DIR=shared ddb serve --id $id > log 2>&1 & done
         DDB_DATA_DIR=1 code ddb --local wait --for nodes=all --for leader
         ls */cluster.key";
-    check(script, &["2", "9", "9", "2", "0", "alone/cluster.key", "shared/cluster.key"]);
+    check(script, &["2", "0", "9", "9", "2", "0", "alone/cluster.key", "open/cluster.key", "shared/cluster.key"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_command_with_tls_reaches_members_whose_addresses_lack_it() {
+    let script = "
+        export DDB_NODES=http://10.0.0.1:8081,http://10.0.0.1:8082,http://10.0.0.1:8083
+        ddb cert create -q
+        for id in 1 2 3; do ddb serve --id $id > log 2>&1 & done
+        ddb --local wait --for leader --for nodes=all > out
+        ddb --local user create sara admin --no-password -q
+        export DDB_TOKEN=$(ddb --local token create own admin --user sara -q) DDB_ENDPOINTS=https://10.0.0.1:8083
+        ddb doctor | grep -E 'answer$|FAIL' | tr -s ' '
+        code ddb config reload 1";
+    check(script, &["PASS nodes 3 of 3 answer", "0"]);
 }

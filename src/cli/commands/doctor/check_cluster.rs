@@ -11,6 +11,7 @@ use ddb_client::{Client, ClientError, Credential, Endpoint, FailedAttempt};
 use ddb_config::timings_for;
 use ddb_model::{
     Alarm, ClusterStatus, Code, EXPIRY_OVERDUE, Level, Member, NodeStatus, NodeVersion, REPLICAS_DIFFER, ShardId,
+    without_scheme,
 };
 
 /// The clock difference from which timestamps are misleading, and the one from which idempotency keys expire early.
@@ -89,14 +90,18 @@ impl Asked {
 
     /// Whether a ddb node answered at this address.
     pub(super) fn answers_at(&self, address: &str) -> bool {
-        self.endpoint.as_str() == address
+        self.has_port_of(address)
             && (self.needs_login() || self.version.as_ref().is_ok_and(|version| version.name == "ddb"))
     }
 
     /// Why the certificate at this address was refused, if it was.
     pub(super) fn certificate_error_at(&self, address: &str) -> Option<String> {
         let reason = why(self.version.as_ref().err()?);
-        (self.endpoint.as_str() == address && reason.starts_with("its certificate")).then_some(reason)
+        (self.has_port_of(address) && reason.starts_with("its certificate")).then_some(reason)
+    }
+
+    fn has_port_of(&self, address: &str) -> bool {
+        without_scheme(self.endpoint.as_str()) == without_scheme(address)
     }
 
     fn needs_login(&self) -> bool {

@@ -6,10 +6,9 @@ use super::check_machine::{self, Port};
 use super::finding::{Finding, failed, view};
 use super::{check_certificates, check_cluster};
 use crate::arguments::Global;
-use crate::context::Context;
+use crate::context::{Context, check_private};
 use crate::error::{CliError, exit};
 use crate::process::signals;
-use ddb_client::Endpoint;
 
 /// The default timeout of a node.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -31,6 +30,11 @@ pub(crate) struct Args {}
 
 pub(crate) fn run(_: &Args, global: &Global, context: &Context) -> Result<(), CliError> {
     signals::end_on_signal();
+    if let Ok(endpoints) = context.endpoints()
+        && let Ok(login) = context.login(&endpoints)
+    {
+        check_private(login.as_ref(), &endpoints)?;
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CliError::Runtime)?;
     let findings = runtime.block_on(run_checks(global, context));
     runtime.shutdown_background();
@@ -61,7 +65,7 @@ async fn run_checks(global: &Global, context: &Context) -> Vec<Finding> {
     // The nodes in the configuration, and the endpoints that commands would use.
     let mut endpoints = named.unwrap_or_default();
     let given = if context.names_endpoints() { endpoints.clone() } else { Vec::new() };
-    for endpoint in nodes.iter().filter_map(|node| Endpoint::parse(&node.address).ok()) {
+    for endpoint in nodes.iter().filter_map(|node| context.member(&node.address)) {
         if !endpoints.contains(&endpoint) {
             endpoints.push(endpoint);
         }
@@ -72,7 +76,7 @@ async fn run_checks(global: &Global, context: &Context) -> Vec<Finding> {
     let members = check_cluster::members(&asked);
     if !members.is_empty() {
         // The configuration may be out of date: it may lack members, and have nodes that are none.
-        let members: Vec<Endpoint> = members.values().filter_map(|address| Endpoint::parse(address).ok()).collect();
+        let members: Vec<_> = members.values().filter_map(|address| context.member(address)).collect();
         let missing = members.iter().filter(|member| !endpoints.contains(member)).cloned().collect();
         asked.retain(|asked| asked.answers() || asked.is_at(&members) || asked.is_at(&given));
         let source = check_cluster::source(&asked);
