@@ -20,10 +20,6 @@ const SHARED_PAGE_BYTES: u64 = 2 << 10;
 /// What a page has for each pair besides its key and value.
 const STORED_PAIR_BYTES: u64 = 12;
 
-/// The gaps between so few keys are not worth measuring. Between more, they are on a disk with less room than this.
-const FEW_KEYS: u64 = 32;
-const ROOMY_DISK_BYTES: u64 = 16 << 30;
-
 /// The memory that a write always gets, so that a low `transaction_mb` does not stop ordinary batches.
 const MIN_MEMORY: u64 = 32 << 20;
 
@@ -126,11 +122,6 @@ impl WriteLimits {
     /// The memory limit that `check` enforces.
     pub fn max_memory(self) -> u64 {
         self.memory.max(MIN_MEMORY)
-    }
-
-    /// Whether the copied pages of so many keys are measured, because `WriteCost::KEY_BYTES` for each would matter.
-    pub fn measures_gaps(self, keys: u64) -> bool {
-        keys * WriteCost::KEY_BYTES > self.disk / 16 || keys > FEW_KEYS && self.disk < ROOMY_DISK_BYTES
     }
 
     /// Refuses a cost beyond the limits.

@@ -5,8 +5,8 @@
 //! uses only these.
 //!
 //! A key on its own costs `WriteCost::KEY_BYTES`. That is far too much for keys that share their pages, as those of an import do.
-//! So where it matters, the *gaps* between the keys of a write are measured: only the pairs in those are copied, up to a page
-//! of each. A write thus pays nothing for adjacent keys, and for no more than its tables and indexes have.
+//! So consecutive row ids count as one key. If the write would still take much of the disk's room, the *gaps* between its keys
+//! are read: only the pairs in those are copied, up to a page of each. It then pays for no more than its tables and indexes have.
 
 use super::apply::{ApplyError, WriteExecutor};
 use super::batch::Batch;
@@ -16,6 +16,15 @@ use crate::StoreError;
 use crate::engine::{KeySpace, MemTable, Merge};
 use ddb_model::{EIGHTH_EDITION, Effect, WriteCost};
 
+/// So few keys are not worth sorting.
+const FEW_KEYS: u64 = 32;
+
+/// The part of the disk's room from which gaps are read, as a divisor.
+const MEASURED_SHARE: u64 = 16;
+
+/// Takes the changes of a write, in key order.
+type AddChange<'a> = &'a mut dyn FnMut(&[u8], Option<&[u8]>) -> Result<(), StoreError>;
+
 impl WriteExecutor<'_, '_> {
     /// Charges the pages of the keys that have changed since the savepoint, at which the write had `keys_before`.
     pub(super) fn charge_copied_pages(&mut self, keys_before: u64) -> Result<(), ApplyError> {
@@ -24,8 +33,8 @@ impl WriteExecutor<'_, '_> {
             return Ok(());
         }
         let keys = self.catalog.meter.write.keys - keys_before;
-        let add_keys = |gaps: &mut Gaps<'_, '_>| {
-            self.batch.changes_since_savepoint().try_for_each(|change| gaps.add(change.key, change.value))
+        let add_keys = |add: AddChange<'_>| {
+            self.batch.changes_since_savepoint().try_for_each(|change| add(change.key, change.value))
         };
         match self.copied_bytes(keys, add_keys)? {
             0 => Ok(()),
@@ -35,25 +44,34 @@ impl WriteExecutor<'_, '_> {
 
     /// What `charge_copied_pages` would charge for the steps that have made these rows.
     pub(super) fn copied_bytes_of_prepared(&self, keys: u64, rows: &MemTable) -> Result<u64, StoreError> {
-        self.copied_bytes(keys, |gaps| {
-            rows.for_newest(|mut changes| (&mut changes).try_for_each(|(key, value)| gaps.add(key, value)))
+        self.copied_bytes(keys, |add| {
+            rows.for_newest(|mut changes| (&mut changes).try_for_each(|(key, value)| add(key, value)))
         })
     }
 
     fn copied_bytes(
         &self,
         keys: u64,
-        add_keys: impl FnOnce(&mut Gaps<'_, '_>) -> Result<(), StoreError>,
+        add_keys: impl Fn(AddChange<'_>) -> Result<(), StoreError>,
     ) -> Result<u64, StoreError> {
         let Some(limits) = self.catalog.meter.limits().filter(|_| self.catalog.edition >= EIGHTH_EDITION) else {
             return Ok(0);
         };
-        if !limits.measures_gaps(keys) {
-            return Ok(keys * WriteCost::KEY_BYTES);
+        let mut bytes = keys * WriteCost::KEY_BYTES;
+        if keys > FEW_KEYS {
+            let mut runs = Runs::default();
+            add_keys(&mut |key, value| {
+                runs.add(key, value);
+                Ok(())
+            })?;
+            bytes = runs.bytes;
+        }
+        if bytes <= limits.disk / MEASURED_SHARE {
+            return Ok(bytes);
         }
         let oldest = self.catalog.history.map_or(0, |history| history.oldest);
         let mut gaps = Gaps { batch: self.batch, oldest, previous: Vec::new(), stored: None, bytes: 0 };
-        add_keys(&mut gaps)?;
+        add_keys(&mut |key, value| gaps.add(key, value))?;
         gaps.end_space()?;
         Ok(gaps.bytes)
     }
@@ -64,6 +82,29 @@ impl WriteExecutor<'_, '_> {
         build: impl FnOnce(&mut Self) -> Result<Effect, ApplyError>,
     ) -> Result<Effect, ApplyError> {
         if self.catalog.edition >= EIGHTH_EDITION { self.all_or_nothing(build) } else { build(self) }
+    }
+}
+
+/// Sums the cost of ascending keys without reading others.
+#[derive(Default)]
+struct Runs {
+    previous: Option<(KeySpace, u64)>,
+    bytes: u64,
+}
+
+impl Runs {
+    fn add(&mut self, key: &[u8], value: Option<&[u8]>) {
+        let space = KeySpace::of(key);
+        // An integer from 0 on is stored with this first byte, with which no text begins.
+        let id =
+            key[space.prefix().len()..].try_into().ok().filter(|id: &[u8; 8]| key[0] != keys::INDEX && id[0] == 0x80);
+        let id = id.map(u64::from_be_bytes);
+        let is_next = id.is_some_and(|id| self.previous == Some((space, id - 1)));
+        self.bytes += match (is_next, value) {
+            (true, value) => value.map_or(0, |value| WriteCost::unused_beside(key.len() + value.len())),
+            (false, _) => WriteCost::KEY_BYTES,
+        };
+        self.previous = id.map(|id| (space, id));
     }
 }
 

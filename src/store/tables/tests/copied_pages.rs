@@ -67,7 +67,7 @@ fn no_checkpoint_takes_more_than_its_cost() {
         let store = fill(Store::open(&path).unwrap(), EIGHTH_EDITION);
         let allocated = || path.metadata().unwrap().blocks() * 512;
         let before = allocated();
-        assert!(apply(&store, 100 * MIB, writes).iter().all(Result::is_ok));
+        assert!(apply(&store, 40 * MIB, writes).iter().all(Result::is_ok));
         let cost = store.disk_cost().1;
         store.checkpoint().unwrap();
         let taken = allocated() - before;
@@ -76,13 +76,15 @@ fn no_checkpoint_takes_more_than_its_cost() {
 }
 
 #[test]
-fn a_roomy_disk_charges_each_key_without_reading() {
-    let cost = |edition| {
-        let store = fill(Store::in_memory().unwrap(), edition);
-        apply(&store, 1 << 40, [puts(0..100, 10)]);
-        store.disk_cost().1
-    };
-    assert_eq!(cost(EIGHTH_EDITION) - cost(SEVENTH_EDITION), 100 * WriteCost::KEY_BYTES);
+fn a_roomy_disk_charges_each_run_of_row_ids() {
+    for (step, runs) in [(1, 1), (2, 100)] {
+        let cost = |edition| {
+            let store = fill(Store::in_memory().unwrap(), edition);
+            apply(&store, 1 << 40, [puts((0..).step_by(step).take(100), 10)]);
+            store.disk_cost().1
+        };
+        assert_eq!((cost(EIGHTH_EDITION) - cost(SEVENTH_EDITION)) / WriteCost::KEY_BYTES, runs);
+    }
 }
 
 #[test]
@@ -97,15 +99,15 @@ fn the_cost_depends_neither_on_batches_nor_on_checkpoints_or_preparations() {
         last.clone(),
     ];
     let [together, apart, prepared] = [(); 3].map(|()| fill(Store::in_memory().unwrap(), EIGHTH_EDITION));
-    assert!(apply(&together, 100 * MIB, writes.clone()).iter().all(Result::is_ok));
+    assert!(apply(&together, 16 * MIB, writes.clone()).iter().all(Result::is_ok));
     for write in writes.clone() {
-        apply(&apart, 100 * MIB, [write]);
+        apply(&apart, 16 * MIB, [write]);
         apart.checkpoint().unwrap();
     }
-    apply(&prepared, 100 * MIB, writes[..5].iter().cloned());
+    apply(&prepared, 16 * MIB, writes[..5].iter().cloned());
     assert!(prepared.prepare(&Actor::Trusted, &last.script().unwrap().steps, |_| true));
     prepared.set_applying_large(true);
-    apply(&prepared, 100 * MIB, [last]);
+    apply(&prepared, 16 * MIB, [last]);
     assert_eq!(prepared.published_preparations(), 1);
     let total = |store: &Store| store.snapshot().tip.disk_total;
     assert_eq!([total(&apart), total(&prepared)], [total(&together); 2]);
