@@ -328,6 +328,7 @@ async fn nodes_that_joined_without_a_file_are_found_when_all_move_at_once() {
     })
     .await;
     cluster.type_in("node add 2 3", 0);
+    cluster.type_in("config pull --config config.json", 0);
     for node in &mut nodes {
         node.kill().await.expect("killed");
     }
