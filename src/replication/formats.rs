@@ -12,6 +12,7 @@ mod budgets;
 mod commands;
 mod databases;
 mod declared_types;
+mod grants;
 mod triggers;
 mod writes;
 
@@ -150,6 +151,7 @@ async fn writes_the_log_of_this_release() {
         ("typed filters", declared_types::filter_writes()),
         ("filters as typed", declared_types::as_typed_filter_writes()),
         ("vector indexes", writes::vector_writes()),
+        ("grants and whole restores", grants::grant_and_restore_writes()),
         ("shards", writes::shard_writes()),
     ];
     let scripts = fs::read(std::env::var("STORE_WRITES").unwrap()).unwrap();

@@ -8,6 +8,7 @@ mod release_0_4;
 mod release_0_5;
 mod release_0_6;
 mod release_0_7;
+mod release_0_8;
 pub(crate) mod release_fixture;
 
 pub(crate) use formats::copy;

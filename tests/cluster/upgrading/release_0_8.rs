@@ -1,0 +1,30 @@
+//! A killed node of edition 8. Its store has a right that was granted after row 1 of `staff` was deleted.
+//! Only its log has a restore of `shop` that drops a later table, and the purge of `gone`, whose file is a marker.
+
+use std::path::Path;
+
+use serde_json::json;
+
+use super::copy;
+use crate::harness::Cluster;
+use crate::security::{PASSWORD, say};
+
+#[tokio::test]
+async fn a_node_of_edition_8_opens_whole() {
+    let mut cluster = Cluster::prepare(1, json!({}));
+    copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/formats/0.8/node"), &cluster.data(1));
+    cluster.spawn(1);
+    cluster.led_by(1).await;
+    assert_eq!(say(&cluster, "--database shop dump", 0).matches("CREATE TABLE").count(), 1);
+    assert_eq!(say(&cluster, "--database shop search t x=1 --count", 0), "1\n");
+    cluster.get(1, "/db/gone/v1/tables").await.expect(404);
+    assert_eq!(cluster.get(1, "/v1/users/reader").await.json["rights"], json!(["read:staff"]));
+
+    std::fs::write(cluster.path().join("password"), PASSWORD).unwrap();
+    std::fs::write(cluster.path().join("token"), say(&cluster, "token create own read:staff --user reader -q", 0))
+        .unwrap();
+    say(&cluster, "--local user create sara admin --password-file password", 0);
+    say(&cluster, "--local auth on --yes", 0);
+    assert!(say(&cluster, "--token-file token history staff", 0).contains("visible"));
+    say(&cluster, "--token-file token search staff --at 2", 9);
+}
