@@ -1,6 +1,6 @@
 //! Exporting a store: the pairs that all replicas have in common, as a stream.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::iter;
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use super::stream::{FrameWriter, end_frame};
 use crate::engine::{Pair, Snapshot};
 use crate::error::StoreError;
 use crate::history::retained_tables;
-use crate::tables::{decode, keys};
-use ddb_model::{History, Table};
+use crate::tables::{decode, encode, keys};
+use ddb_model::{AccessControl, DatabaseList, History, Table};
 use ddb_mutants::{Mutant, on};
 use ddb_world::throttle;
 
@@ -58,8 +58,32 @@ impl ReplicatedPairs {
     }
 }
 
+/// The users and tokens of a backup, without their rights in dropped databases. No backup has those databases, so no purge
+/// would end these rights after a restore.
+fn users_of_backup(snapshot: &Snapshot) -> Result<Box<dyn Iterator<Item = Pair> + Send>, StoreError> {
+    let file = snapshot.file();
+    let list: DatabaseList = snapshot.look(&keys::databases(), |record| decode(file, record))?.unwrap_or_default();
+    let (mut access, mut changed) = (AccessControl::clone(&snapshot.access), BTreeMap::new());
+    for database in list.databases.iter().filter(|database| database.dropped_ms.is_some()) {
+        let change = access.without_rights_in(&database.name);
+        access = change.access;
+        for name in &change.users {
+            changed.insert(keys::user(name), encode(file, &access.users[name])?);
+        }
+        for digest in &change.tokens {
+            changed.insert(keys::token(digest), encode(file, &access.tokens[digest])?);
+        }
+    }
+    let stored = snapshot.range(vec![keys::USER], keys::end(&[keys::TOKEN]))?;
+    Ok(Box::new(stored.map(move |pair| pair.map(|(key, value)| changed.remove_entry(&key).unwrap_or((key, value))))))
+}
+
 /// The pairs of a range, without those that are older than the history.
 fn pairs(snapshot: &Snapshot, from: Vec<u8>, to: Vec<u8>) -> Result<Box<dyn Iterator<Item = Pair> + Send>, StoreError> {
+    // Only a backup has a range that begins there.
+    if from == [keys::USER] {
+        return users_of_backup(snapshot);
+    }
     let space = from.first().copied();
     let (Some(keys::CHANGE | keys::SCHEMA | keys::TOMBSTONE), Some(History { oldest, .. })) =
         (space, snapshot.tip.history)

@@ -15,7 +15,7 @@ async fn a_node_of_edition_8_opens_whole() {
     copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/formats/0.8/node"), &cluster.data(1));
     cluster.spawn(1);
     cluster.led_by(1).await;
-    assert_eq!(say(&cluster, "--database shop dump", 0).matches("CREATE TABLE").count(), 1);
+    assert_eq!(say(&cluster, "--database shop table list --keys-only", 0), "t\n");
     assert_eq!(say(&cluster, "--database shop search t x=1 --count", 0), "1\n");
     cluster.get(1, "/db/gone/v1/tables").await.expect(404);
     assert_eq!(cluster.get(1, "/v1/users/reader").await.json["rights"], json!(["read:staff"]));
@@ -25,6 +25,6 @@ async fn a_node_of_edition_8_opens_whole() {
         .unwrap();
     say(&cluster, "--local user create sara admin --password-file password", 0);
     say(&cluster, "--local auth on --yes", 0);
-    assert!(say(&cluster, "--token-file token history staff", 0).contains("visible"));
+    assert!(say(&cluster, "--token-file token history staff 2", 0).contains("visible"));
     say(&cluster, "--token-file token search staff --at 2", 9);
 }
