@@ -127,19 +127,24 @@ impl BackupDirectory {
         Ok(names)
     }
 
-    /// Renames the backups of all but the `found` databases, so that a restore of all leaves them out. They stay, because they
-    /// may be the last ones of their databases.
+    /// Renames the backups of all but the `found` databases, so that a restore of all leaves them out. None is overwritten,
+    /// because it may be the last one of its database.
     pub(super) fn set_aside_others(&self, found: &[String], context: &Context) -> Result<(), CliError> {
         let failed = |error| unwritable(&self.0, &error);
         let is_other = |name: &&String| !found.contains(name) && check_database_name(name).is_ok();
         for name in self.names().map_err(failed)?.iter().filter(is_other) {
             let file = self.file(name);
-            let kept = format!("{file}{DROPPED_SUFFIX}");
+            let mut kept = format!("{file}{DROPPED_SUFFIX}");
+            let mut copies = 1;
+            while Path::new(&kept).exists() {
+                copies += 1;
+                kept = format!("{file}{DROPPED_SUFFIX}-{copies}");
+            }
             std::fs::rename(&file, &kept).map_err(|error| unwritable(Path::new(&kept), &error))?;
             File::open(&self.0).and_then(|directory| directory.sync_all()).map_err(failed)?;
-            if !context.format.is_json() {
-                context.note(&format!("there is no database \"{name}\"; its earlier backup is kept as \"{kept}\""));
-            }
+            context
+                .deferred_warnings
+                .push(&format!("there is no database \"{name}\"; \"{file}\" is kept as \"{kept}\""));
         }
         Ok(())
     }

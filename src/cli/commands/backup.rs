@@ -339,15 +339,19 @@ fn keep_newer(name: &Path, revision: u64) -> Result<Option<String>, CliError> {
 
 /// Checks all of a backup.
 pub(super) fn read_whole(file: &str) -> Result<BackupHeader, CliError> {
+    read_to_end(file, |bad| {
+        let verdict = if matches!(bad, BadBackup::Newer(_)) { "cannot be checked" } else { "is not a complete backup" };
+        CliError::Result { exit: exit::ERROR, message: format!("\"{file}\" {verdict}: {bad}") }
+    })
+}
+
+/// The same, with the error that `bad` makes of damage.
+pub(super) fn read_to_end(file: &str, bad: impl Fn(BadBackup) -> CliError) -> Result<BackupHeader, CliError> {
     let mut source: Box<dyn Read> = match file {
         "-" => Box::new(io::stdin()),
         _ => Box::new(File::open(file).map_err(|error| unreadable(file, &error))?),
     };
     let (mut reader, mut piece) = (Reader::default(), vec![0; READ_BYTES]);
-    let bad = |bad| {
-        let verdict = if matches!(bad, BadBackup::Newer(_)) { "cannot be checked" } else { "is not a complete backup" };
-        CliError::Result { exit: exit::ERROR, message: format!("\"{file}\" {verdict}: {bad}") }
-    };
     loop {
         let length = match source.read(&mut piece) {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
@@ -356,7 +360,7 @@ pub(super) fn read_whole(file: &str) -> Result<BackupHeader, CliError> {
         if length == 0 {
             break;
         }
-        reader.check(&piece[..length]).map_err(bad)?;
+        reader.check(&piece[..length]).map_err(&bad)?;
     }
     reader.finish().map_err(bad)
 }

@@ -179,7 +179,13 @@ enum Source {
 impl Source {
     async fn head(&mut self, database: &str, args: &Args, context: &Context) -> Result<Head, CliError> {
         match self {
-            Source::Directory(directory) => Head::of_file(&directory.file(database), args),
+            Source::Directory(directory) => {
+                let file = directory.file(database);
+                let head = Head::of_file(&file, args)?;
+                // A node would find damage only after the earlier databases were replaced.
+                super::backup::read_to_end(&file, |bad| Failure::from(bad).into())?;
+                Ok(head)
+            }
             Source::Archive(extraction, _) => {
                 let mut backup = extraction.replayed(context).await?.extract(database)?;
                 let head = Head::read(|| Ok(backup.next_piece()?))?;

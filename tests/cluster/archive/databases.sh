@@ -118,13 +118,15 @@ vanished_database_is_kept_but_not_restored_with_all() {
     for command; do ok ddb $command; done
     remove gone && once
     # shellcheck disable=SC2086
-    for command; do exits 0 'kept as ".*/gone.ddb.dropped"' ddb $command -o table && lacks ^warning; done
+    for command; do exits 0 '^warning: .*kept as ".*/gone.ddb.dropped"' ddb $command -q; done
     for directory in nightly moment; do
         prints 'default.ddb gone.ddb.dropped shop.ddb' ls "$directory"
         remove shop
         ok ddb restore --all-databases "$directory"
         prints 'default shop' ddb database list --keys-only
     done
+    save shop nightly/gone.ddb
+    exits 0 'kept as ".*/gone.ddb.dropped-2"' ddb backup --all-databases nightly
     ok ddb restore nightly/gone.ddb.dropped
     holds default gone1
 }
@@ -153,6 +155,8 @@ restore_of_all_databases_checks_each_before_it_changes_one() {
     for mode in --dry-run --yes; do
         exits 8 'add 98 databases to 3, but .* at most 100' ddb restore --all-databases many --replace --drop-others "$mode"
     done
+    cp -r all damaged && truncate -s -5 damaged/default.ddb
+    exits 8 '"default" failed, none is done' ddb restore --all-databases damaged --replace --drop-others --yes
     prints 'default m z' ddb database list --keys-only
     holds m m1
     exits 2 'views \(z/later\)' ddb restore --all-databases all --replace --drop-others
@@ -187,10 +191,11 @@ failed_restore_of_all_databases_is_finished_with_replace() {
     remove blog && remove shop && ddb table drop t --yes -q
     exits 0 'would be created' ddb restore --all-databases all --dry-run
     prints default ddb database list --keys-only
-    mv all/shop.ddb whole && head -c -1 whole >all/shop.ddb
-    exits 8 'database "shop" failed, done: blog' ddb restore --all-databases all && has 'again with --replace'
+    # Only the node finds out that a view has the name of the table.
+    ddb database create shop -q && ddb --database shop sql --write -q 'CREATE VIEW t AS SELECT 1'
+    exits 5 'database "shop" failed, done: blog' ddb restore --all-databases all --table t && has 'again with --replace'
     prints '' ddb table list --keys-only
-    mv whole all/shop.ddb
+    ddb --database shop sql --write -q --yes 'DROP VIEW t'
     exits 5 'database "blog" failed, none is done' ddb restore --all-databases all
     exits 2 'blog, shop, default' ddb restore --all-databases all --replace
     ok ddb restore --all-databases all --replace --yes
@@ -207,6 +212,7 @@ save_all_with_logins() {
     for name in blog shop; do create "$name" && insert "$name" 1; done
     require_logins
     token operator admin && token nightly backup && token archiver archive && token app shop/read shop/backup
+    create gone && token former gone/read shop/read && ddb database drop gone --yes -q
     ddb logout
     ok env DDB_TOKEN_FILE=nightly ddb backup --all-databases all
     ok env DDB_TOKEN_FILE=archiver ddb archive run archive --once
@@ -225,4 +231,9 @@ restore_all_with_logins() {
     export DDB_TOKEN_FILE=app
     holds shop shop1
     exits 9 blog/read ddb --database blog search t
+    # A right in a database that was dropped does not come back for the next one of that name.
+    DDB_TOKEN_FILE=operator ddb database create gone -q
+    export DDB_TOKEN_FILE=former
+    holds shop shop1
+    exits 9 . ddb --database gone table list
 }
