@@ -1,4 +1,4 @@
-//! Gives the free pages of the stores back to a disk that is low on space. Deletions only free pages within a file, and no
+//! Gives the free pages of the stores back to a disk that needs the space. Deletions only free pages within a file, and no
 //! write can count on these.
 //!
 //! A running node punches holes in their place. For file systems that cannot do that, a node that starts on a full disk
@@ -37,7 +37,7 @@ pub(crate) async fn release_free_pages(core: Arc<GroupState>) {
     // A simulated file has no holes.
     while core.directory.lock().is_some() && !core.stopping.load(Relaxed) {
         let began = Instant::now();
-        if core.disk_space.is_low() {
+        if core.needs_free_pages() {
             let stores = core.stores.clone();
             if let Ok(Err(error)) = ddb_world::spawn_blocking(move || stores.release_free_pages()).await {
                 core.note(&error);
@@ -51,6 +51,12 @@ pub(crate) async fn release_free_pages(core: Arc<GroupState>) {
 }
 
 impl GroupState {
+    /// Whether the disk is low on space, or the free pages would add a quarter to it. Pages in use are about half full at least.
+    fn needs_free_pages(&self) -> bool {
+        let unused = || self.allocated_store_bytes().saturating_sub(2 * self.stores.data_bytes());
+        self.disk_space.is_low() || self.disk_space.free().is_some_and(|free| unused() > free / 4)
+    }
+
     /// The disk space of the files of all databases, which are sparse.
     pub(crate) fn allocated_store_bytes(&self) -> u64 {
         if self.directory.lock().is_none() {

@@ -190,3 +190,21 @@ async fn updates_that_add_no_data_do_not_fill_btrfs() {
     }
     restart_without_failed_checkpoints(&mut cluster).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "make memory-limit"]
+async fn a_purged_table_returns_its_space_before_the_disk_is_low() {
+    let Some(cluster) = on_128_mib(1).await else { return };
+    let free = || rustix::fs::statvfs(cluster.data(1)).map(|space| space.f_bavail * space.f_frsize).expect("a disk");
+    let stored = || {
+        std::os::unix::fs::MetadataExt::blocks(&cluster.data(1).join("store.redb").metadata().expect("a file")) * 512
+    };
+    cluster.type_in("history --max-mb 1", 0);
+    load(&cluster, "default", 30, 1_000).await;
+    // Rows at the end of the file keep it from being truncated.
+    sql(&cluster, "default", "INSERT INTO other SELECT body FROM t LIMIT 6000").await.expect(200);
+    eventually("the rows are in the file", async || (stored() > 36 << 20).then_some(())).await;
+    assert!(free() > 32 << 20, "the disk is not low");
+    cluster.type_in("table drop t --purge --yes", 0);
+    eventually("the file gives the space back", async || (stored() < 20 << 20).then_some(())).await;
+}
