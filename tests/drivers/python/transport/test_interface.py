@@ -139,7 +139,7 @@ def test_token_cannot_add_a_header(connect):
 def test_token_leaves_the_machine_only_over_tls(monkeypatch):
     monkeypatch.delenv("DDB_INSECURE", raising=False)
     for url in ("http://db1.invalid:8080", "http://127.0.0.1:1,http://localhost.invalid:1"):
-        with pytest.raises(ValueError, match="the token would travel to .* unencrypted"):
+        with pytest.raises(ValueError, match=r"the token would travel to .* unencrypted"):
             dbapi.connect(url, auth_token="secret")
     # A connection sends nothing before its first statement.
     for url in ("https://db1.invalid:8080", "http://localhost:1", "http://127.0.0.2:1", "http://[::1]:1"):
