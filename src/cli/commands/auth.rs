@@ -12,8 +12,8 @@ use ddb_protocol::{AuthBody, AuthInfo, PlainInfo, RefusalInfo};
 const EXAMPLES: &str = "\
 To close a running cluster without interruption, create an admin and log in. Run
 ddb auth trial until ddb auth status lists no legitimate requests, and then
-ddb auth on. ddb auth off opens the cluster again. A node that other machines can
-reach always requires logins, unless it was started with --insecure.
+ddb auth on. ddb auth off opens the cluster again. A node that other machines
+can reach always requires logins, unless it was started with --insecure.
 
 Examples:
   ddb auth status

@@ -311,7 +311,7 @@ mod tests {
     fn each_id_may_be_followed_by_a_url() {
         let nodes = |words: &str| added(&words.split(' ').map(String::from).collect::<Vec<_>>(), false);
         let seen = |words| nodes(words).unwrap().into_iter().map(|node| (node.id, node.address)).collect::<Vec<_>>();
-        assert_eq!(seen("2 3 db3:1 4"), [(2, None), (3, Some("https://db3:1".into())), (4, None)]);
+        assert_eq!(seen("2 3 db3:1 4"), [(2, None), (3, Some("http://db3:1".into())), (4, None)]);
         for wrong in ["db3:1", "2 db2:1 db3:1", "2 db2"] {
             assert_eq!(nodes(wrong).unwrap_err().exit(), exit::USAGE, "{wrong}");
         }

@@ -28,7 +28,8 @@ http://127.0.0.1:8080 and keeps its data in ./data. ddb init writes the
 configuration of a larger cluster; DDB_NODES=URL,URL,URL does without a file.
 
 A node that listens beyond loopback needs a cluster key (ddb cert create), and
-requires logins. --insecure lifts both, for a network that is protected otherwise.
+requires logins. --insecure lifts both, for a network that is protected in
+another way.
 
 The log goes to stderr. log in the configuration, or DDB_LOG, sets the level:
 info, debug, ddb=debug,warn. SIGHUP reloads the configuration.

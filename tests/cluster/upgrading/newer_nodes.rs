@@ -46,7 +46,7 @@ fn a_backup_of_a_later_edition_is_saved_if_its_checksum_holds() {
     let header = r#"{"format":1,"cluster":"c","revision":1,"time":"","release":"9.0","edition":99,"tables":[],"shards":{"t":"ranges"}}"#;
     let mut backup = [header.as_bytes(), b"\n\x03\0\0\0\x03\0\0\0new", &[0; 8]].concat();
     backup.extend(xxhash_rust::xxh3::xxh3_128(&backup).to_le_bytes());
-    let save = |body| with_answer(body, directory.path(), &["-q", "backup", "b.ddb"]);
+    let save = |body| with_answer(body, directory.path(), &["-q", "--database", "default", "backup", "b.ddb"]);
     save(backup.clone()).success().stderr(contains("warning: the backup has edition 99, so a newer release"));
     let mut damaged = backup.clone();
     damaged[header.len() + 10] ^= 1;
