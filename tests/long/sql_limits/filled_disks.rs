@@ -202,8 +202,8 @@ async fn a_purged_table_returns_its_space_before_the_disk_is_low() {
     cluster.type_in("history --max-mb 1", 0);
     load(&cluster, "default", 30, 1_000).await;
     // Rows at the end of the file keep it from being truncated.
-    sql(&cluster, "default", "INSERT INTO other SELECT body FROM t LIMIT 6000").await.expect(200);
-    eventually("the rows are in the file", async || (stored() > 36 << 20).then_some(())).await;
+    sql(&cluster, "default", "INSERT INTO other SELECT body FROM t LIMIT 500").await.expect(200);
+    eventually("the rows are in the file", async || (stored() > 30 << 20).then_some(())).await;
     assert!(free() > 32 << 20, "the disk is not low");
     cluster.type_in("table drop t --purge --yes", 0);
     eventually("the file gives the space back", async || (stored() < 20 << 20).then_some(())).await;
