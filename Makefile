@@ -192,25 +192,19 @@ sql-limits bench-sql-scaling memory-limit: program
 ## Upgrades
 
 LAST_RELEASE = 7781c733
-OLD_RELEASES = 331d424 47c2dad 029299f b7486d8 a217745 bbd5a996
 
-# The program of each release is built once from its commit, and kept here, where `cargo clean` leaves it.
+# Its program is built once from its commit, and kept here, where `cargo clean` leaves it.
 RELEASES ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ddb-releases
 
+# Also raises the pinned directories of older releases in SEEDS=18 simulations.
 upgrade: ## From the last release node by node, and back
-	$(MAKE) --no-print-directory upgrade-from BEFORE=$(LAST_RELEASE)
-
-upgrade-old: ## The same from all earlier releases
-	for commit in $(OLD_RELEASES); do $(MAKE) --no-print-directory upgrade-from BEFORE=$$commit || exit; done
-
-# `lost_writes` needs release 0.2.
-upgrade-from: ## The same from the commit BEFORE
-	@if git cat-file -e "$(BEFORE)^{commit}" 2>/dev/null; then \
-		$(MAKE) --no-print-directory release-program && DDB_BEFORE="$(RELEASES)/$(BEFORE)/ddb" $(LONG_TEST) --nocapture \
-			upgrade:: --skip upgrade::next:: $(if $(filter-out 47c2dad,$(BEFORE)),--skip lost_writes::) $(SKIP); \
+	@if git cat-file -e "$(LAST_RELEASE)^{commit}" 2>/dev/null; then \
+		$(MAKE) --no-print-directory release-program && DDB_BEFORE="$(RELEASES)/$(LAST_RELEASE)/ddb" $(LONG_TEST) --nocapture \
+			upgrade:: --skip upgrade::next:: $(SKIP); \
 	else \
-		echo "not run: upgrades from $(BEFORE) (this clone lacks that commit: git fetch --unshallow)"; \
+		echo "not run: upgrades from $(LAST_RELEASE) (this clone lacks that commit: git fetch --unshallow)"; \
 	fi
+	SEED=$(SEED) SEEDS=$(or $(SEEDS),18) $(TEST) --test sim -- --ignored --exact old_data::seeds
 
 # The feature next-edition adds an edition with `Write::Truncate`. Its program has a directory of its own, so that it
 # replaces no other.
@@ -393,9 +387,7 @@ test-programs: ## The program and the integration tests for long checks
 next: ## The program that knows one more edition, and its simulation
 	$(NEXT_TEST) --profile $(TEST_PROFILE) --no-run --test sim
 
-release-program: $(RELEASES)/$(or $(BEFORE),$(LAST_RELEASE))/ddb ## The program of the last release, or of the commit BEFORE
-
-old-programs: $(OLD_RELEASES:%=$(RELEASES)/%/ddb) ## The programs of all earlier releases
+release-program: $(RELEASES)/$(LAST_RELEASE)/ddb ## The program of the last release
 
 # The same flags and profiles as for the long tests, so that compiled dependencies are shared. Cargo tells the
 # crates of both releases apart by their version.

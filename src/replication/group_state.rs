@@ -154,7 +154,12 @@ impl GroupState {
         batch: Batch,
         _place: InFlightPermit,
     ) -> Result<Answers, Refusal> {
-        if self.lags_behind_edition() {
+        if self.needs_raise() {
+            // Only a node of the last release forwards a write so early. It tries again.
+            if !batch.items().all(|item| matches!(item, Ok(Item::Digest(_)))) {
+                return Err(Refusal::NotLeader(None));
+            }
+        } else if self.lags_behind_edition() {
             Box::pin(self.enter_edition()).await?;
         }
         match self.takes(SpaceLeft::Enough) {

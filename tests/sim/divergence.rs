@@ -1,9 +1,9 @@
-//! Scenarios of replicas that differ: how soon that is noticed, and what it means before edition 3.
+//! Scenarios of replicas that differ: how soon that is noticed.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use ddb::model::{ColumnSpec, IdempotencyKey, Proposal, SECOND_EDITION, Write};
+use ddb::model::{ColumnSpec, IdempotencyKey, OLDEST_EDITION, Proposal, Write};
 use ddb::store::{RaftMetadata, Store};
 use serde_json::{Value, json};
 
@@ -19,7 +19,7 @@ fn settle(scene: &mut Scene) {
 }
 
 /// Restarts a node with a write that is in no log. Creating `t` is refused, which only the digest shows.
-fn tamper(scene: &mut Scene, node: u64, table: &str) {
+pub(crate) fn tamper(scene: &mut Scene, node: u64, table: &str) {
     scene.lose_power(node, 0);
     let store =
         Store::in_file(scene.shared.with(node, |node| node.disk.open_or_create("store.redb").unwrap())).unwrap();
@@ -31,7 +31,7 @@ fn tamper(scene: &mut Scene, node: u64, table: &str) {
     scene.restart(node);
 }
 
-fn request(scene: &mut Scene, node: u64, method: &'static str, path: &'static str) -> (u16, Value) {
+pub(crate) fn request(scene: &mut Scene, node: u64, method: &'static str, path: &'static str) -> (u16, Value) {
     let what = format!("{path} at {:?}", scene.sim.elapsed());
     scene.ask(&what, ask(node, method, path, (method == "POST").then(|| json!({})))).unwrap()
 }
@@ -97,29 +97,9 @@ fn the_daily_digest_finds_what_the_checksum_does_not_cover() {
 
 #[test]
 #[ignore = "slow"]
-fn in_edition_2_a_new_release_raises_the_alarm_and_the_upgrade_is_refused() {
-    play(3, |scene| {
-        scene.shared.ids().for_each(|node| scene.runs(node, Some(SECOND_EDITION)));
-        settle(scene);
-        tamper(scene, 3, "extra");
-        for node in scene.shared.ids() {
-            scene.runs(node, None);
-            scene.restart(node);
-        }
-        scene.pass(NOTICED);
-        require_alarm(scene, &[]);
-        let (status, refused) = request(scene, 2, "POST", "/v1/upgrade");
-        assert!(status == 409 && refused.to_string().contains("replicas differ"), "{refused}");
-        assert_eq!(request(scene, 1, "GET", "/v1/upgrade").1["edition"], SECOND_EDITION);
-        scene.write(3).unwrap();
-    });
-}
-
-#[test]
-#[ignore = "slow"]
 fn a_node_that_differs_and_was_left_out_of_the_upgrade_serves_no_read() {
     play(3, |scene| {
-        scene.runs(3, Some(SECOND_EDITION));
+        scene.runs(3, Some(OLDEST_EDITION));
         settle(scene);
         tamper(scene, 3, "extra");
         scene.kill(3);

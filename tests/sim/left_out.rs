@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ddb::model::{FIRST_EDITION, NEWEST_EDITION};
+use ddb::model::{NEWEST_EDITION, OLDEST_EDITION};
 use serde_json::{Value, json};
 
 use crate::scene::{Scene, ask, play};
@@ -17,16 +17,11 @@ fn finish(scene: &mut Scene, without: &[u64]) -> (u16, Value) {
 #[test]
 pub(crate) fn a_node_that_was_left_out_is_refused_until_it_has_the_new_release() {
     play(3, |scene| {
-        scene.runs(3, Some(FIRST_EDITION));
+        scene.runs(3, Some(OLDEST_EDITION));
         scene.begin();
         scene.write(3).unwrap();
         let (status, refused) = finish(scene, &[3]);
         assert_eq!((status, &refused["error"]["code"]), (409, &json!("needs_upgrade")), "it answers: {refused}");
-        let days = json!({"name": "days", "columns": ["day:date"]});
-        let (status, refused) = scene
-            .ask("a table of the new rules", async move { ask(1, "POST", "/v1/tables", Some(days)).await })
-            .unwrap();
-        assert_eq!((status, &refused["error"]["code"]), (409, &json!("needs_upgrade")), "node 3 lacks them: {refused}");
         scene.kill(3);
         let (status, refused) = finish(scene, &[]);
         assert_eq!((status, &refused["error"]["code"]), (409, &json!("needs_upgrade")), "nobody named it: {refused}");

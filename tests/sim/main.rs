@@ -8,7 +8,7 @@
 //! One seed gives one history, on any machine: all chances are its own.
 //! In some, an operator changes the members (`operator.rs`).
 //! `growth.rs` adds nodes to the configuration; `scene.rs` plays scenarios, where nothing is left to chance: `clocks.rs`,
-//! `divergence.rs`, `far.rs`, `full.rs`, `left_out.rs`, `members.rs`, `partial.rs`.
+//! `divergence.rs`, `far.rs`, `full.rs`, `left_out.rs`, `members.rs`, `old_data.rs`, `partial.rs`.
 //! `mixed.rs` gives the mixed workload a cluster of its own, and `replay.rs` applies its log in other batches.
 //! `shards.rs` moves tables between three shards under faults, with the clients of `shard_clients.rs`; `shard_races.rs`
 //! and `shard_recovery.rs` have its scenarios. `transactions/` has those of open transactions.
@@ -48,6 +48,7 @@ mod money;
 #[cfg(debug_assertions)]
 mod mutants;
 mod nemesis;
+mod old_data;
 mod operator;
 mod orphans;
 mod partial;

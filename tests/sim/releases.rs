@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use ddb::model::{FIRST_EDITION, NEWEST_EDITION};
+use ddb::model::{NEWEST_EDITION, OLDEST_EDITION};
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 
@@ -33,7 +33,7 @@ impl Releases {
         let (dice, mixed) = (StdRng::seed_from_u64(seed ^ 0x7265_6c65_6173_6573), are_mixed(seed));
         let mut releases = Releases { shared, dice, mixed, knocks: None, next: Duration::ZERO, least: None };
         if mixed {
-            let oldest = releases.dice.random_range(FIRST_EDITION..NEWEST_EDITION);
+            let oldest = releases.dice.random_range(OLDEST_EDITION..NEWEST_EDITION);
             let nodes: Vec<u64> = releases.shared.ids().collect();
             let first = nodes[releases.dice.random_range(0..nodes.len())];
             for id in nodes {
@@ -67,7 +67,7 @@ impl Releases {
         }
         let begun = self.shared.begun.get();
         let newest = self.dice.random_bool(if begun < NEWEST_EDITION { 0.7 } else { 0.5 });
-        let edition = if newest { NEWEST_EDITION } else { self.dice.random_range(FIRST_EDITION..=NEWEST_EDITION) };
+        let edition = if newest { NEWEST_EDITION } else { self.dice.random_range(OLDEST_EDITION..=NEWEST_EDITION) };
         let until = now + Duration::from_millis(self.dice.random_range(300..2_000));
         let other = self.knocks.take().filter(|(other, _)| *other != id);
         let (too_old, alone) = (edition < begun, other.is_none());

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use ddb::disk::SimDisk;
-use ddb::model::THIRD_EDITION;
+use ddb::model::OLDEST_EDITION;
 use ddb::protocol::digest_text;
 use futures::channel::mpsc::{UnboundedSender, unbounded};
 use futures::future::LocalBoxFuture;
@@ -264,7 +264,7 @@ pub(crate) fn run(seed: u64) {
         let (operator, tasks) = unbounded::<LocalBoxFuture<'static, ()>>();
         let tasks = Cell::new(Some(tasks));
         scene.sim.host("operator", move || tasks.take().unwrap().for_each(|task| task).map(Ok));
-        (1..=3 * size).for_each(|node| scene.runs(node, upgrades.then_some(THIRD_EDITION)));
+        (1..=3 * size).for_each(|node| scene.runs(node, upgrades.then_some(OLDEST_EDITION)));
         let mut run =
             Run { scene, operator, rng: StdRng::seed_from_u64(seed), nodes, tables: [(0, 0), (1, 0), (2, 0)] };
         for shard in 1..3 {

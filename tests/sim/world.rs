@@ -78,6 +78,8 @@ pub(crate) struct Shared {
     pub(crate) running_copies: Cell<u64>,
     /// The number of nodes of each shard, if there are shards. They are numbered through here, and their ids differ.
     pub(crate) shard_size: Cell<Option<u64>>,
+    /// The name of the cluster.
+    pub(crate) cluster: Cell<&'static str>,
     /// Runs within the process of each node, from its start on.
     pub(crate) task: RefCell<Option<NodeTask>>,
     lying: bool,
@@ -118,6 +120,7 @@ impl Shared {
             snapshot_entries,
             running_copies,
             shard_size: Cell::new(None),
+            cluster: Cell::new("sim"),
             task: RefCell::default(),
             lying,
         })
@@ -198,7 +201,7 @@ impl Shared {
             role: if self.identity(id).1 % NODES_PER_SHARD == 1 { Configured::Master } else { Configured::Slave },
         };
         Config {
-            cluster: "sim".into(),
+            cluster: self.cluster.get().into(),
             shard,
             data_dir: "/nowhere".into(),
             nodes: self.ids().take(listed).filter(|id| self.identity(*id).0 == shard).map(node).collect(),

@@ -34,6 +34,10 @@ pub const SEVENTH_EDITION: u32 = 7;
 /// The edition of release 0.8.
 pub const EIGHTH_EDITION: u32 = 8;
 
+/// The edition of the last release. Peers must know it, and a leader raises older data to it, so only apply meets the
+/// editions before it.
+pub const OLDEST_EDITION: u32 = 7;
+
 /// The newest edition that this release knows.
 pub const NEWEST_EDITION: u32 = if cfg!(feature = "next-edition") { 9 } else { 8 };
 

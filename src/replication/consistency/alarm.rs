@@ -36,10 +36,16 @@ impl GroupState {
         };
         let backups: Vec<String> = [&node].into_iter().chain(others).map(backup).collect();
         let rest: BTreeSet<u64> = self.voting_nodes().into_iter().flatten().filter(|id| *id != node).collect();
+        let discard = if self.needs_comparison() {
+            // Members cannot be changed before the raise.
+            "keep another node's by ddb recover".into()
+        } else {
+            format!("restart it with an empty data directory and run: ddb node replace {node}")
+        };
         format!(
-            "first save each node's rows: {}. To discard the data of node {node}, restart it with an empty data \
-             directory and run: ddb node replace {node}. To keep only its data, stop all nodes and run on its machine: \
-             ddb recover --id {node} --lost {}. See \"Replicas that differ\" in docs/operating.md",
+            "first save each node's rows: {}. To discard the data of node {node}, {discard}. To keep only its data, stop \
+             all nodes and run on its machine: ddb recover --id {node} --lost {}. See \"Replicas that differ\" in \
+             docs/operating.md",
             backups.join("; "),
             list(&rest, ","),
         )

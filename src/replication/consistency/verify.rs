@@ -1,4 +1,4 @@
-//! Comparisons of the digests that somebody waits for: `ddb verify`, and the check before edition 3 begins.
+//! Comparisons of the digests that somebody waits for: `ddb verify`, and the check before edition 2 is left.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::group_state::GroupState;
 use crate::members::node_of;
 use crate::peer::{Request, Response};
 use crate::raft::Item;
-use ddb_model::{Code, Failure, NodeDigest, REPLICAS_DIFFER, VerifyReport, WriteOutcome};
+use ddb_model::{Code, Failure, NodeDigest, VerifyReport, WriteOutcome};
 
 /// The pause between two requests for a digest that is being computed.
 const DIGEST_PAUSE: Duration = Duration::from_millis(20);
@@ -64,28 +64,21 @@ impl Group {
 }
 
 impl GroupState {
-    /// Refuses an upgrade, as the leader, unless these disks have equal digests and no other difference is known.
-    /// Afterwards a difference would quarantine the minority, which may be the side that has all writes.
-    pub(crate) async fn require_equal_replicas(self: &Arc<GroupState>, disks: Vec<u64>) -> Result<(), Failure> {
-        let incomplete = |why: &str| {
-            Failure::new(Code::NoLeader, format!("the replicas could not be compared: {why}; nothing was changed"))
-                .hint("try again once ddb verify passes")
-        };
+    /// Compares all members, as the leader. A difference raises the alarm, and stands until a later digest is equal.
+    pub(crate) async fn are_replicas_equal(self: &Arc<GroupState>) -> bool {
+        let disks: Vec<u64> = self.network.book().nodes().into_values().collect();
+        if !self.differs_from().is_empty() || self.answering(disks.clone()).await.len() < disks.len() {
+            return false;
+        }
         let (token, began) = (Priority::Foreground.token(), Instant::now());
-        let item = Item::Digest(token).encode().map_err(|error| Failure::internal(error.to_string()))?;
+        let Ok(item) = Item::Digest(token).encode() else { return false };
         if !matches!(timeout(UPGRADE_GRACE, self.append(item.into())).await, Ok(Ok(_))) {
-            return Err(incomplete("no majority answered"));
+            return false;
         }
         self.await_digest(self.disk(), token, began + UPGRADE_DIGEST_TIMEOUT).await;
         let deadline = Instant::now() + UPGRADE_GRACE + began.elapsed() * SLOWEST_PEER_FACTOR;
         let digests = self.collect_digests(disks, token, deadline).await;
-        if !self.differs_from().is_empty()
-            && let Some(alarm) = self.alarms().into_iter().find(|alarm| alarm.code == REPLICAS_DIFFER)
-        {
-            let message = format!("{}; nothing was changed", alarm.message);
-            return Err(Failure::new(Code::NeedsUpgrade, message).hint(alarm.hint));
-        }
-        digests.into_iter().find_map(|digest| digest.error).map_or(Ok(()), |why| Err(incomplete(&why)))
+        digests.iter().all(|digest| digest.hash.is_some() && digest.hash == digests[0].hash)
     }
 
     /// The digests of these disks; differences from this node's raise the alarm.

@@ -27,7 +27,11 @@ impl Group {
             Some(..MAX_LAG) => Ok(()),
             Some(lag) => Err(not_applied(lag)),
         };
-        let leader = self.known_leader().map(drop).ok_or_else(|| self.why_no_leader());
+        let leader = match self.known_leader() {
+            None => Err(self.why_no_leader()),
+            Some(_) if self.core.has_old_data() => Err(self.core.why_not_raised()),
+            Some(_) => Ok(()),
+        };
         let check = |name, result| Check { name, result };
         vec![
             check("raft", self.alive()),

@@ -151,6 +151,7 @@ impl Group {
             None => (no_leader(&up, &voters), silent),
         };
         let mut problems = problems(&nodes, leader.is_none().then_some(no_leader), silent);
+        problems.extend((leader.is_some() && core.has_old_data()).then(|| core.why_not_raised()));
         problems.extend(leader.and_then(|leader| core.deputy_problem(leader)));
         let alarms = core.alarms();
         let is_problem = |code: &str| [DISK_FULL, REPLICAS_DIFFER].contains(&code);

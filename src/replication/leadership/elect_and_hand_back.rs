@@ -160,12 +160,16 @@ impl LeadershipManager {
         }
     }
 
-    /// Makes the store follow the edition of the directory, even without writes.
+    /// Makes the store reach the oldest edition, and that of the directory, even without writes.
     fn follow_edition(&mut self) {
-        let entering = self.entering.as_ref().is_some_and(|task| !task.is_finished());
-        if !entering && self.core.lags_behind_edition() {
+        if self.entering.as_ref().is_some_and(|task| !task.is_finished()) {
+            return;
+        }
+        // If it fails there is another attempt, or another leader.
+        if self.core.needs_raise() {
+            self.entering = Some(ddb_world::spawn(self.core.clone().raise_to_oldest_edition()));
+        } else if self.core.lags_behind_edition() {
             let core = self.core.clone();
-            // If it fails there is another attempt, or another leader.
             self.entering = Some(ddb_world::spawn(async move { drop(core.enter_edition().await) }));
         }
     }

@@ -8,6 +8,7 @@ mod disk_ids;
 pub(crate) mod follow;
 mod join;
 mod listed_nodes;
+mod oldest_edition;
 mod plan;
 mod recovery;
 mod request;

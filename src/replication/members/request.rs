@@ -13,7 +13,7 @@ use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::leadership::elect_and_hand_back::is_well;
 use crate::peer::{CallError, Request, Response};
-use ddb_model::{Code, EndedChange, Failure, Member, MembersAnswer, MembersRequest, NodeStatus, Role, SECOND_EDITION};
+use ddb_model::{Code, EndedChange, Failure, Member, MembersAnswer, MembersRequest, NodeStatus, Role};
 use ddb_mutants::{Mutant, on};
 
 /// The timeout for the leader to accept or refuse a change; it checks each new node first.
@@ -219,7 +219,7 @@ impl GroupState {
 impl Group {
     /// Sends a request to the leader and returns its answer.
     async fn ask_leader<T: serde::de::DeserializeOwned>(&self, order: &Order, deadline: Instant) -> Result<T, Failure> {
-        self.await_edition(SECOND_EDITION, deadline).await?;
+        self.await_raise("nothing was changed", deadline).await?;
         let internal = |e: serde_json::Error| Failure::internal(e.to_string());
         let order = serde_json::to_string(order).map_err(internal)?;
         let core = &self.core;

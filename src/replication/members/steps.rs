@@ -22,7 +22,7 @@ use crate::group_state::GroupState;
 use crate::leadership::elect_and_hand_back::{first_ready, has_caught_up, is_well};
 use crate::peer::{Request, Response};
 use crate::raft::{Item, Membership, RaftMetrics};
-use ddb_model::{Actor, Code, EndedChange, Failure, MemberChange, Members, Proposal, SECOND_EDITION, Write};
+use ddb_model::{Actor, Code, EndedChange, Failure, MemberChange, Members, Proposal, Write};
 use ddb_mutants::{Mutant, on};
 use ddb_world::random_uuid;
 
@@ -90,7 +90,7 @@ impl GroupState {
     }
 
     /// The disks whose nodes respond right now; nodes that responded a moment ago may be down.
-    pub(super) async fn answering(&self, disks: impl IntoIterator<Item = u64>) -> BTreeSet<u64> {
+    pub(crate) async fn answering(&self, disks: impl IntoIterator<Item = u64>) -> BTreeSet<u64> {
         let answers = disks.into_iter().map(async |disk| {
             let is_up = disk == self.disk() || {
                 let until = self.within(UP_TIMEOUT, disk);
@@ -124,7 +124,7 @@ impl GroupState {
 
     /// Does the next step; returns whether there was one.
     async fn step(&self) -> Result<bool, Failure> {
-        if self.cluster_view().edition() < SECOND_EDITION {
+        if self.needs_raise() {
             return Ok(false);
         }
         let (version, mut members) = self.read_members()?;

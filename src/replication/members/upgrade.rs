@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::disk_ids::node_of;
 use crate::group::Group;
 use crate::group_state::GroupState;
-use crate::peer::{CallError, Knows, Refusal, Request, Response};
+use crate::peer::{CallError, Refusal, Request, Response};
 use crate::raft::{Entry, Item, is_newer};
 use ddb_model::{
     Actor, Code, Definition, EXACT_BY_DEFAULT, FIFTH_EDITION, FIRST_EDITION, Failure, NEWEST_EDITION, NodeStatus,
@@ -54,15 +54,19 @@ impl GroupState {
 
     /// Whether the store still has to follow the directory's edition.
     pub(crate) fn lags_behind_edition(&self) -> bool {
-        let due = self.directory.edition();
-        if due > self.entered.load(Ordering::Relaxed) {
-            self.entered.store(self.cluster_view().edition(), Ordering::Relaxed);
+        self.is_before_edition(self.directory.edition())
+    }
+
+    /// Whether the store has yet to reach an edition.
+    pub(super) fn is_before_edition(&self, edition: u32) -> bool {
+        if edition > self.entered.load(Ordering::Relaxed) {
+            self.entered.fetch_max(self.cluster_view().edition(), Ordering::Relaxed);
         }
-        due > self.entered.load(Ordering::Relaxed)
+        edition > self.entered.load(Ordering::Relaxed)
     }
 
     /// Whether this is a new cluster that has yet to store the `default_sqlite_types` of its configuration.
-    pub(crate) fn lacks_exact_default(&self) -> bool {
+    fn lacks_exact_default(&self) -> bool {
         let is_blank = |view: ddb_store::View| (view.edition(), view.revision()) == (FIRST_EDITION, 0);
         self.config.default_sqlite_types == "exact"
             && self.config.shard == ddb_model::MAIN
@@ -108,6 +112,9 @@ impl GroupState {
     /// Switches the cluster to the newest edition that its nodes know, as the leader. Nodes that are down must be named
     /// in `without`.
     pub(crate) async fn finish_upgrade(self: &Arc<GroupState>, without: &[u64]) -> Result<u32, Failure> {
+        if self.needs_raise() {
+            return Err(self.not_raised("nothing was changed"));
+        }
         let members: BTreeSet<u64> = self.metrics().membership_config.nodes().map(|(id, _)| *id).collect();
         if let Some(stranger) = without.iter().find(|node| !members.iter().any(|id| node_of(*id) == **node)) {
             return Err(Failure::new(
@@ -115,11 +122,8 @@ impl GroupState {
                 format!("node {stranger} is not a member; nothing was changed"),
             ));
         }
-        let ask_members = async || -> Vec<NodeStatus> {
-            let asked = members.iter().map(|id| self.node_status(*id, ASK_TIME));
-            futures::future::join_all(asked).await.into_iter().map(|(node, _)| node).collect()
-        };
-        let nodes = ask_members().await;
+        let asked = members.iter().map(|id| self.node_status(*id, ASK_TIME));
+        let nodes: Vec<NodeStatus> = futures::future::join_all(asked).await.into_iter().map(|(node, _)| node).collect();
         let next = nodes.iter().map(NodeStatus::newest_edition).max().unwrap_or_default();
         if next <= self.cluster_view().edition() {
             return Ok(self.cluster_view().edition());
@@ -129,12 +133,6 @@ impl GroupState {
         }
         if let Some(why) = upgrade_obstacle(&nodes, next, without) {
             return Err(why);
-        }
-        if self.directory.edition() == SECOND_EDITION {
-            let up = members.iter().zip(&nodes).filter(|(_, node)| node.up).map(|(disk, _)| *disk);
-            self.require_equal_replicas(up.collect()).await?;
-            // That may have taken long.
-            upgrade_obstacle(&ask_members().await, next, without).map_or(Ok(()), Err)?;
         }
         // From now on, nodes that do not know it are refused, and their connections are closed.
         self.prepare_for_edition(next).map_err(Failure::internal)?;
@@ -171,10 +169,6 @@ pub fn upgrade_obstacle(nodes: &[NodeStatus], next: u32, without: &[u64]) -> Opt
     )
 }
 
-fn is_first(knows: Knows) -> bool {
-    knows.edition < SECOND_EDITION
-}
-
 impl Group {
     /// The editions that this node knows.
     pub fn editions(&self) -> Vec<u32> {
@@ -194,6 +188,7 @@ impl Group {
     /// `needs_upgrade`, with the node that prevents it; `no_leader`.
     #[crate::boxed]
     pub async fn finish_upgrade(&self, without: Vec<u64>, deadline: Instant) -> Result<Upgrade, Failure> {
+        self.await_raise("nothing was changed", deadline).await?;
         let core = &self.core;
         let Some(leader) = self.leader(deadline).await else { return Err(self.no_leader("nothing was changed").await) };
         let edition = if leader == core.disk() {
@@ -202,11 +197,6 @@ impl Group {
             match core.network.service(leader).call(&Request::Upgrade { without }, deadline).await {
                 Ok(Response::Upgraded(result)) => result?,
                 Ok(other) => return Err(Failure::internal(format!("an unexpected answer: {other:?}"))),
-                Err(CallError::NotSent(_)) if core.network.known_by(leader).is_some_and(is_first) => {
-                    let message =
-                        format!("node {} leads and runs an older release; nothing was changed", node_of(leader));
-                    return Err(Failure::new(Code::NeedsUpgrade, message).hint("start the new release there first"));
-                }
                 Err(CallError::NotSent(why)) => {
                     return Err(Failure::new(Code::NoLeader, format!("{why}; nothing was changed")));
                 }
@@ -225,6 +215,9 @@ impl Group {
     #[crate::boxed]
     pub async fn await_edition(&self, edition: u32, deadline: Instant) -> Result<(), Failure> {
         let core = &self.core;
+        if core.is_before_edition(edition) {
+            self.await_raise("nothing was written", deadline).await?;
+        }
         let mut applied = core.applied.clone();
         // The leader's commit index also updates this node's directory.
         if core.directory.edition() < edition {

@@ -40,8 +40,9 @@ impl Dialer {
         let (knows, least) = (hello.knows, self.least_edition());
         if knows.edition < least {
             let why = format!(
-                "the cluster uses edition {least}, and the release of node {node} knows editions up to {}; start a newer \
+                "node {} needs edition {least}, and the release of node {node} knows editions up to {}; start a newer \
                  release there, its data stays as it is",
+                node_of(self.id()),
                 knows.edition
             );
             self.complain_of(id, &why);
@@ -58,15 +59,9 @@ impl Dialer {
                 Ok(Greeted { id, knows, moves: self.book.moves(id) })
             }
             Ok(false) => {
-                // Before edition 2 there is no command that adds a disk.
-                let or = if hello.waits {
-                    format!(", or run: ddb upgrade finish --without {node} --yes, then ddb node replace {node}")
-                } else {
-                    String::new()
-                };
                 let why = format!(
                     "node {node} comes with another data directory than before: is its disk mounted? One that lost its \
-                     data cannot take part; put its directory back{or}"
+                     data cannot take part; put its directory back"
                 );
                 self.complain_of(id, &why);
                 refuse(why)

@@ -20,7 +20,7 @@ use super::copies::IS_COPY;
 use super::handshake::{FIRST_PROTOCOL, Hello, Knows};
 use crate::directory::Directory;
 use crate::members::node_of;
-use ddb_model::{Code, Failure, SECOND_EDITION, io_message};
+use ddb_model::{Code, Failure, OLDEST_EDITION, io_message};
 use ddb_world::Network;
 
 /// A connection to a peer after the upgrade.
@@ -147,7 +147,7 @@ impl Dialer {
 
     /// Whether commands can add nodes without data to this node's cluster.
     pub(super) fn takes_in(&self) -> bool {
-        self.least_edition() >= SECOND_EDITION && !self.waits()
+        !self.waits()
     }
 
     /// The command that adds this node, if it is waiting for that.
@@ -165,9 +165,9 @@ impl Dialer {
         self.removed.borrow().is_some() || self.left_behind.borrow().is_some()
     }
 
-    /// The edition that every peer must know: that of this node's data.
+    /// The edition that every peer must know: that of this node's data, or the one to which it will be raised.
     pub(crate) fn least_edition(&self) -> u32 {
-        self.directory.edition()
+        self.directory.edition().max(OLDEST_EDITION)
     }
 
     /// The protocol and edition that a peer and this node know, if it was met since this node started.
@@ -395,7 +395,10 @@ mod tests {
     use ddb_world::{Tcp, World};
 
     fn hello(words: &'static str) -> HeaderMap {
-        HeaderMap::from_iter([(HeaderName::from_static("ddb-peer"), HeaderValue::from_static(words))])
+        let mut headers =
+            HeaderMap::from_iter([(HeaderName::from_static("ddb-peer"), HeaderValue::from_static(words))]);
+        Knows::own(None).write(&mut headers);
+        headers
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,6 +1,6 @@
 //! Takes a view of the tables that is as fresh as a read requires.
 
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 use super::barrier::{Barrier, ReadIndexError};
 use crate::group::{Group, LEADER_CHECK_INTERVAL, ReadWant};
@@ -34,12 +34,8 @@ impl Group {
                 Err(ReadIndexError::Failed(failure)) => return Err(failure),
                 Err(ReadIndexError::Late) => return Err(self.not_in_time(until == deadline).await),
             }
+            self.await_raise("nothing was read", deadline).await?;
             self.core.check_readable().await?;
-            if self.core.lacks_exact_default() {
-                // A new cluster has a leader a moment before it has that setting.
-                let mut applied = self.core.applied.clone();
-                let _ = Box::pin(timeout_at(until, applied.wait_for(|_| !self.core.lacks_exact_default()))).await;
-            }
         } else if !self.core.has_data() {
             // Boxed, here and below, because few reads need it, and it would make the futures of all reads larger.
             Box::pin(self.core.await_applied(1, self.leader_until(deadline))).await.map_err(|_| self.core.no_data())?;

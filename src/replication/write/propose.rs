@@ -45,6 +45,7 @@ impl Group {
         key: Option<&IdempotencyKey>,
         deadline: Instant,
     ) -> Answer {
+        self.await_raise("nothing was written", deadline).await?;
         let needs = write.needs();
         if needs > FIRST_EDITION && needs > self.core.cluster_view().edition() && !on(Mutant::LetThrough) {
             self.await_edition(needs, deadline).await?;

@@ -49,6 +49,9 @@ impl LeaderJobs {
 impl Job for LeaderJobs {
     async fn take_turn(&mut self, service: &Arc<Service>) {
         let group = &service.group;
+        if group.needs_raise() {
+            return;
+        }
         while group.is_leader() && advance_builds(group).await {}
         if group.is_leader()
             && group.must_enable_logins()

@@ -188,9 +188,6 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
         let mut deadline = options.deadline;
-        if statements.declare() {
-            self.await_initial_edition(deadline).await?;
-        }
         let user = || self.service.user_of(&self.requester.actor);
         let key = options.key.map(|key| sql_key(key.as_bytes(), query, user().as_deref())).transpose()?;
         let busy_deadline = statements.context.is_driver.then(|| Instant::now() + statements.context.busy_timeout());
@@ -237,19 +234,6 @@ impl Session {
         Group::with_busy_deadline(busy_deadline, self.run_until_committed(batch, None, runs, &options)).await
     }
 
-    /// Waits until a new cluster has left edition 1, in which a declared table would lose its primary key.
-    #[crate::boxed]
-    async fn await_initial_edition(&self, deadline: Instant) -> Result<(), Failure> {
-        let group = self.group();
-        if group.local().edition() > ddb_model::FIRST_EDITION || group.local().revision() > 0 {
-            return Ok(());
-        }
-        match group.await_edition(ddb_model::SECOND_EDITION, deadline).await {
-            Err(failure) if failure.code == Code::NeedsUpgrade => Ok(()),
-            result => result,
-        }
-    }
-
     /// Runs the statements until they are committed without a conflict.
     async fn run_until_committed(
         &self,
@@ -259,6 +243,8 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
         let (service, deadline, tables) = (&self.service, options.deadline, statements.changed_tables());
+        // A pipelined run reads without a barrier.
+        self.group().await_raise("nothing was written", deadline).await?;
         let _worker = statements.takes_next().then(|| service.queue_workers.clone());
         loop {
             let pipelined = self.attempt_pipelined(statements, &tables, key, &mut runs, deadline).await;

@@ -77,28 +77,6 @@ async fn the_secret_of_another_token_and_too_long_a_chain_of_roles_are_refused()
 }
 
 #[tokio::test]
-#[ignore = "slow"]
-async fn edition_2_refuses_and_shortens_before_the_log_and_links_tokens_after_the_upgrade() {
-    let mut cluster = Cluster::prepare(3, json!({"cluster": "bar"}));
-    let release = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/formats/0.2/cluster");
-    crate::upgrading::copy(&release, &cluster.path().join("data"));
-    cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
-    cluster.led_by(1).await;
-    say(&cluster, "user create job read --no-password", 0);
-    let maker = say(&cluster, "token create maker as:job --user job --expires 1h -q", 0);
-    refuses_a_used_secret_and_a_long_chain(&cluster, maker.trim()).await;
-    let early = create(&cluster, maker.trim(), "early", json!({})).await.expect(201);
-    assert!(early.json["warnings"].is_array(), "{}", early.text);
-    say(&cluster, "upgrade finish --yes", 0);
-    let late = create(&cluster, maker.trim(), "late", json!({})).await.expect(201);
-    say(&cluster, "token revoke maker --user job", 0);
-    for (token, status) in [(&early, 200), (&late, 401)] {
-        ask(&cluster, 1, secret(token), ("GET", "/v1/whoami"), None).await.expect(status);
-    }
-    cluster.verify().await;
-}
-
-#[tokio::test]
 async fn admin_token_manages_its_own_user() {
     let cluster = closed(1).await;
     say(&cluster, "user create root admin --no-password", 0);

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::harness::{Cluster, eventually};
+use ddb::model::OLDEST_EDITION;
 use serde_json::json;
 
 fn is_packed(path: &Path) -> bool {
@@ -46,18 +47,29 @@ async fn a_cluster_of_release_0_1_that_has_lost_a_disk_gets_a_new_one() {
     let mut cluster = of_release_0_1();
     fs::remove_dir_all(cluster.data(3)).expect("removed");
     cluster.ids().into_iter().for_each(|id| cluster.spawn(id));
-    cluster.says(1, "or run: ddb upgrade finish --without 3 --yes, then ddb node replace 3").await;
-    eventually("node 1 leads", async || (cluster.get(2, "/v1/status").await.json["leader"]["id"] == 1).then_some(()))
-        .await;
-    assert!(cluster.type_in("node replace 3", 5).contains("this needs edition 2"));
-    assert!(cluster.type_in("upgrade finish --yes", 5).contains("--without 3"));
-    cluster.type_in("upgrade finish --without 3 --yes", 0);
     eventually("node 3 waits", async || {
         cluster.type_in("node list", 0).contains("run: ddb node replace 3").then_some(())
     })
     .await;
     assert_eq!(cluster.type_in("node replace 3", 0), "nodes 1, 2, 3 have a vote, and 1 may fail\n");
     cluster.verify().await;
+}
+
+#[tokio::test]
+async fn a_peer_that_does_not_know_the_oldest_edition_is_refused() {
+    let mut cluster = of_release_0_1();
+    cluster.spawn(1);
+    let hello = [
+        ("connection", "Upgrade"),
+        ("upgrade", "ddb-peer"),
+        ("ddb-peer", "3 2 instance kept"),
+        ("ddb-peer-speaks", "3-8"),
+        ("ddb-peer-editions", "1-6"),
+    ];
+    let answer = eventually("node 1 answers", async || cluster.send(1, "GET", "/peer", &hello, None).await.ok()).await;
+    assert!(
+        answer.expect(403).text.contains("node 1 needs edition 7, and the release of node 2 knows editions up to 6")
+    );
 }
 
 /// Three killed nodes; one had received a snapshot, and the log was purged.
@@ -82,22 +94,10 @@ async fn a_cluster_of_release_0_1_opens_whole_and_goes_on() {
     let answer =
         cluster.send(2, "POST", "/insert", &[("idempotency-key", "kept-key")], Some(again)).await.expect("an answer");
     assert_eq!(answer.text.trim_end(), read("keyed.json").trim_end());
-    // What begins with edition 2 says so.
+    assert_eq!(cluster.get(2, "/v1/upgrade").await.json["edition"], OLDEST_EDITION);
     cluster.type_in("table create sessions id:int until:timestamp", 0);
-    cluster.type_in("insert sessions 1 until=2020-01-01T00:00:00Z", 0);
-    for words in [
-        "watch students",
-        "history students",
-        "history students 900",
-        "undo 385 --yes",
-        "search students --at 5m",
-        "insert sessions 2 until=now",
-        "insert sessions 2 until=+30m",
-        "delete sessions --where until.lt=now --yes",
-    ] {
-        let said = cluster.type_in(words, 5);
-        assert!(said.contains("this needs edition 2"), "{words}: {said}");
-    }
+    cluster.type_in("insert sessions 1 until=+30m", 0);
+    assert!(cluster.type_in("history sessions 1", 0).contains("insert"));
     let new = json!({ "table_name": "students", "row_id": "new", "data": { "name": "New" } });
     eventually("a write goes on", async || (cluster.post(3, "/insert", new.clone()).await.status == 201).then_some(()))
         .await;
@@ -126,20 +126,18 @@ async fn a_cluster_of_release_0_2_opens_whole_and_upgrades() {
         cluster.ddb(&["--level", "stale"]).args(words).assert().success().stdout(printed);
     }
     [2, 3].into_iter().for_each(|id| cluster.spawn(id));
-    cluster.led_by(1).await;
-    cluster.verify().await;
+    cluster.ddb(&["search", "students", "--count", "--timeout", "60s"]).assert().success();
     has_all_rows(&cluster).await;
-    // Edition 2 would change the type, and let rows go on expiring.
+    cluster.verify().await;
     cluster.type_in("table alter leases add n:int", 0);
     let changes = json!({"changes": [{"type": {"column": "n", "to": "text"}}, {"ttl": null}]});
-    assert_eq!(cluster.request(1, "PATCH", "/v1/tables/leases", Some(changes.clone())).await.code(), "needs_upgrade");
-    let said = cluster.type_in("upgrade finish --yes", 0);
-    assert!(said.contains("uses edition 8") && said.contains("upgrade the clients too"), "{said}");
     cluster.request(1, "PATCH", "/v1/tables/leases", Some(changes)).await.expect(200);
     assert_eq!(cluster.get(2, "/v1/tables/leases").await.expect(200).json["ttl"], json!(null));
     let again = json!({"table_name": "students", "row_id": "900", "data": {"name": "keyed"}});
     let answer = cluster.send(2, "POST", "/insert", &[("idempotency-key", "kept-key")], Some(again)).await;
     assert_eq!(answer.expect("an answer").json, read("keyed.json").parse::<serde_json::Value>().expect("JSON"));
+    let said = cluster.type_in("upgrade finish --yes", 0);
+    assert!(said.contains("uses edition 8") && said.contains("upgrade the clients too"), "{said}");
     cluster.type_in("insert students new name=New", 0);
     cluster.verify().await;
 

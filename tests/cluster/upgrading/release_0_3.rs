@@ -16,24 +16,11 @@ fn without_row_id(line: &str) -> &str {
 }
 
 async fn assert_upgrades(cluster: &Cluster) {
-    assert_eq!(cluster.get(1, "/v1/upgrade").await.json["edition"], 3);
+    assert_eq!(cluster.get(1, "/v1/upgrade").await.json["edition"], ddb::model::OLDEST_EDITION);
     cluster.type_in("wait --for nodes=all --timeout 60s", 0);
     assert!(
         cluster.type_in("upgrade finish --yes", 0).contains(&format!("uses edition {}", ddb::model::NEWEST_EDITION))
     );
-}
-
-/// Nodes of 0.3 could not apply these writes.
-async fn assert_needs_edition_4(cluster: &Cluster) {
-    let series = "WITH s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s LIMIT 10001)";
-    for (query, code) in [
-        ("CREATE TRIGGER t AFTER INSERT ON students BEGIN SELECT 1; END", "needs_upgrade"),
-        ("CREATE TABLE g (a INT, b INT AS (a + 1))", "needs_upgrade"),
-        (&format!("CREATE TABLE l (id INTEGER PRIMARY KEY); {series} INSERT INTO l SELECT n FROM s"), "too_large"),
-    ] {
-        let answer = cluster.post(2, "/v1/sql?timeout=60s", json!({"query": query, "write": true})).await;
-        assert_eq!(answer.code(), code, "{query}: {}", answer.text);
-    }
 }
 
 #[tokio::test]
@@ -52,7 +39,6 @@ async fn three_killed_nodes_open_whole() {
     fixture.assert_retry_gets_stored_answer(&cluster).await;
     fixture.assert_rules(&cluster);
     cluster.post(2, "/v1/login", json!({"user": "sara", "password": "a kept password"})).await.expect(200);
-    assert_needs_edition_4(&cluster).await;
     assert_upgrades(&cluster).await;
     fixture.assert_retry_gets_stored_answer(&cluster).await;
     cluster.verify().await;

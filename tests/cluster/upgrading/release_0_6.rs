@@ -81,3 +81,19 @@ async fn alterations_of_a_hashed_exact_table_replay_from_the_log() {
     fixture.assert_rules(&shards[0]);
     shards[0].verify().await;
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn shards_that_were_killed_in_a_move_raise_themselves_and_complete_it() {
+    let rows: String = (1..=8_000).map(|id| format!("{id},value {}\n", id % 97)).collect();
+    for order in [[0, 1, 2], [2, 1, 0]] {
+        let shards = Fixture::new("0.6/moving").start_shards_in(order).await;
+        shards[0].says(1, "of t to shard 2: committed").await;
+        for shard in &shards {
+            assert!(shard.type_in("export t -o csv --no-header --timeout 60s", 0) == rows, "the rows differ");
+        }
+        assert_eq!(shards[0].get(1, "/v1/upgrade").await.json["edition"], ddb::model::OLDEST_EDITION);
+        shards[0].type_in("insert t 9000 v=new --timeout 60s", 0);
+        shards[0].verify().await;
+    }
+}

@@ -34,8 +34,14 @@ impl Fixture {
 
     /// Starts three shards of one node each with their stored data.
     pub(crate) async fn start_shards(&self) -> [Cluster; 3] {
+        self.start_shards_in([0, 1, 2]).await
+    }
+
+    /// As `start_shards`, one after the other in this order.
+    pub(crate) async fn start_shards_in(&self, order: [usize; 3]) -> [Cluster; 3] {
         let mut shards = [0, 1, 2].map(|shard| self.prepare(shard, 1));
-        for shard in &mut shards {
+        for index in order {
+            let shard = &mut shards[index];
             shard.spawn(shard.nodes[0].id);
             shard.leader().await;
         }

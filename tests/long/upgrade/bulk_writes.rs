@@ -1,11 +1,10 @@
-//! Bulk writes beside a node of an earlier release, which applies them row by row: both refuse the same row with the same
+//! Bulk writes beside a node of an earlier which applies them row by row: both refuse the same row with the same
 //! error, and reach the same digest.
 
 use serde_json::json;
 
-use super::mixture::{before, cluster_of, release, verify};
-use crate::harness::{Cluster, ddb, eventually, remark};
-use crate::workload::Release;
+use super::mixture::{before, cluster_of, verify};
+use crate::harness::{Cluster, ddb, eventually};
 
 const NEW_NODE: u64 = 1;
 const OLD_NODE: u64 = 2;
@@ -37,9 +36,6 @@ async fn wait_for_old_node(cluster: &Cluster) {
 #[ignore = "needs the program of an earlier release: make upgrade"]
 async fn bulk_writes_have_the_errors_and_the_digest_of_an_earlier_release() {
     let before = before();
-    if release(&before) < Release::V0_6 {
-        return remark("not run: earlier releases word some of these errors differently");
-    }
     // The cluster begins with the edition that all of them know.
     let cluster = cluster_of([&ddb(), &before, &before], NEW_NODE, json!({"election_timeout_ms": 3_000})).await;
     let write = async |node, query: &str| {

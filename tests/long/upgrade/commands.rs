@@ -5,9 +5,8 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use super::mixture::{before, cluster_of, release};
+use super::mixture::{before, cluster_of};
 use crate::harness::{Cluster, ddb};
-use crate::workload::Release;
 
 const ROWS: &str = "id,name,grade\n10,Mona,A\n11,Omar,B\n12,Lina,B\n";
 const TRANSACTION: &str = r#"{"if":{"table":"students","row_id":1,"filter":["grade=C"]}}
@@ -111,19 +110,15 @@ async fn earlier_client_works_with_the_newest_edition() {
     run(&new, "table|create|a|id:int");
     run(&new, "sql|--write|ALTER TABLE a ADD n BIGINT; CREATE TABLE b (id INTEGER PRIMARY KEY, v TEXT)");
     run(&old, "table|list");
-    if release(&old) >= Release::V0_4 {
-        run(&new, &format!("sql|--write|--sqlite-types|{NEWEST_TABLES}"));
-        for words in ["table|list|-o|json", "table|show|posts|-o|json", "search|posts|-o|csv"] {
-            assert!(holds(&run(&new, words), &run(&old, words)), "{words}");
-        }
+    run(&new, &format!("sql|--write|{NEWEST_TABLES}"));
+    for words in ["table|list|-o|json", "table|show|posts|-o|json", "search|posts|-o|csv"] {
+        assert!(holds(&run(&new, words), &run(&old, words)), "{words}");
     }
-    if release(&old) >= Release::V0_2 {
-        let schema = || run(&new, "sql|SELECT sql FROM sqlite_master ORDER BY name|-o|csv");
-        let before = schema();
-        run(&old, "backup|all.ddb");
-        run(&new, "restore|all.ddb|--replace|--yes");
-        assert_eq!(schema(), before);
-    }
+    let schema = || run(&new, "sql|SELECT sql FROM sqlite_master ORDER BY name|-o|csv");
+    let before = schema();
+    run(&old, "backup|all.ddb");
+    run(&new, "restore|all.ddb|--replace|--yes");
+    assert_eq!(schema(), before);
 }
 
 #[tokio::test]

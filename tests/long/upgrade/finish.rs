@@ -74,7 +74,7 @@ async fn the_edition_is_raised_once_every_node_knows_it() {
         wait_for_all(&cluster);
     }
     let version = ask(&cluster, 2, "GET", "/version", None).await.expect(200).json;
-    assert!(version["editions"].as_array().is_some_and(|all| all.contains(&json!(1)) && all.contains(&json!(2))));
+    assert!(version["editions"].as_array().is_some_and(|all| all.contains(&json!(NEWEST_EDITION))));
     upgrade(&cluster, &[], 0);
     // Node 3 answers, and does not know the newest edition.
     let said = upgrade(&cluster, &["finish", "--yes"], 5);
@@ -145,7 +145,7 @@ async fn a_silent_node_is_named_and_refused_until_it_has_the_new_program() {
     let refused = ask(&cluster, 3, "GET", "/v1/tables/people/rows/1", None).await;
     assert_eq!(refused.expect(503).code(), "no_leader");
     stop(&mut cluster, 3);
-    // Release 0.1 rewrites its store at every start; the rows are compared below.
+    // A node rewrites its store at every start; the rows are compared below.
     assert_eq!(changed(&kept, &files(&cluster.data(3))), [cluster.data(3).join("store.redb")]);
 
     start(&mut cluster, 3, &new);

@@ -83,12 +83,6 @@ pub(crate) fn verify(cluster: &Cluster) {
 pub(crate) fn release(program: &Path) -> Release {
     let version = std::process::Command::new(program).arg("--version").output().expect("it starts").stdout;
     match String::from_utf8_lossy(&version).split_whitespace().nth(1) {
-        Some("0.1.0") => Release::V0_1,
-        Some("0.2.0") => Release::V0_2,
-        Some("0.3.0") => Release::V0_3,
-        Some("0.4.0") => Release::V0_4,
-        Some("0.5.0") => Release::V0_5,
-        Some("0.6.0") => Release::V0_6,
         Some("0.7.0") => Release::V0_7,
         _ => Release::Current,
     }

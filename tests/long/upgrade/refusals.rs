@@ -31,12 +31,7 @@ impl Refusals {
     /// Sends all writes through one node, each with a new key.
     pub(crate) async fn ask(&mut self, cluster: &Cluster, node: u64) {
         self.sets += 1;
-        // From edition 3 on, an index takes long values.
-        let takes_long_values = cluster.get(node, "/v1/upgrade").await.json["edition"].as_u64() >= Some(3);
-        let is_refused = |at: &usize| {
-            !(takes_long_values && self.writes[*at].2["data"]["email"].as_str().is_some_and(|text| text.len() > 512))
-        };
-        let keys = (0..self.writes.len()).filter(is_refused).map(|at| (format!("refused-{}-{at}", self.sets), at));
+        let keys = (0..self.writes.len()).map(|at| (format!("refused-{}-{at}", self.sets), at));
         let asked = join_all(keys.map(async |(key, at)| {
             let (answer, code) = (self.send(cluster, node, &key, at).await, self.writes[at].3);
             assert_eq!(answer.code(), code, "{:?}: {}", self.writes[at], answer.text);
@@ -65,11 +60,7 @@ impl Refusals {
         let (method, path, body, _) = &self.writes[at];
         eventually(&format!("node {node} answers {method} {path}"), async || {
             let headers = [("idempotency-key", key)];
-            let mut answer = cluster.send(node, method, path, &headers, Some(body.clone())).await.ok()?;
-            // Earlier releases lack this field.
-            if let Some(error) = answer.json.get_mut("error").and_then(Value::as_object_mut) {
-                error.remove("settled");
-            }
+            let answer = cluster.send(node, method, path, &headers, Some(body.clone())).await.ok()?;
             (!matches!(answer.status, 429 | 500..)).then_some(answer)
         })
         .await
@@ -101,7 +92,6 @@ fn writes() -> Vec<Refused> {
         ("PUT", new, data(json!({"points": 1})), "not_null_violation"),
         ("PATCH", row, data(json!({"name": null})), "not_null_violation"),
         ("PUT", new, data(json!({"name": "x", "email": "a@example.org"})), "unique_violation"),
-        ("PUT", new, data(json!({"name": "x", "email": "x".repeat(600)})), "too_large"),
         ("PUT", "/v1/tables/people/rows/x", data(json!({"name": "x"})), "type_mismatch"),
         ("PATCH", table, change(json!({"add": "name:text"})), "column_exists"),
         ("PATCH", table, change(json!({"drop": "nmae"})), "unknown_column"),

@@ -2,10 +2,9 @@
 
 use serde_json::json;
 
-use super::mixture::{before, has_older_edition, release};
+use super::mixture::{before, has_older_edition};
 use crate::feed::Lines;
-use crate::harness::{Cluster, ddb, remark};
-use crate::workload::Release;
+use crate::harness::{Cluster, ddb};
 
 /// Writes through each shard, and requires that a watcher at each one sees it.
 async fn assert_watchers_see_writes(shards: &[Cluster], first_id: u64) {
@@ -24,9 +23,6 @@ async fn assert_watchers_see_writes(shards: &[Cluster], first_id: u64) {
 #[tokio::test]
 #[ignore = "needs the program of an earlier release: make upgrade"]
 async fn shards_upgrade_one_by_one_and_serve_the_old_client() {
-    if release(&before()) < Release::V0_3 {
-        return remark("not run: upgrading shards (the earlier release has none)");
-    }
     for order in [[0, 1], [1, 0]] {
         let mut shards = [0, 1].map(|shard| Cluster::prepare(1, json!({"shard": shard})));
         for shard in &mut shards {

@@ -17,8 +17,7 @@ use crate::session::Session;
 use crate::transactions::commit::Committed;
 use crate::transactions::fenced_commit::{may_be_committed, new_secret};
 use ddb_model::{
-    Code, FIFTH_EDITION, FOURTH_EDITION, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults,
-    Write,
+    Code, FIFTH_EDITION, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults, Write,
 };
 use ddb_protocol::Transacted;
 use ddb_shards::NodeId;
@@ -72,9 +71,7 @@ impl Session {
         context: SqlContext,
         deadline: Instant,
     ) -> Result<TransactionId, Failure> {
-        if self.group().local().edition() < FOURTH_EDITION {
-            Box::pin(self.group().await_edition(FOURTH_EDITION, deadline)).await?;
-        }
+        self.group().await_raise("no transaction was begun", deadline).await?;
         let (host, began_ms) = (self.service.shards.node_id(), self.group().majority_time_ms());
         let (id, began_with_savepoint) = (TransactionId { host, began_ms, secret: new_secret() }, savepoint.is_some());
         let begin = Request::Begin { mode, savepoints: savepoint.into_iter().collect(), began_with_savepoint };
