@@ -209,7 +209,8 @@ fn cell(word: &str, columns: &[ColumnSpec], read: &mut Read<'_>) -> Result<(Stri
             digits.starts_with(|c: char| c.is_ascii_digit()).then(|| Value::parse_json(&format!("{sign}{digits}")));
         return Ok((column.into(), Cell::increment(column, amount.and_then(Result::ok))?));
     }
-    let (is_file, json) = (name.ends_with('@'), name.ends_with(':') || name.ends_with(":@"));
+    let is_file = name.ends_with('@');
+    let json = name.ends_with(':') || name.ends_with(":@");
     let name = &resolve(without_signs(name))?;
     let text = if is_file { read_source(name, value, read)? } else { value.to_string() };
     if !json {

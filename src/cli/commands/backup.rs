@@ -338,7 +338,7 @@ fn keep_newer(name: &Path, revision: u64) -> Result<Option<String>, CliError> {
 }
 
 /// Checks all of a backup.
-pub(super) fn read_whole(file: &str) -> Result<BackupHeader, CliError> {
+fn read_whole(file: &str) -> Result<BackupHeader, CliError> {
     read_to_end(file, |bad| {
         let verdict = if matches!(bad, BadBackup::Newer(_)) { "cannot be checked" } else { "is not a complete backup" };
         CliError::Result { exit: exit::ERROR, message: format!("\"{file}\" {verdict}: {bad}") }

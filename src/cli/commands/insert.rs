@@ -144,7 +144,8 @@ async fn put(
 /// The table's schema and the error, if the word in place of the row id gives a column a value.
 async fn misplaced_value(client: &Client, args: &Args, word: &str) -> Result<Option<(TableInfo, CliError)>, CliError> {
     let Some((name, _)) = column_name::split_assignment(word) else { return Ok(None) };
-    let (plain, name) = (values::column(word), values::without_signs(name));
+    let plain = values::column(word);
+    let name = values::without_signs(name);
     let schema = match client.schema(&args.table).await {
         Err(_) if plain.is_none() => return Ok(None),
         schema => schema?,

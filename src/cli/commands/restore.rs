@@ -164,7 +164,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             "for a continuous archive, write: ddb restore --archive DEST; for a backup of each database, add --all-databases",
         ));
     }
-    let restored = restore_file(&args, &file, context).await?;
+    // A pipe can be read only once.
+    let is_file = std::fs::metadata(&file).is_ok_and(|about| about.is_file());
+    let head = is_file.then(|| Head::of_file(&file, &args)).transpose()?;
+    let restored = restore_file(&args, &file, head, context).await?;
     context.done(&result_view(&restored, args.dry_run))?;
     note_left_out(&restored, args.dry_run, context)
 }
@@ -222,26 +225,32 @@ async fn restore_all(args: &Args, context: &Context) -> Result<(), CliError> {
     };
     databases.sort_by_key(|name| name == DEFAULT_DATABASE);
     let cluster = context.in_database(DEFAULT_DATABASE);
-    let (listed, mut report) = (list_databases(&cluster.client_for(STALL_TIMEOUT)?).await?, Report::new());
+    let listed = list_databases(&cluster.client_for(STALL_TIMEOUT)?).await?;
+    let mut report = Report::new();
     let exists = |name: &str| {
         name == DEFAULT_DATABASE || listed.iter().any(|database| database.name == name && database.dropped.is_none())
     };
     check_new_databases(&Vec::from_iter(databases.iter().filter(|name| !exists(name))), &listed)?;
+    let mut heads = Vec::new();
     let mut dropped = Vec::new();
     for database in &databases {
         let context = context.in_database(database);
         let check = async {
-            check_database(args, &source.head(database, args, &context).await?, exists(database), &context).await
+            let head = source.head(database, args, &context).await?;
+            check_database(args, &head, exists(database), &context).await.map(|names| (head, names))
         };
-        let names = check.await.map_err(|error| report.failed(database, error, None, &context))?;
+        let (head, names) = check.await.map_err(|error| report.failed(database, error, None, &context))?;
+        heads.push(head);
         dropped.extend(names.iter().map(|name| format!("{database}/{name}")));
     }
     let place = format!(", in each of the databases {}", databases.join(", "));
     args.confirm(args.table.is_none(), &dropped, &place, &cluster)?;
-    for database in &databases {
+    for (database, head) in databases.iter().zip(heads) {
         let context = context.in_database(database);
-        let attempt =
-            async { restore_database(args, &source.file(database, &context).await?, exists(database), &context).await };
+        let attempt = async {
+            let file = source.file(database, &context).await?;
+            restore_database(args, &file, head, exists(database), &context).await
+        };
         let remedy = (!args.dry_run).then_some("to finish the job, run it again with --replace");
         let restored = attempt.await.map_err(|error| report.failed(database, error, remedy, &context))?;
         let counts = [restored.revision, restored.tables.len() as u64, restored.rows];
@@ -258,34 +267,38 @@ async fn check_database(args: &Args, head: &Head, exists: bool, context: &Contex
 }
 
 /// Restores the selected database, which is created unless it `exists`.
-async fn restore_database(args: &Args, file: &str, exists: bool, context: &Context) -> Result<Restored, CliError> {
+async fn restore_database(
+    args: &Args,
+    file: &str,
+    head: Head,
+    exists: bool,
+    context: &Context,
+) -> Result<Restored, CliError> {
     if let Some(database) = context.cluster.database()?.filter(|_| !exists) {
         if args.dry_run {
             context.note(&format!("database \"{database}\" would be created, so only its file is checked"));
-            return Ok(preview(args, super::backup::read_whole(file)?));
+            return Ok(preview(args, head.header));
         }
         context.client_for(STALL_TIMEOUT)?.create_database(&database).await?;
     }
-    restore_file(args, file, context).await
+    restore_file(args, file, Some(head), context).await
 }
 
 /// What a backup would restore in an empty named database.
 fn preview(args: &Args, header: BackupHeader) -> Restored {
     let BackupHeader { cluster, revision, time, mut tables, .. } = header;
-    tables.retain(|own| args.table.as_ref().is_none_or(|names| names.split(',').any(|name| name == own.table)));
+    tables.retain(|own| args.table.is_none() || args.tables().any(|name| name == own.table));
     args.name.iter().zip(&mut tables).for_each(|(name, own)| own.table.clone_from(name));
     let (rows, from) = (tables.iter().map(|own| own.rows).sum(), RestoredFrom { cluster, revision, time });
     Restored { tables, rows, users: 0, users_left_out: 0, dropped: Vec::new(), revision: 0, from }
 }
 
-async fn restore_file(args: &Args, file: &str, context: &Context) -> Result<Restored, CliError> {
+/// Restores a backup, whose `head` is known unless it comes from a pipe.
+async fn restore_file(args: &Args, file: &str, head: Option<Head>, context: &Context) -> Result<Restored, CliError> {
     let Args { table, name, replace, drop_others, no_ttl, shards, dry_run, .. } = args;
     let (replace, drop_others, no_ttl, dry_run) = (*replace, *drop_others, *no_ttl, *dry_run);
     let has_users = is_in_default(context)?;
     let users = args.users && has_users;
-    // A pipe can be read only once.
-    let is_file = std::fs::metadata(file).is_ok_and(|about| about.is_file());
-    let head = is_file.then(|| Head::of_file(file, args)).transpose()?;
     if replace && !args.all_databases {
         let is_whole = table.is_none() && head.as_ref().is_none_or(|head| !head.header.partial);
         // If the tables cannot be listed, the restore itself reports why.
