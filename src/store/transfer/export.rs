@@ -20,8 +20,14 @@ const STRIDE: u64 = 64;
 /// that are older than the history.
 pub(crate) struct ReplicatedPairs {
     snapshot: Arc<Snapshot>,
-    ranges: VecDeque<(Vec<u8>, Vec<u8>)>,
+    parts: VecDeque<Part>,
     current: Option<Box<dyn Iterator<Item = Pair> + Send>>,
+}
+
+enum Part {
+    /// From the first key to before the second.
+    Range((Vec<u8>, Vec<u8>)),
+    UsersOfBackup,
 }
 
 impl ReplicatedPairs {
@@ -40,7 +46,8 @@ impl ReplicatedPairs {
         ranges.push_back((vec![keys::BUILD], vec![keys::CHANGE]));
         ranges.extend([keys::CHANGE, keys::SCHEMA, keys::TOMBSTONE].map(|space| whole(vec![space])));
         ranges.push_back((keys::end(&[keys::TOMBSTONE]), vec![keys::END]));
-        Ok(ReplicatedPairs { snapshot: snapshot.clone(), ranges, current: None })
+        let parts = ranges.into_iter().map(Part::Range).collect();
+        Ok(ReplicatedPairs { snapshot: snapshot.clone(), parts, current: None })
     }
 
     /// Only the schemas, rows, counts and highest deleted ids of these tables, and perhaps all users and tokens.
@@ -51,10 +58,14 @@ impl ReplicatedPairs {
         let rows = tables.iter().map(|table| whole(keys::rows(table.id)));
         let counts = tables.iter().map(|table| one(keys::count(table.id)));
         let deleted = tables.iter().map(|table| whole(keys::deleted_id(table.id)));
-        let users = users.then(|| (vec![keys::USER], keys::end(&[keys::TOKEN])));
-        let mut ranges: Vec<_> = schemas.chain(rows).chain(counts).chain(deleted).chain(users).collect();
+        let mut ranges: Vec<_> = schemas.chain(rows).chain(counts).chain(deleted).collect();
         ranges.sort_unstable();
-        ReplicatedPairs { snapshot: snapshot.clone(), ranges: ranges.into(), current: None }
+        let before_users = ranges.partition_point(|(from, _)| from[0] < keys::USER);
+        let mut parts: VecDeque<Part> = ranges.into_iter().map(Part::Range).collect();
+        if users {
+            parts.insert(before_users, Part::UsersOfBackup);
+        }
+        ReplicatedPairs { snapshot: snapshot.clone(), parts, current: None }
     }
 }
 
@@ -80,10 +91,6 @@ fn users_of_backup(snapshot: &Snapshot) -> Result<Box<dyn Iterator<Item = Pair> 
 
 /// The pairs of a range, without those that are older than the history.
 fn pairs(snapshot: &Snapshot, from: Vec<u8>, to: Vec<u8>) -> Result<Box<dyn Iterator<Item = Pair> + Send>, StoreError> {
-    // Only a backup has a range that begins there.
-    if from == [keys::USER] {
-        return users_of_backup(snapshot);
-    }
     let space = from.first().copied();
     let (Some(keys::CHANGE | keys::SCHEMA | keys::TOMBSTONE), Some(History { oldest, .. })) =
         (space, snapshot.tip.history)
@@ -125,8 +132,11 @@ impl Iterator for ReplicatedPairs {
             if let Some(pair) = self.current.as_mut().and_then(Iterator::next) {
                 return Some(pair);
             }
-            let (from, to) = self.ranges.pop_front()?;
-            match pairs(&self.snapshot, from, to) {
+            let part = match self.parts.pop_front()? {
+                Part::Range((from, to)) => pairs(&self.snapshot, from, to),
+                Part::UsersOfBackup => users_of_backup(&self.snapshot),
+            };
+            match part {
                 Ok(range) => self.current = Some(range),
                 Err(error) => return Some(Err(error)),
             }
