@@ -173,7 +173,12 @@ impl Group {
 
     /// Whether this node requires logins.
     pub fn auth_mode(&self) -> AuthMode {
-        match self.core.stores.default_store().auth_mode() {
+        self.auth_mode_with(self.core.stores.default_store().auth_mode())
+    }
+
+    /// Whether it requires them while the cluster has this setting.
+    pub fn auth_mode_with(&self, stored: Option<AuthMode>) -> AuthMode {
+        match stored {
             _ if self.exposure() == Exposure::Secured => AuthMode::On,
             Some(mode) => mode,
             None if self.must_enable_logins() => AuthMode::On,

@@ -75,7 +75,7 @@ impl Session {
         };
         let is_secured = self.group().exposure() == Exposure::Secured;
         AuthInfo {
-            mode: mode_name(if is_secured { AuthMode::On } else { access.switch.mode.unwrap_or_default() }).into(),
+            mode: mode_name(self.group().auth_mode_with(access.switch.mode)).into(),
             peers: if is_secured || access.switch.peers { "on" } else { "off" }.into(),
             admins: access.admins().map(String::from).collect(),
             refusals: self.service.auth.shared.refusals.all().into_iter().map(refusal).collect(),
