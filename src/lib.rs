@@ -196,8 +196,8 @@ pub mod server {
     #[doc(hidden)]
     pub use ddb_replication::LEAST_FREE;
     pub use ddb_server::{
-        Ended, Inspected, LOCAL_SOCKET, Limits, Reader, RecentLog, Recovery, ServeError, StartError, inspect,
-        install_metrics, least_free, most_open_files, run, serve,
+        Ended, Inspected, LOCAL_SOCKET, Limits, RecentLog, Recovery, ServeError, StartError, inspect, install_metrics,
+        least_free, most_open_files, run,
     };
 }
 

@@ -169,13 +169,6 @@ impl Context {
         Ok(client)
     }
 
-    /// How to reach a node at an address that its cluster or the configuration has: over TLS, if the command uses that.
-    pub(crate) fn member(&self, address: &str) -> Option<Endpoint> {
-        let endpoint = Endpoint::parse(address).ok()?;
-        let uses_tls = !self.is_insecure() && self.endpoints().is_ok_and(|own| own.iter().any(Endpoint::is_tls));
-        Some(if uses_tls { endpoint.to_private() } else { endpoint })
-    }
-
     /// A client of addresses that the cluster of `source` has named. It uses only those that belong to that cluster.
     ///
     /// # Errors
@@ -196,7 +189,7 @@ impl Context {
         level: impl Into<ReadLevel>,
     ) -> Result<Client, CliError> {
         let login = self.login(endpoints)?;
-        check_private(login.as_ref(), endpoints)?;
+        self.check_private(login.as_ref(), endpoints)?;
         self.client_of(endpoints, login, timeout, level.into())
     }
 
@@ -212,7 +205,7 @@ impl Context {
         let database = self.cluster.database()?.filter(|name| name != DEFAULT_DATABASE);
         let endpoints: Vec<Endpoint> = endpoints.iter().map(|node| node.with_database(database.as_deref())).collect();
         let client = Client::trusting(trusted.as_deref(), &endpoints, timeout, Level::default())?;
-        let client = client.with_level(level).with_login(login);
+        let client = client.with_level(level).with_login(login).insecure(self.is_insecure());
         let client = if self.has_cluster_option() { client } else { learned_endpoints::inherit(client) };
         // With JSON, a warning about learned addresses waits until one is used, so that it joins no unrelated error.
         let client = if self.format.is_json() { client } else { client.warning(warn) };
@@ -268,7 +261,15 @@ impl Context {
     /// # Errors
     /// The token cannot be read.
     pub(crate) fn login(&self, endpoints: &[Endpoint]) -> Result<Option<Credential>, CliError> {
-        Ok(logins::credential(self.token_file(), endpoints)?.map(|login| login.insecure(self.is_insecure())))
+        logins::credential(self.token_file(), endpoints)
+    }
+
+    /// Refuses endpoints at which the network could read the login, unless the user allows that.
+    pub(crate) fn check_private(&self, login: Option<&Credential>, endpoints: &[Endpoint]) -> Result<(), CliError> {
+        match endpoints.iter().find(|endpoint| login.is_some_and(|login| login.would_leak_to(endpoint))) {
+            Some(endpoint) if !self.is_insecure() => Err(unencrypted("token", endpoint)),
+            _ => Ok(()),
+        }
     }
 
     /// Sets the variables that give another `ddb` the same cluster, database, certificates and token, in whatever directory it
@@ -435,14 +436,6 @@ impl Context {
         if !self.quiet {
             note(text);
         }
-    }
-}
-
-/// Refuses endpoints at which the network could read the login.
-pub(crate) fn check_private(login: Option<&Credential>, endpoints: &[Endpoint]) -> Result<(), CliError> {
-    match endpoints.iter().find(|endpoint| login.is_some_and(|login| login.would_leak_to(endpoint))) {
-        Some(endpoint) => Err(unencrypted("token", endpoint)),
-        None => Ok(()),
     }
 }
 

@@ -133,6 +133,13 @@ impl Client {
         Client { http: self.http.with(credential), ..self }
     }
 
+    /// The same client. If `insecure`, it may send its login without TLS, for a network that is protected otherwise.
+    #[must_use]
+    pub fn insecure(mut self, insecure: bool) -> Client {
+        self.http.insecure = insecure;
+        self
+    }
+
     /// The same client, which refuses every change if the name of a read-only context is given.
     #[must_use]
     #[doc(hidden)]

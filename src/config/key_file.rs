@@ -14,6 +14,11 @@ impl Config {
         directory(&environment)
     }
 
+    /// The place for a key beside the configuration in the file `config`.
+    pub fn key_beside(config: &Path) -> PathBuf {
+        config.with_file_name(NAME)
+    }
+
     /// The key of the configuration in the file `config`, or the place for one.
     #[doc(hidden)]
     pub fn key_file(config: &Path) -> PathBuf {
@@ -26,7 +31,7 @@ fn directory(env: &dyn Fn(&str) -> Option<String>) -> Option<PathBuf> {
 }
 
 fn key_file(config: &Path, env: &dyn Fn(&str) -> Option<String>) -> PathBuf {
-    let beside = config.with_file_name(NAME);
+    let beside = Config::key_beside(config);
     directory(env).filter(|_| !beside.exists()).map_or(beside, |directory| directory.join(NAME))
 }
 

@@ -1,6 +1,6 @@
 //! The settings of a node beyond those of `Config`, which can gain no field, as programs construct it.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use super::file::File;
 use super::settings::{LOCAL, Origin, SETTINGS, choose, environment, is_configured, path, read};
@@ -16,8 +16,6 @@ pub struct NodeSettings {
     pub idle_lock_ms: u64,
     /// The same in a named database, where it has another default.
     pub named_idle_lock_ms: u64,
-    /// Whether the node may listen beyond loopback without a cluster key and logins.
-    pub insecure: bool,
 }
 
 impl NodeSettings {
@@ -28,11 +26,6 @@ impl NodeSettings {
     pub fn default_idle_lock_ms() -> u64 {
         let [.., idle_lock] = &SETTINGS;
         idle_lock.default.parse().unwrap_or_default()
-    }
-
-    /// Completes a program's configuration from the environment.
-    pub fn from_config(config: Config) -> Result<NodeSettings, ConfigError> {
-        NodeSettings::complete(config, &File { path: PathBuf::new(), text: "{}".into() })
     }
 
     /// As `Config::load`.
@@ -79,7 +72,8 @@ impl NodeSettings {
         }
         // An address that is checked has nothing that JSON would escape.
         let text = format!(r#"{{"nodes": [{{"id": {id}, "address": "{address}"}}]}}"#);
-        NodeSettings::from_config(Config::of(&File { path, text }, &environment, flags)?).map(Some)
+        let file = File { path, text };
+        NodeSettings::complete(Config::of(&file, &environment, flags)?, &file).map(Some)
     }
 
     fn complete(config: Config, file: &File) -> Result<NodeSettings, ConfigError> {
@@ -88,8 +82,7 @@ impl NodeSettings {
         let idle_lock_ms = chosen.number();
         let is_set = !matches!(chosen.origin, Origin::Default);
         let named_idle_lock_ms = if is_set { idle_lock_ms } else { NodeSettings::DEFAULT_NAMED_IDLE_LOCK_MS };
-        let insecure = environment("DDB_INSECURE").is_some_and(|value| value == "1");
-        Ok(NodeSettings { config, idle_lock_ms, named_idle_lock_ms, insecure })
+        Ok(NodeSettings { config, idle_lock_ms, named_idle_lock_ms })
     }
 }
 

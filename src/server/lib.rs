@@ -28,6 +28,6 @@ pub use connection::files::{most_open_files, raise_open_files};
 pub use connection::limits::Limits;
 pub use connection::local_socket::LOCAL_SOCKET;
 pub use ddb_replication::{Inspected, Recovery, StartError, find_damaged_store, inspect, least_free};
-pub use node::{Ended, Reader, ServeError, run, serve, serve_with};
+pub use node::{Ended, ServeError, run, serve};
 pub use observe::http_metrics::install_metrics;
 pub use observe::recent_log::RecentLog;

@@ -160,8 +160,7 @@ async fn retain_verified(
     client: &Client,
     context: &Context,
 ) -> Result<Vec<String>, CliError> {
-    let scheme = if client.endpoints().iter().any(Endpoint::is_tls) { "https://" } else { "http://" };
-    let endpoint = |node: &NodeStatus| Endpoint::parse(&node.address.replacen("http://", scheme, 1)).ok();
+    let endpoint = |node: &NodeStatus| client.member(&node.address);
     let members: Vec<Endpoint> = status.nodes.iter().filter(|node| node.up).filter_map(endpoint).collect();
     let checked = context.reach_members(client, &members).await?.verify_endpoints().await;
     status.nodes.retain(|node| endpoint(node).is_some_and(|own| checked.contains(&(own, Ok(())))));

@@ -35,7 +35,7 @@ pub(crate) enum Command {
 
 pub(crate) fn run(command: &Command, global: &Global, context: &Context) -> Result<(), CliError> {
     let key = match &global.config {
-        Some(config) if global.explicit.config => config.with_file_name("cluster.key"),
+        Some(config) if global.explicit.config => Config::key_beside(config),
         config => Config::key_file(&Config::found(config.as_deref()).unwrap_or_else(|| "config.json".into())),
     };
     let certificate = key.with_extension("crt");

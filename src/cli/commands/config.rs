@@ -147,7 +147,7 @@ async fn reload(id: Option<u64>, context: &Context) -> Result<(), CliError> {
             let unknown = || usage(format!("there is no node {id}"), format!("the nodes are {}", all.join(", ")));
             let node = nodes.iter().find(|node| node.id == id).ok_or_else(unknown)?;
             let bad = || usage(format!("node {id} has the invalid address {}", node.address), "name it with -e");
-            let endpoint = context.member(&node.address).ok_or_else(bad)?;
+            let endpoint = client.member(&node.address).ok_or_else(bad)?;
             vec![(endpoint.clone(), context.reach_members(&client, &[endpoint]).await?)]
         }
     };

@@ -46,7 +46,7 @@ pub(super) async fn remaining(
     };
     let unasked = |node: &NodeStatus| {
         let is_new = |endpoint: &Endpoint| asked.iter().all(|(known, _)| known != endpoint);
-        context.member(&node.address).filter(|endpoint| is_new(endpoint) && !answered.contains(&node.id))
+        client.member(&node.address).filter(|endpoint| is_new(endpoint) && !answered.contains(&node.id))
     };
     if context.has_endpoint_option() && status.nodes.iter().any(|node| unasked(node).is_some()) {
         return Ok(Default::default());

@@ -12,6 +12,7 @@ use crate::arguments::Global;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::{View, number, text};
+use ddb_config::Config;
 use ddb_model::{MAX_SHARD, NODES_PER_SHARD, ShardId, is_loopback, parse_address, without_scheme};
 use ddb_server::inspect;
 
@@ -59,7 +60,7 @@ pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(),
     };
     let types = args.sqlite_types.map_or("\n", |_| "\n  \"default_sqlite_types\": \"exact\",\n");
     write(&path, &document(&addresses, args.shard).replacen('\n', types, 1))?;
-    let key = path.with_file_name("cluster.key");
+    let key = Config::key_beside(&path);
     let has_key = key.exists();
     if keyed && args.shard.is_none() {
         // An existing key is kept: a cluster may use it.
@@ -181,7 +182,6 @@ fn document(addresses: &[String], shard: Option<ShardId>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ddb_config::Config;
 
     #[test]
     fn the_command_that_is_named_starts_the_nodes() {

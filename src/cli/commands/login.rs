@@ -59,15 +59,12 @@ pub(crate) async fn login(args: Args, context: &Context) -> Result<(), CliError>
     let made = client.login(&Login { user, password, expires: None }).await?;
     // The node that accepted the password names the other nodes of the cluster.
     let mut known: Vec<String> = endpoints.iter().map(|endpoint| endpoint.as_str().into()).collect();
-    let own = credential(&made.token, &endpoints, context);
+    let own = Credential::new(&made.token, Some(&endpoints));
     let client = client.with_login(own);
     if let Ok(status) = client.status().await {
-        // A token that was received over TLS is never sent without it.
-        let over_tls = endpoints.iter().all(Endpoint::is_tls);
-        let safe = |address: String| if over_tls { address.replacen("http://", "https://", 1) } else { address };
         let nodes = status.nodes.into_iter().chain(status.other_nodes);
-        let members: Vec<Endpoint> = nodes.filter_map(|node| Endpoint::parse(&safe(node.address)).ok()).collect();
-        let login = credential(&made.token, &members, context);
+        let members: Vec<Endpoint> = nodes.filter_map(|node| client.member(&node.address)).collect();
+        let login = Credential::new(&made.token, Some(&members));
         let checked = context.reach_members(&client, &members).await?.with_login(login).verify_endpoints().await;
         known.extend(checked.iter().filter(|(_, result)| result.is_ok()).map(|(member, _)| member.to_string()));
     }
@@ -87,16 +84,12 @@ pub(crate) async fn login(args: Args, context: &Context) -> Result<(), CliError>
     Ok(())
 }
 
-fn credential(token: &str, endpoints: &[Endpoint], context: &Context) -> Option<Credential> {
-    Credential::new(token, Some(endpoints)).map(|login| login.insecure(context.is_insecure()))
-}
-
 pub(crate) async fn logout(context: &Context) -> Result<(), CliError> {
     let endpoints = context.endpoints()?;
     let Some(login) = logins::find(&endpoints) else {
         return Err(usage("there is no login for this cluster", "ddb whoami shows how you are identified"));
     };
-    let own = credential(&login.token, &endpoints, context);
+    let own = Credential::new(&login.token, Some(&endpoints));
     let ended = context.client()?.with_login(own).logout().await;
     // The login is removed here in any case; a node that cannot be reached keeps it until it expires.
     logins::save(&login.endpoints, None)?;

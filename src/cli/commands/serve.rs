@@ -14,7 +14,7 @@ use crate::terminal::output;
 use ddb_client::{BadEndpoint, ClientError, Endpoint};
 use ddb_config::{Config, ConfigError, NodeSettings};
 use ddb_model::{Level, MAIN, without_scheme};
-use ddb_server::{Ended, ServeError, StartError, inspect, serve_with};
+use ddb_server::{Ended, ServeError, StartError, inspect, serve};
 
 /// The timeout for getting the name of the cluster to join.
 const JOIN_TIME: Duration = Duration::from_secs(30);
@@ -77,11 +77,10 @@ pub(crate) fn run(args: Args, global: &Global, context: &Context) -> Result<(), 
         flags.push(("cluster", cluster));
     }
     let read = move || read(explicit.as_deref(), &flags, &place);
-    if let Some(directory) = Config::key_directory().filter(|_| !global.insecure) {
-        create_key(&directory, &read()?.0.config)?;
+    if Config::key_directory().is_some() && !global.insecure {
+        create_key(global.config.as_deref().unwrap_or(Path::new("config.json")), &read()?.0.config)?;
     }
-    let (mut settings, is_alone) = read()?;
-    settings.insecure = global.insecure;
+    let (settings, is_alone) = read()?;
     let config = &settings.config;
     let id = args.id.map_or_else(|| own_id(config), Ok)?;
     let runtime = runtime::with_threads(config.threads).map_err(CliError::Runtime)?;
@@ -120,7 +119,8 @@ pub(crate) fn run(args: Args, global: &Global, context: &Context) -> Result<(), 
         std::thread::spawn(move || output::result(&format!("ddb node {id} listening on {scheme}://{address}\n")));
         warn_if_unreachable(id, address, others);
     };
-    let ended = runtime.block_on(serve_with(settings, id, args.listen, Box::new(reader), Box::new(on_ready)));
+    let ended =
+        runtime.block_on(serve(settings, id, args.listen, global.insecure, Box::new(reader), Box::new(on_ready)));
     runtime.shutdown_background();
     let exit = match ended {
         Ok(Ended::Interrupted) => exit::INTERRUPTED,
@@ -168,9 +168,10 @@ fn read(
     Ok((settings, false))
 }
 
-/// Creates the key of a new cluster that has none, if all its nodes will see it: they share `directory`, or there is only one.
-fn create_key(directory: &Path, config: &Config) -> Result<(), CliError> {
-    let key = std::path::absolute(directory.join("cluster.key")).map_err(CliError::Runtime)?;
+/// Creates the key of a new cluster that has none, if all its nodes will see it: they share its directory, or there is only
+/// one. `file` is where the configuration is, or would be.
+fn create_key(file: &Path, config: &Config) -> Result<(), CliError> {
+    let key = std::path::absolute(Config::key_file(file)).map_err(CliError::Runtime)?;
     let has_data = config.nodes.iter().any(|node| config.data_dir.join(format!("node-{}", node.id)).exists());
     let is_new = !has_data && config.join.is_none() && config.shard == MAIN;
     let is_seen_by_all = config.nodes.len() == 1 || !key.starts_with(&config.data_dir);

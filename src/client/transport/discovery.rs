@@ -75,6 +75,15 @@ impl Client {
         self.http.pinning.is_given(endpoint)
     }
 
+    /// How to reach a node at an address that the cluster or the configuration has: over TLS if this client uses that,
+    /// unless the address is on loopback or the client is `insecure`.
+    #[doc(hidden)]
+    pub fn member(&self, address: &str) -> Option<Endpoint> {
+        let endpoint = Endpoint::parse(address).ok()?;
+        let needs_tls = !self.http.insecure && self.endpoints.0.given.iter().any(Endpoint::is_tls);
+        Some(if needs_tls { endpoint.to_private() } else { endpoint })
+    }
+
     /// The same client, for which the `learned` ones among its endpoints have to show this cluster id.
     #[doc(hidden)]
     #[must_use]
@@ -191,7 +200,7 @@ impl Client {
     /// A client for each member of the cluster, with its address; none if no node names them.
     pub async fn of_each_member(&self) -> Vec<(Endpoint, Client)> {
         let Some((teller, mut all)) = self.ask_members().await else { return Vec::new() };
-        all.extend(self.status().await.iter().flat_map(|status| members(&teller, &status.other_nodes)));
+        all.extend(self.status().await.iter().flat_map(|status| self.members(&teller, &status.other_nodes)));
         self.identify_for(&all).await;
         self.http.extend_login(&teller, &all);
         let client = |member: Endpoint| {
@@ -207,7 +216,16 @@ impl Client {
         let (response, teller) = self.begin(&request).await.ok()?;
         let AttemptResult::Done(answer) = whole(response).await else { return None };
         let nodes: Vec<NodeStatus> = read(&request, &answer).ok()?;
-        Some((teller.clone(), members(&teller, &nodes)))
+        Some((teller.clone(), self.members(&teller, &nodes)))
+    }
+
+    /// The nodes that can serve requests and are reached in the same way as `teller`, with its database.
+    fn members(&self, teller: &Endpoint, nodes: &[NodeStatus]) -> Vec<Endpoint> {
+        let scheme = |endpoint: &Endpoint| endpoint.as_str().split("://").next().map(String::from);
+        let serving = nodes.iter().filter(|node| is_serving(node));
+        let endpoints = serving.filter_map(|node| self.member(&node.address));
+        let endpoints = endpoints.filter(|endpoint| scheme(endpoint) == scheme(teller));
+        endpoints.map(|endpoint| endpoint.with_database(teller.database())).collect()
     }
 }
 
@@ -222,26 +240,26 @@ async fn follow(known: &Weak<Known>, http: &Http, asker: Client) {
     }
 }
 
-/// The addresses of the nodes that can serve requests, with the database of `teller`. If that is reached through TLS, so
-/// are they.
-fn members(teller: &Endpoint, nodes: &[NodeStatus]) -> Vec<Endpoint> {
-    let scheme = |endpoint: &Endpoint| endpoint.as_str().split("://").next().map(String::from);
-    let serving = nodes.iter().filter(|node| is_serving(node));
-    let endpoints = serving.filter_map(|node| Endpoint::parse(&node.address).ok());
-    let endpoints = endpoints.map(|endpoint| if teller.is_tls() { endpoint.to_private() } else { endpoint });
-    let endpoints = endpoints.filter(|endpoint| scheme(endpoint) == scheme(teller));
-    endpoints.map(|endpoint| endpoint.with_database(teller.database())).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn client(endpoint: &str) -> Client {
+        Client::new(&[Endpoint::parse(endpoint).unwrap()], TIMEOUT, Default::default()).unwrap()
+    }
+
     #[test]
     fn members_are_reached_over_tls_if_their_teller_is() {
-        let node = NodeStatus::silent(2, "http://db2:1".into(), ddb_model::Configured::Slave, None);
-        let member = |teller| members(&Endpoint::parse(teller).unwrap(), std::slice::from_ref(&node)).remove(0);
+        let nodes = [NodeStatus::silent(2, "http://db2:1".into(), ddb_model::Configured::Slave, None)];
+        let member = |teller| client(teller).members(&Endpoint::parse(teller).unwrap(), &nodes).remove(0);
         assert_eq!(member("https://db1:1/db/shop/").as_str(), "https://db2:1/db/shop/");
         assert_eq!(member("http://db1:1").as_str(), "http://db2:1");
+    }
+
+    #[test]
+    fn a_member_needs_no_tls_on_loopback_or_for_an_insecure_client() {
+        let client = client("https://db1:1");
+        assert_eq!(client.member("http://127.0.0.1:1").unwrap().as_str(), "http://127.0.0.1:1");
+        assert_eq!(client.insecure(true).member("http://db2:1").unwrap().as_str(), "http://db2:1");
     }
 }

@@ -31,30 +31,22 @@ pub struct Credential {
     value: HeaderValue,
     /// `None` means all.
     endpoints: Option<Arc<RwLock<Vec<Endpoint>>>>,
-    /// Whether it may cross a network without TLS.
-    insecure: bool,
 }
 
 impl Credential {
     /// A token for these endpoints, or for all; `None` if the text is invalid in a header. It is only sent to those
-    /// that are private, unless `DDB_INSECURE` is 1.
+    /// that are private, unless the client is [`insecure`](crate::Client::insecure).
     pub fn new(token: &str, endpoints: Option<&[Endpoint]>) -> Option<Credential> {
         let mut value = HeaderValue::try_from(format!("Bearer {token}")).ok()?;
         // Keeps the token out of logs.
         value.set_sensitive(true);
         let endpoints = endpoints.map(|known| Arc::new(RwLock::new(known.to_vec())));
-        Some(Credential { value, endpoints, insecure: std::env::var("DDB_INSECURE").is_ok_and(|value| value == "1") })
-    }
-
-    /// The same token, which may or may not cross a network without TLS.
-    #[must_use]
-    pub fn insecure(self, insecure: bool) -> Credential {
-        Credential { insecure, ..self }
+        Some(Credential { value, endpoints })
     }
 
     /// Whether a request to the endpoint would need the token, and the network could read it there.
     pub fn would_leak_to(&self, endpoint: &Endpoint) -> bool {
-        !self.insecure && !endpoint.is_private() && self.is_for(endpoint)
+        !endpoint.is_private() && self.is_for(endpoint)
     }
 
     fn is_for(&self, endpoint: &Endpoint) -> bool {
@@ -98,6 +90,8 @@ impl Warnings {
 pub(crate) struct Http {
     client: reqwest::Client,
     credential: Option<Credential>,
+    /// Whether the login may cross a network without TLS.
+    pub(crate) insecure: bool,
     pub(crate) pinning: Arc<Pinning>,
     /// Collects the `ddb-warning` headers of answers.
     pub(crate) warnings: Option<Warnings>,
@@ -129,6 +123,7 @@ impl Http {
         Ok(Http {
             client: builder.build()?,
             credential: None,
+            insecure: false,
             pinning: Arc::new(Pinning::new(endpoints)),
             warnings: None,
         })
@@ -146,10 +141,14 @@ impl Http {
         }
     }
 
+    fn would_leak_to(&self, endpoint: &Endpoint) -> bool {
+        !self.insecure && self.credential.as_ref().is_some_and(|credential| credential.would_leak_to(endpoint))
+    }
+
     /// Checks that the login can go to an endpoint, and that this was given, or belongs to the same cluster; the error is
     /// the reason.
     pub(crate) async fn verify<'a>(&self, endpoint: &'a Endpoint, timeout: Duration) -> Result<Verified<'a>, String> {
-        if self.credential.as_ref().is_some_and(|credential| credential.would_leak_to(endpoint)) {
+        if self.would_leak_to(endpoint) {
             return Err("a token is only sent there over TLS; write https://".into());
         }
         if self.pinning.is_given(endpoint) {
@@ -214,7 +213,7 @@ impl Http {
 
     fn authorize(&self, request: RequestBuilder, endpoint: &Endpoint) -> RequestBuilder {
         // The members of the cluster may have joined the login's endpoints since `verify`.
-        let may_send = |credential: &&Credential| credential.is_for(endpoint) && !credential.would_leak_to(endpoint);
+        let may_send = |credential: &&Credential| credential.is_for(endpoint) && !self.would_leak_to(endpoint);
         match self.credential.as_ref().filter(may_send) {
             Some(credential) => request.header(AUTHORIZATION, credential.value.clone()),
             None => request,
@@ -261,8 +260,7 @@ mod tests {
         let endpoints = [Endpoint::parse("db1.invalid:1").unwrap()];
         let verify = async |insecure| {
             let client = crate::Client::new(&endpoints, Duration::from_secs(1), Default::default()).unwrap();
-            let credential = Credential::new("secret", None).unwrap().insecure(insecure);
-            client.with_login(Some(credential)).verify_endpoints().await.remove(0).1
+            client.with_login(Credential::new("secret", None)).insecure(insecure).verify_endpoints().await.remove(0).1
         };
         assert!(verify(false).await.unwrap_err().contains("over TLS"));
         assert_eq!(verify(true).await, Ok(()));

@@ -12,10 +12,7 @@ use ddb_model::{Code, ConfigChange, Failure, Reloaded};
 use ddb_replication::Group;
 use ddb_service::Service;
 
-/// Reloads the configuration, as it was read at startup; the error is a sentence.
-pub type Reader = Box<dyn Fn() -> Result<Config, String> + Send + Sync>;
-
-/// As `Reader`, for all settings.
+/// Reads the settings again, or says why it cannot.
 pub(crate) type SettingsReader = Box<dyn Fn() -> Result<NodeSettings, String> + Send + Sync>;
 
 /// The current values.

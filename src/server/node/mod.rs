@@ -8,8 +8,7 @@ mod systemd;
 mod tls_files;
 
 pub(crate) use live_settings::LiveSettings;
-pub use live_settings::Reader;
 pub use run::run;
 #[cfg(test)]
 pub(crate) use run::{Listeners, run_by};
-pub use serve::{Ended, ServeError, serve, serve_with};
+pub use serve::{Ended, ServeError, serve};

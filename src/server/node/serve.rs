@@ -13,7 +13,6 @@ use super::memory_limit;
 use super::run::{Listeners, run_by};
 use super::systemd::{notify, tell_leader};
 use super::tls_files::TlsFiles;
-use crate::Reader;
 use crate::connection::bind::bind;
 use crate::connection::local_socket;
 use ddb_config::{Config, NodeSettings};
@@ -80,39 +79,28 @@ pub enum Ended {
 /// Runs node `id` until SIGTERM or SIGINT; `on_ready` receives the bound address once requests are accepted. On SIGHUP,
 /// or a client's request, `reader` reloads the configuration.
 ///
-/// `Config` has no field for `idle_lock_ms`, so set that with the variable `DDB_IDLE_LOCK_MS`, not in a file.
+/// Only if it is `insecure` may the node listen beyond loopback without a cluster key and logins.
+///
+/// An async function is compiled in each crate that polls it. This box keeps the code of the node in this crate.
 ///
 /// # Errors
 /// The node could not start, or had to stop.
-pub async fn serve(
-    config: Config,
-    id: u64,
-    listen: Option<String>,
-    reader: Reader,
-    on_ready: impl FnOnce(SocketAddr),
-) -> Result<Ended, ServeError> {
-    let complete = |config: Config| NodeSettings::from_config(config).map_err(|error| error.to_string());
-    let settings = complete(config).map_err(ServeError::Config)?;
-    serve_with(settings, id, listen, Box::new(move || reader().and_then(complete)), Box::new(on_ready)).await
-}
-
-/// As `serve`, with all settings.
-///
-/// An async function is compiled in each crate that polls it. This box keeps the code of the node in this crate.
-pub fn serve_with(
+pub fn serve(
     settings: NodeSettings,
     id: u64,
     listen: Option<String>,
+    insecure: bool,
     reader: SettingsReader,
     on_ready: Box<dyn FnOnce(SocketAddr) + '_>,
 ) -> LocalBoxFuture<'_, Result<Ended, ServeError>> {
-    Box::pin(run_node(settings, id, listen, reader, on_ready))
+    Box::pin(run_node(settings, id, listen, insecure, reader, on_ready))
 }
 
 async fn run_node(
-    NodeSettings { config, idle_lock_ms, named_idle_lock_ms, insecure }: NodeSettings,
+    NodeSettings { config, idle_lock_ms, named_idle_lock_ms }: NodeSettings,
     id: u64,
     listen: Option<String>,
+    insecure: bool,
     reader: SettingsReader,
     on_ready: Box<dyn FnOnce(SocketAddr) + '_>,
 ) -> Result<Ended, ServeError> {

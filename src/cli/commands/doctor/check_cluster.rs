@@ -7,6 +7,7 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::finding::Finding;
+use crate::context::{Context, warn};
 use ddb_client::{Client, ClientError, Credential, Endpoint, FailedAttempt};
 use ddb_config::timings_for;
 use ddb_model::{
@@ -48,17 +49,18 @@ pub(super) async fn ask(
     (login, trusted): (Option<Credential>, Option<Vec<u8>>),
     source: Option<&Client>,
     timeout: Duration,
+    context: &Context,
 ) -> Vec<Asked> {
     let began = Instant::now();
     let one = async |endpoint: Endpoint| {
         let client = Client::trusting(trusted.as_deref(), std::slice::from_ref(&endpoint), timeout, Level::Stale);
         let client = match client {
-            Ok(client) => client.with_login(login.clone()),
+            Ok(client) => client.with_login(login.clone()).insecure(context.is_insecure()),
             Err(error) => return Asked::silent(endpoint, error),
         };
         let client = match source {
             Some(source) => client.learned_from(source).await.until(timeout),
-            None => client.warning(crate::context::warn),
+            None => client.warning(warn),
         };
         // The first request opens the connection, the second one measures.
         if let Err(error) = client.version().await {

@@ -6,9 +6,10 @@ use super::check_machine::{self, Port};
 use super::finding::{Finding, failed, view};
 use super::{check_certificates, check_cluster};
 use crate::arguments::Global;
-use crate::context::{Context, check_private};
+use crate::context::Context;
 use crate::error::{CliError, exit};
 use crate::process::signals;
+use ddb_client::Endpoint;
 
 /// The default timeout of a node.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -33,7 +34,7 @@ pub(crate) fn run(_: &Args, global: &Global, context: &Context) -> Result<(), Cl
     if let Ok(endpoints) = context.endpoints()
         && let Ok(login) = context.login(&endpoints)
     {
-        check_private(login.as_ref(), &endpoints)?;
+        context.check_private(login.as_ref(), &endpoints)?;
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(CliError::Runtime)?;
     let findings = runtime.block_on(run_checks(global, context));
@@ -65,22 +66,27 @@ async fn run_checks(global: &Global, context: &Context) -> Vec<Finding> {
     // The nodes in the configuration, and the endpoints that commands would use.
     let mut endpoints = named.unwrap_or_default();
     let given = if context.names_endpoints() { endpoints.clone() } else { Vec::new() };
-    for endpoint in nodes.iter().filter_map(|node| context.member(&node.address)) {
+    let client = context.client();
+    let member = |address: &str| match &client {
+        Ok(client) => client.member(address),
+        Err(_) => Endpoint::parse(address).ok(),
+    };
+    for endpoint in nodes.iter().filter_map(|node| member(&node.address)) {
         if !endpoints.contains(&endpoint) {
             endpoints.push(endpoint);
         }
     }
     let known = (context.login(&endpoints).ok().flatten(), context.trusted(&endpoints).ok().flatten());
     let timeout = context.timeout.unwrap_or(DEFAULT_TIMEOUT);
-    let mut asked = check_cluster::ask(endpoints.clone(), known.clone(), None, timeout).await;
+    let mut asked = check_cluster::ask(endpoints.clone(), known.clone(), None, timeout, context).await;
     let members = check_cluster::members(&asked);
     if !members.is_empty() {
         // The configuration may be out of date: it may lack members, and have nodes that are none.
-        let members: Vec<_> = members.values().filter_map(|address| context.member(address)).collect();
+        let members: Vec<_> = members.values().filter_map(|address| member(address)).collect();
         let missing = members.iter().filter(|member| !endpoints.contains(member)).cloned().collect();
         asked.retain(|asked| asked.answers() || asked.is_at(&members) || asked.is_at(&given));
         let source = check_cluster::source(&asked);
-        asked.extend(check_cluster::ask(missing, known, source.as_ref(), timeout).await);
+        asked.extend(check_cluster::ask(missing, known, source.as_ref(), timeout, context).await);
     }
     if let Some(config) = &config {
         let is_own = check_cluster::shard(&asked).is_none_or(|shard| shard == config.shard);
