@@ -74,31 +74,8 @@ class ConnectionLostError(OperationalError):
     sqlite_errorcode = _RESULT_CODES["OUTCOME_UNKNOWN"]
 
 
-# For the following errors, the first base is the class that release 0.5 raised, and the second is that of `sqlite3`.
-
-
-class StatementError(OperationalError, ProgrammingError):
-    """The text is not one statement, or the parameters do not match it."""
-
-
-class ParameterTypeError(TypeError, ProgrammingError):
-    pass
-
-
-class IntegerOverflowError(OperationalError, OverflowError):
-    pass
-
-
-class TooBigError(OperationalError, sqlite3.DataError):
-    pass
-
-
-class UndefinedFunctionError(NotSupportedError, sqlite3.OperationalError):
-    pass
-
-
 def undefined_function(message: str) -> Error:
-    return UndefinedFunctionError(
+    return OperationalError(
         f"{message}\nHINT: ddb cannot call functions written in Python, nor those of extensions. "
         "Compute the value in your program."
     )
@@ -110,7 +87,7 @@ def convert_error(cause: ServerError) -> Error:
     if name.startswith("SQLITE_CONSTRAINT"):
         error = IntegrityError(str(cause))
     elif name == "SQLITE_TOOBIG":
-        error = TooBigError(str(cause))
+        error = DataError(str(cause))
     elif str(cause).startswith("no such function"):
         error = undefined_function(str(cause))
     else:

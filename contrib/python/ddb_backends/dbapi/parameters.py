@@ -8,7 +8,7 @@ from contextlib import suppress
 from json.encoder import encode_basestring_ascii
 from typing import Any, TypeGuard
 
-from .errors import IntegerOverflowError, ParameterTypeError, StatementError
+from .errors import ProgrammingError
 from .statement import Statement
 
 Parameters = Sequence[Any] | Mapping[str, Any]
@@ -17,11 +17,11 @@ Parameters = Sequence[Any] | Mapping[str, Any]
 def _look_up(statement: Statement, parameters: Mapping[str, Any], number: int) -> object:
     name = statement.parameter_names.get(number)
     if name is None:
-        raise StatementError(f"Binding {number} has no name, but you supplied a dictionary.")
+        raise ProgrammingError(f"Binding {number} has no name, but you supplied a dictionary.")
     try:
         return parameters[name if name in parameters else name[1:]]
     except LookupError:
-        raise StatementError(f"You did not supply a value for binding parameter {name}.") from None
+        raise ProgrammingError(f"You did not supply a value for binding parameter {name}.") from None
 
 
 def _has_labels(row: Any, statement: Statement) -> TypeGuard[Mapping[str, Any]]:  # noqa: ANN401
@@ -42,7 +42,7 @@ def _positional_values(statement: Statement, parameters: Parameters | None) -> S
         return list(parameters)
     if hasattr(parameters, "__getitem__"):
         return [parameters[index] for index in range(len(parameters))]
-    raise ParameterTypeError("parameters are of unsupported type")
+    raise ProgrammingError("parameters are of unsupported type")
 
 
 def _encode(number: int, parameter: object) -> str:
@@ -51,7 +51,7 @@ def _encode(number: int, parameter: object) -> str:
         return f'{{"type":"text","value":{encode_basestring_ascii(value)}}}'
     if isinstance(value, int):
         if not -(2**63) <= value < 2**63:
-            raise IntegerOverflowError("Python int too large to convert to SQLite INTEGER")
+            raise OverflowError("Python int too large to convert to SQLite INTEGER")
         # Subclasses, such as bool and enumerations, print their names.
         return f'{{"type":"integer","value":"{int.__repr__(value)}"}}'
     if value is None or (isinstance(value, float) and math.isnan(value)):
@@ -65,14 +65,14 @@ def _encode(number: int, parameter: object) -> str:
         buffer = memoryview(value)
         if getattr(value, "ndim", buffer.ndim):
             return f'{{"type":"blob","base64":"{b64encode(buffer.tobytes()).decode()}"}}'
-    raise ParameterTypeError(f"Error binding parameter {number}: type '{type(value).__name__}' is not supported")
+    raise ProgrammingError(f"Error binding parameter {number}: type '{type(value).__name__}' is not supported")
 
 
 def bind(statement: Statement, parameters: Parameters | None = (), *, want_rows: bool = True) -> str:
     """Returns the statement with its arguments as JSON, so that later changes of the values have no effect."""
     values = _positional_values(statement, parameters)
     if len(values) != statement.parameter_count:
-        raise StatementError(
+        raise ProgrammingError(
             f"Incorrect number of bindings supplied. The current statement uses {statement.parameter_count}, "
             f"and there are {len(values)} supplied."
         )

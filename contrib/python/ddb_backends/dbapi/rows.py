@@ -4,7 +4,7 @@ import re
 import sqlite3
 from collections.abc import Callable, Iterator
 from contextlib import closing
-from functools import cached_property, lru_cache, partial
+from functools import lru_cache, partial
 from typing import Any
 
 import turso_serverless
@@ -65,25 +65,6 @@ def convert_rows(result: Result, detect_types: int, text_factory: Converter) -> 
     return map(convert, result.rows) if conversions else iter(result.rows)
 
 
-@turso_serverless.Row.register
-class _NamedValues(tuple[Any, ...]):
-    """The argument of a row factory: a tuple as in `sqlite3`, which also has the names that release 0.5 gave it."""
-
-    description: Description
-
-    def keys(self) -> list[str]:
-        return [column[0] for column in self.description]
-
-    def __getitem__(self, key: Any) -> Any:  # noqa: ANN401
-        if isinstance(key, str):
-            key = self._positions[key]
-        return super().__getitem__(key)
-
-    @cached_property
-    def _positions(self) -> dict[str, int]:
-        return {name: position for position, name in enumerate(self.keys())}
-
-
 @lru_cache(maxsize=128)
 def _native_cursor(description: Description) -> sqlite3.Cursor:
     """`sqlite3.Row` takes its names only from a cursor of its own module."""
@@ -93,9 +74,6 @@ def _native_cursor(description: Description) -> sqlite3.Cursor:
 
 
 def make_row(factory: RowFactory, cursor: turso_serverless.Cursor, values: Values) -> object:
-    description = cursor.description or ()
     if sqlite3.Row in getattr(factory, "__mro__", ()):
-        return factory(_native_cursor(description), values)
-    row = _NamedValues(values)
-    row.description = description
-    return factory(cursor, row)
+        return factory(_native_cursor(cursor.description or ()), values)
+    return factory(cursor, values)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from itertools import pairwise
 
-from .errors import StatementError
+from .errors import ProgrammingError
 
 DML = frozenset({"INSERT", "REPLACE", "UPDATE", "DELETE"})
 QUERIES = frozenset({"SELECT", "VALUES"})
@@ -56,7 +56,7 @@ def _verb_after_with(sql: str) -> str:
 
 def _parse(sql: str) -> Statement:
     if "\0" in sql:
-        raise StatementError("the query contains a null character")
+        raise ProgrammingError("the query contains a null character")
     keyword = next(_tokens(sql), "")
     count = 0
     numbers: dict[str, int] = {}
@@ -69,7 +69,7 @@ def _parse(sql: str) -> Statement:
             # The body of a trigger has semicolons too.
             if any(_tokens(head)) and sqlite3.complete_statement(head.encode(errors="replace").decode()):
                 if any(_tokens(sql, match.end())):
-                    raise StatementError("You can only execute one statement at a time.")
+                    raise ProgrammingError("You can only execute one statement at a time.")
                 sql = head
                 break
         elif token:

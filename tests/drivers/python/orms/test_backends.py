@@ -101,7 +101,7 @@ def test_regular_expressions(engine):
 
 
 def test_python_functions_are_refused(engine):
-    with engine.connect() as connection, pytest.raises(sa.exc.NotSupportedError, match="written in Python"):
+    with engine.connect() as connection, pytest.raises(sa.exc.OperationalError, match="written in Python"):
         connection.execute(sa.select(sa.func.slugify("a")))
 
 
@@ -110,7 +110,7 @@ def test_function_of_a_connect_hook_fails_only_its_statements():
     sa.event.listen(engine, "connect", lambda connection, _: connection.create_function("lower", 1, str.lower))
     with engine.connect() as connection:
         assert connection.scalar(sa.select(sa.func.upper("a"))) == "A"
-        with pytest.raises(sa.exc.NotSupportedError, match="lower"):
+        with pytest.raises(sa.exc.OperationalError, match="lower"):
             connection.execute(sa.select(sa.func.lower("Ä")))
 
 

@@ -1,4 +1,4 @@
-"""What neither Python's own tests nor the differential test cover, including what release 0.5 offered."""
+"""What neither Python's own tests nor the differential test cover."""
 
 import sqlite3
 from array import array
@@ -21,7 +21,7 @@ def test_numpy_time_is_not_stored_as_bytes(connect):
     class Datetime64(array):
         ndim = 0
 
-    with pytest.raises(TypeError, match="not supported"):
+    with pytest.raises(sqlite3.ProgrammingError, match="not supported"):
         connect().execute("SELECT ?", [Datetime64("B", bytes(8))])
 
 
@@ -35,37 +35,39 @@ def test_isolation_level_none_commits(connect, stored):
 
 
 @pytest.mark.parametrize(
-    ("sql", "parameters", "released", "standard"),
+    ("sql", "parameters", "expected"),
     [
-        ("INSERT INTO items (rowid) VALUES (1), (1)", [], "IntegrityError", sqlite3.IntegrityError),
-        ("SELECT ?", [], "OperationalError", sqlite3.ProgrammingError),
-        ("SELECT 1; SELECT 2", [], "OperationalError", sqlite3.ProgrammingError),
-        ("SELECT ?", [2**63], "OperationalError", OverflowError),
-        ("SELECT length(?)", [bytes(7 << 20)], "OperationalError", sqlite3.DataError),
-        ("SELECT slugify(1)", [], "NotSupportedError", sqlite3.OperationalError),
+        ("INSERT INTO items (rowid) VALUES (1), (1)", [], dbapi.IntegrityError),
+        ("SELECT ?", [], dbapi.ProgrammingError),
+        ("SELECT 1; SELECT 2", [], dbapi.ProgrammingError),
+        ("SELECT ?", [2**63], OverflowError),
+        ("SELECT length(?)", [bytes(7 << 20)], dbapi.DataError),
+        ("SELECT slugify(1)", [], dbapi.OperationalError),
     ],
 )
-def test_error_is_caught_by_all_three_modules(connect, stored, sql, parameters, released, standard):
+def test_error_has_the_class_of_sqlite3_and_keeps_the_transaction(connect, stored, sql, parameters, expected):
     db = connect()
     db.execute("BEGIN")
-    with pytest.raises(standard) as error:
+    with pytest.raises(getattr(sqlite3, expected.__name__, expected)) as error:
         db.execute(sql, parameters)
-    assert isinstance(error.value, getattr(dbapi, released))
-    assert isinstance(error.value, getattr(turso_serverless, released))
+    assert error.type is expected
     db.execute("INSERT INTO items VALUES (1)")
     db.close()
     assert stored() == []
 
 
-def test_forms_of_release_0_5(connect, stored):
+def test_forms_that_sqlite3_refuses(connect, stored):
     db = connect()
     assert db.execute("SELECT :a, @a", {":a": 1, "@a": dbapi.Binary(b"x")}).fetchone() == (1, b"x")
     assert db.execute("SELECT ?, ?", iter([1, 2])).fetchone() == (1, 2)
     assert db.execute("WITH one AS (SELECT 1) INSERT INTO items SELECT * FROM one", None).rowcount == 1
     db.cursor(turso_serverless.Cursor).execute("INSERT INTO items VALUES (2)")
     assert stored() == [1, 2]
-    for db.row_factory in turso_serverless.Row, lambda _, row: dict(row), lambda _, row: row:
-        assert db.execute("SELECT 7 AS n").fetchone()["n"] == 7
+
+
+def test_row_factory_gets_a_plain_tuple(db):
+    db.row_factory = lambda _, row: type(row)
+    assert db.execute("SELECT 7 AS n").fetchone() is tuple
 
 
 def test_create_function_names_the_option(connect):
