@@ -72,7 +72,7 @@ export const database = /^\/db\/([^/]+)/.exec(location.pathname)?.[1] ?? 'defaul
 /** The names of the databases that the user can see, without dropped ones. */
 export const databases = new Signal(/** @type {string[]} */ ([]));
 
-/** What precedes the paths of a database. Nodes of earlier releases know `default` only without a prefix. */
+/** What precedes the paths of a database. `default` needs no prefix. */
 export function databasePrefix(name = database) {
   return name === 'default' ? '' : `/db/${name}`;
 }
@@ -239,16 +239,6 @@ export async function write(method, path, ask = {}) {
   return text ? JSON.parse(text) : {};
 }
 
-/** The features of the node that some releases lack: during an upgrade the page may come from a newer node. */
-export const skills = new Signal({ history: false, logins: false, members: false });
-
-/** Detects the features of the node. */
-async function explore() {
-  const has = async (/** @type {string} */ path) => (await fetch(path, { method: 'OPTIONS', headers: credentials() }).catch(() => null))?.ok ?? false;
-  const [history, logins, members] = await Promise.all(['/v1/undo', '/v1/whoami', '/v1/leader'].map(has));
-  skills.set({ history, logins, members });
-}
-
 /** How often the status of the cluster is requested, in milliseconds. */
 const BEAT = 2_000;
 
@@ -270,8 +260,6 @@ export async function look() {
 
 /** Repeats the request while the tab is visible; a hidden tab keeps no connection. */
 export async function follow() {
-  void explore();
-  returns.followers.add(explore);
   for (;;) {
     if (!document.hidden) await look();
     await new Promise((done) => {

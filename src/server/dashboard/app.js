@@ -4,7 +4,7 @@
 
 import { AccessPage } from './access.js';
 import { SlowPage, TransactionsPage } from './activity.js';
-import { away, cluster, database, databases, follow, here, locked, read, relayed, skills, token, useSignal } from './api.js';
+import { away, cluster, database, databases, follow, here, locked, read, relayed, token, useSignal } from './api.js';
 import { Cluster, verdict } from './cluster.js';
 import { ConfirmUndo } from './history.js';
 import { Live } from './live.js';
@@ -18,8 +18,8 @@ import { Sql } from './sql.js';
 import { TablePage } from './table.js';
 import { Sidebar, Tables } from './tables.js';
 
-/** The pages: the first part of their address, their name, the key that follows `g`, and what the node must be able to. @type {Array<[string, string, string, ('history' | 'logins')?]>} */
-const PAGES = [['', 'Cluster', 'c'], ['tables', 'Tables', 't'], ['live', 'Live', 'v', 'history'], ['sql', 'SQL', 's'], ['transactions', 'Transactions', 'x'], ['slow', 'Slow', 'w'], ['logs', 'Logs', 'l'], ['access', 'Access', 'a', 'logins']];
+/** The pages: the first part of their address, their name, and the key that follows `g`. @type {Array<[string, string, string]>} */
+const PAGES = [['', 'Cluster', 'c'], ['tables', 'Tables', 't'], ['live', 'Live', 'v'], ['sql', 'SQL', 's'], ['transactions', 'Transactions', 'x'], ['slow', 'Slow', 'w'], ['logs', 'Logs', 'l'], ['access', 'Access', 'a']];
 
 /** The list of keyboard shortcuts. */
 const KEYS = [
@@ -144,10 +144,8 @@ function App() {
   const status = useSignal(cluster);
   const gone = useSignal(away) > 0;
   const isLocked = useSignal(locked);
-  const able = useSignal(skills);
   // The commands of all pages depend on the list.
   useSignal(databases);
-  const pages = PAGES.filter(([, , , skill]) => !skill || able[skill]);
   const [keys, show] = useState(false);
   const [menu, open] = useState(false);
   const main = useRef(/** @type {HTMLElement | null} */ (null));
@@ -162,7 +160,7 @@ function App() {
     if (!document.activeElement?.closest('.sidebar')) main.current?.querySelector('h1')?.focus();
   }, [place]);
   useKeys((event) => {
-    const page = Date.now() - led.current < 1_500 && pages.find(([, , key]) => key === event.key);
+    const page = Date.now() - led.current < 1_500 && PAGES.find(([, , key]) => key === event.key);
     if (page) go(page[0] ? [page[0]] : []);
     else if (event.key === '?') show(true);
     led.current = event.key === 'g' ? Date.now() : 0;
@@ -177,7 +175,7 @@ function App() {
       <a class="brand" href=${link([])}>ddb<span>${status?.cluster}</span></a>
       ${!isLocked && html`<${DatabaseChooser} page=${route.path.slice(0, 1)} />`}
       <button type="button" class="plain burger" aria-expanded=${menu} aria-controls="nav" onClick=${() => open(!menu)}>Menu</button>
-      <nav id="nav" aria-label="Pages" class=${menu ? 'open' : ''}>${pages.map(([path, name]) => html`<a key=${path} href=${link(path ? [path] : [])} aria-current=${(route.path[0] ?? '') === path ? 'page' : undefined}>${name}</a>`)}</nav>
+      <nav id="nav" aria-label="Pages" class=${menu ? 'open' : ''}>${PAGES.map(([path, name]) => html`<a key=${path} href=${link(path ? [path] : [])} aria-current=${(route.path[0] ?? '') === path ? 'page' : undefined}>${name}</a>`)}</nav>
       <span class="state">
         <a class=${`health ${tone}`} href=${link([])}>${gone ? `${here()} is silent` : health?.head ?? 'Not known yet'}</a>
         <${Theme} />

@@ -2,7 +2,7 @@
  * Changes single rows. Each change is sent with the revision that the user saw, and can be undone.
  */
 
-import { Failure, look, read, send, Signal, skills, write, writeKey } from './api.js';
+import { Failure, look, read, send, Signal, write, writeKey } from './api.js';
 import { both, cellWords, idWord, rowPath, tablePath } from './copy.js';
 import { members } from './exact.js';
 import { undoOf } from './history.js';
@@ -168,7 +168,7 @@ async function dependentTables(table) {
  * @returns {Promise<Array<{op: string, text: string}>>}
  */
 async function cascades(table, rows, revision) {
-  const dependents = rows && skills.value.history ? await dependentTables(table) : [];
+  const dependents = rows ? await dependentTables(table) : [];
   const own = dependents.length > 0 && await lastCommand(table, revision);
   if (!own) return [];
   const effects = await Promise.all(dependents.map(async (name) => {

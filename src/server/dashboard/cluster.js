@@ -2,7 +2,7 @@
  * The cluster: problems with their solutions, the nodes, and their load in the last hour.
  */
 
-import { cluster, relayed, send, skills, useSignal, write } from './api.js';
+import { cluster, relayed, send, useSignal, write } from './api.js';
 import { both, curl, ddb } from './copy.js';
 import { dashes, Figures, Graphs } from './graph.js';
 import { attempt, Copy, CopyButton, count, size, span, tell, useLoad } from './parts.js';
@@ -165,7 +165,6 @@ const lead = async (id, before) => {
 
 /** @param {{status: Status}} props */
 function Nodes({ status }) {
-  const able = useSignal(skills);
   // The ids of a shard begin with its number.
   const nodes = [...status.nodes, ...status.other_nodes ?? []].sort((a, b) => a.id - b.id);
   return html`<section aria-labelledby="nodes">
@@ -175,7 +174,7 @@ function Nodes({ status }) {
         <th scope="col" class="number">revision</th><th scope="col" class="number">sync</th><th scope="col" class="number">data</th><th scope="col" class="number">disk free</th><th scope="col">version</th></tr></thead>
       <tbody>${nodes.map((node) => html`<tr key=${node.id} class=${node.healthy ? '' : 'down'}>
         <th scope="row">${node.id}${node.id === status.node && html` <small class="soft">this page</small>`}</th>
-        <td><span class=${`role ${node.healthy ? roleOf(node, status.quorum) : 'silent'}`}>${roleOf(node, status.quorum)}</span>${able.members && status.quorum && node.healthy && node.role === 'follower' && status.nodes.includes(node) && html` <button type="button" class="plain lead" aria-label=${`Let node ${node.id} lead`} title=${ddb('node', 'transfer', String(node.id))} onClick=${() => attempt(() => lead(node.id, status.leader?.id))}>Let it lead</button>`}</td>
+        <td><span class=${`role ${node.healthy ? roleOf(node, status.quorum) : 'silent'}`}>${roleOf(node, status.quorum)}</span>${status.quorum && node.healthy && node.role === 'follower' && status.nodes.includes(node) && html` <button type="button" class="plain lead" aria-label=${`Let node ${node.id} lead`} title=${ddb('node', 'transfer', String(node.id))} onClick=${() => attempt(() => lead(node.id, status.leader?.id))}>Let it lead</button>`}</td>
         <td>${node.id === status.node || relayed() ? node.address : html`<a href=${linkAtNode(node.address)}>${node.address}</a>`}</td>
         <td class="number">${node.lag === null || node.lag === undefined ? '–' : node.lag ? (node.lag === 1 ? '1 entry' : `${count(node.lag)} entries`) : '0'}</td>
         <td class="number">${count(node.revision)}</td>

@@ -3,7 +3,7 @@
  */
 
 import { refuseBlobs } from './change.js';
-import { Failure, read, Signal, skills, useSignal, write } from './api.js';
+import { Failure, read, Signal, useSignal, write } from './api.js';
 import { both, idWord, rowPath } from './copy.js';
 import { items, members } from './exact.js';
 import { Difference } from './live.js';
@@ -17,9 +17,8 @@ import { Local, plain, valueColumns } from './values.js';
  * @typedef {{revision: string, time: string, op: string, data: Map<string, Raw> | null}} Version
  */
 
-/** What takes back the whole command that wrote a revision, if the node can. @param {number | string} revision */
+/** What takes back the whole command that wrote a revision. @param {number | string} revision */
 export function undoOf(revision) {
-  if (!skills.value.history) return undefined;
   const body = `{"revision":${revision}}`;
   return async () => {
     const told = await write('POST', '/v1/undo', { body, within: 600_000 });
@@ -122,9 +121,8 @@ function describe({ rows, schema_changes: changes, tables }) {
   return [changes !== undefined && counted(changes, 'schema change'), counted(rows, 'row')].filter(Boolean).join(' and ');
 }
 
-/** What takes back a change of the schema, if the node can. It returns false if the user declines. @param {number | string} revision */
+/** What takes back a change of the schema. It returns false if the user declines. @param {number | string} revision */
 export function undoOfMigration(revision) {
-  if (!skills.value.history) return undefined;
   return async () => {
     const planned = await send(revision, true);
     const isDone = await new Promise((end) => asked.set({ revision, planned, end }));

@@ -2,7 +2,7 @@
  * One row in full: its page, the form for a new row, and the resolution of conflicts.
  */
 
-import { Failure, read, skills, useSignal, writeKey } from './api.js';
+import { Failure, read, useSignal, writeKey } from './api.js';
 import { go, link, Title } from './route.js';
 import { confirmValues, insert, insertCommands, question, refuseBlobs, remove, removeCommands, rowNow, typedColumns, update, updateCommands } from './change.js';
 import { both, idWord, rowPath } from './copy.js';
@@ -174,7 +174,6 @@ function RowForm({ table, raw, name, loaded }) {
   const [conflict, clash] = useState(/** @type {Clash | null} */ (null));
   const key = useRef({ word: '', name: '' });
   const row = loaded.value;
-  const past = useSignal(skills).history;
   const dirty = words.size > 0;
   // The data being edited stays as it was read; newer data is shown later.
   useEffect(() => {
@@ -186,7 +185,7 @@ function RowForm({ table, raw, name, loaded }) {
     changes.set(changes.value + 1);
   });
   if (!seen) {
-    if (row === null) return html`<p class="soft">${name === plain(raw) ? `There is no row ${name} in` : `Row ${name} was deleted from`} <a href=${link(['tables', table.name])}>${table.name}</a>.</p>${past && html`<${History} table=${table} id=${raw} row=${null} restore=${revive} />`}`;
+    if (row === null) return html`<p class="soft">${name === plain(raw) ? `There is no row ${name} in` : `Row ${name} was deleted from`} <a href=${link(['tables', table.name])}>${table.name}</a>.</p><${History} table=${table} id=${raw} row=${null} restore=${revive} />`;
     return html`<${Failed} of=${loaded.failure} />`;
   }
   const columns = valueColumns(table);
@@ -260,7 +259,7 @@ function RowForm({ table, raw, name, loaded }) {
         <button type="button" class="plain bad" title=${removeCommands(table.name, seen).ddb} onClick=${() => attempt(() => erase(seen))}>Delete row</button>
       </footer>
     </form>
-    ${past && html`<${History} table=${table} id=${raw} row=${seen} restore=${(/** @type {Map<string, Cell>} */ old) => attempt(() => save(seen, old))} />`}
+    <${History} table=${table} id=${raw} row=${seen} restore=${(/** @type {Map<string, Cell>} */ old) => attempt(() => save(seen, old))} />
     ${conflict && html`<${Conflict} table=${table} seen=${seen} ...${conflict} close=${() => clash(null)}
       keep=${() => { clash(null); if (settle(conflict.mine)) see(conflict.theirs); loaded.again(); }}
       overwrite=${() => { const { mine, theirs } = conflict; clash(null); if (theirs) void attempt(() => (mine ? save(theirs, mine) : erase(theirs))); }} />`}
