@@ -34,7 +34,7 @@
 //! ```
 
 // Items are re-exported by name, so that what the crates of the workspace share among themselves stays internal. Every
-// path here was released, and must stay. Hidden ones are the names that items had in releases 0.1 and 0.2.
+// path here was released, and must stay.
 
 #[cfg(all(feature = "mutants", not(debug_assertions)))]
 compile_error!("the feature `mutants` breaks promises on purpose: no release may have it");
@@ -62,8 +62,6 @@ pub mod cli {
 /// A call tries all endpoints until its deadline. All attempts at a write have the same idempotency key, so it takes
 /// effect once. A [`ClientError`](client::ClientError) says whether a failed write may have been applied.
 pub mod client {
-    #[doc(hidden)]
-    pub use ddb_client::FailedAttempt as Tried;
     pub use ddb_client::{
         BadEndpoint, ChangeRows, Client, ClientError, Credential, DashboardProxy, Endpoint, Export, FailedAttempt,
         Feed, Import, MembersChange, Pages, Piece, PieceError, Pieces, Put, Restore, Search, SqlAnswer, Watch,
@@ -79,8 +77,6 @@ pub mod config {
 
 /// Files in one directory, on the real disk or a simulated one.
 pub mod disk {
-    #[doc(hidden)]
-    pub use ddb_disk::fail_point as reach;
     pub use ddb_disk::{
         Disk, File, RealDisk, RealFile, SimDisk, check_completed, check_may_block, fail_point, is_nonblocking,
         lacks_descriptor, try_nonblocking,
@@ -129,11 +125,6 @@ pub mod model {
         relative_time, replaced_table, replacement, span_ms, sql_literal, suggestion, utc, utc_ms, value_from_text,
         with_line_ends, without_scheme,
     };
-    #[doc(hidden)]
-    pub use ddb_model::{
-        IndexPlan as IndexUse, OperationEffect as Done, OperationResult as Did, Precondition as When,
-        RowIdPlan as Access, SortPosition as Standing, WriteOutcome as Fate,
-    };
 }
 
 /// Deliberately broken guarantees, for mutation testing.
@@ -180,8 +171,6 @@ pub mod replication {
         ChangeOrder, Check, DirectoryError, Greeted, Group, HoldScope, Inspected, Led, ReadWant, Recovery, Replay,
         Responder, Scratch, StartError, inspect, least_free,
     };
-    #[doc(hidden)]
-    pub use ddb_replication::{LEAST_FREE, PEER_HEADER};
 }
 
 /// Creation and hashing of passwords and tokens.
@@ -193,8 +182,6 @@ pub mod secrets {
 
 /// The HTTP server of a node.
 pub mod server {
-    #[doc(hidden)]
-    pub use ddb_replication::LEAST_FREE;
     pub use ddb_server::{
         Ended, Inspected, LOCAL_SOCKET, Limits, RecentLog, Recovery, ServeError, StartError, inspect, install_metrics,
         least_free, most_open_files, run,
@@ -211,8 +198,6 @@ pub mod service {
 
 /// SQL over a view of the store.
 pub mod sql {
-    #[doc(hidden)]
-    pub use ddb_sql::QueryCancellation as Gate;
     #[cfg(feature = "fuzzing")]
     pub use ddb_sql::fuzz;
     pub use ddb_sql::{
@@ -221,14 +206,10 @@ pub mod sql {
         Syntax, TableReferences, Transaction, Unterminated, find_semicolon, late, run, run_remote, thread_cpu_time,
         unquoted_tokens,
     };
-    #[doc(hidden)]
-    pub use ddb_sql::{Done, Given};
 }
 
 /// The tables of one node.
 pub mod store {
-    #[doc(hidden)]
-    pub use ddb_store::RaftMetadata as Marks;
     #[cfg(feature = "fuzzing")]
     pub use ddb_store::fuzz;
     pub use ddb_store::{
@@ -257,15 +238,8 @@ pub mod watch {
 /// The network, clock, randomness and threads of a node.
 pub mod world {
     pub use ddb_world::threads::{spawn_blocking, spawn_low_priority};
-    #[doc(hidden)]
-    pub use ddb_world::threads::{spawn_blocking as work, spawn_low_priority as background};
     pub use ddb_world::{
         Chance, Clock, Dialled, Listener, Network, Origin, Stream, Tcp, WallClock, World, is_throttled, random_bytes,
         random_u64, random_uuid, simulate, simulated, stop_throttling, throttle, time_uuid, time_uuids,
-    };
-    #[doc(hidden)]
-    pub use ddb_world::{
-        is_throttled as has_time, random_u64 as number, random_uuid as name, stop_throttling as hurry,
-        throttle as breathe,
     };
 }

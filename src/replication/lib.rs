@@ -30,16 +30,16 @@ mod formats;
 
 use ddb_boxed::boxed;
 
-pub use archive::{ArchivePoint, DatabaseRevision, LogPage, LogReplayer, OUTDATED_ARCHIVER_INTERVAL, ReplayTarget};
+pub use archive::{ArchivePoint, DatabaseRevision, LogPage, LogReplayer, ReplayTarget};
 pub use databases::find_damaged_store;
-pub use directory::{DirectoryError, Inspected, LEAST_FREE, Scratch, inspect, least_free};
+pub use directory::{DirectoryError, Inspected, Scratch, inspect, least_free};
 pub use group::{Check, Group, ReadWant};
 pub use health::{AlarmCode, AlarmReport};
 pub use locks::{HoldScope, WriteLock};
 pub use members::{ChangeOrder, Led, Recovery, upgrade_obstacle};
 #[cfg(any(test, feature = "fuzzing"))]
 pub use peer::fuzz;
-pub use peer::{DetailedFailure, Greeted, PEER_HEADER, Refusal as BatchRefusal, Responder};
+pub use peer::{DetailedFailure, Greeted, Refusal as BatchRefusal, Responder};
 pub use raft::{Answers, Batch};
 pub use read::blocking;
 pub use start::StartError;

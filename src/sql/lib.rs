@@ -42,7 +42,7 @@ pub use catalog::{ClusterCatalog, LinkedTables, RemoteSchemas, ShardUsage};
 pub use ddl::{LEGACY_TABLE_WARNING, resuming_statements};
 pub use dml::{NewIds, ReservedIds, add_defaults};
 pub use errors::{SqlError, in_sqlite_words, late, only_reading};
-pub use files::{Dump, Skip, SqliteFile, StagedDump};
+pub use files::{Dump, Skip, SqliteFile, SqliteTable, StagedDump};
 pub use full_text::{SearchIndexes, find_words};
 pub use limits::{QueryCancellation, Reservation, is_expected_panic, thread_cpu_time, transaction_too_large};
 #[cfg(any(test, feature = "fuzzing"))]
@@ -61,7 +61,3 @@ pub use transaction::{
 pub use trigger::{CommandOutput, run_with_triggers, stale_views};
 pub use undo::{Migration, RevertedRows, UndoCounts, UndoOptions, UndoScript, explain_undo_failure};
 pub use vector::{FoundIndex, find_vector_indexes};
-// The names of release 0.2.
-pub use files::SqliteTable;
-#[doc(hidden)]
-pub use transaction::{ExecutionContext as Given, ScriptOutput as Done};

@@ -276,18 +276,6 @@ impl Store {
         self.inner.engine.snapshot().pending_bytes()
     }
 
-    /// The part of `pending_bytes` that is rows and index entries, and not the change log.
-    #[deprecated(since = "0.3.0", note = "use `checkpoint_pressure`")]
-    pub fn pending_rows(&self) -> usize {
-        self.inner.engine.snapshot().pending_rows()
-    }
-
-    /// Whether writes are faster than the current checkpoint, so that callers should wait before they apply more.
-    #[deprecated(since = "0.3.0", note = "use `write_delay`")]
-    pub fn is_behind(&self) -> bool {
-        !self.write_delay(self.pending_bytes()).is_zero()
-    }
-
     /// Sets the memory for changes that wait for a checkpoint, and for caches.
     pub fn set_memory(&self, bytes: usize) {
         self.inner.engine.set_memory(bytes);

@@ -5,7 +5,6 @@ mod point;
 mod read_log;
 mod replay_log;
 
-pub use alarm::OUTDATED_ARCHIVER_INTERVAL;
 pub use point::{ArchivePoint, DatabaseRevision};
 pub use read_log::LogPage;
 pub use replay_log::{LogReplayer, ReplayTarget};

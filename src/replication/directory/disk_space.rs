@@ -17,7 +17,7 @@ use crate::write::reached_by_majority;
 use ddb_disk::Disk;
 
 /// The space that must stay free on a disk, unless it is small.
-pub const LEAST_FREE: u64 = 64 << 20;
+const LEAST_FREE: u64 = 64 << 20;
 /// The part that must stay free on a small disk, as a divisor.
 const LEAST_FREE_DIVISOR: u64 = 8;
 /// With less free space than this, or than a quarter of a small disk, there is an alarm.

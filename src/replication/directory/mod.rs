@@ -10,7 +10,7 @@ mod reserve;
 mod scratch;
 
 pub use directory::{DirectoryError, Inspected, inspect};
-pub use disk_space::{LEAST_FREE, least_free};
+pub use disk_space::least_free;
 pub use scratch::Scratch;
 
 pub(crate) use checksummed_json::write_json;

@@ -5,7 +5,6 @@ mod admission;
 mod ask_nodes;
 mod client;
 mod copies;
-mod deprecated;
 mod dial;
 mod handle_message;
 mod handshake;
@@ -24,7 +23,6 @@ mod wire;
 pub mod fuzz;
 
 pub use ask_nodes::Responder;
-pub use deprecated::PEER_HEADER;
 pub use dial::Greeted;
 pub use wire::{DetailedFailure, Refusal};
 

@@ -13,8 +13,6 @@ use ddb_protocol::parse_archive_confirmation;
 use ddb_service::Session;
 
 const FRAMES: &str = "application/octet-stream";
-/// Archivers send it since release 0.7. Older nodes would refuse a parameter or a field.
-const ALL_DATABASES: &str = "ddb-all-databases";
 
 fn parse_shard(text: &str) -> Result<ShardId, Failure> {
     text.parse().map_err(|_| bad(format!("\"{}\" is not a shard", excerpt(text, 40))))
@@ -44,8 +42,7 @@ pub(crate) async fn log(session: &Session, request: RequestContext) -> Result<Re
 
 /// `POST /v1/archive`.
 pub(crate) async fn confirm(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let knows_databases = request.headers.contains_key(ALL_DATABASES);
-    let confirmation = session.judge_confirmation(parse_archive_confirmation(&request.body)?, knows_databases);
+    let confirmation = parse_archive_confirmation(&request.body)?;
     session.confirm_archive(Some(confirmation), request.deadline).await?;
     Ok(reply::json(200, "{}"))
 }

@@ -139,12 +139,6 @@ impl View {
         Ok(outcome.map_err(|refusal| catalog.failure(&refusal)))
     }
 
-    /// As `dry_run_write`, at the time of the latest write.
-    #[deprecated(since = "0.2.0", note = "use `dry_run_write`")]
-    pub fn rehearse(&self, write: &Write) -> Result<Answer, StoreError> {
-        self.dry_run_write(write, Catalog::load(&self.snapshot)?.counters.now_ms)
-    }
-
     /// The revision of the write with this idempotency key, if it is still remembered.
     ///
     /// # Errors

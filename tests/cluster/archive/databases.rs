@@ -2,10 +2,8 @@
 
 use std::fs;
 
-use serde_json::json;
-
 use crate::applications::run_scripts;
-use crate::harness::{Cluster, eventually};
+use crate::harness::Cluster;
 use crate::operating::divergence::commands;
 use crate::operating::health::await_alarm;
 
@@ -50,23 +48,4 @@ async fn hint_of_lost_files_saves_every_database() {
     lose_node(&mut cluster).await;
     cluster.type_in(commands(&hint, "restore")[0], 0);
     run_scripts(&cluster, SCRIPTS, "holds shop shop1");
-}
-
-#[tokio::test]
-async fn named_database_raises_the_alarm_for_an_archiver_of_release_0_6() {
-    let cluster = Cluster::start(1).await;
-    let shard = json!({"shard": 0, "timeline": 1, "position": {"index": 1}});
-    let confirmation = json!({"id": 7, "interval_ms": 10_000, "current_ms": u64::MAX, "shards": [shard]});
-    let is_late = async || cluster.get(1, "/v1/status").await.json["archives"][0]["late"].as_bool().unwrap();
-    cluster.post(1, "/v1/archive", confirmation.clone()).await.expect(200);
-    assert!(!is_late().await);
-    cluster.type_in("database create shop", 0);
-    cluster.post(1, "/v1/archive", confirmation.clone()).await.expect(200);
-    await_alarm(&cluster, 1, ("backup_late", 1), "upgrade the archiver").await;
-    let body = Some(confirmation);
-    cluster.send(1, "POST", "/v1/archive", &[("ddb-all-databases", "true")], body).await.unwrap().expect(200);
-    eventually("the alarm ends", async || {
-        (cluster.get(1, "/v1/status").await.json["alarms"] == json!([])).then_some(())
-    })
-    .await;
 }

@@ -18,7 +18,7 @@ use ddb_model::{
     Actor, ArchiveConfirmation, ArchiveStep, Code, FIFTH_EDITION, Failure, MAX_ARCHIVES, Need, RestorePoint, ShardId,
     ShardPosition, Write,
 };
-use ddb_replication::{ArchivePoint, LogPage, OUTDATED_ARCHIVER_INTERVAL};
+use ddb_replication::{ArchivePoint, LogPage};
 use ddb_secrets::sha256;
 use ddb_shards::{Chunks, NodeId, calls};
 use ddb_store::StoreViews;
@@ -149,15 +149,6 @@ impl Session {
             }
         }
         Ok(page)
-    }
-
-    /// What to record of an archiver's report. One that does not know of named databases is never current beside them.
-    pub fn judge_confirmation(&self, confirmation: ArchiveConfirmation, knows_databases: bool) -> ArchiveConfirmation {
-        if knows_databases || self.group().list_databases().databases.is_empty() {
-            // Only an outdated one gets that interval.
-            return ArchiveConfirmation { interval_ms: confirmation.interval_ms.max(1), ..confirmation };
-        }
-        ArchiveConfirmation { interval_ms: OUTDATED_ARCHIVER_INTERVAL, current_ms: None, ..confirmation }
     }
 
     /// Records how far an archive is, in each shard that it names. `None` forgets all archives.
