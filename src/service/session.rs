@@ -38,9 +38,6 @@ pub struct Session {
     /// its sender does not expect a long wait, and is told to ask again.
     #[doc(hidden)]
     pub large_timeout: Option<Duration>,
-    /// Whether the client may be older than release 0.6, and so take a column `row_id` for the name of a row.
-    #[doc(hidden)]
-    pub may_misread_row_id: bool,
     /// Whether a write with a misfit is refused, instead of stored with a warning.
     pub(super) refuses_misfits: bool,
     pub(super) trace: Arc<Trace>,
@@ -94,7 +91,6 @@ impl Session {
             consistency: ReadWant::default(),
             uses_leader_lease: false,
             large_timeout: Some(Duration::ZERO),
-            may_misread_row_id: false,
             refuses_misfits: false,
             caller: None,
             shard_filter: None,

@@ -6,7 +6,7 @@ use std::task::{Poll, ready};
 
 use bytes::{Buf, Bytes};
 use futures::{FutureExt as _, Stream, StreamExt as _, stream};
-use hyper::header::{ACCEPT_ENCODING, AUTHORIZATION, CONNECTION, HOST, HeaderValue, USER_AGENT};
+use hyper::header::{ACCEPT_ENCODING, AUTHORIZATION, CONNECTION, HOST, HeaderValue};
 use hyper::upgrade::OnUpgrade;
 use hyper::{HeaderMap, Method, StatusCode};
 use tokio::time::Instant;
@@ -279,7 +279,6 @@ async fn authenticate(
 fn configure(session: &mut Session, params: &Params, path: &str, headers: &HeaderMap) {
     session.consistency = params.want;
     session.uses_leader_lease = params.level.or_else(|| level_prefix::level(path)) == Some(ReadLevel::Leader);
-    session.may_misread_row_id = !headers.contains_key(USER_AGENT);
     session.refuse_misfits(prefers(headers, "handling=strict"));
     if prefers(headers, "small-transaction") {
         session.large_timeout = None;

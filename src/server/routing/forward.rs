@@ -44,11 +44,12 @@ pub(crate) fn head(method: &Method, path: &str, query: &str, headers: &HeaderMap
         IF_MATCH,
         IF_NONE_MATCH,
         PREFER,
+        // Without it, a node of release 0.7 refuses whole rows with a column `row_id`.
         USER_AGENT,
     ];
     let forwards = (MAX_FORWARDS, forwards_left(headers).saturating_sub(1).into());
     let headers = headers.iter().filter(|(name, _)| kept.contains(name));
-    // A request across shards keeps its round, and the other shard may run a release without that level.
+    // A request across shards keeps its round.
     let query = Vec::from_iter(query.split('&').filter(|piece| *piece != "level=leader")).join("&");
     Head {
         // The server leaves the body out.

@@ -11,7 +11,7 @@ use crate::transactions::TransactionId;
 use ddb_model::{Code, Failure, SqlContext, decode_base64, encode_base64};
 use ddb_shards::NodeId;
 
-/// Clients keep batons across upgrades, so later releases must still read this one.
+/// Clients keep batons across an upgrade, so the next release must still read this one.
 const VERSION: u8 = 2;
 const MAX_BYTES: usize = 512;
 
@@ -20,8 +20,7 @@ pub(super) struct Baton {
     pub(super) context: SqlContext,
     pub(super) transaction: Option<(TransactionId, Attachment)>,
     pub(super) stream: Option<StreamId>,
-    /// `total_changes()`. It follows the other fields, where releases before 0.7 ignore it, and write zeros or nothing.
-    #[serde(skip)]
+    /// `total_changes()`.
     pub(super) total_changes: i64,
 }
 
@@ -76,7 +75,7 @@ impl Baton {
     }
 
     pub(super) fn encode(&self, scope: &str) -> String {
-        let mut bytes = postcard::to_extend(&(VERSION, self, self.total_changes), Vec::new()).unwrap_or_default();
+        let mut bytes = postcard::to_extend(&(VERSION, self), Vec::new()).unwrap_or_default();
         // Whole groups of three bytes need no padding in base64.
         bytes.resize((bytes.len() + 8).next_multiple_of(3) - 8, 0);
         bytes.extend(checksum(&bytes, scope));
@@ -87,8 +86,7 @@ impl Baton {
         let decode = || {
             let bytes = decode_base64(Some(text).filter(|text| text.len() <= MAX_BYTES)?)?;
             let (bytes, _) = bytes.split_last_chunk().filter(|(bytes, sum)| checksum(bytes, scope) == **sum)?;
-            let ((version, mut baton), rest): ((u8, Baton), _) = postcard::take_from_bytes(bytes).ok()?;
-            baton.total_changes = postcard::from_bytes(rest).unwrap_or(0);
+            let (version, baton): (u8, Baton) = postcard::from_bytes(bytes).ok()?;
             let is_sound = baton.context.is_driver && (baton.stream.is_some() || !baton.is_attached());
             (version == VERSION && is_sound).then_some(baton)
         };
@@ -103,16 +101,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn total_changes_follows_the_baton_of_earlier_releases() {
+    fn total_changes_is_kept() {
         let baton = Baton { total_changes: 1 << 40, ..Baton::new() };
         assert_eq!(Baton::decode(&baton.encode("c"), "c").unwrap().total_changes, 1 << 40);
-
-        let earlier = postcard::to_stdvec(&(VERSION, baton)).unwrap();
-        assert!(decode_base64(&baton.encode("c")).unwrap().starts_with(&earlier));
-        for padding in 0..3 {
-            let mut bytes = [earlier.clone(), vec![0; padding]].concat();
-            bytes.extend(checksum(&bytes, "c"));
-            assert_eq!(Baton::decode(&encode_base64(&bytes), "c").unwrap().total_changes, 0);
-        }
     }
 }

@@ -58,7 +58,6 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<Payload>, Failure> {
         let (scan, first) = self.start_scan(&search, Encoding::Page(search.shape.clone()), options).await?;
-        self.check_client_reads(&scan.plan)?;
         let revision = scan.plan.revision;
         let value = run_scan((scan, first), &self.service.node.answers, options.deadline, &self.trace).await?;
         // Lets waiting tasks run first: answers that are sent together wake their client once, and similar work in a row
@@ -92,7 +91,6 @@ impl Session {
         };
         let (scan, first) = self.start_scan(&search, Encoding::Export(format), options).await?;
         scan.plan.table.check_exportable()?;
-        self.check_client_reads(&scan.plan)?;
         // The first chunk is made before the answer begins, so that an early error gets its own status.
         let (scan, more) = if scan.done || first.len() >= CHUNK_BYTES {
             (scan, Vec::new())
@@ -101,17 +99,6 @@ impl Session {
         };
         let revision = scan.plan.revision;
         Ok(Revisioned { value: stream_scan((scan, [first, more].concat()), answers, &self.trace)?, revision })
-    }
-
-    /// Refuses whole rows to a client that would take their column `row_id` for their key, as in `search --keys-only`.
-    fn check_client_reads(&self, plan: &Plan) -> Result<(), Failure> {
-        if !self.may_misread_row_id || plan.count || plan.columns.is_some() {
-            return Ok(());
-        }
-        plan.table.check_unambiguous("row_id").map_err(|refusal| {
-            Failure::from(refusal)
-                .hint("upgrade the client to ddb 0.6; other HTTP clients must send a User-Agent header")
-        })
     }
 
     /// A scan of the rows wherever they are, and the first bytes of its answer.

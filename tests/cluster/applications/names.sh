@@ -21,15 +21,9 @@ check_tables() {
     rows 1,40 "SELECT rowid, row_id FROM words('fox')"
 }
 
-# Clients before 0.6 send no User-Agent, and would print the column as the key.
-check_older_clients() {
+check_keys() {
     tables=$(ddb config show -o csv | grep -o -m 1 'http://[0-9.:]*')/v1/tables
-    for path in audit/rows log/rows sync/rows audit/export; do
-        exits 0 'upgrade the client' curl -s -A '' "$tables/$path"
-    done
-    for path in own/rows 'audit/rows?columns=row_id' 'audit/rows?count=1'; do
-        ok curl -sf -A '' "$tables/$path"
-    done
+    ok curl -sf -A '' "$tables/audit/rows"
     prints '1 2 3' ddb search audit --keys-only -o raw
 }
 
@@ -57,7 +51,7 @@ row_id_is_a_column_in_sql() {
 
 commands_tell_row_id_from_the_name() {
     create_tables
-    check_older_clients
+    check_keys
     prints 'row_id,tbl,n x,a,1' ddb search sync -o csv
     prints 'id,tbl,row_id 3,c,70' ddb export audit --where tbl=c -o csv
     prints 8,1 csv search own row_id=8 --order -row_id
@@ -106,7 +100,7 @@ sql_names_survive_dumps_and_backups() {
 names_in_another_shard() {
     create_tables
     ddb table move audit 2fa uses log --shards 1 --yes
-    check_older_clients
+    check_keys
     check_tables
     rows 3 'SELECT id FROM own, audit WHERE audit.row_id = 70'
     require_logins
