@@ -207,8 +207,6 @@ impl Context {
         let client = Client::trusting(trusted.as_deref(), &endpoints, timeout, Level::default())?;
         let client = client.with_level(level).with_login(login).insecure(self.is_insecure());
         let client = if self.has_cluster_option() { client } else { learned_endpoints::inherit(client) };
-        // With JSON, a warning about learned addresses waits until one is used, so that it joins no unrelated error.
-        let client = if self.format.is_json() { client } else { client.warning(warn) };
         Ok(client.read_only(read_only.map(|context| context.name.as_str())))
     }
 

@@ -86,11 +86,6 @@ impl From<ArchiveError> for CliError {
     fn from(error: ArchiveError) -> CliError {
         let message = error.to_string();
         match error {
-            ArchiveError::Cluster(error) if error.has_code(Code::NotFound) => {
-                Failure::new(Code::NeedsUpgrade, "archives need release 0.5 on all nodes")
-                    .hint("see ddb upgrade")
-                    .into()
-            }
             ArchiveError::Cluster(error) => error.into(),
             ArchiveError::Unusable(_, hint) => usage(message, hint),
             ArchiveError::NotFound(_) => CliError::Result { exit: exit::NOT_FOUND, message },

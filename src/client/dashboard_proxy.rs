@@ -180,9 +180,8 @@ impl DashboardProxy {
         let endpoints = self.client.endpoints.all();
         let (nodes, first) = (endpoints.len(), self.client.first.load(Ordering::Relaxed));
         let path = head.uri.path_and_query().map_or("/", |path| path.as_str());
-        // Older nodes need the login for the check, even where the request goes without it.
         let send = |endpoint| async move {
-            let verified = self.client.http.verify(endpoint, self.client.timeout).await?;
+            let verified = http.verify(endpoint, self.client.timeout).await?;
             let request = http.request(head.method.clone(), format!("{}{path}", endpoint.origin()), &verified);
             let answer = request.headers(passed(&head.headers)).send().await.map_err(|error| error.to_string())?;
             if is_misdirected(&answer) { Err(OTHER_CLUSTER.to_string()) } else { Ok(answer) }

@@ -156,7 +156,6 @@ impl Client {
     /// The same client. It calls `warn` with each warning in the answer to a write or a search, apart from SQL.
     #[must_use]
     pub fn warning(self, warn: fn(&str)) -> Client {
-        self.http.pinning.set_warn(warn);
         Client { warn: Some(warn), ..self }
     }
 

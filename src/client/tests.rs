@@ -132,33 +132,22 @@ async fn learned_address_is_checked_without_the_login_before_each_request() {
 }
 
 #[tokio::test]
+async fn learned_address_is_not_used_without_a_cluster_id() {
+    let (given, _) = node(&[Step::Answer(200, "ok")]).await;
+    let (member, heads) = node(&[Step::Answer(201, WRITTEN)]).await;
+    let learned = client(&[member], 20_000).learned_from(&client(&[given], 20_000)).await;
+    assert!(matches!(insert(&learned).await, Err(ClientError::Unreachable(_))));
+    assert!(heads.lock().unwrap().is_empty());
+}
+
+#[tokio::test]
 async fn learned_address_is_asked_again_until_it_knows_the_cluster_id() {
     let learned =
         [node(&[Step::Answer(200, "id none"), Step::Answer(200, "id a"), Step::Answer(201, WRITTEN)]).await.0];
     assert_eq!(insert(&client(&learned, 20_000).pinned("a", &learned)).await, Ok(7));
 }
 
-#[tokio::test]
-async fn cluster_without_id_is_recognized_by_name_and_members_with_a_warning() {
-    static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
-    let status = |name: &str, address: &str| {
-        let nodes = [NodeStatus::silent(1, address.into(), Configured::Slave, None)];
-        let status = serde_json::json!({
-            "cluster": name, "node": 1, "term": 1, "revision": 1, "quorum": true, "healthy": true, "problems": [],
-            "nodes": nodes,
-        });
-        Step::Answer(200, status.to_string().leak())
-    };
-    let (given, _) = node(vec![Step::Answer(200, "ok"), status("test", "a")].leak()).await;
-    let source = client(&[given], 20_000).warning(|text| WARNINGS.lock().unwrap().push(text.into()));
-    for (name, address, is_same) in [("test", "a", true), ("prod", "a", false), ("test", "b", false)] {
-        let (member, _) = node(vec![status(name, address), Step::Answer(201, WRITTEN)].leak()).await;
-        assert_eq!(insert(&client(&[member], 20_000).learned_from(&source).await).await.is_ok(), is_same);
-    }
-    assert_eq!(WARNINGS.lock().unwrap().len(), 1);
-}
-
-/// The answer of release 0.1 to a request that it does not know.
+/// The answer of a node to a request that it does not know.
 const UNKNOWN: &str = r#"{"error":{"code":"not_found","message":"there is nothing at /v1/upgrade"}}"#;
 
 #[tokio::test]

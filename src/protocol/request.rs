@@ -248,7 +248,6 @@ pub(super) fn write_cells(out: &mut Vec<u8>, cells: &[(String, Cell)]) {
     };
     object("\"data\":{", |cell| matches!(cell, Cell::Exact(_)));
     object("},\"text\":{", |cell| matches!(cell, Cell::Text(_)));
-    // Earlier releases refuse the field, even if it is empty.
     if cells.iter().any(|(_, cell)| matches!(cell, Cell::Increment(_))) {
         object("},\"increment\":{", |cell| matches!(cell, Cell::Increment(_)));
     }

@@ -12,8 +12,7 @@ use crate::context::Context;
 use crate::error::{CliError, unreadable, unwritable, usage};
 use crate::print::{Format, Layout, View, number, text};
 use ddb_client::Client;
-use ddb_model::{Code, DEFAULT_DATABASE, check_database_name};
-use ddb_protocol::DatabaseInfo;
+use ddb_model::{DEFAULT_DATABASE, check_database_name};
 
 const SUFFIX: &str = ".ddb";
 
@@ -29,18 +28,9 @@ impl Context {
     }
 }
 
-/// All databases of a cluster, with `default` and the dropped ones.
-pub(super) async fn list_databases(client: &Client) -> Result<Vec<DatabaseInfo>, CliError> {
-    match client.databases().await {
-        // Releases up to 0.6 lack the route.
-        Err(error) if error.has_code(Code::NotFound) => Ok(Vec::new()),
-        result => Ok(result?),
-    }
-}
-
 /// The named databases of a cluster, without the dropped ones.
 pub(super) async fn named_databases(client: &Client) -> Result<Vec<String>, CliError> {
-    let in_use = list_databases(client).await?.into_iter().filter(|database| database.dropped.is_none());
+    let in_use = client.databases().await?.into_iter().filter(|database| database.dropped.is_none());
     Ok(in_use.map(|database| database.name).filter(|name| name != DEFAULT_DATABASE).collect())
 }
 

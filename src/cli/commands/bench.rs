@@ -123,11 +123,8 @@ async fn bench(args: &Args, context: &Context) -> Result<(), CliError> {
     };
     if !args.keep {
         let client = client.until(CALL_TIME);
-        // Older nodes know no purge, and need none.
-        let purge =
-            async { client.drop_or_purge_table(&args.table, client.retains_tables().await.unwrap_or(false)).await };
         tokio::select! {
-            dropped = purge => drop(dropped?),
+            dropped = client.drop_or_purge_table(&args.table, true) => drop(dropped?),
             code = signals.next() => return Err(CliError::Said(code)),
         }
     }

@@ -137,7 +137,6 @@ fn new_context(name: &str, read_only: bool, global: &Global) -> Result<SavedCont
         text => text.cloned(),
     };
     let token_file = global.token_file.as_deref().filter(|_| global.explicit.token_file).map(absolute).transpose()?;
-    // In the addresses, the database makes an earlier release refuse the context, which would otherwise reach `default`.
     let typed = global.database.clone().filter(|_| global.explicit.database);
     let database = typed.map_or(DatabaseChoice::Nothing, DatabaseChoice::Option).select(&endpoints)?;
     let endpoints = endpoints.iter().map(|node| node.with_database(database.as_deref()).to_string()).collect();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 
-use crate::context::{Context, warn};
+use crate::context::Context;
 use crate::error::CliError;
 use ddb_client::{Client, ClientError, Endpoint};
 use ddb_model::{Level, NodeStatus, ShardStatus};
@@ -20,7 +20,7 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) async fn all(context: &Context) -> Result<Vec<(Endpoint, Client)>, CliError> {
     let endpoints = context.endpoints()?;
     if !context.names_endpoints() {
-        let members = client(&endpoints, context)?.warning(warn).of_each_member().await;
+        let members = client(&endpoints, context)?.of_each_member().await;
         if !members.is_empty() {
             return Ok(members);
         }

@@ -253,7 +253,7 @@ async fn ask(id: u64, address: &str, context: &Context) -> Result<Option<Cluster
             tried.first().map_or_else(|| error.to_string(), |tried| tried.reason.clone())
         }
     };
-    // With a cluster key, an empty node cannot check a login. This is all that it says, also in release 0.2.
+    // With a cluster key, an empty node cannot check a login. This is all that it says.
     if why.contains(&format!("node {id} has no data yet")) {
         return Ok(None);
     }
@@ -280,8 +280,7 @@ fn check(
     if is_lost {
         return refuse(format!("node {id} answers and has its data, so it is not lost"));
     }
-    // As in an election: entries of an earlier term may be unconfirmed, however many there are. Release 0.1 does not
-    // tell the term.
+    // As in an election: entries of an earlier term may be unconfirmed, however many there are.
     if (status.last_log_term.unwrap_or(own_term), index) > (own_term, own_index) {
         return refuse(format!("node {id} has acknowledged writes that this one may lack: recover that one"));
     }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use self::check::{Head, check_new_databases, check_tables};
-use super::all_databases::{BackupDirectory, Report, list_databases, name_databases};
+use super::all_databases::{BackupDirectory, Report, name_databases};
 use super::archive::Extraction;
 use crate::context::Context;
 use crate::error::{CliError, unreadable, usage};
@@ -225,7 +225,7 @@ async fn restore_all(args: &Args, context: &Context) -> Result<(), CliError> {
     };
     databases.sort_by_key(|name| name == DEFAULT_DATABASE);
     let cluster = context.in_database(DEFAULT_DATABASE);
-    let listed = list_databases(&cluster.client_for(STALL_TIMEOUT)?).await?;
+    let listed = cluster.client_for(STALL_TIMEOUT)?.databases().await?;
     let mut report = Report::new();
     let exists = |name: &str| {
         name == DEFAULT_DATABASE || listed.iter().any(|database| database.name == name && database.dropped.is_none())

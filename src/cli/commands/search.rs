@@ -217,7 +217,7 @@ async fn explain(client: &Client, search: &Search, context: &Context) -> Result<
             ..explain
         });
     }
-    // Missing only with a limit of 0, which needs no page, or from an older node.
+    // Missing only with a limit of 0, which needs no page.
     let Some(Explain { access, sorted, rows_examined, rows_returned }) = all else { return Ok(0) };
     let row = vec![text(access), Value::Bool(sorted), number(rows_examined), number(rows_returned)];
     context.show(&View::single(&["access", "sorted", "rows_examined", "rows_returned"], row))?;

@@ -403,7 +403,7 @@ fn key_text(key: &ForeignKeyInfo) -> String {
 /// Whether an undo could bring the table back after a drop.
 async fn is_undoable(name: &str, context: &Context) -> Result<bool, CliError> {
     let client = context.client()?;
-    Ok(client.schema(name).await?.shards.len() <= 1 && client.retains_tables().await?)
+    Ok(client.schema(name).await?.shards.len() <= 1)
 }
 
 async fn drop(name: &str, yes: bool, if_exists: bool, purge: bool, context: &Context) -> Result<(), CliError> {

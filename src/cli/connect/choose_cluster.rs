@@ -18,7 +18,7 @@ use ddb_client::Endpoint;
 use ddb_config::{Config, ConfigError};
 use ddb_model::{DEFAULT_DATABASE, shell_word};
 
-/// The endpoint that a failed `ddb demo --detach` prints. Older releases and HTTP clients refuse its scheme too.
+/// The endpoint that a failed `ddb demo --detach` prints. HTTP clients refuse its scheme too.
 pub(crate) const FAILED_DEMO: &str = "demo-failed://";
 
 /// Everything that may name the cluster of one command.

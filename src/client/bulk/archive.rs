@@ -79,6 +79,7 @@ impl Client {
     /// Tells the cluster how far an archive is, for all databases.
     pub async fn confirm_archive(&self, confirmation: &ArchiveConfirmation) -> Result<(), ClientError> {
         let body = serde_json::to_vec(confirmation).map_err(|error| Failure::internal(error.to_string()))?;
+        // Without the header, a node of release 0.7 takes the archive for late if it has named databases.
         let request = Request::write(Method::POST, ARCHIVE, body).header("ddb-all-databases", "true".into());
         self.call(&request).await.map(drop)
     }

@@ -12,7 +12,7 @@ impl Client {
     /// Starts an empty replacement for the rows of a table and returns its name.
     ///
     /// # Errors
-    /// As every call; `needs_upgrade` if nodes of release 0.1 may be in the cluster.
+    /// As every call.
     pub async fn begin_replacement(&self, table: &str) -> Result<String, ClientError> {
         self.begin_replacement_with(table, false).await
     }

@@ -171,7 +171,7 @@ impl Client {
         mut report: impl FnMut(UndoProgress),
     ) -> Result<UndoReport, ClientError> {
         let mut request = undo_request(undo).header("accept", "application/x-ndjson".into());
-        let released_body = std::mem::replace(&mut request.body, serde_json::to_vec(whole).unwrap_or_default().into());
+        request.body = serde_json::to_vec(whole).unwrap_or_default().into();
         request.is_dry_run |= options.sql;
         // Any of its steps may be a large transaction.
         (request.is_large, request.omits_timeout) = (true, self.is_timeout_default);
@@ -181,17 +181,6 @@ impl Client {
         let mut unknown: Option<Failure> = None;
         loop {
             let stream = self.until(self.timeout).stream(&request, "the undo").await;
-            // A node of release 0.6 knows no options, and its cluster has no migration that needs them.
-            if stream.as_ref().is_err_and(|error| error.failure().is_some_and(|failure| failure.code == Code::BadJson))
-                && request.body != released_body
-            {
-                if options.needs_migration() {
-                    let failure = Failure::new(Code::BadRequest, "nodes before release 0.7 cannot revert a migration");
-                    return Err(ClientError::Failed { failure, write: false, tried: Vec::new() });
-                }
-                request.body = released_body.clone();
-                continue;
-            }
             let mut stream = stream.map_err(|error| match &unknown {
                 Some(earlier) => unfinished(error.failure().unwrap_or(earlier).clone(), reverted),
                 None => error,
@@ -233,27 +222,18 @@ impl Client {
         }
     }
 
-    /// A table as of the client's moment, or as it is if there is none. Nodes of release 0.2 only know the latter.
+    /// A table as of the client's moment, or as it is if there is none.
     ///
     /// # Errors
     /// As every call.
     pub async fn table_then(&self, name: &str) -> Result<TableInfo, ClientError> {
-        self.describe_then(self.get(&table_path(name)?)).await
+        self.ask(&self.past(self.get(&table_path(name)?))).await
     }
 
     /// As `table_then`, for its schema.
     #[doc(hidden)]
     pub async fn schema_then(&self, name: &str) -> Result<TableInfo, ClientError> {
-        self.describe_then(self.schema_request(name)?).await
-    }
-
-    async fn describe_then(&self, request: Request) -> Result<TableInfo, ClientError> {
-        match self.ask(&self.past(request.clone())).await {
-            Err(error) if error.failure().is_some_and(|failure| failure.code == Code::BadRequest) => {
-                self.ask(&request).await
-            }
-            table => table,
-        }
+        self.ask(&self.past(self.schema_request(name)?)).await
     }
 }
 

@@ -10,7 +10,7 @@ use ddb_ingest::plain_word;
 use ddb_model::{Cell, Code, ColumnType, Failure, WriteOutcome, excerpt};
 
 impl Client {
-    /// Refuses integers that a column of floats would round. Nodes take them, as those of release 0.1 did.
+    /// Refuses integers that a column of floats would round. Nodes take them.
     ///
     /// # Errors
     /// The value, and what would be kept of it.

@@ -7,7 +7,7 @@ use serde_json::value::RawValue;
 use crate::Client;
 use crate::error::ClientError;
 use crate::transport::Request;
-use ddb_model::StoredFormat;
+use ddb_model::{Failure, StoredFormat};
 use ddb_protocol::{ProfileInfo, TableInfo, decode, decode_profiles, table_path};
 
 /// How long an endpoint may scan a table before another is tried in parallel.
@@ -29,17 +29,17 @@ impl Client {
         }
     }
 
-    /// As `schema`, with the format of each column that has one; `None` from a node of release 0.5 or earlier.
+    /// As `schema`, with the format of each column that has one.
     pub async fn table_with_formats(
         &self,
         table: &str,
         whole: bool,
-    ) -> Result<(TableInfo, Option<Vec<(String, StoredFormat)>>), ClientError> {
+    ) -> Result<(TableInfo, Vec<(String, StoredFormat)>), ClientError> {
         let json = self.ask_with_profiles(self.schema_request(table)?, whole).await?;
         let body = json.get().as_bytes();
         let named = |profile: ProfileInfo| Some((profile.column, StoredFormat::parse(&profile.format?)?));
-        let formats = decode_profiles(body)?.map(|profiles| profiles.into_iter().filter_map(named).collect());
-        Ok((decode(body)?, formats))
+        let profiles = decode_profiles(body)?.ok_or_else(|| Failure::internal("the node has sent no profiles"))?;
+        Ok((decode(body)?, profiles.into_iter().filter_map(named).collect()))
     }
 
     /// The same client, whose writes ask the nodes to refuse misfits instead of warning of them.

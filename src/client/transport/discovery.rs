@@ -11,7 +11,7 @@ use reqwest::Method;
 use super::attempt::{AttemptResult, whole};
 use super::endpoint::Endpoint;
 use super::http::Http;
-use super::identity::{ID_PAUSE, ID_RETRIES, Identity, NO_ID, Pinning, is_serving, shown_id};
+use super::identity::{ID_PAUSE, ID_RETRIES, NO_ID, Pinning, is_serving, shown_id};
 use super::request::Request;
 use crate::methods::{Client, read};
 use ddb_model::NodeStatus;
@@ -57,9 +57,8 @@ impl Endpoints {
 impl Client {
     /// The current endpoints: those that were given, and the learned ones that passed their last check.
     pub fn endpoints(&self) -> Arc<[Endpoint]> {
-        let is_usable = |endpoint: &&Endpoint| {
-            self.endpoints.0.given.contains(endpoint) || self.http.pinning.verified_since(endpoint).is_some()
-        };
+        let is_usable =
+            |endpoint: &&Endpoint| self.endpoints.0.given.contains(endpoint) || self.http.pinning.is_verified(endpoint);
         self.endpoints.all().iter().filter(is_usable).cloned().collect()
     }
 
@@ -92,7 +91,7 @@ impl Client {
         let given: Vec<Endpoint> = self.endpoints.all().iter().filter(is_given).cloned().collect();
         if given.len() < self.endpoints.all().len() {
             self.http.pinning = Arc::new(Pinning::new(&given));
-            self.http.pinning.pin(Identity::Id(id.into()));
+            self.http.pinning.pin(id.into());
         }
         self
     }
@@ -112,59 +111,43 @@ impl Client {
             (endpoint.with_database(None), self.http.verify(endpoint, CHECK_TIMEOUT).await.map(drop))
         };
         let endpoints = self.endpoints.all();
-        if self.warn.is_some() && !endpoints.iter().all(|endpoint| self.is_given(endpoint)) {
-            self.http.pinning.warn_if_weak();
-        }
         join_all(endpoints.iter().map(verify)).await
     }
 
-    /// Finds out how to recognize the cluster, if that is needed for these endpoints.
+    /// Asks for the id of the cluster, if that is needed for these endpoints.
     async fn identify_for(&self, endpoints: &[Endpoint]) {
-        if self.http.pinning.identity().is_none()
+        if self.cluster_id().is_none()
             && !endpoints.iter().all(|endpoint| self.is_given(endpoint))
-            && let Some(identity) = self.until(self.timeout).ask_identity().await
+            && let Some(id) = self.until(self.timeout).ask_id().await
         {
-            self.http.pinning.pin(identity);
+            self.http.pinning.pin(id);
         }
     }
 
-    /// The identity of the first node that answers.
-    async fn ask_identity(&self) -> Option<Identity> {
+    /// The cluster id of the first node that answers.
+    async fn ask_id(&self) -> Option<String> {
         for _ in 0..ID_RETRIES {
             let (response, _) = self.begin(&Request::read(Method::GET, "/livez")).await.ok()?;
-            match shown_id(&response) {
-                Some(NO_ID) => tokio::time::sleep(ID_PAUSE).await,
-                Some(id) => return Some(Identity::Id(id.into())),
-                None => break,
+            match shown_id(&response)? {
+                NO_ID => tokio::time::sleep(ID_PAUSE).await,
+                id => return Some(id.into()),
             }
         }
-        Some(Identity::Members(Box::new(self.status().await.ok()?)))
+        None
     }
 
-    /// Updates the identity and the members, and extends the login of `http` to them. `None` if no node told them.
+    /// Updates the id and the members, and extends the login of `http` to them. `None` if no node told them.
     async fn refresh(&self, http: &Http) -> Option<()> {
-        let identity = self.ask_identity().await?;
-        match (&identity, self.cluster_id()) {
-            // A recovery changes the id. The client follows its given endpoints only once the old cluster is gone.
-            (Identity::Id(id), Some(pinned)) if *id != pinned => {
-                let checked = self.verify_endpoints().await;
-                if checked.iter().any(|(endpoint, result)| result.is_ok() && !self.is_given(endpoint)) {
-                    return Some(());
-                }
-                self.http.pinning.pin(identity);
+        let id = self.ask_id().await?;
+        // A recovery changes the id. The client follows its given endpoints only once the old cluster is gone.
+        if self.cluster_id().is_some_and(|pinned| pinned != id) {
+            let checked = self.verify_endpoints().await;
+            if checked.iter().any(|(endpoint, result)| result.is_ok() && !self.is_given(endpoint)) {
+                return Some(());
             }
-            // During an upgrade, only some nodes show the id.
-            (Identity::Members(_), Some(_)) => {}
-            _ => self.http.pinning.pin(identity),
         }
-        let (teller, mut members) = self.ask_members().await?;
-        if let Some(Identity::Members(status)) = self.http.pinning.identity() {
-            if self.warn.is_some() && !members.iter().all(|member| self.is_given(member)) {
-                self.http.pinning.warn_if_weak();
-            }
-            // All single nodes with the default settings look alike, and a single node has none to fail over to.
-            members.retain(|_| status.nodes.len() > 1);
-        }
+        self.http.pinning.pin(id);
+        let (teller, members) = self.ask_members().await?;
         http.extend_login(&teller, &members);
         self.http.extend_login(&teller, &members);
         self.endpoints.learn(members);
@@ -234,8 +217,7 @@ async fn follow(known: &Weak<Known>, http: &Http, asker: Client) {
     while let Some(endpoints) = known.upgrade().map(Endpoints) {
         let refreshed = asker.until(TIMEOUT).with_endpoints(endpoints).refresh(http).await;
         // A cluster that has just started will soon have an id.
-        backoff =
-            if refreshed.is_some() && asker.cluster_id().is_some() { INTERVAL } else { INTERVAL.min(backoff * 2) };
+        backoff = if refreshed.is_some() { INTERVAL } else { INTERVAL.min(backoff * 2) };
         tokio::time::sleep(backoff).await;
     }
 }

@@ -116,7 +116,7 @@ impl Endpoint {
         if self.socket().is_some() { "http://localhost" } else { self.node() }
     }
 
-    /// The beginning of its URLs. It leaves out `default`, so that nodes of earlier releases understand them.
+    /// The beginning of its URLs. `default` needs no prefix.
     pub(crate) fn base(&self) -> Cow<'_, str> {
         let node = self.origin();
         match self.database().filter(|name| *name != DEFAULT_DATABASE) {

@@ -7,17 +7,12 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
 use reqwest::header::{AUTHORIZATION, HeaderValue};
-use reqwest::{Method, RequestBuilder, StatusCode};
+use reqwest::{Method, RequestBuilder};
 
-use super::identity::{
-    CLUSTER_ID, ID_PAUSE, ID_RETRIES, Identity, NO_ID, OTHER_CLUSTER, Pinning, has_same_members, shown_id,
-};
+use super::identity::{CLUSTER_ID, ID_PAUSE, ID_RETRIES, NO_ID, OTHER_CLUSTER, Pinning, shown_id};
 use crate::Endpoint;
-use ddb_model::{ClusterStatus, io_message};
+use ddb_model::io_message;
 use ddb_tls::{ClientConfig, explained};
-
-/// How long a comparison of members holds. A status costs too much to ask for one before each request.
-const MEMBERS_TTL: Duration = Duration::from_secs(5);
 
 /// How long an idle connection is kept. Nodes close idle connections after 620 s at the earliest.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -100,8 +95,8 @@ pub(crate) struct Http {
 /// An endpoint that may get a request now.
 pub(crate) struct Verified<'a> {
     endpoint: &'a Endpoint,
-    /// The identity that it has shown; `None` if it was given.
-    identity: Option<Identity>,
+    /// The cluster id that it has shown; `None` if it was given.
+    id: Option<String>,
 }
 
 impl Http {
@@ -109,7 +104,7 @@ impl Http {
     /// endpoint.
     pub(crate) fn new(endpoints: &[Endpoint], connect: Duration, trusted: ClientConfig) -> reqwest::Result<Http> {
         let builder = reqwest::Client::builder()
-            // Nodes recognize the clients of releases before 0.6 by the lack of this header.
+            // Without it, a node of release 0.7 refuses whole rows with a column `row_id`.
             .user_agent(concat!("ddb/", env!("CARGO_PKG_VERSION")))
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())
@@ -152,23 +147,13 @@ impl Http {
             return Err("a token is only sent there over TLS; write https://".into());
         }
         if self.pinning.is_given(endpoint) {
-            return Ok(Verified { endpoint, identity: None });
+            return Ok(Verified { endpoint, id: None });
         }
-        let identity = self.pinning.identity().ok_or("the id of the cluster is not known")?;
-        let is_recent = self.pinning.verified_since(endpoint).is_some_and(|age| age < MEMBERS_TTL);
-        if matches!(identity, Identity::Id(_)) || !is_recent {
-            let check = async {
-                match &identity {
-                    Identity::Id(id) => self.compare_id(endpoint, id).await,
-                    Identity::Members(own) => self.compare_members(endpoint, own).await,
-                }
-            };
-            let result = tokio::time::timeout(timeout, Box::pin(check)).await;
-            let result = result.unwrap_or_else(|_| Err("no answer in time".into()));
-            self.pinning.record(endpoint, result.is_ok());
-            result?;
-        }
-        Ok(Verified { endpoint, identity: Some(identity) })
+        let id = self.pinning.id().ok_or("the id of the cluster is not known")?;
+        let result = tokio::time::timeout(timeout, Box::pin(self.compare_id(endpoint, &id))).await;
+        let result = result.unwrap_or_else(|_| Err("no answer in time".into()));
+        self.pinning.record(endpoint, result.is_ok());
+        result.map(|()| Verified { endpoint, id: Some(id) })
     }
 
     async fn compare_id(&self, endpoint: &Endpoint, id: &str) -> Result<(), String> {
@@ -186,27 +171,12 @@ impl Http {
         Err("the node there shows no cluster id".into())
     }
 
-    async fn compare_members(&self, endpoint: &Endpoint, own: &ClusterStatus) -> Result<(), String> {
-        let request = || self.client.get(format!("{}/v1/status", endpoint.base()));
-        let mut response = request().send().await.map_err(|error| reason(&error))?;
-        if response.status() == StatusCode::UNAUTHORIZED {
-            // Older releases tell nothing about their cluster without a login.
-            self.pinning.warn_if_weak();
-            response = self.authorize(request(), endpoint).send().await.map_err(|error| reason(&error))?;
-        }
-        let body = response.bytes().await.map_err(|error| reason(&error))?;
-        let other = serde_json::from_slice(&body).map_err(|_| "the node there does not name its cluster")?;
-        if has_same_members(own, &other) { Ok(()) } else { Err(OTHER_CLUSTER.into()) }
-    }
-
     /// A request to an endpoint, with the login if it may be sent there.
     pub(crate) fn request(&self, method: Method, url: String, target: &Verified<'_>) -> RequestBuilder {
         let mut request = self.client.request(method, url);
-        match &target.identity {
-            // Another cluster may take the address between the check and the request.
-            Some(Identity::Id(id)) => request = request.header(CLUSTER_ID, id),
-            Some(Identity::Members(_)) => self.pinning.warn_if_weak(),
-            None => {}
+        // Another cluster may take the address between the check and the request.
+        if let Some(id) = &target.id {
+            request = request.header(CLUSTER_ID, id);
         }
         self.authorize(request, target.endpoint)
     }

@@ -27,9 +27,8 @@ pub fn with_misfit_hint(warning: String, profile: &ColumnProfile, cell: &Cell, f
     }
 }
 
-/// The warning about the first misfit of each column in clean lines. `converts` is false for a node of release 0.5,
-/// which stores all cells as they are written.
-pub fn find_misfits(profiles: &[ColumnProfile], format: LineFormat, lines: &[u8], converts: bool) -> Vec<String> {
+/// The warning about the first misfit of each column in clean lines.
+pub fn find_misfits(profiles: &[ColumnProfile], format: LineFormat, lines: &[u8]) -> Vec<String> {
     let mut unchecked: Vec<&ColumnProfile> = profiles.iter().filter(|profile| profile.can_misfit()).collect();
     let mut warnings = Vec::new();
     for (name, word) in clean_rows(format, lines).flatten() {
@@ -39,13 +38,7 @@ pub fn find_misfits(profiles: &[ColumnProfile], format: LineFormat, lines: &[u8]
         let Some(at) = unchecked.iter().position(|profile| profile.name == name) else { continue };
         let profile = unchecked[at];
         let Some(mut cell) = word.map(Cell::Text).filter(|cell| profile.applies_to(cell)) else { continue };
-        let misfit = if converts {
-            let notice = profile.convert(&mut cell, InputSource::File, 0, NEWEST_EDITION);
-            if let Some(InputNotice::Misfit(warning)) = notice { Some(warning) } else { None }
-        } else {
-            profile.misfit(&cell)
-        };
-        if let Some(warning) = misfit {
+        if let Some(InputNotice::Misfit(warning)) = profile.convert(&mut cell, InputSource::File, 0, NEWEST_EDITION) {
             warnings.push(with_misfit_hint(warning, profile, &cell, format));
             unchecked.swap_remove(at);
         }

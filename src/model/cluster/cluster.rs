@@ -69,18 +69,15 @@ pub struct NodeStatus {
     /// Milliseconds since its last answer, while it is silent; `None` if it has never answered.
     pub silent_ms: Option<u64>,
     /// The 99th percentile of the last 100 log syncs, in microseconds.
-    #[serde(default)]
     pub fsync_p99_us: Option<u64>,
     /// The size of its data directory in bytes.
-    #[serde(default)]
     pub disk_used: Option<u64>,
     /// The free space on the disk of its data directory, in bytes.
-    #[serde(default)]
     pub disk_free: Option<u64>,
-    /// The editions that its release knows; `None` from release 0.1.
+    /// The editions that its release knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub editions: Option<Vec<u32>>,
-    /// Its clock, in milliseconds since 1970, UTC; `None` from release 0.1.
+    /// Its clock, in milliseconds since 1970, UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_ms: Option<u64>,
     /// When the last backup of all tables that it served began, in milliseconds since 1970, UTC.
@@ -95,7 +92,7 @@ pub struct NodeStatus {
     /// How much of the data it has while it joins, in percent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub progress: Option<u8>,
-    /// The term of the last entry in its log; `None` from release 0.1.
+    /// The term of the last entry in its log.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_log_term: Option<u64>,
     /// The nodes without data that asked it whether they may join.
@@ -110,7 +107,7 @@ pub struct NodeStatus {
     /// Whether it serves only stale reads and backups, because its data differs from that of a majority.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub quarantined: bool,
-    /// Why else it does not count although it answers. Release 0.2 reports none.
+    /// Why else it does not count although it answers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub impairment: Option<Impairment>,
     /// If it leads: the members to which it cannot replicate.
@@ -251,18 +248,14 @@ pub struct ClusterStatus {
     /// The problems, one sentence each.
     pub problems: Vec<String>,
     /// The round trip from the answering node to every other node that it has reached, in microseconds.
-    #[serde(default)]
     pub round_trips_us: BTreeMap<u64, u64>,
-    /// The answering node's `election_timeout_ms`; `None` from release 0.1.
-    #[serde(default)]
+    /// The answering node's `election_timeout_ms`.
     pub election_timeout_ms: Option<u64>,
     /// The nodes, by id.
     pub nodes: Vec<NodeStatus>,
-    /// How many more voters can fail before the quorum is lost; `None` from release 0.1.
-    #[serde(default)]
+    /// How many more voters can fail before the quorum is lost.
     pub tolerates: Option<usize>,
     /// Conditions that need attention although the cluster serves requests. Each clears when its cause is gone.
-    #[serde(default)]
     pub alarms: Vec<Alarm>,
     /// The open transactions that have had the write lock of their shards for more than five seconds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -340,8 +333,7 @@ impl ClusterStatus {
     /// How many nodes are up, and how many more voters can fail before the quorum is lost.
     pub fn up_and_spare(&self) -> (usize, usize) {
         let up = self.nodes.iter().filter(|node| node.up).count();
-        // If the answer does not say, assume that every node has a vote.
-        (up, self.tolerates.unwrap_or(up.saturating_sub(self.nodes.len() / 2 + 1)))
+        (up, self.tolerates.unwrap_or(0))
     }
 }
 
@@ -354,8 +346,7 @@ pub struct NodeVersion {
     pub name: String,
     /// Its clock, in milliseconds since 1970, UTC.
     pub time_ms: Option<u64>,
-    /// The editions that its release knows; empty from release 0.1.
-    #[serde(default)]
+    /// The editions that its release knows.
     pub editions: Vec<u32>,
 }
 

@@ -20,7 +20,6 @@ pub struct Upgrade {
     /// The nodes, by id.
     pub nodes: Vec<UpgradeNode>,
     /// When the last backup of all tables known to these nodes began: a timestamp in UTC.
-    #[serde(default)]
     pub last_backup: Option<String>,
 }
 

@@ -180,7 +180,6 @@ pub struct AuthInfo {
     /// Requests that this node refused or would have refused.
     pub refusals: Vec<RefusalInfo>,
     /// Who sent this node requests without TLS, although it supports TLS.
-    #[serde(default)]
     pub plain: Vec<PlainInfo>,
     /// After a change, what is still open.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -276,7 +276,6 @@ pub struct HistoryAnswer {
     #[serde(flatten)]
     pub info: HistoryInfo,
     /// Whether dropped and replaced tables are retained, unless they are hashed.
-    #[serde(default)]
     pub retains_tables: bool,
     /// The cluster's time in milliseconds since 1970, if it has shards. A time then has another revision in each shard.
     #[serde(default, skip_serializing_if = "Option::is_none")]

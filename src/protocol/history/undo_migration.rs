@@ -9,7 +9,7 @@ use super::history::{Undo, UndoAnswer};
 use crate::json::read_object;
 use ddb_model::{Code, Failure};
 
-/// The fields of a request about migrations. A node of release 0.6 refuses them all.
+/// The fields of a request about migrations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MigrationOptions {

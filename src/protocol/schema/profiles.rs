@@ -39,7 +39,7 @@ pub struct ProfiledTable<'a> {
     pub profiles: Option<Vec<ProfileInfo>>,
 }
 
-/// The profiles in the description of a table; `None` from a node of release 0.5 or earlier.
+/// The profiles in the description of a table; `None` unless they were asked for.
 ///
 /// # Errors
 /// The body is something else.

@@ -7,7 +7,7 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::finding::Finding;
-use crate::context::{Context, warn};
+use crate::context::Context;
 use ddb_client::{Client, ClientError, Credential, Endpoint, FailedAttempt};
 use ddb_config::timings_for;
 use ddb_model::{
@@ -60,7 +60,7 @@ pub(super) async fn ask(
         };
         let client = match source {
             Some(source) => client.learned_from(source).await.until(timeout),
-            None => client.warning(warn),
+            None => client,
         };
         // The first request opens the connection, the second one measures.
         if let Err(error) = client.version().await {

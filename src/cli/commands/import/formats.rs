@@ -8,7 +8,7 @@ use crate::error::{CliError, unreadable};
 use crate::rows::ROW_ID;
 use ddb_client::{Client, Search};
 use ddb_ingest::{Options, Reader, ShownRow, Target, clean_rows};
-use ddb_model::{Cell, ColumnProfile, Filter, Meaning, Op, SAMPLE_VALUES, StoredFormat, Value};
+use ddb_model::{Cell, Filter, Meaning, Op, SAMPLE_VALUES, StoredFormat, Value};
 use ddb_protocol::TableInfo;
 
 /// How much of its file a resumed import compares with the table.
@@ -28,28 +28,6 @@ async fn fetch(client: &Client, column: &str, search: Search) -> Result<Vec<Valu
     let rows = client.search(&search).next().await?.map(|page| page.rows).unwrap_or_default();
     let values = rows.into_iter().flat_map(|row| row.data).map(|(_, value)| value);
     Ok(values.filter(|value| *value != Value::Null).take(SAMPLE_VALUES).collect())
-}
-
-/// Samples the declared times of a table on a node of release 0.5. Only for a conversion is it worth looking past the
-/// last rows, which can read the `whole` table.
-pub(super) async fn sample(client: &Client, table: &TableInfo, whole: bool) -> Result<Formats, CliError> {
-    let mut formats = Vec::new();
-    for column in table.input_columns() {
-        let ColumnProfile { name, meaning, .. } = ColumnProfile::of(&column);
-        if !meaning.is_time() {
-            continue;
-        }
-        let search = Search {
-            table: table.name.clone(),
-            filters: Vec::from_iter(whole.then(|| Filter { column: name.clone(), op: Op::Null, text: "false".into() })),
-            order: Some(format!("-{ROW_ID}")),
-            limit: Some(if whole { SAMPLE_VALUES as u64 } else { 100 }),
-            ..Search::default()
-        };
-        let values = fetch(client, &name, search).await?;
-        formats.extend(StoredFormat::of_sample(meaning, &values).map(|format| (name, format)));
-    }
-    Ok(formats)
 }
 
 /// The formats that the interrupted run of an import has written. Others may have changed the sample since.

@@ -88,13 +88,7 @@ pub(super) async fn end(
 }
 
 /// Warns if a pipe has left less than half of the rows. Its reader cannot tell a cut from the end.
-pub(super) async fn warn_if_cut(
-    imported: &Imported,
-    old_rows: u64,
-    files: &[String],
-    client: &Client,
-    context: &Context,
-) {
+pub(super) fn warn_if_cut(imported: &Imported, old_rows: u64, files: &[String], context: &Context) {
     let Imported { table, inserted, revision, .. } = imported;
     let is_pipe = |file: &String| {
         !std::fs::metadata(if file == "-" { "/dev/stdin" } else { file }).is_ok_and(|about| about.is_file())
@@ -102,12 +96,11 @@ pub(super) async fn warn_if_cut(
     if inserted * 2 >= old_rows || !files.iter().any(is_pipe) {
         return;
     }
-    let remedy = match client.until(PIECE_TIME).retains_tables().await {
-        Ok(false) => "a backup may have the old rows: ddb restore --table".into(),
-        _ => format!("bring back the old rows: ddb undo {revision}"),
-    };
     let before = plural(old_rows, "row");
-    context.warn(&format!("table {table} had {before} and now has {inserted}; if the input was cut short, {remedy}"));
+    context.warn(&format!(
+        "table {table} had {before} and now has {inserted}; if the input was cut short, \
+         bring back the old rows: ddb undo {revision}"
+    ));
 }
 
 /// The error, with a hint that the table is unchanged.

@@ -100,11 +100,6 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
         Ok((info, formats)) => {
             replace::confirm(args, &info, files, context)?;
             is_exact = info.exact;
-            sender.has_old_nodes = formats.is_none();
-            let formats = match formats {
-                Some(formats) => formats,
-                None => formats::sample(&sender.next_client(), &info, converts_dates).await?,
-            };
             let target = existing_target(&info, &formats, &mut inputs, &mut sender, args, context).await?;
             if args.replace_table {
                 old_rows = info.rows;
@@ -145,7 +140,7 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
     let reported = report(&imported, args, &files.join("\", \""), context);
     // A failure with -o json prints only its error.
     if !args.dry_run && (reported.is_ok() || imported.rows > 0 && !context.format.is_json()) {
-        replace::warn_if_cut(&imported, old_rows, files, &client, context).await;
+        replace::warn_if_cut(&imported, old_rows, files, context);
     }
     reported
 }

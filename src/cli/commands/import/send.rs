@@ -34,8 +34,6 @@ pub(super) struct Sender<'a> {
     pub(super) renumbering_warning: Option<String>,
     /// The new columns whose types were guessed.
     pub(super) guessed: Vec<String>,
-    /// Whether the nodes are of release 0.5 or older, which find only some misfits.
-    pub(super) has_old_nodes: bool,
     /// Whether a person has to confirm the next misfit.
     asks: bool,
     /// The columns that have had their warning.
@@ -63,7 +61,6 @@ impl<'a> Sender<'a> {
             omitted: Vec::new(),
             renumbering_warning: None,
             guessed: Vec::new(),
-            has_old_nodes: false,
             asks: context.is_interactive() && !args.yes && !args.dry_run,
             warned: HashSet::new(),
             args,
@@ -214,18 +211,17 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
-    /// Looks for misfits before a piece is sent, if a person can be asked or the nodes would miss them.
+    /// Looks for misfits before a piece is sent, if a person can be asked.
     fn check_misfits(&mut self, piece: &Piece, target: &Target, progress: &Progress) -> Result<(), CliError> {
-        if !self.asks && !self.has_old_nodes {
+        if !self.asks {
             return Ok(());
         }
-        let misfits = find_misfits(target.profiles(), piece.format, &piece.body, !self.has_old_nodes);
-        let asks = !misfits.is_empty() && std::mem::take(&mut self.asks);
-        let defers = !asks && self.defers_warnings();
-        progress.suspend(|| self.warn_once(misfits, defers));
-        if !asks {
+        let misfits = find_misfits(target.profiles(), piece.format, &piece.body);
+        if misfits.is_empty() {
             return Ok(());
         }
+        self.asks = false;
+        progress.suspend(|| self.warn_once(misfits, false));
         let question = format!("store such values in table {}", self.import.table);
         let answer = progress.suspend(|| self.context.confirm(&question, false));
         if answer.is_err() && self.counts.rows() > 0 && self.import.replacement.is_none() {

@@ -71,12 +71,6 @@ impl<'c> Follower<'c> {
             };
             let raw = match feed.next().await {
                 Ok(Some(raw)) => raw,
-                // Older nodes end the feed at a drop.
-                Ok(None) if self.awaits_successor() => {
-                    self.feed = None;
-                    sleep(PAUSE).await;
-                    continue;
-                }
                 Ok(None) => return Ok(None),
                 Err(error) => {
                     self.lose(error.to_string());
