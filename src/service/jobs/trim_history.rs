@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use ddb_model::{Actor, History, Write};
+use ddb_model::{Actor, History, HistoryLimits, Write};
 use ddb_replication::Group;
 use ddb_store::{StoreError, View};
 
@@ -35,8 +35,9 @@ impl HistoryTrimmer {
     /// Drops changes that are too old, or exceed the size limit or the room on a disk.
     pub(super) async fn run(&mut self, group: &Group) {
         let (view, room, is_short) = (group.local(), group.history_room(), group.is_short_of_space());
-        // Writes can fill a small disk between two ordinary checks.
-        let is_small = view.history().is_some_and(|history| room < history.limits.max_bytes);
+        // Writes can fill a small disk between two ordinary checks, however low the limit is.
+        let is_small = room < HistoryLimits::default().max_bytes
+            || view.history().is_some_and(|history| room < history.limits.max_bytes);
         let interval = if is_small { CHECK_INTERVAL / 20 } else { CHECK_INTERVAL };
         if self.checked.is_some_and(|last| last.elapsed() < interval) {
             return;
@@ -109,7 +110,7 @@ fn trim_point_for_size(view: &View, bytes: u64) -> Result<Option<u64>, StoreErro
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ddb_model::{HistoryLimits, Proposal, SECOND_EDITION};
+    use ddb_model::{Proposal, SECOND_EDITION};
     use ddb_store::{RaftMetadata, Store};
 
     #[test]
