@@ -124,7 +124,7 @@ impl Group {
         let spare = applied_sender.clone();
         let snapshot_built = Arc::default();
         let applier = Applier::new(id, stores.clone(), applied_sender, hashes.clone());
-        let applier = applier.for_raft(log.clone(), world.edition, Arc::clone(&snapshot_built));
+        let applier = applier.for_raft(log.clone(), directory.disk(), world.edition, Arc::clone(&snapshot_built));
         let factory = Factory(network.clone());
         let raft = Raft::new(disk, Arc::new(raft_config(&config)?), factory, log.clone(), applier)
             .await

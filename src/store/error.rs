@@ -48,7 +48,37 @@ pub enum StoreError {
     BadSnapshot(String),
 }
 
+/// Why work was given up for the disk's sake, although nothing has failed.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum LocalLimit {
+    #[error("a batch of writes has to wait for a checkpoint")]
+    Window,
+    #[error("the old rows of this read were given back to a nearly full disk")]
+    OldView,
+}
+
 impl StoreError {
+    pub(super) fn local_limit(file: &str, limit: LocalLimit) -> StoreError {
+        StoreError::io(file, io::Error::other(limit))
+    }
+
+    fn is_of(&self, limit: &LocalLimit) -> bool {
+        let StoreError::Io { source, .. } = self else { return false };
+        source.get_ref().and_then(|cause| cause.downcast_ref()) == Some(limit)
+    }
+
+    /// Whether a batch was abandoned because it needs more disk space than its caller allowed.
+    #[doc(hidden)]
+    pub fn is_beyond_window(&self) -> bool {
+        self.is_of(&LocalLimit::Window)
+    }
+
+    /// Whether a read has failed because the pages of its view were given back to the disk.
+    #[doc(hidden)]
+    pub fn is_of_ended_view(&self) -> bool {
+        self.is_of(&LocalLimit::OldView)
+    }
+
     pub(super) fn damaged(file: &str, what: impl Into<String>) -> StoreError {
         StoreError::Damaged { file: file.into(), what: what.into() }
     }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::sync::{OnceLock, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use redb::StorageBackend;
 use redb::backends::InMemoryBackend;
@@ -17,7 +17,7 @@ use ddb_disk::File;
 use ddb_model::{AccessControl, Actor, Answer, AuthMode, Proposal, Write, WriteLimits};
 
 use super::StoreError;
-use super::engine::{BeforeFlush, CACHE_BYTES, Database, Engine, lock};
+use super::engine::{BeforeFlush, CACHE_BYTES, Database, Engine, ReaderLimit, lock};
 use super::read::View;
 use super::tables::{Catalog, ExistingKeyCache, RaftMetadata, garbage_collection};
 use super::transfer::{Received, Receiver};
@@ -35,13 +35,15 @@ pub struct Store {
     inner: Arc<Inner>,
 }
 
-/// How this node handles the memory of a batch. No result depends on it.
+/// How this node handles the memory and disk space of a batch. No result depends on it.
 #[derive(Clone, Copy, Default)]
 pub struct BatchMemory {
     /// A batch that costs more fails with `StoreError::is_out_of_memory`, and changes nothing.
     pub max: Option<u64>,
     /// The address space to reserve for its change records.
     pub expected: u64,
+    /// A batch with a higher disk cost fails with `StoreError::is_beyond_window`, and changes nothing.
+    pub max_disk: Option<u64>,
 }
 
 struct Inner {
@@ -395,9 +397,12 @@ impl Store {
         (durable, snapshot.tip.disk_total.saturating_sub(durable))
     }
 
-    /// Gives the free pages of its file back to the disk. It reads a fiftieth of the file, while checkpoints wait.
-    pub(crate) fn release_free_pages(&self) -> Result<(), StoreError> {
-        self.inner.engine.release_free_pages()
+    /// Gives the free pages of its file back to the disk. It reads a fiftieth of the file, while checkpoints wait. With a `limit`,
+    /// it ends the views that are slow at that time, if they keep more than so many bytes.
+    pub(crate) fn release_free_pages(&self, limit: Option<(u64, Instant)>) -> Result<(), StoreError> {
+        // A batch must not outlive its view. One that begins after this gets the last commit.
+        let limit = limit.filter(|_| self.inner.writer.try_lock().is_ok());
+        self.inner.engine.release_free_pages(limit.map(|(bytes, at)| ReaderLimit { bytes, at }))
     }
 
     /// Starts receiving a copy of another store.
@@ -429,7 +434,7 @@ impl Store {
         }
         let mut writer = lock(&self.inner.writer);
         self.inner.engine.install(|disk| match self.inner.engine.path() {
-            Some(path) => rename_received(received, path).map(|new| *disk = new),
+            Some(path) => rename_received(received, path).map(|new| disk.replace_by(new)),
             None => copy_over(disk, &received.disk),
         })?;
         *writer = None;

@@ -132,7 +132,9 @@ impl Stream {
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, ClientError> {
         let broke = |reason: String| {
             let message = format!("{} from {} ended early: {reason}", self.what, self.endpoint);
-            let failure = Failure::new(Code::Internal, message).hint("only a part of it has arrived; try again");
+            let hint =
+                "only a part of it has arrived; try again. A node ends slow reads if it lacks memory or disk space";
+            let failure = Failure::new(Code::Internal, message).hint(hint);
             Err(ClientError::from(failure))
         };
         match timeout(self.progress, self.response.chunk()).await {

@@ -14,7 +14,7 @@ use std::time::Duration;
 use rustix::fs::{FallocateFlags, fallocate};
 use tokio::time::{Instant, sleep};
 
-use super::disk_space::least_free;
+use super::disk_space::{LOW_SPACE, least_free};
 use super::disk_stats::allocated;
 use crate::group_state::GroupState;
 use crate::start::STORE;
@@ -31,15 +31,19 @@ const WORKING_BYTES: u64 = 2 << 20;
 const RELEASE_INTERVAL: Duration = Duration::from_secs(1);
 const RELEASE_PAUSE_FACTOR: u32 = 10;
 
+/// Free pages return once they may add this part to the free space, as a divisor.
+const RELEASED_SHARE: u64 = 8;
+
 /// Runs until the node stops.
 pub(crate) async fn release_free_pages(core: Arc<GroupState>) {
-    let mut has_warned = false;
+    let (mut has_warned, mut files) = (false, FileSizes::default());
     // A simulated file has no holes.
     while core.directory.lock().is_some() && !core.stopping.load(Relaxed) {
         let began = Instant::now();
-        if core.needs_free_pages() {
-            let stores = core.stores.clone();
-            if let Ok(Err(error)) = ddb_world::spawn_blocking(move || stores.release_free_pages()).await {
+        if core.needs_free_pages(&mut files) {
+            let (stores, max_kept) = (core.stores.clone(), core.disk_space.reader_room());
+            files = FileSizes::default();
+            if let Ok(Err(error)) = ddb_world::spawn_blocking(move || stores.release_free_pages(max_kept)).await {
                 core.note(&error);
                 if !std::mem::replace(&mut has_warned, true) {
                     tracing::warn!("cannot give free pages back to the disk: {error}; on a full disk, a restart does");
@@ -50,11 +54,29 @@ pub(crate) async fn release_free_pages(core: Arc<GroupState>) {
     }
 }
 
+/// The disk space of all stores, which only a checkpoint or a search for free pages changes.
+#[derive(Default)]
+struct FileSizes {
+    /// The position of the last checkpoint, and the size of its data, which garbage collection changes too.
+    checkpoint: Option<(Option<Vec<u8>>, u64)>,
+    allocated: u64,
+}
+
 impl GroupState {
-    /// Whether the disk is low on space, or the free pages would add a quarter to it. Pages in use are about half full at least.
-    fn needs_free_pages(&self) -> bool {
-        let unused = || self.allocated_store_bytes().saturating_sub(2 * self.stores.data_bytes());
-        self.disk_space.is_low() || self.disk_space.free().is_some_and(|free| unused() > free / 4)
+    /// Whether the disk is low on space, or the free pages may add much to it.
+    fn needs_free_pages(&self, files: &mut FileSizes) -> bool {
+        if self.disk_space.is_low() {
+            return true;
+        }
+        let data = self.stores.data_bytes();
+        let checkpoint = Some((self.stores.default_store().durable_marks().applied, data));
+        if checkpoint != files.checkpoint {
+            *files = FileSizes { checkpoint, allocated: self.allocated_store_bytes() };
+        }
+        let Some(free) = self.disk_space.free() else { return false };
+        // Pages in use are between half full and full. Only the search tells, and that takes long on a large disk.
+        let in_use = if free < LOW_SPACE { data } else { 2 * data };
+        files.allocated.saturating_sub(in_use) > free / RELEASED_SHARE
     }
 
     /// The disk space of the files of all databases, which are sparse.

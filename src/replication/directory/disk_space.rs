@@ -15,13 +15,14 @@ use crate::group::Group;
 use crate::members::node_of;
 use crate::write::reached_by_majority;
 use ddb_disk::Disk;
+use ddb_store::Stores;
 
 /// The space that must stay free on a disk, unless it is small.
 const LEAST_FREE: u64 = 64 << 20;
 /// The part that must stay free on a small disk, as a divisor.
 const LEAST_FREE_DIVISOR: u64 = 8;
 /// With less free space than this, or than a quarter of a small disk, there is an alarm.
-const LOW_SPACE: u64 = 4 << 30;
+pub(super) const LOW_SPACE: u64 = 4 << 30;
 
 /// Thresholds in eighths of the space that must stay free. With less, in this order: a node takes no log entries; a
 /// leader deletes no more rows; checkpoints only get a `RESERVE_STEP`.
@@ -57,6 +58,14 @@ pub(crate) enum SpaceLeft {
 /// The space that must stay free on a disk of `size` bytes; with less, writes are refused.
 pub fn least_free(size: u64) -> u64 {
     LEAST_FREE.min(size / LEAST_FREE_DIVISOR)
+}
+
+/// The part of `free` that the log and the writes of the next checkpoint may take, if that also needs `set_aside`. Writes leave
+/// enough for deletions, which get a part of whatever is left. Free pages within a file do not count: they may be too
+/// scattered, in use by a view, or in the file of another database.
+pub(crate) fn room_for_writes(free: u64, least: u64, set_aside: u64) -> u64 {
+    let room = free.saturating_sub(least / 8 * LEFT_BY_WRITES).max((free / 8 * 3).min(RESERVE_STEP));
+    room.min(free.saturating_sub(set_aside))
 }
 
 fn low_space(size: u64) -> u64 {
@@ -169,12 +178,10 @@ impl DiskSpace {
         self.is_checkpoint_failing.swap(is_failing, Ordering::Relaxed)
     }
 
-    /// The space that the log and the next checkpoint may take, if they can also have `held` bytes of the log. Writes leave
-    /// enough for deletions, which get a part of whatever is left. Free pages within a file do not count: they may be too
-    /// scattered, in use by a view, or in the file of another database.
-    pub(crate) fn checkpoint_room(&self, held: u64) -> u64 {
+    /// The `room_for_writes` of these stores, if they can also have `held` bytes of the log.
+    pub(crate) fn checkpoint_room(&self, stores: &Stores, held: u64) -> u64 {
         let free = self.free.load(Ordering::Relaxed);
-        let room = free.saturating_sub(self.eighths(LEFT_BY_WRITES)).max((free / 8 * 3).min(RESERVE_STEP));
+        let room = room_for_writes(free, self.least, stores.set_aside(free));
         if self.is_checkpoint_failing() { 0 } else { room.saturating_add(held) }
     }
 
@@ -189,6 +196,13 @@ impl DiskSpace {
         let is_full = peers.iter().any(|(id, free)| free.is_some_and(|free| free < self.least_of(node_of(*id))));
         let majority = voters.iter().filter_map(majority).min().filter(|_| is_full);
         self.majority.store(majority.unwrap_or(u64::MAX), Ordering::Relaxed);
+    }
+
+    /// The other nodes that answer, and whose disks are not full.
+    pub(crate) fn nodes_with_room(&self) -> Vec<u64> {
+        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let nodes = peers.iter().filter_map(|(id, free)| Some((node_of(*id), (*free)?)));
+        nodes.filter(|(node, free)| *free >= self.least_of(*node)).map(|(node, _)| node).collect()
     }
 
     /// Forgets a peer that is no longer a member.
@@ -295,6 +309,12 @@ impl DiskSpace {
         self.free.load(Ordering::Relaxed) / 2 < self.least
     }
 
+    /// The most space that slow readers may keep with old rows; `None` unless it is short. They end before writes would.
+    pub(crate) fn reader_room(&self) -> Option<u64> {
+        let spare = self.free.load(Ordering::Relaxed).saturating_sub(self.least);
+        self.is_short().then(|| spare.max(self.least / 16))
+    }
+
     /// The most bytes of history that leave room for writes on the fullest disk that answers. The store reuses the space
     /// of dropped changes, but needs some for those that it has not removed yet. Once one write may only take
     /// `write_limit` bytes, little is kept, or the history of deletions would use up the reserve.
@@ -312,6 +332,11 @@ impl DiskSpace {
         let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
         let others = peers.iter().filter_map(|(id, free)| room((*free)?, self.size_of(node_of(*id))));
         others.chain(room(self.free.load(Ordering::Relaxed), self.size)).min()
+    }
+
+    /// Whether further log entries would take the space of a checkpoint of this cost. If it fails anyway, they may bring a purge.
+    pub(crate) fn is_needed_for(&self, unwritten: u64) -> bool {
+        self.free.load(Ordering::Relaxed).saturating_sub(unwritten) < self.floor() && !self.is_checkpoint_failing()
     }
 
     /// Whether there is not even space for entries from the leader.
@@ -385,6 +410,20 @@ mod tests {
             space.heard(2, Some(15 << 20), &voters);
             assert_eq!((space.low_of(2), space.left(), space.may_take_over(2)), (low, left, size.is_some()));
         }
+    }
+
+    #[test]
+    fn neither_writes_nor_entries_get_the_space_of_a_checkpoint() {
+        const MIB: u64 = 1 << 20;
+        let room = |free, set_aside| room_for_writes(free * MIB, 64 * MIB, set_aside * MIB) / MIB;
+        assert_eq!([room(148, 10), room(1_600, 100), room(20, 2), room(20, 19)], [100, 1_500, 4, 1]);
+        let disk = SimDisk::new();
+        let space = DiskSpace::new(Arc::new(disk.clone()));
+        disk.set_capacity(Some(100 * MIB));
+        space.check();
+        assert!(!space.is_needed_for(84 * MIB) && space.is_needed_for(85 * MIB));
+        space.set_checkpoint_failing(true);
+        assert!(!space.is_needed_for(85 * MIB));
     }
 
     #[test]

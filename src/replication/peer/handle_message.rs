@@ -58,7 +58,7 @@ impl GroupState {
         }
         match request {
             // Without space, no entries are accepted. Heartbeats have none, so they still pass.
-            Request::Append(rpc) if self.has_no_room() && !rpc.entries.is_empty() => {
+            Request::Append(rpc) if !rpc.entries.is_empty() && !self.takes_entries() => {
                 fault(format!("the disk of node {} is nearly full", self.id))
             }
             Request::Append(rpc) => {

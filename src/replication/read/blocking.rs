@@ -1,7 +1,7 @@
 //! Reading the store on threads that may block, and the errors of such reads.
 
 use crate::group::Group;
-use ddb_model::Failure;
+use ddb_model::{Code, Failure};
 use ddb_store::StoreError;
 
 /// Runs work that may block on a thread for that.
@@ -24,7 +24,10 @@ pub fn read_error(group: &Group) -> impl Fn(StoreError) -> Failure + '_ {
 
 /// The error of a read that failed in the store.
 pub fn store_failure(error: StoreError) -> Failure {
-    if !error.would_block() {
+    if error.is_of_ended_view() {
+        return Failure::new(Code::DiskFull, "the read was ended, because it kept old rows on a nearly full disk")
+            .hint("run it again");
+    } else if !error.would_block() {
         tracing::error!(%error, "the store could not be read");
     }
     Failure::internal(format!("the store could not be read: {error}"))

@@ -15,6 +15,7 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
 use super::apply_memory;
+use super::apply_window::ApplyWindow;
 use super::large_commit::{are_retries, enter_large_stage, is_large_commit};
 use crate::consistency::ReplicaHashes;
 use crate::log::{LogStore, io_error};
@@ -23,7 +24,7 @@ use crate::raft::{
     Answers, Checkpointer, Item, LogId, Membership, Snapshot, SnapshotData, SnapshotMeta, TypeConfig, install,
     is_newer, read_marks, snapshot_of,
 };
-use ddb_disk::{fail_point, try_nonblocking};
+use ddb_disk::{Disk, fail_point, try_nonblocking};
 use ddb_model::{Actor, Answer, Applied, DEFAULT_DATABASE_ID, DatabaseId, Effect, Proposal, WriteBudget};
 use ddb_mutants::{Mutant, on};
 use ddb_store::{BatchMemory, BatchTarget, RaftMetadata, Store, StoreError, Stores};
@@ -40,6 +41,8 @@ const LONGEST_STALL: Duration = Duration::from_secs(1);
 const SHORTEST_PAUSE: Duration = Duration::from_millis(1);
 /// After a batch has been long or needed the disk, this many are applied on another thread without a try on this one.
 const BLOCKING_BATCHES: u32 = 16;
+/// The error of a batch that was given up for `ApplyWindow`.
+const BEYOND_WINDOW: io::ErrorKind = io::ErrorKind::QuotaExceeded;
 
 /// Applies committed entries to the store.
 pub(crate) struct Applier {
@@ -54,6 +57,9 @@ pub(crate) struct Applier {
     blocking_batches: u32,
     /// A running node's log, from which it reads the items that `LogStore::entries_stream` omits.
     log: Option<LogStore>,
+    /// A running node's disk window, and what it leaves for the current batch.
+    window: Option<ApplyWindow>,
+    max_disk: Option<u64>,
     /// The newest edition that it knows, if the node simulates an earlier release.
     plays: Option<u32>,
     /// All answers so far, if a `Replay` collects them.
@@ -140,6 +146,8 @@ impl Applier {
             unpaced_bytes: 0,
             blocking_batches: 0,
             log: None,
+            window: None,
+            max_disk: None,
             plays: None,
             answers: None,
             is_offline: false,
@@ -148,8 +156,14 @@ impl Applier {
     }
 
     /// Makes it the state machine of a running node.
-    pub(crate) fn for_raft(self, log: LogStore, plays: Option<u32>, snapshot_built: Arc<Notify>) -> Applier {
-        Applier { log: Some(log), plays, snapshot_built, ..self }
+    pub(crate) fn for_raft(
+        self,
+        log: LogStore,
+        disk: &Arc<dyn Disk>,
+        plays: Option<u32>,
+        built: Arc<Notify>,
+    ) -> Applier {
+        Applier { log: Some(log), window: Some(ApplyWindow::new(disk.clone())), plays, snapshot_built: built, ..self }
     }
 
     fn decode(&self, entry: EntryResponder<TypeConfig>) -> io::Result<PendingEntry> {
@@ -241,11 +255,13 @@ impl Applier {
         };
         let (stores, entries) =
             (self.stores.clone(), Vec::from_iter(entries.iter().map(|entry| (entry.budget, entry.proposals.clone()))));
+        let memory = BatchMemory { max_disk: self.max_disk, ..memory };
         Ok(move || {
             let entries =
                 entries.iter().map(|(budget, proposals)| (*budget, proposals.iter().map(|(actor, own)| (actor, own))));
             match stores.apply_entries(target, entries, marks.clone(), memory) {
                 Err(error) if error.is_out_of_memory() => Ok(None),
+                Err(error) if error.is_beyond_window() => Err(io::Error::new(BEYOND_WINDOW, error)),
                 Err(full @ StoreError::NoSpace { .. }) => Err(io::Error::new(io::ErrorKind::StorageFull, full)),
                 Err(error) if error.lacks_descriptor() => {
                     ddb_world::report_descriptor_shortage();
@@ -331,7 +347,21 @@ impl Applier {
         attempt(BatchMemory { max: None, ..apply_memory::available() }).await?.ok_or(io::ErrorKind::OutOfMemory.into())
     }
 
-    /// Applies entries as one batch, or in several if that would take too much memory.
+    /// Applies entries as one batch; `None` if there are several, and they need too much memory.
+    async fn apply_batch(&mut self, entries: &[PendingEntry], is_large: bool) -> io::Result<Option<Outcomes>> {
+        let outcomes = if is_large { None } else { self.apply_with_space(entries).await? };
+        let (None, [entry]) = (&outcomes, entries) else { return Ok(outcomes) };
+        let began = Instant::now();
+        // The entry of a dropped database is refused, which is neither large nor short of memory.
+        let store = self.stores.get(entry.database).map_err(|_| io::Error::from(io::ErrorKind::OutOfMemory))?;
+        store.set_applying_large(true);
+        let outcomes = Box::pin(self.apply_large(entry, &store)).await;
+        store.set_applying_large(false);
+        tracing::info!("large transaction: requests waited for {} ms", began.elapsed().as_millis());
+        outcomes.map(Some)
+    }
+
+    /// Applies entries as one batch, or in several if that would take too much memory or disk space.
     async fn apply_pending(&mut self, Pending { mut entries, .. }: Pending) -> io::Result<()> {
         let mut count = entries.len();
         while let Some(first) = entries.first() {
@@ -341,23 +371,19 @@ impl Applier {
             let (bytes_before, is_large) = (self.stores.backlog(), first.is_large(&self.stores).await?);
             count = if is_large { 1 } else { count.min(entries.len()) };
             self.await_log(&entries[count - 1]).await?;
-            let outcomes = match if is_large { None } else { self.apply_with_space(&entries[..count]).await? } {
-                Some(outcomes) => outcomes,
-                None if count > 1 => {
-                    count = count.div_ceil(8);
-                    continue;
+            self.max_disk = self.window.as_mut().and_then(|window| window.room(&self.stores, count));
+            let outcomes = match (self.apply_batch(&entries[..count], is_large).await, &mut self.window) {
+                (Err(error), Some(window)) if error.kind() == BEYOND_WINDOW => {
+                    if Box::pin(window.advance(&self.stores)).await? {
+                        continue;
+                    }
+                    None
                 }
-                None => {
-                    let began = Instant::now();
-                    // The entry of a dropped database is refused, which is neither large nor short of memory.
-                    let store =
-                        self.stores.get(first.database).map_err(|_| io::Error::from(io::ErrorKind::OutOfMemory))?;
-                    store.set_applying_large(true);
-                    let outcomes = Box::pin(self.apply_large(first, &store)).await;
-                    store.set_applying_large(false);
-                    tracing::info!("large transaction: requests waited for {} ms", began.elapsed().as_millis());
-                    outcomes?
-                }
+                (outcomes, _) => outcomes?,
+            };
+            let Some(outcomes) = outcomes else {
+                count = count.div_ceil(8);
+                continue;
             };
             self.unpaced_bytes += self.stores.backlog().saturating_sub(bytes_before);
             fail_point("applied")?;

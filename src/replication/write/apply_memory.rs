@@ -25,14 +25,14 @@ pub(super) const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) fn ordinary() -> BatchMemory {
     BatchMemory {
         max: Some(BATCH_BYTES.min((Thresholds::current().record_bytes as u64).saturating_mul(16))),
-        expected: 0,
+        ..BatchMemory::default()
     }
 }
 
 /// All memory that is free now.
 pub(crate) fn available() -> BatchMemory {
     let Some(budget) = ddb_memory::budget() else { return BatchMemory::default() };
-    BatchMemory { max: Some(budget.available() as u64), expected: budget.limit() as u64 / 2 }
+    BatchMemory { max: Some(budget.available() as u64), expected: budget.limit() as u64 / 2, max_disk: None }
 }
 
 /// Whether optional work can take `bytes` more, and leave what `drain_backlog` wants for ordinary batches.

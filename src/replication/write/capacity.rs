@@ -1,6 +1,7 @@
 //! How much memory and disk space the members have for writes, and the budget that follows from it.
 //!
-//! Every member must apply a write, so the least memory counts. Only a majority must store it.
+//! Every member must apply a write, so the least memory counts. It must also fit on each disk that is not full, and on those
+//! of a majority. Only the window of that majority counts, so that a slow node delays nobody; `apply_window` protects the others.
 //!
 //! An entry takes its own space in the log before apply can refuse it. So the leader counts the bytes that it appends, takes
 //! those since a node's report from that node's window, and appends no entry for which the rest is too small.
@@ -115,8 +116,11 @@ impl GroupState {
     /// The same for an entry of this database, whose store compares the window only with its own writes.
     pub(crate) fn budget_of(&self, database: DatabaseId) -> Option<WriteBudget> {
         let budget = self.budget()?;
-        let used = self.stores.disk_cost_of_others(database) + self.capacities().logged;
-        Some(WriteBudget { disk_window: budget.disk_window.saturating_sub(used), ..budget })
+        let ((durable, pending), logged) = (self.stores.disk_cost(), self.capacities().logged);
+        // No node can checkpoint within an entry, so all its writes together get the limit of one.
+        let window =
+            budget.disk_window.saturating_sub(logged).min(budget.limits.disk.saturating_add(durable + pending));
+        Some(WriteBudget { disk_window: window.saturating_sub(self.stores.disk_cost_of_others(database)), ..budget })
     }
 
     /// Counts an entry that is about to be appended.
@@ -137,6 +141,11 @@ impl GroupState {
         budget.disk_window.saturating_sub(used) >= (bytes + bytes * DISK_COST_PER_BYTE).min(budget.limits.disk)
     }
 
+    /// Whether this node, as a follower, has space for further entries beside the checkpoint of those that it has applied.
+    pub(crate) fn takes_entries(&self) -> bool {
+        !self.has_no_room() && !self.disk_space.is_needed_for(self.stores.disk_cost().1)
+    }
+
     /// Whether unwritten changes take so much of this disk's room, or of the window, that a checkpoint is due. On a
     /// full disk any change does, because before edition 8 its cost leaves out the pages that it rewrites.
     pub(crate) fn is_disk_tight(&self) -> bool {
@@ -151,7 +160,9 @@ impl GroupState {
         let logged_before = self.capacities().applied_log_bytes();
         self.disk_space.check();
         // The log that is held for archivers is given up when a checkpoint needs its space.
-        let room = self.disk_space.checkpoint_room(self.log_hold.held_bytes.load(Relaxed));
+        let room = self.disk_space.checkpoint_room(&self.stores, self.log_hold.held_bytes.load(Relaxed));
+        let mut with_room = self.disk_space.nodes_with_room();
+        with_room.extend((!self.disk_space.is_full()).then_some(self.id));
         let (members, voters, is_leader) =
             (self.network.book().nodes(), self.voting_nodes(), self.metrics().state.is_leader());
         let leader = self.health.borrow().leader.filter(|_| !is_leader).map_or(self.id, node_of);
@@ -165,9 +176,11 @@ impl GroupState {
         let memory = members.keys().chain([&self.id]).filter_map(|node| all.nodes.get(node));
         let memory =
             memory.filter_map(|node| node.write_bytes.or(node.transaction_bytes.map(|bytes| bytes / 2 * 3))).min();
+        // A node whose checkpoints fail has no room, and counts as full.
+        let rooms = with_room.iter().filter_map(|node| all.nodes.get(node)?.disk_room).filter(|room| *room > 0);
         let limits = WriteLimits {
             memory: memory.unwrap_or(u64::MAX),
-            disk: all.of_majority(leader, &voters, |node| node.disk_room),
+            disk: rooms.fold(all.of_majority(leader, &voters, |node| node.disk_room), u64::min),
         };
         let window = |node: &Capacity| Some(node.disk_window?.saturating_add(node.logged_before));
         all.budget = Some(WriteBudget {

@@ -3,6 +3,7 @@
 
 mod applier;
 mod apply_memory;
+mod apply_window;
 mod batcher;
 mod capacity;
 mod delegation;

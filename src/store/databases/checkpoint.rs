@@ -1,6 +1,7 @@
 //! Makes the stores of all databases durable, `default` last.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::named_store::NamedStore;
 use super::stores::Stores;
@@ -28,6 +29,7 @@ impl Stores {
         // A purge may have come after the entries that `default` has sealed.
         let stores = self.stores_with_files();
         let writers = stores.iter().filter(|named| named.is_dirty()).count();
+        self.divide_garbage_room(&stores);
         for named in stores {
             named.checkpoint(writers)?;
             fail_point("database-checkpointed").map_err(|error| StoreError::io(&named.file, error))?;
@@ -39,10 +41,11 @@ impl Stores {
         self.named().with_files().cloned().collect()
     }
 
-    /// Gives the free pages of all files back to the disk.
-    pub fn release_free_pages(&self) -> Result<(), StoreError> {
-        self.0.default.release_free_pages()?;
-        self.stores_with_files().iter().try_for_each(|named| named.store.release_free_pages())
+    /// Gives the free pages of all files back to the disk, and ends slow readers that keep more than `max_kept` bytes of one.
+    pub fn release_free_pages(&self, max_kept: Option<u64>) -> Result<(), StoreError> {
+        let limit = max_kept.map(|bytes| (bytes, Instant::now()));
+        self.0.default.release_free_pages(limit)?;
+        self.stores_with_files().iter().try_for_each(|named| named.store.release_free_pages(limit))
     }
 
     pub fn reopen_after_full_disk(&self) -> Result<bool, StoreError> {

@@ -88,6 +88,11 @@ impl NamedStore {
         self.is_dirty.load(SeqCst)
     }
 
+    /// Whether a checkpoint has anything to write.
+    pub(super) fn is_due(&self) -> bool {
+        self.is_dirty() || self.store.is_untidy()
+    }
+
     pub(super) fn has_write_caches(&self) -> bool {
         self.has_write_caches.load(SeqCst)
     }
@@ -139,7 +144,7 @@ impl NamedStore {
         if !self.is_dirty() && self.has_write_caches() && self.store.release_write_caches()? {
             self.has_write_caches.store(false, SeqCst);
         }
-        if self.is_dirty() || self.store.is_untidy() {
+        if self.is_due() {
             self.has_write_caches.store(true, SeqCst);
             self.store.checkpoint_as_one_of(writers)?;
             // In this order, a batch that is committed meanwhile leaves it set.

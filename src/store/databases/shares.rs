@@ -4,10 +4,14 @@
 //! the others. The disk window is not divided. It limits the sum of all writes, so an entry gets what the others have left.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use super::named_store::NamedStore;
 use super::stores::Stores;
 use ddb_model::{DEFAULT_DATABASE_ID, DatabaseId};
+
+/// The part of the free disk space that garbage collection may take in one checkpoint, as a divisor.
+const GARBAGE_SHARE: u64 = 16;
 
 /// The share of `total` for one whose demand has no limit, beside others with these demands.
 fn max_min_share(total: u64, mut others: Vec<u64>) -> u64 {
@@ -45,6 +49,21 @@ impl Stores {
         let share = self.share_of(largest, self.0.default.page_cache_budget() as u64) as usize;
         let limit = if sizes.len() > 1 { share } else { usize::MAX };
         self.fold(false, (), |(), store| store.limit_page_cache(limit));
+    }
+
+    /// Sets aside the part of `free` disk space that a checkpoint may take beyond the cost of its writes, and returns it.
+    pub fn set_aside(&self, free: u64) -> u64 {
+        self.0.garbage_bytes.store(free / GARBAGE_SHARE, Relaxed);
+        self.fold(false, free / GARBAGE_SHARE, |sum, store| sum + store.commit_bytes())
+    }
+
+    /// Divides the room for garbage collection equally between `default` and the stores that are due for a checkpoint.
+    pub(super) fn divide_garbage_room(&self, named: &[Arc<NamedStore>]) {
+        let (due, idle): (Vec<_>, Vec<_>) = named.iter().partition(|named| named.is_due());
+        let share = self.0.garbage_bytes.load(Relaxed) / (due.len() as u64 + 1);
+        self.0.default.limit_garbage_collection(share);
+        due.iter().for_each(|named| named.store.limit_garbage_collection(share));
+        idle.iter().for_each(|named| named.store.limit_garbage_collection(0));
     }
 
     /// The disk cost of all writes so far, without those of one database.

@@ -1,7 +1,7 @@
 //! The stores of all databases: opening them, finding one, and what they amount to for the node's memory and disk.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
@@ -34,6 +34,8 @@ pub(super) struct Shared {
     pub(super) cache_bytes: usize,
     /// How often `is_file_replaced` was called.
     file_checks: AtomicUsize,
+    /// The disk space that garbage collection may take in one checkpoint of all stores.
+    pub(super) garbage_bytes: AtomicU64,
 }
 
 #[derive(Default)]
@@ -74,7 +76,18 @@ impl Stores {
 
     fn with_files(default: Store, files: DatabaseFiles, cache_bytes: usize) -> Stores {
         let (changing, removing, named, memory_bytes, file_checks) = Default::default();
-        Stores(Arc::new(Shared { default, files, changing, removing, named, memory_bytes, cache_bytes, file_checks }))
+        let garbage_bytes = AtomicU64::new(u64::MAX);
+        Stores(Arc::new(Shared {
+            default,
+            files,
+            changing,
+            removing,
+            named,
+            memory_bytes,
+            cache_bytes,
+            file_checks,
+            garbage_bytes,
+        }))
     }
 
     /// Opens the databases that `default` lists, which has applied the log up to `index`. It changes no contents.

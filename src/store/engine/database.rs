@@ -19,6 +19,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::time::Instant;
 
 use redb::{
     ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata as _, StorageBackend, TableDefinition,
@@ -34,6 +35,10 @@ use crate::error::StoreError;
 use crate::tables::{CommitState, keys};
 use ddb_disk::check_may_block;
 use ddb_model::{NEWEST_EDITION, Thresholds};
+
+pub(crate) use free_pages::ReaderLimit;
+#[cfg(test)]
+pub(crate) use free_pages::SLOW_READER_TIME;
 
 pub(super) const PAIRS: TableDefinition<&[u8], &[u8]> = TableDefinition::new("pairs");
 
@@ -148,6 +153,8 @@ pub(crate) struct Database {
     inode: Option<(u64, u64)>,
     backend: Arc<dyn StorageBackend>,
     opened: Arc<Opened>,
+    /// The readers of the files that this one has replaced, which keep their disk space.
+    readers_of_old_files: Vec<Weak<ReadTransaction>>,
 }
 
 impl Database {
@@ -165,7 +172,7 @@ impl Database {
     ) -> Result<Database, StoreError> {
         let new = backend.len().map_err(|error| StoreError::io(file, error))? == 0;
         let opened = open_database(file, WriteToken::new(&backend), cache_bytes)?;
-        let disk = Database { file: file.into(), inode: None, backend, opened };
+        let disk = Database { file: file.into(), inode: None, backend, opened, readers_of_old_files: Vec::new() };
         if new {
             disk.write(|pairs| pairs.put(&keys::format(), &[*FORMATS.end()]))?;
         } else {
@@ -194,7 +201,7 @@ impl Database {
         }
         self.opened.lease.end();
         self.opened = open_database(&self.file, self.opened.lease.heir(), self.cache_bytes())?;
-        let base = self.base()?;
+        let base = self.base_for(Some(last))?;
         last.heir.get_or_init(|| base.clone());
         Ok(Some(base))
     }
@@ -213,6 +220,11 @@ impl Database {
 
     /// A read transaction at the last commit.
     pub(crate) fn base(&self) -> Result<Arc<ReadTransaction>, StoreError> {
+        self.base_for(None)
+    }
+
+    /// The same, which may keep the pages of a `predecessor` in an earlier database.
+    fn base_for(&self, predecessor: Option<&ReadTransaction>) -> Result<Arc<ReadTransaction>, StoreError> {
         let file = self.file.clone();
         let (table, used) = guarded(&file, || {
             let transaction = self.opened.db(&file)?.begin_read().map_err(|error| StoreError::redb(&file, error))?;
@@ -227,9 +239,10 @@ impl Database {
         let length = table.len().map_err(|error| StoreError::redb(&file, error))?;
         let tree = PageTree::find(&self.opened.lease, PAIRS.name(), length);
         let tree = tree.map_err(|error| StoreError::io(&file, error))?;
+        let tree = tree.map(|tree| tree.ending_with(predecessor.and_then(|reader| reader.tree.as_ref())));
         let (opened, backend) = (self.opened.clone(), self.backend.clone());
-        let tip = CommitState::default();
-        let mut base = ReadTransaction { table, tree, used, opened, heir: OnceLock::new(), backend, file, tip };
+        let (tip, heir, replaced_at) = Default::default();
+        let mut base = ReadTransaction { table, tree, used, opened, heir, replaced_at, backend, file, tip };
         check_format(&base.file, base.get(&keys::format())?.as_deref())?;
         base.tip = CommitState::load(&base.file, |key| base.get(key))?;
         check_edition(&base.file, base.tip.edition)?;
@@ -310,6 +323,8 @@ pub(crate) struct ReadTransaction {
     opened: Arc<Opened>,
     /// The same commit in the database that has replaced `opened`, which would otherwise reuse its pages.
     heir: OnceLock<Arc<ReadTransaction>>,
+    /// When a search for free pages first found that it is not the last commit.
+    replaced_at: OnceLock<Instant>,
     backend: Arc<dyn StorageBackend>,
     file: Arc<str>,
     tip: CommitState,

@@ -18,11 +18,15 @@ impl View {
 }
 
 impl Engine {
+    /// The size of the file without its holes, if it has a path.
+    pub(super) fn allocated_bytes(&self) -> Option<u64> {
+        Some(self.path()?.metadata().ok()?.blocks() * 512)
+    }
+
     /// A low estimate of the free space within the file. Its pages may be only two fifths full.
     fn reusable_bytes(&self) -> u64 {
         let used = self.snapshot().base.used();
-        let file = self.path().filter(|_| used > 0).and_then(|path| path.metadata().ok());
-        file.map_or(0, |file| (file.blocks() * 512).saturating_sub(used / 2 * 5))
+        self.allocated_bytes().filter(|_| used > 0).map_or(0, |bytes| bytes.saturating_sub(used / 2 * 5))
     }
 
     /// Refuses to flush the immutable memtable if it will not fit.

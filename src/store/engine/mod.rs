@@ -25,6 +25,7 @@ mod shrink;
 mod snapshot;
 mod storage_engine;
 mod transaction;
+mod uncharged_space;
 mod write_token;
 
 #[cfg(test)]
@@ -35,7 +36,7 @@ pub(crate) use backend::Backend;
 pub(crate) use base_scan::Pair;
 pub(crate) use change_list::ChangeList;
 pub(crate) use change_log::{Chunk, ChunkScan};
-pub(crate) use database::{CACHE_BYTES, Database, check_edition, check_format, unchecked};
+pub(crate) use database::{CACHE_BYTES, Database, ReaderLimit, check_edition, check_format, unchecked};
 pub(crate) use file_cursors::FileCursors;
 pub(crate) use key_space::KeySpace;
 pub(crate) use memtable::{Change, Hashed, MemTable, MemTableScan, whole};
@@ -45,3 +46,4 @@ pub(crate) use pairs::Pairs;
 pub(crate) use snapshot::{Merge, Schemas, Snapshot};
 pub(crate) use storage_engine::{BeforeFlush, Engine, lock};
 pub(crate) use transaction::Transaction;
+pub(crate) use uncharged_space::GarbageRoom;

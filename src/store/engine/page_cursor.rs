@@ -10,14 +10,15 @@ mod reverse;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::{Bytes, BytesMut};
 use redb::StorageBackend;
 
 use super::page_cache::PageCache;
 use super::write_token::WriteToken;
+use crate::error::LocalLimit;
 
-#[cfg(test)]
 pub(crate) use pages_in_use::PageSet;
 
 const PAGE: u64 = 4096;
@@ -40,6 +41,8 @@ pub(crate) struct PageTree {
     header: u64,
     root: u64,
     pub(crate) cache: Arc<PageCache>,
+    /// Set before its pages are given back to the disk.
+    is_ended: Arc<AtomicBool>,
 }
 
 impl PageTree {
@@ -53,7 +56,8 @@ impl PageTree {
             return Ok(None);
         }
         let (region, cache) = ((header + data) as u64, Arc::new(PageCache::new()));
-        let tables = PageTree { file: file.clone(), region, header: header as u64, root, cache };
+        let tables =
+            PageTree { file: file.clone(), region, header: header as u64, root, cache, is_ended: Arc::default() };
         let mut table = tables.cursor(name.as_bytes(), false, None)?;
         if !table.advance()? || table.key() != name.as_bytes() {
             return Ok(None);
@@ -66,6 +70,20 @@ impl PageTree {
     /// Whether no other database has written to the file since.
     pub(crate) fn is_current(&self) -> bool {
         self.file.check_readable().is_ok()
+    }
+
+    /// Makes all further reads of its pages fail.
+    pub(crate) fn end(&self) {
+        self.is_ended.store(true, Ordering::SeqCst);
+    }
+
+    pub(crate) fn is_ended(&self) -> bool {
+        self.is_ended.load(Ordering::SeqCst)
+    }
+
+    /// The same tree, which ends together with `other`.
+    pub(crate) fn ending_with(self, other: Option<&PageTree>) -> PageTree {
+        PageTree { is_ended: other.map_or(self.is_ended, |other| other.is_ended.clone()), ..self }
     }
 
     /// A cursor before the first key from `from` on, or after it if `after` is set. It ends before `to`. The read
@@ -120,8 +138,9 @@ impl PageTree {
 
     fn read(&self, extent: Range<u64>, mut buffer: BytesMut) -> io::Result<Bytes> {
         buffer.resize((extent.end - extent.start) as usize, 0);
-        self.file.read(extent.start, &mut buffer)?;
-        Ok(buffer.freeze())
+        let read = self.file.read(extent.start, &mut buffer);
+        // Only afterwards, as a page that has become a hole meanwhile looks damaged.
+        if self.is_ended() { Err(io::Error::other(LocalLimit::OldView)) } else { read.map(|()| buffer.freeze()) }
     }
 }
 

@@ -13,9 +13,12 @@ use redb::{ReadableTable as _, Table};
 use super::change_list::ChangeList;
 use super::database::{check, with_checksum};
 use crate::error::StoreError;
+use ddb_model::WriteCost;
 
 /// A change of a pair; `None` deletes it.
 pub(crate) type ChangeRef<'c> = (&'c [u8], Option<&'c [u8]>);
+
+const PAGE_BYTES: usize = WriteCost::PAGE_BYTES as usize;
 
 /// Shorter runs are quicker one change at a time.
 const MIN_RUN: usize = 16;
@@ -178,6 +181,11 @@ impl<'a> Pairs<'a> {
     }
 
     pub(crate) fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
+        // redb splits a page after a large pair, so each change of the small ones before it would copy it. A placeholder
+        // makes that split, and the next one puts the pair into a page of its own.
+        if value.len() > PAGE_BYTES {
+            self.put(key, &[0; PAGE_BYTES])?;
+        }
         let stored = with_checksum(&mut self.stored, key, value);
         let before = self.table.insert(key, stored).map_err(|error| StoreError::redb(self.file, error))?;
         self.tally.growth += (key.len() + stored.len()) as i64;
@@ -204,6 +212,20 @@ impl<'a> Pairs<'a> {
     ) -> Result<Option<T>, StoreError> {
         let found = self.table.get(key).map_err(|error| StoreError::redb(self.file, error))?;
         found.map(|stored| check(self.file, key, stored.value()).and_then(look)).transpose()
+    }
+
+    /// The first key after the pairs from `from` on that fill a page, if there is one.
+    pub(crate) fn key_after_page(&self, from: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        let failed = |error| StoreError::redb(self.file, error);
+        let mut bytes = 0;
+        for pair in self.table.range(from..).map_err(failed)? {
+            let (key, stored) = pair.map_err(failed)?;
+            if bytes >= WriteCost::PAGE_BYTES {
+                return Ok(Some(key.value().to_vec()));
+            }
+            bytes += WriteCost::stored_bytes(key.value().len() + stored.value().len());
+        }
+        Ok(None)
     }
 
     /// The first keys from `from` (inclusive) to `to` (exclusive), at most `limit`.

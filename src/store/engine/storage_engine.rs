@@ -8,7 +8,7 @@ mod release_memory;
 mod shrink_file;
 
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, TryLockError};
 use std::time::{Duration, Instant};
 
@@ -20,15 +20,16 @@ use super::page_cache::SMALL_CACHE_BYTES;
 use super::shrink::least_used;
 use super::snapshot::Snapshot;
 use super::transaction::Transaction;
+use super::uncharged_space::GarbageRoom;
 use crate::error::StoreError;
 use crate::tables::{Finished, keys};
 use ddb_disk::fail_point;
-use ddb_model::{AccessControl, AuthMode, WriteLimits};
+use ddb_model::{AccessControl, AuthMode, EIGHTH_EDITION, WriteLimits};
 use ddb_mutants::{Mutant, on};
 use ddb_world::{is_throttled, stop_throttling, throttle};
 
 /// Removes garbage from the file; returns whether there is more.
-pub(crate) type CollectGarbage = fn(&mut Transaction) -> Result<bool, StoreError>;
+pub(crate) type CollectGarbage = fn(&mut Transaction, &mut GarbageRoom<'_>) -> Result<bool, StoreError>;
 
 /// What has to be durable before a checkpoint is.
 pub(crate) type BeforeFlush<'a> = &'a dyn Fn() -> Result<(), StoreError>;
@@ -84,6 +85,8 @@ pub(crate) struct Engine {
     memory_bytes: AtomicUsize,
     /// Its share of the memory for pages, if there are other stores.
     page_cache_limit: AtomicUsize,
+    /// The disk space that garbage collection may take in one checkpoint.
+    pub(crate) garbage_bytes: AtomicU64,
     /// Whether the batch in progress commits a large transaction.
     pub(crate) is_batch_large: AtomicBool,
     writing: Mutex<()>,
@@ -121,6 +124,7 @@ impl Engine {
             is_closed,
             memory_bytes,
             page_cache_limit: AtomicUsize::new(usize::MAX),
+            garbage_bytes: AtomicU64::new(u64::MAX),
             is_batch_large,
             writing,
             present,
@@ -382,6 +386,7 @@ impl Engine {
         if let Some(sealed) = sealed.filter(|_| on(Mutant::AppliedApart)) {
             write_mark(sealed, &own.disk)?;
         }
+        let (garbage_bytes, allocated_before) = (self.garbage_bytes.load(Ordering::Relaxed), self.allocated_bytes());
         let mut transaction = own.disk.begin()?;
         if let Some(sealed) = sealed {
             sealed.for_newest(|changes| {
@@ -396,10 +401,20 @@ impl Engine {
             let base = self.snapshot().base.clone();
             transaction.count(least_used(base.bytes()) as i64 - base.used() as i64);
         }
-        let has_garbage = (self.collect_garbage)(&mut transaction)?;
+        let mut room = self.garbage_room(garbage_bytes, own.disk.cache_bytes());
+        let has_garbage = (self.collect_garbage)(&mut transaction, &mut room)?;
         fail_point("checkpoint-commit").map_err(|error| StoreError::io(own.disk.file(), error))?;
         transaction.commit()?;
+        debug_assert!(self.is_within_bound(allocated_before, garbage_bytes), "a checkpoint takes more than its bound");
         Ok(has_garbage)
+    }
+
+    /// Whether the file has grown by no more than the node has counted on, since it had `allocated_before`.
+    fn is_within_bound(&self, allocated_before: Option<u64>, garbage_bytes: u64) -> bool {
+        let present = self.snapshot();
+        let bound = present.tip.disk_total.saturating_sub(present.base.tip().disk_total) + self.commit_bytes();
+        let growth = self.allocated_bytes().zip(allocated_before).map_or(0, |(now, before)| now.saturating_sub(before));
+        present.base.tip().edition < EIGHTH_EDITION || growth <= bound.saturating_add(garbage_bytes)
     }
 
     /// Throttles a checkpoint, until somebody waits for it, or the next one has as much to write. The latter is only
@@ -437,7 +452,7 @@ impl Engine {
             Snapshot { write_limits, origin: self.snapshot().origin.clone(), ..Snapshot::of(own.disk.base()?, seq)? };
         self.is_closed.store(false, Ordering::Relaxed);
         own.health = Health::Good;
-        (own.has_garbage, own.dense) = (true, false);
+        (own.has_garbage, own.dense, own.has_free_pages) = (true, false, true);
         self.move_cache_to(&present.base);
         let _old = self.change_present(|old| std::mem::replace(old, present));
         Ok(())

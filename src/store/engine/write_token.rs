@@ -138,7 +138,7 @@ impl StorageBackend for WriteToken {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.backend.read(offset, out)?;
+        let read = self.backend.read(offset, out);
         if self.is_held() {
             for (at, data) in &*self.waiting() {
                 let (from, to) = (offset.max(*at), (offset + out.len() as u64).min(at + data.len() as u64));
@@ -148,8 +148,8 @@ impl StorageBackend for WriteToken {
                 }
             }
         }
-        // A later database may have changed the pages.
-        self.check_readable()
+        // A later database may have changed the pages, or made them holes, which look damaged.
+        self.check_readable().and(read)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {

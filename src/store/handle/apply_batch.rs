@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use super::{BatchMemory, Store};
 use crate::StoreError;
 use crate::engine::lock;
+use crate::error::LocalLimit;
 use crate::tables::{Batch, Catalog, ExistingKeyCache, RaftMetadata, apply};
 use ddb_disk::check_completed;
 use ddb_model::{AccessControl, Actor, Answer, Proposal, Reason, Refusal, Write, WriteBudget, WriteCost};
@@ -76,6 +77,7 @@ impl Store {
         let (mut answers, mut checksums) = (Vec::with_capacity(count), Vec::with_capacity(count + 1));
         checksums.push(catalog.checksum);
         catalog.meter.begin_batch(memory.max);
+        let disk_before = catalog.meter.disk_total;
         catalog.log.reserve(memory.expected);
         catalog.prepared = prepared.as_mut().and_then(|prepared| prepared.take()).map(Box::new);
         for (budget, proposals) in entries {
@@ -93,6 +95,9 @@ impl Store {
                 catalog.meter.end_write(catalog.edition);
                 checksums.push(catalog.checksum);
             }
+        }
+        if memory.max_disk.is_some_and(|max| catalog.meter.disk_total - disk_before > max) {
+            return Err(StoreError::local_limit(batch.file(), LocalLimit::Window));
         }
         catalog.prepared = None;
         let result = then(&mut catalog, &mut batch)?;

@@ -1,4 +1,4 @@
-//! What a store does so that it can share a node's caches with the stores of other databases.
+//! What a store does so that it can share a node's caches and disk with the stores of other databases.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -20,6 +20,16 @@ impl Store {
 
     pub(crate) fn limit_page_cache(&self, bytes: usize) {
         self.inner.engine.limit_page_cache(bytes);
+    }
+
+    /// Sets the disk space that garbage collection may take in one checkpoint.
+    pub(crate) fn limit_garbage_collection(&self, bytes: u64) {
+        self.inner.engine.garbage_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    /// The most disk space that a checkpoint takes without changes or garbage.
+    pub(crate) fn commit_bytes(&self) -> u64 {
+        self.inner.engine.commit_bytes()
     }
 
     /// As `checkpoint`, for one of `writers` stores that share the memory for what was written last.

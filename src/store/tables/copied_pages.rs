@@ -22,6 +22,12 @@ const FEW_KEYS: u64 = 32;
 /// The part of the disk's room from which gaps are read, as a divisor.
 const MEASURED_SHARE: u64 = 16;
 
+/// After so many keys without a gap, a checkpoint has found their run, and fills its pages (`engine/pairs`).
+const KEYS_BEFORE_RUN: u64 = 96;
+
+/// The length of a key that `WriteCost::change` covers, in the change record and in a tombstone.
+const SHORT_KEY_BYTES: usize = 16;
+
 /// Takes the changes of a write, in key order.
 type AddChange<'a> = &'a mut dyn FnMut(&[u8], Option<&[u8]>) -> Result<(), StoreError>;
 
@@ -70,7 +76,7 @@ impl WriteExecutor<'_, '_> {
             return Ok(bytes);
         }
         let oldest = self.catalog.history.map_or(0, |history| history.oldest);
-        let mut gaps = Gaps { batch: self.batch, oldest, previous: Vec::new(), stored: None, bytes: 0 };
+        let mut gaps = Gaps { batch: self.batch, oldest, previous: Vec::new(), stored: None, adjacent: 0, bytes: 0 };
         add_keys(&mut |key, value| gaps.add(key, value))?;
         gaps.end_space()?;
         Ok(gaps.bytes)
@@ -116,6 +122,8 @@ struct Gaps<'a, 'b> {
     previous: Vec<u8>,
     /// The snapshot's pairs from `previous` to the end of its space; `None` after the last.
     stored: Option<Merge>,
+    /// The number of keys since the last gap.
+    adjacent: u64,
     bytes: u64,
 }
 
@@ -131,9 +139,17 @@ impl Gaps<'_, '_> {
         } else {
             self.end_space()?;
             self.bytes += WriteCost::KEY_BYTES;
+            self.adjacent = 0;
             self.seek(key)?;
         }
-        self.bytes += value.map_or(0, |value| WriteCost::unused_beside(key.len() + value.len()));
+        self.adjacent += 1;
+        let unused = value.map_or(0, |value| WriteCost::unused_beside(key.len() + value.len()));
+        // A filled page leaves less than a pair unused, and has a key in a branch.
+        let unused_in_run = unused.min(4 * unused * unused / WriteCost::PAGE_BYTES);
+        self.bytes += if self.adjacent > KEYS_BEFORE_RUN { unused_in_run } else { unused };
+        if key[0] != keys::INDEX {
+            self.bytes += 2 * key.len().saturating_sub(SHORT_KEY_BYTES) as u64;
+        }
         key.clone_into(&mut self.previous);
         Ok(())
     }
@@ -150,7 +166,7 @@ impl Gaps<'_, '_> {
     /// Reads up to a page of the pairs between `previous` and `next`. Those of earlier writes in the batch count like stored
     /// ones, as another replica may have applied them apart.
     fn add_gap_before(&mut self, next: &[u8]) -> Result<(), StoreError> {
-        let Gaps { batch, oldest, previous, stored, bytes } = self;
+        let Gaps { batch, oldest, previous, stored, adjacent, bytes } = self;
         let (gap, last_pair) = batch.with_changes_before_savepoint(previous, next, |earlier| {
             let mut earlier = earlier.peekable();
             let (mut gap, mut last_pair) = (0, 0);
@@ -175,6 +191,9 @@ impl Gaps<'_, '_> {
             Ok::<_, StoreError>((gap, last_pair))
         })?;
         *bytes += WriteCost::copies_of_gap(gap, last_pair);
+        if gap > 0 {
+            *adjacent = 0;
+        }
         Ok(())
     }
 }

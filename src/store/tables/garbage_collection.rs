@@ -1,12 +1,12 @@
 //! Garbage collection: removes the data of dropped tables and indexes, and changes that are older than the history.
-//! Each checkpoint removes a limited number of keys.
+//! Each checkpoint removes a limited number of keys, as far as it has room for the pages that this copies.
 //!
 //! It is local to a node: replicas may differ in their progress, but no read shows it.
 
 use super::change_log::{Logged, take};
 use super::keys;
 use super::records::decode;
-use crate::engine::{Chunk, Pairs, Transaction};
+use crate::engine::{Chunk, GarbageRoom, Pairs, Transaction};
 use crate::error::StoreError;
 use ddb_model::History;
 
@@ -20,13 +20,14 @@ const STEP: usize = 1_000;
 const CHUNKS_PER_CHECKPOINT: usize = 2_500;
 
 /// Removes garbage; returns whether there is more.
-pub(crate) fn collect_garbage(transaction: &mut Transaction) -> Result<bool, StoreError> {
-    let (old, dropped) = (trim_history(transaction)?, remove_dropped(transaction)?);
-    Ok(old || dropped)
+pub(crate) fn collect_garbage(transaction: &mut Transaction, room: &mut GarbageRoom<'_>) -> Result<bool, StoreError> {
+    // In this order, as dropped tables free the most for their room.
+    let (dropped, old) = (remove_dropped(transaction, room)?, trim_history(transaction, room)?);
+    Ok(dropped || old)
 }
 
 /// Removes changes that are older than the history; returns whether there are more.
-fn trim_history(transaction: &mut Transaction) -> Result<bool, StoreError> {
+fn trim_history(transaction: &mut Transaction, room: &mut GarbageRoom<'_>) -> Result<bool, StoreError> {
     let history = transaction.with(|pairs| pairs.look(&keys::history(), |record| decode(pairs.file(), record)))?;
     let Some(History { oldest, .. }) = history else { return Ok(false) };
     // A chunk ends where the next one begins, so the last one may still be needed.
@@ -34,24 +35,45 @@ fn trim_history(transaction: &mut Transaction) -> Result<bool, StoreError> {
     let chunks = transaction.with(|pairs| pairs.first_keys(&[keys::CHANGE], &end, CHUNKS_PER_CHECKPOINT + 1))?;
     for chunk in chunks.iter().take(chunks.len().saturating_sub(1)) {
         let keys = transaction.with(|pairs| keys_of_chunk(pairs, chunk))?;
-        delete_all(transaction, &keys)?;
+        if !delete_scattered(transaction, &keys, room)? {
+            return Ok(true);
+        }
+        transaction.with(|pairs| pairs.delete(chunk))?;
     }
     Ok(chunks.len() > CHUNKS_PER_CHECKPOINT)
 }
 
-/// The key of a chunk and those that are removed with it, in order.
+/// The keys that are still there of those that are removed with a chunk, in order.
 fn keys_of_chunk(pairs: &Pairs, chunk: &[u8]) -> Result<Vec<Vec<u8>>, StoreError> {
     let file = pairs.file();
-    let mut keys = vec![chunk.to_vec()];
+    let mut keys = Vec::new();
     for Related { key, deletion } in pairs.look(chunk, |value| related(file, chunk, value))?.unwrap_or_default() {
         // If the row was deleted again since, the tombstone belongs to that deletion.
-        if deletion.is_none() || pairs.look(&key, |record| decode(file, record))? == deletion {
+        let is_own = |record: &[u8]| Ok(deletion.is_none() || Some(decode(file, record)?) == deletion);
+        if pairs.look(&key, is_own)? == Some(true) {
             keys.push(key);
         }
     }
     keys.sort_unstable();
     keys.dedup();
     Ok(keys)
+}
+
+/// Deletes ascending keys, in a step for those of each page; returns whether there was room for all.
+fn delete_scattered(
+    transaction: &mut Transaction,
+    mut keys: &[Vec<u8>],
+    room: &mut GarbageRoom<'_>,
+) -> Result<bool, StoreError> {
+    while let Some(first) = keys.first()
+        && room.take_step()
+    {
+        let end = transaction.with(|pairs| pairs.key_after_page(first))?;
+        let (near, far) = keys.split_at(keys.partition_point(|key| end.as_ref().is_none_or(|end| key < end)));
+        delete_all(transaction, near)?;
+        keys = far;
+    }
+    Ok(keys.is_empty())
 }
 
 /// Deletes ascending keys.
@@ -89,11 +111,11 @@ fn related(file: &str, key: &[u8], value: &[u8]) -> Result<Vec<Related>, StoreEr
 }
 
 /// Removes the data of dropped tables and indexes; returns whether there is more.
-fn remove_dropped(transaction: &mut Transaction) -> Result<bool, StoreError> {
+fn remove_dropped(transaction: &mut Transaction, room: &mut GarbageRoom<'_>) -> Result<bool, StoreError> {
     let mut left = ROWS_PER_CHECKPOINT;
     for marker in first_keys(transaction, &[keys::DROPPED], STEP)? {
         for prefix in keys::garbage_prefixes(&marker) {
-            if !remove(transaction, &prefix, &mut left)? {
+            if !remove(transaction, &prefix, &mut left, room)? {
                 return Ok(true);
             }
         }
@@ -103,11 +125,18 @@ fn remove_dropped(transaction: &mut Transaction) -> Result<bool, StoreError> {
 }
 
 /// Returns whether everything was removed; `left` is how many keys may still be removed.
-fn remove(transaction: &mut Transaction, prefix: &[u8], left: &mut usize) -> Result<bool, StoreError> {
+fn remove(
+    transaction: &mut Transaction,
+    prefix: &[u8],
+    left: &mut usize,
+    room: &mut GarbageRoom<'_>,
+) -> Result<bool, StoreError> {
     loop {
         let keys = first_keys(transaction, prefix, STEP.min(*left))?;
         if keys.is_empty() {
             return Ok(*left > 0);
+        } else if !room.take_step() {
+            return Ok(false);
         }
         delete_all(transaction, &keys)?;
         *left -= keys.len();

@@ -152,6 +152,7 @@ fn append(
         }
         batch.delete(place(catalog, first_answer, &oldest.key));
         batch.delete(order);
+        catalog.meter.write.keys += 1;
         catalog.counters.first_answer += 1;
     }
     Ok(())

@@ -10,6 +10,12 @@ async fn sql(cluster: &Cluster, database: &str, query: &str) -> Answer {
     cluster.post(1, &format!("/db/{database}/v1/sql?timeout=19s"), json!({"query": query, "write": true})).await
 }
 
+/// Repeats a write until it is taken. The space of earlier ones returns in the background, which a fast client can outrun.
+async fn once_it_fits(cluster: &Cluster, database: &str, query: &str) {
+    let is_taken = async || Some(sql(cluster, database, query).await).filter(|answer| answer.status != 507);
+    eventually("the write fits", is_taken).await.expect(200);
+}
+
 async fn start(nodes: u64, mount: impl Fn(&mut Cluster, u64) -> Option<()>) -> Option<Cluster> {
     let mut cluster = Cluster::prepare(nodes, json!({"election_timeout_ms": 5_000}));
     cluster.log_level = "info";
@@ -38,7 +44,7 @@ async fn load(cluster: &Cluster, database: &str, thousands: usize, bytes: usize)
          INSERT INTO t (body) SELECT hex(randomblob({bytes} / 2)) FROM c"
     );
     for _ in 0..thousands {
-        sql(cluster, database, &insert).await.expect(200);
+        once_it_fits(cluster, database, &insert).await;
     }
 }
 
@@ -104,6 +110,67 @@ async fn scattered_changes_are_refused_and_as_many_adjacent_ones_are_not() {
 
 #[tokio::test]
 #[ignore = "make memory-limit"]
+async fn a_node_with_less_space_than_the_majority_checkpoints_all_that_it_takes() {
+    let mount = |cluster: &mut Cluster, id| if id == 3 { mount_tmpfs(cluster, id, 128) } else { Some(()) };
+    let Some(mut cluster) = start(3, mount).await else { return };
+    cluster.type_in("history --max-mb 1", 0);
+    load(&cluster, "default", 18, 3_000).await;
+    restart_without_failed_checkpoints(&mut cluster).await;
+    leave_free(&cluster, 3, 28);
+    // This fits on the majority, but not on node 3.
+    let is_refused = async || {
+        let body = json!({"query": "UPDATE t SET n = 1 WHERE id <= 3000", "write": true});
+        (cluster.post(1, "/v1/sql?dry_run=true", body).await.status == 507).then_some(())
+    };
+    eventually("the leader knows the space of node 3", is_refused).await;
+
+    // It gets these at once, and has room for only a part.
+    cluster.terminate(3);
+    for rest in 0..48 {
+        sql(&cluster, "default", &format!("UPDATE t SET n = n + 1 WHERE id % 192 = {}", 4 * rest)).await.expect(200);
+    }
+    cluster.spawn(3);
+    cluster.type_in("wait --for nodes=all --timeout 60s", 0);
+    cluster.type_in("verify --timeout 60s", 0);
+    restart_without_failed_checkpoints(&mut cluster).await;
+}
+
+#[tokio::test]
+#[ignore = "make memory-limit"]
+async fn a_slow_backup_ends_when_it_keeps_a_dropped_table_on_a_full_disk() {
+    let Some(mut cluster) = on_128_mib(1).await else { return };
+    load(&cluster, "default", 40, 1_000).await;
+    fill(&cluster, "default", 1).await;
+    let mut backup = http(None).get(cluster.url(1, "/v1/backup")).send().await.expect("an answer");
+    cluster.type_in("table drop t --purge --yes", 0);
+    cluster.says(1, "ending slow reads").await;
+    while let Ok(chunk) = backup.chunk().await {
+        assert!(chunk.is_some(), "the backup is complete");
+    }
+    await_space(&cluster).await;
+    restart_without_failed_checkpoints(&mut cluster).await;
+}
+
+#[tokio::test]
+#[ignore = "make memory-limit"]
+async fn a_table_with_indexes_is_rebuilt_on_a_disk_of_twice_the_data() {
+    let Some(mut cluster) = on_128_mib(1).await else { return };
+    let create = |name| format!("CREATE TABLE {name} (id INTEGER PRIMARY KEY, u TEXT UNIQUE, e TEXT, b TEXT)");
+    let index = "CREATE INDEX e ON a (e)";
+    let insert = "WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 5000)
+        INSERT INTO a (u, e, b) SELECT hex(randomblob(18)), hex(randomblob(12)), hex(randomblob(60)) FROM c";
+    for statement in [&create("a"), index].into_iter().chain([insert; 9]) {
+        once_it_fits(&cluster, "default", statement).await;
+    }
+    restart_without_failed_checkpoints(&mut cluster).await;
+    let copy = "INSERT INTO b SELECT * FROM a; DROP TABLE a; ALTER TABLE b RENAME TO a";
+    let rebuild = json!({"query": format!("BEGIN; {}; {copy}; {index}; COMMIT", create("b")), "write": true});
+    cluster.post(1, "/v1/sql?timeout=60s", rebuild).await.expect(200);
+    restart_without_failed_checkpoints(&mut cluster).await;
+}
+
+#[tokio::test]
+#[ignore = "make memory-limit"]
 async fn many_clients_fill_the_disks_with_large_rows_and_a_drop_frees_them() {
     for nodes in [1, 3] {
         let Some(mut cluster) = on_128_mib(nodes).await else { return };
@@ -125,7 +192,7 @@ async fn large_rows_fill_the_disk_after_scattered_deletions_and_a_purge_frees_it
     cluster.type_in("--database shop history --max-mb 1", 0);
     load(&cluster, "shop", 16, 3_000).await;
     for rest in 0..8 {
-        sql(&cluster, "shop", &format!("DELETE FROM t WHERE id % 16 = {}", 2 * rest)).await.expect(200);
+        once_it_fits(&cluster, "shop", &format!("DELETE FROM t WHERE id % 16 = {}", 2 * rest)).await;
     }
     assert!(fill(&cluster, "shop", 4).await >= 20);
     assert!(cluster.get(1, "/v1/status").await.text.contains("ddb database list"));

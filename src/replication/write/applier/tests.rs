@@ -6,7 +6,11 @@ use openraft::entry::RaftEntry as _;
 
 use super::*;
 use crate::raft::{Batch, Entry};
-use ddb_model::{ColumnSpec, IdempotencyKey, KeyRange, Precondition, PutMode, Script, Seen, SeenPart, Write};
+use ddb_disk::SimDisk;
+use ddb_model::{
+    ColumnSpec, EIGHTH_EDITION, IdempotencyKey, KeyRange, Precondition, PutMode, Script, Seen, SeenPart, Write,
+    WriteLimits,
+};
 
 /// Applies entries with these writes in one call, as a node does that catches up; returns the row ids of `t`.
 async fn catch_up(entries: Vec<Vec<Write>>) -> Vec<String> {
@@ -47,12 +51,35 @@ async fn replica(batches: Vec<Batch>) -> io::Result<String> {
 }
 
 async fn apply_all(batches: Vec<Batch>) -> io::Result<View> {
-    let store = Store::in_memory().unwrap();
-    let mut applier = Applier::new(1, Stores::new(store.clone()), watch::Sender::new(0), ReplicaHashes::default());
+    let stores = Stores::new(Store::in_memory().unwrap());
+    apply_with(Applier::new(1, stores, watch::Sender::new(0), ReplicaHashes::default()), batches).await
+}
+
+async fn apply_with(mut applier: Applier, batches: Vec<Batch>) -> io::Result<View> {
     let entry = |(index, batch)| Entry::new(LogId::new_term_index(1, index), EntryPayload::Normal(batch));
     let entries = (0..).zip(batches).map(entry).map(|entry| Ok((entry, None)));
     applier.apply(stream::iter(entries)).await?;
-    Ok(store.view())
+    Ok(applier.stores.default_store().view())
+}
+
+#[tokio::test]
+async fn a_node_checkpoints_before_it_applies_more_than_its_disk_has_room_for() {
+    const FREE: u64 = 4 << 20;
+    let budget = Some(WriteBudget { limits: WriteLimits::NONE, entry_memory: u64::MAX, disk_window: u64::MAX });
+    let create = Write::CreateTable { name: "t".into(), columns: vec![ColumnSpec::parse("id:int").unwrap()] };
+    let rows = (0..1_000).map(|id| insert(&id.to_string()));
+    let writes = [Write::RaiseEdition { to: EIGHTH_EDITION }, create].into_iter().chain(rows);
+    let item = |write| Item::Write(Proposal { write, key: None, at_ms: 1 }).encode().unwrap();
+    let batches: Vec<_> = writes.map(|write| Batch { budget, ..item(write).into() }).collect();
+
+    let (disk, stores) = (SimDisk::new(), Stores::new(Store::in_memory().unwrap()));
+    disk.set_capacity(Some(FREE));
+    let applier = Applier::new(1, stores.clone(), watch::Sender::new(0), ReplicaHashes::default());
+    let applier = Applier { window: Some(ApplyWindow::new(Arc::new(disk))), ..applier };
+    let view = apply_with(applier, batches.clone()).await.unwrap();
+    let (durable, pending) = stores.disk_cost();
+    assert!(durable > 2 * FREE && pending < FREE, "{durable} and {pending}");
+    assert_eq!(format!("{:?}", view.digest().unwrap()), replica(batches).await.unwrap());
 }
 
 /// A write whose time is part of the replica's state.

@@ -11,7 +11,7 @@ use super::{BRANCH, PAGE, PageTree, child, invalid, wide};
 const NORMAL_TABLE: u8 = 3;
 
 /// A set of pages, with a bit for each.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct PageSet(Vec<u64>);
 
 impl PageSet {

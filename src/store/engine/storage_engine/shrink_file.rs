@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::{Engine, Health, Writable};
+use crate::engine::ReaderLimit;
 use crate::engine::shrink::{Copied, copy, is_sparse};
 use crate::error::StoreError;
 use crate::files::new_file_for;
@@ -15,11 +16,11 @@ const LEAVES: usize = 128 << 20;
 
 impl Engine {
     /// Gives the free pages of the file back to the disk, unless a checkpoint has failed and may need them.
-    pub(crate) fn release_free_pages(&self) -> Result<(), StoreError> {
+    pub(crate) fn release_free_pages(&self, limit: Option<ReaderLimit>) -> Result<(), StoreError> {
         let mut own = super::lock(&self.disk);
         let has_failed = own.health != Health::Good || self.is_closed() || self.snapshot().sealed.is_some();
         if let Some(path) = self.path.as_ref().filter(|_| own.has_free_pages && !has_failed) {
-            own.has_free_pages = own.disk.release_free_pages(path)?;
+            own.has_free_pages = own.disk.release_free_pages(path, limit)?;
         }
         Ok(())
     }
@@ -58,7 +59,8 @@ impl Engine {
                 temporary.rename(path).map_err(|error| StoreError::io(own.disk.file(), error))?;
                 new.set_file(own.disk.file());
                 let small = new.base()?;
-                own.disk = new;
+                own.disk.replace_by(new);
+                own.has_free_pages = true;
                 own.health = Health::Good;
                 (own.dense, own.tried) = (is_sparse(small.bytes(), small.used()), None);
                 self.move_cache_to(&small);

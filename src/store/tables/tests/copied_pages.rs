@@ -12,7 +12,7 @@ const ROWS: usize = 6_000;
 const MIB: u64 = 1 << 20;
 
 /// Applies each write as an entry of one batch, with this much room on the disk.
-fn apply(store: &Store, disk: u64, writes: impl IntoIterator<Item = Write>) -> Vec<Answer> {
+pub(super) fn apply(store: &Store, disk: u64, writes: impl IntoIterator<Item = Write>) -> Vec<Answer> {
     let limits = WriteLimits { disk, ..WriteLimits::NONE };
     let budget = Some(WriteBudget { limits, entry_memory: u64::MAX, disk_window: u64::MAX });
     let proposals: Vec<_> = writes.into_iter().map(plain).collect();
@@ -20,7 +20,7 @@ fn apply(store: &Store, disk: u64, writes: impl IntoIterator<Item = Write>) -> V
     store.apply_entries(entries, RaftMetadata::default(), BatchMemory::default()).unwrap().0
 }
 
-fn script(steps: impl Iterator<Item = Write>) -> Write {
+pub(super) fn script(steps: impl Iterator<Item = Write>) -> Write {
     Write::Script(Box::new(Script { revision: 0, seen: vec![], steps: steps.collect(), choices: vec![], answer: None }))
 }
 

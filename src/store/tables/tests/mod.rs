@@ -1,6 +1,7 @@
 //! Tests of what writes do to tables.
 
 mod cascades;
+mod checkpoint_bound;
 mod child_index;
 mod copied_pages;
 mod existing_keys;
