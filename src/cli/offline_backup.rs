@@ -8,7 +8,7 @@ use super::context::Context;
 use super::error::{CliError, exit, unreadable};
 use super::process::signals::Scratch;
 use ddb_backup::{OpenError, open_backup};
-use ddb_model::{ColumnType, Failure, Filter, FilterContext, SqlColumn, SqlQuery, Value};
+use ddb_model::{ColumnType, Failure, Filter, SqlColumn, SqlQuery, Value};
 use ddb_protocol::{LineFormat, write_csv_head, write_line};
 use ddb_sql::{QueryCancellation, SearchIndexes, Sink, SqlError, run};
 use ddb_store::{StoreError, View};
@@ -128,8 +128,7 @@ pub(crate) fn export(
     let view = tables(file)?;
     let table = view.table(table)?;
     table.check_exportable().map_err(Failure::from)?;
-    let filters =
-        view.check_filters(&table, filters, FilterContext::for_read(None)).map_err(|error| broken(&error))??;
+    let filters = view.check_filters(&table, filters, None).map_err(|error| broken(&error))??;
     let mut out = Vec::new();
     let mut has_blobs = false;
     if format == LineFormat::Csv {

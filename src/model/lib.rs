@@ -45,8 +45,8 @@ pub use expression::{
 };
 pub use file_text::{NotText, file_text, with_line_ends};
 pub use filter::{
-    CheckedFilters, Condition, Filter, FilterContext, FilterType, IndexPlan, IndexSpan, KeyRange, MAX_FILTER_BYTES,
-    MAX_FILTERS, NumericIdBound, Op, Order, RowIdPlan, SortPosition, TimeOp, Walk, equality_range, is_integer_id,
+    CheckedFilters, Condition, Filter, FilterType, IndexPlan, IndexSpan, KeyRange, MAX_FILTER_BYTES, MAX_FILTERS,
+    NumericIdBound, Op, Order, RowIdPlan, SortPosition, TimeOp, Walk, equality_range, is_integer_id,
 };
 pub use history::{Changed, History, HistoryLimits, RevisionChanges, RowChange, SchemaChange};
 pub use input::{

@@ -17,10 +17,7 @@ use super::sql::{Behaviors, SchemaCache};
 use super::tables::SizeCache;
 use super::transactions::{Contention, OpenTransactions, TableLocks};
 use ddb_config::Config;
-use ddb_model::{
-    Answer, AuthMode, Code, ColumnType, Detail, Failure, IdempotencyKey, Requester, SECOND_EDITION, SqlContext,
-    TableKind, Write, relative_time,
-};
+use ddb_model::{Answer, AuthMode, Failure, IdempotencyKey, Requester, SqlContext, TableKind, Write};
 use ddb_replication::{Group, ReadWant};
 use ddb_shards::Shards;
 use ddb_sql::SearchIndexes;
@@ -240,24 +237,7 @@ impl Service {
         if !is_one_row && self.is_sharded() {
             return Box::pin(self.shards.write(&requester.actor, write, key, deadline)).await;
         }
-        match self.group.propose_borrowed(&requester.actor, write, key, deadline).await {
-            Err(failure) if failure.code == Code::TypeMismatch && self.group.local().edition() < SECOND_EDITION => {
-                Err(self.explain_relative_time(failure).await)
-            }
-            answer => answer,
-        }
-    }
-
-    /// In edition 1, `now` and `+30m` are refused like any text that is no timestamp, and replicas store that refusal.
-    /// Clients learn that they need an upgrade.
-    #[crate::boxed]
-    async fn explain_relative_time(&self, failure: Failure) -> Failure {
-        if let Some(Detail::TypeMismatch { column_type: ColumnType::Timestamp, text: Some(text) }) = failure.detail()
-            && relative_time(text, self.group.now_ms()).is_some()
-        {
-            return self.group.upgrade().await.needed(SECOND_EDITION);
-        }
-        failure
+        self.group.propose_borrowed(&requester.actor, write, key, deadline).await
     }
 
     /// The result that a write would have on the tables in `view`.

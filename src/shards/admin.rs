@@ -13,7 +13,7 @@ use super::link::{Node, lock};
 use super::node::{Shards, UNKNOWN_GROUP, no_shard};
 use ddb_model::{
     Actor, Code, Distribution, Failure, MAIN, MapChange, MoveKind, NodeStatus, Reason, Refusal, ShardId, ShardMap,
-    ShardNodes, THIRD_EDITION, placement_key,
+    ShardNodes, placement_key,
 };
 
 /// The pause before a group that is still forming is asked again.
@@ -30,7 +30,6 @@ impl Shards {
     /// Adds the group with a node at `address` as a shard; returns the revision.
     #[crate::boxed]
     pub async fn add(&self, actor: &Actor, id: ShardId, address: String, deadline: Instant) -> Result<u64, Failure> {
-        self.group.await_edition(THIRD_EDITION, deadline).await?;
         check_catalog_size(&self.read(deadline).await?, 0)?;
         let forming = || Failure::new(Code::NoLeader, "the cluster is still forming; nothing was changed");
         let main = self.group.shard_nodes().ok_or_else(forming)?;

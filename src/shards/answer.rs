@@ -193,7 +193,7 @@ impl Shards {
         }
         let describe = move |table: std::sync::Arc<ddb_model::Table>| {
             let (rows, is_view) = (view.rows(&table)?, table.view().is_some());
-            let unhashable = table.check_hashable_in(view.edition()).err();
+            let unhashable = table.require_hashable().err();
             let (first_id, bytes) = (view.cursor_id(&table), view.bytes(&table, rows)?);
             Ok(Described { name: table.name.clone(), first_id, is_view, rows, unhashable, bytes })
         };

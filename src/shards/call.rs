@@ -1,5 +1,5 @@
 //! The calls between shards. A call is a `POST /peer/shard` with a name, and its request and reply in postcard. Each may
-//! be repeated. They are a part of protocol 5, so a new form needs a new name, or a `Trailing` field.
+//! be repeated. They are a part of the protocol, so a new form needs a new name, or a `Trailing` field.
 
 use std::collections::BTreeSet;
 
@@ -46,7 +46,7 @@ calls! {
     pub(crate) Poll = "poll" { highest: u64, lists_vacant: bool } -> Report;
     /// Makes a shard adopt a catalog, unless it has that version or a later one.
     pub(crate) Adopt = "adopt" { shard: ShardId, offer: CatalogOffer } -> ();
-    /// Waits until no node of a shard trusts rights from before its catalog. Since protocol 7.
+    /// Waits until no node of a shard trusts rights from before its catalog.
     pub(crate) AwaitLeases = "await-leases" {} -> ();
     /// Asks main for its catalog, if that is newer.
     pub(crate) Fetch = "fetch" { known: u64, known_id: Trailing<u64> } -> Option<CatalogOffer>;

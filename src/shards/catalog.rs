@@ -12,7 +12,7 @@ use super::catalog_ids::{CatalogOffer, CatalogStamp, Trailing};
 use super::link::lock;
 use super::node::{Shards, late, no_shard};
 use super::rollback::has_missed_move;
-use ddb_model::{Code, FOURTH_EDITION, Failure, MAIN, ShardId, ShardStep};
+use ddb_model::{Code, Failure, MAIN, ShardId, ShardStep};
 use ddb_mutants::{Mutant, on};
 use ddb_replication::Group;
 use ddb_store::View;
@@ -48,7 +48,7 @@ impl Shards {
             if update.base >= version && !on(Mutant::OlderCatalogAdopted) {
                 break;
             }
-            let step = match offer.id(version).filter(|_| view.edition() >= FOURTH_EDITION) {
+            let step = match offer.id(version) {
                 Some(id) => ShardStep::AdoptWithId(Box::new(update), id),
                 None => ShardStep::Adopt(Box::new(update)),
             };

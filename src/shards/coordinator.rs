@@ -14,7 +14,7 @@ use super::catalog_ids::CatalogStamp;
 use super::link::lock;
 use super::node::Shards;
 use super::rollback::ROLLED_BACK;
-use ddb_model::{Actor, Distribution, FOURTH_EDITION, Failure, MAIN, MapChange, ShardId, ShardNodes};
+use ddb_model::{Actor, Distribution, Failure, MAIN, MapChange, ShardId, ShardNodes};
 use ddb_store::LocalShard;
 
 /// How often the shards are polled, and how often a node without shards looks whether it has got some.
@@ -64,8 +64,7 @@ impl Shards {
             let led = local.iter().filter(|local| local.id == MAIN && self.group.is_leader());
             let due: Vec<Task> = led
                 .flat_map(|local| {
-                    let syncs = self.group.local().edition() >= FOURTH_EDITION;
-                    let others = local.map.active().filter(move |shard| syncs && *shard != MAIN).map(Task::Sync);
+                    let others = local.map.active().filter(|shard| *shard != MAIN).map(Task::Sync);
                     local
                         .map
                         .active()

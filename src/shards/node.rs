@@ -27,7 +27,7 @@ use ddb_store::{LocalShard, View};
 /// Stands for the id of a group that the sender does not know yet.
 pub(super) const UNKNOWN_GROUP: &str = "-";
 
-/// Precedes the id of the group in a call between two of its own nodes. Since protocol 6.
+/// Precedes the id of the group in a call between two of its own nodes.
 pub const WITHIN_GROUP: &str = "=";
 
 /// What the leader of main knows about a move beyond the catalog.

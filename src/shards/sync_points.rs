@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::catalog_ids::CatalogStamp;
 use super::node::Shards;
-use ddb_model::{Actor, FOURTH_EDITION, Failure, MAIN, MapChange, ShardId, ShardStep, SyncPoint};
+use ddb_model::{Actor, Failure, MAIN, MapChange, ShardId, ShardStep, SyncPoint};
 use ddb_mutants::{Mutant, on};
 use ddb_replication::blocking::read_error;
 use ddb_store::View;
@@ -22,7 +22,7 @@ const SYNC_INTERVAL: Duration = Duration::from_millis(250);
 const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
 
 crate::calls! {
-    /// Tells a shard the last of its sync points that main has logged. Since protocol 6.
+    /// Tells a shard the last of its sync points that main has logged.
     pub(crate) ExchangeSyncPoints = "sync" { recorded: SyncPoint } -> SyncReport;
 }
 
@@ -31,6 +31,7 @@ pub(crate) struct SyncReport {
     /// The previous and the latest one.
     points: [SyncPoint; 2],
     stamp: CatalogStamp,
+    /// Only nodes of release 0.7 read it.
     edition: u32,
 }
 
@@ -66,7 +67,7 @@ impl Shards {
 
     async fn exchange_sync_points(&self, shard: ShardId, deadline: Instant) -> Result<(), Failure> {
         let [_, recorded] = self.sync_points(&self.group.local(), shard)?;
-        let SyncReport { points: [previous, latest], stamp, edition } =
+        let SyncReport { points: [previous, latest], stamp, .. } =
             self.call(shard, &ExchangeSyncPoints { recorded }, deadline).await?;
         self.check_not_behind(stamp, deadline).await?;
         if latest.pair_id != recorded.pair_id {
@@ -86,7 +87,7 @@ impl Shards {
         }
         // After an upgrade, the shard gets its first id with a change of the catalog.
         if let Some(local) = self.local().filter(|local| local.map.version == stamp.version)
-            && let Some(main) = local.map.shards.get(&MAIN).filter(|_| stamp.id.is_none() && edition >= FOURTH_EDITION)
+            && let Some(main) = local.map.shards.get(&MAIN).filter(|_| stamp.id.is_none())
         {
             self.change_map(&Actor::Trusted, MapChange::SetNodes(MAIN, main.nodes.clone()), deadline).await?;
         }
@@ -106,7 +107,7 @@ impl Shards {
         let [previous, latest] = local.points;
         if latest == recorded {
             // Two points follow the last write. The second proves that main has had the first.
-            if previous.revision >= revision || local.edition < FOURTH_EDITION {
+            if previous.revision >= revision {
                 return Ok(local);
             }
             let (number, id, catalog_version) = (latest.number + 1, ddb_world::random_u64(), local.stamp.version);

@@ -32,17 +32,27 @@ const BATCH_TIME: Duration = Duration::from_millis(50);
 calls! {
     /// Checks a selection of tables in this shard, and finds a revision or a time in its history.
     pub(crate) OpenFeed = "open-feed" { selection: Selection, actor: Actor, since: Option<u64>, since_ms: Option<u64>, is_stale: bool } -> Opened;
-    /// Asks for the changes after a revision, by a map with this `layout`. The shard first skips to `raise_to`. If it has
-    /// had a table before, it checks that `reader` could read that one.
-    pub(crate) ReadChanges = "changes" {
-        selection: Selection, anchor: Option<Bytes>, after: u64, layout: u64, raise_to: u64, reader: Option<Actor>, max_bytes: usize
-    } -> Changes;
-    /// As `ReadChanges`, in a batch and without waiting. `None` means that the batch was full, and the caller asks again.
+    /// Asks for changes, in a batch and without waiting. `None` means that the batch was full, and the caller asks again.
     pub(crate) ReadReady = "ready-changes" { read: ReadChanges } -> Option<Changes>;
     /// Asks for the revision of a shard, once that is above `after` or `LONG_POLL` has passed.
     pub(crate) AwaitRevision = "await-revision" { after: u64 } -> u64;
     /// Begins to read the selected rows of a snapshot as lines.
     pub(crate) OpenRows = "open-rows" { token: u64, selection: Selection, is_first: bool } -> ();
+}
+
+/// Asks for the changes after a revision.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ReadChanges {
+    pub(super) selection: Selection,
+    pub(super) anchor: Option<Bytes>,
+    pub(super) after: u64,
+    /// That of the caller's map.
+    pub(super) layout: u64,
+    /// The shard first skips to this revision.
+    pub(super) raise_to: u64,
+    /// If the shard has had a table before, it checks that this actor could read that one.
+    pub(super) reader: Option<Actor>,
+    pub(super) max_bytes: usize,
 }
 
 /// Where a feed can begin in a shard.
@@ -80,7 +90,7 @@ pub(super) fn layout(map: &ShardMap, selection: &Selection) -> u64 {
 
 /// Whether a call waits for changes, so that its duration does not make it slow.
 pub fn is_long_poll(name: &str) -> bool {
-    [ReadChanges::NAME, AwaitRevision::NAME].contains(&name)
+    name == AwaitRevision::NAME
 }
 
 /// The encoded reply to a call; `None` if it is none of a feed.
@@ -108,7 +118,6 @@ pub async fn answer_call(
     };
     Some(match name {
         OpenFeed::NAME => serve(body, |call| open(&feeds.group, call, deadline)).await,
-        ReadChanges::NAME => serve(body, |call| read(shards, feeds, call, deadline)).await,
         OpenRows::NAME => serve::<OpenRows, _>(body, open_rows).await,
         AwaitRevision::NAME => serve(body, |AwaitRevision { after }| await_revision(&feeds.group, after)).await,
         _ if is_batch_of::<ReadReady>(name) => serve_batch(body, |calls| read_batch(shards, feeds, calls)).await,

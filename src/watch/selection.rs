@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::shared::unreadable;
 use ddb_model::{
-    Changed, CheckedFilters, Code, Condition, Failure, Filter, FilterContext, RevisionChanges, Row, RowChange,
-    RowMigration, SIXTH_EDITION, SchemaChange, ShardId, Table, Value,
+    Changed, CheckedFilters, Code, Condition, Failure, Filter, RevisionChanges, Row, RowChange, RowMigration,
+    SchemaChange, ShardId, Table, Value,
 };
 use ddb_protocol::{
     ToldRow, Why, close_changes, open_changes, write_altered_table, write_changed_row, write_changed_table,
@@ -96,11 +96,9 @@ impl Selection {
 
     /// Rewrites the filters that depend on a sample, such as times in an `INTEGER`, so that later rows do not change them.
     pub(super) fn sample_formats(&mut self, view: &View, table: &Arc<Table>) -> Result<(), StoreError> {
-        // Other shards may get these filters, and have to know their types.
-        let edition = view.edition().max(SIXTH_EDITION);
         for filter in &mut self.filters {
-            let sampled = filter.normalized(table, view.filter_format(table, filter)?, edition);
-            if sampled != filter.normalized(table, None, edition) {
+            let sampled = filter.normalized(table, view.filter_format(table, filter)?);
+            if sampled != filter.normalized(table, None) {
                 *filter = sampled;
             }
         }
@@ -108,7 +106,7 @@ impl Selection {
     }
 
     fn checked(&self, table: &Table, now_ms: Option<u64>) -> Result<CheckedFilters, Failure> {
-        CheckedFilters::new(&self.filters, table, &[], FilterContext::for_read(now_ms))
+        CheckedFilters::new(&self.filters, table, &[], now_ms)
     }
 
     /// The columns that it names.

@@ -41,11 +41,6 @@ pub(super) struct ShardReader<'a> {
     pub(super) deadline: Instant,
 }
 
-/// Whether a node may not know a call. Release 0.3 knows only those for a single watcher.
-fn is_unsupported(failure: &Failure) -> bool {
-    failure.code == Code::BadRequest
-}
-
 impl ShardReader<'_> {
     fn is_local(&self) -> bool {
         self.shard == self.shards.id()
@@ -70,11 +65,7 @@ impl ShardReader<'_> {
             let is_outdated = self.freshness == Freshness::Current && self.feeds.group.known_leader().is_none();
             return if is_outdated && changes.lines.is_empty() { Err(leaderless()) } else { Ok(changes) };
         }
-        let call = ReadReady { read: call };
-        match self.read_remote(&call).await {
-            Err(failure) if is_unsupported(&failure) => self.call_alone(&call.read).await,
-            changes => changes,
-        }
+        self.read_remote(&ReadReady { read: call }).await
     }
 
     async fn read_remote(&self, call: &ReadReady) -> Result<Changes, Failure> {
@@ -128,16 +119,14 @@ impl ShardReader<'_> {
         state.failure.clone().map_or(Ok(state.revision), Err)
     }
 
-    /// Sends a call in a batch, and once more alone if the node does not take batches or has just gone.
+    /// Sends a call in a batch, and once more alone if the node has just gone.
     async fn call<C: Call>(&self, call: &C) -> Result<C::Reply, Failure> {
         let is_lost = |failure: &Failure| failure.code == Code::NoLeader && failure.fate == WriteOutcome::Unknown;
         match self.shards.call_batched((self.shard, self.freshness), call, self.deadline).await {
-            Err(failure) if is_unsupported(&failure) || is_lost(&failure) => self.call_alone(call).await,
+            Err(failure) if is_lost(&failure) => {
+                Ok(self.shards.call_any(self.shard, self.freshness, call, self.deadline).await?.0)
+            }
             reply => reply,
         }
-    }
-
-    async fn call_alone<C: Call>(&self, call: &C) -> Result<C::Reply, Failure> {
-        Ok(self.shards.call_any(self.shard, self.freshness, call, self.deadline).await?.0)
     }
 }

@@ -230,16 +230,7 @@ async fn insert_with_new_id(
     if key.is_some() || context.transaction.is_some() {
         return generate_key(client, &args.table, key, cells, context).await;
     }
-    let written = match client.insert_new(&args.table, &cells).await {
-        // Release 0.1 makes no ids.
-        Err(error)
-            if error.failure().is_some_and(|f| matches!(f.code, Code::MethodNotAllowed | Code::NeedsUpgrade)) =>
-        {
-            let row_id = Uuid::now_v7().to_string();
-            client.put(&args.table, &row_id, &cells, PutMode::Insert, Precondition::Always).await?.written
-        }
-        written => written?,
-    };
+    let written = client.insert_new(&args.table, &cells).await?;
     let row_id = value_text(written.row_id.as_ref().unwrap_or(&Value::Null));
     // This is a result, so it is shown even with --quiet.
     context.show(&written::row("inserted", "into", &written, context).layout(Layout::Value(row_id)))

@@ -18,17 +18,13 @@ Examples:
 
 const FINISH_EXAMPLES: &str = "\
 Afterwards no node can go back to a release that does not know the new edition.
-From edition 2, the nodes first compare their data, which must be equal. The
-default --timeout is 60s.
+The default --timeout is 60s.
 
 Examples:
   ddb upgrade finish --yes
   ddb upgrade finish --without 3 --yes";
 
-const UPGRADE_CLIENTS: &str = "upgrade the clients too: with an older one, ddb backup can fail once a table uses a new \
-                               feature, even a primary key, and ddb table list once a column has a new type";
-
-/// The default timeout of `finish`, for which the nodes may hash all their data.
+/// The default timeout of `finish`.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Show what is left to do for an upgrade, or finish it
@@ -62,10 +58,6 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     context.note(&last_backup(&known, version.time_ms));
     context.confirm("finish the upgrade, after which no node can go back to its old release", yes)?;
     let upgrade = context.client_for(FINISH_TIMEOUT)?.finish_upgrade(&without).await?;
-    // Edition 4 adds nothing to tables or backups.
-    if known.edition < ddb_model::THIRD_EDITION {
-        context.warn(UPGRADE_CLIENTS);
-    }
     let sentence = format!("the cluster uses edition {}", upgrade.edition);
     context.done(
         &View::single(&["edition"], vec![number(u64::from(upgrade.edition))])

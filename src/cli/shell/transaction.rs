@@ -5,7 +5,7 @@ use super::statement::{Statement, split_transaction};
 use crate::error::{CliError, exit, usage};
 use crate::print::{Layout, View, number};
 use crate::transaction::OwnedTransaction;
-use ddb_model::{Code, Failure, TransactionMode};
+use ddb_model::{Code, TransactionMode};
 use ddb_sql::Control;
 
 impl Statement {
@@ -47,8 +47,6 @@ impl Session {
         }
         match self.wait(OwnedTransaction::begin(mode, &context)) {
             Ok(owner) => self.owned = Some(owner),
-            Err(CliError::Client(error))
-                if error.has_code(Code::NeedsUpgrade) || error.failure().is_some_and(Failure::is_unknown_path) => {}
             Err(error) => context.print_error(&error),
         }
         self.owned.is_some()

@@ -4,7 +4,7 @@ use super::convert_cell::{null_hint, spelled};
 use super::decimal::Decimal;
 use crate::columns::clean_rows;
 use crate::options::Options;
-use ddb_model::{Cell, ColumnProfile, ColumnType, InputNotice, InputSource, Meaning, NEWEST_EDITION};
+use ddb_model::{Cell, ColumnProfile, ColumnType, InputNotice, InputSource, Meaning};
 use ddb_protocol::LineFormat;
 
 /// Adds to the warning about a misfit the hint that a strict column would give.
@@ -38,7 +38,7 @@ pub fn find_misfits(profiles: &[ColumnProfile], format: LineFormat, lines: &[u8]
         let Some(at) = unchecked.iter().position(|profile| profile.name == name) else { continue };
         let profile = unchecked[at];
         let Some(mut cell) = word.map(Cell::Text).filter(|cell| profile.applies_to(cell)) else { continue };
-        if let Some(InputNotice::Misfit(warning)) = profile.convert(&mut cell, InputSource::File, 0, NEWEST_EDITION) {
+        if let Some(InputNotice::Misfit(warning)) = profile.convert(&mut cell, InputSource::File, 0) {
             warnings.push(with_misfit_hint(warning, profile, &cell, format));
             unchecked.swap_remove(at);
         }

@@ -13,30 +13,15 @@ use super::normalize::time_word;
 use crate::input::{OrderedAs, unknown_unit, whole_number};
 use crate::value::{Literal, Number, TimeScale, shown};
 use crate::{
-    Condition, Failure, Filter, Meaning, NEWEST_EDITION, Refusal, Row, SEVENTH_EDITION, StoredFormat, Table,
-    TimeFormat, Value, ValueRef, excerpt, is_date, stored_instant,
+    Condition, Failure, Filter, Meaning, Refusal, Row, StoredFormat, Table, TimeFormat, Value, ValueRef, excerpt,
+    is_date, stored_instant,
 };
 
-/// What filters depend on besides their table.
-#[derive(Clone, Copy)]
-pub struct FilterContext {
-    /// The cluster's edition for a write, and the newest for a read.
-    pub edition: u32,
-    /// The time that `now` means; `None` if relative times are refused.
-    pub now_ms: Option<u64>,
-}
-
-impl FilterContext {
-    /// The context of filters that enter no log.
-    pub fn for_read(now_ms: Option<u64>) -> FilterContext {
-        FilterContext { edition: NEWEST_EDITION, now_ms }
-    }
-
-    fn bind(self, filter: &Filter, table: &Table) -> Result<Condition, Refusal> {
-        match self.now_ms {
-            Some(now_ms) => filter.at(table, now_ms).bind(table),
-            None => filter.bind(table),
-        }
+/// Binds a filter in which `now` means this time; without one, relative times are refused.
+fn bind_at(filter: &Filter, table: &Table, now_ms: Option<u64>) -> Result<Condition, Refusal> {
+    match now_ms {
+        Some(now_ms) => filter.at(table, now_ms).bind(table),
+        None => filter.bind(table),
     }
 }
 
@@ -56,7 +41,7 @@ pub struct CheckedFilters {
 }
 
 /// The rule about the unit of numbers for a normalized filter, unless its column has milliseconds.
-fn unit_rule(filter: &Filter, table: &Table, format: Option<StoredFormat>, context: FilterContext) -> Option<Rule> {
+fn unit_rule(filter: &Filter, table: &Table, format: Option<StoredFormat>, now_ms: Option<u64>) -> Option<Rule> {
     match format.and_then(StoredFormat::time) {
         Some(TimeFormat::Millis) => None,
         Some(TimeFormat::Seconds) => filter
@@ -64,17 +49,17 @@ fn unit_rule(filter: &Filter, table: &Table, format: Option<StoredFormat>, conte
             .is_on_times()
             .then(|| Rule::MixedUnits { has_millis: AtomicBool::new(false), never: Default::default() }),
         _ => {
-            let as_seconds = context.bind(&Filter { op: as_seconds(filter.op)?, ..filter.clone() }, table).ok()?;
-            Some(Rule::UnknownUnit { as_seconds, now_ms: context.now_ms.unwrap_or_default() })
+            let as_seconds = bind_at(&Filter { op: as_seconds(filter.op)?, ..filter.clone() }, table, now_ms).ok()?;
+            Some(Rule::UnknownUnit { as_seconds, now_ms: now_ms.unwrap_or_default() })
         }
     }
 }
 
 /// Says which number a typed filter's time is, in a column that has numbers.
-fn unit_remark(typed: &Filter, format: Option<StoredFormat>, context: FilterContext) -> Option<String> {
+fn unit_remark(typed: &Filter, format: Option<StoredFormat>, now_ms: Option<u64>) -> Option<String> {
     let unit = format?.time().filter(|unit| matches!(unit, TimeFormat::Millis | TimeFormat::Seconds))?;
     let word = typed.values().next()?;
-    let time = context.now_ms.and_then(|now_ms| crate::relative_time(word, now_ms)).or_else(|| time_word(word))?;
+    let time = now_ms.and_then(|now_ms| crate::relative_time(word, now_ms)).or_else(|| time_word(word))?;
     let number = unit.write_truncated(stored_instant(ValueRef::Text(&time))?)?;
     let column = &typed.column;
     Some(format!(
@@ -86,6 +71,7 @@ fn unit_remark(typed: &Filter, format: Option<StoredFormat>, context: FilterCont
 
 impl CheckedFilters {
     /// Reads filters for a table. `formats` has the format of each filter's `sampled_column`, or is empty.
+    /// Relative times are refused without `now_ms`.
     ///
     /// # Errors
     /// Those of `Filter::bind`.
@@ -93,11 +79,11 @@ impl CheckedFilters {
         filters: &[Filter],
         table: &Table,
         formats: &[Option<StoredFormat>],
-        context: FilterContext,
+        now_ms: Option<u64>,
     ) -> Result<CheckedFilters, Failure> {
         let mut checked = CheckedFilters::default();
         for (position, typed) in filters.iter().enumerate() {
-            checked.add(typed, table, formats.get(position).copied().flatten(), context)?;
+            checked.add(typed, table, formats.get(position).copied().flatten(), now_ms)?;
         }
         Ok(checked)
     }
@@ -107,12 +93,12 @@ impl CheckedFilters {
         typed: &Filter,
         table: &Table,
         format: Option<StoredFormat>,
-        context: FilterContext,
+        now_ms: Option<u64>,
     ) -> Result<(), Failure> {
         table.check_unambiguous(&typed.column)?;
-        let filter = typed.normalized(table, format, context.edition);
+        let filter = typed.normalized(table, format);
         let sampled = typed.sampled_column(table);
-        let mut condition = match (context.bind(&filter, table), context.now_ms) {
+        let mut condition = match (bind_at(&filter, table, now_ms), now_ms) {
             (Err(_), Some(now_ms))
                 if format.is_none() && sampled.is_some_and(|at| table.meaning(at) == Meaning::Integer) =>
             {
@@ -121,13 +107,7 @@ impl CheckedFilters {
             (condition, _) => condition?,
         };
         if let Some(place) = filter.place(table).filter(|_| !condition.needs_whole_row()) {
-            let newest = (context.edition < SEVENTH_EDITION).then(|| typed.normalized(table, format, SEVENTH_EDITION));
-            let newest = newest.filter(|newest| newest.op != filter.op).map(|newest| context.bind(&newest, table));
-            let rules = [
-                unit_rule(&filter, table, format, context),
-                newest.transpose()?.map(Rule::OldEdition),
-                Rule::of(&filter, table, place),
-            ];
+            let rules = [unit_rule(&filter, table, format, now_ms), Rule::of(&filter, table, place)];
             for rule in rules.into_iter().flatten() {
                 let check =
                     Arc::new(FilterCheck::new(Filter { column: filter.column.clone(), ..typed.clone() }, place, rule));
@@ -142,7 +122,7 @@ impl CheckedFilters {
                 condition.checks.push(check);
             }
         }
-        self.remarks.extend(unit_remark(typed, format, context).filter(|_| filter.op.is_on_times()));
+        self.remarks.extend(unit_remark(typed, format, now_ms).filter(|_| filter.op.is_on_times()));
         self.filters.push(filter);
         self.conditions.push(condition);
         Ok(())

@@ -9,7 +9,7 @@ use super::filter_type::FilterType;
 use crate::ExactType;
 use crate::schema::ROWID_PREFIX;
 use crate::value::{Literal, Number, is_relative_word, relative_time, shown, utc};
-use crate::{Column, ColumnType, Filter, Op, Reason, Refusal, Row, SEVENTH_EDITION, Table, Value, ValueRef, excerpt};
+use crate::{Column, ColumnType, Filter, Op, Reason, Refusal, Row, Table, Value, ValueRef, excerpt};
 
 /// The most values after `.in=`.
 pub(super) const MAX_WORDS: usize = 1_000;
@@ -168,7 +168,7 @@ impl Filter {
         table: &Table,
         kind: ColumnType,
     ) -> Result<Predicate, Refusal> {
-        if filter_type.edition() >= SEVENTH_EDITION && !self.op.is_order() {
+        if filter_type.keeps_texts() && !self.op.is_order() {
             let literals = filter_type.literals_and_texts(kind, self.text.split(','));
             return Ok(if op == TimeOp::Ne { Predicate::NotIn(literals) } else { Predicate::In(literals) });
         }

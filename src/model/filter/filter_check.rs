@@ -42,8 +42,6 @@ pub(super) enum Rule {
     Millis(Value),
     /// Those that fit the column, because a word of the filter only resembles such a value.
     Misfit(ColumnProfile),
-    /// Those that this edition judges otherwise than the newest, whose condition this is.
-    OldEdition(Condition),
     /// Numbers that are read as milliseconds for lack of a sample, and that this condition for seconds judges otherwise.
     UnknownUnit { as_seconds: Condition, now_ms: u64 },
     /// Numbers of either unit that are read as seconds, once the column turns out to have milliseconds too. So it does if
@@ -134,7 +132,6 @@ impl FilterCheck {
             }
             (Rule::Millis(_), _) => TimeScale::Millis.read(value).is_none(),
             (Rule::Misfit(profile), _) => profile.is_readable(value),
-            (Rule::OldEdition(newest), _) => newest.holds(value) != passes,
             (Rule::UnknownUnit { as_seconds, .. }, _) => has_two_readings(value) && as_seconds.holds(value) != passes,
             (Rule::MixedUnits { .. }, _) => has_two_readings(value),
         }
@@ -152,7 +149,7 @@ impl FilterCheck {
     /// Whether a write that would take a doubtful row is refused. `=` and `!=` mean what was typed.
     pub(super) fn guards_writes(&self) -> bool {
         match self.rule {
-            Rule::OldEdition(_) | Rule::UnknownUnit { .. } => true,
+            Rule::UnknownUnit { .. } => true,
             Rule::Order(..) | Rule::BooleanOrder | Rule::Millis(_) => self.filter.op.is_order(),
             Rule::Times(_) | Rule::Misfit(_) | Rule::MixedUnits { .. } => false,
         }
@@ -171,17 +168,11 @@ impl FilterCheck {
     /// The error about a value that cannot be compared with the filter.
     pub(super) fn failure(&self, value: &str) -> Failure {
         let Filter { column, text, .. } = &self.filter;
-        let hint = match self.rule {
-            Rule::UnknownUnit { now_ms, .. } => {
-                return unknown_unit(column, text, Some(StoredFormat::UnknownUnit), now_ms);
-            }
-            Rule::OldEdition(_) => {
-                "the cluster's edition cannot read this value; use ddb sql, or run ddb upgrade finish"
-            }
-            _ => "write the value as the column stores its own",
-        };
+        if let Rule::UnknownUnit { now_ms, .. } = self.rule {
+            return unknown_unit(column, text, Some(StoredFormat::UnknownUnit), now_ms);
+        }
         let message = format!("cannot compare {value} in column \"{column}\" with \"{}\"", excerpt(text, SHOWN_CHARS));
-        Failure::new(Code::TypeMismatch, message).hint(hint)
+        Failure::new(Code::TypeMismatch, message).hint("write the value as the column stores its own")
     }
 
     /// The warning about the first doubtful value so far.
@@ -197,7 +188,7 @@ impl FilterCheck {
                 format!("{message}; {value} counts as milliseconds{}", hint.map_or(String::new(), |hint| format!(": {hint}")))
             }
             _ if !self.filter.op.is_order() => format!("{message}; such rows count as unequal"),
-            Rule::Times(_) | Rule::OldEdition(_) => format!("{message}; such rows are left out"),
+            Rule::Times(_)  => format!("{message}; such rows are left out"),
             _ => format!("{message}; such rows are in SQLite's order"),
         })
     }

@@ -7,7 +7,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::value::{Literal, Number, TimeScale, uuid_spellings};
-use crate::{ColumnType, SEVENTH_EDITION, SIXTH_EDITION, ValueRef, value_from_text};
+use crate::{ColumnType, ValueRef, value_from_text};
 
 /// What a filter takes its words and the stored values for.
 #[doc(hidden)]
@@ -36,10 +36,10 @@ pub enum FilterType {
 }
 
 impl FilterType {
-    /// The edition that has brought it.
-    pub(crate) fn edition(self) -> u32 {
+    /// Whether `=`, `!=` and `.in=` also take each word as the column would store it.
+    pub(crate) fn keeps_texts(self) -> bool {
         use FilterType::{Boolean, Millis, Seconds, TimeOfDay, Uuid};
-        if matches!(self, Millis | Seconds | TimeOfDay | Boolean | Uuid) { SIXTH_EDITION } else { SEVENTH_EDITION }
+        !matches!(self, Millis | Seconds | TimeOfDay | Boolean | Uuid)
     }
 
     /// How it reads stored times, if it is a type of times.

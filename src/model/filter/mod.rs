@@ -12,7 +12,7 @@ mod order;
 mod row_id_plan;
 mod search_index_plan;
 
-pub use checked_filters::{CheckedFilters, FilterContext};
+pub use checked_filters::CheckedFilters;
 pub use condition::Condition;
 pub use filter::{Filter, MAX_FILTER_BYTES, MAX_FILTERS, Op, TimeOp};
 pub use filter_type::FilterType;

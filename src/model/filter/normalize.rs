@@ -5,8 +5,8 @@ use super::filter_type::FilterType;
 use crate::input::{respell_uuid, with_separator};
 use crate::value::{is_relative_time, stored_elapsed_time, uuid_spellings};
 use crate::{
-    ColumnType, FIFTH_EDITION, Filter, Meaning, Op, SEVENTH_EDITION, SIXTH_EDITION, StoredFormat, Table, TimeFormat,
-    Value, ValueRef, decode_base64, spelling, stored_instant,
+    ColumnType, Filter, Meaning, Op, StoredFormat, Table, TimeFormat, Value, ValueRef, decode_base64, spelling,
+    stored_instant,
 };
 
 /// A date or a timestamp, in a spelling that apply reads.
@@ -52,13 +52,13 @@ impl Filter {
         Some(Filter { column: self.column.clone(), op, text: words.join(",") })
     }
 
-    /// The filter with a type of edition 7, if any value can be converted. An equality keeps its words as they are typed.
+    /// The filter with a type that keeps texts, if any value can be converted. An equality keeps its words as they are typed.
     fn converted_or_as_typed(
         &self,
         filter_type: FilterType,
         convert: impl Fn(&str) -> Option<String>,
     ) -> Option<Filter> {
-        debug_assert!(filter_type.edition() >= SEVENTH_EDITION);
+        debug_assert!(filter_type.keeps_texts());
         let op = Op::Typed(filter_type, self.op.time_op()?);
         if self.op.is_order() || self.values().count() > MAX_WORDS {
             return self.converted(op, convert).filter(|_| self.op.is_order());
@@ -99,12 +99,11 @@ impl Filter {
         unit.or_else(|| StoredFormat::of_sample(meaning, values))
     }
 
-    /// The filter in the spelling that `bind` requires, for a write in this edition. `format` is that of its
-    /// `sampled_column`.
-    pub fn normalized(&self, table: &Table, format: Option<StoredFormat>, edition: u32) -> Filter {
+    /// The filter in the spelling that `bind` requires. `format` is that of its `sampled_column`.
+    pub fn normalized(&self, table: &Table, format: Option<StoredFormat>) -> Filter {
         let filter = Filter { column: table.column_named(&self.column).into_owned(), ..self.clone() };
         let Some(place) = self.place(table).filter(|_| self.op.time_op().is_some()) else { return filter };
-        if let Some(typed) = filter.typed(table, place, format, edition) {
+        if let Some(typed) = filter.typed(table, place, format) {
             return typed;
         }
         if filter.bind(table).is_ok() {
@@ -115,14 +114,9 @@ impl Filter {
     }
 
     /// The filter that compares what the values of an application's column stand for, if its words are understood.
-    fn typed(&self, table: &Table, place: usize, format: Option<StoredFormat>, edition: u32) -> Option<Filter> {
+    fn typed(&self, table: &Table, place: usize, format: Option<StoredFormat>) -> Option<Filter> {
         let op = self.op.time_op()?;
-        let has_texts = edition >= SEVENTH_EDITION;
-        let times = |bounded, unbounded| match has_texts {
-            true => self.converted_or_as_typed(unbounded, time_word),
-            false => self.converted(Op::Typed(bounded, op), time_word),
-        };
-        let millis = || times(FilterType::Millis, FilterType::UnboundedMillis);
+        let millis = || self.converted_or_as_typed(FilterType::UnboundedMillis, time_word);
         let meaning = table.meaning(place);
         let kind = table.columns[place].kind;
         let normal_word = |word: &str| table.normal_word(place, word);
@@ -132,33 +126,28 @@ impl Filter {
             (_, Some(TimeFormat::Text { separator, .. })) if self.has_hour_as_bound() => {
                 self.converted(self.op, |word| with_separator(word, separator))
             }
-            // Earlier editions refuse these two, and so can only ask for an upgrade.
-            (_, Some(TimeFormat::Seconds)) => times(FilterType::Seconds, FilterType::UnboundedSeconds),
+            (_, Some(TimeFormat::Seconds)) => self.converted_or_as_typed(FilterType::UnboundedSeconds, time_word),
             (Meaning::Integer, _) if format.is_some() => millis(),
-            (Meaning::Timestamp | Meaning::Date, _) if edition >= FIFTH_EDITION => {
+            (Meaning::Timestamp | Meaning::Date, _) => {
                 let with_numbers = self.converted(Op::Time(op), time_or_millis);
                 let has_number = with_numbers.is_some() && self.values().any(|word| time_word(word).is_none());
-                millis().filter(|_| edition >= SIXTH_EDITION && !has_number).or(with_numbers)
+                millis().filter(|_| !has_number).or(with_numbers)
             }
             (Meaning::Uuid, _) if self.op.is_order() => {
                 let Some(StoredFormat::Uuid { has_dashes }) = format else { return None };
                 self.converted(self.op, |word| respell_uuid(word, has_dashes))
             }
-            _ if edition < SIXTH_EDITION => None,
-            (Meaning::TimeOfDay, _) if has_texts => self.converted_or_as_typed(FilterType::Elapsed, elapsed_word),
-            (Meaning::TimeOfDay, _) => {
-                self.converted(Op::Typed(FilterType::TimeOfDay, op), |word| spelling::time_of_day(word.trim()))
-            }
+            (Meaning::TimeOfDay, _) => self.converted_or_as_typed(FilterType::Elapsed, elapsed_word),
             (Meaning::Boolean, _) if kind.is_dynamic() => {
                 let normal = self.converted(Op::Typed(FilterType::Boolean, op), normal_word)?;
                 let as_typed = |word: &str| Some(word.to_string());
                 let with_texts = self.converted_or_as_typed(FilterType::BooleanOrText, as_typed);
-                with_texts.filter(|_| has_texts && !self.op.is_order()).or(Some(normal))
+                with_texts.filter(|_| !self.op.is_order()).or(Some(normal))
             }
             (Meaning::Uuid, _) if self.names_uuid() => {
                 Some(Filter { op: Op::Typed(FilterType::Uuid, op), ..self.clone() })
             }
-            _ if !has_texts || !kind.is_dynamic() || self.op.is_order() => None,
+            _ if !kind.is_dynamic() || self.op.is_order() => None,
             // SQL can store the word `true` in an `INTEGER`, and base64 as text in a `BLOB`.
             (Meaning::Integer, _) if self.values().any(|word| word.starts_with(char::is_alphabetic)) => {
                 self.converted(self.op, normal_word)?;

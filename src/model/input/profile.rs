@@ -8,8 +8,8 @@ use super::stored_format::{StoredFormat, is_capital_hex};
 use super::time_format::{TimeFormat, whole_number};
 use crate::value::{is_relative_time, shown, stored_elapsed_time, stored_time_of_day, uuid_spellings, with_affinity};
 use crate::{
-    Cell, Code, ColumnSpec, ColumnType, Failure, SIXTH_EDITION, Table, Value, ValueRef, excerpt, instant,
-    relative_time, spelling, stored_instant,
+    Cell, Code, ColumnSpec, ColumnType, Failure, Table, Value, ValueRef, excerpt, instant, relative_time, spelling,
+    stored_instant,
 };
 
 /// The Julian days from the year 763 to 3501, which SQLite's functions also take for times.
@@ -200,12 +200,11 @@ impl ColumnProfile {
         }
     }
 
-    /// Turns a cell into what the application would store for it, in a table with SQLite's types and a cluster of this
-    /// edition.
-    pub fn convert(&self, cell: &mut Cell, source: InputSource, now_ms: u64, edition: u32) -> Option<InputNotice> {
+    /// Turns a cell into what the application would store for it, in a table with SQLite's types.
+    pub fn convert(&self, cell: &mut Cell, source: InputSource, now_ms: u64) -> Option<InputNotice> {
         self.convert_by_declaration(cell);
         let converted = match (self.meaning, source) {
-            (Meaning::Boolean, _) => self.convert_boolean(cell, edition),
+            (Meaning::Boolean, _) => self.convert_boolean(cell),
             (Meaning::Uuid, _) => self.convert_uuid(cell, source),
             (Meaning::Integer, _) | (Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay, InputSource::Command) => {
                 return self.convert_time(cell, now_ms);
@@ -217,16 +216,14 @@ impl ColumnProfile {
         None
     }
 
-    fn convert_boolean(&self, cell: &Cell, edition: u32) -> Option<Value> {
+    fn convert_boolean(&self, cell: &Cell) -> Option<Value> {
         let truth = match cell {
             Cell::Exact(Value::Bool(truth)) => *truth,
             cell if self.kind.is_dynamic() => crate::value_from_text::boolean(cell.as_text()?.trim())?,
             _ => return None,
         };
         match self.format {
-            Some(StoredFormat::Boolean { as_letters: true }) => {
-                (edition >= SIXTH_EDITION).then(|| Value::Text(if truth { "t" } else { "f" }.into()))
-            }
+            Some(StoredFormat::Boolean { as_letters: true }) => Some(Value::Text(if truth { "t" } else { "f" }.into())),
             _ => Some(Value::Bool(truth)),
         }
     }

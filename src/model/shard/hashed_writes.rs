@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Alteration, Constraint, Definition, Effect, Failure, IdempotencyKey, IndexState, Reason, Refusal, SIXTH_EDITION,
-    ScriptStep, Table, Write,
+    Alteration, Constraint, Definition, Effect, Failure, IdempotencyKey, IndexState, Reason, Refusal, ScriptStep,
+    Table, Write,
 };
 
 /// A change of the schema of a hashed table, which each of its shards makes when it adopts the catalog.
@@ -59,21 +59,16 @@ impl Table {
         Err(not_for_hashed(&self.name, what))
     }
 
-    /// As `check_hashable`, for a table that is moved or restored in this edition. The hint says how it can be hashed.
+    /// As `check_hashable`, for a table that is moved or restored. The hint says how it can be hashed.
     #[doc(hidden)]
-    pub fn check_hashable_in(&self, edition: u32) -> Result<(), Failure> {
+    pub fn require_hashable(&self) -> Result<(), Failure> {
         let refuse = |reason: Reason, hint: &str| Failure::from(Refusal::from(reason)).hint(hint);
         self.check_hashable().map_err(|reason| match reason {
             Reason::NotForExact { .. } => {
                 refuse(reason, "rebuild it with such a key, and not WITHOUT ROWID; or name one shard with --shards")
             }
             _ => refuse(reason, "name one shard with --shards; ddb help scaling lists what hashed tables cannot have"),
-        })?;
-        if edition >= SIXTH_EDITION {
-            return Ok(());
-        }
-        self.refuse_if_exact("be hashed before edition 6")
-            .map_err(|reason| refuse(reason, "upgrade all nodes, then run: ddb upgrade finish --yes"))
+        })
     }
 }
 

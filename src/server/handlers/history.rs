@@ -39,11 +39,7 @@ pub(crate) async fn versions(session: &Session, request: RequestContext) -> Resu
 /// `GET /v1/history?at=`.
 pub(crate) async fn info(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let info = session.history_info(&request.read_options()).await?;
-    let answer = HistoryAnswer {
-        info: info.value,
-        retains_tables: session.retains_tables(),
-        sharded_now_ms: session.sharded_now_ms(),
-    };
+    let answer = HistoryAnswer { info: info.value, retains_tables: true, sharded_now_ms: session.sharded_now_ms() };
     Ok(request.read_at(encoded(200, &answer)?, info.revision))
 }
 

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::earlier_attempt::first_batches;
 use crate::request::{RequestOptions, blocking_trial, store_failure};
 use crate::session::Session;
-use ddb_model::{Answer, Applied, Code, Effect, Failure, IdempotencyKey, SECOND_EDITION, ShardId, Write};
+use ddb_model::{Answer, Applied, Code, Effect, Failure, IdempotencyKey, ShardId, Write};
 use ddb_mutants::{Mutant, on};
 use ddb_store::View;
 
@@ -47,9 +47,8 @@ pub(super) struct BatchWriter {
     pub(super) timeout: Duration,
     /// The idempotency key of the command.
     pub(super) key: String,
-    /// The revision of its first batch; `None` before that, and in an edition without commands.
+    /// The revision of its first batch; `None` before that.
     pub(super) command: Option<u64>,
-    has_commands: bool,
     /// Whether the key is the client's, so that other attempts have it too.
     pub(super) has_client_key: bool,
     /// The highest revision of its batches.
@@ -59,14 +58,12 @@ pub(super) struct BatchWriter {
 }
 
 impl BatchWriter {
-    /// A writer for a cluster that uses `edition`.
-    pub(super) fn new(session: &Session, options: &RequestOptions<'_>, edition: u32) -> BatchWriter {
+    pub(super) fn new(session: &Session, options: &RequestOptions<'_>) -> BatchWriter {
         BatchWriter {
             session: session.clone(),
             timeout: options.timeout,
             key: options.key_or_new(),
             command: None,
-            has_commands: edition >= SECOND_EDITION,
             has_client_key: options.key.is_some(),
             last_revision: None,
             part: None,
@@ -170,7 +167,7 @@ impl BatchWriter {
     pub(super) fn record(&mut self, applied: &Applied) {
         // A change of no rows is answered with the revision of another write.
         if !matches!(applied.effect, Effect::Changed { rows: 0, through: None, .. } | Effect::Scripted { .. }) {
-            self.command = self.command.or(Some(applied.revision).filter(|_| self.has_commands));
+            self.command = self.command.or(Some(applied.revision));
             self.last_revision = self.last_revision.max(Some(applied.revision));
         }
     }

@@ -61,7 +61,7 @@ impl Session {
     }
 
     fn change_writer(&self, view: &View, table: &str, options: &RequestOptions<'_>) -> Result<BatchWriter, Failure> {
-        let mut writer = BatchWriter::new(self, options, view.edition());
+        let mut writer = BatchWriter::new(self, options);
         writer.write_to(view, table)?;
         writer.command = self.continued_command(options)?.filter(|_| writer.part.is_some());
         Ok(writer)
@@ -110,7 +110,7 @@ impl Session {
         let table = view.table_to(TableRight::Write, name)?;
         let writer = self.change_writer(&view, name, options)?;
         let digest = idempotency_key(writer.key.as_bytes(), &template)?.digest;
-        let guard = FilterGuard::new(&self.service, &view, &table, filters, view.edition()).await?;
+        let guard = FilterGuard::new(&self.service, &view, &table, filters).await?;
         let filters = &guard.checked.filters;
         let conditions = guard.checked.conditions.clone();
         if let Write::ChangeRows { filters: own, .. } = &mut template {

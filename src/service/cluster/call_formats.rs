@@ -12,7 +12,7 @@ use ddb_shards::Call;
 use crate::bulk::{ChangeArchives, FindMigration, OpenStore, ReadLog};
 use crate::history::{FindFormerNames, ListAllCommands};
 use crate::request::Route;
-use crate::rows::{SampleFormats, SampleIds};
+use crate::rows::SampleFormats;
 use crate::sql::{GetUsage, ListSchemas};
 use crate::transactions::ExecuteSql;
 
@@ -84,12 +84,6 @@ fn call_for_a_migration_keeps_its_bytes() {
 fn call_for_formats_keeps_its_bytes() {
     let call = SampleFormats { table: "t".into(), whole: true };
     assert_eq!(line(&call, &vec![("a".into(), "b".into())]), "sample-formats 017401 0101610162\n");
-}
-
-#[test]
-fn call_for_ids_keeps_its_bytes() {
-    let call = SampleIds { table: "t".into(), ids: vec!["a".into()] };
-    assert_eq!(line(&call, &["b".to_string()].into()), "sample-ids 0174010161 010162\n");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::bulk::{ChangeArchives, FindMigration, OpenStore, OpenTables, ReadLog,
 use crate::driver::CallStream;
 use crate::history::{FindFormerNames, GetRevisionTime, ListAllCommands};
 use crate::routing::HasAnswer;
-use crate::rows::{GetRow, SampleFormats, SampleIds};
+use crate::rows::{GetRow, SampleFormats};
 use crate::scatter::{AggregateRows, DescribeParts, FetchRows, ListCommands, SearchRows};
 use crate::session::Session;
 use crate::sql::{CheckIntegrity, GetUsage, ListSchemas};
@@ -96,7 +96,6 @@ impl Session {
             OpenTables::NAME => serve(body, |call| self.open_tables(call)).await,
             FindMigration::NAME => serve(body, |call| self.find_migration(call, deadline)).await,
             SampleFormats::NAME => serve(body, |call| self.sample_formats(call, deadline)).await,
-            SampleIds::NAME => serve(body, |call| self.sample_ids(call, deadline)).await,
             CheckIntegrity::NAME => serve(body, |call| self.check_own_integrity(call, deadline)).await,
             GetUsage::NAME => serve(body, |call| self.shard_usage(call, deadline)).await,
             ListSchemas::NAME => serve(body, |call| self.list_schemas(call, deadline)).await,

@@ -12,7 +12,7 @@ use crate::routing::Target;
 use crate::session::Session;
 use crate::sql::TextHash;
 use crate::transactions::{COMMIT_MARGIN, Committed};
-use ddb_model::{Code, FOURTH_EDITION, Failure, SqlQuery, SqlResult, Value, WriteOutcome};
+use ddb_model::{Code, Failure, SqlQuery, SqlResult, Value, WriteOutcome};
 use ddb_sql::{DriverStatement, Reservation, Statements, TableReferences, in_sqlite_words};
 
 /// Other requests get a turn after this many statements are parsed.
@@ -61,7 +61,7 @@ impl Connection {
     ) -> Option<Result<Vec<BatchResult>, Failure>> {
         let (session, mut parsed, mut bound, mut parts) =
             (self.session.for_statement(), Vec::new(), Vec::new(), Vec::new());
-        if session.is_on_trial() || session.group().local().edition() < FOURTH_EDITION {
+        if session.is_on_trial() {
             return None;
         }
         for DriverQuery { text, listed, named } in queries {

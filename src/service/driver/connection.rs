@@ -26,7 +26,7 @@ const MAX_RESPONSE_BYTES: usize = 128 << 20;
 const SMALL_RESPONSE_BYTES: usize = 64 << 10;
 
 calls! {
-    /// A request about the state that a connection has on a node. Since protocol 6.
+    /// A request about the state that a connection has on a node.
     pub(crate) CallStream = "stream" { actor: Actor, stream: StreamId, request: StreamRequest } -> StreamReply;
 }
 

@@ -13,9 +13,7 @@ use crate::sql::RowEncoder;
 use crate::transactions::{
     Reply, Request, STATEMENT_TIMEOUT, TransactionId, already_committed, lost, outcome_unknown, wrong_state,
 };
-use ddb_model::{
-    Code, ColumnType, FIFTH_EDITION, Failure, SqlColumn, SqlResult, TableKind, TransactionMode, Value, WriteOutcome,
-};
+use ddb_model::{Code, ColumnType, Failure, SqlColumn, SqlResult, TableKind, TransactionMode, Value, WriteOutcome};
 use ddb_mutants::{Mutant, on};
 use ddb_sql::{Control, DriverStatement, Setting, Statements, in_sqlite_words};
 
@@ -190,14 +188,6 @@ impl Connection {
                 if !is_autocommit {
                     self.send(session, Request::KeepAlive).await?;
                 }
-                if (setting, value) == (Setting::SqliteTypes, Some(TableKind::Exact as u32))
-                    && session.group().local().edition() < FIFTH_EDITION
-                    && session.read_latest(self.deadline()).await?.edition() < FIFTH_EDITION
-                {
-                    return Err(
-                        Failure::new(Code::NeedsUpgrade, "exact tables need edition 5").hint("ddb upgrade finish")
-                    );
-                }
                 result = self.pragma(setting, value);
             }
         }
@@ -212,8 +202,6 @@ impl Connection {
         let (is_autocommit, context) = (self.is_autocommit(), &mut self.baton.context);
         if let Some(value) = value.filter(|_| is_autocommit || setting != Setting::ForeignKeys) {
             setting.set(context, value);
-            // A node of release 0.4 could not read the baton, and there is no other default yet.
-            context.is_exact.take_if(|_| self.session.group().local().edition() < FIFTH_EDITION);
         }
         if value.is_some() && setting != Setting::BusyTimeout {
             return SqlResult::default();

@@ -35,7 +35,7 @@ pub(crate) enum StreamRequest {
     },
     Update(StoredSql),
     Close,
-    /// Creates the stream, for a node that is about to stop. Since protocol 7.
+    /// Creates the stream, for a node that is about to stop.
     Open,
 }
 

@@ -11,7 +11,7 @@ use ddb_shards::calls;
 use ddb_store::View;
 
 calls! {
-    /// Asks a shard for the commands of a page, as JSON. Since protocol 7.
+    /// Asks a shard for the commands of a page, as JSON.
     pub(crate) ListAllCommands = "all-commands" { actor: Actor, since: Option<String>, limit: u64, cursor: Option<u64> } -> String;
 }
 

@@ -19,7 +19,7 @@ use ddb_store::{StoreError, View};
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 
 calls! {
-    /// Asks when the shard wrote a revision, if its history has it. Since protocol 8.
+    /// Asks when the shard wrote a revision, if its history has it.
     pub(crate) GetRevisionTime = "revision-time" { revision: u64 } -> Option<u64>;
 }
 

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use crate::request::{RequestOptions, read_error};
 use crate::session::Session;
-use ddb_model::{Code, Failure, SECOND_EDITION};
+use ddb_model::{Code, Failure};
 use ddb_protocol::Moment;
 use ddb_sql::possible_names;
 use ddb_store::{PastScope, View};
@@ -36,12 +36,12 @@ impl Session {
         })
     }
 
-    /// Refuses a request about the past while the cluster keeps no history.
-    ///
-    /// # Errors
-    /// `needs_upgrade` in edition 1.
+    /// Waits until the store has a history. A new cluster, or data of release 0.1, gets one when its edition is raised.
     pub(crate) async fn require_history(&self, deadline: Instant) -> Result<(), Failure> {
-        self.group().await_edition(SECOND_EDITION, deadline).await
+        if self.group().local().history().is_some() {
+            return Ok(());
+        }
+        self.group().await_raise("nothing was read", deadline).await
     }
 
     /// The cluster's time in milliseconds since 1970, if it has shards.

@@ -110,7 +110,7 @@ fn trim_point_for_size(view: &View, bytes: u64) -> Result<Option<u64>, StoreErro
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ddb_model::{Proposal, SECOND_EDITION};
+    use ddb_model::{OLDEST_EDITION, Proposal};
     use ddb_store::{RaftMetadata, Store};
 
     #[test]
@@ -119,7 +119,7 @@ mod tests {
         let apply = |at_ms, write| {
             store.apply(&[Proposal { write, key: None, at_ms }], RaftMetadata::default()).unwrap();
         };
-        apply(0, Write::RaiseEdition { to: SECOND_EDITION });
+        apply(0, Write::RaiseEdition { to: OLDEST_EDITION });
         for n in 1..=100 {
             let columns = vec![ddb_model::ColumnSpec::parse("v").unwrap()];
             apply(n * 1_000, Write::CreateTable { name: format!("t{n:03}"), columns });

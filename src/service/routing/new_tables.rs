@@ -7,8 +7,8 @@ use tokio::time::Instant;
 
 use crate::session::Session;
 use ddb_model::{
-    Code, Distribution, Failure, MAIN, MIGRATIONS_TABLE, Need, Refusal, SIXTH_EDITION, STORED_SETTINGS, ShardId,
-    ShardMap, TableRight, WriteOutcome, not_for_hashed,
+    Code, Distribution, Failure, MAIN, MIGRATIONS_TABLE, Need, Refusal, STORED_SETTINGS, ShardId, ShardMap, TableRight,
+    WriteOutcome, not_for_hashed,
 };
 use ddb_shards::{calls, no_shard};
 use ddb_sql::TableReferences;
@@ -30,10 +30,6 @@ impl Session {
     /// Those of these names that any shard may claim, as they are spelled. A name that is hidden from the client never is.
     #[crate::boxed]
     pub(crate) async fn vacant_names(&self, names: &[String], deadline: Instant) -> Result<BTreeSet<String>, Failure> {
-        // Older nodes route by all names, and would send the request back.
-        if self.group().local().edition() < SIXTH_EDITION {
-            return Ok(BTreeSet::new());
-        }
         let mut names = names.to_vec();
         names.retain(|name| !STORED_SETTINGS.contains(&name.as_str()));
         names.retain(|name| self.check_visible(std::slice::from_ref(name)).is_ok());

@@ -6,10 +6,8 @@ mod input;
 mod key_warning;
 mod profiles;
 mod rows;
-mod sample_ids;
 mod trigger_expansion;
 
 pub(crate) use profiles::SampleFormats;
 pub(crate) use rows::GetRow;
-pub(crate) use sample_ids::SampleIds;
 pub(crate) use trigger_expansion::{add_side_effects, dry_run_write, expand};

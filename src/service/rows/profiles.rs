@@ -13,7 +13,7 @@ use ddb_shards::calls;
 use ddb_store::{SampleDepth, View};
 
 calls! {
-    /// Asks for the name and the displayed format of each column that has a format in a shard. Since protocol 8.
+    /// Asks for the name and the displayed format of each column that has a format in a shard.
     pub(crate) SampleFormats = "sample-formats" { table: String, whole: bool } -> Vec<(String, String)>;
 }
 

@@ -12,8 +12,7 @@ use crate::request::{RequestOptions, Revisioned, blocking, history_lost, read_er
 use crate::request::{targets, transacted};
 use crate::session::Session;
 use ddb_model::{
-    Actor, Answer, Applied, Cell, Code, Effect, Failure, Level, Principal, Requester, Row, SECOND_EDITION, ShardId,
-    Table, Value, Write,
+    Actor, Answer, Applied, Cell, Code, Effect, Failure, Level, Principal, Requester, Row, ShardId, Table, Value, Write,
 };
 use ddb_protocol::{Transacted, write_row};
 use ddb_replication::ReadWant;
@@ -162,7 +161,7 @@ impl Session {
                 .author_of(command)
                 .map_err(read_error(self.group()))?
                 .is_some_and(|author| author != principal.as_ref().and_then(Principal::user).unwrap_or_default());
-        Ok(Some(command).filter(|_| view.edition() >= SECOND_EDITION && !is_foreign))
+        Ok(Some(command).filter(|_| !is_foreign))
     }
 
     /// Inserts a row with a generated id, and returns that.

@@ -45,7 +45,7 @@ pub(crate) struct PartSearch {
     pub(super) limit: Option<u64>,
     pub(super) cursor: Option<String>,
     pub(super) count: bool,
-    /// The samples of all shards. Without them, times sort as they are stored. Since protocol 8.
+    /// The samples of all shards. Without them, times sort as they are stored.
     pub(super) times: Trailing<TimeSamples>,
 }
 
@@ -60,9 +60,9 @@ pub(crate) struct Found {
     pub(super) access: String,
     pub(super) is_sorted: bool,
     pub(super) chunk: Bytes,
-    /// The warning about the filters. Since protocol 8.
+    /// The warning about the filters.
     pub(super) warning: Trailing<String>,
-    /// This shard's samples, for a first page. Since protocol 8.
+    /// This shard's samples, for a first page.
     pub(super) times: Trailing<TimeSamples>,
 }
 

@@ -9,7 +9,7 @@ use super::matching_rows::Rows;
 use super::numeric_ids::{IdBounds, find_first};
 use crate::request::{read_error, run_slice};
 use crate::state::Service;
-use ddb_model::{CheckedFilters, Failure, Filter, FilterContext, Table};
+use ddb_model::{CheckedFilters, Failure, Filter, Table};
 use ddb_sql::index_ends;
 use ddb_store::{StoreError, View, try_nonblocking};
 
@@ -36,25 +36,24 @@ async fn read_sample<T: Send + 'static>(
 }
 
 impl FilterGuard {
-    /// Normalizes filters for a write in an edition, and binds them to a table.
+    /// Normalizes filters, and binds them to a table.
     pub(crate) async fn new(
         service: &Service,
         view: &View,
         table: &Arc<Table>,
         filters: &[Filter],
-        edition: u32,
     ) -> Result<FilterGuard, Failure> {
-        let context = FilterContext { edition, now_ms: Some(service.group.leaders_time_ms()) };
+        let now_ms = Some(service.group.leaders_time_ms());
         let checked = if filters.iter().any(|filter| filter.sampled_column(table).is_some()) {
             let view = view.clone();
             let table = table.clone();
             let filters = filters.to_vec();
-            let check = move || Ok(view.check_filters(&table, &filters, context));
+            let check = move || Ok(view.check_filters(&table, &filters, now_ms));
             Box::pin(run_slice(&service.node.answers.scan_permits, check)).await?.map_err(read_error(&service.group))?
         } else {
-            CheckedFilters::new(filters, table, &[], context)
+            CheckedFilters::new(filters, table, &[], now_ms)
         };
-        let checked = checked.map_err(|failure| with_url_hint(failure, filters, table, context))?;
+        let checked = checked.map_err(|failure| with_url_hint(failure, filters, table, now_ms))?;
         let id_bounds = IdBounds::new(&checked.filters, table);
         Ok(FilterGuard { view: view.clone(), table: table.clone(), checked: Arc::new(checked), id_bounds })
     }
@@ -125,8 +124,8 @@ impl FilterGuard {
 }
 
 /// Adds a hint if the refused filter would be valid with `+` for its blanks.
-fn with_url_hint(failure: Failure, filters: &[Filter], table: &Table, context: FilterContext) -> Failure {
-    let is_valid = |filter: &Filter| CheckedFilters::new(std::slice::from_ref(filter), table, &[], context).is_ok();
+fn with_url_hint(failure: Failure, filters: &[Filter], table: &Table, now_ms: Option<u64>) -> Failure {
+    let is_valid = |filter: &Filter| CheckedFilters::new(std::slice::from_ref(filter), table, &[], now_ms).is_ok();
     let with_plus = |filter: &Filter| Filter { text: filter.text.replace(' ', "+"), ..filter.clone() };
     if filters.iter().find(|filter| !is_valid(filter)).is_some_and(|filter| is_valid(&with_plus(filter))) {
         failure.hint("in a URL + means a blank: write it as %2B")

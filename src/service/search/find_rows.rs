@@ -21,7 +21,7 @@ use crate::request::{
     timed_out,
 };
 use crate::session::Session;
-use ddb_model::{Code, Failure, Filter, NEWEST_EDITION, RowKey, SortPosition, Table, column_name};
+use ddb_model::{Code, Failure, Filter, RowKey, SortPosition, Table, column_name};
 use ddb_protocol::{RowShape, decode_cursor, decode_ordered_cursor};
 use ddb_store::{View, try_nonblocking};
 
@@ -139,7 +139,7 @@ impl Session {
     ) -> Result<(Plan, MatchingRows), Failure> {
         let &Search { table, ref filters, columns, order, limit, cursor, explain, count, .. } = search;
         let (group, table) = (self.group(), view.table(table)?);
-        let guard = FilterGuard::new(&self.service, view, &table, filters, NEWEST_EDITION).await?;
+        let guard = FilterGuard::new(&self.service, view, &table, filters).await?;
         let conditions = guard.checked.conditions.clone();
         let order = search_order(&self.service, view, &table, order, cursor, times).await?;
         let columns = columns.map(|columns| positions(&table, columns)).transpose()?;

@@ -42,7 +42,7 @@ impl Session {
         let (service, table, limit, deadline) =
             (&self.service, view.table(take.table)?, take.limit as usize, options.deadline);
         let order = search_order(service, view, &table, take.order, None, None).await?;
-        let guard = FilterGuard::new(service, view, &table, &take.filters, view.edition()).await?;
+        let guard = FilterGuard::new(service, view, &table, &take.filters).await?;
         let warning = guard.id_warning(service, deadline).await?;
         let mut found = first_rows(service, view, &table, &guard, order, limit + SPARE_ROWS, deadline).await?;
         let refusal = |ids: &[String]| {

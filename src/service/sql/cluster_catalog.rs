@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ddb_model::{Actor, Code, FOURTH_EDITION, Failure, SIXTH_EDITION, SqlQuery};
+use ddb_model::{Actor, Code, Failure, SqlQuery};
 
 use ddb_shards::calls;
 use ddb_sql::{ClusterCatalog, ShardUsage, TableReferences};
@@ -17,7 +17,7 @@ use crate::session::Session;
 const RETRY_PAUSE: std::time::Duration = std::time::Duration::from_millis(20);
 
 calls! {
-    /// Asks for the shard's revision and size. Since protocol 8.
+    /// Asks for the shard's revision and size.
     pub(crate) GetUsage = "usage" { actor: Actor, counts_pages: bool } -> ShardUsage;
 }
 
@@ -50,7 +50,6 @@ impl Session {
             if local.map.active().count() == 1 {
                 return Ok(None);
             }
-            self.group().await_edition(FOURTH_EDITION, deadline).await?;
             let active: Vec<_> = local.map.active().collect();
             let asked = if references.reads_only_data_version { Vec::new() } else { active.clone() };
             let list = async |shard| self.service.schemas.fetch(shards, shard, actor, deadline).await?;
@@ -70,7 +69,6 @@ impl Session {
                     catalog.add_problems(problems);
                 }
                 if references.reads_usage {
-                    self.group().await_edition(SIXTH_EDITION, deadline).await?;
                     let call = GetUsage { actor: actor.clone(), counts_pages: references.counts_pages };
                     let calls = active.into_iter().map(|shard| shards.call(shard, &call, deadline));
                     catalog.set_usage(try_join_all(calls).await?);

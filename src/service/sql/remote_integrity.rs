@@ -15,7 +15,7 @@ use ddb_sql::{IntegrityProblems, check_shard_integrity};
 use ddb_store::LocalShard;
 
 calls! {
-    /// Checks the shard's rows of these tables, if its map has this layout. Since protocol 8.
+    /// Checks the shard's rows of these tables, if its map has this layout.
     pub(crate) CheckIntegrity = "check-integrity" {
         actor: Actor, layout: u64, tables: BTreeSet<String>, has_indexes: bool
     } -> IntegrityProblems;
@@ -38,11 +38,7 @@ impl Session {
             map.active().filter(|shard| tables.iter().any(|name| map.distribution(name).contains(*shard))).collect();
         let call = CheckIntegrity { actor: self.requester.actor.clone(), layout: map.layout, tables, has_indexes };
         let calls: Vec<_> = owners.into_iter().map(|shard| self.service.shards.call(shard, &call, deadline)).collect();
-        match try_join_all(calls).await {
-            // An older node does not know the call. The statement then warns of the tables that it has skipped.
-            Err(failure) if failure.code == Code::BadRequest => Ok(Vec::new()),
-            replies => replies,
-        }
+        try_join_all(calls).await
     }
 
     pub(crate) async fn check_own_integrity(

@@ -8,18 +8,18 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use crate::session::Session;
-use ddb_model::{Actor, FOURTH_EDITION, Failure, MAIN, WriteOutcome};
+use ddb_model::{Actor, Failure, MAIN, WriteOutcome};
 use ddb_sql::RemoteSchemas;
 
 /// How long a shard may take to answer. The request may not need it, and then has to go on in time.
 const SCHEMAS_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Session {
-    /// The current views and the tables of the other shards; `None` without shards, or if their nodes are too old.
+    /// The current views and the tables of the other shards; `None` without shards.
     #[crate::boxed]
     pub(crate) async fn remote_schemas(&self, deadline: Instant) -> Result<Option<Arc<RemoteSchemas>>, Failure> {
         let shards = &self.service.shards;
-        let Some(local) = shards.local().filter(|_| self.group().local().edition() >= FOURTH_EDITION) else {
+        let Some(local) = shards.local() else {
             return Ok(None);
         };
         let now = Instant::now();

@@ -26,7 +26,7 @@ const DECODED_SIZE_FACTOR: usize = 16;
 const BYTES_PER_REFERENCE: usize = 128;
 
 calls! {
-    /// Asks for the layout of the shard's map, and for its readable tables with their sequences. Since protocol 6.
+    /// Asks for the layout of the shard's map, and for its readable tables with their sequences.
     pub(crate) ListSchemas = "schemas" { actor: Actor } -> Schemas;
 }
 

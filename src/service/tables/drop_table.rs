@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::request::{RequestOptions, Revisioned, read_error};
 use crate::session::Session;
-use ddb_model::{Actor, Code, FOURTH_EDITION, Failure, Write};
+use ddb_model::{Actor, Code, Failure, Write};
 use ddb_shards::calls;
 use ddb_store::View;
 
@@ -15,17 +15,11 @@ use ddb_store::View;
 const HINT_TIMEOUT: Duration = Duration::from_secs(1);
 
 calls! {
-    /// Asks for the revisions that dropped the retained tables of a name. Since protocol 6.
+    /// Asks for the revisions that dropped the retained tables of a name.
     pub(crate) ListDrops = "list-drops" { actor: Actor, name: String } -> Vec<u64>;
 }
 
 impl Session {
-    /// Whether dropped and replaced tables are retained, unless they are hashed.
-    #[doc(hidden)]
-    pub fn retains_tables(&self) -> bool {
-        self.group().local().edition() >= FOURTH_EDITION
-    }
-
     /// Drops a table; returns whether an undo can bring it back, and a warning if only the disks prevent that.
     #[doc(hidden)]
     #[crate::boxed]
@@ -35,14 +29,10 @@ impl Session {
         purge: bool,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<(bool, Option<String>)>, Failure> {
-        let plain = || Write::DropTable { name: name.into() };
-        let mut write = if purge { Write::PurgeTable { name: name.into() } } else { plain() };
-        let (key, retains) = (options.key_for(&write)?, self.retains_tables());
-        // In earlier editions every drop purges.
-        if purge && !retains && self.read_latest(options.deadline).await?.edition() < FOURTH_EDITION {
-            write = plain();
-        }
-        let lacks_space = retains && !purge && self.lacks_space_to_retain(name).await?;
+        let write =
+            if purge { Write::PurgeTable { name: name.into() } } else { Write::DropTable { name: name.into() } };
+        let key = options.key_for(&write)?;
+        let lacks_space = !purge && self.lacks_space_to_retain(name).await?;
         let revision = self.propose(write, key, options.deadline).await?.revision;
         // This node's map may be from before the drop, or from after it.
         let was_hashed = self.service.shards.local().is_some_and(|local| {
@@ -51,7 +41,7 @@ impl Session {
         });
         let warning = lacks_space
             .then(|| format!("a disk is short of space, so table \"{name}\" will be purged; this cannot be undone"));
-        Ok(Revisioned { value: (retains && !purge && !was_hashed && !lacks_space, warning), revision })
+        Ok(Revisioned { value: (!purge && !was_hashed && !lacks_space, warning), revision })
     }
 
     /// Whether the leader would soon purge a dropped table, or trim the history of its drop.
@@ -64,7 +54,7 @@ impl Session {
     /// Adds to `table_not_found` the last drop after revision `after` that can be undone.
     #[crate::boxed]
     pub(crate) async fn suggest_undo(&self, view: &View, name: &str, after: u64, failure: Failure) -> Failure {
-        if failure.code != Code::TableNotFound || view.edition() < FOURTH_EDITION {
+        if failure.code != Code::TableNotFound {
             return failure;
         }
         let mut drops = match view.retained_drops(name) {

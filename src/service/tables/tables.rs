@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use crate::history::Scope;
 use crate::request::{Destination, RequestOptions, Revisioned, admit_list, blocking, expires_at_once, read_error};
 use crate::session::Session;
-use ddb_model::{Alteration, Applied, Definition, Distribution, Effect, Failure, Need, THIRD_EDITION, Table, Write};
+use ddb_model::{Alteration, Applied, Definition, Distribution, Effect, Failure, Need, Table, Write};
 use ddb_protocol::{CreatedTable, NamedSql, TableInfo, TableList, TypeChange};
 use ddb_store::{Build, StoreError, View};
 
@@ -92,9 +92,6 @@ impl Session {
         if let Write::AlterTable { name, changes } | Write::Define(Definition::AlterTable { name, changes }) = &write
             && changes.iter().any(|change| matches!(change, Alteration::Ttl { .. }))
         {
-            if self.group().local().edition() < THIRD_EDITION {
-                self.refuse_lost_ttl(name, changes, options.deadline).await?;
-            }
             warnings.extend(expires_at_once(self, name, changes, options.deadline).await?);
         }
         let Applied { revision, effect } = self.write(write, options).await?;
@@ -136,20 +133,6 @@ impl Session {
             other => return Err(Failure::internal(format!("a new table was answered with {other:?}"))),
         };
         Ok(CreatedTable { shards: target.shards().collect(), ..CreatedTable::new(&table, revision) })
-    }
-
-    /// Refuses changes whose new expiry edition 2 would drop, because they also convert the values of a column.
-    async fn refuse_lost_ttl(&self, name: &str, changes: &[Alteration], deadline: Instant) -> Result<(), Failure> {
-        let view = self.read_latest(deadline).await?;
-        // Other refusals are left to apply, which knows the idempotency key.
-        let Ok(table) = view.table(name) else { return Ok(()) };
-        let rows = view.rows(&table).map_err(read_error(self.group()))?;
-        let Ok(next) = table.alter(changes, rows, view.revision()) else { return Ok(()) };
-        if !next.retypes(&table) || next.ttl == table.ttl.filter(|id| next.place_of(*id).is_some()) {
-            return Ok(());
-        }
-        let hint = "change the type first and then the expiry, or finish the upgrade: ddb upgrade";
-        self.group().await_edition(THIRD_EDITION, deadline).await.map_err(|failure| failure.hint(hint))
     }
 }
 

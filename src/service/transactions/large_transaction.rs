@@ -14,19 +14,14 @@ use super::open::busy;
 use super::staging::PIECE_TIMEOUT;
 use crate::request::RequestOptions;
 use crate::session::Session;
-use ddb_model::{Code, FOURTH_EDITION, Failure, IdempotencyKey, LARGE_TIMEOUT, SqlQuery, WriteOutcome};
+use ddb_model::{Code, Failure, IdempotencyKey, LARGE_TIMEOUT, SqlQuery, WriteOutcome};
 use ddb_replication::{WriteLock, enter_large_stage};
 use ddb_sql::{LargeLimits, Statements, TableReferences};
 
 impl Session {
     /// Whether statements that have failed so can run again as a large transaction.
     pub(crate) fn may_become_large(&self, failure: &Failure) -> bool {
-        failure.needs_large_transaction() && !failure.settled && self.allows_large()
-    }
-
-    /// Whether the edition and the sender's rights allow a large transaction.
-    pub(crate) fn allows_large(&self) -> bool {
-        self.group().local().edition() >= FOURTH_EDITION && self.may_write_any()
+        failure.needs_large_transaction() && !failure.settled && self.may_write_any()
     }
 
     /// Waits for the large transactions of other databases.

@@ -14,7 +14,7 @@ use crate::request::{Destination, RequestOptions, Route};
 use crate::routing::Target;
 use crate::session::Session;
 use crate::state::Service;
-use ddb_model::{Actor, Code, FOURTH_EDITION, Failure, ShardId, SqlContext, SqlQuery, TypedResults, WriteOutcome};
+use ddb_model::{Actor, Code, Failure, ShardId, SqlContext, SqlQuery, TypedResults, WriteOutcome};
 use ddb_replication::BatchRefusal;
 use ddb_shards::{Caller, calls, decode_reply, serve};
 use ddb_sql::TableReferences;
@@ -24,7 +24,7 @@ use ddb_world::Origin;
 const GRACE: Duration = Duration::from_millis(250);
 
 calls! {
-    /// Runs statements as one transaction. Without a key it must not be repeated. Since protocol 6.
+    /// Runs statements as one transaction. Without a key it must not be repeated.
     pub(crate) ExecuteSql = "execute-sql" {
         actor: Actor, query: SqlQuery, context: SqlContext, key: Option<String>, dry_run: bool, timeout: Duration,
         route: Route,
@@ -36,14 +36,10 @@ calls! {
 type SqlReply = (u64, TypedResults, Vec<String>);
 
 impl Session {
-    /// Whether a typed call suits a write: all nodes know it, and its reply is small, as no limit counts that memory.
+    /// Whether a typed call suits a write: its reply is small, as no limit counts that memory.
     #[doc(hidden)]
     pub fn can_call_with(&self, references: &TableReferences, has_key: bool) -> bool {
-        references.writes
-            && !references.defines
-            && (has_key || !references.returns_rows)
-            && !self.is_on_trial()
-            && self.group().local().edition() >= FOURTH_EDITION
+        references.writes && !references.defines && (has_key || !references.returns_rows) && !self.is_on_trial()
     }
 
     fn sql_call(&self, query: &SqlQuery, context: SqlContext, options: &RequestOptions<'_>) -> ExecuteSql {
@@ -68,7 +64,6 @@ impl Session {
         context: SqlContext,
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
-        self.group().await_edition(FOURTH_EDITION, options.deadline).await?;
         let call = async |callee, retry_shard| {
             let mut call = self.sql_call(query, context, options);
             call.route.retry_shard = retry_shard;

@@ -21,7 +21,7 @@ use crate::request::{RequestOptions, history_lost};
 use crate::routing::{Dispatch, Target};
 use crate::session::Session;
 use crate::sql::{Behavior, TextHash};
-use ddb_model::{Code, Failure, IdempotencyKey, Reason, SqlQuery, THIRD_EDITION, WriteOutcome};
+use ddb_model::{Code, Failure, IdempotencyKey, Reason, SqlQuery, WriteOutcome};
 use ddb_protocol::sql_key;
 use ddb_replication::{Group, HoldScope};
 use ddb_sql::Statements;
@@ -176,7 +176,7 @@ impl Session {
     ) -> Option<TextHash> {
         let is_plain_write =
             !(options.dry_run || statements.declare() || statements.takes_next() || statements.writes_nothing());
-        TextHash::of(query).filter(|_| is_plain_write && self.group().local().edition() >= THIRD_EDITION)
+        TextHash::of(query).filter(|_| is_plain_write)
     }
 
     /// Runs the statements on this node.
@@ -206,8 +206,7 @@ impl Session {
                 |(_, index)| format!("a dry run does not build index \"{index}\", so its rows are not checked");
             committed.warnings.extend(created_index.map(unchecked));
         } else {
-            if let Some(table) = statements.checked_table().filter(|_| self.group().local().edition() >= THIRD_EDITION)
-            {
+            if let Some(table) = statements.checked_table() {
                 wait_for_constraints(self, table, committed.revision, deadline).await?;
             }
             if let Some((table, index)) = created_index {

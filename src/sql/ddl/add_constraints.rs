@@ -10,9 +10,7 @@ use super::translate_columns::{Constraints, UniqueKey};
 use super::vector_index::check_vector_default;
 use crate::errors::SqlError;
 use crate::transaction::{Executor, column_of};
-use ddb_model::{
-    Alteration, CheckConstraint, Constraint, Failure, ForeignKey, KeyMode, Reason, Refusal, THIRD_EDITION, Table, Write,
-};
+use ddb_model::{Alteration, CheckConstraint, Constraint, Failure, ForeignKey, KeyMode, Reason, Refusal, Table, Write};
 
 impl Executor<'_> {
     /// Changes a table. If its rows are too many to be checked at once, the statement has to be the only one, or the
@@ -85,7 +83,7 @@ impl Executor<'_> {
         key_mode: KeyMode,
     ) -> Result<Vec<Alteration>, SqlError> {
         let view = self.draft.view();
-        if constraints.foreign_keys.is_empty() || key_mode.is_off && view.edition() < THIRD_EDITION {
+        if constraints.foreign_keys.is_empty() {
             return Ok(Vec::new());
         }
         // Release 0.2 ignored these keys. It could not rename, as migrations that rebuild a table do.
@@ -137,7 +135,7 @@ impl Executor<'_> {
 
     /// Adds the index of a key, unless there is one. `is_added` says that existing rows may have its values.
     fn add_key(&mut self, name: &str, key: &UniqueKey, is_added: bool) -> Result<(), SqlError> {
-        let (table, has_constraints) = (self.altered(name)?, self.draft.view().edition() >= THIRD_EDITION);
+        let table = self.altered(name)?;
         let definition = key.index.bind(&table)?;
         let columns: Vec<String> = definition
             .terms
@@ -146,23 +144,19 @@ impl Executor<'_> {
             .map(|id| table.column_name(id).into())
             .collect();
         let is_plain = key.index.as_columns().is_some();
-        let is_named = has_constraints
-            && !key.name.is_empty()
-            && !(table.has_sqlite_types() && !is_added && table.index(&key.name).is_ok());
+        let is_named =
+            !key.name.is_empty() && !(table.has_sqlite_types() && !is_added && table.index(&key.name).is_ok());
         let existing = table.indexes.iter().find(|index| {
             is_plain && !is_named && index.unique && !index.is_failed() && table.index_columns(index) == columns
         });
         let mut spec = unique_key(columns, |name| table.indexes.iter().any(|index| index.name == name));
         spec.name = existing.map(|index| index.name.clone()).or(is_named.then(|| key.name.clone())).or(spec.name);
         let index = spec.name.clone().unwrap_or_default();
-        let primary = (key.is_primary && has_constraints && (is_plain || table.is_exact()))
+        let primary = (key.is_primary && (is_plain || table.is_exact()))
             .then(|| Alteration::Constrain(Constraint::PrimaryKey(index.clone())));
         let resolution = key
             .resolution
             .map(|resolution| Alteration::Constrain(Constraint::OnConflict(Some(index.clone()), resolution)));
-        if existing.is_none() && is_plain && resolution.is_none() && !has_constraints && !is_added {
-            return self.step(name, Write::create_index(name.into(), spec));
-        }
         let fill = existing.is_none().then_some(Alteration::Constrain(Constraint::FillIndex {
             name: index,
             unique: true,

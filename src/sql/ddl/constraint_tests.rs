@@ -1,8 +1,8 @@
-//! Tests the rules of edition 3 in which ddb differs from SQLite, or which SQLite does not have.
+//! Tests the constraints in which ddb differs from SQLite, or which SQLite does not have.
 
 use crate::query::NOW_MS;
-use crate::transaction::{Tables, school, shown};
-use ddb_model::{Code, Write};
+use crate::transaction::{Tables, shown};
+use ddb_model::Code;
 use ddb_store::{UndoError, UndoScope};
 
 const FAMILY: &str = "CREATE TABLE p (id INTEGER PRIMARY KEY, name TEXT UNIQUE);
@@ -15,28 +15,6 @@ fn refuses(tables: &Tables, text: &str, code: Code) {
     let failure = tables.write(text).map(drop).expect_err(text);
     assert_eq!(failure.code, code, "{text}: {failure}");
     assert_eq!(tables.store.view().digest().unwrap().hash, before, "{text}");
-}
-
-#[test]
-fn new_rules_wait_for_edition_3() {
-    let tables = school();
-    for text in [
-        "CREATE TABLE t (a NUMERIC(10, 2))",
-        "CREATE TABLE t (a BLOB)",
-        "CREATE TABLE t (a INT CHECK (a > 0))",
-        "CREATE TABLE t (a TEXT COLLATE NOCASE)",
-        "CREATE TABLE t (a INT REFERENCES students)",
-        "CREATE TABLE t (at TIMESTAMP DEFAULT CURRENT_TIMESTAMP)",
-        "CREATE TABLE \"a b\" (a)",
-        "CREATE VIEW v AS SELECT 1",
-        "CREATE INDEX i ON students (lower(name))",
-        "ALTER TABLE students RENAME TO pupils",
-    ] {
-        assert_eq!(tables.run(text).unwrap().script.into_write(Vec::new()).needs(), 3, "{text}");
-    }
-    tables.write("CREATE TABLE t (nr INTEGER PRIMARY KEY, a)").unwrap();
-    tables.apply(Write::RaiseEdition { to: 3 }, None).unwrap();
-    refuses(&tables, "INSERT INTO t (a) VALUES (1)", Code::NotNullViolation);
 }
 
 #[test]
@@ -225,10 +203,10 @@ fn a_json_boolean_survives_json_functions() {
 #[test]
 fn the_primary_key_of_an_old_table_is_not_guessed() {
     let tables = Tables::new();
+    // Release 0.2 stored a primary key as a unique index.
     tables
-        .write("CREATE TABLE p (k INTEGER, n INT NOT NULL UNIQUE, PRIMARY KEY (k)); CREATE TABLE q (k INT PRIMARY KEY)")
+        .write("CREATE TABLE p (k INT NOT NULL UNIQUE, n INT NOT NULL UNIQUE); CREATE TABLE q (k INT NOT NULL UNIQUE)")
         .unwrap();
-    tables.apply(Write::RaiseEdition { to: 3 }, None).unwrap();
     refuses(&tables, "CREATE TABLE c (p INT REFERENCES p)", Code::BadRequest);
     tables.write("CREATE TABLE c (p INT PRIMARY KEY REFERENCES p (k), q INT REFERENCES q)").unwrap();
     assert!(tables.store.view().table("c").unwrap().foreign_keys().all(|key| key.references == ["k"]));

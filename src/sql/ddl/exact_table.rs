@@ -79,7 +79,7 @@ pub(super) fn begins_with_digit(name: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_digit())
 }
 
-/// Whether a new table is exact, and has names that need edition 6.
+/// Whether a new table is exact, and has names that need the option `SqlNames`.
 pub(super) fn needs_sql_names(table: &NewTable) -> bool {
     let has_row_id = table.columns.iter().any(|column| column.name == "row_id");
     table.exact.is_some() && (has_row_id || begins_with_digit(&table.name) || table.constraints.need_sql_names())
@@ -154,7 +154,7 @@ impl Executor<'_> {
         }
     }
 
-    /// Allows an exact table the names of edition 6, if it needs them. Other tables stay readable by older releases.
+    /// Gives an exact table the option `SqlNames`, if it needs it.
     pub(super) fn allow_sql_names(&mut self, table: &Table, is_needed: bool) -> Result<(), SqlError> {
         let is_missing = is_needed && table.is_exact() && !table.allows_sql_names();
         self.alter(&table.name, Vec::from_iter(is_missing.then_some(Alteration::Constrain(Constraint::AllowSqlNames))))

@@ -9,8 +9,8 @@ use crate::errors::{SqlError, bad};
 use crate::transaction::{Executor, column_of};
 use crate::values::convert_value;
 use ddb_model::{
-    Alteration, Cell, Column, ColumnDefault, ColumnSpec, ColumnType, Constraint, Definition, FOURTH_EDITION, Failure,
-    KeyMode, Need, Precondition, PutMode, SqlResult, THIRD_EDITION, Table, TableRight, Value, Write, check_name,
+    Alteration, Cell, Column, ColumnDefault, ColumnSpec, ColumnType, Constraint, Definition, Failure, KeyMode, Need,
+    Precondition, PutMode, SqlResult, Table, TableRight, Value, Write, check_name,
 };
 use ddb_mutants::{Mutant, on};
 
@@ -119,21 +119,12 @@ impl Executor<'_> {
         };
         table.full_text.iter().try_for_each(|declaration| self.check_full_text(&name, declaration))?;
         let mut columns = table.columns.clone();
-        if self.draft.view().edition() >= THIRD_EDITION {
-            table.integer_key.into_iter().for_each(|place| columns[place].options.auto = true);
-            // These get their index under the name of their constraint.
-            let named = table
-                .constraints
-                .keys
-                .iter()
-                .filter(|key| !key.name.is_empty())
-                .filter_map(|key| key.index.as_columns());
-            for names in named.collect::<Vec<_>>() {
-                columns
-                    .iter_mut()
-                    .filter(|column| names == [column.name.clone()])
-                    .for_each(|column| column.unique = false);
-            }
+        table.integer_key.into_iter().for_each(|place| columns[place].options.auto = true);
+        // These get their index under the name of their constraint.
+        let named =
+            table.constraints.keys.iter().filter(|key| !key.name.is_empty()).filter_map(|key| key.index.as_columns());
+        for names in named.collect::<Vec<_>>() {
+            columns.iter_mut().filter(|column| names == [column.name.clone()]).for_each(|column| column.unique = false);
         }
         columns.iter().try_for_each(|column| self.check_column_default(column))?;
         let mut write = match table.flags.or(table.is_temporary.then(Default::default)) {
@@ -239,7 +230,6 @@ impl Executor<'_> {
         }
         if matches!(&change, Alteration::Add(ColumnSpec { name, .. }) | Alteration::Rename { to: name, .. } if table.is_id_column(name))
             && table.id_column().is_none()
-            && self.draft.view().edition() >= FOURTH_EDITION
         {
             self.alter(name, vec![Alteration::Constrain(Constraint::AllowOrdinaryId)])?;
         }

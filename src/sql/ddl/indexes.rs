@@ -1,4 +1,4 @@
-//! Indexes within a transaction: their names, and those that follow the rows of their table.
+//! Indexes within a transaction: their names, and when they are built.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,20 +8,16 @@ use super::convert_constants::convert_index;
 use super::execute_ddl::alike;
 use crate::catalog::Scope;
 use crate::catalog::generate::{is_constraint, is_copy};
-use crate::dml::{delete, put};
 use crate::errors::SqlError;
 use crate::parse::refused;
-use crate::transaction::{Executor, creates_table};
+use crate::transaction::Executor;
 use ddb_model::{
-    Alteration, Cell, Code, Constraint, Expression, Failure, Index, IndexExpression, IndexSpec, IndexState, IndexTerm,
-    MAX_INDEX_COLUMNS, Node, PutMode, Reason, Refusal, THIRD_EDITION, Table, Write, excerpt, suggestion,
+    Alteration, Code, Constraint, Expression, Failure, Index, IndexExpression, IndexSpec, IndexState, IndexTerm,
+    MAX_INDEX_COLUMNS, Node, Reason, Refusal, Table, Write, excerpt, suggestion,
 };
 
 /// The longest name of an index, in bytes.
 const MAX_NAME_BYTES: usize = 63;
-
-/// An index is built for this many rows at a time.
-const ROWS_PER_STEP: u32 = 1_000;
 
 /// The tables that have, or had, an index of each lower-case name.
 #[derive(Default)]
@@ -103,12 +99,10 @@ impl Executor<'_> {
                 table.index_terms(own).join(", ")
             ));
         }
-        let has_constraints = self.draft.view().edition() >= THIRD_EDITION;
-        let is_plain = index.as_columns().is_some()
-            && !(has_constraints && matches!(&terms[..], [only] if table.is_id_column(only)));
+        let is_plain = index.as_columns().is_some() && !matches!(&terms[..], [only] if table.is_id_column(only));
         // A suspended key has to hold again when the statement returns.
         self.is_single_statement &= !(unique && self.is_awaited(&table));
-        let builds_at_once = !is_plain || !self.is_single_statement && has_constraints;
+        let builds_at_once = !is_plain || !self.is_single_statement;
         // Nothing would tell the transaction if an unfinished index enforces nothing, so it is built anew.
         let is_unreliable = |own: &Index| own.is_failed() || own.unique && own.state != IndexState::Ready;
         if if_not_exists && same.is_some() {
@@ -132,83 +126,7 @@ impl Executor<'_> {
             return Ok(());
         }
         let write = Write::create_index(table.name.clone(), IndexSpec { name: Some(name), columns: terms, unique });
-        if self.draft.view().rows(&table)? > 0 && !self.is_single_statement {
-            self.index_filled_table(&table, write)
-        } else {
-            self.step(&table.name, write)
-        }
-    }
-
-    /// In edition 2, creates an index on a table that these statements have created and filled, as dumps do.
-    /// On a replica an index is
-    /// only ready at once if its table is empty. So its step is moved before the rows or, if the rows were not valid for
-    /// it all the time, they are deleted and inserted again around it.
-    fn index_filled_table(&mut self, table: &Arc<Table>, index: Write) -> Result<(), SqlError> {
-        if !self.steps.of(&table.name).next().is_some_and(creates_table) {
-            let instead = "send CREATE INDEX alone: it is built while others write";
-            return Err(refused(
-                "until ddb upgrade finish, only tables without rows get an index in a transaction",
-                instead,
-            )
-            .into());
-        }
-        self.build_in_draft(&table.name, &index)?;
-        let changes_rows =
-            |step: &Write| matches!(step, Write::Put { .. } | Write::Delete { .. } | Write::ReserveIds { .. });
-        let declarations = self.steps.of(&table.name).take_while(|step| !changes_rows(step)).count();
-        let later = || self.steps.of(&table.name).skip(declarations);
-        let only_inserts =
-            later().all(|step| matches!(step, Write::Put { mode: PutMode::Insert, .. } | Write::ReserveIds { .. }));
-        if only_inserts || later().all(changes_rows) && self.succeeds_with(table, declarations, &index)? {
-            self.steps.insert(&table.name, declarations, index);
-            return Ok(());
-        }
-        let view = self.draft.view();
-        for row in view.scan(table, None) {
-            self.steps.push(&table.name, delete(table, &row?.0.text(table)))?;
-        }
-        self.steps.push(&table.name, index)?;
-        for row in view.scan(table, None) {
-            let (key, row) = row?;
-            let named = table.columns.iter().zip(row.values).filter(|(column, _)| !table.is_id_column(&column.name));
-            let cells = named.map(|(column, value)| (column.name.clone(), Cell::Exact(value))).collect();
-            self.steps.push(&table.name, put(table, key.text(table), cells, PutMode::Insert))?;
-        }
-        Ok(())
-    }
-
-    /// Adds an index with all its entries to the draft, but not to the steps.
-    fn build_in_draft(&mut self, name: &str, create: &Write) -> Result<(), SqlError> {
-        let mut step = create.clone();
-        self.draft.check(std::slice::from_ref(&step))?;
-        loop {
-            self.apply(name, &[step])?.pop().transpose().map_err(Failure::from)?;
-            let table = self.named(name)?;
-            let Some(index) = table.indexes.last() else { return Ok(()) };
-            step = match &index.state {
-                IndexState::Ready => return Ok(()),
-                IndexState::Building => {
-                    Write::BuildIndex { table: name.into(), index: index.name.clone(), rows: ROWS_PER_STEP }
-                }
-                IndexState::Refused(refusal) => return Err(Failure::from(refusal.clone()).into()),
-                IndexState::Failed(why) => return Err(Failure::new(Code::UniqueViolation, why).into()),
-            };
-        }
-    }
-
-    /// Whether the steps of a new table succeed if `index` follows the first `count` of them.
-    fn succeeds_with(&self, table: &Table, count: usize, index: &Write) -> Result<bool, SqlError> {
-        let (name, mut draft, mut memory) = (&table.name, self.draft.anew()?, self.notes.budget.empty());
-        // There may have been another table of this name.
-        draft.apply_to(name, &[Write::DropTable { name: name.clone() }])?;
-        for step in self.steps.of(name).take(count).chain([index]).chain(self.steps.of(name).skip(count)) {
-            if draft.apply_to(name, std::slice::from_ref(step))?.iter().any(Result::is_err) {
-                return Ok(false);
-            }
-            memory.grow_to(draft.bytes())?;
-            self.session.check_cancelled()?;
-        }
-        Ok(true)
+        self.step(&table.name, write)
     }
 
     /// The tables that may have an index with this name.

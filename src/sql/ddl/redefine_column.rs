@@ -136,10 +136,7 @@ impl Executor<'_> {
             return Ok(());
         };
         let table = self.altered(table)?;
-        if table.is_exact()
-            || Some(column_of(&table, from)?) != table.id_column()
-            || self.draft.view().edition() < ddb_model::FOURTH_EDITION
-        {
+        if table.is_exact() || Some(column_of(&table, from)?) != table.id_column() {
             return Ok(());
         }
         let sql = table_sql(&table);

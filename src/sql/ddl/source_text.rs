@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use ddb_model::{
-    Alteration, Definition, FOURTH_EDITION, IndexSource, Need, SqlResult, Table, TableKind, TableRight, TableSource,
-    Write,
+    Alteration, Definition, IndexSource, Need, SqlResult, Table, TableKind, TableRight, TableSource, Write,
 };
 use sqlite3_parser::dialect::TokenType::TK_AUTOINCR;
 
@@ -80,7 +79,6 @@ impl Executor<'_> {
         let declared = again.as_deref().unwrap_or(parsed);
         let result = self.declare(declared, self.settings.key_mode)?;
         match (declared, target) {
-            _ if before.edition() < FOURTH_EDITION => {}
             (Declared::Table(table), _)
                 if table.query.is_none() && before.named_ignoring_case(&table.name).is_empty() =>
             {

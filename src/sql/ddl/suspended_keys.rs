@@ -3,7 +3,7 @@
 //! No commit may leave an orphan under an enforced key: backups, moves and undo rely on that. So a transaction that ends
 //! without the parent table of some rows *suspends* their keys. Such a key is not enforced, and its name ends in `SUFFIX`,
 //! which tells it from a key that a user has turned off. The mark is a part of the schema, so it needs neither the
-//! connection nor a rule in apply. It waits for edition 7 only because older nodes would never remove it.
+//! connection nor a rule in apply.
 //!
 //! A statement that changes a schema, or writes to one of the two tables, *resumes* the key if its parent exists and no
 //! child is an orphan. So the next statement of a migration finds it enforced. For all other ways in which a key comes to
@@ -20,9 +20,7 @@ use crate::errors::{SqlError, ended};
 use crate::files::quoted;
 use crate::parse::Statement;
 use crate::transaction::Executor;
-use ddb_model::{
-    Alteration, Constraint, Entry, ForeignKey, Link, Lookup, Need, RowKey, SEVENTH_EDITION, Table, TableRight, Value,
-};
+use ddb_model::{Alteration, Constraint, Entry, ForeignKey, Link, Lookup, Need, RowKey, Table, TableRight, Value};
 use ddb_store::{StoreError, View};
 
 const SUFFIX: &str = "_awaits_parent";
@@ -76,7 +74,7 @@ fn is_orphan(view: &View, link: &Link, row: &RowKey) -> Result<bool, StoreError>
 impl Executor<'_> {
     fn may_suspend(&self, table: &Table) -> bool {
         let is_off = self.settings.is_driver && self.settings.key_mode.is_off;
-        is_off && table.is_exact() && self.draft.view().edition() >= SEVENTH_EDITION
+        is_off && table.is_exact()
     }
 
     /// Records that a table is about to give up its name, while the keys that refer to it stay as they are.

@@ -88,7 +88,7 @@ pub(crate) struct NewTable {
     pub(super) has_implicit_key: bool,
     /// Whether its row ids are left out of `SELECT *`: it declares neither `id` nor `row_id`.
     pub(super) hides_ids: bool,
-    /// The position of its `INTEGER PRIMARY KEY`, which is numbered since edition 3.
+    /// The position of its `INTEGER PRIMARY KEY`, which is numbered.
     pub(super) integer_key: Option<usize>,
     pub(super) flags: Option<TableFlags>,
     pub(super) exact: Option<ExactOptions>,

@@ -9,7 +9,7 @@ use super::new_values::{Rows, Targets, drain};
 use super::update_delete::put;
 use crate::errors::SqlError;
 use crate::transaction::Executor;
-use ddb_model::{OnConflict, PutMode, PutRow, THIRD_EDITION, Table, Value, Write};
+use ddb_model::{OnConflict, PutMode, PutRow, Table, Value, Write};
 
 /// A batch ends after so many rows, or bytes of values. Limits are checked in between.
 const MAX_ROWS: usize = if cfg!(test) { 3 } else { 128 };
@@ -26,8 +26,8 @@ impl Executor<'_> {
     ) -> Result<(), SqlError> {
         debug_assert_eq!(ids.len(), rows.len());
         let mut rows = ids.iter().zip(drain(rows, memory)).peekable();
-        // Single rows are combined with those of the next statements. Edition 2 moves steps between them.
-        if ids.len() == 1 || self.draft.view().edition() < THIRD_EDITION {
+        // Single rows are combined with those of the next statements.
+        if ids.len() == 1 {
             return self.write_each(table, rows, |run, (id, values)| {
                 Ok(put(table, id.clone(), run.cells(table, targets, values), PutMode::Insert))
             });

@@ -125,7 +125,7 @@ impl OrderedSearch {
             filters.extend(bound(Op::Ge, from).into_iter().chain(to.as_ref().and_then(|to| bound(Op::Le, to))));
         }
         // A search would compare the times of an application as instants, which SQL does not.
-        let is_plain = |filter: &Filter| filter.normalized(table, None, ddb_model::NEWEST_EDITION).op == filter.op;
+        let is_plain = |filter: &Filter| filter.normalized(table, None).op == filter.op;
         filters
             .retain(|filter| filter.bind(table).is_ok() && is_plain(filter) && filter.sampled_column(table).is_none());
         Some(OrderedSearch { filters, is_descending })

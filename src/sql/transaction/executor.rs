@@ -23,8 +23,8 @@ use crate::query::{KeyCheck, Notes, PastTables, PoolKey, Query, Session, SqlConn
 use crate::query::{QuotedText, is_exact_driver};
 use crate::values::{ROWID_NAMES, row_value, value};
 use ddb_model::{
-    ColumnType, Effect, Failure, Part, Reason, Refusal, RowKey, ScriptStep, SqlContext, SqlResult, THIRD_EDITION,
-    Table, TableKind, TableRight, Value, Write,
+    ColumnType, Effect, Failure, Part, Reason, Refusal, RowKey, ScriptStep, SqlContext, SqlResult, Table, TableKind,
+    TableRight, Value, Write,
 };
 use ddb_store::{Draft, StoreError, View};
 
@@ -60,7 +60,7 @@ impl Workspace {
         Ok(Workspace {
             draft: Draft::new(view)?,
             read_set: Arc::new(ReadSet::new(view)),
-            write_set: WriteSet::new(budget.empty(), view.edition()),
+            write_set: WriteSet::new(budget.empty()),
             last: LastWrite::default(),
             index_owners: None,
             result_memory: budget.empty(),
@@ -184,7 +184,7 @@ impl<'a> Executor<'a> {
         let key_mode = settings.key_mode;
         self.settings = settings;
         self.notes.reads.iter().for_each(|reads| reads.depend_on_actions());
-        if key_mode != self.draft.key_mode() && self.draft.view().edition() >= THIRD_EDITION {
+        if key_mode != self.draft.key_mode() {
             self.step("", Write::Step(ScriptStep::SetKeyMode(key_mode)))?;
         }
         Ok(())

@@ -12,15 +12,12 @@ use super::tests::Tables;
 use crate::dml::NewIds;
 use crate::parse::Statements;
 use crate::{QueryCancellation, SqlError};
-use ddb_model::{
-    Code, Detail, Failure, IndexState, Proposal, Reason, SqlParams, SqlQuery, THIRD_EDITION, Thresholds, Write,
-};
+use ddb_model::{Code, Detail, Failure, IndexState, Proposal, Reason, SqlParams, SqlQuery, Thresholds, Write};
 use ddb_store::{RaftMetadata, try_nonblocking};
 
-/// A table `t` with this many rows, in edition 3.
+/// A table `t` with this many rows.
 fn filled(rows: u32) -> Tables {
     let tables = Tables::new();
-    tables.apply(Write::RaiseEdition { to: THIRD_EDITION }, None).unwrap();
     let create = "CREATE TABLE t (id INTEGER PRIMARY KEY, a INT, b INT, s TEXT, f REAL); CREATE INDEX by_a ON t (a);
         CREATE TABLE log (id INTEGER PRIMARY KEY, v)";
     tables.write(create).unwrap();
@@ -288,7 +285,6 @@ fn a_scan_that_fails_after_its_first_rows_ends_with_the_error() {
     // Some reads of the simulated disk would block.
     let tables =
         Tables::on(ddb_store::Store::in_file(ddb_disk::SimDisk::new().open_or_create("store").unwrap()).unwrap());
-    tables.apply(Write::RaiseEdition { to: THIRD_EDITION }, None).unwrap();
     let numbers = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 2000)";
     tables.write("CREATE TABLE t (id INTEGER PRIMARY KEY, s TEXT)").unwrap();
     tables.write(&format!("{numbers} INSERT INTO t SELECT x, hex(zeroblob(100)) FROM c")).unwrap();

@@ -5,9 +5,7 @@ use super::executor::Executor;
 use super::open_transaction::Transaction;
 use super::write_set::too_large;
 use crate::{SqlError, transaction_too_large};
-use ddb_model::{
-    FOURTH_EDITION, Failure, IndexState, MAX_TRANSACTION_BYTES, Reason, Refusal, ScriptStep, Table, Write, WriteCost,
-};
+use ddb_model::{Failure, IndexState, MAX_TRANSACTION_BYTES, Reason, Refusal, ScriptStep, Table, Write, WriteCost};
 
 /// The most memory for the draft, or for the new rows, of a small transaction.
 const SMALL_BYTES: usize = 64 << 20;
@@ -34,8 +32,7 @@ impl Transaction {
 impl Executor<'_> {
     /// Refuses more memory than a small transaction needs, if it can become large.
     pub(crate) fn check_small(&self, bytes: usize) -> Result<(), SqlError> {
-        let is_exceeded =
-            bytes > SMALL_BYTES && self.steps.large.is_none() && self.draft.view().edition() >= FOURTH_EDITION;
+        let is_exceeded = bytes > SMALL_BYTES && self.steps.large.is_none();
         if is_exceeded { Err(too_large()) } else { Ok(()) }
     }
 

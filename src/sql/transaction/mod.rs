@@ -38,7 +38,6 @@ pub use settings::{Overrides, Setting};
 
 pub(crate) use executor::{Executor, INPUT, Input, by_id, column_of, id_of, open, place, target};
 pub(crate) use read_set::ReadSet;
-pub(crate) use write_set::creates_table;
 
 #[cfg(test)]
 pub(crate) use tests::{Tables, school, shown};

@@ -11,7 +11,7 @@ use crate::errors::SqlError;
 use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
 use crate::parse::Statements;
 use crate::remote::ShardKeys;
-use ddb_model::{Answer, Filter, Guard, IdempotencyKey, RangeRead, Script, SqlResult, THIRD_EDITION, TableRight};
+use ddb_model::{Answer, Filter, Guard, IdempotencyKey, RangeRead, Script, SqlResult, TableRight};
 use ddb_store::{SideEffects, StoreError, View};
 
 /// What a transaction has to commit.
@@ -264,9 +264,7 @@ impl Transaction {
         let (Transaction { view, workspace, ids, .. }, mut guards) = (self, Vec::new());
         // A table that the script has created or replaced has no earlier ids.
         let table_id = |view: &View, name: &str| view.schema_for_write(name).map(|table| table.id);
-        for (table, id) in
-            ids.unreserved.iter().filter(|(_, id)| **id != UNGUARDED_ID && view.edition() >= THIRD_EDITION)
-        {
+        for (table, id) in ids.unreserved.iter().filter(|(_, id)| **id != UNGUARDED_ID) {
             if table_id(view, table).is_some_and(|own| Some(own) == table_id(&workspace.draft.view(), table)) {
                 guards.push(Guard::UnusedId { table: table.clone(), id: *id });
             }
@@ -278,12 +276,10 @@ impl Transaction {
         let (mut id_guards, read_set) = (self.id_guards(), &self.workspace.read_set);
         let (has_catalog, has_user_version) =
             (read_set.has_catalog.load(Relaxed), read_set.has_user_version.load(Relaxed));
-        if self.view.edition() >= ddb_model::FOURTH_EDITION {
-            // The write lock does not keep others from creating tables, and an open transaction cannot run again.
-            let uses_schemas = has_catalog || read_set.has_actions.load(Relaxed) && self.budget.limit().is_none();
-            id_guards.extend((uses_schemas && !self.is_interactive).then(|| self.view.schema_guard()));
-            id_guards.extend(has_user_version.then(|| Guard::UserVersion(self.view.user_version())));
-        }
+        // The write lock does not keep others from creating tables, and an open transaction cannot run again.
+        let uses_schemas = has_catalog || read_set.has_actions.load(Relaxed) && self.budget.limit().is_none();
+        id_guards.extend((uses_schemas && !self.is_interactive).then(|| self.view.schema_guard()));
+        id_guards.extend(has_user_version.then(|| Guard::UserVersion(self.view.user_version())));
         let Transaction { view, mut workspace, ids, warnings, .. } = self;
         drop(workspace.draft);
         let Taken { choices, answers, filters } = taken;

@@ -10,8 +10,8 @@ use crate::catalog::Kind;
 use crate::plan::RowsToRead;
 use crate::remote::ShardKeys;
 use ddb_model::{
-    Filter, Guard, KeyRange, Link, Lookup, MAX_SEEN_ROWS, RangeRead, RowIdPlan, RowKey, Seen, SeenPart, THIRD_EDITION,
-    Table, Thresholds, Value, Walk,
+    Filter, Guard, KeyRange, Link, Lookup, MAX_SEEN_ROWS, RangeRead, RowIdPlan, RowKey, Seen, SeenPart, Table,
+    Thresholds, Value, Walk,
 };
 use ddb_mutants::{Mutant, on};
 use ddb_store::{RowState, StoreError, View};
@@ -245,7 +245,7 @@ impl ReadSet {
             if parts.is_none() {
                 own.move_keys_to_ranges();
                 own.keys = own.changed;
-                reads.extend(if view.edition() >= THIRD_EDITION { own.ranges.finish(&name) } else { Vec::new() });
+                reads.extend(own.ranges.finish(&name));
             }
             let mut listed =
                 Seen { table: name, id: Some(table.id), parts: parts.unwrap_or_default(), ..Seen::default() };

@@ -30,7 +30,7 @@ impl Tables {
 
     pub(crate) fn on(store: Store) -> Tables {
         let tables = Tables { store, ids: Arc::default(), reserved: RefCell::default() };
-        tables.apply(Write::RaiseEdition { to: 2 }, None).unwrap();
+        tables.apply(Write::RaiseEdition { to: ddb_model::OLDEST_EDITION }, None).unwrap();
         tables
     }
 
@@ -188,24 +188,6 @@ fn a_script_takes_effect_only_if_what_it_read_is_still_so() {
 }
 
 #[test]
-fn in_edition_2_of_a_large_table_only_what_is_changed_must_be_as_it_was() {
-    let tables = Tables::new();
-    tables.write("CREATE TABLE t (id INTEGER PRIMARY KEY, n INT)").unwrap();
-    let many = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 2000) INSERT INTO t SELECT x, x FROM c";
-    assert_eq!(tables.write(many).unwrap()[0].changed, Some(2_000));
-    for (other, code) in
-        [("UPDATE t SET n = 0 WHERE id = 5", None), ("UPDATE t SET n = 0 WHERE id = 1000", Some(Code::Conflict))]
-    {
-        let ScriptOutput { script, .. } = tables.run("UPDATE t SET n = n + 1 WHERE id % 2000 = 1000").unwrap();
-        tables.write(other).unwrap();
-        let answer = tables.apply(Write::Script(Box::new(script)), None);
-        assert_eq!(answer.err().map(|failure| failure.code), code, "{other}");
-    }
-    let failure = tables.run("INSERT INTO t SELECT a.id + 2000 * b.id, 0 FROM t a, t b WHERE b.id < 7").unwrap_err();
-    assert_eq!(failure.code, Code::TooLarge);
-}
-
-#[test]
 fn an_answer_is_kept_under_its_key_and_a_conflict_is_not() {
     let tables = school();
     let script = |text: &str| {
@@ -311,8 +293,6 @@ fn the_dump_of_a_database_creates_its_indexes_behind_the_rows() {
     assert_eq!(tables.line("SELECT mail, a FROM t, u"), "a,7 b,7");
     let taken = tables.write("INSERT INTO t (mail) VALUES ('b')").unwrap_err();
     assert_eq!(taken.code, Code::UniqueViolation);
-    let late = "INSERT INTO u VALUES (8); CREATE INDEX late ON u (a)";
-    assert!(tables.write(late).unwrap_err().message.contains("without rows"));
 }
 
 #[test]

@@ -9,16 +9,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::errors::SqlError;
 use crate::limits::Reservation;
 use ddb_model::{
-    Cell, Definition, FOURTH_EDITION, Failure, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation,
-    Precondition, PutMode, PutRow, Reason, Refusal, RightSet, ScriptStep, TableRight, Thresholds, Write,
+    Cell, Definition, Failure, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation, Precondition, PutMode,
+    PutRow, Reason, Refusal, RightSet, ScriptStep, TableRight, Thresholds, Write,
 };
 
-/// The position of a step. The second number orders steps that were inserted after the same one.
-type Position = (usize, usize);
+/// The index of a step.
+type Position = usize;
 
 /// Writes in the order in which they will be applied.
 pub(crate) struct WriteSet {
-    all: BTreeMap<Position, Write>,
+    all: Vec<Write>,
     /// The steps of each table since it was last created.
     by_table: BTreeMap<String, Vec<Position>>,
     /// For a rollback, the lists that the step at each position has replaced by creating or renaming a table.
@@ -57,12 +57,8 @@ pub(crate) struct WriteSetMark {
 }
 
 impl WriteSet {
-    pub(super) fn new(memory: Reservation, edition: u32) -> WriteSet {
-        let max_rows = if edition < FOURTH_EDITION {
-            MAX_SCRIPT_ROWS
-        } else {
-            MAX_SCRIPT_ROWS.min(Thresholds::current().script_rows)
-        };
+    pub(super) fn new(memory: Reservation) -> WriteSet {
+        let max_rows = MAX_SCRIPT_ROWS.min(Thresholds::current().script_rows);
         let (all, by_table, replaced, tail, temporary, rights) = Default::default();
         WriteSet {
             all,
@@ -114,22 +110,14 @@ impl WriteSet {
             return Err(too_large());
         }
         self.memory.grow(overhead(&step) + bytes)?;
-        let (position, positions) = ((self.all.len(), 0), self.by_table.entry(table.into()).or_default());
+        let (position, positions) = (self.all.len(), self.by_table.entry(table.into()).or_default());
         if creates_table(&step) {
-            self.replaced.push((position.0, table.into(), std::mem::take(positions)));
+            self.replaced.push((position, table.into(), std::mem::take(positions)));
         }
         positions.push(position);
         self.temporary.extend(self.is_temporary.then_some(position));
-        self.all.insert(position, step);
+        self.all.push(step);
         Ok(())
-    }
-
-    /// Inserts a step after the first `count` of its table, which must be at least one.
-    pub(crate) fn insert(&mut self, table: &str, count: usize, step: Write) {
-        let positions = self.by_table.entry(table.into()).or_default();
-        let position = (positions[count - 1].0, self.all.len());
-        positions.insert(count, position);
-        self.all.insert(position, step);
     }
 
     /// Counts the steps of a table as those of its new name.
@@ -154,19 +142,19 @@ impl WriteSet {
         }
     }
 
-    /// Removes the steps after a mark. None may have been inserted, as only edition 2 does.
+    /// Removes the steps after a mark.
     pub(crate) fn truncate(&mut self, mark: WriteSetMark) {
-        let removed = self.all.split_off(&(mark.steps, 0));
+        let removed = self.all.split_off(mark.steps);
         while let Some((step, table, earlier)) = self.replaced.pop_if(|(step, ..)| *step >= mark.steps) {
             let later = self.by_table.insert(table, earlier).unwrap_or_default();
-            if let Some((from, _)) = removed.get(&(step, 0)).and_then(Write::renamed_table) {
+            if let Some((from, _)) = removed.get(step - mark.steps).and_then(Write::renamed_table) {
                 self.by_table.insert(from.into(), later);
             }
         }
         for positions in self.by_table.values_mut() {
-            positions.truncate(positions.partition_point(|position| position.0 < mark.steps));
+            positions.truncate(positions.partition_point(|position| *position < mark.steps));
         }
-        self.temporary.split_off(&(mark.steps, 0));
+        self.temporary.split_off(&mark.steps);
         self.tail.truncate(mark.tail);
         (self.rows, self.bytes, self.effects) = (mark.rows, mark.bytes, mark.effects);
         self.memory.shrink_to(mark.memory);
@@ -178,13 +166,13 @@ impl WriteSet {
         to: WriteSetMark,
     ) -> impl Iterator<Item = Result<Cow<'_, Write>, Failure>> {
         let tail = self.tail.range(from.tail..to.tail).map(|step| step.map(Cow::Owned));
-        self.all.range((from.steps, 0)..(to.steps, 0)).map(|(_, step)| Ok(Cow::Borrowed(step))).chain(tail)
+        self.all.iter().take(to.steps).skip(from.steps).map(|step| Ok(Cow::Borrowed(step))).chain(tail)
     }
 
     /// The tables that have steps after a mark.
     pub(super) fn tables_since(&self, mark: WriteSetMark) -> BTreeSet<String> {
         let later =
-            self.by_table.iter().filter(|(_, positions)| positions.last().is_some_and(|last| last.0 >= mark.steps));
+            self.by_table.iter().filter(|(_, positions)| positions.last().is_some_and(|last| *last >= mark.steps));
         let in_tail = self.tail.ends.iter().filter(|(_, end)| **end > mark.tail).map(|(table, _)| table);
         later.map(|(table, _)| table).chain(in_tail).cloned().collect()
     }
@@ -202,11 +190,6 @@ impl WriteSet {
         !self.temporary.is_empty() || self.large.is_some()
     }
 
-    /// The steps of a table, from its creation on if that is one of them.
-    pub(crate) fn of(&self, table: &str) -> impl Iterator<Item = &Write> {
-        self.by_table.get(table).into_iter().flatten().map(|position| &self.all[position])
-    }
-
     /// The writes for the log, the pieces that they refer to, and their memory.
     pub(super) fn finish(mut self) -> Result<(Vec<Write>, Option<PieceWriter>, Reservation), SqlError> {
         if !self.has_effect() {
@@ -214,12 +197,13 @@ impl WriteSet {
         }
         // Of the sources of one table, the last replaces all.
         let sets_source =
-            |position: &&Position| matches!(self.all.get(position), Some(Write::Define(Definition::SetSource { .. })));
-        let outdated: Vec<&Position> =
-            self.by_table.values().flat_map(|positions| positions.iter().rev().filter(sets_source).skip(1)).collect();
-        outdated.into_iter().chain(&self.temporary).for_each(|position| drop(self.all.remove(position)));
+            |position: &&Position| matches!(self.all[**position], Write::Define(Definition::SetSource { .. }));
+        let outdated = self.by_table.values().flat_map(|positions| positions.iter().rev().filter(sets_source).skip(1));
+        let unlogged: BTreeSet<Position> = outdated.chain(&self.temporary).copied().collect();
+        let mut positions = 0..;
+        self.all.retain(|_| positions.next().is_some_and(|position| !unlogged.contains(&position)));
 
-        let head = together(self.all.into_values());
+        let head = together(self.all.into_iter());
         let Some(limits) = self.large else { return Ok((head, None, self.memory)) };
         let mut script = LargeScript { steps: Vec::new(), pieces: PieceWriter::new(limits.transaction) };
         script.append(head)?;
@@ -263,7 +247,7 @@ impl LargeScript {
     }
 }
 
-pub(crate) fn creates_table(step: &Write) -> bool {
+fn creates_table(step: &Write) -> bool {
     matches!(
         step,
         Write::CreateTable { .. } | Write::CreateKeyless { .. } | Write::Define(Definition::CreateTable { .. })

@@ -130,14 +130,6 @@ impl Draft {
         Ok(self.apply_to(tables.first().unwrap_or(&""), std::slice::from_ref(write))?.iter().all(Result::is_ok))
     }
 
-    /// A new draft of the same view.
-    ///
-    /// # Errors
-    /// The store's file cannot be read, or is damaged.
-    pub fn anew(&self) -> Result<Draft, StoreError> {
-        Draft::new(&self.before)
-    }
-
     /// A view of the draft, with the rights of the original view's reader. Rows changed in the draft have the revision
     /// after the original view's.
     pub fn view(&self) -> View {

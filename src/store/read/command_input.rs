@@ -9,8 +9,8 @@ use super::sample::SampleDepth;
 use super::view::View;
 use crate::StoreError;
 use ddb_model::{
-    Cell, Change, Check, CheckedFilters, Code, Failure, FilterContext, InputNotice, InputSource, InputWarnings,
-    Meaning, Operation, PutMode, Refusal, StoredFormat, Table, Value, Write, is_relative_time, not_for_hashed,
+    Cell, Change, Check, CheckedFilters, Code, Failure, InputNotice, InputSource, InputWarnings, Meaning, Operation,
+    PutMode, Refusal, StoredFormat, Table, Value, Write, is_relative_time, not_for_hashed,
 };
 
 /// What a command says about one row, or about each that passes its filters.
@@ -119,7 +119,7 @@ impl Converter<'_> {
                 }
             }
         }
-        let notice = profile.convert(cell, InputSource::Command, self.now_ms, self.view.edition());
+        let notice = profile.convert(cell, InputSource::Command, self.now_ms);
         let column = &profile.name;
         let guess = || {
             format!("this row's shard has no example for column \"{column}\"; other shards may spell it differently")
@@ -235,10 +235,9 @@ impl View {
     }
 
     fn check_needs_reads(&self, Check { table, filters, .. }: &Check, now_ms: u64) -> bool {
-        let context = FilterContext { edition: self.edition(), now_ms: Some(now_ms) };
         let is_plain = |table: &Arc<Table>| {
             filters.iter().all(|filter| filter.sampled_column(table).is_none())
-                && CheckedFilters::new(filters, table, &[], context).is_ok_and(|checked| !checked.may_refuse())
+                && CheckedFilters::new(filters, table, &[], Some(now_ms)).is_ok_and(|checked| !checked.may_refuse())
         };
         !filters.is_empty() && !self.schema_for_write(table).is_some_and(is_plain)
     }
@@ -350,12 +349,11 @@ impl View {
     /// Normalizes a condition. Returns a refusal if its row passes by accident.
     fn prepare_check(&self, check: &mut Check, key_kind: KeyKind, now_ms: u64) -> Result<Option<Failure>, StoreError> {
         let Ok(table) = self.table(&check.table) else { return Ok(None) };
-        let context = FilterContext { edition: self.edition(), now_ms: Some(now_ms) };
         let formats = check.filters.iter().map(|filter| self.filter_format(&table, filter));
         let formats = formats.collect::<Result<Vec<_>, _>>()?;
-        let checked = CheckedFilters::new(&check.filters, &table, &formats, context);
+        let checked = CheckedFilters::new(&check.filters, &table, &formats, Some(now_ms));
         for (filter, format) in check.filters.iter_mut().zip(formats) {
-            *filter = filter.normalized(&table, format, context.edition);
+            *filter = filter.normalized(&table, format);
         }
         let Some(checked) = checked.ok().filter(CheckedFilters::may_refuse) else { return Ok(None) };
         let row_id = match key_kind {

@@ -6,8 +6,7 @@ use super::sample::{SampleDepth, shortened};
 use super::view::View;
 use crate::StoreError;
 use ddb_model::{
-    CheckedFilters, Failure, Filter, FilterContext, KeyRange, Meaning, Row, StoredFormat, Table, TimeFormat, Value,
-    ValueRef,
+    CheckedFilters, Failure, Filter, KeyRange, Meaning, Row, StoredFormat, Table, TimeFormat, Value, ValueRef,
 };
 
 /// The most rows and bytes that are searched for a time, so that a search by an index stays cheap.
@@ -45,10 +44,10 @@ impl View {
         &self,
         table: &Arc<Table>,
         filters: &[Filter],
-        context: FilterContext,
+        now_ms: Option<u64>,
     ) -> Result<Result<CheckedFilters, Failure>, StoreError> {
         let formats = filters.iter().map(|filter| self.filter_format(table, filter)).collect::<Result<Vec<_>, _>>()?;
-        Ok(CheckedFilters::new(filters, table, &formats, context))
+        Ok(CheckedFilters::new(filters, table, &formats, now_ms))
     }
 
     /// Refuses a filter with a time, if the first rows show that its column has other numbers.

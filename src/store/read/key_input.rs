@@ -1,12 +1,11 @@
 //! Finds the row whose key a command spells otherwise than its application does, such as a UUID with dashes.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::sample::SampleDepth;
 use super::view::View;
 use crate::StoreError;
-use ddb_model::{Cell, ColumnProfile, Meaning, Refusal, Row, SAMPLE_VALUES, Table, uuid_spellings};
+use ddb_model::{Cell, ColumnProfile, Meaning, Refusal, Row, Table};
 
 /// The most spellings of one key that are looked up.
 const MAX_SPELLINGS: usize = 64;
@@ -97,19 +96,6 @@ impl View {
             }
             found => Ok(found),
         }
-    }
-
-    /// The UUIDs among this shard's first ids, and each spelling of `ids` under which it has a row.
-    pub fn example_ids(&self, table: &Arc<Table>, ids: &[String]) -> Result<BTreeSet<String>, StoreError> {
-        let sample = self.scan(table, None).take(SAMPLE_VALUES).map(|row| row.map(|(key, _)| key.text(table)));
-        let mut examples = sample.collect::<Result<BTreeSet<String>, StoreError>>()?;
-        examples.retain(|example| uuid_spellings(example).is_some());
-        for spelling in ids.iter().filter_map(|id| uuid_spellings(id)).flatten() {
-            if self.has_key(table, &spelling, KeyKind::RowId)? {
-                examples.insert(spelling);
-            }
-        }
-        Ok(examples)
     }
 
     /// As `existing_key`, for a key that may have other spellings; `None` for any other.

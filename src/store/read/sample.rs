@@ -6,8 +6,8 @@ use super::cursor::RowCursor;
 use super::view::View;
 use crate::StoreError;
 use ddb_model::{
-    ColumnProfile, Filter, IndexPlan, KeyRange, Meaning, Op, SAMPLE_VALUES, SIXTH_EDITION, StoredFormat, Table,
-    TimeFormat, Value, ValueRef, abstains,
+    ColumnProfile, Filter, IndexPlan, KeyRange, Meaning, Op, SAMPLE_VALUES, StoredFormat, Table, TimeFormat, Value,
+    ValueRef, abstains,
 };
 
 /// After so many rows, a sample makes do with the values that it has.
@@ -121,9 +121,7 @@ fn index_of_values(table: &Table, place: usize) -> Option<IndexPlan> {
 impl View {
     /// Whether a column without a format in this shard takes that of another shard.
     pub fn shares_formats(&self, table: &Table) -> bool {
-        // Nodes of earlier editions may not know the call for formats.
-        let may_ask = table.is_exact() || table.has_sqlite_types() && self.edition() >= SIXTH_EDITION;
-        may_ask && self.distribution(&table.name).is_hashed()
+        table.has_sqlite_types() && self.distribution(&table.name).is_hashed()
     }
 
     /// The profile of a column, with its format.

@@ -205,7 +205,7 @@ fn check_movable(own: &Move, tables: Vec<Arc<Table>>, view: &View) -> Result<Vec
             return Err(Refusal::from(Reason::TableExists { table: table.name.clone() }).into());
         }
         if own.target.is_hashed() {
-            table.check_hashable_in(view.edition())?;
+            table.require_hashable()?;
         }
         // A target may get its schema from a shard that has built the index, and would then refuse these rows.
         if let Some(index) = table.indexes.iter().find(|index| index.is_failed())

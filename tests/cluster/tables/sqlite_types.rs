@@ -140,36 +140,6 @@ fn a_demo_loads_an_application() {
     demo.arg(ddb()).args(["get", "posts", "2", "--columns=at"]).assert().success().stdout("soon\n");
 }
 
-async fn import_in_edition_3(fixture: &str, nodes: u64) {
-    let mut cluster = Cluster::prepare(nodes, serde_json::json!({"cluster": "bar"}));
-    for id in cluster.ids() {
-        let stored = format!("{}/tests/data/formats/{fixture}/cluster/node-{id}", env!("CARGO_MANIFEST_DIR"));
-        crate::upgrading::copy(stored.as_ref(), &cluster.data(id));
-        cluster.spawn(id);
-    }
-    cluster.led_by(1).await;
-    let dump = "CREATE TABLE tree (id INTEGER PRIMARY KEY, up INT REFERENCES tree); CREATE INDEX up ON tree (up);
-        CREATE VIEW roots AS SELECT * FROM tree; PRAGMA user_version = 2;";
-    fs::write(cluster.path().join("dump.sql"), dump).unwrap();
-    cluster
-        .ddb(&["import", "--all", "dump.sql", "--sqlite-types"])
-        .assert()
-        .failure()
-        .stderr(predicates::str::contains("ddb upgrade"));
-    assert!(remarks(&cluster, &["import", "--all", "dump.sql"], "left out user_version 2"));
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn edition_3_imports_only_ordinary_tables() {
-    import_in_edition_3("0.3", 3).await;
-}
-
-#[tokio::test]
-async fn one_node_of_edition_3_refuses_sqlite_types() {
-    import_in_edition_3("0.3/shards", 1).await;
-}
-
 #[tokio::test]
 async fn filters_treat_variants_alike_in_tables_and_views() {
     let cluster = Cluster::start(1).await;

@@ -137,7 +137,7 @@ async fn a_cluster_of_release_0_2_opens_whole_and_upgrades() {
     let answer = cluster.send(2, "POST", "/insert", &[("idempotency-key", "kept-key")], Some(again)).await;
     assert_eq!(answer.expect("an answer").json, read("keyed.json").parse::<serde_json::Value>().expect("JSON"));
     let said = cluster.type_in("upgrade finish --yes", 0);
-    assert!(said.contains("uses edition 8") && said.contains("upgrade the clients too"), "{said}");
+    assert!(said.contains("uses edition 8"), "{said}");
     cluster.type_in("insert students new name=New", 0);
     cluster.verify().await;
 

@@ -7,9 +7,9 @@ use super::source::{Input, Source};
 use crate::context::Context;
 use crate::error::{CliError, unreadable};
 use crate::print::{Layout, View, text};
-use ddb_client::{Client, ClientError};
+use ddb_client::Client;
 use ddb_ingest::{Options, ShownRow, Survey, Surveyor};
-use ddb_model::{Code, ColumnSpec, ColumnType, Failure, Value, excerpt};
+use ddb_model::{Code, ColumnSpec, Failure, Value, excerpt};
 use ddb_protocol::APPEND_HINT;
 
 /// How many rows, or bytes, of a pipe are read to detect the columns.
@@ -115,24 +115,9 @@ fn check(survey: Survey, args: &Args, has_other_sheets: bool) -> Result<Survey, 
 /// # Errors
 /// As every call.
 pub(super) async fn create(client: &Client, table: &str, survey: &Survey, context: &Context) -> Result<(), CliError> {
-    let created =
-        client.create_table(table, &survey.columns).await.map_err(|error| as_text_until_then(error, survey))?;
+    let created = client.create_table(table, &survey.columns).await?;
     context.note(&format!("created table {table}: {} (revision {})", words(&survey.columns), created.revision));
     Ok(())
-}
-
-/// Adds a workaround to the error of a cluster that does not support dates yet.
-fn as_text_until_then(mut error: ClientError, survey: &Survey) -> ClientError {
-    let dates = survey.columns.iter().filter(|column| column.kind == ColumnType::Date);
-    let types: Vec<String> = dates.map(|column| format!("--type {}:text", column.name)).collect();
-    if let ClientError::Failed { failure, .. } = &mut error
-        && failure.code == Code::NeedsUpgrade
-        && !types.is_empty()
-    {
-        let hint = failure.hint.take().unwrap_or_default();
-        failure.hint = Some(format!("{hint}; until then {} keeps dates as text", types.join(" ")));
-    }
-    error
 }
 
 /// Shows the table that would be created, and its first rows.

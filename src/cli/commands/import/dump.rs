@@ -39,7 +39,6 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
     staged.null_words.clone_from(&args.reading.null);
     staged.enforces_keys = !args.no_enforce_keys;
     staged.new_id = || uuid::Uuid::now_v7().to_string();
-    staged.is_for_edition_3 = !context.client()?.retains_tables().await?;
     // The option may also be the remedy for an error. In JSON, that must be alone on stderr.
     let mut hint = staged.variant_column.as_deref().map(sqlite_types_hint);
     hint.take_if(|_| !context.format.is_json()).iter().for_each(|hint| context.note(hint));

@@ -232,7 +232,7 @@ impl Migrator<'_> {
             _ if statements.count() == 1 && !error.is_outage() && error.exit() != exit::UNKNOWN => 1,
             _ => 0,
         };
-        // Sent alone, such a statement checks its rows in steps. That needs neither edition 4 nor much memory.
+        // Sent alone, such a statement checks its rows in steps. That needs little memory.
         let checks_rows = statements.created_index().is_some() || statements.checked_table().is_some();
         // The tables of the file may be in another shard than its row.
         let crosses_shards = error.has_code(Code::CrossShard) && error.exit() != exit::UNKNOWN;

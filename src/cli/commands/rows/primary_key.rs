@@ -1,12 +1,8 @@
 //! `--key`: rows that are named by their primary key instead of their row id. The nodes resolve the keys of a write.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use futures::{StreamExt as _, TryStreamExt as _, stream};
-
 use crate::print::value_text;
 use ddb_client::{Client, ClientError, Search};
-use ddb_model::{Cell, Check, Code, Failure, Filter, Op, Operation, Part, PutMode, Value, excerpt, split_key};
+use ddb_model::{Cell, Check, Code, Failure, Filter, Op, Operation, Value, excerpt, split_key};
 use ddb_protocol::{RowObject, TableInfo, Transacted};
 
 const CONCURRENT_LOOKUPS: usize = 16;
@@ -91,60 +87,7 @@ impl PrimaryKey {
         checks: &[Check],
         operations: &[Operation],
     ) -> Result<Transacted, ClientError> {
-        let is_too_old = |failure: &Failure| {
-            matches!(failure.code, Code::NeedsUpgrade | Code::BadRequest) && failure.part().is_none()
-        };
-        let inserts =
-            operations.iter().any(|own| matches!(own, Operation::Put { mode: PutMode::Insert | PutMode::Replace, .. }));
-        match client.by_key(true).transact(checks, operations, false).await {
-            Err(error) if error.failure().is_some_and(is_too_old) && !inserts => {
-                // Without the key's columns, this reports why the schema cannot be read.
-                let key = PrimaryKey::of(client, &self.table, true).await?.ok_or(error)?;
-                key.transact_by_lookup(&client.linearizable(), checks, operations).await
-            }
-            result => result,
-        }
-    }
-
-    /// Before edition 5: looks the rows up, and writes them on the condition that they still have their keys.
-    async fn transact_by_lookup(
-        &self,
-        client: &Client,
-        checks: &[Check],
-        operations: &[Operation],
-    ) -> Result<Transacted, ClientError> {
-        let keys: BTreeSet<&str> = operations.iter().map(|operation| operation.place().1).collect();
-        loop {
-            let lookups = stream::iter(&keys).map(async |key| {
-                Ok::<_, ClientError>((*key, self.find(client, key).await?.map(|row| value_text(&row.id))))
-            });
-            let ids: BTreeMap<&str, Option<String>> = lookups.buffered(CONCURRENT_LOOKUPS).try_collect().await?;
-            let (mut guards, mut by_id) = (Vec::new(), Vec::new());
-            for mut operation in operations.iter().cloned() {
-                let is_optional = matches!(operation, Operation::Delete { if_exists: true, .. });
-                let (Operation::Put { row_id, .. } | Operation::Delete { row_id, .. } | Operation::Get { row_id, .. }) =
-                    &mut operation;
-                let Some(id) = ids[row_id.as_str()].clone() else {
-                    if is_optional { continue } else { return Err(self.not_found(row_id)) }
-                };
-                let filters = self.filters(&std::mem::replace(row_id, id.clone()))?;
-                guards.push(Check { table: self.table.clone(), row_id: id, exists: None, revision: None, filters });
-                by_id.push(operation);
-            }
-            let Some(row_id) = guards.first().map(|guard| guard.row_id.clone()) else {
-                return Ok(Transacted { results: Vec::new(), revision: 0 });
-            };
-            // The user's own conditions are on a single row, and come last.
-            guards.extend(checks.iter().map(|check| Check { row_id: row_id.clone(), ..check.clone() }));
-            let is_outdated = |failure: &Failure| {
-                failure.code == Code::ConditionFailed
-                    && matches!(failure.part(), Some((Part::Condition(at), _)) if at < by_id.len())
-            };
-            match client.transact(&guards, &by_id, false).await {
-                Err(error) if error.failure().is_some_and(is_outdated) => {}
-                result => return result,
-            }
-        }
+        client.by_key(true).transact(checks, operations, false).await
     }
 }
 

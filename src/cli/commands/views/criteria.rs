@@ -5,9 +5,9 @@ use crate::context::warn;
 use crate::error::CliError;
 use ddb_client::Search;
 use ddb_model::{
-    CheckedFilters, ColumnSpec, ColumnType, ExactType, Failure, Filter, FilterContext, Op, Order, Row, RowKey,
-    SAMPLE_VALUES, SortPosition, StoredFormat, Table, TableFlags, TableOption, TableSource, TimeFormat, Value,
-    abstains, column_name, decode_base64, is_relative_time, uuid_spellings,
+    CheckedFilters, ColumnSpec, ColumnType, ExactType, Failure, Filter, Op, Order, Row, RowKey, SAMPLE_VALUES,
+    SortPosition, StoredFormat, Table, TableFlags, TableOption, TableSource, TimeFormat, Value, abstains, column_name,
+    decode_base64, is_relative_time, uuid_spellings,
 };
 
 /// How many rows decide whether times are sorted as instants.
@@ -99,7 +99,7 @@ impl Criteria {
             any_unit.or_else(|| filter.format_of_sample(table.meaning(place), sample))
         };
         let formats: Vec<_> = self.filters.iter().zip(&mut self.samples).map(format).collect();
-        self.checked = CheckedFilters::new(&self.filters, table, &formats, FilterContext::for_read(Some(self.now_ms)))?;
+        self.checked = CheckedFilters::new(&self.filters, table, &formats, Some(self.now_ms))?;
         if !self.has_rows
             && let Some(order) = &mut self.order
         {

@@ -48,7 +48,7 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// A transaction has to run as a large one, where it can.
     ScriptTooLarge { rows: u64, mib: u64 } TooLarge
         "the write would change more than {rows} rows or {mib} MiB" nothing written
-        hint "ddb sql --write can, from edition 4 on; or use ddb import, or ddb update and delete with --where";
+        hint "ddb sql --write can; or use ddb import, or ddb update and delete with --where";
     /// A write has reached a trigger that its node did not run. It is never stored as an answer.
     TriggersNotRun {} Conflict "the triggers have changed meanwhile" nothing written hint "send the request again";
     /// `RAISE(ABORT)` or `RAISE(FAIL)`.

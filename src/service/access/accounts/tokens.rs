@@ -4,9 +4,7 @@ use tokio::time::Instant;
 
 use crate::request::{RequestOptions, Revisioned, admit_list};
 use crate::session::Session;
-use ddb_model::{
-    AccessControl, AccessStep, Actor, Code, Failure, Need, Principal, Right, THIRD_EDITION, Token, Write, check_account,
-};
+use ddb_model::{AccessControl, AccessStep, Actor, Code, Failure, Need, Principal, Right, Token, Write, check_account};
 use ddb_protocol::{CreatedToken, TokenBody, TokenInfo, TokenList, moment, parse_digest, token_end};
 use ddb_secrets::{digest_of, new_token};
 use ddb_world::random_bytes;
@@ -62,7 +60,7 @@ impl Session {
         token.expires_ms = expires_ms;
         let mut warnings = Vec::new();
         if let Some((parent_digest, parent)) = self.limited_token(deadline).await? {
-            token.parent = Some(parent_digest).filter(|_| self.group().local().edition() >= THIRD_EDITION);
+            token.parent = Some(parent_digest);
             if let Some(end) = moment(parent.expires_ms).filter(|_| parent.expires_ms < expires_ms) {
                 token.expires_ms = parent.expires_ms;
                 warnings
@@ -71,9 +69,8 @@ impl Session {
         }
         let value = CreatedToken { name, token: secret, expires: moment(token.expires_ms), warnings };
         let step = AccessStep::PutToken { digest, token, now_ms };
-        let session = self.for_account(step.need(), deadline).await?;
-        session.refuse_before_third_edition(&step, deadline).await?;
-        Ok(Revisioned { value, revision: session.propose(Write::Access(step), key, deadline).await?.revision })
+        self.check_own_account(step.need(), deadline).await?;
+        Ok(Revisioned { value, revision: self.propose(Write::Access(step), key, deadline).await?.revision })
     }
 
     /// Revokes a token of `user`, else one of the client's own; returns the revision.
@@ -87,15 +84,13 @@ impl Session {
     ) -> Result<u64, Failure> {
         let user = self.token_user(user.map(String::from), "--user NAME")?;
         let mut step = AccessStep::RevokeToken { user: user.clone(), name: name.into() };
-        // A repeated request is the same write in every edition.
+        // A repeated request is the same write, whichever token sends it.
         let key = options.key_for(&Write::Access(step.clone()))?;
-        if let Actor::Token(sender) = self.requester.actor
-            && self.current_access(options.deadline).await?.edition >= THIRD_EDITION
-        {
+        if let Actor::Token(sender) = self.requester.actor {
             step = AccessStep::RevokeTokenBy { user, name: name.into(), sender };
         }
-        let session = self.for_account(step.need(), options.deadline).await?;
-        Ok(session.propose(Write::Access(step), key, options.deadline).await?.revision)
+        self.check_own_account(step.need(), options.deadline).await?;
+        Ok(self.propose(Write::Access(step), key, options.deadline).await?.revision)
     }
 
     fn user_in(&self, access: &AccessControl) -> Option<String> {

@@ -38,7 +38,8 @@ impl Session {
     #[doc(hidden)]
     #[crate::boxed]
     pub async fn get_user(&self, name: &str, deadline: Instant) -> Result<Revisioned<UserInfo>, Failure> {
-        let view = self.for_account(Need::Own(name), deadline).await?.read(self.consistency, deadline).await?;
+        self.check_own_account(Need::Own(name), deadline).await?;
+        let view = self.read(self.consistency, deadline).await?;
         view.check(Need::Own(name))?;
         Ok(Revisioned { value: user_info(view.access(), name)?, revision: view.revision() })
     }
@@ -65,9 +66,8 @@ impl Session {
                 AccessStep::ChangeUser { name: name.into(), grant, revoke, password }
             }
         };
-        let session = self.for_account(step.need(), options.deadline).await?;
-        session.refuse_before_third_edition(&step, options.deadline).await?;
-        let Applied { revision, effect } = session.write(Write::Access(step), options).await?;
+        self.check_own_account(step.need(), options.deadline).await?;
+        let Applied { revision, effect } = self.write(Write::Access(step), options).await?;
         let value = user_info(&*self.access_after(revision, options.deadline).await?, name)
             .map_err(|failure| failure.with_consequence("it was dropped after this change").unknown())?;
         Ok((Revisioned { value, revision }, matches!(effect, Effect::Inserted(_))))

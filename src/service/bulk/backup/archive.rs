@@ -15,8 +15,8 @@ use super::table_snapshot::{local_chunks, remote_chunks};
 use crate::request::{ByteStream, Slots, read_error};
 use crate::session::Session;
 use ddb_model::{
-    Actor, ArchiveConfirmation, ArchiveStep, Code, FIFTH_EDITION, Failure, MAX_ARCHIVES, Need, RestorePoint, ShardId,
-    ShardPosition, Write,
+    Actor, ArchiveConfirmation, ArchiveStep, Code, Failure, MAX_ARCHIVES, Need, RestorePoint, ShardId, ShardPosition,
+    Write,
 };
 use ddb_replication::{ArchivePoint, LogPage};
 use ddb_secrets::sha256;
@@ -31,7 +31,7 @@ const MEMBER_PAUSE: Duration = Duration::from_millis(250);
 static COPIES: Slots = Slots::one_per(96 << 20);
 
 calls! {
-    /// Begins to read the whole store in a snapshot. Since protocol 7, like the others.
+    /// Begins to read the whole store in a snapshot.
     pub(crate) OpenStore = "open-store" { token: u64, actor: Actor } -> ShardPosition;
     /// Reads a page of the log. With `may_ask`, other members are asked for what the node has purged.
     pub(crate) ReadLog = "read-log" { actor: Actor, after: u64, to: u64, may_ask: bool } -> LogPage;
@@ -53,7 +53,6 @@ impl Session {
     #[crate::boxed]
     pub async fn archive_snapshot(&self, wanted: &BTreeSet<ShardId>, deadline: Instant) -> Result<ByteStream, Failure> {
         let (memory, group) = (self.service.node.answers.stream_tables()?, self.group());
-        group.await_edition(FIFTH_EDITION, deadline).await?;
         let mut slot = None;
         if !wanted.is_empty() {
             slot = COPIES.acquire_by(deadline, "full copies").await?;

@@ -18,8 +18,8 @@ use crate::session::Session;
 use ddb_backup::Held;
 use ddb_model::{
     AccessControl, AccessStep, Applied, BackupHeader, Code, DEFAULT_DATABASE_ID, Distribution, Effect, Failure,
-    IdempotencyKey, IndexState, MAIN, RestoreStep, Restored, RestoredFrom, SECOND_EDITION, ShardId, THIRD_EDITION,
-    Table, TableRows, Token, User, Write, shell_word,
+    IdempotencyKey, IndexState, MAIN, RestoreStep, Restored, RestoredFrom, ShardId, Table, TableRows, Token, User,
+    Write, shell_word,
 };
 use ddb_protocol::idempotency_key;
 use ddb_shards::no_shard;
@@ -40,9 +40,6 @@ impl Session {
             let failure = Failure::new(Code::BadRequest, "users can be restored only in database \"default\"");
             return Err(failure.hint("they belong to the whole cluster; leave out --users (users=true)"));
         }
-        group
-            .await_edition(if options.users { THIRD_EDITION } else { SECOND_EDITION }, request.step_deadline())
-            .await?;
         if key.is_none() {
             // This avoids sending a whole file that will be refused. With an idempotency key, the tables may exist because
             // of an earlier attempt, whose answer is returned later.

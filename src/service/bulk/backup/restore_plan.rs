@@ -10,8 +10,8 @@ use super::restore_options::RestoreOptions;
 use crate::routing::HasAnswer;
 use crate::session::Session;
 use ddb_model::{
-    Actor, Applied, BackupHeader, Code, Distribution, FOURTH_EDITION, Failure, IdempotencyKey, MAIN, MapChange, Reason,
-    Refusal, RestoreStep, ShardId, ShardMap, Table, TableRows, Write, placement_key,
+    Actor, Applied, BackupHeader, Code, Distribution, Failure, IdempotencyKey, MAIN, MapChange, Reason, Refusal,
+    RestoreStep, ShardId, ShardMap, Table, TableRows, Write, placement_key,
 };
 use ddb_shards::{Propose, check_active};
 
@@ -152,7 +152,7 @@ impl Session {
                 owner(name).or_else(beside_parent).or(header.shards.get(&table.name).copied()).unwrap_or_default();
             let wanted = options.shards.map(|shards| shards.with_separator_of(known));
             let shard = if table.view().is_some() { Distribution::default() } else { wanted.unwrap_or(known) };
-            shard.is_hashed().then(|| table.check_hashable_in(view.edition())).transpose().map_err(|failure| {
+            shard.is_hashed().then(|| table.require_hashable()).transpose().map_err(|failure| {
                 failure.hint("name one shard with --shards, and first move a table that it replaces there")
             })?;
             if !options.replace && table.stored_setting().is_none() && found.iter().any(|own| own.name == *name) {
@@ -192,13 +192,8 @@ impl Session {
         let shards = &self.service.shards;
         let map = &shards.required()?.map;
         let names: Vec<String> = plan.moved_names(map).into_iter().chain(plan.vacant.keys().cloned()).collect();
-        // Older nodes do not list their schemas, and can only refuse links in both directions.
-        let lacks_schemas = self.group().local().edition() < FOURTH_EDITION;
         // This also gives the shards the newest map, after which they accept no new link.
-        shards.describe(map, &names, lacks_schemas, deadline).await?;
-        if lacks_schemas {
-            return Ok(());
-        }
+        shards.describe(map, &names, false, deadline).await?;
         let keys: BTreeSet<String> = names.iter().map(|name| placement_key(name)).collect();
         let is_planned = |name: &str| keys.contains(&placement_key(name));
         let owners: BTreeSet<ShardId> = names.iter().flat_map(|name| map.distribution(name).shards()).collect();

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::restore_options::RestoreOptions;
 use crate::session::Session;
-use ddb_model::{FOURTH_EDITION, Failure, ShardId, Table, placement_key};
+use ddb_model::{Failure, ShardId, Table, placement_key};
 use ddb_store::View;
 
 /// The most names in a warning.
@@ -79,7 +79,7 @@ impl Session {
         let view = self.read_latest(deadline).await?;
         let mut tables = local_tables_with_triggers(&view);
         for shard in shards {
-            if shard != view.shard_id() && view.edition() >= FOURTH_EDITION {
+            if shard != view.shard_id() {
                 let schemas =
                     self.service.schemas.fetch(&self.service.shards, shard, &self.requester.actor, deadline).await??;
                 tables.extend(

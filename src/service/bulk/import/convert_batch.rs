@@ -31,7 +31,6 @@ pub(super) struct BatchConverter {
     /// Whether the user has given a format of dates.
     expects_dates: bool,
     positions: Option<RowPositions>,
-    edition: u32,
     now_ms: u64,
     format: LineFormat,
     /// The first warning about each column, by its position.
@@ -84,7 +83,6 @@ impl BatchConverter {
             on_conflict: import.on_conflict,
             expects_dates: import.has_date_format(),
             positions: RowPositions::new(import, table),
-            edition: view.edition(),
             now_ms: 0,
             format: LineFormat::Csv,
             warnings: BTreeMap::new(),
@@ -275,7 +273,7 @@ impl BatchConverter {
         }
         let written = stored.filter(|row| is_stored(&self.table, place, cell, row)).map(|_| cell.clone());
         // The warning must not tell what a row has: the user may lack the right to read it.
-        match profile.convert(cell, InputSource::File, self.now_ms, self.edition) {
+        match profile.convert(cell, InputSource::File, self.now_ms) {
             Some(InputNotice::Misfit(warning)) => {
                 self.warnings.entry(place).or_insert_with(|| with_misfit_hint(warning, profile, cell, self.format));
             }

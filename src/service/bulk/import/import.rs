@@ -70,7 +70,7 @@ impl Session {
             Some(name) => hidden_copy(self, &view, import.table, name)?,
             None => (view.table_to(import.on_conflict.right(), import.table)?, import.table.to_string()),
         };
-        let mut writer = BatchWriter::new(self, options, view.edition());
+        let mut writer = BatchWriter::new(self, options);
         writer.write_to(&view, import.table)?;
         let distribution = view.distribution(import.table);
         writer.command = self.continued_command(options)?;

@@ -13,9 +13,9 @@ use std::sync::Arc;
 use crate::bulk::batch_writer::BatchWriter;
 use crate::request::{blocking, blocking_trial, store_failure};
 use ddb_model::{
-    Answer, Applied, Cell, Check, Code, ColumnType, Condition, Counts, Effect, FIFTH_EDITION, Failure, Filter, Ids,
-    Index, KeyRange, MAX_TRANSACTION_BYTES, OnConflict, Op, Operation, OperationEffect, Part, PutMode, PutRow, Row,
-    RowKey, Script, ScriptAnswer, Table, Value, Write,
+    Answer, Applied, Cell, Check, Code, ColumnType, Condition, Counts, Effect, Failure, Filter, Ids, Index, KeyRange,
+    MAX_TRANSACTION_BYTES, OnConflict, Op, Operation, OperationEffect, Part, PutMode, PutRow, Row, RowKey, Script,
+    ScriptAnswer, Table, Value, Write,
 };
 use ddb_protocol::is_line_number;
 use ddb_store::{Draft, View};
@@ -162,10 +162,6 @@ pub(super) async fn needs_matching(writer: &BatchWriter, batch: &str, write: &Wr
         let matcher = Matcher::new(&view, &table, &columns, now_ms)?;
         let mut numbered = rows.iter().filter(|row| on_conflict != OnConflict::Same && is_line_number(&row.row_id));
         numbered.try_for_each(|row| matcher.check_same_key(row))?;
-        // A node of release 0.4 could not answer a retry from the stored result.
-        if view.edition() < FIFTH_EDITION {
-            return Ok(false);
-        }
         rows.iter()
             .try_fold(false, |any, row| Ok(any || matcher.find_by_id(row)?.is_none() && matcher.find(row)?.is_some()))
     })
@@ -346,7 +342,7 @@ fn answer_only(answer: ScriptAnswer) -> Write {
 fn counts(effect: Effect, rows: u64) -> Counts {
     let results = match effect {
         Effect::Transacted(results) => results,
-        // A node of an older release has appended the batch.
+        // Before an upgrade, an earlier attempt has appended the batch.
         Effect::Imported(counts) => return counts,
         _ => Vec::new(),
     };

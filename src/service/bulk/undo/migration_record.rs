@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::session::Session;
-use ddb_model::{Actor, Failure, MIGRATIONS_TABLE, SIXTH_EDITION, Value, shell_word};
+use ddb_model::{Actor, Failure, MIGRATIONS_TABLE, Value, shell_word};
 use ddb_protocol::Undo;
 use ddb_shards::calls;
 use ddb_store::{StoreError, View};
@@ -16,7 +16,7 @@ use ddb_store::{StoreError, View};
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 calls! {
-    /// Asks for the migration whose record was written after a command, as a part of it. Since protocol 8.
+    /// Asks for the migration whose record was written after a command, as a part of it.
     pub(crate) FindMigration = "find-migration" { actor: Actor, command: u64 } -> Option<String>;
 }
 
@@ -53,7 +53,7 @@ impl Session {
     pub(super) async fn migration_warning(&self, undo: &Undo) -> Option<String> {
         let shards = &self.service.shards;
         let shard = shards.local()?.map.distribution(MIGRATIONS_TABLE).first();
-        let command = undo.revision.filter(|_| self.group().local().edition() >= SIXTH_EDITION)?;
+        let command = undo.revision?;
         let call = FindMigration { actor: self.requester.actor.clone(), command };
         let name = shell_word(&shards.call(shard, &call, Instant::now() + LOOKUP_TIMEOUT).await.ok()??);
         Some(format!("migration {name} stays recorded; after the undo, run: ddb delete {MIGRATIONS_TABLE} {name}"))

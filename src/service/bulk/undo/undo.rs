@@ -17,8 +17,8 @@ use crate::history::{admit_undo, plan_memory};
 use crate::request::{RequestOptions, already_expired, blocking, store_failure};
 use crate::session::Session;
 use ddb_model::{
-    Applied, Code, Effect, FOURTH_EDITION, Failure, LARGE_TIMEOUT, Reason, Refusal, SECOND_EDITION, Script,
-    ScriptHeader, ShardId, Table, Write, quote_if_needed, utc_ms,
+    Applied, Code, Effect, Failure, LARGE_TIMEOUT, Reason, Refusal, Script, ScriptHeader, ShardId, Table, Write,
+    quote_if_needed, utc_ms,
 };
 use ddb_protocol::{
     MigrationOptions, Undo, UndoAnswer, UndoPreview, UndoProgress, UndoReport, UndoRequest, Undone, idempotency_key,
@@ -48,14 +48,11 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<(impl Future<Output = UndoOutcome> + use<>, watch::Receiver<UndoProgress>), Failure> {
         self.require_history(options.deadline).await?;
-        if undo.merges_columns() {
-            self.group().await_edition(FOURTH_EDITION, options.deadline).await?;
-        }
         if self.is_sharded() {
             // It may be one of another shard.
             self.service.shards.catch_up(undo.revision.or(undo.from).unwrap_or(0), options.deadline).await?;
         }
-        let mut task = UndoTask::new(BatchWriter::new(self, options, SECOND_EDITION), undo);
+        let mut task = UndoTask::new(BatchWriter::new(self, options), undo);
         task.options = migration_options;
         let reported = task.progress.subscribe();
         Ok((task.run(), reported))

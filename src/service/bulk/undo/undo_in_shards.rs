@@ -13,7 +13,7 @@ use crate::bulk::batch_writer::BatchWriter;
 use crate::bulk::earlier_attempt::denies_effect;
 use crate::request::{RequestOptions, store_failure};
 use crate::session::Session;
-use ddb_model::{Actor, Code, Failure, MAX_SHARD, SECOND_EDITION, ShardId, WriteOutcome};
+use ddb_model::{Actor, Code, Failure, MAX_SHARD, ShardId, WriteOutcome};
 use ddb_protocol::{Undo, UndoProgress, Undone};
 use ddb_shards::calls;
 use ddb_store::SelectedCommand;
@@ -42,7 +42,7 @@ impl Session {
         let UndoPart { actor, undo, command, key, timeout, only_plans, continued } = call;
         let key = format!("{key}@{}", self.service.shards.id());
         let options = RequestOptions { deadline, timeout, key: None, command: None, dry_run: false, as_of: None };
-        let mut writer = BatchWriter::new(&self.on_behalf_of(actor), &options, SECOND_EDITION);
+        let mut writer = BatchWriter::new(&self.on_behalf_of(actor), &options);
         (writer.key, writer.command) = (key, continued);
         let mut task = UndoTask::new(writer, Undo::parse(undo.as_bytes())?);
         (task.part, task.only_plans) = (Some(command), only_plans);

@@ -16,9 +16,7 @@ use crate::request::{targets, transacted};
 use crate::session::Session;
 use crate::transactions::commit::Committed;
 use crate::transactions::fenced_commit::{may_be_committed, new_secret};
-use ddb_model::{
-    Code, FIFTH_EDITION, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults, Write,
-};
+use ddb_model::{Code, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults, Write};
 use ddb_protocol::Transacted;
 use ddb_shards::NodeId;
 use ddb_sql::{Control, Setting};
@@ -133,7 +131,6 @@ impl Session {
         write: Write,
         deadline: Instant,
     ) -> Result<(Transacted, Vec<String>), Failure> {
-        self.group().await_edition(FIFTH_EDITION, deadline).await?;
         self.service.node.answers.check()?;
         let targets = targets(&write);
         match self.send(id, Request::Command(Arc::new(write)), self.context_until(deadline), deadline).await? {

@@ -13,7 +13,7 @@ use super::statement::{LeaseUse, Turn};
 use crate::request::{Route, read_error};
 use crate::routing::{expand_names, searched_in};
 use crate::session::Session;
-use ddb_model::{AuthMode, Code, FIFTH_EDITION, Failure, Need, TableRight, TransactionMode, check_table_name};
+use ddb_model::{Code, Failure, Need, TableRight, TransactionMode, check_table_name};
 use ddb_mutants::{Mutant, on};
 use ddb_protocol::LockStatus;
 use ddb_replication::WriteLock;
@@ -218,11 +218,9 @@ impl Turn<'_> {
         let Turn { session, deadline, busy_deadline, .. } = *self;
         let group = session.group();
         let read = || session.with_leader(busy_deadline, move || group.read_with_lease(&session.requester, deadline));
-        // Without logins, the lease says that they are still off. Earlier editions have none.
+        // Without logins, the lease says that they are still off.
         let has_lease = self.lease != LeaseUse::Refused && group.has_access_lease();
-        let lacks_rights =
-            !has_lease && (group.auth_mode() == AuthMode::On || group.local().edition() >= FIFTH_EDITION);
-        let needs_quorum = uses_tables && (self.open.draft.is_none() || lacks_rights);
+        let needs_quorum = uses_tables && (self.open.draft.is_none() || !has_lease);
         if has_lease && !needs_quorum {
             self.lease = LeaseUse::Used;
         }

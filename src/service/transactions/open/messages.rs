@@ -1,4 +1,4 @@
-//! The id of an open transaction, and the requests to the node that has it. They are a part of protocol 6.
+//! The id of an open transaction, and the requests to the node that has it. They are a part of the protocol.
 
 use std::fmt;
 use std::str::FromStr;
@@ -73,9 +73,9 @@ pub(crate) enum Request {
     KeepAlive,
     Commit,
     Rollback,
-    /// Operations on rows. Since protocol 7.
+    /// Operations on rows.
     Command(Arc<ddb_model::Write>),
-    /// Follows the `Begin` of a transaction that restarts. Since protocol 8.
+    /// Follows the `Begin` of a transaction that restarts.
     Replay(Arc<Restart>),
     /// A write with a list of arguments for each step. It is never sent to another node, and so has to stay the last.
     #[serde(skip)]
@@ -116,7 +116,7 @@ pub(crate) enum Reply {
     Committed(CommitReport),
     /// The node knows nothing about the transaction, or does not answer.
     Missing,
-    /// Asks the host to restart the transaction, and to send the request again. Since protocol 8.
+    /// Asks the host to restart the transaction, and to send the request again.
     Restart(Arc<Restart>),
 }
 

@@ -7,7 +7,7 @@ use super::messages::Restart;
 use super::statement::{Placed, Turn};
 use crate::request::Route;
 use crate::routing::Target;
-use ddb_model::{Code, Failure, MAIN, SIXTH_EDITION, ShardId, SqlQuery};
+use ddb_model::{Code, Failure, MAIN, ShardId, SqlQuery};
 use ddb_sql::TableReferences;
 use ddb_store::View;
 
@@ -21,11 +21,6 @@ fn describe<'n>(view: &View, names: impl Iterator<Item = &'n String>, shard: Sha
 }
 
 impl Turn<'_> {
-    /// Whether there are shards, and all nodes know how a transaction restarts.
-    pub(super) fn supports_restart(&self) -> bool {
-        self.session.is_sharded() && self.session.group().local().edition() >= SIXTH_EDITION
-    }
-
     /// Whether a table or a view has this name in the transaction's snapshot.
     pub(super) fn existed(&self, name: &str) -> bool {
         self.open.draft.as_ref().is_some_and(|draft| !draft.snapshot().named_ignoring_case(name).is_empty())
@@ -74,7 +69,7 @@ impl Turn<'_> {
         references.tables.retain(|name| !view.named_ignoring_case(name).iter().any(|table| table.is_temporary()));
         // The statement is refused here, as it would be in any shard. A route would tell whether such a table exists.
         references.tables.retain(|name| session.check_visible(std::slice::from_ref(name)).is_ok());
-        if !self.supports_restart() || self.open.tables.iter().any(|name| view.distribution(name).is_hashed()) {
+        if !self.session.is_sharded() || self.open.tables.iter().any(|name| view.distribution(name).is_hashed()) {
             return Ok(());
         }
         let is_table = |name: &str| view.named_ignoring_case(name).iter().any(|table| table.view().is_none());
@@ -100,7 +95,7 @@ impl Turn<'_> {
     #[crate::boxed]
     pub(super) async fn elsewhere(&mut self, shard: ShardId, route: &Route) -> Result<Placed, Failure> {
         let has_draft = self.open.draft.is_some();
-        let may_restart = self.supports_restart() && !self.open.journal.is_closed;
+        let may_restart = self.session.is_sharded() && !self.open.journal.is_closed;
         let needs_restart = self.open.is_relayed || !self.open.catalog_reads.is_empty();
         if self.is_replay || !(has_draft || needs_restart && may_restart) {
             return Ok(Placed::Elsewhere(shard));

@@ -28,7 +28,7 @@ impl Turn<'_> {
     ) {
         self.open.defines_views |= !references.defined_views.is_empty();
         if self.open.journal.is_closed
-            || !self.supports_restart()
+            || !self.session.is_sharded()
             || self.open.draft.as_ref().is_some_and(|draft| draft.is_large())
             || self.open.defines_views
             || route.tables.iter().any(|name| self.existed(name))

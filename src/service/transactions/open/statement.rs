@@ -231,7 +231,7 @@ impl Turn<'_> {
             return Err(lost(&refusal.message));
         }
         let is_small = self.open.draft.as_ref().is_some_and(|draft| !draft.is_large());
-        if is_small && self.open.lock.is_some() && self.session.allows_large() {
+        if is_small && self.open.lock.is_some() && self.session.may_write_any() {
             self.make_large().await.map_err(|busy| lost(&busy.message))?;
             if self.account().is_ok() {
                 return Ok(());

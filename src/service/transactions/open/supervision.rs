@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 
 use super::open_transactions::{Entry, lock};
 use crate::state::Service;
-use ddb_model::{Actor, DEFAULT_DATABASE_ID, FIFTH_EDITION, Principal};
+use ddb_model::{Actor, DEFAULT_DATABASE_ID, Principal};
 use ddb_protocol::{LockStatus, TransactionInfo, TransactionList, TransactionNode};
 use ddb_replication::{AlarmCode, AlarmReport};
 use ddb_shards::NodeId;
@@ -81,7 +81,7 @@ impl Service {
 
     /// The node that gets new transactions and streams in place of this one, which is about to stop.
     pub(crate) async fn successor(&self) -> Option<NodeId> {
-        if !self.group.is_ending() || self.group.local().edition() < FIFTH_EDITION {
+        if !self.group.is_ending() {
             return None;
         }
         self.group.successor().await.map(|node| NodeId { node, ..self.shards.node_id() })

@@ -32,7 +32,7 @@ impl Turn<'_> {
     /// Whether the transaction may still take a lock, here or in another shard.
     fn may_take_lock(&self) -> bool {
         self.open.mode != TransactionMode::ReadOnly
-            && (self.open.lock.is_none() || self.supports_restart() && !self.open.journal.is_closed)
+            && (self.open.lock.is_none() || self.session.is_sharded() && !self.open.journal.is_closed)
     }
 
     /// Records a query that `reads_only_schemas`, and has given this result.

@@ -45,7 +45,6 @@ struct Loader<'a> {
     now_ms: u64,
     progress: &'a mut dyn FnMut(String),
     conversions: Conversions,
-    keeps_texts: bool,
     warnings: Vec<String>,
 }
 
@@ -119,14 +118,7 @@ impl StagedDump {
     ) -> Result<Vec<String>, SqlError> {
         let (mut objects, mut loader) = (
             self.objects()?,
-            Loader {
-                store,
-                now_ms,
-                progress,
-                conversions: Conversions::default(),
-                keeps_texts: !self.is_for_edition_3,
-                warnings: Vec::new(),
-            },
+            Loader { store, now_ms, progress, conversions: Conversions::default(), warnings: Vec::new() },
         );
         for table in objects.iter_mut().filter(|object| object.kind == "table") {
             match self.kind_of(&table.name) {
@@ -177,9 +169,6 @@ impl StagedDump {
         }
         match read("PRAGMA user_version")? {
             0 => {}
-            version if self.is_for_edition_3 => {
-                warnings.push(format!("left out user_version {version}, which needs: ddb upgrade finish"))
-            }
             version => loader.execute(&format!("PRAGMA user_version = {version}"))?,
         }
         Ok(())
@@ -345,10 +334,6 @@ impl Loader<'_> {
         let transaction = Transaction::begin(self.store.view(), NewIds::new(String::new), self.now_ms)?;
         let (mut output, _) =
             transaction.execute_all(&statements, ExecutionContext { cancellation: &cancellation, choices: 1 })?;
-        output
-            .script
-            .steps
-            .retain(|step| self.keeps_texts || !matches!(step, Write::Define(Definition::SetSource { .. })));
         output.script.steps.iter_mut().for_each(postpone_keys);
         Ok((output.script.into_write(Vec::new()), output.warnings))
     }

@@ -60,9 +60,6 @@ pub struct StagedDump {
     /// The first column to which that setting would have given another type.
     #[doc(hidden)]
     pub variant_column: Option<String>,
-    /// Whether to leave out the texts of declarations and `user_version`, which need edition 4.
-    #[doc(hidden)]
-    pub is_for_edition_3: bool,
     /// Whether the dump sets `PRAGMA default_sqlite_types = EXACT`.
     pub(super) is_exact_by_default: bool,
     /// Whether foreign keys are checked and enforced.
@@ -99,7 +96,7 @@ pub(super) fn bad(error: &rusqlite::Error) -> Failure {
 
 impl StagedDump {
     fn new(connection: Connection, skip: Skip, kind: TableKind) -> StagedDump {
-        let (skipped, table_types, variant_column, is_for_edition_3) = Default::default();
+        let (skipped, table_types, variant_column) = Default::default();
         StagedDump {
             connection,
             is_file: false,
@@ -115,7 +112,6 @@ impl StagedDump {
             is_of_ddb: false,
             table_types,
             variant_column,
-            is_for_edition_3,
             null_words: Vec::new(),
             new_id: String::new,
         }

@@ -10,7 +10,7 @@ use super::harness::seeds;
 use crate::files::without_affinity;
 use crate::query::oracle;
 use crate::transaction::tests::Tables;
-use ddb_model::{Code, FOURTH_EDITION, RowKey, THIRD_EDITION, Value};
+use ddb_model::{Code, RowKey, Value};
 
 const TABLE: &str = "CREATE TABLE t (id INTEGER PRIMARY KEY, i INT, r REAL, t TEXT, n TEXT COLLATE NOCASE, a, b BLOB)";
 
@@ -321,13 +321,6 @@ fn the_clock_and_unbounded_work_are_refused() {
     tables.write("INSERT INTO t VALUES ('soon', '00')").unwrap();
     tables.write("INSERT INTO t (x) VALUES ('now')").unwrap_err();
     assert_eq!(tables.write("INSERT INTO t (y) VALUES (hex(zeroblob(100000)))").unwrap_err().code, Code::TooLarge);
-}
-
-#[test]
-fn only_new_nodes_need_the_fourth_edition() {
-    let tables = Tables::with("CREATE TABLE t (x, CHECK (iif(x, 1, x = CAST(X'00' AS TEXT))), CHECK (NOT hex(x)))");
-    let table = tables.store.view().table("t").unwrap();
-    assert_eq!(Vec::from_iter(table.checks().map(|check| check.expression.needs())), [THIRD_EDITION, FOURTH_EDITION]);
 }
 
 #[test]

@@ -15,7 +15,7 @@ use super::walk::{Position, Walk};
 use crate::history::changes::{Records, row_change};
 use crate::tables::{decode, encode, keys};
 use crate::{StoreError, View};
-use ddb_model::{Code, Failure, MigrationError, Row, RowKey, RowMigration, THIRD_EDITION, Table, Unfit, Value};
+use ddb_model::{Code, Failure, MigrationError, Row, RowKey, RowMigration, Table, Unfit, Value};
 
 /// What an undo does to a row.
 pub(super) enum Verdict {
@@ -365,12 +365,11 @@ impl Judge {
         Ok(Some(check_target(revert)))
     }
 
-    /// Whether an undo was the last to write the row. Edition 2 does not record that, so there it may have been.
+    /// Whether an undo was the last to write the row.
     fn is_written_by_undo(&mut self, revert: &Revert) -> Result<bool, StoreError> {
         let snapshot = self.view.snapshot();
         let tombstone = keys::tombstone(revert.table.id, &revert.key.0);
         let revision = match &revert.current {
-            _ if self.view.edition() < THIRD_EDITION => return Ok(true),
             Some(row) => row.revision,
             None => snapshot.look(&tombstone, |record| decode(snapshot.file(), record))?.unwrap_or(0),
         };

@@ -9,8 +9,7 @@ use super::unique_order::Waiter;
 use super::walk::{Walk, WalkMark};
 use crate::{StoreError, View};
 use ddb_model::{
-    Cell, Check, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation, PutMode, SchemaVersion, THIRD_EDITION, Thresholds,
-    Write,
+    Cell, Check, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation, PutMode, SchemaVersion, Thresholds, Write,
 };
 
 /// The transactions of an undo, which are read from the history one by one.
@@ -146,10 +145,10 @@ impl Reverts {
         self.read(false)
     }
 
-    /// As `next_write`, but a transaction of any size comes in parts, if the edition has large ones.
+    /// As `next_write`, but a transaction of any size comes in parts.
     #[doc(hidden)]
     pub fn next_part(&mut self) -> Result<Option<(Write, u64)>, StoreError> {
-        self.read(self.has_constraints && self.judge.view.edition() >= ddb_model::FOURTH_EDITION)
+        self.read(self.has_constraints)
     }
 
     /// If another part of the same transaction follows: about the memory to apply those so far.
@@ -218,11 +217,7 @@ impl Reverts {
             }
         }
         let (rows, schemas) = (checks.len() as u64, schemas.into_values().collect());
-        Ok(match rows {
-            0 => None,
-            _ if self.judge.view.edition() < THIRD_EDITION => Some((Write::Transaction { checks, operations }, rows)),
-            _ => Some((Write::Revert { schemas, checks, operations }, rows)),
-        })
+        Ok((rows > 0).then_some((Write::Revert { schemas, checks, operations }, rows)))
     }
 }
 

@@ -10,8 +10,8 @@ use crate::history::changes::Records;
 use crate::tables::{Logged, TableChange, decode_table, digest_if_later, keys};
 use crate::{StoreError, View};
 use ddb_model::{
-    Code, Distribution, FOURTH_EDITION, Failure, MIGRATIONS_TABLE, Need, Placement, SHARED_TABLE_IDS, Table,
-    TableRight, Undrop, UndropTable, Write,
+    Code, Distribution, Failure, MIGRATIONS_TABLE, Need, Placement, SHARED_TABLE_IDS, Table, TableRight, Undrop,
+    UndropTable, Write,
 };
 
 const BACKUP_HINT: &str = "a backup may have it: ddb restore --table";
@@ -106,7 +106,7 @@ impl View {
     pub fn plan_undrop(&self, scope: &UndoScope, memory: &mut PlanMemory<'_>) -> Result<Option<UndropPlan>, UndoError> {
         let revision = scope.from;
         let is_known = (self.oldest() + 1..=self.revision()).contains(&revision);
-        if self.edition() < FOURTH_EDITION || !is_known || scope.to.is_some() || scope.part.is_some() {
+        if !is_known || scope.to.is_some() || scope.part.is_some() {
             return Ok(None);
         }
         let changes = TableChanges::read(self, scope)?;

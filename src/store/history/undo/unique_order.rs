@@ -15,7 +15,7 @@ use super::select_changes::RowHash;
 use super::walk::Position;
 use crate::View;
 use crate::tables::keys;
-use ddb_model::{Code, Failure, Index, Refusal, THIRD_EDITION, Value};
+use ddb_model::{Code, Failure, Index, Refusal, Value};
 
 /// Identifies an entry of any unique index in a fixed size.
 type EntryHash = u128;
@@ -65,10 +65,9 @@ pub(super) struct Ordered {
 /// The store's keys of the entries that a row gives up and gets, for each unique index in which they differ.
 type Moves = Vec<(Option<Vec<u8>>, Option<Vec<u8>>)>;
 
-fn moves(revert: &Revert, edition: u32) -> Result<Moves, Refusal> {
+fn moves(revert: &Revert) -> Result<Moves, Refusal> {
     let Revert { table, key, current, target, .. } = revert;
     let entry = |index: &Index, values: Option<&Vec<Value>>| -> Result<_, Refusal> {
-        values.iter().filter(|_| edition < THIRD_EDITION).try_for_each(|values| index.check_lengths(table, values))?;
         let entry = values.map(|values| index.entry(table, key, values)).transpose()?.flatten();
         Ok(entry.filter(|entry| entry.is_unique).map(|entry| keys::entry(table.id, index.id, &entry.key)))
     };
@@ -94,7 +93,7 @@ impl UniqueValues {
         revert: &Revert,
         memory: &mut PlanMemory<'_>,
     ) -> Result<Claim, UndoError> {
-        let entries: Vec<Vec<u8>> = match moves(revert, view.edition()) {
+        let entries: Vec<Vec<u8>> = match moves(revert) {
             Ok(moves) => moves.into_iter().filter_map(|(_, new)| new).collect(),
             Err(refusal) => return Ok(Claim::Conflict(Failure::from(refusal).hint(SKIP))),
         };
@@ -128,7 +127,7 @@ impl UniqueValues {
 
     /// Notes which of the awaited values a row gives up. Call it for each row, after all claims.
     pub(super) fn release(&mut self, revert: &Revert) {
-        for entry in moves(revert, THIRD_EDITION).into_iter().flatten().filter_map(|(old, _)| old) {
+        for entry in moves(revert).into_iter().flatten().filter_map(|(old, _)| old) {
             self.released_by.entry(xxh3_128(&entry)).and_modify(|row| *row = Some(revert.hash()));
         }
     }

@@ -12,8 +12,8 @@ use crate::tables::batch::{MayContinue, Pair, Spill};
 use crate::tables::{ApplyError, Batch, Catalog, ExistingKeyCache, WriteExecutor, encode, keys};
 use crate::{StoreError, View};
 use ddb_model::{
-    Actor, Alteration, Cell, ColumnDefault, ColumnType, Constraint, Definition, FIFTH_EDITION, OnConflict,
-    Precondition, PutMode, Reason, ScriptStep, Table, TableOption, Value, Write,
+    Actor, Alteration, Cell, ColumnDefault, ColumnType, Constraint, Definition, OnConflict, Precondition, PutMode,
+    Reason, ScriptStep, Table, TableOption, Value, Write,
 };
 use ddb_mutants::{Mutant, on};
 
@@ -56,7 +56,7 @@ impl PreparedCommit {
         steps: &[Write],
         may_continue: MayContinue,
     ) -> Option<PreparedCommit> {
-        let base = Some(view.snapshot()).filter(|_| view.edition() >= FIFTH_EDITION)?;
+        let base = view.snapshot();
         let rows = Arc::new(base.active.sibling());
         let snapshot = Snapshot { draft: Some((rows.clone(), 0)), ..Snapshot::clone(base) };
         let (mut catalog, mut known) = (Catalog::load(&snapshot).ok()?, ExistingKeyCache::default());
