@@ -5,7 +5,7 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::FORMAT;
-use ddb_model::{BackupHeader, NEWEST_EDITION, SECOND_EDITION, Table, TableRows};
+use ddb_model::{BackupHeader, NEWEST_EDITION, OLDEST_EDITION, Table, TableRows};
 use ddb_mutants::{Mutant, on};
 use ddb_store::{Export, StoreError, View};
 
@@ -30,17 +30,14 @@ impl About {
         users: Option<u64>,
     ) -> BackupHeader {
         let rows = |(table, rows): &(Arc<Table>, u64)| TableRows { table: table.name.clone(), rows: *rows };
-        // Not simply the cluster's edition: clients of release 0.2 check each backup, and refuse one of a later edition.
-        // They do not unpack it, so the SQL text of a table need not count.
-        let needs = |table: &Table| table.clone().with_options(table.rules().cloned().collect()).needs();
-        let needed = tables.iter().map(|(table, _)| needs(table)).fold(SECOND_EDITION, u32::max);
         BackupHeader {
             format: FORMAT,
             cluster: self.cluster,
             revision,
             time: self.time,
             release: env!("CARGO_PKG_VERSION").into(),
-            edition: if on(Mutant::BackupTooNew) { NEWEST_EDITION } else { edition.min(needed) },
+            // No later edition has added to what a backup contains, so the last release can read it.
+            edition: if on(Mutant::BackupTooNew) { NEWEST_EDITION } else { edition.min(OLDEST_EDITION) },
             level: self.stale.then(|| "stale".into()),
             tables: tables.iter().filter(|(table, _)| table.view().is_none()).map(rows).collect(),
             views: tables.iter().filter(|(table, _)| table.view().is_some()).count() as u64,

@@ -21,7 +21,7 @@ pub struct BackupHeader {
     pub time: String,
     /// The release of ddb that wrote it.
     pub release: String,
-    /// The edition of its rows and rules; at most that of the cluster. The SQL text of a table also needs edition 4.
+    /// The edition that a release must know to read it; at most that of the cluster.
     pub edition: u32,
     /// `stale` if the backup was read from one node, without a quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]

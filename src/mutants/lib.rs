@@ -40,12 +40,8 @@ pub enum Mutant {
     ReadNotChecked,
     /// A node that opens the data of an earlier release switches to its own edition without an upgrade.
     MigratedAlone,
-    /// The leader stamps its time on entries before the edition that introduced it.
-    TimeBeforeEdition,
     /// A node's directory records an edition before it is certain that the cluster can use it.
     MarkedTooEarly,
-    /// A node drops the time of writes from edition 1, which earlier releases store.
-    OwnTimeLost,
     /// An upgrade is finished although a node is down that was not named.
     SilentNotAsked,
     /// A write is accepted before the edition that it needs.
@@ -190,7 +186,7 @@ pub enum Mutant {
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 90] = [
+    pub const ALL: [(&str, Mutant); 88] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -208,9 +204,7 @@ impl Mutant {
         ("keys-kept", Mutant::KeysKept),
         ("read-not-checked", Mutant::ReadNotChecked),
         ("migrated-alone", Mutant::MigratedAlone),
-        ("time-before-edition", Mutant::TimeBeforeEdition),
         ("marked-too-early", Mutant::MarkedTooEarly),
-        ("own-time-lost", Mutant::OwnTimeLost),
         ("silent-not-asked", Mutant::SilentNotAsked),
         ("let-through", Mutant::LetThrough),
         ("skipped-on-resume", Mutant::SkippedOnResume),

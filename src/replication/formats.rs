@@ -2,9 +2,9 @@
 //!
 //! `tests/data/formats/RELEASE/log` is a log with every kind of write and refusal, and `states.txt` has the hash of the
 //! tables after each part of it, as computed by that release. The meaning of an entry never changes: if a test here
-//! fails, the change needs a new kind of entry, not another expected value. `protocol-3.txt` has the bytes of the
-//! messages that release 0.1 also knows, each later `protocol-N.txt` those that it added, `records.txt` the records in
-//! the log and in the store's metadata, and `scripts.txt` the writes of SQL.
+//! fails, the change needs a new kind of entry, not another expected value. `protocol-N.txt` has the bytes of
+//! the messages that protocol N added, `records.txt` the records in the log and in the store's metadata, and
+//! `scripts.txt` the writes of SQL.
 //!
 //! A release adds its own directory: `make format RELEASE=0.2`.
 
@@ -248,7 +248,7 @@ fn responses() -> Vec<Response> {
     ]
 }
 
-/// The requests that release 0.1 does not know.
+/// The requests of `protocol-4.txt`.
 fn later_requests() -> Vec<Request> {
     let vote = Vote::new_committed(7, 2);
     let EntryPayload::Normal(items) = batch(&[Item::Digest(5)]) else { unreachable!() };
@@ -282,9 +282,8 @@ fn refused_forward() -> Response {
 }
 
 #[test]
-fn a_forwarded_write_gets_the_facts_of_its_refusal_since_protocol_5() {
-    assert!(matches!(refused_forward().for_protocol(4), Response::Forward(_)));
-    let bytes = postcard::to_allocvec(&refused_forward().for_protocol(5)).unwrap();
+fn a_forwarded_write_gets_the_facts_of_its_refusal() {
+    let bytes = postcard::to_allocvec(&refused_forward().with_details()).unwrap();
     let Ok(Response::ForwardDetailed(mut answers)) = postcard::from_bytes(&bytes) else { panic!("no details") };
     let failure = Failure::from(answers.remove(1).unwrap_err());
     assert!(matches!(failure.detail(), Some(Detail::Refusal(Reason::RowExists { .. }))));
@@ -330,7 +329,7 @@ async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
             vec![
                 Response::Checksum(None),
                 Response::Checksum(Some((299, u64::MAX))),
-                refused_forward().for_protocol(5),
+                refused_forward().with_details(),
                 Response::Held(true),
             ],
         ),
@@ -386,19 +385,10 @@ async fn messages_between_nodes_have_the_bytes_that_the_protocol_gives_them() {
 fn a_borrowed_write_has_the_bytes_of_its_item() {
     let (write, key) = (Write::DropTable { name: "t".into() }, IdempotencyKey { key: "k".into(), digest: 7 });
     let proposal = Proposal { write: write.clone(), key: Some(key.clone()), at_ms: 300 };
-    for (actor, edition) in [(Actor::Trusted, 1), (Actor::Anonymous, 2), (Actor::Trusted, 2)] {
-        let borrowed = Item::encode_write(&actor, (&write, Some(&key), 300), edition);
-        assert_eq!(borrowed, Item::write(&actor, proposal.clone(), edition).encode());
+    for actor in [Actor::Anonymous, Actor::Trusted] {
+        let borrowed = Item::encode_write(&actor, (&write, Some(&key), 300));
+        assert_eq!(borrowed, Item::write(&actor, proposal.clone()).encode());
     }
-}
-
-#[test]
-fn a_request_says_which_protocol_it_needs() {
-    assert!(requests().iter().all(|request| request.protocol() == 3));
-    let later: Vec<u32> = later_requests().iter().map(Request::protocol).collect();
-    assert_eq!(later, [4; 6]);
-    assert_eq!(Request::Checksum(1).protocol(), 5);
-    assert_eq!(Request::Delegate(Vec::new().into()).protocol(), 6);
 }
 
 /// Raft's records in the log and the store, without their checksums.

@@ -206,7 +206,7 @@ impl GroupState {
     pub(super) async fn append(&self, batch: Batch) -> Result<Answers, Refusal> {
         let (responder, answer) = ProgressResponder::complete_only();
         let _log_space = self.take_log_space(batch.items.len());
-        let batch = Batch { at_ms: self.stamp(), budget: self.budget_of(batch.database), ..batch };
+        let batch = Batch { at_ms: Some(self.world.clock.now_ms()), budget: self.budget_of(batch.database), ..batch };
         if let Err(e) = self.raft().client_write_ff(batch, Some(responder)).await {
             return Err(Refusal::Unknown(format!("this node's Raft has stopped: {e}")));
         }
@@ -245,7 +245,6 @@ impl GroupState {
     pub(crate) fn is_gated_replica(&self, disk: u64) -> bool {
         let members = self.raft().metrics().borrow_watched().membership_config.clone();
         members.membership().non_write_voter_ids().any(|learner| learner == disk)
-            && self.cluster_view().edition() >= ddb_model::FIFTH_EDITION
     }
 
     /// The address of the node with this disk, and its role in the configuration.
@@ -420,9 +419,6 @@ fn freeing(
 ) -> Result<Bytes, Failure> {
     match item {
         Ok(item) if space_needed(&item, view) <= left => item.encode().map_err(|_| full.clone()),
-        // Release 0.1 may send a write again whose first outcome is unknown, and would take this refusal for its only
-        // outcome.
-        Ok(item) if item.proposal().is_some_and(|proposal| proposal.key.is_some()) => Err(full.clone().unknown()),
         _ => Err(full.clone()),
     }
 }

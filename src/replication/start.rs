@@ -26,7 +26,7 @@ use super::read::Barrier;
 use super::write::Applier;
 use ddb_config::Config;
 use ddb_disk::Disk;
-use ddb_model::{DEFAULT_DATABASE_ID, NEWEST_EDITION, Proposal, THIRD_EDITION, Write};
+use ddb_model::{DEFAULT_DATABASE_ID, NEWEST_EDITION, Proposal, Write};
 use ddb_mutants::{Mutant, on};
 use ddb_store::{RaftMetadata, Store, StoreError, Stores};
 use ddb_world::{World, spawn_blocking};
@@ -196,9 +196,7 @@ impl Group {
         ddb_world::spawn(super::archive::run_alarm(group.clone()));
         ddb_world::spawn(super::health::catch_up::run(group.clone()));
         ddb_world::spawn(super::health::monitor::run(group.clone()));
-        if knows.edition >= THIRD_EDITION {
-            ddb_world::spawn(super::consistency::monitor::run(group.clone()));
-        }
+        ddb_world::spawn(super::consistency::monitor::run(group.clone()));
         Ok(group)
     }
 }

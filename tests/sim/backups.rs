@@ -26,13 +26,13 @@ pub(crate) async fn work(asker: &mut Asker, record: &Record, last: u64) {
     let Some(file) = take(asker, last).await else { return };
     record.note("backups");
     if asker.dice.random_bool(0.3) {
-        let over = restore("table=money", &file, &["needs_upgrade", "table_exists"]);
+        let over = restore("table=money", &file, &["table_exists"]);
         if let Told::Done(done) = asker.settle(&over).await {
             asker.shared.problem(format!("the accounts were replaced, which nobody asked for: {done}"));
         }
     }
     if asker.dice.random_bool(0.7) {
-        let beside = restore("table=money&as=saved&replace=true&yes=true", &file, &["needs_upgrade"]);
+        let beside = restore("table=money&as=saved&replace=true&yes=true", &file, &[]);
         if let Told::Done(_) = asker.settle(&beside).await {
             record.note("restores");
         }
@@ -120,10 +120,8 @@ pub(crate) async fn judge(asker: &mut Asker, last: u64) {
     let Told::Done(before) = asker.settle_under(key(), &sent).await else {
         return asker.shared.problem("no account can be changed after the healing");
     };
-    match asker.settle(&restore("replace=true&yes=true", &file, &["needs_upgrade"])).await {
+    match asker.settle(&restore("replace=true&yes=true", &file, &[])).await {
         Told::Done(_) => {}
-        // In some seeds an earlier release runs until the end.
-        Told::Refused => return,
         other => return asker.shared.problem(format!("no backup can be restored after the healing: {other:?}")),
     }
     // It fails if a change from after the backup is still there.

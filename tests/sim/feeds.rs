@@ -49,7 +49,7 @@ pub(crate) async fn judge(mut asker: Asker) {
 /// The history is shortened while a slow reader takes one record at a time, from any node: until it is overtaken, which it
 /// is told, it gets the next record each time.
 async fn overtake(asker: &mut Asker, whole: &[Value], from: u64, last: u64) {
-    let short = Sent::new("PUT", "/v1/history", &["needs_upgrade"]).json(&json!({"keep": "1ms"}));
+    let short = Sent::new("PUT", "/v1/history", &[]).json(&json!({"keep": "1ms"}));
     if !matches!(asker.settle(&short).await, Told::Done(_)) {
         return;
     }
@@ -76,7 +76,7 @@ async fn overtake(asker: &mut Asker, whole: &[Value], from: u64, last: u64) {
     }
 }
 
-/// The changes of the clients' table from one node; `None` if its release or edition has no feeds.
+/// The changes of the clients' table from one node; `None` if it does not answer.
 async fn tell(asker: &mut Asker, node: u64, since: Option<u64>) -> Option<Vec<Value>> {
     let since = since.map_or(String::new(), |since| format!("&since={since}"));
     let body = asker.fetch(node, &format!("/v1/tables/t/changes?follow=false{since}")).await?;

@@ -19,8 +19,7 @@ const LATE: Duration = Duration::from_millis(1_200);
 /// The time within which all nodes have a vote again, once all are up.
 const RESTORED: Duration = Duration::from_secs(40);
 /// The reasons for which a change may be refused.
-const MAY: &[&str] =
-    &["node_unfit", "would_lose_quorum", "change_in_progress", "node_exists", "node_not_found", "needs_upgrade"];
+const MAY: &[&str] = &["node_unfit", "would_lose_quorum", "change_in_progress", "node_exists", "node_not_found"];
 
 /// Whether a seed has an operator.
 pub(crate) fn works(seed: u64) -> bool {

@@ -5,7 +5,6 @@ use serde_json::json;
 
 use crate::asker::{Asker, Sent, Told};
 use crate::client::Record;
-use crate::releases::are_mixed;
 
 const MAY: &[&str] = &["foreign_key_violation", "table_not_found", "row_not_found"];
 
@@ -15,10 +14,6 @@ fn sql(query: &str, write: bool) -> Sent {
 
 /// Adds a parent, then its child while a rival deletes the parent, each by SQL or by its route; then looks for orphans.
 pub(crate) async fn race(asker: &mut Asker, record: &Record) {
-    // Foreign keys need edition 3.
-    if are_mixed(crate::log::seed()) {
-        return;
-    }
     let id: u32 = asker.dice.random();
     let add_parent = format!(
         "CREATE TABLE IF NOT EXISTS parents (id INT); CREATE TABLE IF NOT EXISTS children (id INT, parent INT REFERENCES parents); \

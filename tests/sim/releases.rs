@@ -3,13 +3,16 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use ddb::model::{NEWEST_EDITION, OLDEST_EDITION};
+use ddb::model::NEWEST_EDITION;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 
 use crate::world::Shared;
 
-/// Whether a seed has nodes of earlier releases.
+/// The edition of the release before this one. Only these two run together.
+const PREVIOUS_EDITION: u32 = NEWEST_EDITION - 1;
+
+/// Whether a seed has nodes of the release before.
 pub(crate) fn are_mixed(seed: u64) -> bool {
     seed % 5 < 2
 }
@@ -33,19 +36,14 @@ impl Releases {
         let (dice, mixed) = (StdRng::seed_from_u64(seed ^ 0x7265_6c65_6173_6573), are_mixed(seed));
         let mut releases = Releases { shared, dice, mixed, knocks: None, next: Duration::ZERO, least: None };
         if mixed {
-            let oldest = releases.dice.random_range(OLDEST_EDITION..NEWEST_EDITION);
             let nodes: Vec<u64> = releases.shared.ids().collect();
             let first = nodes[releases.dice.random_range(0..nodes.len())];
             for id in nodes {
-                let edition = match releases.dice.random_bool(0.5) {
-                    _ if id == first => oldest,
-                    true => NEWEST_EDITION,
-                    false => releases.dice.random_range(oldest..=NEWEST_EDITION),
-                };
-                releases.run(id, edition);
+                let is_old = id == first || releases.dice.random_bool(0.25);
+                releases.run(id, if is_old { PREVIOUS_EDITION } else { NEWEST_EDITION });
             }
-            releases.shared.begun.set(oldest);
-            releases.shared.told.set(oldest);
+            releases.shared.begun.set(PREVIOUS_EDITION);
+            releases.shared.told.set(PREVIOUS_EDITION);
         }
         releases
     }
@@ -67,7 +65,7 @@ impl Releases {
         }
         let begun = self.shared.begun.get();
         let newest = self.dice.random_bool(if begun < NEWEST_EDITION { 0.7 } else { 0.5 });
-        let edition = if newest { NEWEST_EDITION } else { self.dice.random_range(OLDEST_EDITION..=NEWEST_EDITION) };
+        let edition = if newest { NEWEST_EDITION } else { PREVIOUS_EDITION };
         let until = now + Duration::from_millis(self.dice.random_range(300..2_000));
         let other = self.knocks.take().filter(|(other, _)| *other != id);
         let (too_old, alone) = (edition < begun, other.is_none());

@@ -10,7 +10,6 @@ use serde_json::{Value, json};
 use crate::asker::{Asker, Sent, Told};
 use crate::client::Record;
 use crate::money::{ACCOUNTS, Bank};
-use crate::releases::are_mixed;
 
 /// What is known of the counter.
 #[derive(Default)]
@@ -27,8 +26,8 @@ pub(crate) struct Counter {
     booked: RefCell<BTreeSet<i64>>,
 }
 
-/// What refuses SQL that writes, though nothing is wrong with it: a cluster that works by the first edition.
-const MAY: &[&str] = &["needs_upgrade", "table_not_found"];
+/// What refuses SQL that writes, though nothing is wrong with it.
+const MAY: &[&str] = &["table_not_found"];
 
 const COUNT: &str =
     "INSERT INTO counts (row_id, n) VALUES ('c', 1) ON CONFLICT (row_id) DO UPDATE SET n = n + 1 RETURNING n";
@@ -106,10 +105,6 @@ pub(crate) async fn add(asker: &mut Asker, record: &Record, counter: &Counter) {
 
 /// Books the next free slot twice at once, which reads the whole table, and requires slots that nobody else got.
 pub(crate) async fn book(asker: &mut Asker, record: &Record, counter: &Counter) {
-    // Edition 2 allows double bookings in large tables.
-    if are_mixed(crate::log::seed()) {
-        return;
-    }
     let request =
         sent("INSERT INTO bookings (slot) SELECT coalesce(max(slot), 0) + 1 FROM bookings RETURNING slot", json!([]));
     let (nodes, mut rival) =

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use ddb::model::{NEWEST_EDITION, OLDEST_EDITION};
+use ddb::model::NEWEST_EDITION;
 use rand::Rng as _;
 use rand::seq::IteratorRandom as _;
 use serde_json::json;
@@ -68,8 +68,7 @@ impl Finisher {
     /// reported.
     async fn finish(&mut self) -> Option<u32> {
         let (names, shared, states) = (self.asker.dice.random_bool(0.5), self.asker.shared.clone(), self.states());
-        // Release 0.1 does not have this route.
-        let have = states.iter().filter(|(_, (runs, _, known))| *runs && *known > OLDEST_EDITION).map(|(id, _)| *id);
+        let have = states.iter().filter(|(_, (runs, _, _))| *runs).map(|(id, _)| *id);
         let node = have.choose(&mut self.asker.dice)?;
         let away = states.iter().filter(|(_, (runs, _, _))| names && !runs).map(|(id, _)| *id);
         let without: Vec<u64> = away.collect();

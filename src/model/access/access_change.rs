@@ -4,15 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::access_control::{DEEPEST, roles};
-use crate::{
-    AccessControl, AccessDone, AccessStep, Need, PasswordHash, Reason, Right, THIRD_EDITION, Token, TokenDigest, User,
-};
+use crate::{AccessControl, AccessDone, AccessStep, Need, PasswordHash, Reason, Right, Token, TokenDigest, User};
 
 /// The most users of a cluster.
 pub const MAX_USERS: usize = 10_000;
 /// The most rights of a user or a token.
 const MAX_RIGHTS: usize = 1_000;
-/// The most tokens of a user, without logins. From edition 3 on, expired ones make room.
+/// The most tokens of a user, without logins. Expired ones make room.
 pub const MAX_TOKENS: usize = 1_000;
 /// The most logins of a user: a further one ends the login that would expire first.
 const MAX_LOGINS: usize = 100;
@@ -45,7 +43,7 @@ impl AccessControl {
             next.users.keys().try_for_each(|name| next.check_roles(name))?;
         }
         if let AccessStep::PutUser { name, .. } | AccessStep::ChangeUser { name, .. } = step
-            && self.edition >= THIRD_EDITION
+            && self.edition.limits_role_chains()
         {
             next.check_chain(name, self.users.get(name))?;
         }
@@ -234,7 +232,7 @@ impl AccessChange {
         for (digest, token) in self.access.tokens_naming(name) {
             if token.user == name {
                 self.set_token(digest, None);
-            } else if self.access.edition >= THIRD_EDITION {
+            } else if self.access.edition.drops_roles_from_tokens() {
                 let mut token = Token::clone(&token);
                 token.rights.remove(&gone);
                 self.set_token(digest, Some(token));
@@ -246,7 +244,7 @@ impl AccessChange {
     fn put_token(&mut self, digest: TokenDigest, token: &Token, now_ms: u64) -> Result<AccessDone, Reason> {
         self.user(&token.user)?;
         check_few(&token.rights)?;
-        let is_third = self.access.edition >= THIRD_EDITION;
+        let edition = self.access.edition;
         let has_expired = |other: &Token| other.expires_ms <= now_ms;
         let own = self.tokens_of(&token.user);
         let namesake = own.iter().find(|(_, other)| other.name == token.name);
@@ -254,7 +252,9 @@ impl AccessChange {
             return Err(Reason::TokenExists { user: token.user.clone(), token: token.name.clone() });
         }
         let same_secret = self.access.tokens.get(&digest);
-        if is_third && same_secret.is_some_and(|other| other.user != token.user || !has_expired(other)) {
+        if edition.refuses_used_secrets()
+            && same_secret.is_some_and(|other| other.user != token.user || !has_expired(other))
+        {
             return Err(Reason::TokenSecretInUse {});
         }
         let alike = own.iter().filter(|(_, other)| other.login == token.login);
@@ -263,7 +263,9 @@ impl AccessChange {
             self.set_token(*expired, None);
         } else if alike.clone().count() >= most {
             match alike.min_by_key(|(_, other)| other.expires_ms) {
-                Some((first, other)) if token.login || is_third && has_expired(other) => self.set_token(*first, None),
+                Some((first, other)) if token.login || edition.evicts_expired_tokens() && has_expired(other) => {
+                    self.set_token(*first, None)
+                }
                 _ => return Err(Reason::TooManyAccounts { what: "tokens of a user".into(), most: most as u64 }),
             }
         }

@@ -10,7 +10,7 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use serde::{Deserialize, Serialize};
 
 use super::access_format::{StoredAccessControl, StoredToken};
-use crate::{Need, Reason, Right};
+use crate::{Edition, Need, Reason, Right};
 
 /// The SHA-256 of a token.
 pub type TokenDigest = [u8; 32];
@@ -161,7 +161,7 @@ pub struct AccessControl {
     /// By digest.
     pub tokens: RedBlackTreeMapSync<TokenDigest, Arc<Token>>,
     /// The edition whose rules apply. The store sets it; it is not serialized.
-    pub edition: u32,
+    pub edition: Edition,
     /// The named database for which it decides; `None` for `default` and the cluster.
     pub(super) database: Option<Arc<str>>,
     /// An index: each role with the users who have `as:` for it.
@@ -388,7 +388,7 @@ mod tests {
         assert!(!access.allows(&token(&["as:a"]), Need::Own("b")));
         let mut access = put(&access, "a", &["admin"]).unwrap();
         for edition in [3, 4] {
-            access.edition = edition;
+            access.edition = Edition(edition);
             assert_eq!(access.allows(&token(&["admin"]), Need::Own("a")), edition == 4);
             assert!(!access.allows(&token(&["write"]), Need::Own("a")));
         }

@@ -5,10 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    AccessControl, AuthMode, AuthSwitch, Need, PasswordHash, Right, SECOND_EDITION, THIRD_EDITION, Token, TokenDigest,
-    User,
-};
+use crate::{AccessControl, AuthMode, AuthSwitch, Need, PasswordHash, Right, Token, TokenDigest, User};
 
 /// A change of access control.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -101,27 +98,6 @@ pub enum AccessDone {
     Removed,
 }
 
-/// The first edition that can read these rights.
-fn edition_of<'a>(rights: impl IntoIterator<Item = &'a Right>) -> u32 {
-    let edition = |right: &Right| match right {
-        Right::InDatabase(..) => crate::SEVENTH_EDITION,
-        Right::Archive => crate::FIFTH_EDITION,
-        _ => crate::FIRST_EDITION,
-    };
-    rights.into_iter().map(edition).max().unwrap_or(crate::FIRST_EDITION)
-}
-
-fn edition_of_accounts<'a>(users: impl Iterator<Item = &'a User>, tokens: impl Iterator<Item = &'a Token>) -> u32 {
-    edition_of(users.flat_map(|user| &user.rights).chain(tokens.flat_map(|token| &token.rights)))
-}
-
-impl AccessControl {
-    /// The first edition that can read the rights of its users and tokens.
-    pub(crate) fn edition_of_rights(&self) -> u32 {
-        edition_of_accounts(self.users.values().map(Arc::as_ref), self.tokens.values().map(Arc::as_ref))
-    }
-}
-
 impl AccessStep {
     /// The right required for the step.
     pub fn need(&self) -> Need<'_> {
@@ -132,27 +108,6 @@ impl AccessStep {
             AccessStep::PutToken { token, .. } => Need::Own(&token.user),
             AccessStep::RevokeToken { user, .. } | AccessStep::RevokeTokenBy { user, .. } => Need::Own(user),
             _ => Need::Admin,
-        }
-    }
-
-    /// The first edition that can apply it.
-    pub(crate) fn needs(&self) -> u32 {
-        let of_rights = match self {
-            AccessStep::PutUser { user: User { rights, .. }, .. }
-            | AccessStep::PutToken { token: Token { rights, .. }, .. } => edition_of(rights),
-            AccessStep::ChangeUser { grant, revoke, .. } => edition_of(grant.iter().chain(revoke)),
-            AccessStep::Merge(access) => access.edition_of_rights(),
-            AccessStep::Restore { users, tokens, .. } => {
-                edition_of_accounts(users.iter().map(|(_, user)| user), tokens.iter().map(|(_, token)| token))
-            }
-            _ => crate::FIRST_EDITION,
-        };
-        match self {
-            _ if of_rights > crate::FIRST_EDITION => of_rights,
-            AccessStep::PutToken { token: Token { parent: Some(_), .. }, .. }
-            | AccessStep::RevokeTokenBy { .. }
-            | AccessStep::Merge(_) => THIRD_EDITION,
-            _ => SECOND_EDITION,
         }
     }
 }

@@ -3,9 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use super::access_control::{DEEPEST, roles};
-use crate::{
-    AccessControl, AccessStep, Actor, FOURTH_EDITION, Need, Principal, Reason, Right, THIRD_EDITION, TableRight, Write,
-};
+use crate::{AccessControl, AccessStep, Actor, Need, Principal, Reason, Right, TableRight, Write};
 
 impl AccessControl {
     /// Whether there is any table, existing or not, that `who` may write to.
@@ -32,13 +30,12 @@ impl AccessControl {
             // Otherwise a token with only some rights of its user could grant itself the others.
             (Principal::Token(token), Need::Own(own)) if token.user == own => {
                 token.rights.contains(&Right::As(own.into()))
-                    || self.edition >= FOURTH_EDITION && self.allows(who, Need::Admin)
+                    || self.edition.admin_token_owns_account() && self.allows(who, Need::Admin)
             }
             (_, Need::Own(_)) => self.allows(who, Need::Admin),
             (Principal::User(user), _) => self.user_may(user, need, 0),
             (Principal::Token(token), _) => {
-                // Before edition 3 the token's own `as:` counted, so a login lacked the end of the longest chain.
-                let depth = usize::from(self.edition < THIRD_EDITION);
+                let depth = usize::from(!self.edition.limits_role_chains());
                 let covers = |right: &Right| match right {
                     Right::As(other) => self.user_may(other, need, depth),
                     right => self.covers(right, need),

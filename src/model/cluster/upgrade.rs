@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Code, FIRST_EDITION, Failure, NodeStatus, brought_by, utc};
+use crate::{Code, Edition, Failure, NodeStatus, OLDEST_EDITION, brought_by, utc};
 
 /// The state of an upgrade, as the answering node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,20 +38,20 @@ pub struct UpgradeNode {
 
 /// All editions from the first to this one.
 pub fn editions_up_to(newest: u32) -> Vec<u32> {
-    (FIRST_EDITION..=newest).collect()
+    (Edition::INITIAL.0..=newest).collect()
 }
 
 impl NodeStatus {
-    /// The newest edition that the node's release knows; for release 0.1, which does not say, the first.
+    /// The newest edition that the node's release knows; the oldest, if it does not answer.
     pub fn newest_edition(&self) -> u32 {
-        self.editions.iter().flatten().copied().max().unwrap_or(FIRST_EDITION)
+        self.editions.iter().flatten().copied().max().unwrap_or(OLDEST_EDITION)
     }
 }
 
 impl Upgrade {
     /// The state of a cluster that uses `edition`; `editions` are those that the answering node knows.
     pub fn of(edition: u32, editions: Vec<u32>, nodes: &[NodeStatus]) -> Upgrade {
-        let newest = nodes.iter().map(NodeStatus::newest_edition).max().unwrap_or(FIRST_EDITION);
+        let newest = nodes.iter().map(NodeStatus::newest_edition).max().unwrap_or(OLDEST_EDITION);
         let next = Some(newest).filter(|newest| *newest > edition);
         let mut todo = Vec::new();
         if let Some(next) = next {
@@ -98,39 +98,41 @@ mod tests {
     use super::*;
     use crate::Configured;
 
-    fn node(id: u64, editions: Option<u32>) -> NodeStatus {
+    fn node(id: u64, newest: Option<u32>) -> NodeStatus {
         let silent = NodeStatus::silent(id, format!("http://n{id}:1"), Configured::Slave, None);
-        let version = Some(if editions == Some(1) { "0.1.0" } else { "0.2.0" }.to_string());
-        match editions {
-            None => silent,
-            // Release 0.1 does not report its editions.
-            Some(1) => NodeStatus { up: true, version, ..silent },
-            Some(newest) => NodeStatus { up: true, version, editions: Some(editions_up_to(newest)), ..silent },
+        let Some(newest) = newest else { return silent };
+        NodeStatus {
+            up: true,
+            version: Some(format!("0.{newest}.0")),
+            editions: Some(editions_up_to(newest)),
+            ..silent
         }
     }
 
     #[test]
     fn what_is_left_to_do_names_the_nodes() {
-        let of = |edition, nodes: &[NodeStatus]| Upgrade::of(edition, vec![1, 2], nodes);
-        let done = of(2, &[node(1, Some(2)), node(2, Some(2))]);
+        let (old, new) = (OLDEST_EDITION, OLDEST_EDITION + 1);
+        let of = |edition, nodes: &[NodeStatus]| Upgrade::of(edition, editions_up_to(new), nodes);
+        let done = of(new, &[node(1, Some(new)), node(2, Some(new))]);
         assert_eq!((done.next, done.todo.len(), done.brings.len()), (None, 0, 0));
-        let ready = of(1, &[node(1, Some(2)), node(2, Some(2))]);
+        let ready = of(old, &[node(1, Some(new)), node(2, Some(new))]);
         assert_eq!(
             (ready.next, &ready.todo[..]),
-            (Some(2), &["when all is well: ddb upgrade finish --yes".into()][..])
+            (Some(new), &["when all is well: ddb upgrade finish --yes".into()][..])
         );
         assert!(!ready.brings.is_empty());
-        assert!(ready.needed(2).hint.unwrap().contains("finish"));
-        let begun = of(1, &[node(1, Some(2)), node(2, Some(1)), node(3, None)]);
+        assert!(ready.needed(new).hint.unwrap().contains("finish"));
+        let begun = of(old, &[node(1, Some(new)), node(2, Some(old)), node(3, None)]);
         assert_eq!(
             begun.todo,
             [
-                "start the new release on node 2, which runs ddb 0.1.0",
+                &format!("start the new release on node 2, which runs ddb 0.{old}.0"),
                 "start node 3, which does not answer",
                 "when all is well: ddb upgrade finish --without 3 --yes"
             ]
         );
-        assert!(begun.needed(2).message.contains("as node 2, node 3 may not know it"), "{}", begun.needed(2).message);
-        assert_eq!(of(1, &[node(1, Some(1))]).next, None, "nobody knows another one");
+        let message = begun.needed(new).message;
+        assert!(message.contains("as node 2, node 3 may not know it"), "{message}");
+        assert_eq!(of(old, &[node(1, Some(old)), node(2, None)]).next, None, "nobody knows another one");
     }
 }

@@ -3,12 +3,12 @@
 //! Applying a write returns a refusal as facts, which the answering node turns into text. The facts are replicated
 //! state: a reason and its facts never change, and a new reason goes at the end of the table, which is in
 //! `constraint_reasons`, with its edition. The text may change;
-//! `was` then keeps that of release 0.1, which a cluster with edition 1 still stores.
+//! `was` then keeps that of release 0.1, which the log entries of edition 1 store.
 
 use serde::{Deserialize, Serialize};
 
 use crate::value::Misfit;
-use crate::{Code, ColumnType, SECOND_EDITION};
+use crate::{Code, ColumnType};
 
 mod constraint_reasons;
 mod names;
@@ -177,7 +177,7 @@ with_constraint_reasons! {
         BadRequest "an index has 1 to {most} columns, not {columns}" nothing created;
     /// The table has the maximum number of indexes.
     TooManyIndexes { table: String, most: u64 }
-        BadRequest "table \"{table}\" has {most} indexes, which is the limit; before edition 4, those of foreign keys count too"
+        BadRequest "table \"{table}\" has {most} indexes, which is the limit"
         was "table \"{table}\" has {most} indexes, as many as it may have" nothing created;
     /// The row id needs no index, because rows are stored in its order.
     IndexOfId {}

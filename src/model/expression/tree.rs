@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{FOURTH_EDITION, THIRD_EDITION, Value};
+use crate::Value;
 
 /// The most nodes of an expression.
 const MAX_NODES: usize = 2_000;
@@ -75,18 +75,6 @@ impl Operator {
             Operator::CastToText => Some("TEXT"),
             Operator::CastToBlob => Some("BLOB"),
             _ => None,
-        }
-    }
-
-    /// The edition that introduced the operator.
-    fn needs(self) -> u32 {
-        use Function::{Abs, Coalesce, JsonValid, Length, Lower, Trim, Upper};
-        match self {
-            Self::Not | Self::Negate | Self::And | Self::Or | Self::Concat | Self::Like => THIRD_EDITION,
-            Self::Add | Self::Subtract | Self::Multiply | Self::Divide | Self::Modulo => THIRD_EDITION,
-            Self::Compare(..) | Self::Between(..) | Self::In(_) | Self::Case | Self::CaseOf(_) => THIRD_EDITION,
-            Self::Call(Coalesce | Length | Lower | Upper | Trim | Abs | JsonValid) => THIRD_EDITION,
-            _ => FOURTH_EDITION,
         }
     }
 }
@@ -209,15 +197,6 @@ impl Expression {
     /// The ids of the columns that it reads, perhaps repeated.
     pub fn columns(&self) -> impl Iterator<Item = u32> {
         self.0.iter().filter_map(|node| if let Node::Column(id) = node { Some(*id) } else { None })
-    }
-
-    /// The edition that a cluster needs to store the expression.
-    #[doc(hidden)]
-    pub fn needs(&self) -> u32 {
-        self.0.iter().fold(THIRD_EDITION, |edition, node| match node {
-            Node::Apply(operator, _) => edition.max(operator.needs()),
-            Node::Constant(_) | Node::Column(_) => edition,
-        })
     }
 
     /// Whether it is within the limit, and each operator has its operands.

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::table::check_id_column;
 use crate::{
-    Code, Column, ColumnSpec, ColumnType, Constraint, FIRST_EDITION, Failure, IndexSpec, MAX_COLUMNS, Naming, Reason,
-    Refusal, SECOND_EDITION, THIRD_EDITION, Table, TableOption, Unchecked, Value, excerpt,
+    Code, Column, ColumnSpec, ColumnType, Constraint, Failure, IndexSpec, MAX_COLUMNS, Naming, Reason, Refusal, Table,
+    TableOption, Unchecked, Value, excerpt,
 };
 
 /// One change of a table's columns.
@@ -57,36 +57,6 @@ impl Alteration {
                 );
                 Err(Failure::new(Code::BadRequest, message).hint(format!("types are {}", ColumnType::listed())))
             }
-        }
-    }
-
-    /// The first edition that can apply it.
-    pub(crate) fn needs(&self) -> u32 {
-        match self {
-            Alteration::Add(spec) => spec.kind.edition(),
-            Alteration::Rename { .. } | Alteration::Drop { .. } => FIRST_EDITION,
-            Alteration::Retype { kind, .. } => kind.edition().max(SECOND_EDITION),
-            Alteration::Ttl { .. } => SECOND_EDITION,
-            Alteration::Constrain(Constraint::SetExact(_) | Constraint::RaiseLimits | Constraint::SetFullText(_)) => {
-                crate::FIFTH_EDITION
-            }
-            Alteration::Constrain(
-                Constraint::SetFlags(_)
-                | Constraint::Generate(_)
-                | Constraint::AllowOrdinaryId
-                | Constraint::Temporary
-                | Constraint::OnConflict(..)
-                | Constraint::SetDefault(_, super::not_null_and_defaults::ColumnDefault::Computed(_)),
-            ) => crate::FOURTH_EDITION,
-            Alteration::Constrain(Constraint::AddStamped(spec, _)) => spec.kind.edition().max(THIRD_EDITION),
-            Alteration::Constrain(Constraint::AddCheck(check)) => check.expression.needs(),
-            Alteration::Constrain(Constraint::FillIndex { definition, .. }) => {
-                definition.expressions().map(crate::Expression::needs).fold(THIRD_EDITION, u32::max)
-            }
-            Alteration::Constrain(Constraint::ResetIds) => crate::FIFTH_EDITION,
-            Alteration::Constrain(Constraint::NoEnforce | Constraint::AllowSqlNames) => crate::SIXTH_EDITION,
-            Alteration::Constrain(Constraint::AddVectorIndex { .. }) => crate::SEVENTH_EDITION,
-            Alteration::Constrain(_) => THIRD_EDITION,
         }
     }
 }

@@ -7,12 +7,12 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{FIRST_EDITION, Precision, SECOND_EDITION, THIRD_EDITION};
+use crate::Precision;
 
 /// Each entry is the type, its name, and a description.
 macro_rules! column_types {
     ($($(#[$doc:meta])* $kind:ident $(($size:ty))? $name:literal $about:literal;)*) => {
-        /// The type of a column. A new type goes at the end, together with its edition.
+        /// The type of a column. A new type goes at the end, and is named in `Write::needs`.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
         pub enum ColumnType { $($(#[$doc])* $kind $(($size))?,)*
             /// A column of an exact table, which only SQL declares. Since edition 5; later types follow it.
@@ -115,23 +115,6 @@ impl ColumnType {
             | ColumnType::Variant
             | ColumnType::Exact(_)
             | ColumnType::Decimal(_) => true,
-        }
-    }
-
-    /// The first edition that has it.
-    pub(crate) fn edition(self) -> u32 {
-        match self {
-            ColumnType::Any
-            | ColumnType::Text
-            | ColumnType::Int
-            | ColumnType::Float
-            | ColumnType::Bool
-            | ColumnType::Json
-            | ColumnType::Timestamp => FIRST_EDITION,
-            ColumnType::Date => SECOND_EDITION,
-            ColumnType::Bytes | ColumnType::Decimal(_) => THIRD_EDITION,
-            ColumnType::Variant => crate::FOURTH_EDITION,
-            ColumnType::Exact(_) => crate::FIFTH_EDITION,
         }
     }
 

@@ -7,7 +7,7 @@ use crate::{
     ColumnDefault, Expression, ForeignKey, Index, IndexExpression, Naming, Reason, Refusal, RowKey, Table, Value,
 };
 
-/// A part of a schema. A new kind goes at the end, together with its edition.
+/// A part of a schema. A new kind goes at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableOption {
     /// The unique index with this name is the primary key.
@@ -244,13 +244,6 @@ impl Table {
             Some(cause) => Reason::ExpressionFailed { table, name, cause: cause.into() }.into(),
             None => Reason::ExpressionTooLarge { table, name }.into(),
         }
-    }
-
-    /// The expressions of its checks and indexes.
-    pub(super) fn expressions(&self) -> impl Iterator<Item = &Expression> {
-        let indexed =
-            self.indexes.iter().filter_map(|index| self.index_expression(index)).flat_map(IndexExpression::expressions);
-        self.checks().map(|check| &check.expression).chain(indexed)
     }
 
     /// Whether the options satisfy the invariants that other code relies on.

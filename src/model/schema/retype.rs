@@ -7,10 +7,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::value::Misfit;
-use crate::{
-    Column, ColumnType, Index, IndexState, Naming, Reason, Refusal, SECOND_EDITION, THIRD_EDITION, Table, Value,
-    hidden_parts,
-};
+use crate::{Column, ColumnType, Index, IndexState, Reason, Refusal, Table, Value};
 
 /// How often a column can change its type while its table has rows: the oldest values are read through all changes.
 const MOST_CHANGES: usize = 100;
@@ -229,47 +226,6 @@ impl Table {
         if self.retype_refusal().is_some() {
             self.retype.waits = Waits::No;
         }
-    }
-
-    /// The first edition that can restore it.
-    pub fn needs(&self) -> u32 {
-        let names = self.columns.iter().map(|column| &column.name).chain(self.indexes.iter().map(|index| &index.name));
-        let has_id = |index: &Index| index.columns.iter().any(|id| self.column_name(*id) == "id");
-        let is_new = !self.options.is_empty()
-            || self.indexes.iter().any(has_id)
-            || names
-                .map(String::as_str)
-                .chain([hidden_parts(&self.name).map_or(&*self.name, |(_, name)| name)])
-                .any(|name| Naming::Ascii.check("table", name).is_err());
-        let is_of_edition_4 = self.flags().is_some()
-            || self.source().is_some()
-            || self.has_triggers()
-            || self.has_resolutions()
-            || self.expressions().any(|expression| expression.needs() > THIRD_EDITION)
-            || self.generated_columns().next().is_some()
-            || self.computed_defaults().next().is_some()
-            || self.stored_setting().is_some();
-        // The key of any table can follow a rename to such a name.
-        let has_sql_parent = self.foreign_keys().any(|key| key.table.starts_with(|first: char| first.is_ascii_digit()));
-        let waits = match &self.retype.waits {
-            _ if self.has_vector_index() => crate::SEVENTH_EDITION,
-            Waits::Refused(why)
-                if matches!(why.reason(), Reason::NotAVector { .. } | Reason::WrongDimensions { .. }) =>
-            {
-                crate::SEVENTH_EDITION
-            }
-            _ if self.allows_sql_names() || has_sql_parent => crate::SIXTH_EDITION,
-            _ if self.has_raised_limits() || self.stored_setting() == Some(crate::EXACT_BY_DEFAULT) => {
-                crate::FIFTH_EDITION
-            }
-            _ if is_of_edition_4 => crate::FOURTH_EDITION,
-            _ if is_new => THIRD_EDITION,
-            Waits::Refused(why) if why.is_of_constraint() => THIRD_EDITION,
-            Waits::No | Waits::For(_) | Waits::Refused(_) => SECOND_EDITION,
-            Waits::ForWithTtl(..) => THIRD_EDITION,
-        };
-        let next = self.awaited().into_iter().flat_map(|next| &next.table.columns);
-        self.columns.iter().chain(next).map(|column| column.kind.edition()).fold(waits, u32::max)
     }
 
     /// Why the last change that had to check rows failed.

@@ -1,4 +1,7 @@
-//! The writes that change schemas by the rules of edition 3, and the choice between them and those of release 0.2.
+//! The writes that change schemas.
+//!
+//! A change without options or wide names has a plain variant of its own. The choice must stay as it is: a request that is
+//! retried at a node of the last release has to make the same write, whose digest is stored under its idempotency key.
 
 use serde::{Deserialize, Serialize};
 
@@ -121,7 +124,7 @@ impl ColumnSpec {
 }
 
 impl Write {
-    /// The write that creates a table: that of release 0.2 if it can.
+    /// The write that creates a table: a plain one if it can.
     pub fn create_table(name: String, mut columns: Vec<ColumnSpec>, ttl: Option<String>, hides_ids: bool) -> Write {
         let mut changes: Vec<Alteration> = columns.iter_mut().flat_map(|column| column.take_options(false)).collect();
         let is_old = changes.is_empty() && is_ascii(&name) && columns.iter().all(|column| is_ascii(&column.name));
@@ -149,7 +152,7 @@ impl Write {
         Write::Define(Definition::CreateTable { name, columns, hides_ids, changes })
     }
 
-    /// The write that changes a table: that of release 0.2 if it can.
+    /// The write that changes a table: a plain one if it can.
     pub fn alter_table(name: String, given: Vec<Alteration>) -> Write {
         let mut changes = Vec::with_capacity(given.len());
         for change in given {
@@ -176,7 +179,7 @@ impl Write {
         }
     }
 
-    /// The write that adds an index: that of release 0.2 if it can.
+    /// The write that adds an index: a plain one if it can.
     pub fn create_index(table: String, index: IndexSpec) -> Write {
         let name = index.name.clone().unwrap_or_else(|| index.columns.join("_"));
         let has_id = index.columns.len() > 1 && index.columns.iter().any(|column| column == "id");

@@ -3,6 +3,7 @@
 mod computed_default;
 mod definition;
 mod edition;
+mod frozen_rules;
 mod restore;
 mod script;
 mod script_header;
@@ -16,10 +17,8 @@ mod write_result;
 
 pub use computed_default::ComputedDefault;
 pub use definition::Definition;
-pub use edition::{
-    EIGHTH_EDITION, FIFTH_EDITION, FIRST_EDITION, FOURTH_EDITION, NEWEST_EDITION, OLDEST_EDITION, SECOND_EDITION,
-    SEVENTH_EDITION, SIXTH_EDITION, THIRD_EDITION, brought_by,
-};
+pub use edition::{EIGHTH_EDITION, NEWEST_EDITION, OLDEST_EDITION, brought_by};
+pub use frozen_rules::Edition;
 pub use restore::{
     LOCKS_TABLE, RestoreStep, Restoring, extra_objects, hidden_name, hidden_parts, is_hidden, replaced_table,
     replacement,

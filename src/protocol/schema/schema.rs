@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::column_json::Declared;
 use crate::json::read_object;
 use ddb_model::{
-    Alteration, Code, ColumnSpec, Constraint, Definition, Failure, Index, IndexSpec, IndexState, NEWEST_EDITION, Table,
-    Write, check_name, new_name,
+    Alteration, Code, ColumnSpec, Constraint, Definition, Edition, Failure, Index, IndexSpec, IndexState, Table, Write,
+    check_name, new_name,
 };
 
 #[derive(Deserialize)]
@@ -177,7 +177,7 @@ impl IndexInfo {
             IndexState::Building => ("building", None),
             IndexState::Ready => ("ready", None),
             IndexState::Failed(why) => ("failed", Some(why.clone())),
-            IndexState::Refused(refusal) => ("failed", Some(refusal.why(NEWEST_EDITION))),
+            IndexState::Refused(refusal) => ("failed", Some(refusal.why(Edition::NEWEST))),
         };
         IndexInfo {
             name: index.name.clone(),

@@ -10,7 +10,7 @@ use crate::directory::{Directory, DirectoryError, read_json, write_json};
 use crate::group_state::GroupState;
 use crate::members::node_of;
 use crate::read::missing;
-use ddb_model::THIRD_EDITION;
+use ddb_model::Edition;
 
 /// It exists once a difference was found.
 const FILE: &str = "differences.json";
@@ -28,7 +28,7 @@ pub(crate) struct Comparison<H> {
     pub(crate) kind: HashKind,
     pub(crate) index: u64,
     /// The edition at that index.
-    pub(crate) edition: u32,
+    pub(crate) edition: Edition,
     pub(crate) own: H,
     /// By disk id. A peer without a hash is left out, and is no difference.
     pub(crate) peers: BTreeMap<u64, H>,
@@ -123,14 +123,14 @@ impl GroupState {
 
     /// Takes note of a comparison, which may quarantine this node.
     pub(crate) fn record_comparison<H: PartialEq>(self: &Arc<GroupState>, comparison: &Comparison<H>) {
-        let is_outvoted = comparison.edition >= THIRD_EDITION && comparison.is_outvoted(&self.voters());
+        let is_outvoted = comparison.edition.keeps_checksum() && comparison.is_outvoted(&self.voters());
         self.record(comparison, is_outvoted);
     }
 
     /// Quarantines this node, because a leader lacks the entry that was applied here at this index.
     pub(super) fn record_conflict(self: &Arc<GroupState>, leader: u64, index: u64) {
-        let (kind, edition) = (HashKind::Checksum, self.cluster_view().edition());
-        if edition >= THIRD_EDITION && !self.is_fenced() {
+        let (kind, edition) = (HashKind::Checksum, Edition(self.cluster_view().edition()));
+        if edition.keeps_checksum() && !self.is_fenced() {
             self.record(&Comparison { kind, index, edition, own: true, peers: [(leader, false)].into() }, true);
         }
     }
@@ -168,7 +168,7 @@ mod tests {
     /// Node 1 has the hash `a`; nodes 2, 3 … have these, or none (`-`).
     fn comparison(kind: HashKind, index: u64, peers: &str) -> Comparison<char> {
         let peers = (2..).zip(peers.chars()).filter(|(_, hash)| *hash != '-').collect();
-        Comparison { kind, index, edition: THIRD_EDITION, own: 'a', peers }
+        Comparison { kind, index, edition: Edition::NEWEST, own: 'a', peers }
     }
 
     #[test]

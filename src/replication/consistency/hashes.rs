@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use ddb_model::NodeDigest;
+use ddb_model::{Edition, NodeDigest};
 use ddb_store::StoreViews;
 use ddb_world::{random_u64, spawn_blocking, spawn_low_priority};
 
@@ -45,7 +45,7 @@ pub(crate) struct DigestJob {
     pub(crate) token: u64,
     /// The entry's log index, and the edition at that index.
     pub(crate) index: u64,
-    pub(crate) edition: u32,
+    pub(crate) edition: Edition,
     /// `None` while it is being computed.
     pub(crate) result: Option<NodeDigest>,
 }
@@ -109,7 +109,7 @@ impl ReplicaHashes {
         }
         let is_busy = ddb_memory::budget().is_some_and(|budget| state.running * DIGEST_SHARE_BYTES >= budget.limit());
         let result = is_busy.then(|| NodeDigest::failed(node, format!("node {node} is still computing other hashes")));
-        state.digests.push_back(DigestJob { token, index, edition: views.default.edition(), result });
+        state.digests.push_back(DigestJob { token, index, edition: Edition(views.default.edition()), result });
         if is_busy {
             return;
         }

@@ -17,7 +17,7 @@ use crate::group_state::GroupState;
 use crate::peer::{Request, Response};
 use crate::raft::Item;
 use crate::read::missing;
-use ddb_model::{Failure, THIRD_EDITION, WriteOutcome};
+use ddb_model::{Edition, Failure, WriteOutcome};
 
 /// The pause between two rounds, and the timeout of a peer's answer.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -87,7 +87,8 @@ pub(crate) async fn compare_checksums(core: &Arc<GroupState>) {
             let others = checksums_up_to(core, index).await.into_iter().filter(|(_, (at, _))| *at == index);
             peers.extend(others.map(|(peer, (_, checksum))| (peer, checksum)));
         }
-        core.record_comparison(&Comparison { kind: HashKind::Checksum, index, edition: THIRD_EDITION, own, peers });
+        let edition = Edition(core.cluster_view().edition());
+        core.record_comparison(&Comparison { kind: HashKind::Checksum, index, edition, own, peers });
     }
     core.differences.is_unchecked.store(false, Ordering::Relaxed);
 }
@@ -96,7 +97,7 @@ impl GroupState {
     /// Refuses a read in quarantine. A node may have been away from an upgrade or a rollback of the others, so it is
     /// compared before its first read: SQL would compute from its rows, and write the results to all nodes.
     pub(crate) async fn check_readable(self: &Arc<GroupState>) -> Result<(), Failure> {
-        if self.differences.is_unchecked.load(Ordering::Relaxed) && self.directory.edition() >= THIRD_EDITION {
+        if self.differences.is_unchecked.load(Ordering::Relaxed) {
             compare_checksums(self).await;
         }
         self.check_fence("nothing was read")
@@ -119,8 +120,7 @@ impl DigestSchedule {
     fn load(core: &GroupState) -> DigestSchedule {
         // Without a readable file the digest is only due earlier.
         let last: Option<LastDigest> = read_json(core.directory.disk(), core.directory.path(), FILE).ok().flatten();
-        // Before edition 3, a release that does not know the file may have run in between.
-        let last = last.filter(|last| last.release == RELEASE && core.cluster_view().edition() >= THIRD_EDITION);
+        let last = last.filter(|last| last.release == RELEASE);
         let counted_index = *core.applied.borrow();
         DigestSchedule { last_ms: last.map(|last| last.at_ms), counted_index, complete_index: 0, next_request: None }
     }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::checksummed_json::{Checksummed, read_checksummed, write_json};
 use ddb_disk::{Disk, RealDisk};
-use ddb_model::{FIRST_EDITION, NEWEST_EDITION};
+use ddb_model::{Edition, NEWEST_EDITION};
 use ddb_mutants::{Mutant, on};
 use ddb_world::{World, random_uuid};
 
@@ -57,12 +57,12 @@ impl Stamp {
 }
 
 fn first() -> u32 {
-    FIRST_EDITION
+    Edition::INITIAL.0
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde requires this signature")]
 fn is_first(edition: &u32) -> bool {
-    *edition == FIRST_EDITION
+    *edition == Edition::INITIAL.0
 }
 
 /// Why a data directory cannot be used.
@@ -172,7 +172,7 @@ impl Directory {
             }
             None => {
                 let (cluster, instance) = (cluster.to_string(), random_uuid());
-                let edition = FIRST_EDITION;
+                let edition = Edition::INITIAL.0;
                 let stamp = Stamp { cluster, id, instance, edition, release: None, joined: None, keyed: false };
                 write_json(&disk, STAMP, &stamp).map_err(io)?;
                 stamp
@@ -334,7 +334,8 @@ fn check_edition(disk: &Arc<dyn Disk>, path: &Path, known: u32) -> Result<(), Di
     let Ok(Checksummed { value, .. }) = serde_json::from_slice::<Checksummed<serde_json::Value>>(&bytes) else {
         return Ok(());
     };
-    let edition = value["edition"].as_u64().and_then(|edition| u32::try_from(edition).ok()).unwrap_or(FIRST_EDITION);
+    let edition =
+        value["edition"].as_u64().and_then(|edition| u32::try_from(edition).ok()).unwrap_or(Edition::INITIAL.0);
     if edition <= known {
         return Ok(());
     }

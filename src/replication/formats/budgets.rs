@@ -1,7 +1,7 @@
 //! Log entries with the budgets of edition 5.
 
 use super::*;
-use ddb_model::{PutMode, SEVENTH_EDITION, WriteBudget, WriteLimits};
+use ddb_model::{PutMode, WriteBudget, WriteLimits};
 
 type Payload = EntryPayload<Batch, openraft::Membership<u64, openraft::BasicNode>>;
 
@@ -52,19 +52,14 @@ pub(super) fn append_request() -> Request {
 }
 
 pub(super) fn postponed_response() -> Response {
-    Response::Forward(Ok(Answers(vec![Err(ddb_model::Refusal::from(Reason::Postponed {}).into())]))).for_protocol(7)
+    Response::Forward(Ok(Answers(vec![Err(ddb_model::Refusal::from(Reason::Postponed {}).into())]))).with_details()
 }
 
 #[tokio::test]
 async fn write_beyond_its_budget_changes_nothing_and_can_be_repeated() {
     let store = Store::in_memory().unwrap();
     // Later editions also charge copied pages, for which the window of these entries is too small.
-    store
-        .apply(
-            &[Proposal { write: Write::RaiseEdition { to: SEVENTH_EDITION }, key: None, at_ms: 0 }],
-            Default::default(),
-        )
-        .unwrap();
+    store.apply(&[Proposal { write: Write::RaiseEdition { to: 7 }, key: None, at_ms: 0 }], Default::default()).unwrap();
     let mut applier = Applier::new(
         1,
         ddb_store::Stores::new(store.clone()),

@@ -12,13 +12,13 @@ use crate::peer::Request;
 use crate::raft::{Batch, Entry, Item, LogId, Vote};
 use crate::write::Applier;
 use ddb_model::DatabaseStep::{Create, Drop, Purge, Undrop};
-use ddb_model::{AccessStep, ColumnSpec, Proposal, SEVENTH_EDITION, User, Write};
+use ddb_model::{AccessStep, ColumnSpec, Proposal, User, Write};
 use ddb_store::{Store, Stores};
 
 fn entries() -> Vec<Entry> {
     let create_table = || Write::CreateTable { name: "t".into(), columns: vec![ColumnSpec::parse("id:int").unwrap()] };
     let writes = [
-        (0, Write::RaiseEdition { to: SEVENTH_EDITION }),
+        (0, Write::RaiseEdition { to: 7 }),
         (0, Write::Database(Create("a".into()))),
         (0, Write::Database(Create("b".into()))),
         (1, create_table()),

@@ -1,8 +1,8 @@
 //! The rules of editions 6 and 7 for an application's columns: exact sums, boolean letters and typed filters.
 
 use ddb_model::{
-    Alteration, Cell, Change, Constraint, FIFTH_EDITION, Filter, FilterType, OnConflict, Op, Operation, Precondition,
-    Proposal, PutMode, PutRow, TimeOp, Value, Write,
+    Alteration, Cell, Change, Constraint, Filter, FilterType, OnConflict, Op, Operation, Precondition, Proposal,
+    PutMode, PutRow, TimeOp, Value, Write,
 };
 
 use super::triggers::Recorder;
@@ -184,7 +184,7 @@ fn filters_of_edition_7_pass_the_expected_rows() {
 
 #[test]
 fn edition_5_adds_floats_and_refuses_letters() {
-    let mut recorder = Recorder::with_edition(FIFTH_EDITION);
+    let mut recorder = Recorder::with_edition(5);
     recorder.apply_sql(TABLES);
     for table in ["tabs", "bills"] {
         for write in increments(table) {

@@ -13,19 +13,19 @@ use super::progress::mark_stalled;
 use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::members::node_of;
-use crate::peer::{FIRST_PROTOCOL, Request, Response};
+use crate::peer::{Request, Response};
 use crate::read::missing;
 use crate::write::Capacity;
 use ddb_model::{
     ClusterStatus, Code, EXPIRY_OVERDUE, Failure, HistoryStatus, Leader, Member, NodeStatus, OTHER_CLUSTER,
-    REPLICAS_DIFFER, Role, editions_up_to, utc_ms,
+    REPLICAS_DIFFER, Role, utc_ms,
 };
 use ddb_store::View;
 
 /// The timeout of a peer's status.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// The answer to `Request::Describe`: a node's status, and fields that only its peers read. Release 0.3 has none of them.
+/// The answer to `Request::Describe`: a node's status, and fields that only its peers read.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Description {
     #[serde(flatten)]
@@ -48,22 +48,8 @@ impl GroupState {
 
     /// The status of a peer, as reported by itself; the error is a sentence.
     pub(crate) async fn describe(&self, peer: u64, deadline: Instant) -> Result<NodeStatus, String> {
-        let speaks = || self.network.known_by(peer).map_or(FIRST_PROTOCOL, |knows| knows.protocol);
-        let mut protocol = speaks();
-        let answer = loop {
-            let request = if protocol > FIRST_PROTOCOL { Request::Describe } else { Request::Status };
-            let answer = self.network.service(peer).call(&request, deadline).await;
-            // It may have been restarted with an earlier release since it was met.
-            let now = speaks();
-            if answer.is_ok() || now >= protocol {
-                break answer;
-            }
-            protocol = now;
-        };
+        let answer = self.network.service(peer).call(&Request::Describe, deadline).await;
         let Description { status, disk_size, capacity, external_alarms } = match answer {
-            Ok(Response::Status(status)) => {
-                Description { status, disk_size: None, capacity: Capacity::default(), external_alarms: Vec::new() }
-            }
             Ok(Response::Described(json)) => serde_json::from_str(&json)
                 .map_err(|e| format!("node {} sent an invalid report: {e}", node_of(peer)))?,
             Ok(other) => return Err(format!("node {} gave an unexpected answer: {other:?}", node_of(peer))),
@@ -75,8 +61,7 @@ impl GroupState {
         self.disk_space.heard(peer, Some(status.disk_free.unwrap_or(u64::MAX)), &self.voters());
         self.update_budget();
         self.alarms.external.set(node_of(peer), external_alarms);
-        let known = || self.network.known_by(peer).map(|knows| editions_up_to(knows.edition));
-        Ok(NodeStatus { editions: status.editions.or_else(known), ..status })
+        Ok(status)
     }
 
     /// The status of the node with disk `id`, requested with this timeout, and why it is silent, if it is.

@@ -3,7 +3,7 @@
 //! A node without data cannot tell whether it is new or has lost its disk. If a majority of such nodes were enough,
 //! nodes with empty disks, or nodes added to the file, could form a second cluster beside the one with the data. So the
 //! node with the lowest id writes the first membership only when all nodes answer, and the others vote for it under the
-//! same condition, because a node of release 0.1 writes one as soon as it sees a majority.
+//! same condition.
 
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
@@ -19,7 +19,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, interval_at};
 use crate::group_state::GroupState;
 use crate::peer::{Request, Response};
 use crate::raft::TypeConfig;
-use ddb_model::FIRST_EDITION;
+use ddb_model::OLDEST_EDITION;
 use ddb_mutants::{Mutant, on};
 
 /// The log index of the first membership.
@@ -107,8 +107,8 @@ pub(crate) async fn objection(core: &GroupState, candidate: &VoteRequest<TypeCon
 /// written.
 fn begins(core: &GroupState) -> bool {
     let peers = core.config.nodes.iter().filter(|node| node.id != core.id);
-    let known = peers.map(|node| core.network.known_by(node.id).map_or(FIRST_EDITION, |knows| knows.edition));
-    let edition = known.chain([core.network.knows().edition]).min().unwrap_or(FIRST_EDITION);
+    let known = peers.map(|node| core.network.known_by(node.id).map_or(OLDEST_EDITION, |knows| knows.edition));
+    let edition = known.chain([core.network.knows().edition]).min().unwrap_or(OLDEST_EDITION);
     core.prepare_for_edition(edition).inspect_err(|why| tracing::error!("{why}")).is_ok()
 }
 

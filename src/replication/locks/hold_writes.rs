@@ -17,7 +17,6 @@ use crate::databases::DatabaseState;
 use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::peer::{Request, Response};
-use ddb_model::{FOURTH_EDITION, THIRD_EDITION};
 use ddb_world::random_u64;
 
 /// How often a hold is renewed, well within its lease, and how long a node waits before it answers that the hold is not granted yet.
@@ -65,22 +64,17 @@ impl Group {
         WRITER.scope(Writer::BusyDeadline(deadline), work)
     }
 
-    /// Runs `work` while all other writes in `scope` wait; `None` if its turn did not come before the deadline. Before
-    /// edition 3 nothing waits, as peers may not know how.
+    /// Runs `work` while all other writes in `scope` wait; `None` if its turn did not come before the deadline.
     pub async fn holding_writes<T>(
         &self,
         scope: HoldScope,
         deadline: Instant,
         work: impl Future<Output = T>,
     ) -> Option<T> {
-        if self.local().edition() < THIRD_EDITION {
-            return Some(work.await);
-        }
         let Holder { core, database, token } =
             &Holder { core: self.core.clone(), database: self.database.clone(), token: random_u64() };
         let acquire = async {
-            let is_unknown = scope == HoldScope::Snapshot && self.local().edition() < FOURTH_EDITION;
-            let step = HoldStep::Acquire(if is_unknown { HoldScope::All } else { scope });
+            let step = HoldStep::Acquire(scope);
             for disk in core.gates_in_order() {
                 while core.ask_to_hold(database, disk, *token, &step).await == Some(false) {
                     let is_late =

@@ -55,7 +55,7 @@ pub enum HoldScope {
     Tables(BTreeSet<String>),
     /// All.
     All,
-    /// All, for a moment in which shards take a snapshot. It never waits for an open transaction. Since protocol 6.
+    /// All, for a moment in which shards take a snapshot. It never waits for an open transaction.
     Snapshot,
 }
 

@@ -8,7 +8,7 @@ use super::disk_ids::node_of;
 use crate::group::Group;
 use crate::group_state::GroupState;
 use ddb_config::{Config, NODES, outdated_nodes};
-use ddb_model::{MemberChange, NodeStatus, SECOND_EDITION};
+use ddb_model::{MemberChange, NodeStatus};
 
 impl GroupState {
     /// The settings that all nodes share.
@@ -16,9 +16,9 @@ impl GroupState {
         self.shared_settings.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The addresses of the members by node, without those that join; `None` if the cluster does not keep them.
+    /// The addresses of the members by node, without those that join; `None` if the cluster does not keep them yet.
     pub(crate) fn member_addresses(&self) -> Option<BTreeMap<u64, String>> {
-        if self.cluster_view().edition() < SECOND_EDITION {
+        if self.needs_raise() {
             return None;
         }
         let change = self.stored_members.borrow().members.change.clone().unwrap_or_default();

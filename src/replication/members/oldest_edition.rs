@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::group::Group;
 use crate::group_state::GroupState;
-use ddb_model::{Code, Failure, OLDEST_EDITION, SECOND_EDITION};
+use ddb_model::{Code, Edition, Failure, OLDEST_EDITION};
 
 /// How long the leader may take to replay its log before it begins again.
 const REPLAY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ impl GroupState {
 
     /// Whether the raise has to wait for a comparison of all members.
     pub(crate) fn needs_comparison(&self) -> bool {
-        self.cluster_view().edition() == SECOND_EDITION
+        Edition(self.cluster_view().edition()).may_have_lost_writes()
     }
 
     /// One attempt to raise the edition, as the leader.

@@ -82,7 +82,7 @@ impl GroupState {
         let members = serde_json::to_string(members).map_err(|e| internal(e.to_string()))?;
         let write = Write::SetMembers { after, members };
         let proposal = Proposal { write, key: None, at_ms: self.world.clock.now_ms() };
-        let item = Item::write(&Actor::Trusted, proposal, self.cluster_view().edition());
+        let item = Item::write(&Actor::Trusted, proposal);
         let items = item.encode().map_err(|e| internal(e.to_string()))?;
         let moved = || Failure::new(Code::NoLeader, "leadership moved while the members were being changed").unknown();
         let mut answers = self.append(items.into()).await.map_err(|_| moved())?;

@@ -19,8 +19,8 @@ use crate::group_state::GroupState;
 use crate::peer::{CallError, Refusal, Request, Response};
 use crate::raft::{Entry, Item, is_newer};
 use ddb_model::{
-    Actor, Code, Definition, EXACT_BY_DEFAULT, FIFTH_EDITION, FIRST_EDITION, Failure, NEWEST_EDITION, NodeStatus,
-    Proposal, Requester, SECOND_EDITION, Upgrade, ViewDefinition, Write, editions_up_to,
+    Actor, Code, Definition, EXACT_BY_DEFAULT, Edition, Failure, NEWEST_EDITION, NodeStatus, Proposal, Requester,
+    Upgrade, ViewDefinition, Write, editions_up_to,
 };
 use ddb_mutants::{Mutant, on};
 
@@ -29,29 +29,23 @@ const ASK_TIME: Duration = Duration::from_secs(1);
 /// The size of a write that raises the edition, which is alone in its batch.
 const RAISE_BYTES: usize = 32;
 
-/// The edition that a node must know before it appends an entry: the one that the entry begins, or that introduced the
-/// leader's time. Other writes come only after the edition that they need.
-fn needed_by(entry: &Entry) -> u32 {
-    let EntryPayload::Normal(batch) = &entry.payload else { return FIRST_EDITION };
-    let timed = batch.stamp_edition();
-    let first = if batch.items.len() > RAISE_BYTES { None } else { batch.items().next() };
-    match first {
-        Some(Ok(item)) => match item.proposal() {
-            Some(Proposal { write: Write::RaiseEdition { to }, .. }) => (*to).max(timed),
-            _ => timed,
+/// The edition that an entry begins, which a node must know before it appends it. Other writes come only after the
+/// edition that they need.
+fn begun_by(entry: &Entry) -> Option<u32> {
+    let EntryPayload::Normal(batch) = &entry.payload else { return None };
+    if batch.items.len() > RAISE_BYTES {
+        return None;
+    }
+    match batch.items().next()? {
+        Ok(item) => match item.proposal()?.write {
+            Write::RaiseEdition { to } => Some(to),
+            _ => None,
         },
-        Some(Err(unknown)) if is_newer(&unknown) => NEWEST_EDITION + 1,
-        _ => timed,
+        Err(unknown) => is_newer(&unknown).then_some(NEWEST_EDITION + 1),
     }
 }
 
 impl GroupState {
-    /// The time that this leader stamps on an entry, if the edition of the data has it.
-    pub(crate) fn stamp(&self) -> Option<u64> {
-        let begun = self.directory.edition() >= SECOND_EDITION || on(Mutant::TimeBeforeEdition);
-        begun.then(|| self.world.clock.now_ms())
-    }
-
     /// Whether the store still has to follow the directory's edition.
     pub(crate) fn lags_behind_edition(&self) -> bool {
         self.is_before_edition(self.directory.edition())
@@ -67,7 +61,7 @@ impl GroupState {
 
     /// Whether this is a new cluster that has yet to store the `default_sqlite_types` of its configuration.
     fn lacks_exact_default(&self) -> bool {
-        let is_blank = |view: ddb_store::View| (view.edition(), view.revision()) == (FIRST_EDITION, 0);
+        let is_blank = |view: ddb_store::View| (view.edition(), view.revision()) == (Edition::INITIAL.0, 0);
         self.config.default_sqlite_types == "exact"
             && self.config.shard == ddb_model::MAIN
             && is_blank(self.cluster_view())
@@ -75,29 +69,24 @@ impl GroupState {
 
     /// Makes the store of every node follow the edition of this leader's directory.
     pub(crate) async fn enter_edition(&self) -> Result<(), Refusal> {
-        let (view, to) = (self.cluster_view(), self.directory.edition());
+        let to = self.directory.edition();
         // The first entry of a new cluster also stores its default.
-        let is_exact = to >= FIFTH_EDITION && self.lacks_exact_default();
+        let is_exact = self.lacks_exact_default();
         let default = is_exact.then(|| Definition::CreateView {
             name: EXACT_BY_DEFAULT.into(),
             view: ViewDefinition::of_user_version(1),
         });
         let mut items = Vec::new();
         for write in [Write::RaiseEdition { to }].into_iter().chain(default.map(Write::Define)) {
-            let item = Item::write(
-                &Actor::Trusted,
-                Proposal { write, key: None, at_ms: self.world.clock.now_ms() },
-                view.edition(),
-            );
+            let item = Item::write(&Actor::Trusted, Proposal { write, key: None, at_ms: self.world.clock.now_ms() });
             items.extend(item.encode().map_err(|e| Refusal::Refused(Failure::internal(e.to_string())))?);
         }
-        drop(view);
         self.append(items.into()).await.map(|_| ())
     }
 
     /// Records the edition that these entries need, before they are appended to the log.
     pub(crate) fn prepare_for(&self, entries: &[Entry]) -> Result<(), String> {
-        let needed = entries.iter().map(needed_by).max().unwrap_or(FIRST_EDITION);
+        let needed = entries.iter().filter_map(begun_by).max().unwrap_or_default();
         if needed > self.directory.edition() { self.prepare_for_edition(needed) } else { Ok(()) }
     }
 
@@ -246,14 +235,17 @@ mod tests {
     use crate::raft::{Batch, LogId};
 
     #[test]
-    fn an_entry_needs_the_edition_that_begins_with_it_or_has_its_time() {
-        let needs = |batch| needed_by(&Entry::new(LogId::new_term_index(1, 0), EntryPayload::Normal(batch)));
-        let batch = |write| Batch::from(Item::Write(Proposal { write, key: None, at_ms: 1 }).encode().unwrap());
-        let plain = batch(Write::DropTable { name: "t".into() });
-        assert_eq!(needs(plain.clone()), FIRST_EDITION);
-        assert_eq!(needs(Batch { at_ms: Some(1), ..plain }), SECOND_EDITION);
-        for to in [SECOND_EDITION, NEWEST_EDITION, NEWEST_EDITION + 1] {
-            assert_eq!(needs(batch(Write::RaiseEdition { to })), to);
+    fn an_entry_needs_the_edition_that_begins_with_it() {
+        let begun = |write| {
+            let item = Item::write(&Actor::Trusted, Proposal { write, key: None, at_ms: u64::MAX });
+            begun_by(&Entry::new(
+                LogId::new_term_index(1, 0),
+                EntryPayload::Normal(Batch::from(item.encode().unwrap())),
+            ))
+        };
+        assert_eq!(begun(Write::DropTable { name: "t".into() }), None);
+        for to in [NEWEST_EDITION - 1, NEWEST_EDITION, NEWEST_EDITION + 1] {
+            assert_eq!(begun(Write::RaiseEdition { to }), Some(to));
         }
     }
 }

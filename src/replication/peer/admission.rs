@@ -10,7 +10,7 @@ use http::HeaderMap;
 
 use super::addresses::NonMember;
 use super::dial::{Dialer, Greeted};
-use super::handshake::{FIRST_PROTOCOL, Hello};
+use super::handshake::Hello;
 use crate::members::node_of;
 use ddb_model::{Code, Failure};
 use ddb_mutants::{Mutant, on};
@@ -73,11 +73,7 @@ impl Dialer {
     /// Refuses nodes of other clusters.
     fn check_cluster(&self, hello: &Hello) -> Result<(), Failure> {
         let refuse = |why: String| Err(Failure::new(Code::Forbidden, why));
-        let (node, own) = (node_of(hello.id), FIRST_PROTOCOL..=self.knows.protocol);
-        if !own.contains(&hello.protocol) {
-            let (protocol, from, to) = (hello.protocol, own.start(), own.end());
-            return refuse(format!("node {node} speaks peer protocol {protocol}, and this node {from} to {to}"));
-        }
+        let node = node_of(hello.id);
         let note_other = || {
             self.book.record_contact(NonMember::OfOtherCluster, node, hello.address.as_deref().unwrap_or_default());
         };

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use super::addresses::{AddressBook, NonMember};
 use super::admission::{FORMED_ANEW, RECOVERED, RECOVERS, TAKES_IN};
 use super::copies::IS_COPY;
-use super::handshake::{FIRST_PROTOCOL, Hello, Knows};
+use super::handshake::{Hello, Knows};
 use crate::directory::Directory;
 use crate::members::node_of;
 use ddb_model::{Code, Failure, OLDEST_EDITION, io_message};
@@ -348,7 +348,6 @@ impl Dialer {
 
     pub(super) fn hello(&self) -> Hello {
         Hello {
-            protocol: FIRST_PROTOCOL,
             id: self.id(),
             instance: self.directory.instance().into(),
             cluster: self.cluster.clone(),

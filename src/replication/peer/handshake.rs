@@ -1,25 +1,24 @@
 //! The handshake of two nodes: their identities, and the protocols and editions that they know.
 //!
-//! Both then use the newest protocol that both know. Release 0.1 ignores these headers and sends none, so it counts as
-//! a node that knows only the first protocol and edition.
-
-use std::fmt;
+//! Both then use the newest protocol that both know.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 
-use ddb_model::{FIRST_EDITION, NEWEST_EDITION, parse_address};
+use ddb_model::{Edition, NEWEST_EDITION, OLDEST_EDITION, parse_address};
 
-/// The protocol of release 0.1.
-pub(crate) const FIRST_PROTOCOL: u32 = 3;
+/// The protocol of the last release, which every peer speaks, as it knows the oldest edition.
+pub(super) const OLDEST_PROTOCOL: u32 = 9;
 /// The newest protocol that this release speaks. Each new edition may need a new one.
 const NEWEST_PROTOCOL: u32 = if cfg!(feature = "next-edition") { 11 } else { 10 };
 
-/// The protocols that a node knows: `3-4`.
+/// The protocols that a node knows: `9-10`.
 const SPEAKS: HeaderName = HeaderName::from_static("ddb-peer-speaks");
-/// The editions that it knows: `1-2`.
+/// The editions that it knows: `7-8`.
 const EDITIONS: HeaderName = HeaderName::from_static("ddb-peer-editions");
 
-/// A node's identity: the first protocol, the id of its disk, the instance of its data directory, the cluster's name.
+/// The version of the header `PEER`.
+const PEER_FORMAT: &str = "3";
+/// A node's identity: that version, the id of its disk, the instance of its data directory, the cluster's name.
 const PEER: HeaderName = HeaderName::from_static("ddb-peer");
 /// Its address.
 const ADDRESS: HeaderName = HeaderName::from_static("ddb-peer-address");
@@ -37,7 +36,6 @@ const LED: HeaderName = HeaderName::from_static("ddb-peer-led");
 /// A node's description of itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Hello {
-    pub(crate) protocol: u32,
     /// The id of its disk.
     pub(crate) id: u64,
     /// Its data directory's own random name.
@@ -64,8 +62,8 @@ impl Hello {
     pub(crate) fn read(headers: &HeaderMap) -> Option<Hello> {
         let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
         let mut words = text(PEER)?.splitn(4, ' ');
+        words.next().filter(|format| *format == PEER_FORMAT)?;
         Some(Hello {
-            protocol: words.next()?.parse().ok()?,
             id: words.next()?.parse().ok()?,
             instance: words.next()?.into(),
             cluster: words.next()?.into(),
@@ -87,18 +85,16 @@ impl Hello {
                 headers.insert(name, value);
             }
         };
-        put(PEER, &format!("{} {} {} {}", self.protocol, self.id, self.instance, self.cluster));
-        if self.knows != Knows::FIRST {
-            self.address.iter().for_each(|address| put(ADDRESS, address));
-            self.cluster_id.iter().for_each(|id| put(CLUSTER, id));
-            self.expects.iter().for_each(|node| put(EXPECTS, &node.to_string()));
-            self.seen_at.iter().for_each(|address| put(SEEN_AT, address));
-            if self.has_leader {
-                put(LED, "1");
-            }
-            if self.waits {
-                put(WAITS, "1");
-            }
+        put(PEER, &format!("{PEER_FORMAT} {} {} {}", self.id, self.instance, self.cluster));
+        self.address.iter().for_each(|address| put(ADDRESS, address));
+        self.cluster_id.iter().for_each(|id| put(CLUSTER, id));
+        self.expects.iter().for_each(|node| put(EXPECTS, &node.to_string()));
+        self.seen_at.iter().for_each(|address| put(SEEN_AT, address));
+        if self.has_leader {
+            put(LED, "1");
+        }
+        if self.waits {
+            put(WAITS, "1");
         }
         self.knows.write(headers);
     }
@@ -112,14 +108,10 @@ pub(crate) struct Knows {
 }
 
 impl Knows {
-    /// For release 0.1.
-    const FIRST: Knows = Knows { protocol: FIRST_PROTOCOL, edition: FIRST_EDITION };
-
     /// For this node; `edition` is the newest one if it simulates an earlier release.
     pub(crate) fn own(edition: Option<u32>) -> Knows {
-        let newest = Knows { protocol: NEWEST_PROTOCOL, edition: NEWEST_EDITION };
-        let older = |edition| Knows { protocol: FIRST_PROTOCOL + edition - FIRST_EDITION, edition };
-        edition.map_or(newest, older)
+        let edition = edition.unwrap_or(NEWEST_EDITION);
+        Knows { protocol: NEWEST_PROTOCOL - (NEWEST_EDITION - edition), edition }
     }
 
     /// Reads a peer's headers.
@@ -128,24 +120,19 @@ impl Knows {
             let value: &HeaderValue = headers.get(name)?;
             value.to_str().ok()?.rsplit('-').next()?.parse().ok()
         };
-        let first = Knows::FIRST;
-        Knows { protocol: newest(SPEAKS).unwrap_or(first.protocol), edition: newest(EDITIONS).unwrap_or(first.edition) }
+        Knows { protocol: newest(SPEAKS).unwrap_or_default(), edition: newest(EDITIONS).unwrap_or(Edition::INITIAL.0) }
     }
 
     /// Writes the headers.
     pub(crate) fn write(self, headers: &mut HeaderMap) {
-        // Release 0.1 sends no headers.
-        if self == Knows::FIRST {
-            return;
-        }
         let mut put = |name, first: u32, newest: u32| {
             // Digits and a hyphen are valid in headers.
             if let Ok(value) = HeaderValue::from_str(&format!("{first}-{newest}")) {
                 headers.insert(name, value);
             }
         };
-        put(SPEAKS, FIRST_PROTOCOL, self.protocol);
-        put(EDITIONS, FIRST_EDITION, self.edition);
+        put(SPEAKS, OLDEST_PROTOCOL, self.protocol);
+        put(EDITIONS, OLDEST_EDITION, self.edition);
     }
 
     /// The newest protocol and edition that both nodes know.
@@ -154,20 +141,13 @@ impl Knows {
     }
 }
 
-impl fmt::Display for Knows {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "editions {FIRST_EDITION} to {}", self.edition)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_node_says_who_it_is_and_one_of_the_first_release_no_more_than_that_had() {
+    fn a_node_says_who_it_is() {
         let hello = Hello {
-            protocol: FIRST_PROTOCOL,
             id: 3,
             instance: "x".into(),
             cluster: "a-b.c".into(),
@@ -181,10 +161,7 @@ mod tests {
         };
         let mut headers = HeaderMap::new();
         hello.write(&mut headers);
-        assert_eq!(Hello::read(&headers), Some(hello.clone()));
-        let mut headers = HeaderMap::new();
-        Hello { knows: Knows::FIRST, ..hello }.write(&mut headers);
-        assert_eq!(headers.len(), 1);
+        assert_eq!(Hello::read(&headers), Some(hello));
         assert_eq!(headers[PEER], "3 3 x a-b.c");
         headers.insert(PEER, HeaderValue::from_static("3 three x demo"));
         assert_eq!(Hello::read(&headers), None);
@@ -194,13 +171,12 @@ mod tests {
     fn two_nodes_use_the_newest_that_both_know() {
         let own = Knows::own(None);
         let mut headers = HeaderMap::new();
-        assert_eq!(Knows::read(&headers), Knows::FIRST, "a node of release 0.1");
         own.write(&mut headers);
         assert_eq!(Knows::read(&headers), own);
-        assert_eq!(own.common(Knows::own(Some(1))), Knows::FIRST);
+        let last = Knows { protocol: OLDEST_PROTOCOL, edition: OLDEST_EDITION };
+        assert_eq!(own.common(Knows::own(Some(OLDEST_EDITION))), last);
         headers.insert(SPEAKS, HeaderValue::from_static("3-99"));
         assert_eq!(own.common(Knows::read(&headers)), own);
-        headers.insert(SPEAKS, HeaderValue::from_static("what"));
-        assert_eq!(Knows::read(&headers).protocol, FIRST_PROTOCOL);
+        assert!(Knows::read(&HeaderMap::new()).edition < OLDEST_EDITION, "a peer that does not say is refused");
     }
 }

@@ -30,7 +30,7 @@ pub(crate) use addresses::NonMember;
 pub(crate) use client::{CallError, ask_once};
 pub(crate) use copies::{COPY_FILE, PROBE_TIMEOUT};
 pub(crate) use dial::{Dialer, upgraded};
-pub(crate) use handshake::{FIRST_PROTOCOL, Hello, Knows};
+pub(crate) use handshake::{Hello, Knows};
 pub(crate) use network::{Factory, Network};
 pub(crate) use server::serve;
 pub(crate) use snapshot_failure::SnapshotFailure;

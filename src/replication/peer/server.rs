@@ -116,7 +116,7 @@ async fn read_requests<R: AsyncRead + Unpin>(
         let reads = matches!(request, Request::ReadIndex);
         let (core, databases, answers) = (core.clone(), databases.clone(), answers.clone());
         let mut answer = Box::pin(async move {
-            let response = core.clone().answer(peer, request, &databases).await.for_protocol(knows.protocol);
+            let response = core.clone().answer(peer, request, &databases).await.with_details();
             if reads {
                 // Its read waits until it has applied everything that is committed here.
                 core.network.flush_commit_index(peer);

@@ -1,8 +1,7 @@
 //! Whether a snapshot fits on a follower's disk, beside the data that it will replace.
 //!
-//! The leader reports the size of its keys and values, which is compared first. Their pages can take twice as much,
-//! and releases before 0.6 report no size. So a transfer also ends before the disk is exhausted, and what it has shown
-//! is remembered for the next ones.
+//! The leader reports the size of its keys and values, which is compared first. Their pages can take twice as much.
+//! So a transfer also ends before the disk is exhausted, and what it has shown is remembered for the next ones.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

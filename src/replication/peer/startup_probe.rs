@@ -121,9 +121,7 @@ impl Dialer {
         let cluster_id = serde_json::from_str::<Members>(&stored.members).ok().map(|members| members.cluster);
         let hello = Hello { address: None, expects: Some(node), seen_at: Some(new.into()), cluster_id, ..self.hello() };
         let refusal = timeout(STARTUP_PROBE_TIMEOUT, self.knock_as(old, hello)).await.ok()?.err()?;
-        // Release 0.3 answers so to its own disk of its own cluster.
-        let is_older_original = refusal.message == format!("node {node} is not a peer of node {node}");
-        (refusal.hint.as_deref() == Some(IS_COPY) || is_older_original).then(|| still_runs(node, old, new))
+        (refusal.hint.as_deref() == Some(IS_COPY)).then(|| still_runs(node, old, new))
     }
 
     /// Refuses a node that asks for itself, with the hint `IS_COPY` if this is its original. A node that has only taken

@@ -2,18 +2,18 @@
 //!
 //! A peer connection is an HTTP/1.1 connection upgraded to `ddb-peer`. After the upgrade, the node that dialled sends
 //! requests, and the other one answers in any order. A frame is a little-endian `u32` length (of the rest), a `u64`
-//! request id, and a postcard message.
+//! request id, and a postcard message. postcard identifies variants by number, so none is ever moved or removed.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use openraft::EntryPayload;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
+use super::handshake::OLDEST_PROTOCOL;
 use crate::locks::{HoldScope, HoldStep, LockRequest, LockState};
 use crate::members::Invitation;
-use crate::raft::{Answers, AppendResponse, Batch, Entry, TypeConfig, Vote, encoding, entry_size};
+use crate::raft::{Answers, AppendResponse, Batch, TypeConfig, Vote, encoding, entry_size};
 use ddb_model::{Applied, DatabaseId, Failure, NodeDigest, NodeStatus, Position, StoredFailure};
 
 /// The largest frame that is accepted.
@@ -39,7 +39,7 @@ pub(crate) enum Request {
     ReadIndex,
     /// Ask for the newest term in which the node has voted.
     Voted,
-    /// Ask for the node's status, in the format of release 0.1.
+    /// Ask for the node's status, with its basic fields only.
     Status,
     /// Ask for the digest with this token.
     Digest(u64),
@@ -49,32 +49,32 @@ pub(crate) enum Request {
     SnapshotChunk(Bytes),
     /// The snapshot is complete: install it.
     SnapshotEnd,
-    /// Ask for the node's full status. Since protocol 4.
+    /// Ask for the node's full status.
     Describe,
     /// Ask the leader to switch the cluster to the newest edition that all members know, except those named here that
-    /// are down. Since protocol 4.
+    /// are down.
     Upgrade { without: Vec<u64> },
-    /// A request for the layers above, answered with `Described`. Since protocol 4.
+    /// A request for the layers above, answered with `Described`.
     Ask(String),
-    /// Take part in this cluster, with your empty disk. Since protocol 4.
+    /// Take part in this cluster, with your empty disk.
     Join(Invitation),
-    /// Change the members, or who leads: the JSON of an `Order`; asked of the leader. Since protocol 4.
+    /// Change the members, or who leads: the JSON of an `Order`; asked of the leader.
     Order(String),
-    /// Ask for the running checksum at this log index, or at the last applied one if that is lower. Since protocol 5.
+    /// Ask for the running checksum at this log index, or at the last applied one if that is lower.
     Checksum(u64),
-    /// Hold back your writes for the holder with this token. Since protocol 5.
+    /// Hold back your writes for the holder with this token.
     Hold(u64, HoldStep),
-    /// A write for the layers above, which the leader prepares and proposes. Since protocol 6.
+    /// A write for the layers above, which the leader prepares and proposes.
     Delegate(Bytes),
-    /// Queue for the write lock, or renew it; `Hold` releases it. Since protocol 6.
+    /// Queue for the write lock, or renew it; `Hold` releases it.
     Lock(LockRequest),
-    /// Waits a moment for the entry with this index to be applied. Since protocol 7.
+    /// Waits a moment for the entry with this index to be applied.
     AwaitApplied(u64),
-    /// A replica's write, which waits this long in the leader's gate. Since protocol 7.
+    /// A replica's write, which waits this long in the leader's gate.
     ForwardGated { item: Bytes, scope: HoldScope, wait: std::time::Duration },
-    /// Asks to prepare a large commit, and is answered by `Applied`. Since protocol 7.
+    /// Asks to prepare a large commit, and is answered by `Applied`.
     Prepare(Box<crate::write::PrepareRequest>),
-    /// An encoded request for the named database with this id; all others are for `default`. Since protocol 9.
+    /// An encoded request for the named database with this id; all others are for `default`.
     InDatabase(DatabaseId, Bytes),
 }
 
@@ -117,7 +117,7 @@ pub(crate) enum Response {
     Ordered(Result<String, Failure>),
     /// To `Checksum`: the log index and its checksum; `None` if that is not kept.
     Checksum(Option<(u64, u64)>),
-    /// To `Forward`, if a write was refused. Since protocol 5.
+    /// To `Forward`, if a write was refused.
     ForwardDetailed(Vec<Result<Applied, DetailedFailure>>),
     /// To `Hold`: whether the step is done.
     Held(bool),
@@ -125,20 +125,19 @@ pub(crate) enum Response {
     Delegated(Result<Bytes, Refusal>),
     /// To `Lock`.
     Locked(LockState),
-    /// As `Locked`, with a revision that includes all writes that have left the node's gate. Since protocol 7.
+    /// As `Locked`, with a revision that includes all writes that have left the node's gate.
     LockedAt(LockState, u64),
     /// Answers `AwaitApplied`.
     Applied(bool),
 }
 
 impl Response {
-    /// The same answer for a peer that knows `protocol`, with as many details as it can read.
-    pub(crate) fn for_protocol(self, protocol: u32) -> Response {
+    /// The same answer with the facts of its refusals, which `Forward` would lose.
+    pub(crate) fn with_details(self) -> Response {
         match self {
-            Response::Forward(Ok(Answers(answers))) if protocol >= 5 && answers.iter().any(Result::is_err) => {
+            Response::Forward(Ok(Answers(answers))) if answers.iter().any(Result::is_err) => {
                 Response::ForwardDetailed(answers.into_iter().map(|answer| answer.map_err(Into::into)).collect())
             }
-            Response::LockedAt(state, _) if protocol < 7 => Response::Locked(state),
             other => other,
         }
     }
@@ -152,7 +151,7 @@ pub struct DetailedFailure {
     fields: String,
 }
 
-/// The second item of `DetailedFailure::fields`. Release 0.3 reads it as a position, and ignores the rest.
+/// The second item of `DetailedFailure::fields`.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 struct FailureContext {
     #[serde(flatten)]
@@ -208,16 +207,34 @@ pub enum Refusal {
 }
 
 impl Request {
-    /// The first protocol that has this request: the sender must make sure that the peer knows it.
+    /// The protocol that a peer must know for this request.
     pub(crate) fn protocol(&self) -> u32 {
         match self {
-            Request::InDatabase(..) => 9,
-            Request::AwaitApplied(_) | Request::ForwardGated { .. } | Request::Prepare(_) => 7,
-            Request::Delegate(_) | Request::Lock(_) | Request::Hold(_, HoldStep::Acquire(HoldScope::Snapshot)) => 6,
-            Request::Checksum(_) | Request::Hold(..) => 5,
-            Request::Describe | Request::Upgrade { .. } | Request::Ask(_) | Request::Join(_) | Request::Order(_) => 4,
-            Request::Append(append) if append.entries.iter().any(is_timed) => 4,
-            _ => 3,
+            Request::Append(_)
+            | Request::Vote(_)
+            | Request::PreVote(_)
+            | Request::Transfer(_)
+            | Request::Forward(..)
+            | Request::ReadIndex
+            | Request::Voted
+            | Request::Status
+            | Request::Digest(_)
+            | Request::SnapshotBegin(_)
+            | Request::SnapshotChunk(_)
+            | Request::SnapshotEnd
+            | Request::Describe
+            | Request::Upgrade { .. }
+            | Request::Ask(_)
+            | Request::Join(_)
+            | Request::Order(_)
+            | Request::Checksum(_)
+            | Request::Hold(..)
+            | Request::Delegate(_)
+            | Request::Lock(_)
+            | Request::AwaitApplied(_)
+            | Request::ForwardGated { .. }
+            | Request::Prepare(_)
+            | Request::InDatabase(..) => OLDEST_PROTOCOL,
         }
     }
 
@@ -232,11 +249,6 @@ impl Request {
         };
         SMALL_FRAME + payload
     }
-}
-
-/// Whether an entry has the leader's time.
-fn is_timed(entry: &Entry) -> bool {
-    matches!(&entry.payload, EntryPayload::Normal(batch) if batch.at_ms.is_some())
 }
 
 /// Encodes one small frame.

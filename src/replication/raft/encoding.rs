@@ -128,11 +128,11 @@ enum Payload<I> {
     Blank,
     Items(I),
     Membership(Membership),
-    /// Since protocol 4 and edition 2: the leader's time in milliseconds since 1970, and items.
+    /// Since edition 2: the leader's time in milliseconds since 1970, and items.
     Timed(u64, I),
-    /// Since protocol 7 and edition 5: the same with a budget.
+    /// Since edition 5: the same with a budget.
     Budgeted(u64, WriteBudget, I),
-    /// Since protocol 9 and edition 7: the same for a named database.
+    /// Since edition 7: the same for a named database.
     InDatabase(DatabaseId, Option<u64>, Option<WriteBudget>, I),
 }
 

@@ -7,8 +7,7 @@ use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
 use ddb_model::{
-    Actor, Answer, DEFAULT_DATABASE_ID, DatabaseId, FIFTH_EDITION, FIRST_EDITION, IdempotencyKey, NEWEST_EDITION,
-    Proposal, SECOND_EDITION, SEVENTH_EDITION, Write, WriteBudget,
+    Actor, Answer, DEFAULT_DATABASE_ID, DatabaseId, IdempotencyKey, NEWEST_EDITION, Proposal, Write, WriteBudget,
 };
 
 openraft::declare_raft_types!(
@@ -63,25 +62,23 @@ pub struct Batch {
 pub struct Answers<A = Answer>(pub Vec<A>);
 
 impl Item {
-    /// A write of `actor`, in a cluster that uses `edition`.
-    pub(crate) fn write(actor: &Actor, proposal: Proposal, edition: u32) -> Item {
+    /// A write of `actor`.
+    pub(crate) fn write(actor: &Actor, proposal: Proposal) -> Item {
         match actor {
             Actor::Anonymous => Item::Write(proposal),
-            _ if edition < SECOND_EDITION => Item::Write(proposal),
             actor => Item::WriteBy(actor.clone(), proposal),
         }
     }
 
-    /// As `encode`, for a write of `actor` in a cluster that uses `edition`. It borrows the fields of the `Proposal`.
+    /// As `encode`, for a write of `actor`. It borrows the fields of the `Proposal`.
     pub(crate) fn encode_write(
         actor: &Actor,
         proposal: (&Write, Option<&IdempotencyKey>, u64),
-        edition: u32,
     ) -> Result<Bytes, postcard::Error> {
         // A variant is encoded as its position, followed by its fields.
         const WRITE: u32 = 0;
         const WRITE_BY: u32 = 2;
-        if *actor == Actor::Anonymous || edition < SECOND_EDITION {
+        if *actor == Actor::Anonymous {
             with_length(&(WRITE, proposal))
         } else {
             with_length(&(WRITE_BY, actor, proposal))
@@ -171,20 +168,7 @@ impl Batch {
 
     /// Whether a release that knows editions up to this one can read it.
     pub(crate) fn is_known_in(&self, edition: u32) -> bool {
-        let needs = |item| match item {
-            Ok(Item::Write(proposal)) => proposal.write.needs(),
-            Ok(Item::WriteBy(_, proposal)) => proposal.write.needs().max(SECOND_EDITION),
-            _ => FIRST_EDITION,
-        };
-        self.stamp_edition() <= edition && self.items().all(|item| needs(item) <= edition)
-    }
-
-    /// The edition that introduced what the leader has added to it.
-    pub(crate) fn stamp_edition(&self) -> u32 {
-        if self.database != DEFAULT_DATABASE_ID {
-            return SEVENTH_EDITION;
-        }
-        self.budget.map(|_| FIFTH_EDITION).or(self.at_ms.map(|_| SECOND_EDITION)).unwrap_or(FIRST_EDITION)
+        self.items().flatten().all(|item| item.proposal().is_none_or(|proposal| proposal.write.needs() <= edition))
     }
 
     fn encoded(&self) -> impl Iterator<Item = Result<&[u8], postcard::Error>> + '_ {
@@ -237,7 +221,7 @@ mod tests {
         assert_eq!(kind(Write::BuildIndex { table: "t".into(), index: "i".into(), rows: 1 }), (0, FIRST_WRITES - 1));
         assert_eq!(kind(Write::RaiseEdition { to: 2 }), (0, FIRST_WRITES));
         let proposal = Proposal { write: Write::DropTable { name: "t".into() }, key: None, at_ms: 1 };
-        let by = Item::write(&Actor::Token([7; 32]), proposal, SECOND_EDITION).encode().unwrap();
+        let by = Item::write(&Actor::Token([7; 32]), proposal).encode().unwrap();
         assert_eq!(postcard::take_from_bytes::<u32>(&by[4..]).unwrap().0, BY);
         assert!(Batch::from(by).is_known());
     }

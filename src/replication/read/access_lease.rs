@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use crate::group::{Group, ReadWant};
 use crate::group_state::GroupState;
 use crate::peer::{Request, Response};
-use ddb_model::{FIFTH_EDITION, Failure, Requester};
+use ddb_model::{Failure, Requester};
 use ddb_mutants::{Mutant, on};
 use ddb_store::View;
 
@@ -56,10 +56,8 @@ impl Group {
     pub async fn read_with_lease(&self, by: &Requester, deadline: Instant) -> Result<View, Failure> {
         let began = (Instant::now(), self.now_ms());
         let view = self.read(by, ReadWant::default(), deadline).await?;
-        if view.edition() >= FIFTH_EDITION {
-            let mut state = self.core.access_lease.state();
-            state.began = state.began.max(Some(began));
-        }
+        let mut state = self.core.access_lease.state();
+        state.began = state.began.max(Some(began));
         Ok(view)
     }
 
@@ -74,7 +72,7 @@ impl Group {
 
     async fn are_leases_current(&self, deadline: Instant) -> bool {
         let Ok(view) = self.read(&Requester::trusted(), ReadWant::default(), deadline).await else { return false };
-        if view.edition() < FIFTH_EDITION || !view.access().is_on() {
+        if !view.access().is_on() {
             return true;
         }
         let Some(peers) = self.core.settled_peers().await else { return false };

@@ -196,9 +196,6 @@ impl Applier {
                             continue;
                         }
                     };
-                    if on(Mutant::OwnTimeLost) && self.plays.is_none() {
-                        proposal.at_ms = 0;
-                    }
                     proposal.at_ms = batch.at_ms.unwrap_or(proposal.at_ms);
                     proposals.push((actor, proposal));
                 }

@@ -16,10 +16,7 @@ use crate::Group;
 use crate::group_state::GroupState;
 use crate::members::node_of;
 use ddb_config::Config;
-use ddb_model::{
-    Actor, DatabaseId, FIFTH_EDITION, Failure, IdempotencyKey, Thresholds, Write, WriteBudget, WriteLimits,
-};
-use ddb_store::View;
+use ddb_model::{DatabaseId, Thresholds, WriteBudget, WriteLimits};
 
 /// The memory after which a log entry takes no further writes.
 const ENTRY_MEMORY: u64 = 8 << 20;
@@ -30,10 +27,7 @@ const UNWRITTEN_SHARE: u64 = 8;
 /// The usual disk cost of a write for each of its bytes: its pages, and twice its record.
 const DISK_COST_PER_BYTE: u64 = 3;
 
-/// So few rows cannot exceed the memory of a write, unless their table amplifies them.
-const FEW_ROWS: usize = 4;
-
-/// What a node reports about itself, in bytes. Older releases leave out what they do not know.
+/// What a node reports about itself, in bytes.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 pub(crate) struct Capacity {
     /// Its `transaction_mb`.
@@ -108,9 +102,9 @@ impl GroupState {
         all.nodes.insert(node, Capacity { logged_before, ..capacity });
     }
 
-    /// The budget of the next log entry, if the edition has one.
+    /// The budget of the next log entry. There is none until the store has the edition of its directory, or the oldest.
     pub(crate) fn budget(&self) -> Option<WriteBudget> {
-        (self.directory.edition() >= FIFTH_EDITION && !self.lags_behind_edition()).then(|| self.capacities().budget)?
+        (!self.needs_raise() && !self.lags_behind_edition()).then(|| self.capacities().budget)?
     }
 
     /// The same for an entry of this database, whose store compares the window only with its own writes.
@@ -172,10 +166,8 @@ impl GroupState {
         own.logged_before = logged_before;
         (own.disk_room, own.disk_window) =
             (Some(room - room / UNWRITTEN_SHARE), Some(durable_cost.saturating_add(room)));
-        // A member that is down counts too, as it will apply the write later. Release 0.4 survives half more than it reports.
-        let memory = members.keys().chain([&self.id]).filter_map(|node| all.nodes.get(node));
-        let memory =
-            memory.filter_map(|node| node.write_bytes.or(node.transaction_bytes.map(|bytes| bytes / 2 * 3))).min();
+        // A member that is down counts too, as it will apply the write later.
+        let memory = members.keys().chain([&self.id]).filter_map(|node| all.nodes.get(node)?.write_bytes).min();
         // A node whose checkpoints fail has no room, and counts as full.
         let rooms = with_room.iter().filter_map(|node| all.nodes.get(node)?.disk_room).filter(|room| *room > 0);
         let limits = WriteLimits {
@@ -189,33 +181,8 @@ impl GroupState {
             disk_window: all.of_majority(leader, &voters, window),
         });
         drop(all);
-        // Without a window, changes that wait for a checkpoint have to be subtracted.
-        let unwritten = if self.budget().is_some() { 0 } else { self.stores.pending_bytes() as u64 };
-        let disk = limits.disk.saturating_sub(unwritten).max(limits.disk / 4);
-        self.stores.set_write_limits(WriteLimits { disk, ..limits });
+        self.stores.set_write_limits(limits);
     }
-}
-
-/// Whether a write may cost much more than its size. Scripts and the batches of commands were sized by their makers.
-fn may_be_costly(view: &View, write: &Write) -> bool {
-    let rows = match write {
-        Write::Continue { write, .. } => return may_be_costly(view, write),
-        Write::Transaction { operations, .. }
-        | Write::Revert { operations, .. }
-        | Write::KeyedTransaction { operations, .. } => operations.len(),
-        Write::TakeRows { most, .. } => *most as usize,
-        Write::Put { .. }
-        | Write::InsertNew { .. }
-        | Write::PutRows { .. }
-        | Write::AppendRows { .. }
-        | Write::ChangeRows { .. } => 0,
-        _ => return false,
-    };
-    let mut is_amplified = false;
-    write.each_table(|_, name| {
-        is_amplified |= view.schema_for_write(name).is_some_and(|table| table.generated_columns().next().is_some())
-    });
-    rows > FEW_ROWS || is_amplified
 }
 
 #[doc(hidden)]
@@ -260,25 +227,6 @@ impl Group {
             Capacity { transaction_bytes, write_bytes, ..self.core.capacity_of(self.id()) },
         );
         self.core.update_budget();
-    }
-
-    /// Tries a write on this node's tables, for editions in which apply cannot refuse it for its cost.
-    pub(crate) async fn check_cost(
-        &self,
-        actor: &Actor,
-        write: &Write,
-        key: Option<&IdempotencyKey>,
-    ) -> Result<(), Failure> {
-        let (view, now_ms) = (self.local(), self.leaders_time_ms());
-        if !may_be_costly(&view, write) || view.access().is_on() && view.access().check_write(actor, write).is_err() {
-            return Ok(());
-        }
-        let (write, key) = (write.clone(), key.map(|key| key.key.clone()));
-        let trial = self.read_blocking(move || {
-            let is_answered = view.stored_digests(key)?.iter().any(Option::is_some);
-            if is_answered { Ok(None) } else { view.cost_refusal(&write, now_ms) }
-        });
-        trial.await?.map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 }
 

@@ -15,7 +15,7 @@ use crate::Group;
 use crate::databases::DatabaseState;
 use crate::group_state::GroupState;
 use crate::peer::Request;
-use ddb_model::{Actor, FIFTH_EDITION, Write};
+use ddb_model::{Actor, Write};
 use ddb_world::{random_u64, simulated, spawn_blocking};
 
 /// How long a node waits until it has applied the pieces.
@@ -45,7 +45,7 @@ impl Group {
         let until = began + deadline.saturating_duration_since(began) / 2;
         let read =
             self.read(&ddb_model::Requester::trusted(), Default::default(), until.min(began + CATCH_UP_TIME)).await;
-        if !read.is_ok_and(|view| view.edition() >= FIFTH_EDITION) {
+        if read.is_err() {
             return;
         }
         enter_large_stage("preparing").await;

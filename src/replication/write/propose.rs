@@ -14,9 +14,7 @@ use crate::locks::{HoldScope, is_holder, is_lock_holder};
 use crate::peer::Refusal;
 use crate::raft::Item;
 use ddb_disk::fail_point;
-use ddb_model::{
-    Actor, Answer, Code, FIFTH_EDITION, FIRST_EDITION, Failure, IdempotencyKey, Reason, ShardStep, Write, WriteOutcome,
-};
+use ddb_model::{Actor, Answer, Code, Failure, IdempotencyKey, OLDEST_EDITION, Reason, ShardStep, Write, WriteOutcome};
 use ddb_mutants::{Mutant, on};
 
 /// How long a proposed write still waits after the quorum seems lost, because a change of leader looks the same at
@@ -47,11 +45,8 @@ impl Group {
     ) -> Answer {
         self.await_raise("nothing was written", deadline).await?;
         let needs = write.needs();
-        if needs > FIRST_EDITION && needs > self.core.cluster_view().edition() && !on(Mutant::LetThrough) {
+        if needs > OLDEST_EDITION && needs > self.core.cluster_view().edition() && !on(Mutant::LetThrough) {
             self.await_edition(needs, deadline).await?;
-        }
-        if self.core.directory.edition() < FIFTH_EDITION {
-            Box::pin(self.check_cost(actor, write, key)).await?;
         }
         // The second round of a snapshot is what its hold waits for.
         let passes = is_holder() || matches!(write, Write::Shard(ShardStep::Raise { if_at: Some(_), .. }));
@@ -64,10 +59,8 @@ impl Group {
         permit.is_in_doubt = true;
         let repeatable = key.is_some_and(|key| !key.is_for_fence());
         let proposal = (write, key, self.core.world.clock.now_ms());
-        let edition = if *actor == Actor::Anonymous { FIRST_EDITION } else { self.core.cluster_view().edition() };
-        let answer = self
-            .propose_encoded(Item::encode_write(actor, proposal, edition), gated.as_ref(), repeatable, deadline)
-            .await;
+        let answer =
+            self.propose_encoded(Item::encode_write(actor, proposal), gated.as_ref(), repeatable, deadline).await;
         answer.iter().for_each(|applied| self.database.write_gate.record(applied.revision));
         permit.is_in_doubt = answer.as_ref().is_err_and(|failure| failure.fate == WriteOutcome::Unknown);
         drop(permit);

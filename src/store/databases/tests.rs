@@ -9,7 +9,7 @@ use crate::{BatchMemory, RaftMetadata, Store, StoreError};
 use ddb_disk::{Disk as _, SimDisk};
 use ddb_model::DatabaseStep::{Create, Drop, Purge, Undrop};
 use ddb_model::{
-    AccessStep, Actor, Answer, Code, ColumnSpec, DatabaseId, Need, Principal, Proposal, Right, SEVENTH_EDITION,
+    AccessStep, Actor, Answer, Code, ColumnSpec, DatabaseId, Need, OLDEST_EDITION, Principal, Proposal, Right,
     TableRight, User, Write,
 };
 
@@ -35,7 +35,7 @@ fn put_user() -> Write {
 /// The entries from index 1 on. The database "b" has the id 2, and after its purge the id 3.
 fn log() -> Vec<(DatabaseId, Write)> {
     vec![
-        (0, Write::RaiseEdition { to: SEVENTH_EDITION }),
+        (0, Write::RaiseEdition { to: OLDEST_EDITION }),
         (0, create_table()),
         (0, Write::Database(Create("a".into()))),
         (0, Write::Database(Create("b".into()))),

@@ -245,7 +245,7 @@ impl Database {
         let mut base = ReadTransaction { table, tree, used, opened, heir, replaced_at, backend, file, tip };
         check_format(&base.file, base.get(&keys::format())?.as_deref())?;
         base.tip = CommitState::load(&base.file, |key| base.get(key))?;
-        check_edition(&base.file, base.tip.edition)?;
+        check_edition(&base.file, base.tip.edition.0)?;
         let (base, mut readers) = (Arc::new(base), super::lock(&self.opened.readers));
         readers.retain(|reader| reader.strong_count() > 0);
         readers.push(Arc::downgrade(&base));

@@ -24,7 +24,7 @@ use super::uncharged_space::GarbageRoom;
 use crate::error::StoreError;
 use crate::tables::{Finished, keys};
 use ddb_disk::fail_point;
-use ddb_model::{AccessControl, AuthMode, EIGHTH_EDITION, WriteLimits};
+use ddb_model::{AccessControl, AuthMode, WriteLimits};
 use ddb_mutants::{Mutant, on};
 use ddb_world::{is_throttled, stop_throttling, throttle};
 
@@ -414,7 +414,7 @@ impl Engine {
         let present = self.snapshot();
         let bound = present.tip.disk_total.saturating_sub(present.base.tip().disk_total) + self.commit_bytes();
         let growth = self.allocated_bytes().zip(allocated_before).map_or(0, |(now, before)| now.saturating_sub(before));
-        present.base.tip().edition < EIGHTH_EDITION || growth <= bound.saturating_add(garbage_bytes)
+        !present.base.tip().edition.charges_copied_pages() || growth <= bound.saturating_add(garbage_bytes)
     }
 
     /// Throttles a checkpoint, until somebody waits for it, or the next one has as much to write. The latter is only

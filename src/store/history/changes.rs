@@ -86,7 +86,7 @@ impl View {
 
     /// The most bytes of one write that the history keeps; after a larger one it begins anew.
     pub fn max_change_bytes(&self) -> u64 {
-        max_record_bytes(self.edition(), self.history().map(|history| history.limits).unwrap_or_default())
+        max_record_bytes(self.snapshot().tip.edition, self.history().map(|history| history.limits).unwrap_or_default())
     }
 }
 

@@ -5,13 +5,10 @@ use proptest::prelude::*;
 use crate::tests::{applied, apply, create, delete, drop_table, on, plain, put};
 use crate::{PastScope, RaftMetadata, Store, UndoScope};
 use ddb_disk::SimDisk;
-use ddb_model::{
-    Alteration, Cell, Changed, Code, Failure, Operation, Proposal, PutMode, RowKey, SECOND_EDITION, THIRD_EDITION,
-    Thresholds, Write,
-};
+use ddb_model::{Alteration, Cell, Changed, Code, Failure, Operation, Proposal, PutMode, RowKey, Thresholds, Write};
 
 fn begin() -> Write {
-    Write::RaiseEdition { to: SECOND_EDITION }
+    Write::RaiseEdition { to: 2 }
 }
 
 /// A store with a change log from the beginning.
@@ -237,7 +234,7 @@ const DAY_MS: u64 = 86_400_000;
 /// A store of the newest edition with a table, and one row written at each of these times.
 fn written_at(times: &[u64]) -> Store {
     let store = Store::in_memory().unwrap();
-    let first = [Write::RaiseEdition { to: THIRD_EDITION }, create("t", &["v"])].map(|write| (times[0], write));
+    let first = [Write::RaiseEdition { to: 3 }, create("t", &["v"])].map(|write| (times[0], write));
     for (at_ms, write) in first.into_iter().chain(times[1..].iter().map(|at_ms| (*at_ms, put("t", 1, &[])))) {
         store.apply(&[Proposal { write, key: None, at_ms }], applied(1)).unwrap();
     }

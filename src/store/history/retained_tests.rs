@@ -1,6 +1,6 @@
 //! Tests of dropped tables that are retained.
 
-use ddb_model::{Code, FOURTH_EDITION, RestoreStep, THIRD_EDITION, Write};
+use ddb_model::{Code, RestoreStep, Write};
 
 use crate::tables::keys;
 use crate::tests::{apply, contents, create, drop_table, put};
@@ -34,7 +34,7 @@ fn has_data(store: &Store) -> bool {
 
 #[test]
 fn snapshot_carries_retained_rows_indexes_and_count() {
-    let (store, expected, copy) = (filled(FOURTH_EDITION), filled(FOURTH_EDITION), Store::in_memory().unwrap());
+    let (store, expected, copy) = (filled(4), filled(4), Store::in_memory().unwrap());
     apply(&expected, [put("t", 2, &[])]);
     apply(&store, [put("t", 2, &[]), drop_table("t")]);
     assert!(has_data(&store));
@@ -55,7 +55,7 @@ fn each_purge_frees_the_data() {
         Write::PurgeRetained { tables: vec![(3, 0)] },
         Write::Restore(RestoreStep::Show { restore: "r".into(), tables: 0, whole: true, replace: false }),
     ] {
-        let store = filled(FOURTH_EDITION);
+        let store = filled(4);
         apply(&store, [drop_table("t")]);
         apply(&store, [Write::TrimHistory { through: 2 }]);
         assert!(has_data(&store));
@@ -67,14 +67,14 @@ fn each_purge_frees_the_data() {
 
 #[test]
 fn edition_3_retains_nothing() {
-    let store = filled(THIRD_EDITION);
+    let store = filled(3);
     apply(&store, [drop_table("t")]);
     assert!(!has_data(&store));
 }
 
 #[test]
 fn write_after_the_plan_is_a_conflict() {
-    let store = filled(FOURTH_EDITION);
+    let store = filled(4);
     let copy = RestoreStep::CopyWhole { restore: "r".into(), table: "t".into() };
     apply(&store, [copy, RestoreStep::Replace { restore: "r".into(), table: "t".into() }].map(Write::Restore));
     let planned = undrop(&store);

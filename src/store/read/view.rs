@@ -63,7 +63,7 @@ impl View {
 
     /// The edition that the next write is applied with.
     pub fn edition(&self) -> u32 {
-        self.snapshot.tip.edition
+        self.snapshot.tip.edition.0
     }
 
     /// The cluster's members as JSON, with their version; version 0 if none are stored.

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use ddb_model::{
-    Actor, Answer, Applied, Condition, Effect, Failure, Filter, MAX_TRANSACTION_BYTES, Naming, Part, Principal,
-    Proposal, Reason, Refusal, SECOND_EDITION, SEVENTH_EDITION, THIRD_EDITION, Table, Write, is_hidden,
+    Actor, Answer, Applied, Condition, Edition, Effect, Failure, Filter, MAX_TRANSACTION_BYTES, Naming, Part,
+    Principal, Proposal, Reason, Refusal, Table, Write, is_hidden,
 };
 
 use super::batch::Batch;
@@ -72,8 +72,7 @@ pub(crate) fn apply(
 ) -> Result<Answer, StoreError> {
     history::note_time(catalog, batch, proposal.at_ms)?;
     let now_ms = &mut catalog.counters.now_ms;
-    // In edition 1 each node stamped its own writes, and the latest stamp was the current time.
-    *now_ms = if catalog.edition < SECOND_EDITION { (*now_ms).max(proposal.at_ms) } else { proposal.at_ms };
+    *now_ms = if catalog.edition.uses_leader_clock() { proposal.at_ms } else { (*now_ms).max(proposal.at_ms) };
     catalog.asks = None;
     if catalog.access.is_on() {
         // This is checked first, because a stored answer may contain rows. The refusal is not stored, because the right
@@ -139,7 +138,7 @@ pub(crate) fn apply_write(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &
         return Ok(outcome);
     }
     add_to_checksum(&mut catalog.checksum, &catalog.counters.revision.to_le_bytes());
-    if command < revision && catalog.counters.revision == revision && catalog.edition >= THIRD_EDITION {
+    if command < revision && catalog.counters.revision == revision && catalog.edition.records_empty_batches() {
         catalog.log.keep_if_empty();
     }
     let limits = catalog.history.map(|history| history.limits).unwrap_or_default();
@@ -159,7 +158,7 @@ fn execute(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &Write) -> Resul
         }
         Write::Database(step) => return databases::apply(catalog, batch, step),
         Write::RaiseEdition { to } => {
-            raise_edition(catalog, batch, *to)?;
+            raise_edition(catalog, batch, Edition(*to))?;
             return Ok(Ok(Applied { revision: catalog.counters.revision, effect: Effect::Built }));
         }
         Write::Restore(part) => return restore::apply(catalog, batch, part),
@@ -191,21 +190,21 @@ fn execute(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &Write) -> Resul
 }
 
 /// Applies the following writes with edition `to`, unless they already are.
-pub(super) fn raise_edition(catalog: &mut Catalog, batch: &mut Batch<'_>, to: u32) -> Result<(), StoreError> {
+pub(super) fn raise_edition(catalog: &mut Catalog, batch: &mut Batch<'_>, to: Edition) -> Result<(), StoreError> {
     if to > catalog.edition {
-        if catalog.edition < SEVENTH_EDITION && to >= SEVENTH_EDITION {
+        if !catalog.edition.records_views() && to.records_views() {
             batch.put(keys::views_recorded(), encode(batch.file(), &catalog.counters.revision)?);
         }
         catalog.edition = to;
         Arc::make_mut(&mut catalog.access).edition = to;
-        batch.put(keys::edition(), encode(batch.file(), &to)?);
-        if to >= SECOND_EDITION && catalog.history.is_none() {
+        batch.put(keys::edition(), encode(batch.file(), &to.0)?);
+        if to.keeps_history() && catalog.history.is_none() {
             history::begin_anew(catalog, batch, catalog.counters.revision)?;
         }
-        if to >= THIRD_EDITION {
+        if to.keeps_checksum() {
             catalog.checksum.get_or_insert(0);
-            history::begin_timeline(catalog, batch)?;
         }
+        history::begin_timeline(catalog, batch)?;
     }
     Ok(())
 }
@@ -312,10 +311,9 @@ impl WriteExecutor<'_, '_> {
         }
     }
 
-    /// The time of the log entry, to which `now` and `+30m` are relative; `None` in edition 1, which does not support
-    /// them.
+    /// The time of the log entry, to which `now` and `+30m` are relative; `None` if the edition refuses them.
     pub(super) fn now_ms(&self) -> Option<u64> {
-        (self.catalog.edition >= SECOND_EDITION).then_some(self.catalog.counters.now_ms)
+        self.catalog.edition.reads_relative_times().then_some(self.catalog.counters.now_ms)
     }
 
     /// Binds the filters of a write to `table`.

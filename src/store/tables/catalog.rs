@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::shards::LocalShard;
 use ddb_model::{
-    AccessControl, Failure, History, Principal, Refusal, RowKey, Table, WriteCost, hidden_parts, is_hidden,
+    AccessControl, Edition, Failure, History, Principal, Refusal, RowKey, Table, WriteCost, hidden_parts, is_hidden,
 };
 
 use super::batch::Batch;
@@ -35,7 +35,7 @@ pub(crate) struct Entry {
 /// Schemas, row counts and counters.
 pub(crate) struct Catalog {
     /// The edition with which writes are applied.
-    pub(crate) edition: u32,
+    pub(crate) edition: Edition,
     pub(crate) counters: Counters,
     /// The extent of the change log; `None` before the edition that has one.
     pub(crate) history: Option<History>,

@@ -14,7 +14,7 @@ use super::keys;
 use super::records::decode;
 use crate::StoreError;
 use crate::engine::{KeySpace, MemTable, Merge};
-use ddb_model::{EIGHTH_EDITION, Effect, WriteCost};
+use ddb_model::{Effect, WriteCost};
 
 /// So few keys are not worth sorting.
 const FEW_KEYS: u64 = 32;
@@ -60,7 +60,7 @@ impl WriteExecutor<'_, '_> {
         keys: u64,
         add_keys: impl Fn(AddChange<'_>) -> Result<(), StoreError>,
     ) -> Result<u64, StoreError> {
-        let Some(limits) = self.catalog.meter.limits().filter(|_| self.catalog.edition >= EIGHTH_EDITION) else {
+        let Some(limits) = self.catalog.meter.limits().filter(|_| self.catalog.edition.charges_copied_pages()) else {
             return Ok(0);
         };
         let mut bytes = keys * WriteCost::KEY_BYTES;
@@ -87,7 +87,7 @@ impl WriteExecutor<'_, '_> {
         &mut self,
         build: impl FnOnce(&mut Self) -> Result<Effect, ApplyError>,
     ) -> Result<Effect, ApplyError> {
-        if self.catalog.edition >= EIGHTH_EDITION { self.all_or_nothing(build) } else { build(self) }
+        if self.catalog.edition.charges_copied_pages() { self.all_or_nothing(build) } else { build(self) }
     }
 }
 

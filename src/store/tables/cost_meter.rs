@@ -8,7 +8,7 @@ use std::io;
 use super::apply::{ApplyError, WriteExecutor};
 use crate::StoreError;
 use crate::engine::ChangeList;
-use ddb_model::{EIGHTH_EDITION, Reason, Refusal, RowKey, Table, Value, WriteBudget, WriteCost, WriteLimits};
+use ddb_model::{Edition, Reason, Refusal, RowKey, Table, Value, WriteBudget, WriteCost, WriteLimits};
 
 /// Changes of schemas up to this size need no budget, so that a table can be dropped from a full disk.
 const FREE_BYTES: u64 = 1 << 20;
@@ -52,11 +52,11 @@ impl CostMeter {
         self.budget.map(|budget| budget.limits)
     }
 
-    pub(crate) fn end_write(&mut self, edition: u32) {
+    pub(crate) fn end_write(&mut self, edition: Edition) {
         let mut cost = std::mem::take(&mut self.write);
         // These are few: those of a single row, which cannot be rolled back, and that of a stored answer.
         let uncharged_keys = cost.keys - std::mem::take(&mut self.charged_keys);
-        if edition >= EIGHTH_EDITION {
+        if edition.charges_copied_pages() {
             cost.pages += uncharged_keys * WriteCost::KEY_BYTES;
         }
         self.entry_memory += cost.memory();

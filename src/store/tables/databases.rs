@@ -1,6 +1,6 @@
 //! The list of named databases in the store of `default`, and the state that their stores take over from it.
 
-use ddb_model::{AccessControl, Applied, DatabaseList, DatabaseStep, EIGHTH_EDITION, Effect, History, Reason};
+use ddb_model::{AccessControl, Applied, DatabaseList, DatabaseStep, Edition, Effect, History, Reason};
 
 use super::apply::{Outcome, raise_edition};
 use super::batch::Batch;
@@ -27,7 +27,7 @@ pub(super) fn apply(catalog: &mut Catalog, batch: &mut Batch<'_>, step: &Databas
         return Ok(Err(reason.into()));
     }
     batch.put(keys::databases(), encode(batch.file(), &list)?);
-    if catalog.edition >= EIGHTH_EDITION {
+    if catalog.edition.purge_ends_rights() {
         for purged in before.databases.iter().filter(|database| list.get(database.id).is_none()) {
             users::end_rights_in(catalog, batch, &purged.name)?;
         }
@@ -53,7 +53,7 @@ pub(crate) fn initialize(
 
 /// What a batch of `default` means for the stores of the other databases.
 pub(crate) struct ClusterChanges {
-    new_edition: Option<u32>,
+    new_edition: Option<Edition>,
     /// The keys of `keys::user_created` that it has changed, and whether each exists now.
     users: Vec<(Vec<u8>, bool)>,
     grants: Vec<GrantChange>,

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use ddb_model::{EIGHTH_EDITION, Right};
+use ddb_model::Right;
 
 use super::batch::Batch;
 use super::catalog::Catalog;
@@ -46,7 +46,7 @@ pub(super) fn record_changes(
     rights: &BTreeSet<Right>,
     revision: u64,
 ) -> Result<(), StoreError> {
-    if catalog.edition < EIGHTH_EDITION {
+    if !catalog.edition.records_grants() {
         return Ok(());
     }
     let none = BTreeSet::new();

@@ -12,10 +12,7 @@
 
 use std::collections::BTreeSet;
 
-use ddb_model::{
-    Answer, CopiedAnswer, Failure, IdempotencyKey, Principal, Reason, Refusal, SECOND_EDITION, THIRD_EDITION,
-    WriteCost, placement_key,
-};
+use ddb_model::{Answer, CopiedAnswer, Failure, IdempotencyKey, Principal, Reason, Refusal, WriteCost, placement_key};
 
 use super::apply::Outcome;
 use super::batch::Batch;
@@ -51,7 +48,7 @@ pub(crate) fn forget_all(catalog: &mut Catalog, batch: &mut Batch<'_>) -> Result
 
 /// The user whose keys count; `None` if keys are shared.
 fn owner(catalog: &Catalog) -> Option<&str> {
-    catalog.asks.as_ref().and_then(Principal::user).filter(|_| catalog.edition >= THIRD_EDITION)
+    catalog.asks.as_ref().and_then(Principal::user).filter(|_| catalog.edition.separates_idempotency_keys())
 }
 
 fn look(catalog: &Catalog, batch: &Batch<'_>, key: &str) -> Result<Option<Remembered>, StoreError> {
@@ -104,7 +101,7 @@ pub(crate) fn remember(
 ) -> Result<Answer, StoreError> {
     let mut kept = match outcome {
         Ok(applied) => Kept::Applied(applied),
-        Err(refusal) if catalog.edition < SECOND_EDITION => Kept::Worded(refusal.worded(catalog.edition)),
+        Err(refusal) if !catalog.edition.stores_refusals_as_facts() => Kept::Worded(refusal.worded(catalog.edition)),
         Err(refusal) => Kept::Refused(refusal),
     };
     let mut arrival = Arrival { at_ms: catalog.counters.now_ms, key: key.key.clone() };

@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::shards::LocalShard;
-use ddb_model::{Answer, Applied, FIRST_EDITION, Failure, History, Refusal, Row, RowKey, Table, Value, ValueRef};
+use ddb_model::{Answer, Applied, Edition, Failure, History, Refusal, Row, RowKey, Table, Value, ValueRef};
 
 use super::cells::{self, read_value, write_number, write_value};
 use super::keys;
@@ -31,7 +31,7 @@ pub struct RaftMetadata {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CommitState {
     pub(crate) revision: u64,
-    pub(crate) edition: u32,
+    pub(crate) edition: Edition,
     /// The extent of the change log; `None` before the edition that has one.
     pub(crate) history: Option<History>,
     pub(crate) marks: RaftMetadata,
@@ -44,7 +44,7 @@ impl Default for CommitState {
     fn default() -> CommitState {
         CommitState {
             revision: 0,
-            edition: FIRST_EDITION,
+            edition: Edition::INITIAL,
             history: None,
             marks: RaftMetadata::default(),
             shard: None,
@@ -60,7 +60,7 @@ impl CommitState {
         get: impl Fn(&[u8]) -> Result<Option<Vec<u8>>, StoreError>,
     ) -> Result<CommitState, StoreError> {
         let counters: Counters = get(&keys::counters())?.map_or(Ok(Counters::default()), |own| decode(file, &own))?;
-        let edition = get(&keys::edition())?.map_or(Ok(FIRST_EDITION), |own| decode(file, &own))?;
+        let edition = get(&keys::edition())?.map_or(Ok(Edition::INITIAL), |own| decode(file, &own).map(Edition))?;
         let history = get(&keys::history())?.map(|own| decode(file, &own)).transpose()?;
         let marks = RaftMetadata { applied: get(&keys::applied())?, membership: get(&keys::membership())? };
         let shard = get(&keys::shard())?.map(|own| decode(file, &own).map(Arc::new)).transpose()?;

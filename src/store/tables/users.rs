@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ddb_model::{
-    AccessChange, AccessControl, AccessDone, AccessStep, Applied, Effect, Ids, THIRD_EDITION, TokenDigest,
-};
+use ddb_model::{AccessChange, AccessControl, AccessDone, AccessStep, Applied, Effect, Ids, TokenDigest};
 
 use super::apply::Outcome;
 use super::batch::Batch;
@@ -100,7 +98,7 @@ pub(super) fn replace<'k>(
     for name in users {
         put(batch, keys::user(name), next.users.get(name).map(|user| encode(file, user)).transpose()?);
         let exists = next.users.contains_key(name);
-        if catalog.edition >= THIRD_EDITION && exists != catalog.access.users.contains_key(name) {
+        if catalog.edition.records_user_creation() && exists != catalog.access.users.contains_key(name) {
             let created = exists.then(|| encode(file, &catalog.next_revision())).transpose()?;
             put(batch, keys::user_created(name), created);
         }

@@ -181,6 +181,6 @@ impl Received {
 
     /// The edition of its last writes.
     pub fn edition(&self) -> u32 {
-        self.tip.edition
+        self.tip.edition.0
     }
 }

@@ -269,7 +269,7 @@ async fn the_peer_route_refuses_strangers() {
         ("ddb-peer: 3 1 0123456789abcdef test", "node 1 is not a peer of node 1"),
         ("ddb-peer: 3 9 0123456789abcdef test", "node 9 is not a peer of node 1"),
         ("ddb-peer: 3 2 0123456789abcdef another", "cluster \"another\" is not"),
-        ("ddb-peer: 2 2 0123456789abcdef test", "speaks peer protocol 2, and this node 3 to 10"),
+        ("ddb-peer: 2 2 0123456789abcdef test", "the nodes of the cluster"),
     ] {
         let headers = if hello.is_empty() { vec![upgrade] } else { vec![hello, upgrade] };
         let reply = raw::exchange(&cluster.node(1).address, &raw::request("GET", "/peer", &headers, b"")).await;

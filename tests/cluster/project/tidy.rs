@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use ddb::model::OLDEST_EDITION;
+
 /// The crates that a crate may depend on.
 fn below(room: &str) -> &'static [&'static str] {
     match room {
@@ -294,6 +296,39 @@ fn only_the_model_looks_into_the_message_of_a_failure() {
             assert!(!text.contains(&call), "{name}: {call}");
         }
         assert!(name == "src/model/error/part.rs" || !text.contains("Part::of_message"), "{name}: Part::of_message");
+    }
+}
+
+/// The words in the names of editions, from the first on.
+const ORDINALS: [&str; 12] = [
+    "FIRST", "SECOND", "THIRD", "FOURTH", "FIFTH", "SIXTH", "SEVENTH", "EIGHTH", "NINTH", "TENTH", "ELEVENTH",
+    "TWELFTH",
+];
+
+/// How code without blanks spells an edition that every cluster has, or an earlier one.
+fn old_edition_in(code: &str) -> Option<String> {
+    let names = ORDINALS[..OLDEST_EDITION as usize].iter().map(|ordinal| format!("{ordinal}_EDITION"));
+    let comparisons = ["edition", "edition()", "edition.0"]
+        .into_iter()
+        .flat_map(|edition| ["<", "<=", "==", "!=", ">=", ">"].map(|operator| format!("{edition}{operator}")));
+    let numbers = comparisons
+        .chain(["Edition(", "RaiseEdition{to:", "await_edition("].map(String::from))
+        .flat_map(|start| (1..=9).map(move |digit| format!("{start}{digit}")));
+    names.chain(numbers).chain(["OLDEST_EDITION-".into()]).find(|spelling| code.contains(spelling))
+}
+
+#[test]
+fn only_the_frozen_rules_name_an_old_edition() {
+    assert_eq!(old_edition_in("ifview.edition()<3{").as_deref(), Some("edition()<3"));
+    for (name, text) in product_code("src") {
+        // The second has the tests of the pinned formats.
+        if name == "src/model/write/frozen_rules.rs" || name.starts_with("src/replication/formats") {
+            continue;
+        }
+        let text: String = text.split_whitespace().collect();
+        assert_eq!(old_edition_in(&text), None, "{name}: delete this gate, or name its rule in frozen_rules.rs");
+        let applies = ["src/model/", "src/store/", "src/replication/"].iter().any(|folder| name.starts_with(folder));
+        assert!(applies || !text.contains("Edition("), "{name}: a front end asks for a rule of apply");
     }
 }
 

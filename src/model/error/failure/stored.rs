@@ -82,7 +82,7 @@ fn parse_detail(code: Code, message: &str) -> Option<Detail> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Cell, FIRST_EDITION, NEWEST_EDITION, Reason, Refusal, Value};
+    use crate::{Cell, Edition, Reason, Refusal, Value};
 
     #[test]
     fn the_fields_that_code_acts_on_survive_in_the_message() {
@@ -106,7 +106,8 @@ mod tests {
             }),
             Refusal::from(Reason::WordMisfit { table: table(), column: column(), kind, word: "now".into() }),
         ] {
-            for failure in [refusal.worded(FIRST_EDITION), refusal.worded(NEWEST_EDITION), Failure::unknown_path("/x")]
+            for failure in
+                [refusal.worded(Edition::INITIAL), refusal.worded(Edition::NEWEST), Failure::unknown_path("/x")]
             {
                 let stored: Failure = postcard::from_bytes(&postcard::to_allocvec(&failure).unwrap()).unwrap();
                 assert!(failure.detail.is_some());

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{Reason, Words};
-use crate::{Code, ColumnType, Detail, Failure, NEWEST_EDITION, Part, SECOND_EDITION};
+use crate::{Code, ColumnType, Detail, Edition, Failure, Part};
 
 /// A refused write, or a part of one. It becomes a `Failure` when it is answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,28 +34,13 @@ impl Refusal {
         )
     }
 
-    /// Whether it is one of those that constraints give, which earlier editions do not know.
-    pub fn is_of_constraint(&self) -> bool {
-        matches!(
-            *self.reason,
-            Reason::CheckFailed { .. }
-                | Reason::NoParent { .. }
-                | Reason::NoParentKey { .. }
-                | Reason::RowHasNull { .. }
-                | Reason::ExpressionTooLarge { .. }
-                | Reason::ExpressionFailed { .. }
-                | Reason::NotAVector { .. }
-                | Reason::WrongDimensions { .. }
-        )
-    }
-
     /// The message, worded for an edition.
-    pub fn why(&self, edition: u32) -> String {
+    pub fn why(&self, edition: Edition) -> String {
         self.reason.words(edition).message
     }
 
     /// The complete answer, worded for an edition.
-    pub fn worded(&self, edition: u32) -> Failure {
+    pub fn worded(&self, edition: Edition) -> Failure {
         if let Reason::TriggerFailed { failure } = &*self.reason {
             return self.part.into_iter().fold(Failure::clone(failure), |failure, part| part.says(failure));
         }
@@ -66,14 +51,14 @@ impl Refusal {
             (Some(undone), _) => format!("{message}; nothing was {undone}"),
         };
         let spelled = match &*self.reason {
-            Reason::WordMisfit { column, kind, .. } if edition >= SECOND_EDITION => match kind {
+            Reason::WordMisfit { column, kind, .. } if edition.stores_refusals_as_facts() => match kind {
                 ColumnType::Bool | ColumnType::Timestamp | ColumnType::Date | ColumnType::Bytes => {
                     Some(format!("column \"{column}\" holds {}", kind.about()))
                 }
                 _ => None,
             },
             Reason::ValueMisfit { kind, value, .. } | Reason::DefaultUnfit { kind, value, .. }
-                if edition >= SECOND_EDITION =>
+                if edition.stores_refusals_as_facts() =>
             {
                 value.time_hint(*kind).map(String::from)
             }
@@ -91,7 +76,7 @@ impl Refusal {
 impl Refusal {
     /// The answer for a sender who may only read some tables. It names no other rows or columns of the rest.
     pub fn redacted(&self, may_read: impl Fn(&str) -> bool) -> Failure {
-        let failure = self.worded(NEWEST_EDITION);
+        let failure = self.worded(Edition::NEWEST);
         match &*self.reason {
             Reason::NotUnique { table, row_id, .. } if !may_read(table) => {
                 let why =
@@ -152,13 +137,13 @@ impl From<Reason> for Refusal {
 
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Failure {
-        refusal.worded(NEWEST_EDITION)
+        refusal.worded(Edition::NEWEST)
     }
 }
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.worded(NEWEST_EDITION).message)
+        f.write_str(&self.worded(Edition::NEWEST).message)
     }
 }
 

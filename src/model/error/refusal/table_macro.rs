@@ -22,8 +22,8 @@ macro_rules! reasons {
 
         impl Reason {
             /// The texts for a cluster that uses `edition`.
-            fn words(&self, edition: u32) -> Words {
-                let is_first = edition < SECOND_EDITION;
+            fn words(&self, edition: crate::Edition) -> Words {
+                let is_first = !edition.stores_refusals_as_facts();
                 match self {
                     $(Reason::$name { $($fact),* } => {
                         $(let _ = $fact;)*

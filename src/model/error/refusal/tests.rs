@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::*;
-use crate::{Cell, FIRST_EDITION, Failure, NEWEST_EDITION, Part, Value};
+use crate::{Cell, Edition, Failure, Part, Value};
 
 /// A sample value of a fact; for a text, the name of the fact.
 pub(super) trait Sample {
@@ -70,7 +70,7 @@ fn the_first_edition_has_the_words_of_release_0_1() {
     let known = fs::read_to_string(format!("{FORMATS}/0.1/refusals.txt")).unwrap();
     assert!(known.lines().count() > 60);
     for (reason, known) in Reason::samples().into_iter().zip(known.lines()) {
-        let Failure { code, message, hint, .. } = Refusal::from(reason).worded(FIRST_EDITION);
+        let Failure { code, message, hint, .. } = Refusal::from(reason).worded(Edition::INITIAL);
         let hint = hint.map_or(String::new(), |hint| format!(" | {hint}"));
         assert_eq!(format!("{}: {message}{hint}", code.as_str()), known);
     }
@@ -84,7 +84,7 @@ fn the_facts_of_a_refusal_keep_their_bytes() {
     let known = fs::read_to_string(&path).unwrap();
     let line = |reason| {
         let refusal = Refusal::from(reason);
-        format!("{} {}\n", hex(&refusal), refusal.worded(NEWEST_EDITION).code.as_str())
+        format!("{} {}\n", hex(&refusal), refusal.worded(Edition::NEWEST).code.as_str())
     };
     let all: String = Reason::samples().into_iter().map(line).collect();
     for (line, known) in all.lines().zip(known.lines()) {

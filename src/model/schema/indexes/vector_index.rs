@@ -141,7 +141,7 @@ impl Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Alteration, ColumnSpec, Constraint, SEVENTH_EDITION, Write};
+    use crate::{Alteration, ColumnSpec, Constraint, Write};
 
     fn add(column: u32, dimensions: u32) -> Vec<Alteration> {
         let definition = VectorIndex { column, dimensions, metric: Metric::L2 };
@@ -165,13 +165,11 @@ mod tests {
     }
 
     #[test]
-    fn it_needs_the_seventh_edition_and_no_hashing_until_it_is_gone() {
+    fn it_allows_no_hashing_until_it_is_gone() {
         let changes = add(docs().columns[1].id, 2);
         let write = Write::alter_table("docs".into(), changes.clone());
-        assert_eq!(write.needs(), SEVENTH_EDITION);
         assert!(write.check_for_hashed("docs").is_err());
         let table = docs().alter(&changes, 5, 2).unwrap();
-        assert_eq!(table.needs(), SEVENTH_EDITION);
         assert!(table.is_sound() && table.is_checking_rows() && table.check_hashable().is_err());
         let retype = Alteration::Retype { column: "v".into(), kind: ColumnType::Text };
         assert!(matches!(table.checked().alter(&[retype], 5, 3).unwrap_err().reason(), Reason::ColumnInUse { .. }));

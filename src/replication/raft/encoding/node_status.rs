@@ -1,11 +1,11 @@
-//! The encoding of a node's status in the messages of release 0.1.
+//! The encoding of a node's status in `Response::Status`.
 
 use serde::{Deserialize, Serialize};
 
 use super::Encode;
 use ddb_model::{Configured, NodeStatus, Role};
 
-/// The status of a node in protocol 3. Everything added since is in `Response::Described`.
+/// The fields that it has. The others are only in `Response::Described`.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Status {
     id: u64,

@@ -3,8 +3,8 @@
 //! Records before its beginning stay in the file until a checkpoint removes them, and are never read.
 
 use ddb_model::{
-    Applied, EXACT_BY_DEFAULT, Effect, History, HistoryLimits, MAIN, Need, Principal, SEVENTH_EDITION, THIRD_EDITION,
-    Table, TableRight, WriteCost, is_hidden,
+    Applied, EXACT_BY_DEFAULT, Effect, History, HistoryLimits, MAIN, Need, Principal, Table, TableRight, WriteCost,
+    is_hidden,
 };
 
 use super::change_record::TableChange;
@@ -37,7 +37,7 @@ fn change_timeline(
     batch: &mut Batch<'_>,
     change: impl FnOnce(&mut Timeline),
 ) -> Result<(), StoreError> {
-    if catalog.edition < THIRD_EDITION {
+    if !catalog.edition.keeps_timeline() {
         return Ok(());
     }
     let file = batch.file();
@@ -47,7 +47,7 @@ fn change_timeline(
     Ok(())
 }
 
-/// Begins the timeline of a history of edition 2, which is complete from now on at the latest.
+/// Begins the timeline of a history without one, which is complete from now on at the latest.
 pub(crate) fn begin_timeline(catalog: &Catalog, batch: &mut Batch<'_>) -> Result<(), StoreError> {
     change_timeline(catalog, batch, |timeline| timeline.since_ms = timeline.since_ms.or(Some(catalog.counters.now_ms)))
 }
@@ -105,7 +105,7 @@ pub(crate) fn limit(
 impl WriteExecutor<'_, '_> {
     /// Records who may read a table that is being dropped. Rights go by name, and may later be meant for another table.
     pub(crate) fn log_readers(&mut self, table: &Table) {
-        if self.catalog.edition < THIRD_EDITION || !self.logs(table) {
+        if !self.catalog.edition.records_readers() || !self.logs(table) {
             return;
         }
         let (access, need) = (&self.catalog.access, Need::Table(TableRight::Read, &table.name));
@@ -118,7 +118,7 @@ impl WriteExecutor<'_, '_> {
     pub(crate) fn log_view(&mut self, view: &Table, change: TableChange) -> Result<(), StoreError> {
         let is_original = self.catalog.shard.as_ref().is_none_or(|local| local.id == MAIN);
         let is_shown = !is_hidden(&view.name) && view.name != EXACT_BY_DEFAULT;
-        if self.catalog.edition >= SEVENTH_EDITION && self.catalog.log.is_on() && is_original && is_shown {
+        if self.catalog.edition.records_views() && self.catalog.log.is_on() && is_original && is_shown {
             let schema = encode_table(self.batch.file(), view)?;
             self.catalog.meter.write += WriteCost::change(0, Some(schema.len()));
             self.catalog.log.table(view.id, change, &schema);
@@ -128,7 +128,8 @@ impl WriteExecutor<'_, '_> {
 
     /// Records a step that builds the index with this name, or checks rows, so that its revision leads to its migration.
     pub(crate) fn log_build_step(&mut self, table: &str, index: &str) {
-        let table = self.table(table).ok().filter(|table| self.catalog.edition >= SEVENTH_EDITION && table.is_exact());
+        let table =
+            self.table(table).ok().filter(|table| self.catalog.edition.records_build_steps() && table.is_exact());
         if let Some(table) = table {
             self.catalog.log.table(table.id, TableChange::BuildStep, index.as_bytes());
         }
@@ -146,9 +147,8 @@ impl WriteExecutor<'_, '_> {
         }
         let file = self.batch.file();
         let key = keys::schema(table.id, self.revision);
-        // Of several changes in one transaction, the first has the schema of the revision before. Edition 2 kept that of
-        // the last.
-        let is_kept = self.catalog.edition >= THIRD_EDITION && self.batch.look(&key, |_| Ok(()))?.is_some();
+        // Of several changes in one transaction, the first has the schema of the revision before.
+        let is_kept = self.catalog.edition.keeps_first_schema() && self.batch.look(&key, |_| Ok(()))?.is_some();
         if let Some(before) = before.filter(|_| !is_kept) {
             self.batch.put_aside(key, encode_table(file, before)?);
         }

@@ -7,7 +7,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::change_record::{Head, LoggedRow, TableChange, finish, put_head, put_row, put_table};
 use super::record_layout::{PartSize, merge_changes, split_into_parts};
-use ddb_model::{HistoryLimits, SEVENTH_EDITION, THIRD_EDITION, Thresholds};
+use ddb_model::{Edition, HistoryLimits, Thresholds};
 
 /// The size limit of a record in edition 2, which has to fit into a frame of a snapshot. After a larger write the history
 /// starts over.
@@ -24,20 +24,20 @@ pub(crate) const CHUNK_BYTES: usize = 65_000;
 const MAX_PARTS_BYTES: u64 = 2 << 30;
 
 /// The most bytes of one write that the history keeps.
-pub(crate) fn max_record_bytes(edition: u32, limits: HistoryLimits) -> u64 {
-    if edition < THIRD_EDITION {
+pub(crate) fn max_record_bytes(edition: Edition, limits: HistoryLimits) -> u64 {
+    if !edition.splits_records() {
         return MAX_RECORD.min(Thresholds::current().record_bytes) as u64;
     }
     limits.max_bytes.min(MAX_PARTS_BYTES)
 }
 
 /// How an edition divides a record, if it does. The digest covers the parts.
-fn part_size(edition: u32) -> Option<PartSize> {
+fn part_size(edition: Edition) -> Option<PartSize> {
     let threshold = Thresholds::current().record_bytes;
-    match edition {
-        ..THIRD_EDITION => None,
-        THIRD_EDITION..SEVENTH_EDITION => Some(PartSize::Above(PART_BYTES.min(threshold))),
-        SEVENTH_EDITION.. => Some(PartSize::AtMost(CHUNK_BYTES.min(threshold))),
+    if edition.fits_parts_into_chunks() {
+        Some(PartSize::AtMost(CHUNK_BYTES.min(threshold)))
+    } else {
+        edition.splits_records().then_some(PartSize::Above(PART_BYTES.min(threshold)))
     }
 }
 
@@ -173,7 +173,7 @@ impl Recorder {
 
     /// Completes the current record and adds it to `checksum`; returns false if it is too long and was dropped.
     #[must_use]
-    pub(crate) fn end(&mut self, checksum: &mut Option<u64>, edition: u32, limits: HistoryLimits) -> bool {
+    pub(crate) fn end(&mut self, checksum: &mut Option<u64>, edition: Edition, limits: HistoryLimits) -> bool {
         let Some(Now { revision, start: Some(start), changes, is_undo, .. }) = self.now.take() else { return true };
         self.has_recorded_undo |= is_undo;
         finish(&mut self.records, start);
@@ -286,7 +286,7 @@ mod tests {
         change(&mut recorder, b"a", b"", b"1");
         change(&mut recorder, b"b", b"2", b"3");
         change(&mut recorder, b"b", b"3", b"");
-        assert!(recorder.end(&mut None, THIRD_EDITION, HistoryLimits::default()));
+        assert!(recorder.end(&mut None, Edition::NEWEST, HistoryLimits::default()));
         let told = [(b"b".to_vec(), Some(b"1".to_vec()), None), (b"a".to_vec(), None, Some(b"1".to_vec()))];
         assert_eq!(rows(&recorder), told);
     }
@@ -303,8 +303,8 @@ mod tests {
                 std::iter::from_fn(|| take("log", &mut records).unwrap()).map(|part| part.bytes.len() / 1_000),
             )
         };
-        assert_eq!(part_lengths(SEVENTH_EDITION - 1), [150]);
-        assert_eq!(part_lengths(SEVENTH_EDITION), [60, 60, 30]);
+        assert_eq!(part_lengths(Edition(6)), [150]);
+        assert_eq!(part_lengths(Edition(7)), [60, 60, 30]);
     }
 
     #[test]
@@ -319,7 +319,7 @@ mod tests {
         change(&mut recorder, b"a", b"1", b"2");
         recorder.go_back(mark);
         change(&mut recorder, b"b", b"1", b"2");
-        assert!(recorder.end(&mut None, THIRD_EDITION, HistoryLimits::default()));
+        assert!(recorder.end(&mut None, Edition::NEWEST, HistoryLimits::default()));
         assert_eq!(rows(&recorder).len(), 1);
         assert_eq!(recorder.records().unwrap().0, 5);
     }

@@ -1,6 +1,6 @@
 //! Computes how the entries of a table's indexes change with a row, and refuses a value that is not unique.
 
-use ddb_model::{Entry, Index, IndexState, Reason, Refusal, RowKey, THIRD_EDITION, Table, Value};
+use ddb_model::{Entry, Index, IndexState, Reason, Refusal, RowKey, Table, Value};
 
 use super::index::{HOLDER_HEAD, held};
 use crate::engine::ChangeList;
@@ -83,7 +83,7 @@ impl WriteExecutor<'_, '_> {
     fn keeps_entry(&self, table: &Table, index: &Index, before: &[Value], after: &[Value]) -> bool {
         // Equal floats can differ in their sign.
         let is_same = |place: usize| before[place] == after[place] && !matches!(after[place], Value::Float(_));
-        self.catalog.edition >= THIRD_EDITION
+        self.catalog.edition.indexes_long_values()
             && !index.columns.is_empty()
             && index.columns.iter().filter_map(|id| table.place_of(*id)).all(is_same)
     }
@@ -97,7 +97,7 @@ impl WriteExecutor<'_, '_> {
         values: &[Value],
         entry: &mut Entry,
     ) -> Result<bool, Refusal> {
-        if self.catalog.edition < THIRD_EDITION {
+        if !self.catalog.edition.indexes_long_values() {
             index.check_lengths(table, values)?;
         }
         index.write_entry(table, key, values, entry)
@@ -112,7 +112,7 @@ impl WriteExecutor<'_, '_> {
         key: &RowKey,
         EntryChanges { list, new, .. }: &mut EntryChanges,
     ) -> Result<Option<RowKey>, StoreError> {
-        if new.is_long && self.catalog.edition >= THIRD_EDITION {
+        if new.is_long && self.catalog.edition.indexes_long_values() {
             list.push(&keys::long_values(table.id, index.id), Some(&[]));
         }
         let place = [&keys::index_head(table.id, index.id), new.key.as_slice()];

@@ -5,9 +5,7 @@
 
 use std::sync::Arc;
 
-use ddb_model::{
-    Effect, Index, IndexSpec, IndexState, Reason, Refusal, Retype, RowKey, SECOND_EDITION, Table, WriteCost,
-};
+use ddb_model::{Effect, Index, IndexSpec, IndexState, Reason, Refusal, Retype, RowKey, Table, WriteCost};
 
 use super::entry_changes::EntryChanges;
 use crate::tables::apply::{ApplyError, WriteExecutor};
@@ -37,7 +35,7 @@ impl WriteExecutor<'_, '_> {
 
     /// Whether a table has reached the index limit of edition 3, which no longer holds.
     pub(crate) fn needs_index_room(&self, refusal: &Refusal) -> bool {
-        self.catalog.edition >= ddb_model::FOURTH_EDITION && matches!(refusal.reason(), Reason::TooManyIndexes { .. })
+        self.catalog.edition.raises_index_limit() && matches!(refusal.reason(), Reason::TooManyIndexes { .. })
     }
 
     /// Changes a schema, and raises its index limit if it has to.
@@ -163,10 +161,8 @@ impl WriteExecutor<'_, '_> {
     }
 
     fn refused(&self, why: Refusal) -> IndexState {
-        match self.catalog.edition {
-            edition if edition < SECOND_EDITION => IndexState::Failed(why.why(edition)),
-            _ => IndexState::Refused(why),
-        }
+        let edition = self.catalog.edition;
+        if edition.stores_refusals_as_facts() { IndexState::Refused(why) } else { IndexState::Failed(why.why(edition)) }
     }
 
     fn end_building(&mut self, table: &Table, id: u32, state: IndexState) -> Result<Effect, ApplyError> {

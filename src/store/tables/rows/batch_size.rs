@@ -4,14 +4,14 @@
 
 use std::sync::Arc;
 
-use crate::tables::apply::{ApplyError, WriteExecutor, apply_write};
+use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::batch::Batch;
 use crate::tables::catalog::Catalog;
 use crate::tables::existing_keys::ExistingKeyCache;
 use crate::{StoreError, View};
 use ddb_model::{
-    Action, MAX_OPERATIONS, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, Precondition, Reason, Refusal, Table, Thresholds,
-    Write, WriteCost, WriteLimits,
+    Action, MAX_OPERATIONS, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, Precondition, Reason, Table, Thresholds, Write,
+    WriteCost, WriteLimits,
 };
 
 /// The memory at which a batch ends.
@@ -107,20 +107,6 @@ impl View {
         // A row may leave a tombstone, and each of its index entries may move.
         let (keys, limits) = (MAX_OPERATIONS * 2 * (1 + table.indexes.len()), self.write_limits());
         table.amplifies_writes() || limits.disk < 2 * BATCH_MEMORY || has_too_many_keys(keys as u64, limits)
-    }
-
-    /// Tries a write, and returns its refusal if that is for its cost or for the size of a row.
-    #[doc(hidden)]
-    pub fn cost_refusal(&self, write: &Write, now_ms: u64) -> Result<Option<Refusal>, StoreError> {
-        let mut tables = Vec::new();
-        write.each_table(|_, table| tables.push(table));
-        self.with_executor("", now_ms, |executor| {
-            tables.iter().try_for_each(|table| executor.catalog.load_table(self.snapshot(), table))?;
-            let is_of_size = |reason: &Reason| reason.is_over_budget() || matches!(reason, Reason::RowTooLarge { .. });
-            Ok(apply_write(executor.catalog, executor.batch, write)?
-                .err()
-                .filter(|refusal| is_of_size(refusal.reason())))
-        })
     }
 
     /// After how many rows a batch of a bulk change or an import should end; `None` to propose it whole.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ddb_model::{
     ColumnDefault, Counts, Effect, Ids, MAX_TRANSACTION_BYTES, OnConflict, Part, PutRow, Reason, Refusal, RowKey,
-    THIRD_EDITION, Table, Thresholds, Value, is_hidden,
+    Table, Thresholds, Value, is_hidden,
 };
 
 use super::change_row::{Found, Wanted};
@@ -32,7 +32,7 @@ impl WriteExecutor<'_, '_> {
         let wanted = if !needs_values && !self.needs_values(&table)? { Wanted::Revision } else { Wanted::Values };
         let numbers_rows = text_ids.is_some() && table.ids() == Ids::Int && !self.uses_names(&table);
         let unread = !numbers_rows && wanted == Wanted::Revision && (way != OnConflict::Replace || !self.logs(&table));
-        let is_cut = way.overwrites() && self.catalog.edition >= THIRD_EDITION;
+        let is_cut = way.overwrites() && self.catalog.edition.cuts_large_imports();
         let mut text_ids = text_ids.unwrap_or_default().iter();
         let least_id = if numbers_rows { id_after(&table, rows) } else { i64::MIN };
         let earlier_batches =

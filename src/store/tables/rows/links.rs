@@ -10,7 +10,7 @@ use crate::tables::apply::WriteExecutor;
 use crate::tables::batch::Batch;
 use crate::tables::keys;
 use crate::tables::records::{RowRecord, decode, encode};
-use ddb_model::{Link, Lookup, Refusal, RowKey, THIRD_EDITION, Table, Value, is_hidden};
+use ddb_model::{Link, Lookup, Refusal, RowKey, Table, Value, is_hidden};
 
 /// The enforced keys of a table.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ impl WriteExecutor<'_, '_> {
             return Ok(links.clone());
         }
         let mut links = Links { parents: Vec::new(), children: Vec::new() };
-        if self.catalog.edition >= THIRD_EDITION && !is_hidden(&table.name) {
+        if self.catalog.edition.enforces_foreign_keys() && !is_hidden(&table.name) {
             for key in table.foreign_keys().filter(|key| key.is_enforced) {
                 links.parents.push(Arc::new(Link::new(table.clone(), key, self.parent(&key.table)?)));
             }

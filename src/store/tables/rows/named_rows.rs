@@ -6,8 +6,7 @@ use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::{RowRecord, keys, row_of};
 use crate::{StoreError, View};
 use ddb_model::{
-    Cell, Effect, ExactType, IndexSpan, Precondition, PutMode, Reason, Refusal, Row, RowKey, RowLocator, SIXTH_EDITION,
-    Table, Value,
+    Cell, Effect, ExactType, IndexSpan, Precondition, PutMode, Reason, Refusal, Row, RowKey, RowLocator, Table, Value,
 };
 
 /// The row with a name; `get` reads a pair of the store.
@@ -71,7 +70,7 @@ impl WriteExecutor<'_, '_> {
 
     /// Whether the cell of a command is stored without `Table::read_input`.
     fn is_stored_as_given(&self, table: &Table, place: usize, cell: &Cell) -> bool {
-        self.catalog.edition >= SIXTH_EDITION && table.is_boolean_letter(place, cell)
+        self.catalog.edition.stores_boolean_letters() && table.is_boolean_letter(place, cell)
     }
 
     /// Reads the cell of a command by the rules of the cluster's edition.

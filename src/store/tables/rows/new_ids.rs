@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use ddb_model::{Cell, Effect, FIFTH_EDITION, Ids, Precondition, PutMode, Reason, RowKey, SECOND_EDITION, Table};
+use ddb_model::{Cell, Effect, Ids, Precondition, PutMode, Reason, RowKey, Table};
 
 use crate::error::StoreError;
 use crate::tables::apply::{ApplyError, WriteExecutor};
@@ -72,7 +72,7 @@ impl WriteExecutor<'_, '_> {
         let prefix = keys::rows(table.id);
         let end = keys::end(&prefix);
         let number = |key: Vec<u8>| keys::row_bytes(&key).try_into().ok().map(RowKey::number);
-        if self.catalog.edition >= FIFTH_EDITION {
+        if self.catalog.edition.generates_ids_from_live_rows() {
             // After a reset, the stored id does not cover the rows that this batch has deleted.
             let deleted = self.deleted_id(table)?;
             let from = deleted.map_or(prefix, |id| keys::row(table.id, &RowKey::int(id)));
@@ -91,7 +91,7 @@ impl WriteExecutor<'_, '_> {
 
     /// Stores the id of a deleted row if it is the highest deleted one.
     pub(crate) fn keep_id(&mut self, table: &Table, key: &RowKey) -> Result<(), StoreError> {
-        if self.catalog.edition < SECOND_EDITION || table.ids() != Ids::Int {
+        if !self.catalog.edition.stores_deleted_ids() || table.ids() != Ids::Int {
             return Ok(());
         }
         let Ok(id) = key.0.as_slice().try_into().map(RowKey::number) else { return Ok(()) };
@@ -130,7 +130,7 @@ impl WriteExecutor<'_, '_> {
         if table.auto_column().is_some() {
             self.batch.delete(keys::last_number(table.id));
         }
-        if self.catalog.edition >= SECOND_EDITION && table.ids() == Ids::Int {
+        if self.catalog.edition.stores_deleted_ids() && table.ids() == Ids::Int {
             self.batch.delete(keys::deleted_id(table.id));
         }
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ddb_model::{Cell, Change, Effect, Precondition, PutMode, Reason, RowKey, SIXTH_EDITION, Table, Value};
+use ddb_model::{Cell, Change, Effect, Precondition, PutMode, Reason, RowKey, Table, Value};
 
 use super::change_row::{Found, Wanted};
 use super::named_rows::Target;
@@ -74,7 +74,7 @@ impl WriteExecutor<'_, '_> {
         for (name, cell) in cells.iter_mut().filter(|_| table.is_exact() && self.is_command()) {
             *cell = self.read_input(table, table.column(name)?, std::mem::replace(cell, Cell::Exact(Value::Null)))?;
         }
-        if self.catalog.edition >= SIXTH_EDITION {
+        if self.catalog.edition.adds_decimals_exactly() {
             table.add_decimals(&mut cells, &values);
         }
         table.fill(&key.id(table), cells, &mut values)?;

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ddb_model::{
-    Applied, EIGHTH_EDITION, Effect, Ids, IndexState, Reason, RestoreStep, RowKey, STORED_SETTINGS, THIRD_EDITION,
-    Table, Value, extra_objects, hidden_name, hidden_parts, is_hidden,
+    Applied, Effect, Ids, IndexState, Reason, RestoreStep, RowKey, STORED_SETTINGS, Table, Value, extra_objects,
+    hidden_name, hidden_parts, is_hidden,
 };
 
 use ddb_mutants::{Mutant, on};
@@ -242,7 +242,7 @@ impl WriteExecutor<'_, '_> {
         self.revision = table.revision;
         let table = Arc::new(table);
         // Added columns, new types and a longer revision can take a row past the limit without a write.
-        let max_bytes = if self.catalog.edition >= THIRD_EDITION { usize::MAX } else { MAX_ROW_BYTES };
+        let max_bytes = if self.catalog.edition.restores_oversized_rows() { usize::MAX } else { MAX_ROW_BYTES };
         self.all_or_nothing(|step| {
             for (key, values) in rows {
                 if values.len() != table.columns.len() {
@@ -284,7 +284,7 @@ impl WriteExecutor<'_, '_> {
             return Err(Reason::RestoredExists { table: table.to_string() }.into());
         }
         let mut others = Vec::new();
-        if whole && self.catalog.edition >= EIGHTH_EDITION {
+        if whole && self.catalog.edition.restores_without_other_tables() {
             let present = self.catalog.tables.keys().map(String::as_str).filter(|name| !is_hidden(name));
             others = extra_objects(present, hidden.iter().map(|(_, name)| name.as_str()));
         }

@@ -6,9 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ddb_model::{
-    Effect, FOURTH_EDITION, KeyRange, Need, RangeRead, Reason, SHARED_TABLE_IDS, Table, TableRight, Undrop, UndropTable,
-};
+use ddb_model::{Effect, KeyRange, Need, RangeRead, Reason, SHARED_TABLE_IDS, Table, TableRight, Undrop, UndropTable};
 
 use crate::error::StoreError;
 use crate::tables::apply::{ApplyError, WriteExecutor};
@@ -21,7 +19,7 @@ impl WriteExecutor<'_, '_> {
     /// Whether a table whose drop has just been logged can be brought back. No write could do that for all parts of a
     /// hashed table, and one that only existed within this write has no earlier state.
     pub(super) fn should_retain(&self, table: &Table) -> Result<bool, StoreError> {
-        if self.catalog.edition < FOURTH_EDITION || !self.logs(table) || table.id >= SHARED_TABLE_IDS {
+        if !self.catalog.edition.retains_dropped_tables() || !self.logs(table) || table.id >= SHARED_TABLE_IDS {
             return Ok(false);
         }
         let before = self.stored_schema(&keys::schema(table.id, self.revision))?;

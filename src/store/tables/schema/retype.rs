@@ -7,9 +7,7 @@
 
 use std::sync::Arc;
 
-use ddb_model::{
-    Awaited, Effect, FIFTH_EDITION, Reason, Retype, RowKey, THIRD_EDITION, Table, Thresholds, Unfit, Value,
-};
+use ddb_model::{Awaited, Effect, Reason, Retype, RowKey, Table, Thresholds, Unfit, Value};
 
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::cost_meter::cost_of;
@@ -27,8 +25,7 @@ impl WriteExecutor<'_, '_> {
     /// Gives a table another schema as soon as all its rows fit it.
     pub(crate) fn await_rows(&mut self, before: &Table, after: Table) -> Result<Effect, ApplyError> {
         self.all_or_nothing(|step| {
-            // Edition 2 drops a change of the expiry that comes with a change of types.
-            let changes_ttl = step.catalog.edition >= THIRD_EDITION && after.ttl != before.ttl;
+            let changes_ttl = step.catalog.edition.changes_ttl_with_types() && after.ttl != before.ttl;
             let table = Arc::new(if changes_ttl { before.awaiting_with_ttl(after) } else { before.awaiting(after) });
             step.put_table(&before.name, Table::clone(&table))?;
             if step.look_at_rows(&table, FIRST_ROWS.min(Thresholds::current().batch_rows))? {
@@ -84,7 +81,8 @@ impl WriteExecutor<'_, '_> {
             found.len() < rows && found.pairs().map(|(_, record)| record.len()).sum::<usize>() < STEP_BYTES;
         let pairs_before = self.catalog.meter.write.pairs;
         for (place, record) in found.pairs() {
-            if self.catalog.edition >= FIFTH_EDITION && self.catalog.meter.write.pairs - pairs_before > STEP_ENTRY_BYTES
+            if self.catalog.edition.limits_retype_entries()
+                && self.catalog.meter.write.pairs - pairs_before > STEP_ENTRY_BYTES
             {
                 is_last = false;
                 break;

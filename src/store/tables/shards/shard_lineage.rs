@@ -15,7 +15,7 @@ use crate::tables::catalog::Catalog;
 use crate::tables::keys;
 use crate::tables::records::{decode, encode};
 use crate::{StoreError, View};
-use ddb_model::{FOURTH_EDITION, MAIN, Reason, ShardId, ShardMap, SyncPoint};
+use ddb_model::{MAIN, Reason, ShardId, ShardMap, SyncPoint};
 
 /// The most catalog ids that one change removes.
 const MAX_TRIMMED_IDS: u64 = 256;
@@ -66,7 +66,7 @@ pub(super) fn assign_catalog_id(
     batch: &mut Batch<'_>,
     change: &impl Serialize,
 ) -> Result<(), StoreError> {
-    let Some(local) = catalog.shard.as_ref().filter(|local| local.id == MAIN && catalog.edition >= FOURTH_EDITION)
+    let Some(local) = catalog.shard.as_ref().filter(|local| local.id == MAIN && catalog.edition.assigns_catalog_ids())
     else {
         return Ok(());
     };

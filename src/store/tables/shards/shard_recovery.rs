@@ -10,8 +10,8 @@ use crate::error::StoreError;
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::catalog::Catalog;
 use ddb_model::{
-    Alteration, Constraint, Definition, Distribution, FOURTH_EDITION, MAIN, Reason, ShardId, ShardMap, ShardNodes,
-    ShardState, Table, Write, hidden_parts, is_hidden, move_job, placement_key,
+    Alteration, Constraint, Definition, Distribution, MAIN, Reason, ShardId, ShardMap, ShardNodes, ShardState, Table,
+    Write, hidden_parts, is_hidden, move_job, placement_key,
 };
 
 impl LocalShard {
@@ -66,7 +66,7 @@ impl WriteExecutor<'_, '_> {
         let mut local = self.local_shard()?;
         let former = local.recovered_as.replace(group.into());
         local.former_ids.extend(former.or(local.map.group_id(local.id).map(String::from)));
-        if self.catalog.edition >= FOURTH_EDITION {
+        if self.catalog.edition.rewinds_recovered_map() {
             // Logins on an older copy of main raise the revision beyond moves that the copy has missed.
             local.map.revision = local.map.layout;
         }

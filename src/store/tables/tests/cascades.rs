@@ -1,6 +1,6 @@
 //! Tests of how much work the actions of foreign keys do, and on which thread.
 
-use ddb_model::{Change, ColumnSpec, THIRD_EDITION, Write};
+use ddb_model::{Change, ColumnSpec, Write};
 
 use crate::tests::{apply, plain, put};
 use crate::{Store, try_nonblocking};
@@ -16,7 +16,7 @@ pub(super) fn family(code: &str, parents: usize, children: usize) -> Store {
         )
     };
     let schema = [
-        Write::RaiseEdition { to: THIRD_EDITION },
+        Write::RaiseEdition { to: 3 },
         create("p", code),
         create("c", "code:text:references=p.code:on-delete=cascade"),
     ];

@@ -4,9 +4,7 @@ use std::os::unix::fs::MetadataExt as _;
 
 use crate::tests::{create, delete, plain, put};
 use crate::{BatchMemory, RaftMetadata, Store};
-use ddb_model::{
-    Actor, Answer, Code, EIGHTH_EDITION, SEVENTH_EDITION, Script, Write, WriteBudget, WriteCost, WriteLimits,
-};
+use ddb_model::{Actor, Answer, Code, EIGHTH_EDITION, Script, Write, WriteBudget, WriteCost, WriteLimits};
 
 const ROWS: usize = 6_000;
 const MIB: u64 = 1 << 20;
@@ -40,7 +38,7 @@ fn fill(store: Store, edition: u32) -> Store {
 #[test]
 fn scattered_rows_cost_their_pages_from_edition_8_on() {
     for (edition, step, expected) in
-        [(SEVENTH_EDITION, 32, None), (EIGHTH_EDITION, 2, None), (EIGHTH_EDITION, 32, Some(Code::DiskFull))]
+        [(7, 32, None), (EIGHTH_EDITION, 2, None), (EIGHTH_EDITION, 32, Some(Code::DiskFull))]
     {
         let store = fill(Store::in_memory().unwrap(), edition);
         let revision = store.view().revision();
@@ -83,7 +81,7 @@ fn a_roomy_disk_charges_each_run_of_row_ids() {
             apply(&store, 1 << 40, [puts((0..).step_by(step).take(100), 10)]);
             store.disk_cost().1
         };
-        assert_eq!((cost(EIGHTH_EDITION) - cost(SEVENTH_EDITION)) / WriteCost::KEY_BYTES, runs);
+        assert_eq!((cost(EIGHTH_EDITION) - cost(7)) / WriteCost::KEY_BYTES, runs);
     }
 }
 

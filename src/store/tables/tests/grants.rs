@@ -3,8 +3,7 @@
 use crate::tests::{apply, create, put};
 use crate::{Store, View};
 use ddb_model::{
-    AccessStep, Actor, AuthMode, DatabaseStep, EIGHTH_EDITION, PasswordHash, Requester, Right, SEVENTH_EDITION, User,
-    Write,
+    AccessStep, Actor, AuthMode, DatabaseStep, EIGHTH_EDITION, PasswordHash, Requester, Right, User, Write,
 };
 
 const SALT: [u8; 16] = [1; 16];
@@ -23,7 +22,7 @@ fn seen_by_user(store: &Store) -> View {
 #[test]
 fn grants_have_times_from_edition_8_on_and_a_snapshot_keeps_them() {
     let source = Store::in_memory().unwrap();
-    apply(&source, [Write::RaiseEdition { to: SEVENTH_EDITION }, create("t", &["v"]), put("t", 1, &[])]);
+    apply(&source, [Write::RaiseEdition { to: 7 }, create("t", &["v"]), put("t", 1, &[])]);
     apply(&source, [put_user(&["read:old"]), Write::RaiseEdition { to: EIGHTH_EDITION }]);
     apply(&source, [put_user(&["read:old", "read:t"])]);
     let granted = source.view().revision();
@@ -41,7 +40,7 @@ fn grants_have_times_from_edition_8_on_and_a_snapshot_keeps_them() {
 
 #[test]
 fn expiry_ends_the_rights_in_a_database_from_edition_8_on() {
-    for (edition, left) in [(SEVENTH_EDITION, &["read", "shop/write"][..]), (EIGHTH_EDITION, &["read"])] {
+    for (edition, left) in [(7, &["read", "shop/write"][..]), (EIGHTH_EDITION, &["read"])] {
         let store = Store::in_memory().unwrap();
         apply(&store, [Write::RaiseEdition { to: edition }, put_user(&["read", "shop/write"])]);
         let dropped_ms = u64::MAX;

@@ -1,6 +1,6 @@
 //! Tests of remembered refusals: stored as text in edition 1, as facts since edition 2.
 
-use ddb_model::{Answer, Code, IdempotencyKey, IndexSpec, IndexState, Proposal, SECOND_EDITION, Write};
+use ddb_model::{Answer, Code, Edition, IdempotencyKey, IndexSpec, IndexState, Proposal, Write};
 
 use super::goldens;
 use crate::tables::keys;
@@ -16,8 +16,8 @@ fn in_second_edition() -> Store {
 }
 
 fn raise(store: &Store) {
-    apply(store, [Write::RaiseEdition { to: SECOND_EDITION }]);
-    assert_eq!(store.view().edition(), SECOND_EDITION);
+    apply(store, [Write::RaiseEdition { to: 2 }]);
+    assert_eq!(store.view().edition(), 2);
 }
 
 /// A copy of this store.
@@ -104,5 +104,5 @@ fn an_index_that_cannot_be_built_keeps_the_reason_as_facts_from_the_second_editi
     });
     let [IndexState::Failed(words), IndexState::Refused(refusal)] = states else { panic!("{states:?}") };
     assert_eq!(words, "rows \"1\" and \"2\" of table \"t\" have the same values");
-    assert_eq!(refusal.why(SECOND_EDITION), words);
+    assert_eq!(refusal.why(Edition(2)), words);
 }
