@@ -207,7 +207,8 @@ async fn a_token_may_do_what_its_rights_say_and_learns_of_nothing_else() {
     say(&cluster, "import log_a rows.csv --token-file collector", 0);
     assert!(say(&cluster, "import orders rows.csv --token-file collector", 9).contains("lacks insert:orders"));
     // Undo and the past do not tell names either.
-    let insert_of_secrets = json!({"revision": 7, "dry_run": true});
+    let row = get(&token(&cluster, "keeper", "read:secrets"), &path("secrets")).await.expect(200).json;
+    let insert_of_secrets = json!({"revision": row["revision"], "dry_run": true});
     let undone = post(&reader, "/v1/undo", insert_of_secrets).await.expect(403).text;
     assert!(!undone.contains("secrets"), "{undone}");
     for table in ["secrets", "nothing"] {
