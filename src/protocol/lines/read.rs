@@ -58,7 +58,7 @@ impl RowReader {
             slot.column = None;
         }
         if table.is_exact() {
-            // Clients of release 0.4 know only this name for a row id that is not `id`.
+            // An import may use this name for a row id that is not `id`.
             slots.insert("row_id".into(), Slot { id: true, column: None });
         }
         let (generate, numbered_lines, appends, merges, header) = Default::default();

@@ -2,7 +2,7 @@
  * The login form, if the cluster requires a login.
  */
 
-import { Failure, locked, relayed, returns, send, token } from './api.js';
+import { locked, relayed, returns, send, token } from './api.js';
 import { Failed } from './parts.js';
 import { html, useState } from './preact.js';
 import { Title } from './route.js';
@@ -24,7 +24,7 @@ export function Login() {
       locked.set(false);
       returns.set(returns.value + 1);
     } catch (error) {
-      fail(error instanceof Failure && error.status === 404 ? new Failure({ code: 'not_found', message: 'this node takes no logins' }) : error);
+      fail(error);
     }
     work(false);
   };
