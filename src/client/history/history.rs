@@ -106,12 +106,6 @@ impl Client {
         self.ask(&if let Some(at) = at { request.param("at", at) } else { request }).await
     }
 
-    /// Whether dropped and replaced tables are retained, unless they are hashed.
-    #[doc(hidden)]
-    pub async fn retains_tables(&self) -> Result<bool, ClientError> {
-        self.history_answer(None).await.map(|answer| answer.retains_tables)
-    }
-
     /// As `drop_table`; with `purge`, no undo can bring the table back.
     #[doc(hidden)]
     pub async fn drop_or_purge_table(&self, name: &str, purge: bool) -> Result<DroppedTable, ClientError> {
