@@ -265,7 +265,7 @@ async fn the_peer_route_refuses_strangers() {
         ("ddb-peer: 3 2", "the nodes of the cluster"),
         ("ddb-peer: é", "the nodes of the cluster"),
         ("ddb-peer: 3 2 0123456789abcdef test", "another data directory"),
-        ("ddb-peer: 3 2 0123456789abcdef test\r\nddb-peer-editions: 1-1", "the cluster uses edition 8"),
+        ("ddb-peer: 3 2 0123456789abcdef test\r\nddb-peer-editions: 1-1", "node 1 needs edition 8"),
         ("ddb-peer: 3 1 0123456789abcdef test", "node 1 is not a peer of node 1"),
         ("ddb-peer: 3 9 0123456789abcdef test", "node 9 is not a peer of node 1"),
         ("ddb-peer: 3 2 0123456789abcdef another", "cluster \"another\" is not"),
