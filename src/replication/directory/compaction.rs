@@ -42,7 +42,6 @@ pub(crate) async fn release_free_pages(core: Arc<GroupState>) {
         let began = Instant::now();
         if core.needs_free_pages(&mut files) {
             let (stores, max_kept) = (core.stores.clone(), core.disk_space.reader_room());
-            files = FileSizes::default();
             if let Ok(Err(error)) = ddb_world::spawn_blocking(move || stores.release_free_pages(max_kept)).await {
                 core.note(&error);
                 if !std::mem::replace(&mut has_warned, true) {
@@ -54,7 +53,7 @@ pub(crate) async fn release_free_pages(core: Arc<GroupState>) {
     }
 }
 
-/// The disk space of all stores, which only a checkpoint or a search for free pages changes.
+/// The disk space of all stores after the last checkpoint. Nothing else adds to it.
 #[derive(Default)]
 struct FileSizes {
     /// The position of the last checkpoint, and the size of its data, which garbage collection changes too.
