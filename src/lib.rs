@@ -87,7 +87,7 @@ pub mod disk {
 pub mod ingest {
     pub use ddb_ingest::{
         Clean, DateForm, Encoding, Options, Packing, Reader, ShownRow, Survey, Surveyor, Target, decimal, delimiter,
-        encoding, explain, first_rows, free_name, is_unquoted, kept_name, plain_name, plain_word, unpacked, worded,
+        encoding, explain, first_rows, is_unquoted, kept_name, plain_name, plain_word, unpacked, worded,
     };
     #[cfg(feature = "workbooks")]
     pub use ddb_ingest::{Sheet, sheet};

@@ -20,7 +20,6 @@ x-environment: &environment
   DDB_DRAIN_MS: "2000"
   # A named database needs neither of these: see docs/databases.md. An empty value means the default.
   # podman-compose 1.0 does not expand a variable with an empty default after ":-".
-  DDB_DEFAULT_SQLITE_TYPES: ${DDB_DEFAULT_SQLITE_TYPES}
   DDB_IDLE_LOCK_MS: ${DDB_IDLE_LOCK_MS}
   # 1 does without the key and logins.
   DDB_INSECURE: ${DDB_INSECURE}

@@ -12,7 +12,6 @@
 //! This module has no HTTP and no files. Restoring is a series of writes (`model::RestoreStep`).
 
 mod error;
-mod exact_default;
 mod offline;
 mod read;
 #[cfg(test)]
@@ -20,7 +19,6 @@ mod tests;
 mod write;
 
 pub use error::BadBackup;
-pub use exact_default::with_exact_default;
 pub use offline::{OpenError, open_backup};
 pub use read::Reader;
 pub use write::Packer;

@@ -53,7 +53,9 @@ pub(crate) struct Context {
     /// Whether the command is a statement in a script of the shell.
     pub(crate) in_script: bool,
     /// What the PRAGMAs of its shell have set.
-    pub(crate) sql_settings: Option<ddb_model::SqlContext>,
+    pub(crate) sql_settings: ddb_model::SqlContext,
+    /// The kind of new tables, if its shell has chosen one.
+    pub(crate) table_kind: Option<ddb_model::TableKind>,
     /// The open transaction that SQL joins, if any.
     pub(crate) transaction: Option<Rc<Transaction>>,
     /// Printed when the command ends, unless they would join an error object in JSON.
@@ -93,7 +95,8 @@ impl Context {
             insecure: global.insecure,
             paged: !global.no_pager,
             in_script: false,
-            sql_settings: None,
+            sql_settings: ddb_model::SqlContext::default(),
+            table_kind: None,
             transaction: Transaction::inherited(),
             deferred_warnings: Warnings::default(),
             pool: None,

@@ -79,7 +79,6 @@ mod tests {
         let told = explain(&File::read(&path).unwrap(), &env).unwrap();
         let file = path.display();
         let data = dir.path().join("data").display().to_string();
-        let idle_lock = crate::NodeSettings::default_idle_lock_ms().to_string();
         let wanted = [
             ("cluster", "other", "DDB_CLUSTER".to_string()),
             ("data_dir", data.as_str(), "default".into()),
@@ -91,7 +90,6 @@ mod tests {
             ("memory_mb", "0", "default".into()),
             ("transaction_mb", "0", "default".into()),
             ("archive_hold_mb", "1024", "default".into()),
-            ("default_sqlite_types", "on", "default".into()),
             ("drain_ms", "0", "default".into()),
             ("slow_ms", "1000", "default".into()),
             ("origins", "", "default".into()),
@@ -100,7 +98,7 @@ mod tests {
             ("tls_key", "", "default".into()),
             ("audit", "changes", "default".into()),
             ("log", "info", "default".into()),
-            ("idle_lock_ms", idle_lock.as_str(), "default".into()),
+            ("idle_lock_ms", "10000", "default".into()),
             ("node 1", "http://a:1 master", format!("{file}:4")),
             ("node 2", "http://b:1 slave", format!("{file}:4")),
         ];

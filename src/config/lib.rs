@@ -10,7 +10,6 @@ mod explain;
 mod file;
 mod key_file;
 mod memory;
-mod node_settings;
 mod nodes;
 mod reload;
 mod settings;
@@ -19,10 +18,10 @@ mod test_config;
 #[cfg(test)]
 mod tests;
 mod timing;
+mod without_file;
 
 pub use error::ConfigError;
 pub use explain::Explained;
-pub use node_settings::NodeSettings;
 pub use nodes::NodeConfig;
 pub use settings::{Config, LOCAL};
 pub use shared::{NODES, master, outdated_nodes};

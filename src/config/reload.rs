@@ -19,8 +19,18 @@ impl Config {
                 list.push(ConfigChange { key: key.into(), from, to });
             }
         }
-        let Config { max_connections, transaction_mb, archive_hold_mb, drain_ms, slow_ms, origins, audit, log, .. } =
-            new;
+        let Config {
+            max_connections,
+            transaction_mb,
+            archive_hold_mb,
+            drain_ms,
+            slow_ms,
+            origins,
+            audit,
+            log,
+            idle_lock_ms,
+            ..
+        } = new;
         (
             Config {
                 max_connections,
@@ -31,6 +41,7 @@ impl Config {
                 origins,
                 audit,
                 log,
+                idle_lock_ms,
                 ..self.clone()
             },
             changed,
@@ -51,7 +62,6 @@ impl Config {
             "memory_mb" => self.memory_mb.to_string(),
             "transaction_mb" => self.transaction_mb.to_string(),
             "archive_hold_mb" => self.archive_hold_mb.to_string(),
-            "default_sqlite_types" => self.default_sqlite_types.clone(),
             "drain_ms" => self.drain_ms.to_string(),
             "slow_ms" => self.slow_ms.to_string(),
             "origins" => self.origins.join(","),
@@ -60,8 +70,7 @@ impl Config {
             "tls_key" => shown(&self.tls_key),
             "audit" => self.audit.clone(),
             "log" => self.log.clone(),
-            // Only `NodeSettings` has this value.
-            "idle_lock_ms" => String::new(),
+            "idle_lock_ms" => self.idle_lock_ms.to_string(),
             _ => self.shared().remove("nodes").unwrap_or_default(),
         }
     }
@@ -99,7 +108,6 @@ mod tests {
             ("memory_mb", "77"),
             ("transaction_mb", "77"),
             ("archive_hold_mb", "77"),
-            ("default_sqlite_types", "exact"),
             ("drain_ms", "7"),
             ("slow_ms", "7"),
             ("origins", "http://x"),
@@ -114,12 +122,24 @@ mod tests {
         let new = load(&others);
         let (now, changed, restart) = old.reloaded(new.clone());
         let keys = |list: &[ConfigChange]| list.iter().map(|changed| changed.key.clone()).collect::<Vec<_>>();
-        let live =
-            ["max_connections", "transaction_mb", "archive_hold_mb", "drain_ms", "slow_ms", "origins", "audit", "log"];
+        let live = [
+            "max_connections",
+            "transaction_mb",
+            "archive_hold_mb",
+            "drain_ms",
+            "slow_ms",
+            "origins",
+            "audit",
+            "log",
+            "idle_lock_ms",
+        ];
         assert_eq!(keys(&changed), live);
-        assert_eq!(changed.len() + restart.len(), SETTINGS.len() - 1, "all but idle_lock_ms");
+        assert_eq!(changed.len() + restart.len(), SETTINGS.len());
         let help = include_str!("../cli/help/topics/config.txt");
-        assert!(help.replace('\n', " ").contains(&format!("{} and log", live[..7].join(", "))), "it names them");
+        assert!(
+            help.replace('\n', " ").contains(&format!("{} and idle_lock_ms", live[..8].join(", "))),
+            "it names them"
+        );
         // A second reload reports only the changes that still require a restart.
         let (_, changed, again) = now.reloaded(new);
         assert_eq!((changed, again), (vec![], restart));

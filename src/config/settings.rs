@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::file::{Entry, File};
 use super::key_file::existing_key;
-use super::{ConfigError, NodeConfig, NodeSettings, nodes};
+use super::{ConfigError, NodeConfig, nodes};
 use ddb_model::{Configured, ShardId, parse_site, suggestion};
 
 /// A checked configuration.
@@ -34,8 +34,6 @@ pub struct Config {
     pub transaction_mb: u64,
     /// The most log that a node holds for archivers, in MiB (`archive_hold_mb`, 1,024).
     pub archive_hold_mb: u64,
-    /// The `PRAGMA default_sqlite_types` of a new cluster: `on` or `exact` (`default_sqlite_types`, `on`).
-    pub default_sqlite_types: String,
     /// How long a node continues to serve after it was told to stop (`drain_ms`, 0).
     pub drain_ms: u64,
     /// The duration in milliseconds from which a request is reported as slow; 0 turns this off (`slow_ms`, 1,000).
@@ -52,6 +50,8 @@ pub struct Config {
     pub audit: String,
     /// The log filter: `info`, `ddb=debug,warn` (`log`, `info`).
     pub log: String,
+    /// How long an idle transaction keeps the write lock while others wait (`idle_lock_ms`, 10,000).
+    pub idle_lock_ms: u64,
     /// A node of the cluster to join instead of forming one; not a key of the file.
     pub join: Option<String>,
 }
@@ -96,7 +96,7 @@ const HOUR_MS: u64 = 3_600_000;
 /// Up to half of this enters one memtable, whose arena of 4 GiB may be only half used, and holds other writes too.
 const MAX_TRANSACTION_MB: u64 = 2_048;
 
-pub(super) const SETTINGS: [Setting; 20] = [
+pub(super) const SETTINGS: [Setting; 19] = [
     fixed("cluster", "DDB_CLUSTER", "ddb", Rule::Name),
     fixed("data_dir", "DDB_DATA_DIR", "data", Rule::Path),
     fixed("heartbeat_ms", "DDB_HEARTBEAT_MS", "100", Rule::Number(1, HOUR_MS)),
@@ -107,7 +107,6 @@ pub(super) const SETTINGS: [Setting; 20] = [
     fixed("memory_mb", "DDB_MEMORY_MB", "0", Rule::Number(0, 1 << 20)),
     live("transaction_mb", "DDB_TRANSACTION_MB", "0", Rule::Number(0, MAX_TRANSACTION_MB)),
     live("archive_hold_mb", "DDB_ARCHIVE_HOLD_MB", "1024", Rule::Number(0, 1 << 20)),
-    fixed("default_sqlite_types", "DDB_DEFAULT_SQLITE_TYPES", "on", Rule::Words(&["on", "exact"])),
     live("drain_ms", "DDB_DRAIN_MS", "0", Rule::Number(0, HOUR_MS)),
     live("slow_ms", "DDB_SLOW_MS", "1000", Rule::Number(0, HOUR_MS)),
     live("origins", "DDB_ORIGINS", "", Rule::Sites),
@@ -117,7 +116,7 @@ pub(super) const SETTINGS: [Setting; 20] = [
     live("audit", "DDB_AUDIT", "changes", Rule::Words(&["off", "changes", "writes", "all"])),
     live("log", "DDB_LOG", "info", Rule::Levels),
     // Commands show that they are alive twice a second, and no transaction may keep others waiting for over five minutes.
-    live("idle_lock_ms", "DDB_IDLE_LOCK_MS", "3000", Rule::Number(1_000, 300_000)),
+    live("idle_lock_ms", "DDB_IDLE_LOCK_MS", "10000", Rule::Number(1_000, 300_000)),
 ];
 
 /// A setting that changes only on a restart.
@@ -168,29 +167,6 @@ impl Config {
         Config::of(&read(explicit, env)?, env, flags)
     }
 
-    /// The configuration of a cluster of one on this machine, with data in `./data`; `None` if there is a file or
-    /// `DDB_NODES`.
-    ///
-    /// # Errors
-    /// As `load`.
-    pub fn alone(explicit: Option<&Path>, flags: &[(&str, String)]) -> Result<Option<Config>, ConfigError> {
-        Ok(NodeSettings::alone(explicit, flags)?.map(|settings| settings.config))
-    }
-
-    /// The configuration of node `id` at `address`, which joins the cluster of the node `join`; a file is optional.
-    ///
-    /// # Errors
-    /// As `load`.
-    pub fn joining(
-        explicit: Option<&Path>,
-        flags: &[(&str, String)],
-        id: u64,
-        address: &str,
-        join: &str,
-    ) -> Result<Config, ConfigError> {
-        Ok(NodeSettings::joining(explicit, flags, id, address, join)?.config)
-    }
-
     /// The same configuration with node `id` at `address`.
     #[must_use]
     pub fn moved(mut self, id: u64, address: &str) -> Config {
@@ -221,14 +197,13 @@ impl Config {
             memory,
             transaction,
             archive_hold,
-            types,
             drain,
             slow,
             origins,
             tls @ ..,
             audit,
             log,
-            _idle_lock,
+            idle_lock,
         ] = SETTINGS.each_ref().map(choose);
         let [cluster_key, tls_cert, tls_key] = tls.map(|chosen| chosen?.file(file, env));
         let (cluster, data_dir, heartbeat, election) = (cluster?, data_dir?, heartbeat?, election?);
@@ -261,7 +236,6 @@ impl Config {
             memory_mb: memory?.number(),
             transaction_mb: transaction?.number(),
             archive_hold_mb: archive_hold?.number(),
-            default_sqlite_types: types?.text,
             drain_ms: drain.number(),
             slow_ms: slow.number(),
             // They were checked before.
@@ -271,6 +245,7 @@ impl Config {
             tls_key: tls_key?,
             audit: audit.text,
             log: log.text,
+            idle_lock_ms: idle_lock?.number(),
             join: None,
         })
     }
@@ -348,7 +323,9 @@ pub(super) fn read_found(explicit: Option<&Path>) -> Result<Option<File>, Config
 
 fn check_keys(file: &File, entries: &[Entry<'_>]) -> Result<(), ConfigError> {
     let known: Vec<&str> = std::iter::once("nodes").chain(SETTINGS.iter().map(|setting| setting.key)).collect();
-    match entries.iter().find(|entry| entry.key != "shard" && !known.contains(&entry.key.as_str())) {
+    // `ddb init` of release 0.7 wrote `default_sqlite_types`, which has no effect.
+    let is_known = |key: &str| known.contains(&key) || ["shard", "default_sqlite_types"].contains(&key);
+    match entries.iter().find(|entry| !is_known(&entry.key)) {
         None => Ok(()),
         Some(entry) => {
             let hint = suggestion(&entry.key, known.iter().copied());

@@ -25,9 +25,7 @@ mod values;
 #[cfg(feature = "workbooks")]
 mod workbook;
 
-pub use columns::{
-    ShownRow, Survey, Surveyor, clean_rows, first_rows, free_name, kept as kept_name, made as plain_name,
-};
+pub use columns::{ShownRow, Survey, Surveyor, clean_rows, first_rows, kept as kept_name, made as plain_name};
 pub use encoding_rs::Encoding;
 pub use input::{INCOMPLETE_MARKER, Packing, unpacked};
 pub use options::{Options, Target, decimal, delimiter, encoding, is_unquoted};

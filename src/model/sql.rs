@@ -86,7 +86,7 @@ pub enum TransactionMode {
 }
 
 /// What a statement takes from the connection on which it runs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "EncodedContext", into = "EncodedContext")]
 pub struct SqlContext {
     /// A driver gets SQLite's values and messages, and after the result of an INSERT one more with `last_insert_rowid()`.
@@ -99,31 +99,47 @@ pub struct SqlContext {
     pub last_insert_rowid: Option<i64>,
     /// A driver's `changes()`.
     pub changes: u32,
-    /// `PRAGMA sqlite_types`.
-    pub sqlite_types: bool,
+    /// The kind of the tables that it creates: `PRAGMA sqlite_types`.
+    pub table_kind: TableKind,
     /// `PRAGMA legacy_alter_table`.
     pub legacy_alter_table: bool,
     /// `PRAGMA read_uncommitted`, which has no effect.
     pub read_uncommitted: bool,
-    /// Whether `sqlite_types` makes exact tables; `None` leaves that to `PRAGMA default_sqlite_types`.
-    pub is_exact: Option<bool>,
 }
 
-/// A context in messages and batons. Release 0.4 knows 0 and 1 in the byte of `sqlite_types`; 2 and 3 need edition 5.
+impl Default for SqlContext {
+    fn default() -> SqlContext {
+        SqlContext {
+            is_driver: false,
+            key_mode: KeyMode::default(),
+            busy_timeout_ms: 0,
+            last_insert_rowid: None,
+            changes: 0,
+            table_kind: TableKind::Exact,
+            legacy_alter_table: false,
+            read_uncommitted: false,
+        }
+    }
+}
+
+/// A context in messages and batons.
 type EncodedContext = (bool, KeyMode, u32, Option<i64>, u32, u8, bool, bool);
 
 impl From<SqlContext> for EncodedContext {
     fn from(context: SqlContext) -> EncodedContext {
         let SqlContext { is_driver, key_mode, busy_timeout_ms, last_insert_rowid, changes, .. } = context;
-        let types =
-            if context.sqlite_types { context.is_exact.map_or(1, |is_exact| 2 + u8::from(is_exact)) } else { 0 };
+        let kind = match context.table_kind {
+            TableKind::Ddb => 0,
+            TableKind::Legacy => 2,
+            TableKind::Exact => 3,
+        };
         (
             is_driver,
             key_mode,
             busy_timeout_ms,
             last_insert_rowid,
             changes,
-            types,
+            kind,
             context.legacy_alter_table,
             context.read_uncommitted,
         )
@@ -138,39 +154,33 @@ impl From<EncodedContext> for SqlContext {
             busy_timeout_ms,
             last_insert_rowid,
             changes,
-            types,
+            kind,
             legacy_alter_table,
             read_uncommitted,
         ) = encoded;
-        let (sqlite_types, is_exact) = (types > 0, (types > 1).then_some(types > 2));
+        let table_kind = match kind {
+            0 => TableKind::Ddb,
+            2 => TableKind::Legacy,
+            // Release 0.7 sends 1 for a driver that has not chosen.
+            _ => TableKind::Exact,
+        };
         SqlContext {
             is_driver,
             key_mode,
             busy_timeout_ms,
             last_insert_rowid,
             changes,
-            sqlite_types,
+            table_kind,
             legacy_alter_table,
             read_uncommitted,
-            is_exact,
         }
     }
 }
 
 impl SqlContext {
-    /// The kind of table that it creates; `None` for the cluster's default.
-    #[doc(hidden)]
-    pub fn table_kind(&self) -> Option<TableKind> {
-        match self.sqlite_types {
-            true => Some(if self.is_exact? { TableKind::Exact } else { TableKind::Legacy }),
-            false => Some(TableKind::Ddb),
-        }
-    }
-
-    #[doc(hidden)]
-    pub fn set_table_kind(&mut self, kind: TableKind) {
-        self.sqlite_types = kind != TableKind::Ddb;
-        self.is_exact = self.sqlite_types.then_some(kind == TableKind::Exact);
+    /// Whether it is a driver's that creates exact tables. Its statements follow SQLite's rules even without a table.
+    pub fn is_exact_driver(&self) -> bool {
+        self.is_driver && self.table_kind == TableKind::Exact
     }
 
     /// `busy_timeout_ms` as a duration.
@@ -190,4 +200,19 @@ pub struct StatementDescription {
     pub is_explain: bool,
     /// Whether it writes nothing.
     pub is_read_only: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kinds_have_the_numbers_of_release_0_7() {
+        let encoded = |kind| (true, KeyMode::default(), 0, None, 0, kind, false, false);
+        for (number, kind) in [(0, TableKind::Ddb), (2, TableKind::Legacy), (3, TableKind::Exact)] {
+            let context = SqlContext::from(encoded(number));
+            assert_eq!((context.table_kind, EncodedContext::from(context)), (kind, encoded(number)));
+        }
+        assert!(SqlContext::from(encoded(1)).is_exact_driver());
+    }
 }

@@ -178,7 +178,7 @@ pub struct TableInfo {
     /// The columns of its primary key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub primary_key: Vec<String>,
-    /// Whether it was created under `PRAGMA sqlite_types`.
+    /// Whether it is exact, or has the SQLite types of release 0.4.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sqlite_types: bool,
     /// Whether it is an exact table, whose rows are named by its primary key.

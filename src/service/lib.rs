@@ -45,7 +45,7 @@ pub use bulk::{
 pub use databases::DatabaseChange;
 pub use ddb_ingest::Options as FileOptions;
 pub use ddb_shards::{Body, Exchange, HEADER as SHARD_HEADER, Head, no_shard};
-pub use ddb_sql::{Control, Setting, Statements, each_statement};
+pub use ddb_sql::{Control, Overrides, Setting, Statements, each_statement};
 pub use driver::{BatchResult, Connection, DriverQuery, StatementOutput};
 pub use history::PageRequest;
 pub use observe::{Access, AuditLevel, Operation, SlowLog};

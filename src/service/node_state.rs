@@ -1,7 +1,7 @@
 //! What the databases of a node share: its limits, its settings and its logs.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64};
-use std::sync::{Arc, Once};
 
 use tokio::sync::Semaphore;
 
@@ -64,11 +64,8 @@ pub(crate) struct NodeState {
     pub(super) slow_log: Arc<SlowLog>,
     pub(super) audit_level: AtomicU8,
     pub(super) idle_lock_ms: AtomicU64,
-    pub(super) named_idle_lock_ms: AtomicU64,
     /// Those of all databases. A baton, which names a stream, is only valid in its own.
     pub(super) streams: OpenStreams,
-    /// Logs the first table that a driver creates with the SQLite types of release 0.4.
-    pub(super) legacy_table_warning: Once,
 }
 
 impl NodeState {
@@ -91,10 +88,8 @@ impl NodeState {
             delegation_permits: Arc::new(Semaphore::new(MAX_DELEGATED)),
             slow_log: SlowLog::new(group.id(), config.slow_ms, move || clock.now_ms()),
             audit_level: AtomicU8::new(AuditLevel::parse(&config.audit) as u8),
-            idle_lock_ms: AtomicU64::new(ddb_config::NodeSettings::default_idle_lock_ms()),
-            named_idle_lock_ms: AtomicU64::new(ddb_config::NodeSettings::DEFAULT_NAMED_IDLE_LOCK_MS),
+            idle_lock_ms: AtomicU64::new(config.idle_lock_ms),
             streams: OpenStreams::new(),
-            legacy_table_warning: Once::new(),
         }
     }
 }

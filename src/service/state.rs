@@ -17,7 +17,7 @@ use super::sql::{Behaviors, SchemaCache};
 use super::tables::SizeCache;
 use super::transactions::{Contention, OpenTransactions, TableLocks};
 use ddb_config::Config;
-use ddb_model::{Answer, AuthMode, Failure, IdempotencyKey, Requester, SqlContext, TableKind, Write};
+use ddb_model::{Answer, AuthMode, Failure, IdempotencyKey, Requester, Write};
 use ddb_replication::{Group, ReadWant};
 use ddb_shards::Shards;
 use ddb_sql::SearchIndexes;
@@ -148,32 +148,16 @@ impl Service {
         }
     }
 
-    /// Applies the settings of its logs.
+    /// Applies the settings of its logs and transactions.
     pub fn reconfigure(&self, config: &Config) {
         self.node.slow_log.set_limit(config.slow_ms);
+        self.node.idle_lock_ms.store(config.idle_lock_ms, Ordering::Relaxed);
         self.node.audit_level.store(AuditLevel::parse(&config.audit) as u8, Ordering::Relaxed);
-    }
-
-    /// Sets `idle_lock_ms` for `default` and for the named databases, and returns the previous value of the first.
-    #[doc(hidden)]
-    pub fn replace_idle_lock_ms(&self, value: u64, named: u64) -> u64 {
-        self.node.named_idle_lock_ms.store(named, Ordering::Relaxed);
-        self.node.idle_lock_ms.swap(value, Ordering::Relaxed)
     }
 
     /// An idle transaction gives up the write lock after this long, if others wait.
     pub(super) fn idle_lock_timeout(&self) -> Duration {
-        let millis = if self.name.is_some() { &self.node.named_idle_lock_ms } else { &self.node.idle_lock_ms };
-        Duration::from_millis(millis.load(Ordering::Relaxed))
-    }
-
-    /// The settings of SQL that belongs to no driver's connection.
-    pub(super) fn sql_context(&self) -> SqlContext {
-        let mut context = SqlContext::default();
-        if self.name.is_some() {
-            context.set_table_kind(TableKind::Exact);
-        }
-        context
+        Duration::from_millis(self.node.idle_lock_ms.load(Ordering::Relaxed))
     }
 
     /// Its name; `None` for `default`.

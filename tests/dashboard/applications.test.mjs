@@ -13,7 +13,8 @@ const stored = async () => (await cluster.get(`/v1/sql?query=${encodeURIComponen
 
 before(async () => {
   [cluster, browser] = await Promise.all([Cluster.start(), launch()]);
-  await write(`PRAGMA sqlite_types = ON;
+  await write(`-- ddb dump of release 0.4
+    PRAGMA sqlite_types = ON;
     CREATE TABLE files (id INT UNIQUE, "size.kb (" NUMERIC, v JSON);
     CREATE TABLE notes (id INTEGER PRIMARY KEY, file INT REFERENCES files (id));
     INSERT INTO files (row_id, id, "size.kb (", v) VALUES ('a', 7, 1, X'00FF'), ('7', 8, 2, 'other');
@@ -57,7 +58,7 @@ test('a blob in a variant never becomes text', async () => {
 });
 
 test('generated columns are read-only, triggers are shown, and Undo reverts their writes', async () => {
-  await write(`CREATE TABLE items (id INTEGER PRIMARY KEY, n INT, twice INT NOT NULL AS (n * 2));
+  await write(`PRAGMA sqlite_types = OFF; CREATE TABLE items (id INTEGER PRIMARY KEY, n INT, twice INT NOT NULL AS (n * 2));
     CREATE TABLE audit (n INT);
     CREATE TRIGGER log AFTER UPDATE ON items BEGIN INSERT INTO audit VALUES (NEW.twice); END;
     INSERT INTO items VALUES (1, 21)`);
@@ -89,7 +90,7 @@ for (const [table, type, literal, name, added] of [
   ['logins', 'TEXT', "'ada'", 'ada', 'bob'], ['numbers', 'INTEGER', '7', '7', '20'], ['digests', 'BLOB', "X'0102'", 'AQI=', 'AQM='], ['nulls', 'INT', 'NULL', 'rowid:1', '1'],
 ]) {
   test(`the row ${name} of an exact table is edited by its name, and keeps its misfits`, async () => {
-    await write(`PRAGMA sqlite_types = EXACT; CREATE TABLE ${table} (k ${type} PRIMARY KEY, n INT, t TEXT, b BLOB);
+    await write(`CREATE TABLE ${table} (k ${type} PRIMARY KEY, n INT, t TEXT, b BLOB);
       INSERT INTO ${table} VALUES (${literal}, 1.5, X'00FF', 'text')`);
     const rows = async () => String((await cluster.get(`/v1/sql?query=${encodeURIComponent(`SELECT n, quote(t), quote(b) FROM ${table}`)}`)).rows);
     const page = await open(browser, `${cluster.address(1)}/#/tables/${table}/${encodeURIComponent(name)}`);

@@ -14,7 +14,7 @@ let browser;
 let page;
 
 const quote = (name) => `"${name.replaceAll('"', '""')}"`;
-const write = (query) => cluster.send('POST', '/v1/sql?timeout=30s', { query: `PRAGMA sqlite_types = ON; ${query}`, write: true });
+const write = (query) => cluster.send('POST', '/v1/sql?timeout=30s', { query: `-- ddb dump of release 0.4\nPRAGMA sqlite_types = ON; ${query}`, write: true });
 const select = async (query) => (await cluster.get(`/v1/sql?query=${encodeURIComponent(query)}`)).rows.flat();
 const button = (name, within = page) => within.getByRole('button', { name, exact: true });
 const cell = (column) => page.locator('.rows tbody tr').first().locator('td').nth(column);

@@ -37,7 +37,7 @@ test('changes are told as they come, those of the last ten minutes first', async
 });
 
 test('the undo of a migration shows its preview, and asks first', async () => {
-  const query = 'PRAGMA sqlite_types = EXACT; CREATE TABLE notes (id INTEGER PRIMARY KEY, body TEXT); INSERT INTO notes VALUES (1, 7)';
+  const query = 'CREATE TABLE notes (id INTEGER PRIMARY KEY, body TEXT); INSERT INTO notes VALUES (1, 7)';
   await cluster.send('POST', '/v1/sql', { query, write: true });
   const page = await open(browser, `${cluster.address(2)}/#/sql?q=${encodeURIComponent('ALTER TABLE notes RENAME TO memos; UPDATE memos SET body = 8 WHERE id = 1')}`);
   await page.getByRole('switch', { name: 'Allow writes' }).check();

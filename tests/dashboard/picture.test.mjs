@@ -45,7 +45,7 @@ test('the cluster page shows healthy nodes and their load', async (context) => {
 test('the grid shows the tables, the declared types and an editor', async (context) => {
   const [cluster, browser] = await Promise.all([Cluster.start({ size: 1 }), launch()]);
   context.after(() => Promise.all([browser.close(), cluster.stop()]));
-  const query = `PRAGMA sqlite_types = EXACT; CREATE TABLE customers (name TEXT); CREATE TABLE products (name TEXT);
+  const query = `CREATE TABLE customers (name TEXT); CREATE TABLE products (name TEXT);
     CREATE TABLE orders (id INTEGER PRIMARY KEY, item varchar(40), price DECIMAL, placed_at DATETIME, paid BOOLEAN);
     INSERT INTO orders SELECT key + 1, value, 2.25 + key * 1.5, datetime(1790000000 + key * 4321, 'unixepoch'), key % 3 > 0
     FROM json_each('["tea", "coffee", "dates", "honey", "almonds", "saffron", "olive oil", "cardamom"]')`;

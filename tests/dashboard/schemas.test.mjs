@@ -22,7 +22,7 @@ let cluster;
 let browser;
 let page;
 
-const sql = (query) => cluster.send('POST', '/v1/sql', { query, write: true });
+const sql = (query) => cluster.send('POST', '/v1/sql', { query: `PRAGMA sqlite_types = OFF; ${query}`, write: true });
 const visit = (route) => page.goto(`${cluster.address(1)}/#/${route}`);
 const cell = (row, column) => page.locator(`tbody tr:nth-child(${row}) td:nth-child(${column})`);
 const button = (name) => page.getByRole('button', { name, exact: true });
@@ -30,7 +30,8 @@ const button = (name) => page.getByRole('button', { name, exact: true });
 before(async () => {
   [cluster, browser] = await Promise.all([Cluster.start({ size: 1 }), launch()]);
   await sql(SCHEMA);
-  await sql('PRAGMA foreign_keys = OFF; CREATE TABLE notes (id INTEGER PRIMARY KEY REFERENCES products); INSERT INTO notes VALUES (2)');
+  await sql('CREATE TABLE notes (id INTEGER PRIMARY KEY REFERENCES products); INSERT INTO notes VALUES (2)');
+  await cluster.send('PATCH', '/v1/tables/notes', { changes: [{ enforce: false }] });
   page = await open(browser, cluster.address(1));
 });
 

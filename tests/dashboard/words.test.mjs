@@ -35,7 +35,7 @@ async function runCopied(part) {
 
 before(async () => {
   [cluster, browser] = await Promise.all([Cluster.start({ size: 1 }), launch()]);
-  await sql(`CREATE TABLE notes (id INTEGER PRIMARY KEY, body TEXT, state TEXT);
+  await sql(`PRAGMA sqlite_types = OFF; CREATE TABLE notes (id INTEGER PRIMARY KEY, body TEXT, state TEXT);
     INSERT INTO notes VALUES (1, '${'far '.repeat(100)}quite a cafe\u0301', 'done'), (2, '<b>QUICK</b> café, no cafés', 'open');
     WITH RECURSIVE n(i) AS (SELECT 101 UNION ALL SELECT i + 1 FROM n WHERE i < 300) INSERT INTO notes SELECT i, 'fox', 'open' FROM n`);
 });

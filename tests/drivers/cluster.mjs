@@ -14,7 +14,7 @@ import { Neighbour } from './neighbour.mjs';
 const BINARY = process.env.DDB_BINARY ?? 'ddb';
 export const PYTHON = process.env.DRIVERS_PYTHON ?? '';
 export const HAPROXY = process.env.DRIVERS_HAPROXY ?? '';
-/** If set, the tests run in this database, with no option for exact tables, and beside a busy one. */
+/** If set, the tests run in this database, beside a busy one. */
 export const DATABASE = process.env.DRIVERS_DATABASE ?? '';
 
 // The test runner sends SIGTERM at its timeout, which would skip the exit handlers.
@@ -64,13 +64,13 @@ export class Cluster {
   processes = [];
   #onExit = () => this.stop();
 
-  /** @param {{ scheme?: 'http' | 'https', exact?: boolean, drain_ms?: number, size?: number, shard?: number, name?: string, master?: boolean, database?: string }} options Unless `exact`, drivers create the tables of release 0.4. */
-  static async start({ scheme = 'http', exact = true, drain_ms = 0, size = 3, shard = 0, name, master, database = DATABASE } = {}) {
+  /** @param {{ scheme?: 'http' | 'https', drain_ms?: number, size?: number, shard?: number, name?: string, master?: boolean, database?: string }} options */
+  static async start({ scheme = 'http', drain_ms = 0, size = 3, shard = 0, name, master, database = DATABASE } = {}) {
     const cluster = new this();
     process.on('exit', cluster.#onExit);
     cluster.urls = (await freeAddresses(size)).map((address) => `${scheme}://${address}`);
     const nodes = cluster.urls.map((address, index) => ({ id: 100 * shard + index + 1, address, ...(master && { role: index ? 'slave' : 'master' }) }));
-    const config = { cluster: name, data_dir: join(cluster.directory, 'data'), nodes, drain_ms, ...(shard && { shard }), ...(exact && !database && { default_sqlite_types: 'exact' }) };
+    const config = { cluster: name, data_dir: join(cluster.directory, 'data'), nodes, drain_ms, ...(shard && { shard }) };
     writeFileSync(cluster.env.DDB_CONFIG, JSON.stringify(config));
     if (scheme === 'https') await cluster.run(BINARY, ['cert', 'create']);
     for (const { id } of nodes) cluster.serve(id);
@@ -163,8 +163,7 @@ export class Cluster {
    * @param {string} path
    */
   async importFile(path) {
-    await this.ddb('import', '--all', path, ...(this.database ? [] : ['--sqlite-types=exact']));
-    assert.equal(await this.ddb('sql', 'PRAGMA default_sqlite_types', '-o', 'raw'), '2', 'the default is not EXACT');
+    await this.ddb('import', '--all', path);
   }
 
   /** Starts haproxy with the configuration from the manual, and returns its URL. */
@@ -201,13 +200,13 @@ export class Cluster {
 }
 
 /**
- * Lets an application begin on an SQLite file, and imports that into a new cluster, whose default the import must set.
+ * Lets an application begin on an SQLite file, and imports that into a new cluster.
  * @param {import('node:test').TestContext} t
  * @param {(url: string) => Promise<unknown>} begin
  * @returns {Promise<string[]>} The URLs of ddb and of the file.
  */
 export async function beginOnFile(t, begin) {
-  const cluster = await Cluster.start({ exact: false });
+  const cluster = await Cluster.start();
   t.after(() => cluster.stop());
   const path = join(cluster.directory, 'app.db');
   await begin(`file:${path}`);

@@ -64,7 +64,7 @@ async function checkQueries(url) {
  * @param {{ fromFile?: boolean }} options With `fromFile`, the first version and its rows go to an SQLite file, which is imported.
  */
 async function applyVersions(t, script, { fromFile = false } = {}) {
-  const cluster = await Cluster.start({ exact: !fromFile });
+  const cluster = await Cluster.start();
   t.after(() => cluster.stop());
   const project = new Project(cluster);
   project.write('library.js', readFileSync('drizzle-schema.mjs', 'utf8'));

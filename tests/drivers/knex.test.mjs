@@ -1,11 +1,10 @@
 // knex's migrations, which parse `sqlite_master` to rebuild tables, and its introspection and queries.
-// This is the one ORM that runs on the tables of release 0.4. Only its imported file has exact tables.
 
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { after, test } from 'node:test';
 import knex from 'knex';
-import { beginOnFile, Cluster, DATABASE } from './cluster.mjs';
+import { beginOnFile, Cluster } from './cluster.mjs';
 
 /** @type {Record<string, import('knex').Knex.Migration>} */
 const migrations = {
@@ -45,7 +44,7 @@ const migrations = {
   },
 };
 
-const cluster = await Cluster.start({ exact: false });
+const cluster = await Cluster.start();
 /** @type {import('knex').Knex.MigrationSource<string>} */
 const migrationSource = { getMigrations: async () => Object.keys(migrations), getMigrationName: (name) => name, getMigration: async (name) => migrations[name] };
 const require = createRequire(import.meta.url);
@@ -111,10 +110,6 @@ async function checkConstraints(db) {
 test('migrations rebuild tables with rows', async () => {
   await createAndFill(db);
   await rebuild(db);
-});
-
-test('the tables of release 0.4 refuse a blob in a text column', { skip: DATABASE !== '' && 'a named database has exact tables' }, async () => {
-  await assert.rejects(db('customers').update({ city: Buffer.from([255]) }), /city/);
 });
 
 test('introspection shows the changed schema', async () => {

@@ -239,8 +239,8 @@ test('exact tables', async (t) => {
     assert.deepEqual(await values('SELECT id FROM words WHERE n = 0'), []);
   });
 
-  await t.test('PRAGMA sqlite_types = ON makes a table of release 0.4', async () => {
-    await ddb.executeMultiple('PRAGMA sqlite_types = ON; CREATE TABLE old_words (id TEXT PRIMARY KEY, n INTEGER)');
+  await t.test("PRAGMA sqlite_types = OFF makes one of ddb's own tables", async () => {
+    await ddb.executeMultiple('PRAGMA sqlite_types = OFF; CREATE TABLE old_words (id TEXT PRIMARY KEY, n INTEGER)');
     await ddb.execute("INSERT INTO old_words VALUES ('z', 1), ('a', 2)");
     assert.deepEqual(await values('SELECT * FROM old_words'), ['a', 2, 'z', 1]);
     await assert.rejects(ddb.execute('UPDATE old_words SET n = 1.5'), { code: 'SQLITE_CONSTRAINT' });

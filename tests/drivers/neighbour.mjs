@@ -41,8 +41,7 @@ export class Neighbour {
   async #write(socket, round) {
     const listed = await send(socket, `/db/${this.database}`, { type: 'execute', stmt: { sql: ANY_TABLE } });
     const table = `"${(listed?.result.rows[0]?.[0].value ?? 'neighbour').replaceAll('"', '""')}"`;
-    const sql = `PRAGMA sqlite_types = EXACT;
-      BEGIN IMMEDIATE;
+    const sql = `BEGIN IMMEDIATE;
       CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY, neighbour INTEGER NOT NULL);
       REPLACE INTO ${table} (id, neighbour) VALUES (${round % 10}, ${round});
       COMMIT`;

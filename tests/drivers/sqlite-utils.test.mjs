@@ -68,7 +68,7 @@ for (const [key, keyFlags] of Object.entries(KEYS)) {
   for (const triggers of [true, false]) {
     for (const form of ['file', 'dump']) {
       test(`a ${form} with ${key}, ${triggers ? 'with' : 'without'} triggers, is searched as on SQLite`, { skip }, async (t) => {
-        const cluster = await Cluster.start({ exact: false, size: 1 });
+        const cluster = await Cluster.start({ size: 1 });
         t.after(() => cluster.stop());
         const [path, dump] = ['notes.db', 'notes.sql'].map((name) => join(cluster.directory, name));
         // .dump closes gaps in hidden rowids, after which the index is wrong in SQLite too.

@@ -141,7 +141,7 @@ const CONTRIB_REFUSALS = {
 };
 
 test("Django's own migrations are undone one by one, newest first", { skip: !python }, async (t) => {
-  const cluster = await Cluster.start({ database: '', exact: false });
+  const cluster = await Cluster.start({ database: '' });
   t.after(() => cluster.stop());
   const shop = await Shop.create(cluster, 'app');
   copyProject(shop, 'django');

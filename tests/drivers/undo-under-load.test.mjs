@@ -159,7 +159,7 @@ async function startSite(t, cluster, shop) {
 
 for (const killsLeader of [false, true]) {
   test(`one undo brings back a column under load${killsLeader ? ', although the leader is killed' : ''}`, { skip: !python }, async (t) => {
-    const cluster = await Cluster.start({ database: '', exact: false });
+    const cluster = await Cluster.start({ database: '' });
     const shop = await Shop.create(cluster, 'app');
     cpSync('python/undo_site', shop.directory, { recursive: true });
     Object.assign(shop.env, { PATH: `${dirname(python)}:${shop.env.PATH}`, PYTHONPATH: '.', DJANGO_SETTINGS_MODULE: 'settings' });

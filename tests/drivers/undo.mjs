@@ -140,7 +140,7 @@ export class Shop extends Project {
  * @param {Tool} tool
  */
 export async function undoEachChange(t, tool) {
-  const cluster = await Cluster.start({ database: '', exact: false });
+  const cluster = await Cluster.start({ database: '' });
   t.after(() => cluster.stop());
   for (const change of Object.keys({ ...CHANGES, ...tool.refusals })) {
     await t.test(change, async (t) => {

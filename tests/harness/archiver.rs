@@ -5,7 +5,6 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use ddb::backup::{Held, Reader};
-use ddb_model::EXACT_BY_DEFAULT;
 use rand::seq::IndexedRandom as _;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -72,8 +71,6 @@ async fn random_backup(directory: &Path) -> Result<(String, Vec<u8>), String> {
 fn contents(backup: &[u8]) -> (u64, Vec<String>) {
     let mut reader = Reader::default();
     let lines = |part| match part {
-        // The backup of a named database gives it the next table id, which a restore reserves too.
-        Held::Table(table) if table.name == EXACT_BY_DEFAULT => vec![table.name.clone()],
         Held::Table(table) => vec![format!("{table:?}")],
         Held::Rows(table, rows) => rows.iter().map(|row| format!("{} {row:?}", table.name)).collect(),
         Held::Users(access) => vec![

@@ -25,7 +25,8 @@ fn overlapping_deletions_in_different_orders_leave_no_row() {
         let leader = scene.leader();
         scene.ask("the deletions", async move {
             let path = "/v1/tables/tree/rows?all=true";
-            sql("CREATE TABLE tree (id INTEGER PRIMARY KEY, parent INT REFERENCES tree)").await;
+            sql("PRAGMA sqlite_types = OFF; CREATE TABLE tree (id INTEGER PRIMARY KEY, parent INT REFERENCES tree)")
+                .await;
             sql("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 80)
                 INSERT INTO tree SELECT i, iif(i = 80, 1, NULL) FROM n")
             .await;

@@ -16,7 +16,7 @@ fn sql(query: &str, write: bool) -> Sent {
 pub(crate) async fn race(asker: &mut Asker, record: &Record) {
     let id: u32 = asker.dice.random();
     let add_parent = format!(
-        "CREATE TABLE IF NOT EXISTS parents (id INT); CREATE TABLE IF NOT EXISTS children (id INT, parent INT REFERENCES parents); \
+        "PRAGMA sqlite_types = OFF; CREATE TABLE IF NOT EXISTS parents (id INT); CREATE TABLE IF NOT EXISTS children (id INT, parent INT REFERENCES parents); \
          INSERT INTO parents VALUES ({id})"
     );
     let Told::Done(_) = asker.settle(&sql(&add_parent, true)).await else { return };

@@ -213,8 +213,9 @@ impl Shared {
             memory_mb: 128,
             transaction_mb: 1_024,
             archive_hold_mb: 1_024,
-            default_sqlite_types: "on".into(),
             drain_ms: 0,
+            // Less than the default, so that short runs see holders give up their locks.
+            idle_lock_ms: 3_000,
             slow_ms: 1_000,
             join: None,
             origins: vec![],

@@ -20,9 +20,7 @@ is_archived() { ddb archive list "$results/archive" -o json | jq -e ".periods[-1
 contents() {
     local table
     ddb user list -o json
-    # A restore stores the setting that a named database has anyway.
-    ddb --database "${DDB_DATABASE:-default}" dump --schema-only |
-        grep -v -e '^--' ${DDB_DATABASE:+-e '^PRAGMA default_sqlite_types'}
+    ddb --database "${DDB_DATABASE:-default}" dump --schema-only | grep -v -e '^--'
     ddb table list -o json | jq -r '.[].name | select(. != "ddb_locks")' > tables
     while read -r table; do ddb export "$table" "$@"; done < tables
 }

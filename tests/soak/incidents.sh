@@ -2,14 +2,14 @@
 # shellcheck shell=bash
 : "${repository:?}" "${results:?}" "${python:?}" "${ROWS:?}"
 
-# The holder gives up the lock after 3 idle seconds, so other writers only wait, and get no error.
+# The holder gives up the lock after 10 idle seconds, so other writers only wait, and get no error.
 hang_transaction() {
     local pid
     cp "$results/bank.log" bank-errors
     DDB_TOKEN=${app_token:?} node "$DRIVERS_WORK/node/soak/hang.mjs" &
     pid=$!
     eventually grep -q '^State:.*stopped' "/proc/$pid/status"
-    as_app ddb insert counters waited n=0 fence=0 --timeout 10s
+    as_app ddb insert counters waited n=0 fence=0 --timeout 20s
     wait_for_progress
     diff bank-errors "$results/bank.log"
     kill -s CONT $pid

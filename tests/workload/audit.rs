@@ -21,6 +21,7 @@ use super::{Checked, Request, Response, Transport};
 pub(crate) const TABLES: [&str; 5] = ["owners", "items", "item_log", "totals", "words"];
 
 const SCHEMA: &str = "
+    PRAGMA sqlite_types = OFF;
     CREATE TABLE owners (id INTEGER PRIMARY KEY, name TEXT);
     CREATE TABLE items (id INTEGER PRIMARY KEY, owner INT REFERENCES owners ON DELETE CASCADE,
         reviewer INT REFERENCES owners ON DELETE SET NULL, amount INT NOT NULL, edits INT NOT NULL DEFAULT 0,

@@ -35,9 +35,12 @@ pub(super) fn create_table(name: &str, shape: usize, options: Options) -> Operat
         (_, release) if release >= Release::V0_4 && options.seed % 3 != 2 => (sqlite_table(name), "row_id"),
         _ => {
             let columns = "k INT PRIMARY KEY, g INT, n INT NOT NULL DEFAULT 0, s TEXT, until DATETIME, x0 INT";
-            // In a named database it would be an exact table.
-            let pragma = if options.release >= Release::V0_7 { "PRAGMA sqlite_types = OFF; " } else { "" };
-            (sql(format!("{pragma}CREATE TABLE {name} ({columns}); CREATE INDEX by_g ON {name} (g)")), "row_id")
+            (
+                sql(format!(
+                    "PRAGMA sqlite_types = OFF; CREATE TABLE {name} ({columns}); CREATE INDEX by_g ON {name} (g)"
+                )),
+                "row_id",
+            )
         }
     };
     let rows: String = (1..=8).map(|row| format!("{row},{row},{},a,{row}\n", row % 3)).collect();

@@ -12,6 +12,7 @@ use super::{Checked, Request, Response, Transport};
 
 /// `events` has a numbered column that is not its row id.
 const SCHEMA: &str = "
+    PRAGMA sqlite_types = OFF;
     CREATE TABLE ledger (id INTEGER PRIMARY KEY AUTOINCREMENT, balance INT);
     CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, client INT);
     CREATE TABLE events (seq INTEGER PRIMARY KEY AUTOINCREMENT, subject INT);

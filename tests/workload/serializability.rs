@@ -21,6 +21,7 @@ use super::{Checked, Request, Transport};
 pub(crate) const TABLES: [&str; 3] = ["accounts", "payments", "receipts"];
 
 const SCHEMA: &str = "
+    PRAGMA sqlite_types = OFF;
     CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INT CHECK (balance >= 0), card INT UNIQUE);
     CREATE TABLE payments (id INTEGER PRIMARY KEY AUTOINCREMENT, account INT REFERENCES accounts ON DELETE CASCADE);
     CREATE TABLE receipts (id INTEGER PRIMARY KEY, unused INT);

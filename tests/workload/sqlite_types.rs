@@ -6,14 +6,14 @@ use super::generator::{Generator, Operation, sql};
 use super::table::text;
 use super::transport::Request;
 
-/// Creates a table with `sqlite_types`, an ordinary `id`, an indexed variant and a computed default.
+/// Creates a table of release 0.4's kind, as only a dump can. It has an ordinary `id`, an indexed variant and a computed default.
 pub(super) fn sqlite_table(name: &str) -> Operation {
     let columns = "k INT PRIMARY KEY, id INT, g INT, n INT NOT NULL DEFAULT 0, s TEXT DEFAULT (lower('A')), x0 NUMERIC";
     let mut operation = sql(format!(
-        "PRAGMA sqlite_types = ON; CREATE TABLE {name} ({columns}); \
+        "-- ddb dump of release 0.4\nPRAGMA sqlite_types = ON; CREATE TABLE {name} ({columns}); \
          CREATE INDEX by_g_{name} ON {name} (g); CREATE INDEX by_x0_{name} ON {name} (x0)"
     ));
-    // In SQL this column would be a variant, by which no row expires.
+    // In that SQL this column would be a variant, by which no row expires.
     let changes = json!({"changes": [{"add": "until:timestamp"}]});
     operation.requests.push(Request::new("PATCH", format!("/v1/tables/{name}")).json(changes));
     operation

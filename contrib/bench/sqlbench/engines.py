@@ -166,8 +166,11 @@ def open_engines(
         if not loaded.exists():
             dataset.populate(sqlite.connection)
             sqlite.connection.commit()
-            kind = "--sqlite-types=exact" if is_exact else "--keep-schema"
-            node.run_command("import", "--all", "sqlite.db", kind, "--timeout", "30m")
+            if not is_exact:
+                with (directory / "own.sql").open("w") as dump:
+                    dump.write("PRAGMA sqlite_types = OFF;\n")
+                    dump.writelines(f"{statement}\n" for statement in sqlite.connection.iterdump())
+            node.run_command("import", "--all", "sqlite.db" if is_exact else "own.sql", "--timeout", "30m")
             if dataset.migration:
                 for engine in node, sqlite:
                     engine.execute(Query("migration", dataset.migration, write=True))

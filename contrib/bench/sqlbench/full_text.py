@@ -149,7 +149,7 @@ def main() -> None:
         node.run_command("wait", "--for", "leader")
         for sql in SCHEMA:
             sqlite.connection.execute(sql)
-            node.run_command("sql", "--write", sql, *(["--sqlite-types=exact"] if args.exact else []))
+            node.run_command("sql", "--write", sql, *([] if args.exact else ["--sqlite-types=off"]))
         print_header(f"{args.documents} documents; SQLite {sqlite3.sqlite_version}", "ddb", "SQLite")
         compare_load(node, sqlite, corpus, args.documents)
         compare_searches(node, sqlite, corpus, args.documents, args.rounds)

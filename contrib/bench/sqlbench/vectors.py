@@ -75,7 +75,7 @@ def loaded_node(binary: Path, size: Size, vectors: list[bytes], has_index: bool)
     """A new node with the vectors, the CPU seconds of loading them, and the bytes of its files afterwards."""
     with tempfile.TemporaryDirectory() as directory, closing(Node(binary, Path(directory), 60)) as node:
         node.run_command("wait", "--for", "leader")
-        node.run_command("sql", "--write", "--sqlite-types=exact", size.table())
+        node.run_command("sql", "--write", size.table())
         if has_index:
             node.run_command("sql", "--write", "CREATE INDEX docs_idx ON docs (libsql_vector_idx(embedding))")
         start, batch = node.cpu_seconds(), min(500, max(1, BATCH_BYTES // len(vectors[0])))

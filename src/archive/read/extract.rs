@@ -1,7 +1,7 @@
 //! Makes the backup of one database from its replayed stores.
 
 use crate::error::Result;
-use ddb_backup::{About, Packer, with_exact_default};
+use ddb_backup::{About, Packer};
 use ddb_model::{Distribution, MAIN};
 use ddb_store::{Export, FrameMerger, Merged, View};
 
@@ -22,7 +22,6 @@ impl Extracted {
         let map = main.shard().map(|local| &local.map);
         let is_lost = |name: &str| map.is_some_and(|map| map.lost_in(name).is_some());
         for view in views {
-            let view = with_exact_default(view.clone())?;
             let (mut own, is_main) = (view.tables_and_views()?, view.shard_id() == MAIN);
             own.retain(|(table, _)| (is_main || table.view().is_none()) && !is_lost(&table.name));
             parts.push(

@@ -23,8 +23,5 @@ pub(crate) use local_time::{local, moment, resolve_local, time_of_day};
 pub(crate) use pasted::{CURLY, is_curly, is_no_break, plain_query};
 pub(crate) use session_options::Options;
 pub(crate) use skip::SkipUnsupported;
-pub(crate) use sql_settings::{
-    Exact, Preamble, SQLITE_TYPES_VARIABLE, SqliteTypes, default_kind, exact_settings, is_legacy, offer_exact_default,
-    read_setting, sqlite_types_hint, table_kind,
-};
+pub(crate) use sql_settings::{Preamble, SQLITE_TYPES_VARIABLE, SqliteTypes, read_setting};
 pub(crate) use usage::refusal;

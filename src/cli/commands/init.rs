@@ -37,9 +37,6 @@ pub(crate) struct Args {
     /// Configure the nodes of this new shard of an existing cluster, whose key they need
     #[arg(long, value_name = "N", requires = "hosts", value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_SHARD)))]
     shard: Option<ShardId>,
-    /// With exact, drivers create tables that behave as in SQLite
-    #[arg(long, value_name = "KIND", conflicts_with = "shard", hide_possible_values = true)]
-    sqlite_types: Option<crate::arguments::Exact>,
 }
 
 pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(), CliError> {
@@ -58,8 +55,7 @@ pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(),
         true => addresses.iter().map(|address| address.replacen("http://", "https://", 1)).collect(),
         false => addresses,
     };
-    let types = args.sqlite_types.map_or("\n", |_| "\n  \"default_sqlite_types\": \"exact\",\n");
-    write(&path, &document(&addresses, args.shard).replacen('\n', types, 1))?;
+    write(&path, &document(&addresses, args.shard))?;
     let key = Config::key_beside(&path);
     let has_key = key.exists();
     if keyed && args.shard.is_none() {
@@ -80,9 +76,7 @@ pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(),
     if keyed && has_key {
         context.note("cluster.key was there already and is kept; a cluster of its own needs its own key");
     }
-    if args.sqlite_types.is_none() {
-        context.note("hint: once they run, give each application a database of its own: ddb database create NAME");
-    }
+    context.note("hint: once they run, give each application a database of its own: ddb database create NAME");
     Ok(())
 }
 

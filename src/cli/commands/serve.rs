@@ -12,7 +12,7 @@ use crate::error::{CliError, exit, usage};
 use crate::process::{log, runtime};
 use crate::terminal::output;
 use ddb_client::{BadEndpoint, ClientError, Endpoint};
-use ddb_config::{Config, ConfigError, NodeSettings};
+use ddb_config::{Config, ConfigError};
 use ddb_model::{Level, MAIN, without_scheme};
 use ddb_server::{Ended, ServeError, StartError, inspect, serve};
 
@@ -72,17 +72,16 @@ pub(crate) fn run(args: Args, global: &Global, context: &Context) -> Result<(), 
     let bad = |bad: BadEndpoint| CliError::Usage { message: bad.to_string(), hint: None };
     let place = NodeIdentity { id, address: url(&args.address).map_err(bad)?, join: url(&args.join).map_err(bad)? };
     if let Some(join) = &place.join {
-        let (settings, _) = read(explicit.as_deref(), &flags, &place)?;
-        let cluster = cluster_at(join, &settings.config, id.unwrap_or_default(), context)?;
+        let (config, _) = read(explicit.as_deref(), &flags, &place)?;
+        let cluster = cluster_at(join, &config, id.unwrap_or_default(), context)?;
         flags.push(("cluster", cluster));
     }
     let read = move || read(explicit.as_deref(), &flags, &place);
     if Config::key_directory().is_some() && !global.insecure {
-        create_key(global.config.as_deref().unwrap_or(Path::new("config.json")), &read()?.0.config)?;
+        create_key(global.config.as_deref().unwrap_or(Path::new("config.json")), &read()?.0)?;
     }
-    let (settings, is_alone) = read()?;
-    let config = &settings.config;
-    let id = args.id.map_or_else(|| own_id(config), Ok)?;
+    let (config, is_alone) = read()?;
+    let id = args.id.map_or_else(|| own_id(&config), Ok)?;
     let runtime = runtime::with_threads(config.threads).map_err(CliError::Runtime)?;
     let (log, levels) = log::start(global.verbose, global.quiet, context.style.color, &config.log)?;
     if args.until_stdin_closes {
@@ -109,9 +108,9 @@ pub(crate) fn run(args: Args, global: &Global, context: &Context) -> Result<(), 
     let is_tls = config.node(id).is_some_and(|node| node.address.starts_with("https://"));
     let scheme = if is_tls { "https" } else { "http" };
     let reader = move || {
-        let (settings, _) = read().map_err(|error| error.to_string())?;
-        levels.follow(&settings.config.log).map_err(|error| error.to_string())?;
-        Ok(settings)
+        let (config, _) = read().map_err(|error| error.to_string())?;
+        levels.follow(&config.log).map_err(|error| error.to_string())?;
+        Ok(config)
     };
     crate::process::ctrl_c::record();
     let on_ready = |address: SocketAddr| {
@@ -119,8 +118,7 @@ pub(crate) fn run(args: Args, global: &Global, context: &Context) -> Result<(), 
         std::thread::spawn(move || output::result(&format!("ddb node {id} listening on {scheme}://{address}\n")));
         warn_if_unreachable(id, address, others);
     };
-    let ended =
-        runtime.block_on(serve(settings, id, args.listen, global.insecure, Box::new(reader), Box::new(on_ready)));
+    let ended = runtime.block_on(serve(config, id, args.listen, global.insecure, Box::new(reader), Box::new(on_ready)));
     runtime.shutdown_background();
     let exit = match ended {
         Ok(Ended::Interrupted) => exit::INTERRUPTED,
@@ -148,24 +146,23 @@ fn read(
     explicit: Option<&Path>,
     flags: &[(&str, String)],
     place: &NodeIdentity,
-) -> Result<(NodeSettings, bool), ConfigError> {
-    let settings = match place {
+) -> Result<(Config, bool), ConfigError> {
+    let config = match place {
         NodeIdentity { id: Some(id), address: Some(address), join: Some(join) } => {
-            NodeSettings::joining(explicit, flags, *id, address.as_str(), join.as_str())?
+            Config::joining(explicit, flags, *id, address.as_str(), join.as_str())?
         }
         NodeIdentity { id: Some(id), address: Some(address), .. } => {
-            let settings = NodeSettings::load(explicit, flags)?;
-            NodeSettings { config: settings.config.moved(*id, address.as_str()), ..settings }
+            Config::load(explicit, flags)?.moved(*id, address.as_str())
         }
         // With an id it belongs to an existing cluster, so starting it in a wrong directory must not create another
         // one.
-        NodeIdentity { id: Some(_), .. } => NodeSettings::load(explicit, flags)?,
-        _ => match NodeSettings::alone(explicit, flags)? {
+        NodeIdentity { id: Some(_), .. } => Config::load(explicit, flags)?,
+        _ => match Config::alone(explicit, flags)? {
             Some(alone) => return Ok((alone, true)),
-            None => NodeSettings::load(explicit, flags)?,
+            None => Config::load(explicit, flags)?,
         },
     };
-    Ok((settings, false))
+    Ok((config, false))
 }
 
 /// Creates the key of a new cluster that has none, if all its nodes will see it: they share its directory, or there is only

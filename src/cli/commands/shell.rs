@@ -60,7 +60,7 @@ pub(crate) fn run(args: &Args, global: &Global) -> Result<(), CliError> {
             let result = interact(&mut Session::new(
                 global,
                 args.yes,
-                args.types.added_to(None),
+                args.types.sqlite_types,
                 Some(Interrupts::listen()),
                 true,
             )?);
@@ -70,5 +70,5 @@ pub(crate) fn run(args: &Args, global: &Global) -> Result<(), CliError> {
     };
     signals::end_on_signal();
     let lasting = args.commands.is_empty();
-    play(&mut Session::new(global, args.yes, args.types.added_to(None), None, lasting)?, &sources, args.keep_going)
+    play(&mut Session::new(global, args.yes, args.types.sqlite_types, None, lasting)?, &sources, args.keep_going)
 }

@@ -4,9 +4,7 @@ use std::collections::HashSet;
 
 use super::history::as_of;
 use super::sql_write;
-use crate::arguments::{
-    Assertions, CURLY, Preamble, SqliteTypes, plain_query, read_setting, table_kind, text_file, values,
-};
+use crate::arguments::{Assertions, CURLY, Preamble, SqliteTypes, plain_query, read_setting, text_file, values};
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::offline_backup::{self, Rows};
@@ -28,6 +26,9 @@ takes SAVEPOINT, RELEASE and ROLLBACK TO, each alone.
 Conditions on the row id or indexed columns
 (=, IN, <, BETWEEN, GLOB 'a*') read no more rows than they must; on columns
 without a type only = does. --explain shows what is read.
+
+CREATE TABLE makes an exact table, which behaves as in SQLite. The tables of
+ddb table create and of --sqlite-types=off have these types:
 
   text        text                        int, float  exact numbers
   bool        1 or 0
@@ -119,10 +120,8 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
     if curly {
         context.note(CURLY);
     }
-    // A backup is in no database, and needs no cluster.
-    let mut settings =
-        if args.backup.is_some() { args.types.added_to(context.sql_settings) } else { args.types.settings(context) };
-    text = read_setting(&plain, &settings, context).unwrap_or_else(|| plain.into_owned());
+    let settings = args.types.settings(context)?;
+    text = read_setting(&plain, &settings).unwrap_or_else(|| plain.into_owned());
     if args.explain {
         text.insert_str(0, "EXPLAIN QUERY PLAN ");
     }
@@ -155,10 +154,7 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
             if args.at.is_some() {
                 return Err(usage("--at is for queries: the past cannot be changed", "leave --at out"));
             }
-            if all.declare() {
-                settings.set_table_kind(table_kind(&settings, &context.client()?).await?);
-            }
-            let preamble = Preamble::insert(&mut query.text, settings, context);
+            let preamble = Preamble::insert(&mut query.text, settings, all.declare());
             return sql_write::run(&query, &all, (args.yes, args.dry_run), context)
                 .await
                 .map_err(|error| preamble.relocate(error));
@@ -167,7 +163,7 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
         if args.explain || args.backup.is_some() || args.at.is_some() || args.shard.is_some() {
             return Err(usage("--explain, --backup, --at and --shard take one query", "run each query on its own"));
         }
-        let preamble = Preamble::insert(&mut query.text, settings, context);
+        let preamble = Preamble::insert(&mut query.text, settings, false);
         return sql_write::run_queries(&query, context).await.map_err(|error| preamble.relocate(error));
     }
     show_query(&query, &args, context).await

@@ -8,10 +8,10 @@ const EVERYDAY_OPTIONS: [(&str, &[&str]); 10] = [
     ("update", &["where", "all", "if", "upsert", "dry-run", "yes"]),
     ("delete", &["where", "all", "if", "if-exists", "dry-run", "yes"]),
     ("sql", &["write", "file", "param", "explain", "dry-run", "yes"]),
-    ("import", &["create", "append", "on-conflict", "replace-table", "all", "sqlite-types", "dry-run", "yes"]),
+    ("import", &["create", "append", "on-conflict", "replace-table", "all", "dry-run", "yes"]),
     ("restore", &["archive", "at", "table", "as", "replace", "drop-others", "dry-run", "yes"]),
-    ("demo", &["load", "sqlite-types", "env", "detach", "stop"]),
-    ("migrate", &["sqlite-types", "dry-run", "check", "baseline"]),
+    ("demo", &["load", "env", "detach", "stop"]),
+    ("migrate", &["dry-run", "check", "baseline"]),
     ("watch", &["since", "initial", "no-follow", "all", "exec", "cursor"]),
     ("bench", &["connections", "duration", "rate"]),
 ];

@@ -5,10 +5,11 @@ use std::io::{self, BufRead as _, BufReader, Seek as _};
 
 use super::ignored_arguments::IGNORED_ARGUMENTS;
 use super::session::{After, Session};
-use super::statement::{Next, Progress, next_after};
+use super::statement::{Next, Progress, Statement, next_after};
 use crate::arguments::CURLY;
 use crate::arguments::text_file::{Lines, TextError};
 use crate::error::{CliError, exit, usage};
+use ddb_sql::Dump;
 
 /// The source of statements.
 pub(crate) enum Source {
@@ -34,7 +35,7 @@ impl Source {
 /// The first failure: its exit code and position. With `keep_going` the rest runs first.
 pub(crate) fn play(session: &mut Session, sources: &[Source], keep_going: bool) -> Result<(), CliError> {
     session.keep_going = keep_going;
-    let mut script = Script { session, run: 0, failed: 0, first: None };
+    let mut script = Script { session, run: 0, failed: 0, first: None, awaits_dump: false };
     for source in sources {
         if !script.source(source)? {
             break;
@@ -59,6 +60,8 @@ struct Script<'a> {
     run: usize,
     failed: usize,
     first: Option<CliError>,
+    /// Whether the first line of a dump was read, and its transaction not yet.
+    awaits_dump: bool,
 }
 
 impl Script<'_> {
@@ -102,6 +105,7 @@ impl Script<'_> {
         let mut at = 0;
         loop {
             let above = first + text[..at].matches('\n').count();
+            self.awaits_dump |= text[at..].trim_start().starts_with(Dump::START);
             match next_after(&text[at..], all, progress) {
                 Next::Nothing => return (text.len(), true),
                 Next::Open(why) if all => {
@@ -118,6 +122,7 @@ impl Script<'_> {
                     if doubts.curly {
                         self.session.context().note(&format!("line {}: {CURLY}", above + line));
                     }
+                    let statement = self.with_dump_start(statement);
                     let after = self.session.run(statement);
                     if doubts.ignores_arguments && matches!(after, After::Goes(exit::DONE)) {
                         self.session.context().warn(&format!("line {}: {IGNORED_ARGUMENTS}", above + line));
@@ -132,6 +137,21 @@ impl Script<'_> {
                     }
                 }
             }
+        }
+    }
+
+    /// Gives the transaction of a dump the comment with which that began, as the kinds of its tables depend on it.
+    fn with_dump_start(&mut self, statement: Statement) -> Statement {
+        match &statement {
+            Statement::Sql(text)
+                if self.awaits_dump
+                    && let Some(body) = text.strip_prefix("BEGIN;") =>
+            {
+                self.awaits_dump = false;
+                // It has as many lines as before.
+                Statement::Sql(format!("{}\nBEGIN; {}", Dump::START, body.trim_start()))
+            }
+            _ => statement,
         }
     }
 

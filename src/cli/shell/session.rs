@@ -46,8 +46,8 @@ pub(crate) struct Session {
     yes: bool,
     /// What its PRAGMAs have set.
     settings: SqlContext,
-    /// Whether one has set `sqlite_types`. Until then, tables are exact while a named database is selected.
-    has_chosen_types: bool,
+    /// The kind of new tables, if an option or a PRAGMA has chosen one.
+    table_kind: Option<TableKind>,
     /// The connections, kept between statements.
     pool: Pool,
     runtime: Runtime,
@@ -65,7 +65,7 @@ impl Session {
     pub(crate) fn new(
         global: &Global,
         yes: bool,
-        settings: SqlContext,
+        table_kind: Option<TableKind>,
         interrupts: Option<Interrupts>,
         lasting: bool,
     ) -> Result<Session, CliError> {
@@ -80,8 +80,8 @@ impl Session {
             owned: None,
             inherited: Transaction::inherited(),
             yes,
-            settings,
-            has_chosen_types: false,
+            settings: SqlContext::default(),
+            table_kind,
             pool,
             runtime,
             lasting,
@@ -135,8 +135,9 @@ impl Session {
         };
         let words = ["sql", "--write"].into_iter().chain(self.yes.then_some("--yes")).chain(["--", &query]);
         let code = self.command(&words.map(String::from).collect::<Vec<_>>());
-        // Those of a whole transaction outlast it, unless they concern its keys.
-        for control in each_statement(&query).take_while(|_| code == exit::DONE).filter_map(parse_control) {
+        // Those of a whole transaction outlast it, unless they concern its keys, or are those of a dump.
+        let settings_last = code == exit::DONE && !ddb_sql::Dump::begins(&query);
+        for control in each_statement(&query).take_while(|_| settings_last).filter_map(parse_control) {
             if let Control::Pragma(setting, Some(value)) = control
                 && !matches!(setting, Setting::ForeignKeys | Setting::DeferForeignKeys)
             {
@@ -148,7 +149,9 @@ impl Session {
 
     fn apply_pragma(&mut self, setting: Setting, value: u32) {
         setting.set(&mut self.settings, value);
-        self.has_chosen_types |= setting == Setting::SqliteTypes;
+        if setting == Setting::SqliteTypes {
+            self.table_kind = Some(self.settings.table_kind);
+        }
     }
 
     pub(super) fn words(&mut self, mut words: Vec<String>) -> After {
@@ -252,11 +255,8 @@ impl Session {
 
     fn context_with(&self, global: &Global) -> Context {
         let mut context = Context::new(global).sharing(self.pool.clone(), self.lasting);
-        let mut settings = self.settings;
-        if !self.has_chosen_types && context.cluster.named_database().is_some() {
-            settings.set_table_kind(TableKind::Exact);
-        }
-        context.sql_settings = Some(settings);
+        context.sql_settings = self.settings;
+        context.table_kind = self.table_kind;
         context.transaction = self.owned.as_ref().map(|owner| &owner.transaction).or(self.inherited.as_ref()).cloned();
         context
     }

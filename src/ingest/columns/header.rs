@@ -91,7 +91,7 @@ pub fn kept(name: &str) -> String {
 }
 
 /// The name, with a number if it is taken: `Price_2`.
-pub fn free_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+pub(crate) fn free_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
     let short = &name[..name.floor_char_boundary(58)];
     let numbered = (2..10_000).map(|number| format!("{short}_{number}"));
     std::iter::once(name.to_string()).chain(numbered).find(|name| !is_taken(name)).unwrap_or_else(|| name.into())
@@ -375,7 +375,7 @@ fn check_not_mixed(name: &str, kind: ColumnType, options: &Options) -> Result<()
         return Ok(());
     }
     let message = format!("column \"{}\" has texts or numbers, which would be read as base64", excerpt(name, 80));
-    Err(Failure::new(Code::BadLine, message).hint("import --all --sqlite-types=exact keeps them"))
+    Err(Failure::new(Code::BadLine, message).hint("import --all keeps them"))
 }
 
 fn its_columns(target: &Target) -> String {

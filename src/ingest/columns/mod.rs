@@ -9,6 +9,7 @@ mod unnamed_columns;
 pub(crate) use column_types::late_value_warning;
 pub(crate) use column_warnings::amount;
 pub use detect_schema::{ShownRow, Survey, Surveyor, clean_rows, first_rows};
+pub(crate) use header::free_name;
 pub(crate) use header::{Column, ColumnPlace, Found, Names, Plan, folded};
-pub use header::{free_name, kept, made};
+pub use header::{kept, made};
 pub(crate) use unnamed_columns::{check_unnamed, name_unnamed};

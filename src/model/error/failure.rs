@@ -258,7 +258,8 @@ impl Failure {
 
     /// The hint for what only a table with release 0.4's SQLite types refuses.
     #[doc(hidden)]
-    pub const EXACT_HINT: &str = "only an exact table allows this: create it after PRAGMA default_sqlite_types = EXACT, or with --sqlite-types=exact";
+    pub const EXACT_HINT: &str =
+        "only an exact table allows this: this one has the SQLite types of release 0.4, until you rebuild it in SQL";
 
     /// Whether its hint is the only way forward, so that it must reach even a client that drops hints.
     #[doc(hidden)]

@@ -115,7 +115,7 @@ with_constraint_reasons! {
     /// The name is reserved: `row_id` means the row id in filters.
     ColumnRowId {}
         BadName "a column cannot be called \"row_id\""
-        hint "choose another name, or declare it with SQL in an exact table: --sqlite-types=exact"
+        hint "choose another name, or create an exact table with SQL"
         was "call it \"id\": a column of that name is the row id";
     /// The row id must be text or an integer.
     IdType { kind: ColumnType }

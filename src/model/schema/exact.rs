@@ -11,7 +11,7 @@ pub enum TableKind {
     /// With ddb's types.
     #[default]
     Ddb = 0,
-    /// With the SQLite types of release 0.4.
+    /// With the SQLite types of release 0.4. Only dumps and backups of such tables create one.
     Legacy = 1,
     /// As in SQLite.
     Exact = 2,

@@ -1,11 +1,11 @@
-//! `PRAGMA user_version` and `default_sqlite_types`. Each is stored as a view with a reserved name, and so lies in shard 0,
-//! and is part of transactions, snapshots and backups. Since edition 4.
+//! `PRAGMA user_version`. It is stored as a view with a reserved name, and so lies in shard 0, and is part of transactions,
+//! snapshots and backups. Since edition 4.
 
 use crate::{Table, ViewDefinition, hidden_parts};
 
 /// The view that has the version.
 pub const USER_VERSION: &str = "_ddb_user_version";
-/// The view that exists while the default is `EXACT`. Since edition 5.
+/// The view in which releases 0.5 to 0.7 stored `PRAGMA default_sqlite_types`. It stays hidden, and has no effect.
 pub const EXACT_BY_DEFAULT: &str = "_ddb_exact_by_default";
 /// All such views.
 pub const STORED_SETTINGS: [&str; 2] = [USER_VERSION, EXACT_BY_DEFAULT];

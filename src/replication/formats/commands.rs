@@ -10,7 +10,7 @@ use super::triggers::Recorder;
 pub(super) fn keyed_writes() -> Vec<Vec<Proposal>> {
     let (mut recorder, table) = (Recorder::new(), || "visits".to_string());
     recorder.apply_sql(
-        "PRAGMA sqlite_types = ON; CREATE TABLE visits (k INTEGER PRIMARY KEY, at DATETIME);
+        "-- ddb dump \nPRAGMA sqlite_types = ON; CREATE TABLE visits (k INTEGER PRIMARY KEY, at DATETIME);
          INSERT INTO visits (row_id, k, at) VALUES ('a', 1, 1900000000000), ('b', 2, '2020-01-01 10:00:00.000 +00:00'),
             ('c', 3, 'soon'), ('d', 4, 1500000000000), ('e', 900, NULL)",
     );
@@ -48,8 +48,13 @@ pub(super) fn keyed_writes() -> Vec<Vec<Proposal>> {
 
 pub(super) fn exact_writes() -> Vec<Vec<Proposal>> {
     let (mut recorder, table) = (Recorder::new(), || "seats".to_string());
+    let setting = ddb_model::Definition::CreateView {
+        name: ddb_model::EXACT_BY_DEFAULT.into(),
+        view: ddb_model::ViewDefinition::of_user_version(1),
+    };
+    recorder.apply(Write::Define(setting)).unwrap();
     recorder.apply_sql(
-        "PRAGMA default_sqlite_types = EXACT; PRAGMA sqlite_types = ON; CREATE TABLE wide (a, b, c, d, e, f, g, h, i, UNIQUE (a, b, c, d, e, f, g, h, i));
+        "-- ddb dump \nPRAGMA sqlite_types = ON; CREATE TABLE wide (a, b, c, d, e, f, g, h, i, UNIQUE (a, b, c, d, e, f, g, h, i));
          PRAGMA sqlite_types = EXACT; CREATE TABLE halls (nr INTEGER PRIMARY KEY ON CONFLICT ROLLBACK, a ANY) STRICT;
          CREATE TABLE seats (hall REFERENCES halls ON DELETE CASCADE, place TEXT, n INT, r REAL, b BLOB, f BOOLEAN, d DATE,
             g TEXT AS (r / 3), PRIMARY KEY (hall, place));

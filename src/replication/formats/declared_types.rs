@@ -8,7 +8,7 @@ use ddb_model::{
 use super::triggers::Recorder;
 
 const TABLES: &str =
-    "PRAGMA sqlite_types = ON; CREATE TABLE tabs (id INTEGER PRIMARY KEY, total DECIMAL(10,2) DEFAULT 0.1);
+    "-- ddb dump \nPRAGMA sqlite_types = ON; CREATE TABLE tabs (id INTEGER PRIMARY KEY, total DECIMAL(10,2) DEFAULT 0.1);
     PRAGMA sqlite_types = EXACT; CREATE TABLE votes (id INT, paid BOOLEAN, PRIMARY KEY (id, paid));
     CREATE TABLE bills (id INTEGER PRIMARY KEY, total DECIMAL(10,2) DEFAULT 0.1, paid BOOLEAN);
     INSERT INTO tabs (id) VALUES (1), (2), (3), (4); INSERT INTO bills (id) VALUES (1), (2), (3), (4)";

@@ -97,9 +97,11 @@ pub(super) fn undrop_writes() -> Vec<Vec<Proposal>> {
     writes.concat().into_iter().map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).collect()
 }
 
-/// Runs statements without applying their writes.
+/// Runs statements without applying their writes. Tables are ddb's own unless a PRAGMA says otherwise.
 pub(super) fn execute(view: View, text: &str, large: Option<LargeLimits>) -> ScriptOutput {
-    let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) }).unwrap();
+    let mut statements =
+        Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) }).unwrap();
+    statements.context.table_kind = ddb_model::TableKind::Ddb;
     let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(60)));
     let count = AtomicU64::new(1);
     let ids = NewIds::new(move || format!("new{}", count.fetch_add(1, Ordering::Relaxed)));

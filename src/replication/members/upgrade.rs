@@ -19,8 +19,7 @@ use crate::group_state::GroupState;
 use crate::peer::{CallError, Refusal, Request, Response};
 use crate::raft::{Entry, Item, is_newer};
 use ddb_model::{
-    Actor, Code, Definition, EXACT_BY_DEFAULT, Edition, Failure, NEWEST_EDITION, NodeStatus, Proposal, Requester,
-    Upgrade, ViewDefinition, Write, editions_up_to,
+    Actor, Code, Failure, NEWEST_EDITION, NodeStatus, Proposal, Requester, Upgrade, Write, editions_up_to,
 };
 use ddb_mutants::{Mutant, on};
 
@@ -59,28 +58,12 @@ impl GroupState {
         edition > self.entered.load(Ordering::Relaxed)
     }
 
-    /// Whether this is a new cluster that has yet to store the `default_sqlite_types` of its configuration.
-    fn lacks_exact_default(&self) -> bool {
-        let is_blank = |view: ddb_store::View| (view.edition(), view.revision()) == (Edition::INITIAL.0, 0);
-        self.config.default_sqlite_types == "exact"
-            && self.config.shard == ddb_model::MAIN
-            && is_blank(self.cluster_view())
-    }
-
     /// Makes the store of every node follow the edition of this leader's directory.
     pub(crate) async fn enter_edition(&self) -> Result<(), Refusal> {
         let to = self.directory.edition();
-        // The first entry of a new cluster also stores its default.
-        let is_exact = self.lacks_exact_default();
-        let default = is_exact.then(|| Definition::CreateView {
-            name: EXACT_BY_DEFAULT.into(),
-            view: ViewDefinition::of_user_version(1),
-        });
-        let mut items = Vec::new();
-        for write in [Write::RaiseEdition { to }].into_iter().chain(default.map(Write::Define)) {
-            let item = Item::write(&Actor::Trusted, Proposal { write, key: None, at_ms: self.world.clock.now_ms() });
-            items.extend(item.encode().map_err(|e| Refusal::Refused(Failure::internal(e.to_string())))?);
-        }
+        let proposal = Proposal { write: Write::RaiseEdition { to }, key: None, at_ms: self.world.clock.now_ms() };
+        let item = Item::write(&Actor::Trusted, proposal);
+        let items = item.encode().map_err(|e| Refusal::Refused(Failure::internal(e.to_string())))?;
         self.append(items.into()).await.map(|_| ())
     }
 

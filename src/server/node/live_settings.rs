@@ -7,13 +7,13 @@ use std::time::Duration;
 use super::memory_limit;
 use crate::connection::files;
 use crate::request::OriginPolicy;
-use ddb_config::{Config, NodeSettings};
-use ddb_model::{Code, ConfigChange, Failure, Reloaded};
+use ddb_config::Config;
+use ddb_model::{Code, Failure, Reloaded};
 use ddb_replication::Group;
 use ddb_service::Service;
 
 /// Reads the settings again, or says why it cannot.
-pub(crate) type SettingsReader = Box<dyn Fn() -> Result<NodeSettings, String> + Send + Sync>;
+pub(crate) type SettingsReader = Box<dyn Fn() -> Result<Config, String> + Send + Sync>;
 
 /// The current values.
 pub(crate) struct LiveSettings {
@@ -81,17 +81,9 @@ impl LiveSettings {
         };
         let bad = |why: String| Failure::new(Code::BadRequest, format!("{why}; nothing was changed"));
         let reader = self.reader.as_ref().ok_or_else(|| bad("this node has no configuration to read".into()))?;
-        let NodeSettings { config: new, idle_lock_ms, named_idle_lock_ms, .. } = reader().map_err(bad)?;
+        let new = reader().map_err(bad)?;
         self.group.list_nodes(&new);
-        let (now, mut changed, restart) = config.reloaded(new);
-        let before = self.service.replace_idle_lock_ms(idle_lock_ms, named_idle_lock_ms);
-        if before != idle_lock_ms {
-            changed.push(ConfigChange {
-                key: "idle_lock_ms".into(),
-                from: before.to_string(),
-                to: idle_lock_ms.to_string(),
-            });
-        }
+        let (now, changed, restart) = config.reloaded(new);
         if changed.iter().any(|changed| changed.key == "max_connections") {
             let limits = files::fit(memory_limit::limits(now.max_connections));
             self.connections.store(limits.connections, Ordering::Relaxed);

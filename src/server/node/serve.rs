@@ -15,7 +15,7 @@ use super::systemd::{notify, tell_leader};
 use super::tls_files::TlsFiles;
 use crate::connection::bind::bind;
 use crate::connection::local_socket;
-use ddb_config::{Config, NodeSettings};
+use ddb_config::Config;
 use ddb_model::without_scheme;
 use ddb_replication::{DirectoryError, Group, StartError};
 use ddb_service::Service;
@@ -86,18 +86,18 @@ pub enum Ended {
 /// # Errors
 /// The node could not start, or had to stop.
 pub fn serve(
-    settings: NodeSettings,
+    config: Config,
     id: u64,
     listen: Option<String>,
     insecure: bool,
     reader: SettingsReader,
     on_ready: Box<dyn FnOnce(SocketAddr) + '_>,
 ) -> LocalBoxFuture<'_, Result<Ended, ServeError>> {
-    Box::pin(run_node(settings, id, listen, insecure, reader, on_ready))
+    Box::pin(run_node(config, id, listen, insecure, reader, on_ready))
 }
 
 async fn run_node(
-    NodeSettings { config, idle_lock_ms, named_idle_lock_ms }: NodeSettings,
+    config: Config,
     id: u64,
     listen: Option<String>,
     insecure: bool,
@@ -121,7 +121,6 @@ async fn run_node(
     let security = TlsFiles::load(&config, id, bound.ip())?;
     let group = Group::start_in(World { exposure, ..security.world() }, config, id).await?;
     let service = Service::start(group.clone(), limits.answers);
-    service.replace_idle_lock_ms(idle_lock_ms, named_idle_lock_ms);
     let live = LiveSettings::new(&group, service, listeners.is_loopback(), limits.connections, Some(reader));
     let listeners = Listeners {
         network: Box::new(listeners),

@@ -39,7 +39,7 @@ fn calls_for_sql_keep_their_bytes() {
     let execute = ExecuteSql {
         actor: Actor::Trusted,
         query: SqlQuery { text: "q".into(), params: SqlParams::Listed(vec![Value::Int(7)]) },
-        context: SqlContext { changes: 3, sqlite_types: true, read_uncommitted: true, ..SqlContext::default() },
+        context: SqlContext { changes: 3, read_uncommitted: true, ..SqlContext::default() },
         key: Some("k".into()),
         dry_run: false,
         timeout: Duration::from_secs(5),

@@ -62,7 +62,6 @@ impl Baton {
     pub(super) fn new() -> Baton {
         let context = SqlContext {
             is_driver: true,
-            sqlite_types: true,
             busy_timeout_ms: 30_000,
             last_insert_rowid: Some(0),
             ..SqlContext::default()

@@ -98,7 +98,7 @@ impl Connection {
                 Err(failure)
                     if failure.code == Code::UnknownColumn
                         && query.text.contains('"')
-                        && self.table_kind() == TableKind::Exact => {}
+                        && self.baton.context.is_exact_driver() => {}
                 // Rows can be fetched from another shard, but a search has to run there.
                 Err(failure) if failure.code == Code::CrossShard => {}
                 rows => {
@@ -118,16 +118,13 @@ impl Connection {
                 reply => executed = Some(reply?.into_executed()),
             }
         }
-        let (revision, results, warnings) = match executed {
+        let (revision, results, _) = match executed {
             Some(executed) => (executed.revision, executed.results, executed.warnings),
             None => {
                 let committed = session.execute_for_driver(&query, &statements, deadline).await;
                 committed.inspect_err(|_| self.record_failure(&statements))?.into_parts()
             }
         };
-        if let Some(warning) = warnings.iter().find(|warning| warning.starts_with(ddb_sql::LEGACY_TABLE_WARNING)) {
-            session.service.node.legacy_table_warning.call_once(|| tracing::warn!("{warning}"));
-        }
         self.baton.context.key_mode.is_deferred &= !self.is_autocommit();
         let mut result = self.record_write(&statements, results.0);
         statement.restore_names(&mut result.columns);
@@ -194,8 +191,14 @@ impl Connection {
         Ok((StatementOutput::Values(result), revision))
     }
 
-    fn table_kind(&self) -> TableKind {
-        self.baton.context.table_kind().unwrap_or_else(|| self.session.group().local().default_table_kind())
+    /// The kind of the tables that it creates.
+    pub fn table_kind(&self) -> TableKind {
+        self.baton.context.table_kind
+    }
+
+    /// Changes that, also to a kind that no PRAGMA of a connection can name.
+    pub fn set_table_kind(&mut self, kind: TableKind) {
+        self.baton.context.table_kind = kind;
     }
 
     pub(super) fn pragma(&mut self, setting: Setting, value: Option<u32>) -> SqlResult {
@@ -206,9 +209,8 @@ impl Connection {
         if value.is_some() && setting != Setting::BusyTimeout {
             return SqlResult::default();
         }
-        let number = if setting == Setting::SqliteTypes { self.table_kind() as u32 } else { setting.get(context) };
         let columns = vec![SqlColumn::new(setting.column(), ColumnType::Any)];
-        SqlResult { columns, rows: vec![vec![Value::Int(number.into())]], changed: None }
+        SqlResult { columns, rows: vec![vec![Value::Int(setting.get(context).into())]], changed: None }
     }
 
     async fn begin(

@@ -83,7 +83,9 @@ impl Session {
     /// # Errors
     /// `bad_sql`; or there is no time or memory left.
     pub async fn parse(&self, query: &Arc<SqlQuery>, deadline: Instant) -> Result<Arc<Statements>, Failure> {
-        self.parse_in(query, self.service.sql_context(), deadline).await
+        // The context also goes to nodes of release 0.7, which do not tell a dump by its text.
+        let context = ddb_sql::Overrides::at_start_of(&query.text).apply(SqlContext::default());
+        self.parse_in(query, context, deadline).await
     }
 
     pub(crate) async fn parse_text(&self, query: &Arc<SqlQuery>, deadline: Instant) -> Result<Statements, Failure> {

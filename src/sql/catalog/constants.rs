@@ -43,6 +43,8 @@ pub(super) static CONSTANTS: &[Relation] = &[
     ignored("pragma_cell_size_check", "0", Answer::OnRead),
     ignored("pragma_checkpoint_fullfsync", "0", Answer::OnRead),
     Relation { columns: "cache_size", ..ignored("pragma_default_cache_size", "-2000", Answer::OnRead) },
+    // Dumps of releases 0.5 to 0.7 set it.
+    ignored("pragma_default_sqlite_types", "2", Answer::OnRead),
     ignored("pragma_empty_result_callbacks", "0", Answer::OnRead),
     ignored("pragma_freelist_count", "0", Answer::Always),
     ignored("pragma_fullfsync", "0", Answer::OnRead),

@@ -29,7 +29,6 @@ pub(crate) enum Kind {
     KeyCheck,
     DatabaseList,
     UserVersion,
-    DefaultTypes,
     Integrity,
     Usage(Measure),
     Constant(Constant),
@@ -74,7 +73,6 @@ static RELATIONS: &[Relation] = &[
     relation("pragma_foreign_key_check", Kind::KeyCheck, "table rowid parent fkid"),
     relation("pragma_database_list", Kind::DatabaseList, "seq name file"),
     relation("pragma_user_version", Kind::UserVersion, "user_version"),
-    relation("pragma_default_sqlite_types", Kind::DefaultTypes, "default_sqlite_types"),
     relation("pragma_integrity_check", Kind::Integrity, "integrity_check"),
     relation("pragma_quick_check", Kind::Integrity, "quick_check"),
     relation("pragma_data_version", Kind::Usage(Measure::DataVersion), ""),
@@ -126,7 +124,6 @@ impl Relation {
             | Kind::Sequence
             | Kind::DatabaseList
             | Kind::UserVersion
-            | Kind::DefaultTypes
             | Kind::Usage(_)
             | Kind::Constant(_)
             | Kind::Setting(_)

@@ -63,7 +63,7 @@ impl Reader {
         let (view, is_local) = (&self.scope.view, self.request.notes.cluster_catalog.is_none());
         if is_local
             && relation.kind.reads_store()
-            && !matches!(relation.kind, Kind::UserVersion | Kind::DefaultTypes)
+            && relation.kind != Kind::UserVersion
             && view.shard().is_some_and(|local| local.map.active().count() > 1)
         {
             return Err(cross_shard().into());
@@ -108,7 +108,6 @@ impl Reader {
                 )?;
                 lines.into_iter().try_for_each(|line| rows.push(vec![Value::Text(line)]))?
             }
-            Kind::DefaultTypes => rows.push(vec![Value::Int(view.default_table_kind() as i64)])?,
             Kind::DatabaseList => rows.push(vec![Value::Int(0), text("main"), text("")])?,
             Kind::UserVersion => rows.push(vec![Value::Int(self.scope.view.user_version().into())])?,
             Kind::Usage(measure) => {

@@ -1,4 +1,4 @@
-//! Compares tables with `sqlite_types`, and the catalog, with SQLite.
+//! Compares tables of release 0.4's kind, which only a dump creates, and the catalog, with SQLite.
 
 use ddb_model::{Alteration, Code, ColumnSpec, ColumnType, Value, Write};
 use ddb_testing::schema_changes::{CATALOG, CHANGES, SCHEMA, TRIGGER_CHANGES, TRIGGER_SCHEMA};
@@ -30,10 +30,11 @@ impl Both {
                 let rows = statement.query_map([], read)?.collect::<Result<Vec<Vec<Value>>, _>>()?;
                 Ok((names, rows))
             });
-            let actual = self.ddb.write(&format!("PRAGMA sqlite_types = ON; {text}")).map(|mut results| {
-                let result = results.pop().unwrap_or_default();
-                (result.columns.into_iter().map(|column| column.name).collect::<Vec<_>>(), result.rows)
-            });
+            let actual =
+                self.ddb.write(&format!("-- ddb dump \nPRAGMA sqlite_types = ON; {text}")).map(|mut results| {
+                    let result = results.pop().unwrap_or_default();
+                    (result.columns.into_iter().map(|column| column.name).collect::<Vec<_>>(), result.rows)
+                });
             match (actual, expected) {
                 (Ok((_, rows)), Ok((_, expected))) if expected.is_empty() => assert_eq!(rows, expected, "{text}"),
                 (Ok(actual), Ok(expected)) => assert_eq!(actual, expected, "{text}"),
@@ -90,7 +91,7 @@ fn rowid_names_the_integer_key_of_the_innermost_table() {
         SELECT -Id AS oid FROM posts ORDER BY oid; SELECT rowid FROM posts ORDER BY rowid DESC",
     );
     let refused = both.ddb.write("DELETE FROM users WHERE id IN (SELECT rowid FROM tags)").unwrap_err();
-    assert!(refused.hint.unwrap().contains("default_sqlite_types"));
+    assert!(refused.hint.unwrap().contains("release 0.4"));
     let (orders, query) = (
         "CREATE TABLE orders (oid INTEGER); INSERT INTO orders VALUES (1), (3)",
         "SELECT oid FROM orders WHERE EXISTS (SELECT 1 FROM users WHERE id = oid)",

@@ -10,7 +10,7 @@ use super::translate_columns::{Constraints, UniqueKey};
 use super::vector_index::check_vector_default;
 use crate::errors::SqlError;
 use crate::transaction::{Executor, column_of};
-use ddb_model::{Alteration, CheckConstraint, Constraint, Failure, ForeignKey, KeyMode, Reason, Refusal, Table, Write};
+use ddb_model::{Alteration, CheckConstraint, Constraint, Failure, ForeignKey, Reason, Refusal, Table, Write};
 
 impl Executor<'_> {
     /// Changes a table. If its rows are too many to be checked at once, the statement has to be the only one, or the
@@ -38,14 +38,9 @@ impl Executor<'_> {
         Ok(())
     }
 
-    pub(super) fn add_constraints(
-        &mut self,
-        name: &str,
-        constraints: &Constraints,
-        key_mode: KeyMode,
-    ) -> Result<(), SqlError> {
+    pub(super) fn add_constraints(&mut self, name: &str, constraints: &Constraints) -> Result<(), SqlError> {
         constraints.keys.iter().try_for_each(|key| self.add_key(name, key, constraints.is_added))?;
-        let mut changes = self.checks_and_keys(&*self.altered(name)?, constraints, key_mode)?;
+        let mut changes = self.checks_and_keys(&*self.altered(name)?, constraints)?;
         changes.extend(
             constraints
                 .row_id_resolution
@@ -59,7 +54,6 @@ impl Executor<'_> {
         &self,
         table: &Table,
         constraints: &Constraints,
-        key_mode: KeyMode,
     ) -> Result<Vec<Alteration>, SqlError> {
         let (mut changes, mut names) = (Vec::new(), HashSet::new());
         for (name, check) in &constraints.checks {
@@ -71,7 +65,7 @@ impl Executor<'_> {
             };
             changes.push(Alteration::Constrain(Constraint::AddCheck(check)));
         }
-        changes.extend(self.foreign_keys(Some(table), constraints, key_mode)?);
+        changes.extend(self.foreign_keys(Some(table), constraints)?);
         Ok(changes)
     }
 
@@ -80,26 +74,15 @@ impl Executor<'_> {
         &self,
         child: Option<&Table>,
         constraints: &Constraints,
-        key_mode: KeyMode,
     ) -> Result<Vec<Alteration>, SqlError> {
         let view = self.draft.view();
         if constraints.foreign_keys.is_empty() {
             return Ok(Vec::new());
         }
-        // Release 0.2 ignored these keys. It could not rename, as migrations that rebuild a table do.
-        let is_enforced = !key_mode.is_off
-            || self.statements.context.is_driver
-            || self.settings.sqlite_types
-            || self.statements.enforces_keys
-            || self.statements.rename_a_table();
-        if !is_enforced {
-            let table = child.map_or("TABLE".into(), |child| ddb_model::quote_if_needed(&child.name));
-            self.notes.warn(format!("foreign keys that are declared after PRAGMA foreign_keys = OFF are not enforced until: ddb table alter {table} enforce"));
-        }
         let spelled =
             |table: &Table, name: &String| column_of(table, name).map(|place| table.columns[place].name.clone());
         let change = |(at, key): (usize, &ForeignKey<String>)| {
-            let mut key = ForeignKey { is_enforced, ..key.clone() };
+            let mut key = ForeignKey { is_enforced: true, ..key.clone() };
             if constraints.foreign_keys[..at].iter().any(|earlier| alike(&earlier.name, &key.name)) {
                 key.name.clear();
             }

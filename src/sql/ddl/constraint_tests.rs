@@ -93,6 +93,9 @@ fn without_foreign_keys_no_action_runs_and_new_keys_are_only_recorded() {
     tables.write("PRAGMA foreign_keys = OFF; DELETE FROM p WHERE id = 2; INSERT INTO p VALUES (2, 'x')").unwrap();
     assert_eq!(tables.line("SELECT count(*) FROM c"), "3");
     tables.write("PRAGMA foreign_keys = OFF; CREATE TABLE loose (id INT, p INT REFERENCES p)").unwrap();
+    refuses(&tables, "INSERT INTO loose VALUES (5, 9)", Code::ForeignKeyViolation);
+    let no_enforce = ddb_model::Alteration::Constrain(ddb_model::Constraint::NoEnforce);
+    tables.apply(ddb_model::Write::alter_table("loose".into(), vec![no_enforce]), None).unwrap();
     tables.write("INSERT INTO loose VALUES (5, 9)").unwrap();
     assert_eq!(shown(&tables.write("PRAGMA foreign_key_check").unwrap()[0].rows), "loose,5,p,0");
 }

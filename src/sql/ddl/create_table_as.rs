@@ -67,21 +67,18 @@ impl Executor<'_> {
         Ok(names)
     }
 
-    /// The same for another kind of table, with the types of the query's columns.
+    /// The same for one of ddb's own tables, with the types of the query's columns.
     fn create_for(&mut self, table: &NewTable, query: &str) -> Result<Vec<String>, SqlError> {
-        let (sqlite_types, mut taken, mut columns) = (self.settings.sqlite_types, HashSet::new(), Vec::new());
+        let (mut taken, mut columns) = (HashSet::new(), Vec::new());
         let Query { columns: results, prepared, .. } = self.prepare(&self.session, query)?;
         for (position, column) in results.into_iter().enumerate() {
-            let numbered =
-                (1..).map(|number| format!("{}{}{number}", column.name, if sqlite_types { ':' } else { '_' }));
+            let numbered = (1..).map(|number| format!("{}_{number}", column.name));
             let name = [column.name.clone()]
                 .into_iter()
                 .chain(numbered)
                 .find(|name| taken.insert(name.to_ascii_lowercase()))
                 .unwrap_or_default();
-            if !sqlite_types {
-                check_name("column", &name).map_err(|refusal| Failure::from(refusal).hint("name it with AS"))?;
-            }
+            check_name("column", &name).map_err(|refusal| Failure::from(refusal).hint("name it with AS"))?;
             let time = prepared.findings.times.get(&position).copied().filter(|_| column.kind == ColumnType::Any);
             if time == Some(None) {
                 self.notes.warn(format!(
@@ -93,15 +90,15 @@ impl Executor<'_> {
         }
         let names = columns.iter().map(|column| column.name.clone()).collect();
         let hides_ids = columns.extract_if(.., |column| column.name == "row_id").count() == 0;
-        let (name, flags) = (table.name.clone(), Some(TableFlags { sqlite_types, ordinary_id: true }));
+        let (name, flags) = (table.name.clone(), Some(TableFlags { sqlite_types: false, ordinary_id: true }));
         let new = NewTable { name, columns, hides_ids, flags, is_temporary: table.is_temporary, ..NewTable::default() };
-        self.create_table(&new, self.settings.key_mode)?;
+        self.create_table(&new)?;
         self.reopen()?;
         Ok(names)
     }
 
     pub(crate) fn create_table_as(&mut self, table: &NewTable, query: &str) -> Result<(), SqlError> {
-        let kind = self.table_kind();
+        let kind = self.settings.table_kind;
         let name = super::translate_ddl::table_name(table.name.clone(), kind)?;
         let names =
             if kind == TableKind::Exact { self.create_exact_for(table, query) } else { self.create_for(table, query) }?;

@@ -9,8 +9,8 @@ use crate::errors::{SqlError, bad};
 use crate::transaction::{Executor, column_of};
 use crate::values::convert_value;
 use ddb_model::{
-    Alteration, Cell, Column, ColumnDefault, ColumnSpec, ColumnType, Constraint, Definition, Failure, KeyMode, Need,
-    Precondition, PutMode, SqlResult, Table, TableRight, Value, Write, check_name,
+    Alteration, Cell, Column, ColumnDefault, ColumnSpec, ColumnType, Constraint, Definition, Failure, Need,
+    Precondition, PutMode, SqlResult, Table, TableKind, TableRight, Value, Write, check_name,
 };
 use ddb_mutants::{Mutant, on};
 
@@ -19,7 +19,7 @@ const COLUMN_BYTES: usize = 256;
 
 impl Executor<'_> {
     /// Executes a statement that changes tables, indexes or views.
-    pub(crate) fn declare(&mut self, own: &Declared, key_mode: KeyMode) -> Result<SqlResult, SqlError> {
+    pub(crate) fn declare(&mut self, own: &Declared) -> Result<SqlResult, SqlError> {
         let is_view = |run: &Self, name: &str| run.draft.view().view_named(name).is_some();
         let changed = match own {
             Declared::Table(NewTable { name, if_not_exists: true, is_temporary: true, .. })
@@ -40,7 +40,7 @@ impl Executor<'_> {
                 self.create_trigger(table, trigger, *if_not_exists).map(|()| None)?
             }
             Declared::DropTrigger { name, if_exists } => self.drop_trigger(name, *if_exists).map(|()| None)?,
-            Declared::Table(table) => self.create_table(table, key_mode).map(|()| Some(&table.name))?,
+            Declared::Table(table) => self.create_table(table).map(|()| Some(&table.name))?,
             Declared::Index { table, name, vector: Some(index), if_not_exists, .. } => {
                 self.create_vector_index(table, name, index, *if_not_exists).map(|()| Some(table))?
             }
@@ -48,13 +48,12 @@ impl Executor<'_> {
                 self.create_index(table, name, *unique, index, *if_not_exists).map(|()| Some(table))?
             }
             Declared::Alter { table, change, constraints } => {
-                self.alter_table(table, change.as_ref(), constraints, key_mode).map(|()| Some(table))?
+                self.alter_table(table, change.as_ref(), constraints).map(|()| Some(table))?
             }
             Declared::Redefine { table, column, definition } => {
                 self.redefine_column(table, column, definition).map(|()| Some(table))?
             }
             Declared::UserVersion(version) => self.set_user_version(*version).map(|()| None)?,
-            Declared::ExactByDefault(is_exact) => self.set_default_kind(*is_exact).map(|()| None)?,
             Declared::Rename { table, to } => self.rename_table(table, to).map(|()| Some(to))?,
             Declared::View { name, view, is_temporary: true, .. } => {
                 self.create_temporary_view(name, view).map(|()| None)?
@@ -110,7 +109,7 @@ impl Executor<'_> {
         }
     }
 
-    pub(super) fn create_table(&mut self, table: &NewTable, key_mode: KeyMode) -> Result<(), SqlError> {
+    pub(super) fn create_table(&mut self, table: &NewTable) -> Result<(), SqlError> {
         self.answers.grow(table.columns.len() * COLUMN_BYTES)?;
         let name = match self.draft.view().view_named(&table.name) {
             Some(view) => view.name.clone(),
@@ -146,7 +145,7 @@ impl Executor<'_> {
         if table.is_temporary { self.create_temporary(&name, write) } else { self.step(&name, write) }?;
         table.full_text.iter().try_for_each(|_| self.follow_view(&name))?;
         self.add_generated(&name, &table.constraints)?;
-        self.add_constraints(&name, &table.constraints, key_mode)?;
+        self.add_constraints(&name, &table.constraints)?;
         if table.has_implicit_key {
             self.notes.warn(format!(
                 "column \"id\" of table \"{}\" is the row id, so it is unique although it was not declared so; if its values \
@@ -167,10 +166,20 @@ impl Executor<'_> {
         !(self.settings.legacy_alter_table && self.settings.key_mode.is_off)
     }
 
+    /// Warns if an exact table gets the name that one of ddb's own had when the transaction began, as in a rebuild.
+    fn warn_of_other_kind(&self, table: &Table, name: &str) {
+        let before = self.draft.before().tables_ignoring_case(name);
+        if table.is_exact() && before.iter().any(|old| old.kind() == TableKind::Ddb) {
+            self.notes.warn(format!(
+                "table \"{name}\" had ddb's types, and is now exact; to keep them in a rebuild, begin with PRAGMA sqlite_types = OFF"
+            ));
+        }
+    }
+
     fn rename_table(&mut self, name: &str, to: &str) -> Result<(), SqlError> {
         let table = self.altered(name)?;
         let to = if alike(&table.name, to) { to.into() } else { self.free_name(to) };
-        self.check_successor(&table, &to)?;
+        self.warn_of_other_kind(&table, &to);
         self.raise_limits(&table, check_name("table", &to).is_err())?;
         self.allow_sql_names(&table, begins_with_digit(&to))?;
         if !self.keys_follow_renames() {
@@ -193,7 +202,6 @@ impl Executor<'_> {
         name: &str,
         change: Option<&Alteration>,
         constraints: &Constraints,
-        key_mode: KeyMode,
     ) -> Result<(), SqlError> {
         let table = self.altered(name)?;
         let name = &table.name;
@@ -203,7 +211,7 @@ impl Executor<'_> {
             _ => None,
         };
         self.allow_sql_names(&table, new_column == Some("row_id") || constraints.need_sql_names())?;
-        let Some(change) = change else { return self.add_constraints(name, constraints, key_mode) };
+        let Some(change) = change else { return self.add_constraints(name, constraints) };
         let (mut change, mut key) = (spelled(&table, change)?, None);
         match &mut change {
             Alteration::Constrain(Constraint::SetDefault(column, default)) => self.check_default(column, default)?,
@@ -234,7 +242,7 @@ impl Executor<'_> {
             self.alter(name, vec![Alteration::Constrain(Constraint::AllowOrdinaryId)])?;
         }
         match change {
-            Alteration::Add(spec) => self.add_column(name, (spec, key), constraints, key_mode),
+            Alteration::Add(spec) => self.add_column(name, (spec, key), constraints),
             change => self.alter(name, vec![change]),
         }
     }
@@ -245,7 +253,6 @@ impl Executor<'_> {
         name: &str,
         (mut spec, key): (ColumnSpec, Option<Vec<String>>),
         constraints: &Constraints,
-        key_mode: KeyMode,
     ) -> Result<(), SqlError> {
         // A generated column only has its values afterwards.
         let not_null = (!constraints.generated.is_empty() && std::mem::take(&mut spec.not_null))
@@ -253,7 +260,7 @@ impl Executor<'_> {
         // Replicas must give existing rows the time that later statements see.
         spec.default = spec.default.or_else(|| spec.options.default_now?.value(spec.kind, self.notes.now_ms));
         // No row has to be checked for the key of a column without values.
-        let keys = if spec.default.is_none() { self.foreign_keys(None, constraints, key_mode)? } else { Vec::new() };
+        let keys = if spec.default.is_none() { self.foreign_keys(None, constraints)? } else { Vec::new() };
         let has_keys = !keys.is_empty();
         self.alter(name, [Alteration::Add(spec)].into_iter().chain(keys).collect())?;
         if !on(Mutant::DefaultNotBackfilled) {
@@ -266,7 +273,6 @@ impl Executor<'_> {
         self.add_constraints(
             name,
             &Constraints { checks: constraints.checks.clone(), foreign_keys, ..Constraints::default() },
-            key_mode,
         )
     }
 

@@ -126,7 +126,7 @@ impl Executor<'_> {
         // If rows are checked later and one fails, only what was added is taken back.
         self.is_single_statement &= changes.is_empty() && not_null >= column.not_null;
         changes.push(Constraint::SetNotNull(column.name.clone(), not_null));
-        let added = self.checks_and_keys(table, new, self.settings.key_mode)?;
+        let added = self.checks_and_keys(table, new)?;
         self.alter(&table.name, changes.into_iter().map(Alteration::Constrain).chain(added).collect())
     }
 
@@ -159,7 +159,7 @@ impl Executor<'_> {
         self.notes.reads.iter().for_each(|reads| reads.add_whole(old));
         self.step(name, Write::DropTable { name: name.clone() })?;
         let kind = old.kind();
-        self.settings.set_table_kind(kind);
+        self.settings.table_kind = kind;
         self.is_single_statement = false;
         let indexes = separate_indexes(old)
             .map(|index| index_sql(old, index, old.declared_index_name(index).unwrap_or(&index.name)));

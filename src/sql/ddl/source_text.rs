@@ -70,14 +70,15 @@ impl Executor<'_> {
             _ => None,
         };
         let is_new = matches!(parsed, Declared::Table(table) if table.query.is_none() && table.full_text.is_none());
-        let kind =
-            target.as_ref().map_or(if is_new { self.table_kind() } else { TableKind::Ddb }, |table| table.kind());
+        let kind = target
+            .as_ref()
+            .map_or(if is_new { self.settings.table_kind } else { TableKind::Ddb }, |table| table.kind());
         let mut again = (kind != original.kind || kind == TableKind::Exact)
             .then(|| self.parse_declaration(text, kind))
             .transpose()?;
         again.iter_mut().try_for_each(|declared| self.check_exact(declared, target.as_deref(), text))?;
         let declared = again.as_deref().unwrap_or(parsed);
-        let result = self.declare(declared, self.settings.key_mode)?;
+        let result = self.declare(declared)?;
         match (declared, target) {
             (Declared::Table(table), _)
                 if table.query.is_none() && before.named_ignoring_case(&table.name).is_empty() =>

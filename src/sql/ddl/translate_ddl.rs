@@ -42,8 +42,6 @@ pub(crate) enum Declared {
         definition: String,
     },
     UserVersion(i32),
-    /// `PRAGMA default_sqlite_types`.
-    ExactByDefault(bool),
     Trigger {
         table: String,
         trigger: ddb_model::Trigger,
@@ -161,7 +159,7 @@ pub(super) fn table_name(name: String, kind: TableKind) -> Result<String, Failur
     let checked = if is_long { check_table_name(&name) } else { check_name("table", &name) };
     checked.map_err(|refusal| {
         Failure::from(refusal).hint(match check_table_name(&name) {
-            Ok(()) => "an exact table can have this name: --sqlite-types=exact",
+            Ok(()) => "only an exact table can have this name",
             Err(_) => "use letters, digits and _, but not _revision or _ddb_…; before an import, run ALTER TABLE … RENAME TO in the file",
         })
     })?;

@@ -38,10 +38,10 @@ const PARTS: [(&str, ColumnType); 8] = [
     ("DOUB", ColumnType::Float),
 ];
 
-/// The names that mean `variant` under `sqlite_types`, as unknown ones do.
+/// The names that mean `variant` in a table of release 0.4's kind, as unknown ones do.
 const VARIANTS: [&str; 7] = ["DATE", "DATETIME", "TIMESTAMP", "JSON", "JSONB", "DECIMAL", "NUMERIC"];
 
-/// A name that means this type even under `sqlite_types`.
+/// A name that means this type even in a table of release 0.4's kind.
 pub(crate) fn strict_name(kind: ColumnType) -> String {
     match kind {
         ColumnType::Timestamp => "TIMESTAMPTZ".into(),
@@ -93,6 +93,6 @@ pub(super) fn column_type(column: &str, declared: Option<&Type<'_>>, kind: Table
         }
         (kind, _) => kind,
     };
-    let instead = "types are INTEGER, REAL, DECIMAL, TEXT, BLOB, BOOLEAN, TIMESTAMP, DATE and JSON; --sqlite-types allows any name";
+    let instead = "types are INTEGER, REAL, DECIMAL, TEXT, BLOB, BOOLEAN, TIMESTAMP, DATE and JSON; an exact table takes any name";
     kind.ok_or_else(|| refused(format!("ddb has no type {name}, which column \"{column}\" is to have"), instead))
 }

@@ -82,7 +82,7 @@ impl UnboundVectorIndex {
         let declared = excerpt(&declared, 80);
         let dimensions = table.declared_dimensions(place, "FLOAT32");
         if dimensions.is_some() && !table.is_exact() {
-            let hint = "declare it F32_BLOB(n), or make the table exact: --sqlite-types=exact";
+            let hint = "declare it F32_BLOB(n), or rebuild the table as an exact one";
             return Err(invalid(&format!("a column {declared} holds vectors only in an exact table"), hint));
         }
         let dimensions = match dimensions.or_else(|| table.declared_dimensions(place, "F32_BLOB")) {
@@ -94,7 +94,7 @@ impl UnboundVectorIndex {
             }
         };
         if rowid_column(table).is_none() {
-            let hint = "give it an INTEGER PRIMARY KEY, or make it an exact table (--sqlite-types=exact) without WITHOUT ROWID";
+            let hint = "give it an INTEGER PRIMARY KEY, or rebuild it as an exact table without WITHOUT ROWID";
             return Err(invalid(&format!("table \"{}\" has no rowid", table.name), hint));
         }
         Ok(VectorIndex { column: table.columns[place].id, dimensions, metric: self.metric })

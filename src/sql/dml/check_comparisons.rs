@@ -124,7 +124,7 @@ impl Executor<'_> {
             is_trigger: self.notes.is_trigger,
             has_own_row: self.notes.has_own_row,
             is_exact: self.notes.is_exact().into(),
-            quoted_text: self.notes.quoted_text,
+            allows_quoted_text: self.notes.allows_quoted_text,
             ..Notes::default()
         });
         let key = PoolKey::new(text, Purpose::Audit, notes.parameters)

@@ -54,7 +54,7 @@ impl Executor<'_> {
         let mut upserts = Upserts::new(&session, &table, own)?;
         let is_valid = match self.validate(&own.dml, &table)? {
             Verdict::Valid => true,
-            verdict => !upserts.warn_about_mistakes(self)? && verdict.into_result()?,
+            verdict => upserts.check_updates(self).and_then(|()| verdict.into_result())?,
         };
         upserts.check_relative_bounds(self)?;
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
@@ -171,8 +171,9 @@ impl Executor<'_> {
     /// The rows of an INSERT, and their columns. The values for the `subtyped` columns come with their subtypes.
     fn new_rows(&self, table: &Table, own: &Insert, subtyped: &[usize]) -> Result<(Targets, Rows), SqlError> {
         let mut places = insert_places(table, own)?;
-        let without_values = |rows| Ok((Targets::new(std::iter::empty()), (rows, self.notes.budget.empty())));
-        let Some(text) = &own.rows else { return without_values(vec![Vec::new()]) };
+        let Some(text) = &own.rows else {
+            return Ok((Targets::new(std::iter::empty()), (vec![Vec::new()], self.notes.budget.empty())));
+        };
         // Other kinds of table convert a value by the type of its expression.
         if table.is_exact()
             && own.listed_width == Some(places.len())
@@ -190,13 +191,7 @@ impl Executor<'_> {
         }
         if given != places.len() {
             let said = format!("table \"{}\" takes {} values here, and {given} were given", table.name, places.len());
-            if table.is_exact() {
-                return Err(bad(&said).into());
-            }
-            query.for_each(|_, _| Err(bad(&said).into()))?;
-            // Programs written for release 0.2 may rely on it as long as there is no row.
-            self.warn_about("INSERT will fail as soon as there is a row", &bad(&said));
-            return without_values(Vec::new());
+            return Err(bad(&said).into());
         }
         let mut targets = insert_targets(table, places);
         let (columns, indexes): (Vec<usize>, Vec<usize>) =

@@ -184,8 +184,9 @@ mod tests {
     #[test]
     fn only_an_uncorrelated_random_subquery_runs_once() {
         for kind in ["OFF", "EXACT"] {
-            let tables =
-                Tables::with(&format!("PRAGMA sqlite_types = {kind}; CREATE TABLE t (id INTEGER PRIMARY KEY, a INT)"));
+            let tables = Tables::with(&format!(
+                "-- ddb dump \nPRAGMA sqlite_types = {kind}; CREATE TABLE t (id INTEGER PRIMARY KEY, a INT)"
+            ));
             for statement in [
                 "INSERT INTO t VALUES (1, 0), (2, 0)",
                 "INSERT INTO t VALUES (1, 0), (2, 0) ON CONFLICT DO UPDATE SET a = (SELECT random())",

@@ -134,7 +134,7 @@ fn or_ignore_and_or_replace_apply_beside_an_upsert() {
 }
 
 #[test]
-fn mistakes_that_no_row_meets_give_a_warning() {
+fn mistakes_that_no_row_meets_are_refused() {
     let tables = tables("");
     for (statement, named) in [
         ("INSERT INTO t VALUES (9, 1) ON CONFLICT (id) DO UPDATE SET nosuch = 1", "nosuch"),
@@ -142,8 +142,7 @@ fn mistakes_that_no_row_meets_give_a_warning() {
         ("INSERT INTO t VALUES (9, 1) ON CONFLICT (id) DO UPDATE SET a = 1 WHERE abs(1, 2)", "abs"),
         ("INSERT INTO t (a) SELECT 1, 2 WHERE 9 = 1", "2 were given"),
     ] {
-        let warnings = tables.run(statement).unwrap().warnings;
-        assert!(warnings.len() == 1 && warnings[0].contains(named), "{statement}: {warnings:?}");
+        assert!(tables.run(statement).unwrap_err().message.contains(named), "{statement}");
         assert!(tables.run(&statement.replace('9', "1")).unwrap_err().message.contains(named), "{statement}");
     }
 }

@@ -25,7 +25,7 @@ use crate::values::moment::is_relative;
 use crate::values::row_value::PACK;
 use crate::values::value;
 use crate::values::{COLLATE, ROWID_NAMES};
-use ddb_model::{Cell, Code, ColumnType, Failure, Index, IndexState, IndexTerm, PutMode, RowKey, Table, Value, Write};
+use ddb_model::{Cell, ColumnType, Failure, Index, IndexState, IndexTerm, PutMode, RowKey, Table, Value, Write};
 
 /// The `ON CONFLICT` clauses of a running INSERT. Their queries are prepared when a row first needs them.
 pub(super) struct Upserts<'s> {
@@ -95,24 +95,14 @@ impl<'s> Upserts<'s> {
         self.targets.is_empty()
     }
 
-    /// Warns about each `DO UPDATE` that would fail, and returns whether there is one. SQLite refuses the statement,
-    /// but programs written for release 0.2 may rely on it as long as no row conflicts.
-    pub(super) fn warn_about_mistakes(&mut self, run: &Executor<'_>) -> Result<bool, SqlError> {
-        let mut has_mistake = false;
+    /// Refuses a wrong `DO UPDATE` even if no row conflicts, as SQLite does.
+    pub(super) fn check_updates(&mut self, run: &Executor<'_>) -> Result<(), SqlError> {
         for (clause, slot) in self.insert.upserts.iter().zip(0..) {
-            let Some((set, condition)) = &clause.update else { continue };
-            match self.prepare_update(run, set, condition.as_deref()) {
-                Ok(query) => self.updates[slot] = Some(query),
-                Err(SqlError::Refused(failure))
-                    if !self.table.is_exact() && !matches!(failure.code, Code::Timeout | Code::Overloaded) =>
-                {
-                    has_mistake = true;
-                    run.warn_about("DO UPDATE will fail as soon as a row conflicts", &failure);
-                }
-                Err(error) => return Err(error),
+            if let Some((set, condition)) = &clause.update {
+                self.updates[slot] = Some(self.prepare_update(run, set, condition.as_deref())?);
             }
         }
-        Ok(has_mistake)
+        Ok(())
     }
 
     /// Refuses a bound such as `'now'` in a `DO UPDATE`, even if no row conflicts.

@@ -170,7 +170,7 @@ pub(crate) fn bad_sql(kind: SqlErrorKind, message: String) -> Failure {
 
 /// The hint for a missing column that is a name of SQLite's rowid.
 pub(crate) fn rowid_hint(column: &str) -> Option<String> {
-    let hint = "only exact tables (PRAGMA sqlite_types = EXACT) and those with an integer primary key have a rowid; the row id is the column id, or else row_id";
+    let hint = "only exact tables and those with an integer primary key have a rowid; the row id is the column id, or else row_id";
     ["rowid", "_rowid_", "oid"].iter().any(|own| own.eq_ignore_ascii_case(column)).then(|| hint.into())
 }
 

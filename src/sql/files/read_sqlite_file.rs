@@ -49,53 +49,6 @@ impl SqliteFile {
         self.connection
     }
 
-    /// What its tables have besides columns and rows, in the plural.
-    ///
-    /// # Errors
-    /// `bad_line`: it is not an SQLite file.
-    pub fn constraints(&self) -> Result<Vec<&'static str>, Failure> {
-        let kinds = [
-            ("primary keys", "pragma_table_info(t.name) AS c WHERE c.pk AND c.name <> 'id'"),
-            ("UNIQUE", "pragma_index_list(t.name) AS i WHERE i.\"unique\" AND i.origin <> 'pk'"),
-            ("NOT NULL", "pragma_table_info(t.name) AS c WHERE c.\"notnull\" AND c.name <> 'id'"),
-            ("defaults", "pragma_table_info(t.name) AS c WHERE c.dflt_value NOT NULL"),
-            ("checks", "(SELECT 1) WHERE upper(t.sql) GLOB '*[^A-Z_]CHECK[ (]*'"),
-            ("foreign keys", "pragma_foreign_key_list(t.name) WHERE 1"),
-            ("indexes", "pragma_index_list(t.name) AS i WHERE NOT i.\"unique\""),
-            ("views", "sqlite_schema AS v WHERE v.type = 'view'"),
-            ("triggers", "sqlite_schema AS v WHERE v.type = 'trigger'"),
-            ("full-text indexes", "sqlite_schema AS v WHERE v.sql LIKE 'CREATE VIRTUAL%fts5%'"),
-            ("expressions of generated columns", "pragma_table_xinfo(t.name) AS c WHERE c.hidden > 1"),
-        ];
-        let mut found = Vec::new();
-        for (kind, source) in kinds {
-            let query = format!(
-                "SELECT EXISTS (SELECT 1 FROM sqlite_schema AS t, {source} AND t.type = 'table' AND t.rootpage > 0)"
-            );
-            found.extend(
-                self.connection
-                    .query_row(&query, [], |row| row.get::<_, bool>(0))
-                    .map_err(|error| bad(&error))?
-                    .then_some(kind),
-            );
-        }
-        Ok(found)
-    }
-
-    /// The first column to which `sqlite_types` would give another type.
-    #[doc(hidden)]
-    pub fn first_variant_column(&self) -> Option<String> {
-        let mut query = self.connection.prepare("SELECT sql FROM sqlite_schema WHERE type = 'table'").ok()?;
-        let texts = query.query_map([], |row| row.get::<_, String>(0)).ok()?;
-        texts.map_while(Result::ok).find_map(|text| crate::Dump::first_variant_column(&text))
-    }
-
-    /// A warning if Prisma has stored times in it as milliseconds.
-    #[doc(hidden)]
-    pub fn prisma_warning(&self) -> Option<String> {
-        prisma_warning(&self.connection)
-    }
-
     /// The names of its tables.
     ///
     /// # Errors

@@ -170,5 +170,5 @@ pub(super) fn check_content(content: &Table) -> Result<(), Failure> {
         return Ok(());
     }
     Err(bad(&format!("table \"{}\" needs an integer key, or must be exact, to be external content", content.name))
-        .hint("declare an INTEGER PRIMARY KEY, or create it with --sqlite-types=exact"))
+        .hint("declare an INTEGER PRIMARY KEY, or rebuild it as an exact table"))
 }

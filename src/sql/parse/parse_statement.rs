@@ -87,18 +87,6 @@ fn pragma(text: &str) -> Result<Option<Statement>, Failure> {
             let version = word.parse().map_err(|_| bad("user_version is an integer of 32 bits"))?;
             Statement::declaring(translate_ddl::Declared::UserVersion(version), text, TableKind::Ddb)
         }
-        ("default_sqlite_types", Some(word)) => {
-            let kind = Setting::SqliteTypes
-                .parse(word)
-                .ok()
-                .filter(|kind| *kind > 0)
-                .ok_or_else(|| bad("default_sqlite_types is EXACT or ON"))?;
-            Statement::declaring(
-                translate_ddl::Declared::ExactByDefault(kind == TableKind::Exact as u32),
-                text,
-                TableKind::Ddb,
-            )
-        }
         _ => return Ok(None),
     }))
 }

@@ -81,8 +81,6 @@ pub struct Syntax {
     pub(super) ends_transaction: bool,
     /// Whether it ends with ROLLBACK.
     pub(crate) rolls_back: bool,
-    /// Whether it has `PRAGMA enforce_keys`: keys are enforced even if they are declared while keys are off.
-    pub(crate) enforces_keys: bool,
     /// Whether it has `PRAGMA migration`: an unknown name in double quotes is a text.
     pub(crate) is_migration: bool,
     /// Whether it has `PRAGMA undo_migration`: it has the functions of `undo`, and can read the tables of its snapshot.
@@ -153,11 +151,6 @@ impl Statements {
         })
     }
 
-    /// Whether the connection or a PRAGMA has chosen the kind of table that a statement creates.
-    pub(crate) fn sets_sqlite_types(&self, index: usize) -> bool {
-        self.context.is_driver || self.context.sqlite_types || self.overrides[index].has(Setting::SqliteTypes)
-    }
-
     /// The settings under which a statement runs.
     pub(crate) fn settings(&self, index: usize) -> SqlContext {
         self.overrides[index].apply(self.context)
@@ -171,7 +164,7 @@ impl Syntax {
         budget: &Budget,
         cancellation: &QueryCancellation,
     ) -> Result<(), Failure> {
-        let (mut overrides, mut has_begun, mut has_ended) = (Overrides::default(), false, false);
+        let (mut overrides, mut has_begun, mut has_ended) = (Overrides::at_start_of(&self.text), false, false);
         let mut was_off_at_begin = false;
         let several = pieces.iter().filter(|piece| !piece.is_frame).count() > 1;
         for piece in pieces {
@@ -179,13 +172,14 @@ impl Syntax {
                 return Err(ended(cancellation));
             }
             let (place, tokens) = (Part::Statement(self.all.len()), Tokens::new(&piece.text, budget)?);
+            // Commands send `enforce_keys` for nodes of release 0.7. Here all new keys are enforced.
             if tokens.len() == 2
                 && tokens.is_any(0, &["pragma"])
                 && tokens.is_any(1, &["enforce_keys", "migration", "undo_migration"])
             {
                 self.is_undo |= tokens.is_any(1, &["undo_migration"]);
                 self.is_migration |= tokens.is_any(1, &["migration"]);
-                (self.enforces_keys, self.is_query) = (true, false);
+                self.is_query = false;
                 continue;
             }
             let statement = cut(&tokens, piece.place.0)
@@ -369,9 +363,6 @@ impl Syntax {
                     Declared::Table(table) => ("create_table", &table.name, false),
                     Declared::View { name, .. } => ("create_view", name, false),
                     Declared::DropView { name, .. } => ("drop_view", name, false),
-                    Declared::ExactByDefault(_) => {
-                        return SqlAction { action: "set_default_sqlite_types", name: None, all_rows: false };
-                    }
                     Declared::UserVersion(_) => {
                         return SqlAction { action: "set_user_version", name: None, all_rows: false };
                     }

@@ -34,7 +34,7 @@ fn cost_follows_the_rows_found() {
     let sqlite = oracle();
     sqlite.execute_batch(JOBS).unwrap();
     for kind in ["OFF", "ON", "EXACT"] {
-        let tables = Tables::with(&format!("PRAGMA sqlite_types = {kind}; {JOBS}"));
+        let tables = Tables::with(&format!("-- ddb dump \nPRAGMA sqlite_types = {kind}; {JOBS}"));
         for (most, rest, params) in [
             (1, "WHERE lower(mail) = ?", vec![text("u77")]),
             (2, "j WHERE (LOWER(\"j\".\"mail\")) IN (lower(?), 'u5') ORDER BY +id", vec![text("U77")]),
@@ -101,7 +101,7 @@ fn range_of_times_is_counted_as_without_an_index() {
         [&bounds.map(text)[..], &[Value::Null, Value::Int(1_700_500_000), Value::Float(f64::INFINITY)]].concat();
     for kind in ["OFF", "EXACT"] {
         let [indexed, plain] = ["", "DROP INDEX d; DROP INDEX e"]
-            .map(|drop| Tables::with(&format!("PRAGMA sqlite_types = {kind}; {JOBS}; {drop}")));
+            .map(|drop| Tables::with(&format!("-- ddb dump \nPRAGMA sqlite_types = {kind}; {JOBS}; {drop}")));
         for condition in [
             "at > ?",
             "at >= ?",

@@ -436,7 +436,7 @@ fn repeated_lookups_in_a_unique_index_agree_with_sqlite() {
 fn the_last_pages_of_a_list_walk_its_index() {
     for kind in ["OFF", "EXACT"] {
         let tables = Tables::with(&format!(
-            "PRAGMA sqlite_types = {kind}; CREATE TABLE t (id INTEGER PRIMARY KEY, agent TEXT, body TEXT);
+            "-- ddb dump \nPRAGMA sqlite_types = {kind}; CREATE TABLE t (id INTEGER PRIMARY KEY, agent TEXT, body TEXT);
              CREATE INDEX by_agent ON t (agent);
              WITH c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 300) INSERT INTO t SELECT n, n % 7, n FROM c"
         ));

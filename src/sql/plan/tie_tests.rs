@@ -8,7 +8,7 @@ use ddb_model::Value;
 
 fn orders(kind: &str, rows: usize) -> Tables {
     Tables::with(&format!(
-        "PRAGMA sqlite_types = {kind};
+        "-- ddb dump \nPRAGMA sqlite_types = {kind};
         CREATE TABLE o (id INTEGER PRIMARY KEY, day INT, shop INT, price INT, owner INT, note TEXT);
         CREATE INDEX a ON o (day); CREATE INDEX b ON o (shop, price DESC, note); CREATE INDEX c ON o (owner);
         CREATE INDEX d ON o (lower(note), day) WHERE shop = 1;

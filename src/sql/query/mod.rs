@@ -35,7 +35,6 @@ pub(crate) use connection::{Request, Shared, SqlConnection, estimate};
 pub(crate) use foreign_key_check::KeyCheck;
 pub(crate) use integrity_check::check_integrity;
 pub(crate) use notes::Notes;
-pub(crate) use notes::{QuotedText, is_exact_driver};
 pub(crate) use past_tables::{PastSource, PastTables};
 pub(crate) use pool::{PoolKey, Purpose, close_idle};
 pub(crate) use run::run_with;

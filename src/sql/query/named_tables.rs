@@ -17,19 +17,15 @@ use crate::vtab::vtab;
 use crate::vtab::vtab::Registration;
 use ddb_model::{Failure, Table};
 
-impl Session {
-    /// Refuses `other.t`, which would read this database's `t`. Release 0.6 allowed that, so in `default` it is a warning.
-    pub(super) fn check_schemas(&self, text: &str) -> Result<Option<&'static str>, Failure> {
-        let unknown = text.contains('.').then(|| unknown_schema(text, |schema| check_schema(schema).is_ok()));
-        match unknown.flatten() {
-            Some(schema) if self.view().access().database().is_some() => {
-                check_schema(&schema).map(|()| None).map_err(|failure| failure.hint(ATTACH_HINT))
-            }
-            Some(_) => Ok(Some("the name in front of a table is ignored: a statement uses only the selected database")),
-            None => Ok(None),
-        }
+/// Refuses `other.t`, which would read this database's `t`.
+pub(super) fn check_schemas(text: &str) -> Result<(), Failure> {
+    match text.contains('.').then(|| unknown_schema(text, |schema| check_schema(schema).is_ok())).flatten() {
+        Some(schema) => check_schema(&schema).map_err(|failure| failure.hint(ATTACH_HINT)),
+        None => Ok(()),
     }
+}
 
+impl Session {
     /// The views and readable tables whose names occur in a statement, each with whether its name is ambiguous.
     pub(crate) fn named_tables(&self, tokens: &Tokens<'_>) -> Result<Vec<(Arc<Table>, bool)>, SqlError> {
         let (view, mut found, mut has_from) = (self.view(), BTreeMap::new(), false);

@@ -14,9 +14,8 @@ use crate::remote::Remote;
 use crate::text::ParameterFlags;
 use crate::transaction::ReadSet;
 use crate::values::{Audit, TypeProbe};
-use ddb_model::{ColumnType, Failure, SqlColumn, SqlContext, TableKind};
+use ddb_model::{ColumnType, Failure, SqlColumn};
 use ddb_store::StoreError;
-use ddb_store::View;
 
 /// The most warnings for a request.
 const MAX_WARNINGS: usize = 100;
@@ -57,7 +56,8 @@ pub(crate) struct Notes {
     pub(crate) is_strict: bool,
     /// The settings of the connection, for the running statement.
     pub(crate) settings: Mutex<ddb_model::SqlContext>,
-    pub(crate) quoted_text: QuotedText,
+    /// Whether an unknown name in double quotes is a text, as in SQLite.
+    pub(crate) allows_quoted_text: bool,
     /// Whether the statements are those of a trigger.
     pub(crate) is_trigger: bool,
     /// Whether that trigger is on one of ddb's own tables, so that `NEW` and `OLD` have ddb's types.
@@ -155,38 +155,5 @@ impl Notes {
             )
         });
         loose.chain(std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))).collect()
-    }
-}
-
-/// Whether these are the settings of a driver that would create exact tables.
-pub(crate) fn is_exact_driver(context: &SqlContext, view: &View) -> bool {
-    context.is_driver && context.table_kind().unwrap_or_else(|| view.default_table_kind()) == TableKind::Exact
-}
-
-/// Whether an unknown name in double quotes is a text, as in SQLite.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum QuotedText {
-    #[default]
-    Refused,
-    Allowed,
-    IfExactByDefault,
-}
-
-impl QuotedText {
-    /// Drivers have it under `EXACT`.
-    pub(crate) fn of(context: &SqlContext) -> QuotedText {
-        match context.table_kind() {
-            None if context.is_driver => QuotedText::IfExactByDefault,
-            Some(TableKind::Exact) if context.is_driver => QuotedText::Allowed,
-            _ => QuotedText::Refused,
-        }
-    }
-
-    pub(super) fn is_allowed(self, view: &View) -> bool {
-        match self {
-            QuotedText::Refused => false,
-            QuotedText::Allowed => true,
-            QuotedText::IfExactByDefault => view.default_table_kind() == TableKind::Exact,
-        }
     }
 }

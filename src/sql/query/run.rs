@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use super::foreign_key_check::KeyCheck;
-use super::notes::{Notes, is_exact_driver};
+use super::notes::Notes;
 use super::past_tables::PastTables;
 use super::pool::{PoolKey, Purpose};
 use super::session::{Query, Session};
@@ -128,7 +128,7 @@ pub(crate) fn run_with(
         spelled: analysis.spelled.clone(),
         cluster_catalog: sink.cluster_catalog(),
         is_strict: sink.drops_warnings(),
-        is_exact: sink.driver_context().is_some_and(|context| is_exact_driver(&context, view)).into(),
+        is_exact: sink.driver_context().is_some_and(|context| context.is_exact_driver()).into(),
         past: PastTables::of(&query.text, view, false).filter(|_| !is_driver),
         now_ms,
         parameters: flags,

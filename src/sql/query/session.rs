@@ -16,6 +16,7 @@ use sqlite3_parser::dialect::TokenType::TK_STRING;
 
 use super::clock::with_time;
 use super::connection::{MAX_STATEMENTS, Prepared, Request, SqlConnection};
+use super::named_tables::check_schemas;
 use super::notes::Notes;
 use super::pool;
 use super::pool::PoolKey;
@@ -218,8 +219,7 @@ impl Session {
         let name = message
             .strip_prefix("no such column: ")
             .and_then(|rest| rest.split_once(" - should this be a string literal"));
-        let is_allowed = || self.notes.quoted_text.is_allowed(&self.view());
-        let Some((name, _)) = name.filter(|_| is_allowed()) else { return Err(error) };
+        let Some((name, _)) = name.filter(|_| self.notes.allows_quoted_text) else { return Err(error) };
         self.notes.warn(format!("there is no column {name}, so it is a text, as in SQLite"));
         shared.is_single_use.store(true, Ordering::Relaxed);
         sqlite.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, true)?;
@@ -239,16 +239,14 @@ impl Session {
     }
 
     fn prepare_anew(&self, text: &str, is_query: bool) -> Result<(Handle<'_>, Prepared), SqlError> {
-        let schema_warning = self.check_schemas(text)?;
-        let (statement, mut prepared) = match self.prepare_converted(text, is_query, RowIdAliases::Allowed)? {
+        check_schemas(text)?;
+        match self.prepare_converted(text, is_query, RowIdAliases::Allowed)? {
             (statement, prepared) if prepared.findings.has_rejected_row_id_alias => {
                 drop(statement);
-                self.prepare_converted(text, is_query, RowIdAliases::Ignored)?
+                self.prepare_converted(text, is_query, RowIdAliases::Ignored)
             }
-            converted => converted,
-        };
-        prepared.findings.warnings.extend(schema_warning);
-        Ok((statement, prepared))
+            converted => Ok(converted),
+        }
     }
 
     fn prepare_converted(

@@ -15,7 +15,7 @@ use crate::limits::Budget;
 use crate::query::IntegrityChecks;
 use crate::remote::{FirstId, IdHint, calls_volatile_function};
 use crate::vector::{bound_index_names, index_argument, is_complete_search};
-use ddb_model::{EXACT_BY_DEFAULT, Failure, Filter, SqlParams, USER_VERSION, placement_key};
+use ddb_model::{Failure, Filter, SqlParams, USER_VERSION, placement_key};
 
 /// SQLite refuses a statement with more open parentheses, and no cluster has this many tables.
 const MAX_DEPTH: usize = 2_000;
@@ -178,7 +178,6 @@ impl TableReferences {
         for name in found.tables.extract_if(.., |name| Relation::named(name).is_some()).collect::<Vec<_>>() {
             match Relation::named(&name).map(|relation| relation.kind) {
                 Some(Kind::UserVersion) => _ = found.defined_views.insert(USER_VERSION.into()),
-                Some(Kind::DefaultTypes) => _ = found.defined_views.insert(EXACT_BY_DEFAULT.into()),
                 Some(Kind::Usage(measure)) => {
                     found.reads_catalog = true;
                     found.reads_usage = true;
@@ -258,8 +257,7 @@ impl TableReferences {
             (TK_DROP, TK_INDEX) => _ = self.dropped_indexes.insert(object(start + 2)),
             (TK_PRAGMA, _)
                 if let Some(pragma) = Pragma::parse(tokens.span(start..end))
-                    && (pragma.is_query()
-                        || ["user_version", "default_sqlite_types"].contains(&pragma.name.as_str())) =>
+                    && (pragma.is_query() || pragma.name == "user_version") =>
             {
                 self.add_pragma(&pragma);
             }

@@ -20,7 +20,6 @@ use crate::limits::{Budget, QueryCancellation, Reservation};
 use crate::parse::{Statement, Statements};
 use crate::plan::VtabColumn;
 use crate::query::{KeyCheck, Notes, PastTables, PoolKey, Query, Session, SqlConnection};
-use crate::query::{QuotedText, is_exact_driver};
 use crate::values::{ROWID_NAMES, row_value, value};
 use ddb_model::{
     ColumnType, Effect, Failure, Part, Reason, Refusal, RowKey, ScriptStep, SqlContext, SqlResult, Table, TableKind,
@@ -119,11 +118,7 @@ impl<'a> Executor<'a> {
             last: workspace.last.clone(),
             cluster_catalog: statements.cluster_catalog.clone(),
             is_strict: statements.context.is_driver,
-            quoted_text: if statements.is_migration {
-                QuotedText::Allowed
-            } else {
-                QuotedText::of(&statements.context)
-            },
+            allows_quoted_text: statements.is_migration || statements.context.is_exact_driver(),
             ..Notes::default()
         });
         Ok(Executor {
@@ -161,17 +156,14 @@ impl<'a> Executor<'a> {
         for (index, (statement, place)) in statements.all.iter().zip(&statements.places).enumerate() {
             // What SQLite runs was put together anew, so its own positions mean nothing to users.
             self.session.position.set(Some(*place));
-            self.warn_of_conversion(index);
-            let settings = self.check_copy(index).and_then(|()| self.settings_for(index)).map_err(SqlError::from);
-            let result =
-                settings.and_then(|settings| self.statement(statement, settings)).map_err(|error| match error {
-                    // Few users of an undo see its script.
-                    SqlError::Refused(failure) if statements.is_undo && !is_about_text(&failure) => failure.into(),
-                    SqlError::Refused(failure) if statements.count() > 1 => {
-                        Part::Statement(results.len()).says(at_statement(failure, *place)).into()
-                    }
-                    error => error,
-                })?;
+            let result = self.statement(statement, statements.settings(index)).map_err(|error| match error {
+                // Few users of an undo see its script.
+                SqlError::Refused(failure) if statements.is_undo && !is_about_text(&failure) => failure.into(),
+                SqlError::Refused(failure) if statements.count() > 1 => {
+                    Part::Statement(results.len()).says(at_statement(failure, *place)).into()
+                }
+                error => error,
+            })?;
             results.extend(statement.has_result().then_some(result));
         }
         if statements.context.is_driver && statements.is_insert() {
@@ -193,7 +185,7 @@ impl<'a> Executor<'a> {
     fn statement(&mut self, statement: &Statement, settings: SqlContext) -> Result<SqlResult, SqlError> {
         self.use_settings(settings)?;
         *self.notes.settings() = settings;
-        self.notes.set_exact(is_exact_driver(&settings, &self.draft.view()));
+        self.notes.set_exact(settings.is_exact_driver());
         let may_resume_keys = matches!(statement, Statement::Declare(..)) || self.resume_keys(statement)?;
         self.begin_statement(statement)?;
         let result = match statement {

@@ -66,7 +66,7 @@ fn a_large_read_conflicts_only_with_changes_that_it_would_have_seen() {
 /// Parents, and children with two indexes, in tables of this kind.
 fn family(kind: &str) -> Tables {
     Tables::with(&format!(
-        "PRAGMA sqlite_types = {kind};
+        "-- ddb dump \nPRAGMA sqlite_types = {kind};
          CREATE TABLE p (id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1), (2), (3), (4);
          CREATE TABLE c (id INTEGER PRIMARY KEY, p INT, at TIMESTAMP, n INT);
          CREATE INDEX by_p ON c (p); CREATE INDEX by_at ON c (at); CREATE TABLE log (id INTEGER PRIMARY KEY);

@@ -2,8 +2,9 @@
 
 use ddb_model::{Failure, SqlContext, TableKind};
 
+use crate::Dump;
 use crate::errors::bad;
-use crate::parse::refused;
+use crate::parse::{Control, refused};
 
 /// A setting of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -47,7 +48,11 @@ impl Setting {
         if self == Setting::BusyTimeout { "timeout" } else { self.name() }
     }
 
-    pub(crate) fn parse(self, word: &str) -> Result<u32, Failure> {
+    /// The value that a word of a PRAGMA stands for.
+    ///
+    /// # Errors
+    /// `bad_sql`: it has no such value.
+    pub fn parse(self, word: &str) -> Result<u32, Failure> {
         match word.to_ascii_lowercase().as_str() {
             _ if self == Setting::BusyTimeout => {
                 Ok(word.parse::<f64>().map_err(|_| bad("busy_timeout is a number of milliseconds"))? as u32)
@@ -56,7 +61,7 @@ impl Setting {
             "off" | "0" | "no" | "false" => Ok(0),
             "on" | "1" | "yes" | "true" => Ok(1),
             _ if self == Setting::SqliteTypes => {
-                Err(refused("sqlite_types is exact, on or off", "write: PRAGMA sqlite_types = EXACT"))
+                Err(refused("sqlite_types is exact or off", "write: PRAGMA sqlite_types = EXACT"))
             }
             _ => Err(refused(format!("{} is on or off", self.name()), &format!("write: PRAGMA {} = OFF", self.name()))),
         }
@@ -68,7 +73,7 @@ impl Setting {
             Setting::BusyTimeout => context.busy_timeout_ms,
             Setting::ForeignKeys => (!context.key_mode.is_off).into(),
             Setting::DeferForeignKeys => context.key_mode.is_deferred.into(),
-            Setting::SqliteTypes => context.table_kind().unwrap_or(TableKind::Legacy) as u32,
+            Setting::SqliteTypes => context.table_kind as u32,
             Setting::LegacyAlterTable => context.legacy_alter_table.into(),
             Setting::ReadUncommitted => context.read_uncommitted.into(),
         }
@@ -80,7 +85,7 @@ impl Setting {
             Setting::BusyTimeout => context.busy_timeout_ms = value,
             Setting::ForeignKeys => context.key_mode.is_off = value == 0,
             Setting::DeferForeignKeys => context.key_mode.is_deferred = value != 0,
-            Setting::SqliteTypes => context.set_table_kind(TableKind::of(value)),
+            Setting::SqliteTypes => context.table_kind = if value == 0 { TableKind::Ddb } else { TableKind::Exact },
             Setting::LegacyAlterTable => context.legacy_alter_table = value != 0,
             Setting::ReadUncommitted => context.read_uncommitted = value != 0,
         }
@@ -89,22 +94,48 @@ impl Setting {
 
 /// The settings that PRAGMAs have changed so far, in a script or an open transaction.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Overrides([Option<u32>; NAMES.len()]);
+pub struct Overrides {
+    values: [Option<u32>; NAMES.len()],
+    is_in_dump: bool,
+}
 
 impl Overrides {
-    pub(crate) fn has(&self, setting: Setting) -> bool {
-        self.0[setting as usize].is_some()
+    /// Those before the first statement of a script.
+    pub fn at_start_of(script: &str) -> Overrides {
+        Overrides { is_in_dump: Dump::begins(script), ..Overrides::default() }
+    }
+
+    /// Whether the script is a dump of ddb, which itself decides the kinds of its tables.
+    pub fn is_in_dump(&self) -> bool {
+        self.is_in_dump
     }
 
     /// Changes one.
     pub fn set(&mut self, setting: Setting, value: u32) {
-        self.0[setting as usize] = Some(value);
+        self.values[setting as usize] = Some(value);
+    }
+
+    /// Makes the change of a statement, if that is a PRAGMA with a value.
+    pub fn follow(&mut self, statement: &str) {
+        if let Ok(Some(Control::Pragma(setting, Some(value)))) = Control::parse(statement) {
+            self.set(setting, value);
+        }
     }
 
     /// The settings of a connection with these changes.
     pub fn apply(&self, mut context: SqlContext) -> SqlContext {
-        let changes = NAMES.iter().zip(self.0).filter_map(|((_, setting), value)| Some((setting, value?)));
+        let changes = NAMES.iter().zip(self.values).filter_map(|((_, setting), value)| Some((setting, value?)));
         changes.for_each(|(setting, value)| setting.set(&mut context, value));
+        if self.is_in_dump {
+            // Every release has written its dumps so: tables are ddb's own until a PRAGMA says otherwise, and `ON` is the
+            // kind of release 0.4.
+            context.table_kind = TableKind::of(self.values[Setting::SqliteTypes as usize].unwrap_or(0));
+        }
         context
+    }
+
+    /// The kind of a new table, on a connection that has chosen none.
+    pub fn table_kind(&self) -> TableKind {
+        self.apply(SqlContext::default()).table_kind
     }
 }

@@ -15,7 +15,7 @@ use ddb_model::{
 };
 use ddb_store::{Draft, RaftMetadata, Store, View};
 
-/// Tables for running statements.
+/// Tables for running statements, which create ddb's own unless a PRAGMA says otherwise.
 pub(crate) struct Tables {
     pub(crate) store: Store,
     ids: Arc<AtomicU64>,
@@ -61,7 +61,8 @@ impl Tables {
     }
 
     fn run_query(&self, view: View, query: &SqlQuery) -> Result<ScriptOutput, Failure> {
-        let (all, gate) = (Statements::parse(query)?, Arc::new(QueryCancellation::new(Duration::from_secs(300))));
+        let (mut all, gate) = (Statements::parse(query)?, Arc::new(QueryCancellation::new(Duration::from_secs(300))));
+        all.context.table_kind = ddb_model::TableKind::Ddb;
         let made = self.ids.clone();
         let mut ids = NewIds::new(move || format!("new{}", made.fetch_add(1, Ordering::Relaxed) + 1));
         ids.reserved.clone_from(&self.reserved.borrow());

@@ -16,7 +16,6 @@ use super::row_names::{is_qualifier, table_columns};
 use crate::dml::text_of;
 use crate::errors::{SqlError, rowid_hint};
 use crate::parse::{Statement, cut};
-use crate::query::QuotedText;
 use crate::query::{Notes, Session, Shared};
 use crate::text::{ParameterFlags, TextCache, Tokens, words};
 use crate::transaction::{Executor, INPUT, place};
@@ -142,7 +141,7 @@ impl Program {
             last: outer.last.clone(),
             is_trigger: true,
             has_own_row: !table.is_exact(),
-            quoted_text: if table.is_exact() { QuotedText::Allowed } else { outer.quoted_text },
+            allows_quoted_text: table.is_exact() || outer.allows_quoted_text,
             ..Notes::default()
         });
         Ok(Program { trigger: trigger.clone(), timing, columns, notes, steps: steps.into_iter().collect() })

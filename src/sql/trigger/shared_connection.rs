@@ -19,7 +19,7 @@ impl Executor<'_> {
                 && other.notes.is_trigger
                 && other.notes.audit.is_none()
                 && other.notes.has_own_row == own.notes.has_own_row
-                && other.notes.quoted_text == own.notes.quoted_text
+                && other.notes.allows_quoted_text == own.notes.allows_quoted_text
                 && other.connection.attachments.has_room_for(&own.connection.attachments)
                 && program.trigger.tables.iter().all(|name| self.is_unambiguous(name))
         })

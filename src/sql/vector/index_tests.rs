@@ -2,7 +2,7 @@
 
 use crate::transaction::Tables;
 use crate::{Dump, Skip, SqliteFile, StagedDump, in_sqlite_words};
-use ddb_model::{Code, TableKind};
+use ddb_model::Code;
 use ddb_store::Store;
 
 const EXACT: &str = "PRAGMA sqlite_types = EXACT;";
@@ -61,7 +61,7 @@ fn a_declaration_that_cannot_work_is_refused() {
 
 #[test]
 fn every_write_is_checked_until_the_index_is_dropped() {
-    for kind in [EXACT, "PRAGMA sqlite_types = ON;", ""] {
+    for kind in [EXACT, "-- ddb dump \nPRAGMA sqlite_types = ON;", ""] {
         let tables = docs(kind);
         let writes = |value: &str| {
             [
@@ -121,7 +121,7 @@ fn a_dump_keeps_it() {
         let dump = Dump::new(view.clone(), &[view.table("docs").unwrap()], false).flat_map(Result::unwrap);
         let dump = String::from_utf8(dump.collect()).unwrap();
         assert!(dump.contains(&format!("{}CREATE INDEX near", Dump::VECTOR_INDEX_REMARK)), "{dump}");
-        assert_eq!(load(StagedDump::run(&mut dump.as_bytes(), false, &mut || ()).unwrap()).line(SEARCH), "2 1");
+        assert_eq!(load(StagedDump::run(&mut dump.as_bytes(), Skip::Nothing, &mut || ()).unwrap()).line(SEARCH), "2 1");
     }
 }
 
@@ -140,12 +140,10 @@ fn an_import_keeps_the_indexes_of_libsql_without_their_graphs() {
     super::functions::register_marker(&file).unwrap();
     file.execute_batch(&script).unwrap();
     assert_eq!(SqliteFile::open(&path).unwrap().tables().unwrap(), ["docs", "own_shadow"]);
-    for kind in [TableKind::Exact, TableKind::Ddb] {
-        let from_file = StagedDump::open_with(&path, Skip::Nothing, kind);
-        for staged in [from_file, StagedDump::run_with(&mut script.as_bytes(), Skip::Nothing, kind, &mut || ())] {
-            let tables = load(staged.unwrap());
-            assert_eq!(tables.line("SELECT name FROM sqlite_master WHERE type = 'table'"), "docs own_shadow");
-            assert_eq!(tables.line(SEARCH), "2 1");
-        }
+    let from_file = StagedDump::open(&path, Skip::Nothing);
+    for staged in [from_file, StagedDump::run(&mut script.as_bytes(), Skip::Nothing, &mut || ())] {
+        let tables = load(staged.unwrap());
+        assert_eq!(tables.line("SELECT name FROM sqlite_master WHERE type = 'table'"), "docs own_shadow");
+        assert_eq!(tables.line(SEARCH), "2 1");
     }
 }

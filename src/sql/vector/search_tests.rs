@@ -11,7 +11,7 @@ use ddb_model::{Code, SqlParams, Value};
 const DOCS: [&str; 5] = [
     "PRAGMA sqlite_types = EXACT; CREATE TABLE docs (n INT UNIQUE, tag INT, v F32_BLOB(2))",
     "PRAGMA sqlite_types = EXACT; CREATE TABLE docs (n INTEGER PRIMARY KEY, tag INT, v FLOAT32(2))",
-    "PRAGMA sqlite_types = ON; CREATE TABLE docs (id INTEGER PRIMARY KEY, n INT UNIQUE, tag INT, v F32_BLOB(2))",
+    "-- ddb dump \nPRAGMA sqlite_types = ON; CREATE TABLE docs (id INTEGER PRIMARY KEY, n INT UNIQUE, tag INT, v F32_BLOB(2))",
     "CREATE TABLE docs (id INTEGER PRIMARY KEY, n INT UNIQUE, tag INT, v F32_BLOB(2))",
     "CREATE TABLE docs (n INTEGER PRIMARY KEY, tag INT, v F32_BLOB(2))",
 ];

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::engine::Schemas;
 use crate::{StoreError, View};
-use ddb_model::{EXACT_BY_DEFAULT, Failure, Need, Table, TableKind, TableRight, USER_VERSION, is_hidden};
+use ddb_model::{Failure, Need, Table, TableRight, USER_VERSION, is_hidden};
 
 /// Tables with their numbers of rows.
 type CountedTables = Vec<(Arc<Table>, u64)>;
@@ -71,13 +71,6 @@ impl View {
     #[doc(hidden)]
     pub fn user_version(&self) -> i32 {
         self.view_named(USER_VERSION).and_then(|view| view.user_version()).unwrap_or(0)
-    }
-
-    /// `PRAGMA default_sqlite_types`, which is always `EXACT` in a named database.
-    #[doc(hidden)]
-    pub fn default_table_kind(&self) -> TableKind {
-        let is_exact = self.access().database().is_some() || self.view_named(EXACT_BY_DEFAULT).is_some();
-        if is_exact { TableKind::Exact } else { TableKind::Legacy }
     }
 
     /// The visible tables with their numbers of rows, and then the views, among them the stored settings.

@@ -1,12 +1,11 @@
 # What fits is taken as it was typed, ddb says what it has converted, and no filter skips a row in silence.
 
-exact_sql() { ddb sql --write --yes --sqlite-types=exact -q "$1"; }
 finds() { ids=$1 && shift && prints "$ids" csv search "$@" --columns id && lacks ^warning; }
 # fill TABLE FIRST LAST VALUE: inserts the rows with these ids.
-fill() { exact_sql "WITH n(i) AS (SELECT $2 UNION ALL SELECT i + 1 FROM n WHERE i < $3) INSERT INTO $1 SELECT i, $4 FROM n"; }
+fill() { app_sql "WITH n(i) AS (SELECT $2 UNION ALL SELECT i + 1 FROM n WHERE i < $3) INSERT INTO $1 SELECT i, $4 FROM n"; }
 
 time_of_day_may_exceed_24_hours() {
-    exact_sql 'CREATE TABLE stops (id INTEGER PRIMARY KEY, dep TIME)' && fill stops 1 99 "'23:30:00'"
+    app_sql 'CREATE TABLE stops (id INTEGER PRIMARY KEY, dep TIME)' && fill stops 1 99 "'23:30:00'"
     ok ddb insert stops 100 dep=24:30:00
     ok ddb insert stops 101 dep=100:00:00
     for step in 'CREATE INDEX by_dep ON stops (dep)' 'SELECT 1'; do
@@ -14,13 +13,13 @@ time_of_day_may_exceed_24_hours() {
         finds '100 101' stops dep.gt=24:00
         finds 101 stops dep.ge=99:00:00
         finds 100 stops dep=24:30
-        exact_sql "$step"
+        app_sql "$step"
     done
     exits 0 'deleted 100 rows' ddb delete stops --where dep.lt=25:00:00 --yes && lacks ^warning
 }
 
 unreadable_row_warns_wherever_it_is() {
-    exact_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME); CREATE VIEW v AS SELECT * FROM t'
+    app_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME); CREATE VIEW v AS SELECT * FROM t'
     fill t 1 400 "'2020-01-01 10:00:00'" && fill t 401 401 1500000000 && fill t 402 500 "'2020-01-02 10:00:00'"
     for step in 'CREATE INDEX by_at ON t (at)' 'SELECT 1'; do
         for command in 'search t' 'search t --count' 'search v' 'export t' 'export t -o excel' 'watch t --initial --no-follow' \
@@ -29,21 +28,21 @@ unreadable_row_warns_wherever_it_is() {
             [ "$(grep -c ^warning err)" = 1 ] || fail "$command warns once"
         done
         exits 4 '^warning.*1500000000' ddb update t --where at.gt=2030-01-01 --limit 1 at=now
-        exact_sql "$step"
+        app_sql "$step"
     done
-    exact_sql "UPDATE t SET at = '2020-02-18 05:20:54 +0100 CET' WHERE id = 401"
+    app_sql "UPDATE t SET at = '2020-02-18 05:20:54 +0100 CET' WHERE id = 401"
     exits 0 '^warning.*CET' ddb delete t --where at.lt=now --yes
     rows 401 'SELECT id FROM t'
 }
 
 unreadable_row_warns_in_any_shard() {
-    exact_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME)'
+    app_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME)'
     fill t 1 900 "'2020-01-01 10:00:00'" && fill t 901 901 "'soon'"
     ok ddb table move t --shards 1,2 --yes
     for command in 'search t' 'search t --count' 'export t' 'delete t --dry-run --where'; do
         exits 0 '^warning.*soon' ddb $command at.lt=now
     done
-    exact_sql 'CREATE TABLE s (id INTEGER PRIMARY KEY, due INTEGER); INSERT INTO s VALUES (1, 1500000000), (4, 253402300799)'
+    app_sql 'CREATE TABLE s (id INTEGER PRIMARY KEY, due INTEGER); INSERT INTO s VALUES (1, 1500000000), (4, 253402300799)'
     ok ddb table move s --shards 1,2 --yes
     for id in 1 4; do exits 0 'stored as 1772323200, in seconds' ddb update s $id due=2026-03-01; done
     exits 0 'stored as 1772323200, in seconds' ddb update s --all due=2026-03-01 --yes
@@ -54,21 +53,21 @@ printed_value_finds_and_spares_its_cell() {
         "UUID '0190A1B2-C3D4-7E5F-8A9B-0C1D2E3F4A5B'" "DATETIME 'never'" "DATETIME '2026-03-01 9:00'" 'DATETIME 1500000000' \
         "TIME '9:00'" "TIME '24:30:00'" "DECIMAL ''" "DECIMAL '4,50'"; do
         CASE=$case
-        exact_sql "DROP TABLE IF EXISTS t; CREATE TABLE t (id INTEGER PRIMARY KEY, v ${case%% *}, w ${case%% *} UNIQUE);
+        app_sql "DROP TABLE IF EXISTS t; CREATE TABLE t (id INTEGER PRIMARY KEY, v ${case%% *}, w ${case%% *} UNIQUE);
             INSERT INTO t VALUES (1, ${case#* }, ${case#* }), (2, 0, 0)"
         printed=$(ddb get t 1 --columns v -o raw)
         prints 1 csv search t "v=$printed" "w=$printed" --columns id
         exits 0 'deleted 1 row ' ddb delete t --where "v!=$printed" --yes
         rows 1 'SELECT id FROM t'
     done
-    exact_sql 'CREATE TABLE strict (id INTEGER PRIMARY KEY, keep BOOLEAN, n INTEGER)'
+    app_sql 'CREATE TABLE strict (id INTEGER PRIMARY KEY, keep BOOLEAN, n INTEGER)'
     for filter in keep!=ture n!=; do exits 8 . ddb delete strict --where $filter --yes; done
 }
 
 number_of_either_unit_never_decides() {
     for type in INTEGER DATETIME; do
         CASE=$type
-        exact_sql "DROP TABLE IF EXISTS plans; CREATE TABLE plans (id INTEGER PRIMARY KEY, valid_to $type)"
+        app_sql "DROP TABLE IF EXISTS plans; CREATE TABLE plans (id INTEGER PRIMARY KEY, valid_to $type)"
         fill plans 2 10 253402300799
         fill plans 11 20 253402318799
         both='write [0-9]{10} for seconds, or [0-9]{13} for milliseconds'
@@ -79,23 +78,23 @@ number_of_either_unit_never_decides() {
         done
         exits 0 '^warning.*seconds as well as milliseconds' ddb search plans valid_to.lt=now
         [ $type = INTEGER ] || exits 0 '^warning: other times' ddb insert plans 40 'valid_to=2026-03-01 10:00:00'
-        exact_sql 'DELETE FROM plans WHERE id = 40'
+        app_sql 'DELETE FROM plans WHERE id = 40'
         fill plans 1 1 1500000000
         prints 19 ddb search plans valid_to.gt=now --count && lacks ^warning
         exits 0 'compared as [0-9]{10}, in seconds' ddb delete plans --where valid_to.lt=now --dry-run
         ok ddb delete plans --where valid_to.lt=now --yes
         rows 19,2 'SELECT count(*), min(id) FROM plans'
     done
-    exact_sql 'CREATE TABLE people (id INTEGER PRIMARY KEY, born DATE);
+    app_sql 'CREATE TABLE people (id INTEGER PRIMARY KEY, born DATE);
         INSERT INTO people VALUES (1, 2678400000), (2, 63072000000), (3, 126230400000)'
     exits 0 '^warning.*both seconds and milliseconds' ddb search people born.gt=now
-    exact_sql 'CREATE TABLE days (id INTEGER PRIMARY KEY, j DATETIME, made DATETIME);
+    app_sql 'CREATE TABLE days (id INTEGER PRIMARY KEY, j DATETIME, made DATETIME);
         INSERT INTO days VALUES (1, julianday(), unixepoch())'
     exits 8 '"j"' ddb delete days --where j.lt=-30d --yes
 }
 
 conversion_of_a_time_is_told() {
-    exact_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, size INTEGER); INSERT INTO t VALUES (1, 3600000000), (2, 4200000000)'
+    app_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, size INTEGER); INSERT INTO t VALUES (1, 3600000000), (2, 4200000000)'
     told='^in column "size", 2026-03-01 is stored as 1772323200, in seconds'
     for write in 'update t 1' 'insert t 3' 'insert t --generate-id' 'update t --yes --where id=1' 'txn -- ddb update t 1'; do
         exits 0 "$told" ddb $write size=2026-03-01
@@ -107,7 +106,7 @@ conversion_of_a_time_is_told() {
     ok ddb import t file --on-conflict update --dates %Y-%m-%d
     rows '1772323200 1772409600' 'SELECT size FROM t WHERE id > 6'
 
-    exact_sql 'CREATE TABLE q (id INTEGER PRIMARY KEY, due DATETIME, n INTEGER)'
+    app_sql 'CREATE TABLE q (id INTEGER PRIMARY KEY, due DATETIME, n INTEGER)'
     exits 0 '^in column "due", -10m is stored as 20[0-9 :-]*, a text, .* no value to follow' ddb insert q 1 due=-10m
     ok ddb insert q 2 due=-10m && lacks 'is stored'
     exits 8 'no value to follow' ddb insert q 3 n=2026-03-01
@@ -115,7 +114,7 @@ conversion_of_a_time_is_told() {
 }
 
 text_is_compared_as_text() {
-    for sql in 'ddb sql --write --yes -q' app_sql exact_sql; do
+    for sql in 'ddb sql --write --yes -q' app_sql app_sql; do
         CASE=$sql
         $sql "DROP TABLE IF EXISTS notes; CREATE TABLE notes (id INTEGER PRIMARY KEY, title TEXT, shelf INT);
             INSERT INTO notes (title) VALUES ('Apples'), ('2026-03-01'), ('2026-03-02'), ('Zebra')"
@@ -129,7 +128,7 @@ text_is_compared_as_text() {
 }
 
 usual_bounds_are_accepted() {
-    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, day DATE, exp INTEGER, ts TIMESTAMP, t TIMESTAMP, expires DATETIME, n INT);
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, day DATE, exp INTEGER, ts TIMESTAMP, t TIMESTAMP, expires DATETIME, n INT);
         INSERT INTO t VALUES (1, '2026-04-30', 1500000000, '2031-09-09 18:00:00', '2031-09-09T18:00:00Z', 'never', 0),
             (2, '2026-05-01', 9223372036854775807, '2031-09-09 05:00:00', '2031-09-09T05:00:00Z', '2030-01-01 00:00:00', 0)"
     takes() { id=$1 && shift && ok ddb update t "$@" n+=1 --yes && rows "$id" 'SELECT id FROM t WHERE n' && ddb update t --all n=0 --yes -q; }
@@ -143,7 +142,7 @@ usual_bounds_are_accepted() {
 }
 
 file_of_one_column_warns_of_empty_lines() {
-    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, email TEXT); CREATE TABLE u (id INTEGER PRIMARY KEY, email TEXT);
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, email TEXT); CREATE TABLE u (id INTEGER PRIMARY KEY, email TEXT);
         INSERT INTO t (email) VALUES ('a'), (NULL), (NULL), ('b')"
     ddb sql 'SELECT email FROM t' -o csv >file
     exits 0 '^warning: skipped 2 empty lines' ddb import u file --append
@@ -153,7 +152,7 @@ file_of_one_column_warns_of_empty_lines() {
 
 json_takes_whole_numbers_and_dates() {
     printf '%s\n' '{"id":1,"n":2,"d":null}' '{"id":2.0,"n":3.0,"d":"31/01/2026"}' '{"id":3,"n":1.5e3,"d":"2026-02-01"}' >file
-    for sql in 'ddb sql --write --yes -q' exact_sql; do
+    for sql in 'ddb sql --write --yes -q' app_sql; do
         $sql 'DROP TABLE IF EXISTS t; CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER, d DATE)'
         ok ddb import t file --dates %d/%m/%Y
         rows '1,2, 2,3,2026-01-31 3,1500,2026-02-01' 'SELECT * FROM t'
@@ -161,10 +160,10 @@ json_takes_whole_numbers_and_dates() {
     done
     echo '{"id":1,"d":"31/01/2026"}' >file
     ok ddb import made file --create --dates %d/%m/%Y && has d:date
-    exact_sql 'CREATE TABLE ms (id INTEGER PRIMARY KEY, d DATETIME); INSERT INTO ms VALUES (2, 1500000000000)'
+    app_sql 'CREATE TABLE ms (id INTEGER PRIMARY KEY, d DATETIME); INSERT INTO ms VALUES (2, 1500000000000)'
     ok ddb import ms file --dates %d/%m/%Y
     rows 1769817600000 'SELECT d FROM ms WHERE id = 1'
-    exact_sql 'UPDATE ms SET d = 253402300799'
+    app_sql 'UPDATE ms SET d = 253402300799'
     exits 8 'seconds as well as milliseconds' ddb import ms file --dates %d/%m/%Y --on-conflict update
 }
 

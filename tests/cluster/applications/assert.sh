@@ -24,7 +24,12 @@ lacks() { ! grep -qE -e "$1" out err || fail "unexpected: $1"; }
 
 csv() { ddb "$@" -o csv --no-header; }
 rows() { prints "$1" csv sql "$2"; }
-app_sql() { ddb sql --write --yes --sqlite-types -q "$1"; }
+app_sql() { ddb sql --write --yes -q "$1"; }
+own_sql() { ddb sql --write --yes --sqlite-types=off -q "$1"; }
+# kind_sql KIND SQL: it runs as a dump, because only there does ON make tables of release 0.4's kind.
+kind_sql() { printf '%s\n' '-- ddb dump of a test' "PRAGMA sqlite_types = $1; $2" | ddb sql --write --yes -q -f -; }
+legacy_sql() { kind_sql ON "$1"; }
+is_exact() { exits 0 '"exact": *true' ddb table show "$1" -o json; }
 revision() { csv history --all --limit 1 | cut -d , -f 2; }
 tab() { DDB_COMPLETE=fish ddb "$@" | cut -f 1; }
 

@@ -32,7 +32,7 @@ shell_takes_the_dot_commands_of_sqlite() {
 }
 
 match_without_a_result_names_the_ignored_columns() {
-    ddb sql --write --sqlite-types=exact "CREATE TABLE t (slug TEXT PRIMARY KEY, body TEXT, tags JSON, n INT);
+    ddb sql --write "CREATE TABLE t (slug TEXT PRIMARY KEY, body TEXT, tags JSON, n INT);
         INSERT INTO t VALUES ('fox', 'dog', '[\"fox\"]', 1)"
     exits 0 'ignores.*: slug, tags;' ddb search t --match fox
     exits 0 dog ddb search t --match dog
@@ -48,13 +48,13 @@ history_tells_a_rename_from_a_rebuild() {
     app_sql 'CREATE TABLE n (id INTEGER PRIMARY KEY); INSERT INTO n SELECT * FROM b; DROP TABLE b; ALTER TABLE n RENAME TO b'
     exits 0 'replaced all rows' ddb history b --limit 1
     exits 0 'replaced all rows' ddb history --all --limit 1
-    ddb sql --write --sqlite-types=exact -q 'CREATE TABLE c (id INTEGER PRIMARY KEY); CREATE TABLE kid (c INT REFERENCES c)'
+    ddb sql --write -q 'CREATE TABLE c (id INTEGER PRIMARY KEY); CREATE TABLE kid (c INT REFERENCES c)'
     ddb table rename c d
     exits 0 'c, d: renamed the table' ddb history --all --limit 1
 }
 
 text_among_blobs_gets_a_warning() {
-    ddb sql --write --sqlite-types=exact -q "CREATE TABLE t (id INTEGER PRIMARY KEY, b BLOB);
+    ddb sql --write -q "CREATE TABLE t (id INTEGER PRIMARY KEY, b BLOB);
         INSERT INTO t VALUES (1, x'00ff'), (2, 'AP8=')"
     ok ddb sql 'SELECT b FROM t WHERE id = 1'
     exits 0 '^warning: blob column "b" has text' ddb sql 'SELECT b FROM t WHERE id = 2'

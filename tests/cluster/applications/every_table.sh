@@ -86,8 +86,7 @@ check_values() {
 check_undo_after_rebuild() {
     ok ddb delete "$T" --where "$1" --yes -o json
     deletion=$(sed -n 's/.*"revision": *\([0-9]*\).*/\1/p' out)
-    ddb sql --write --yes -q "PRAGMA sqlite_types = $KIND;
-        CREATE TABLE new_$T ($DECLARATION, $COLUMNS, $QUOTED INT, added INT NOT NULL $CONSTRAINT);
+    kind_sql $KIND "CREATE TABLE new_$T ($DECLARATION, $COLUMNS, $QUOTED INT, added INT NOT NULL $CONSTRAINT);
         INSERT INTO new_$T SELECT *, 0 FROM $T; DROP TABLE $T; ALTER TABLE new_$T RENAME TO $T"
     names 'B f'
     prints a csv get "$T" "${PREFIX}1" --key --columns name --at $((deletion - 1))
@@ -99,7 +98,7 @@ check_undo_after_rebuild() {
 check_table() {
     $1 && $2 && T=$1_$2_$KIND CASE="$* $KIND:" QUOTED='"x.y, z"'
     [ $KIND != OFF ] || QUOTED='"xyz"'
-    ddb sql --write -q "PRAGMA sqlite_types = $KIND; CREATE TABLE $T ($DECLARATION, $COLUMNS, $QUOTED INT $CONSTRAINT);
+    kind_sql $KIND "CREATE TABLE $T ($DECLARATION, $COLUMNS, $QUOTED INT $CONSTRAINT);
         CREATE INDEX ${T}_at ON $T (at);
         INSERT INTO $T ($KEY, name, at, price) VALUES ($(literal 1), 'a', $PAST, 20), ($(literal 2), 'b', $FUTURE, 20)"
     ${3:-true}
@@ -147,7 +146,7 @@ commands_in_another_shard() {
     check_table prisma_millis serial move_table
     SQLITE_TYPES=EXACT
     check_table django slug move_table
-    ddb sql --write -q --sqlite-types=exact 'CREATE TABLE far (k INT PRIMARY KEY, v INT); CREATE TABLE near (x);
+    ddb sql --write -q 'CREATE TABLE far (k INT PRIMARY KEY, v INT); CREATE TABLE near (x);
         INSERT INTO far VALUES (30, 1), (10, 1), (20, 1); INSERT INTO near VALUES (1)'
     ddb table move far --shards 1 --yes
     rows '1,30 2,10' 'SELECT rowid, k FROM far WHERE v = 1 AND rowid <= 2 AND EXISTS (SELECT 1 FROM near) ORDER BY rowid LIMIT 5'
@@ -156,7 +155,7 @@ commands_in_another_shard() {
 foreign_keys_across_kinds() {
     for kinds in EXACT,OFF OFF,EXACT EXACT,ON ON,EXACT; do
         for key in 'id INTEGER' 'nr INT' 'code TEXT'; do
-            ddb sql --write -q "PRAGMA sqlite_types = ${kinds%,*}; CREATE TABLE p ($key PRIMARY KEY, v TEXT);
+            kind_sql ${kinds%,*} "CREATE TABLE p ($key PRIMARY KEY, v TEXT);
                 PRAGMA sqlite_types = ${kinds#*,};
                 CREATE TABLE c (name TEXT PRIMARY KEY, p ${key#* } REFERENCES p ON DELETE CASCADE ON UPDATE CASCADE)"
             for parent in 2 1; do ok ddb insert p --key "$parent" && ok ddb insert c --key "c$parent" "p=$parent"; done

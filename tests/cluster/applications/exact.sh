@@ -1,13 +1,10 @@
-# Exact tables from the shell: the names of rows, misfits, and how the kind is chosen.
+# Exact tables from the shell: the names of rows, and misfits.
 
-exact_sql() { ddb sql --write --yes --sqlite-types=exact -q "$1"; }
-is_exact() { exits 0 '"exact": *true' ddb table show "$1" -o json; }
-is_not_exact() { ok ddb table show "$1" -o json && lacks '"exact"'; }
 # changes TABLE REVISION: the operation and the name of each row that the feed has since then.
 changes() { ddb watch "$1" --since "$2" --no-follow -o jsonl | grep -oE '"(op|row_id)":"[a-z]*' | cut -d '"' -f 4 | paste -d : - -; }
 
 rows_are_named_by_their_key() {
-    exact_sql "CREATE TABLE users (login TEXT PRIMARY KEY, n INT, mail TEXT UNIQUE);
+    app_sql "CREATE TABLE users (login TEXT PRIMARY KEY, n INT, mail TEXT UNIQUE);
         INSERT INTO users VALUES ('zoe', 1, 'z'), ('ada', 2, NULL), (NULL, 3, NULL), ('rowid:1', 4, NULL), ('', 5, NULL), ('1', 6, NULL);
         CREATE TABLE members (team INT, who TEXT, PRIMARY KEY (who, team)) WITHOUT ROWID; INSERT INTO members VALUES (7, 'x'), (8, 'a,b');
         CREATE TABLE loose (k PRIMARY KEY, n); INSERT INTO loose VALUES (7, 'number'), ('7', 'text');
@@ -33,7 +30,7 @@ rows_are_named_by_their_key() {
     prints 7,text csv get loose rowid:2
     prints 7,number csv search loose row_id=7
     exits 0 'warning.*ddb dump' ddb export loose -o csv
-    exact_sql "INSERT INTO loose VALUES (2.0, 'float'); CREATE TABLE halves (k INT PRIMARY KEY); INSERT INTO halves VALUES (1), (2.5)"
+    app_sql "INSERT INTO loose VALUES (2.0, 'float'); CREATE TABLE halves (k INT PRIMARY KEY); INSERT INTO halves VALUES (1), (2.5)"
     exits 0 float ddb history loose 2
     prints 3 ddb insert halves --generate-id
     prints +/8= csv get blobs +/8=
@@ -49,11 +46,11 @@ rows_are_named_by_their_key() {
 }
 
 feed_and_history_follow_the_name() {
-    exact_sql "CREATE TABLE t (k TEXT PRIMARY KEY, n INT); INSERT INTO t VALUES ('a', 1), ('b', 2)"
+    app_sql "CREATE TABLE t (k TEXT PRIMARY KEY, n INT); INSERT INTO t VALUES ('a', 1), ('b', 2)"
     start=$(revision)
-    exact_sql "UPDATE t SET k = 'x' WHERE k = 'a'; UPDATE t SET k = 'a' WHERE k = 'b'; UPDATE t SET k = 'b' WHERE k = 'x'"
+    app_sql "UPDATE t SET k = 'x' WHERE k = 'a'; UPDATE t SET k = 'a' WHERE k = 'b'; UPDATE t SET k = 'b' WHERE k = 'x'"
     prints 'delete:a delete:b insert:b insert:a' changes t "$start"
-    exact_sql "REPLACE INTO t VALUES ('a', 3)"
+    app_sql "REPLACE INTO t VALUES ('a', 3)"
     exits 5 'row "k=b"' ddb undo "$((start + 1))" --yes
     ok ddb delete t a
     prints 'delete update update insert' sh -c "ddb history t a -o jsonl | sed 's/.*\"op\":\"\([a-z]*\)\".*/\1/'"
@@ -63,7 +60,7 @@ feed_and_history_follow_the_name() {
 }
 
 misfits_and_rowids_survive() {
-    exact_sql "CREATE TABLE t (k TEXT PRIMARY KEY, n INTEGER, b BLOB, f BOOLEAN);
+    app_sql "CREATE TABLE t (k TEXT PRIMARY KEY, n INTEGER, b BLOB, f BOOLEAN);
         INSERT INTO t (rowid, k, n, b, f) VALUES (9, 'z', 1.5, 'text', 'true'), (20, 'a', '', 7, 2), (30, x'00', 3, x'00', 1)"
     all='SELECT rowid, quote(k), quote(n), quote(b), quote(f) FROM t'
     stored="9,'z',1.5,'text','true' 20,'a','',7,2 30,X'00',3,X'00',1"
@@ -87,58 +84,14 @@ misfits_and_rowids_survive() {
     rows 1 "SELECT count(*) FROM t WHERE at > datetime('now', '-1 day')"
 }
 
-kind_is_chosen_and_kept() {
-    app_sql 'CREATE TABLE old (id TEXT PRIMARY KEY, n INT)'
-    exits 8 exact app_sql "INSERT INTO old VALUES ('a', 1.5)"
-    ddb doctor >out 2>err || true
-    has default_sqlite_types
-    has '^WARN +tables'
-    mkdir m
-    echo 'CREATE TABLE a (id TEXT PRIMARY KEY, n INT)' >m/1.sql
-    exits 0 'not set to EXACT.*"old"' ddb migrate m --sqlite-types=exact
-    echo 'CREATE TABLE b (n)' >m/2.sql
-    ok ddb migrate m
-    is_exact b
-    rebuild='CREATE TABLE a2 (id TEXT PRIMARY KEY, n INT); INSERT INTO a2 SELECT * FROM a; DROP TABLE a; ALTER TABLE a2 RENAME TO a'
-    exits 2 'exact table' app_sql "$rebuild"
-    has 'upgrade a client'
-    ddb sql --write --yes "$rebuild"
-    is_exact a
-    ddb sql --write --yes "PRAGMA sqlite_types = OFF; $rebuild"
-    is_not_exact a
-    exits 0 'warning.*"old"' ddb sql --write 'PRAGMA default_sqlite_types = EXACT'
-    exits 0 'warning.*"d".*upgrade a client' app_sql 'CREATE TABLE c (n); PRAGMA sqlite_types = ON; CREATE TABLE d (n)'
-    is_exact c && is_not_exact d
-    exits 0 --sqlite-types ddb sql --write 'CREATE TABLE e (n)'
-    is_not_exact e
-    ddb backup all.ddb
-    ok ddb sql --write 'PRAGMA default_sqlite_types = ON'
-    ddb restore all.ddb --replace --yes
-    rows 2 'PRAGMA default_sqlite_types'
-    require_logins
-    token app schema:c
-    exits 9 . env DDB_TOKEN_FILE=app ddb sql --write 'PRAGMA default_sqlite_types = ON'
-}
-
-legacy_table_is_converted_by_a_rebuild() {
-    app_sql "CREATE TABLE t (id TEXT PRIMARY KEY, done BOOLEAN); CREATE TABLE child (t TEXT REFERENCES t ON DELETE CASCADE);
-        INSERT INTO t VALUES ('a', 1), ('b', 0); INSERT INTO child VALUES ('a'), ('b')"
-    exact_sql "PRAGMA foreign_keys = OFF; CREATE TABLE new_t (id TEXT PRIMARY KEY, done BOOLEAN);
-        INSERT INTO new_t SELECT * FROM t; DROP TABLE t; ALTER TABLE new_t RENAME TO t"
-    is_exact t
-    ok ddb delete t b
-    rows a,1 'SELECT t, done FROM child LEFT JOIN t ON id = t'
-    exits 5 . ddb insert child x t=b
-}
-
 numbers_are_reused_only_on_request() {
-    exact_sql 'CREATE TABLE t (nr INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (NULL), (NULL); DELETE FROM t; INSERT INTO t VALUES (NULL)'
+    app_sql 'CREATE TABLE t (nr INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (NULL), (NULL); DELETE FROM t; INSERT INTO t VALUES (NULL)'
     rows 3 'SELECT * FROM t'
-    exact_sql "DELETE FROM t; DELETE FROM sqlite_sequence WHERE name = 't'; INSERT INTO t VALUES (NULL), (50)"
-    exact_sql 'DELETE FROM t WHERE nr = 50; UPDATE sqlite_sequence SET seq = 6; INSERT INTO t VALUES (NULL), (60)'
+    app_sql "DELETE FROM t; DELETE FROM sqlite_sequence WHERE name = 't'; INSERT INTO t VALUES (NULL), (50)"
+    app_sql 'DELETE FROM t WHERE nr = 50; UPDATE sqlite_sequence SET seq = 6; INSERT INTO t VALUES (NULL), (60)'
     rows '1 7 60' 'SELECT * FROM t'
-    exact_sql 'INSERT INTO t VALUES (9223372036854775807); DELETE FROM t WHERE nr > 60'
-    exact_sql 'DELETE FROM sqlite_sequence; INSERT INTO t VALUES (NULL)'
+    app_sql 'INSERT INTO t VALUES (9223372036854775807); DELETE FROM t WHERE nr > 60'
+    app_sql 'DELETE FROM sqlite_sequence; INSERT INTO t VALUES (NULL)'
     ddb delete t 61
     require_logins
     token app write
@@ -146,7 +99,7 @@ numbers_are_reused_only_on_request() {
 }
 
 conflict_can_roll_back_its_transaction() {
-    exact_sql 'CREATE TABLE t (a UNIQUE, b UNIQUE ON CONFLICT ROLLBACK, c NOT NULL ON CONFLICT ROLLBACK)'
+    app_sql 'CREATE TABLE t (a UNIQUE, b UNIQUE ON CONFLICT ROLLBACK, c NOT NULL ON CONFLICT ROLLBACK)'
     for conflict in 'OR ROLLBACK INTO t VALUES (1, 2, 2)' 'INTO t VALUES (2, 1, 2)' 'INTO t VALUES (2, 2, NULL)'; do
         ddb txn -- sh -c "ddb sql --write 'INSERT INTO t VALUES (1, 1, 1)'; ddb sql --write 'INSERT $conflict'; true" >out 2>err && fail "$conflict"
         rows 0 'SELECT count(*) FROM t'
@@ -154,7 +107,7 @@ conflict_can_roll_back_its_transaction() {
 }
 
 views_follow_a_rename_by_command() {
-    exact_sql 'CREATE TABLE t (a, b); INSERT INTO t VALUES (1, 2); CREATE VIEW v AS SELECT a FROM t'
+    app_sql 'CREATE TABLE t (a, b); INSERT INTO t VALUES (1, 2); CREATE VIEW v AS SELECT a FROM t'
     ok ddb table alter t rename a to c
     ok ddb table rename t u
     rows 1 'SELECT * FROM v'
@@ -165,44 +118,32 @@ views_follow_a_rename_by_command() {
 
 finished_migrations_run() {
     long=t$(printf '%0200d' 0) columns=a,b,c,d,e,f,g,h,i,j,k
-    for option in --sqlite-types --sqlite-types=exact; do
-        rm -rf m && mkdir m
-        echo "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE $long ($columns REFERENCES p ON DELETE CASCADE);
-            INSERT INTO p VALUES (1); INSERT INTO $long (k) VALUES (1); CREATE TABLE w ($columns); CREATE INDEX wide ON w ($columns);" >m/1.sql
-        echo 'COMMIT; PRAGMA foreign_keys = OFF; BEGIN; CREATE TABLE new_p (id INTEGER PRIMARY KEY, added TEXT);
-            INSERT INTO new_p SELECT "id", "added" FROM p; DELETE FROM p; DROP TABLE p; ALTER TABLE new_p RENAME TO p;
-            COMMIT; PRAGMA foreign_keys = ON; BEGIN' >m/2.sql
-        exits 0 'warning.*"added"' ddb migrate m $option
-        rows 1,added "SELECT k, added FROM $long, p"
-        prints 1 csv search "$long" --columns k
-        echo 'COMMIT; BEGIN; DELETE FROM p' >m/3.sql
-        exits 2 . ddb migrate m
-        exits 8 nothing ddb sql --write $option 'UPDATE p SET added = "nothing" WHERE id = 1'
-        rows ok 'PRAGMA integrity_check'
-        rm -f all.ddb && ddb backup all.ddb && ok ddb restore all.ddb --replace --yes
-        for table in "$long" p w ddb_migrations; do ddb table drop "$table" --yes; done
-    done
+    mkdir m
+    echo "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE $long ($columns REFERENCES p ON DELETE CASCADE);
+        INSERT INTO p VALUES (1); INSERT INTO $long (k) VALUES (1); CREATE TABLE w ($columns); CREATE INDEX wide ON w ($columns);" >m/1.sql
+    echo 'COMMIT; PRAGMA foreign_keys = OFF; BEGIN; CREATE TABLE new_p (id INTEGER PRIMARY KEY, added TEXT);
+        INSERT INTO new_p SELECT "id", "added" FROM p; DELETE FROM p; DROP TABLE p; ALTER TABLE new_p RENAME TO p;
+        COMMIT; PRAGMA foreign_keys = ON; BEGIN' >m/2.sql
+    exits 0 'warning.*"added"' ddb migrate m
+    rows 1,added "SELECT k, added FROM $long, p"
+    prints 1 csv search "$long" --columns k
+    echo 'COMMIT; BEGIN; DELETE FROM p' >m/3.sql
+    exits 2 . ddb migrate m
+    exits 8 nothing ddb sql --write 'UPDATE p SET added = "nothing" WHERE id = 1'
+    rows ok 'PRAGMA integrity_check'
+    ddb backup all.ddb && ok ddb restore all.ddb --replace --yes
 }
 
 bytes_beside_text_are_refused_in_other_tables() {
-    app_sql "CREATE TABLE files (name BLOB); CREATE TABLE used (name TEXT); INSERT INTO files VALUES ('a.png'); INSERT INTO used VALUES ('a.png')"
+    own_sql "CREATE TABLE files (name BLOB); CREATE TABLE used (name TEXT); INSERT INTO files VALUES ('a.png'); INSERT INTO used VALUES ('a.png')"
     for condition in 'name NOT IN (SELECT name FROM used)' 'name IN (SELECT name FROM used)' 'NOT EXISTS (SELECT 1 FROM used u WHERE u.name = files.name)'; do
         exits 8 'bytes column' app_sql "DELETE FROM files WHERE $condition"
     done
     ok app_sql "UPDATE used SET name = 'b.png'; DELETE FROM files WHERE name NOT IN (SELECT name FROM used)"
 }
 
-new_cluster_can_start_exact() {
-    prints 2 ddb demo --nodes 1 --sqlite-types=exact -q -- ddb sql 'PRAGMA default_sqlite_types' -o raw
-    ok ddb init --sqlite-types=exact --config new.json 127.0.0.1:1
-    exits 0 '"default_sqlite_types": "exact"' cat new.json
-    exits 0 '^hint: .*ddb database create' ddb init --config plain.json 127.0.0.1:1
-    ddb demo --nodes 1 --detach --sqlite-types=exact >vars
-    prints 2 sh -c 'export $(cat vars); ddb sql "PRAGMA default_sqlite_types" -o raw; ddb demo --stop >&2'
-}
-
 keys_and_views_are_read_by_their_declared_types() {
-    exact_sql "CREATE TABLE t (who TEXT, day DATE, at DATETIME, PRIMARY KEY (who, day)); CREATE VIEW v AS SELECT * FROM t"
+    app_sql "CREATE TABLE t (who TEXT, day DATE, at DATETIME, PRIMARY KEY (who, day)); CREATE VIEW v AS SELECT * FROM t"
     ok ddb insert t 'who=Doe, J' day=now at=1700000000000
     exits 0 'warning.*"day"' ddb insert t ada,now at=4102444800000
     rows 1 "SELECT count(*) FROM t WHERE who = 'Doe, J' AND day LIKE '2%'"
@@ -210,10 +151,10 @@ keys_and_views_are_read_by_their_declared_types() {
 }
 
 sqlite_file_gets_the_real_key() {
-    exact_sql "CREATE TABLE t (nr INTEGER PRIMARY KEY, id INT, b BLOB); INSERT INTO t VALUES (1, 50, 'no blob'), (2, NULL, NULL), (5, 50, NULL)"
+    app_sql "CREATE TABLE t (nr INTEGER PRIMARY KEY, id INT, b BLOB); INSERT INTO t VALUES (1, 50, 'no blob'), (2, NULL, NULL), (5, 50, NULL)"
     exits 0 'warning.*ddb dump' ddb export t --into t.db
     ddb table drop t --yes
-    ok ddb import --all t.db --sqlite-types=exact
+    ok ddb import --all t.db
     rows '1,50,no blob 2,, 5,50,' 'SELECT rowid, id, b FROM t'
 }
 
@@ -224,13 +165,13 @@ errors_do_not_describe_hidden_tables() {
     for table in pairs absent; do
         exits 9 "$table" ddb insert $table --key x,1 secret=y --token-file owner
         lacks secret
-        exits 2 'may not read' ddb sql --write --yes --sqlite-types=exact --token-file owner "CREATE TABLE app_t (a);
+        exits 2 'may not read' ddb sql --write --yes --token-file owner "CREATE TABLE app_t (a);
             CREATE VIEW app_v AS SELECT a, secret FROM app_t, $table; ALTER TABLE app_t RENAME a TO c"
     done
 }
 
 rows_return_from_a_spreadsheet() {
-    exact_sql "CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT NOT NULL, phone TEXT);
+    app_sql "CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT NOT NULL, phone TEXT);
         CREATE TABLE posts (user INTEGER REFERENCES users (id));
         INSERT INTO users VALUES (5, '', ''), (9, 'b', NULL); INSERT INTO posts VALUES (9)"
     all='SELECT id, quote(name), quote(phone) FROM users'
@@ -246,7 +187,7 @@ rows_return_from_a_spreadsheet() {
 }
 
 time_in_another_format_gets_a_warning() {
-    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, day DATE);
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, day DATE);
         INSERT INTO t SELECT value, '2026-01-02 03:04:05.123456', '2026-01-02' FROM json_each('[1, 2, 3]')"
     for cell in at=1700000000 at:=1700000000000 at=2027-01-01T01:00:00Z at=2027-01-01 day=2020-03-03T00:00:00Z; do
         exits 0 'warning.*look like 20..-..-..( ..:00:00)?;' ddb update t 1 $cell
@@ -261,7 +202,7 @@ time_in_another_format_gets_a_warning() {
 }
 
 date_cells_take_the_format_of_their_column() {
-    exact_sql "CREATE TABLE texts (id INTEGER PRIMARY KEY, day DATETIME); INSERT INTO texts VALUES (9, '2020-01-02 03:04:05');
+    app_sql "CREATE TABLE texts (id INTEGER PRIMARY KEY, day DATETIME); INSERT INTO texts VALUES (9, '2020-01-02 03:04:05');
         CREATE TABLE numbers (id INTEGER PRIMARY KEY, day DATETIME); INSERT INTO numbers VALUES (9, 1600000000000)"
     for table in texts numbers; do ddb import $table "$1" --sheet Hours --ignore-extra; done
     rows '2024-03-05 00:00:00,1709596800000' 'SELECT texts.day, numbers.day FROM texts JOIN numbers USING (id) WHERE id = 1'

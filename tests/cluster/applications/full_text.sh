@@ -9,7 +9,7 @@ NOTES="CREATE TABLE notes (id INTEGER PRIMARY KEY, body TEXT, state TEXT);
 SEARCH="SELECT highlight(words, 0, '[', ']') FROM words('fox') ORDER BY rank"
 FOUND='[fox] a quick [fox]'
 
-create_notes() { ddb sql --write --yes --sqlite-types=exact -q "$NOTES"; }
+create_notes() { ddb sql --write --yes -q "$NOTES"; }
 
 match_finds_words_in_any_table() {
     ddb table create plain id body state:text n:int

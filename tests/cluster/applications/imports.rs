@@ -6,7 +6,7 @@ use crate::scripts::{at_home, stdout_of};
 use crate::terminal::Terminal;
 
 fn execute(cluster: &Cluster, sql: &str) {
-    cluster.ddb(&["sql", "--write", "--yes", "--sqlite-types=exact", sql]).assert().success();
+    cluster.ddb(&["sql", "--write", "--yes", sql]).assert().success();
 }
 
 #[tokio::test]

@@ -1,12 +1,11 @@
 # Imports into an application's tables.
 
-exact_sql() { ddb sql --write --yes --sqlite-types=exact -q "$1"; }
 lines() { printf '%s\n' "$@" >file; }
 dashed() { echo "aaaaaaaa-bbbb-cccc-dddd-eeeeeeeeeee$1"; }
 plain() { dashed "$1" | tr -d -; }
 
 imported_uuid_finds_its_row() {
-    for kind in 'exact_sql a id' 'app_sql b id' 'app_sql c k'; do
+    for kind in 'app_sql a id' 'app_sql b id' 'app_sql c k'; do
         set -- $kind
         $1 "CREATE TABLE $2 ($3 char(32) PRIMARY KEY, n INT); INSERT INTO $2 VALUES ('$(plain 1)', 0)"
         lines "$3,n" "$(dashed 1),1" "$(dashed 2),2"
@@ -19,7 +18,7 @@ imported_uuid_finds_its_row() {
 }
 
 import_writes_like_the_other_rows() {
-    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at INTEGER, ok BOOLEAN, owner char(32), n INTEGER);
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at INTEGER, ok BOOLEAN, owner char(32), n INTEGER);
         INSERT INTO t VALUES (1, 1700000000, 't', '$(plain 1)', 1)"
     lines id,at,ok,owner "2,31.01.2026,no,$(dashed 1)"
     exits 8 "dates '%d.%m.%Y'" ddb import t file
@@ -32,7 +31,7 @@ import_writes_like_the_other_rows() {
 }
 
 export_with_stray_spellings_comes_back() {
-    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, ok BOOLEAN, owner char(32), n INTEGER);
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, ok BOOLEAN, owner char(32), n INTEGER);
         INSERT INTO t VALUES (1, 1, '$(dashed 1)', 1);
         INSERT INTO t SELECT key + 2, 't', '$(plain 1)', 1 FROM json_each('[$(seq -s , 20)]')"
     ddb export t >file
@@ -40,14 +39,14 @@ export_with_stray_spellings_comes_back() {
         ok ddb import t file $way
         rows "1,36 't',32" 'SELECT quote(ok), length(owner) FROM t WHERE id < 3'
     done
-    exact_sql "UPDATE t SET n = 'many'"
+    app_sql "UPDATE t SET n = 'many'"
     ddb export t >file
     exits 8 'ddb dump' ddb import t file --on-conflict replace
     lacks CSV
 }
 
 late_misfit_gets_one_warning_with_a_hint() {
-    exact_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, price DECIMAL, day DATE)'
+    app_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, price DECIMAL, day DATE)'
     lines id,at,price,day $(seq -f %g,,, 1001) '2000,31.01.2026,"4,50",46053' 2001,30.01.2026,,
     exits 0 "^warning.*--dates '%d.%m.%Y'" ddb import t file
     has 'warning.*--decimal ,'
@@ -56,24 +55,24 @@ late_misfit_gets_one_warning_with_a_hint() {
 }
 
 word_among_times_in_text_warns() {
-    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, made TEXT, note TEXT); INSERT INTO t VALUES (1, '2026-01-31 10:00:00', 'a')"
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, made TEXT, note TEXT); INSERT INTO t VALUES (1, '2026-01-31 10:00:00', 'a')"
     lines id,made,note 2,soon,now 3,now,later
     exits 0 '^warning.*"made".* now is stored' ddb import t file
     lacks '^warning.*(soon|"note")'
 }
 
 resumed_import_keeps_its_spelling() {
-    exact_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME); INSERT INTO t VALUES (1, 1700000000000)'
+    app_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME); INSERT INTO t VALUES (1, 1700000000000)'
     lines id,at 2,31.01.2026
     ok ddb import t file --dates %d.%m.%Y
-    exact_sql "INSERT INTO t SELECT value, '2020-01-01 10:00:00' FROM json_each('[7, 8, 9]')"
+    app_sql "INSERT INTO t SELECT value, '2020-01-01 10:00:00' FROM json_each('[7, 8, 9]')"
     echo 3,31.01.2026 >>file
     ok ddb import t file --dates %d.%m.%Y --resume
     rows '1769817600000 1769817600000' 'SELECT at FROM t WHERE id IN (2, 3)'
 }
 
 rowid_of_another_table_is_no_identity() {
-    exact_sql 'CREATE TABLE j (a INT, b INT); CREATE TABLE k (a INT, b INT); CREATE VIRTUAL TABLE f USING fts5(a, b);
+    app_sql 'CREATE TABLE j (a INT, b INT); CREATE TABLE k (a INT, b INT); CREATE VIRTUAL TABLE f USING fts5(a, b);
         INSERT INTO j VALUES (1, 1), (2, 2); INSERT INTO k VALUES (9, 9); INSERT INTO f VALUES (9, 9)'
     ddb export j >file
     exits 5 append ddb import k file
@@ -95,7 +94,7 @@ import_explains_unused_dates_and_arrays() {
     ok ddb import dates file --create --dates %d/%m/%Y
     ok ddb import texts file --create
     exits 0 '^warning: --dates has no effect' ddb import texts file --dates %d/%m/%Y --on-conflict update
-    exact_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, day TEXT)'
+    app_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, day TEXT)'
     exits 0 '^warning: --dates has no effect' ddb import t file --dates %d/%m/%Y
     lines '[[2,"x"]]'
     exits 8 'arrays to CSV' ddb import t file

@@ -1,12 +1,11 @@
 # Filters, edits and keys on columns that applications spell in their own ways.
 
-exact_sql() { ddb sql --write --yes --sqlite-types=exact -q "$1"; }
 finds() { ids=$1 && shift && prints "$ids" csv search "$@" --columns id && lacks ^warning; }
 dashed=0190a1b2-c3d4-7e5f-8a9b-0c1d2e3f4a5b
 plain=0190a1b2c3d47e5f8a9b0c1d2e3f4a5b
 
 mistyped_filter_changes_no_row() {
-    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, made TEXT, slot time, ms DATETIME, price DECIMAL, n INT);
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, made TEXT, slot time, ms DATETIME, price DECIMAL, n INT);
         INSERT INTO t VALUES (1, '2026-03-01 10:00:00', '2030-01-01 00:00:00', '10:30:00', 1500000000000, 4.5, 1500000000000);
         CREATE VIEW v AS SELECT * FROM t"
     for filter in at.lt=2026-1-5 at.lt=2026-31-01 made.lt=30d slot.lt=9h ms.gt=1800000000; do
@@ -29,7 +28,7 @@ mistyped_filter_changes_no_row() {
 }
 
 filters_judge_each_row_of_a_mixed_column() {
-    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, ok boolean, owner char(32), at DATETIME);
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, ok boolean, owner char(32), at DATETIME);
         INSERT INTO t VALUES (1, 't', '$plain', 1900000000000), (2, 1, '$dashed', '2020-01-01 00:00:00'),
             (3, 'f', 'other', 50000000000), (4, NULL, NULL, '2040-01-01T00:00:00Z');
         CREATE VIEW v AS SELECT * FROM t"
@@ -41,24 +40,24 @@ filters_judge_each_row_of_a_mixed_column() {
         finds 3 t ok!=t owner!=$dashed
         finds '2 3' t at.lt=2025-01-01
         finds '3 2 1 4' t --order at
-        exact_sql "$indexes"
+        app_sql "$indexes"
     done
-    exact_sql "CREATE TABLE zones (id INTEGER PRIMARY KEY, at DATETIME);
+    app_sql "CREATE TABLE zones (id INTEGER PRIMARY KEY, at DATETIME);
         INSERT INTO zones VALUES (1, '2026-05-01 01:00:00-07:00'), (2, '2026-05-01 09:00:00+08:00')"
     prints 2 ddb delete zones --all --order at --limit 1 --keys-only
 }
 
 boolean_filter_finds_the_same_rows_with_any_index() {
-    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, done boolean, n INT); CREATE INDEX next ON t (done, n);
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, done boolean, n INT); CREATE INDEX next ON t (done, n);
         INSERT INTO t SELECT value, 0, -value FROM json_each('[1, 2, 3, 4, 5, 6, 7, 8]')"
     prints 'index next,false,2,1' csv search t done=false --order n --limit 1 --explain
-    exact_sql 'DROP INDEX next; CREATE INDEX waiting ON t (n) WHERE done = 0'
-    exact_sql "INSERT INTO t VALUES (9, 'f', -3); INSERT INTO t SELECT id + 10, 0, 0 FROM t"
+    app_sql 'DROP INDEX next; CREATE INDEX waiting ON t (n) WHERE done = 0'
+    app_sql "INSERT INTO t VALUES (9, 'f', -3); INSERT INTO t SELECT id + 10, 0, 0 FROM t"
     finds '3 9' t done=false n=-3
 }
 
 times_are_converted_for_numbers_that_look_like_them() {
-    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, s integer, ms integer, at DATETIME, n integer);
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, s integer, ms integer, at DATETIME, n integer);
         INSERT INTO t VALUES (1, 1500000000, 1500000000000, 1500000000, 7), (2, 3900000000, 3900000000000, 3900000000, 7);
         CREATE INDEX by_s ON t (s); CREATE VIEW v AS SELECT * FROM t"
     for filter in s.lt=-30d ms.lt=2024-01-01 at.lt=now; do finds 1 t $filter && finds 1 v $filter; done
@@ -74,7 +73,7 @@ times_are_converted_for_numbers_that_look_like_them() {
 }
 
 edit_is_written_as_the_rows_spell_it() {
-    exact_sql "CREATE TABLE t (id char(32) PRIMARY KEY, made DATETIME, seen DATETIME, ok boolean, owner char(32), text TEXT,
+    app_sql "CREATE TABLE t (id char(32) PRIMARY KEY, made DATETIME, seen DATETIME, ok boolean, owner char(32), text TEXT,
             day DATE, slot TIME, balance decimal, ref varchar(32));
         INSERT INTO t VALUES ('$plain', 1500000000000, NULL, 'f', NULL, '2030-01-01 00:00:00', NULL, '10:30:00.000000', 0.1, '')"
     ok ddb update t $dashed seen=+1h ok=yes owner=$dashed slot=9:00 balance+=0.2 ref=$dashed
@@ -85,7 +84,7 @@ edit_is_written_as_the_rows_spell_it() {
     rows "2026-06-01 10:00,now,46053,$dashed" 'SELECT made, text, day, owner FROM t'
     prints $plain csv get t $dashed --columns id
     exits 5 . ddb insert t $dashed
-    exact_sql "INSERT INTO t (id) VALUES ('$dashed')"
+    app_sql "INSERT INTO t (id) VALUES ('$dashed')"
     ok ddb delete t $dashed
     rows $plain 'SELECT id FROM t'
     ok ddb insert t ${dashed%b}c

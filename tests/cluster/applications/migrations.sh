@@ -1,6 +1,5 @@
 # Laws L5 and L6 across renames and rebuilds, and undo beside later writes.
 
-exact_sql() { ddb sql --write --yes --sqlite-types=exact -q "$1"; }
 as() { user=$1 && shift && "$@" --token-file "$user"; }
 versions() { csv history "$@" | cut -d , -f 3-; }
 
@@ -52,7 +51,7 @@ across() {
 
 limited_user_follows_a_rename_and_a_rebuild() {
     require_logins && token early write:t write:u
-    run=exact_sql columns='k TEXT PRIMARY KEY, name TEXT, seen INT'
+    run=app_sql columns='k TEXT PRIMARY KEY, name TEXT, seen INT'
     across renamed_then_rebuilt
 }
 
@@ -67,9 +66,9 @@ limited_user_follows_every_migration() {
 versions_under_a_hidden_name_are_left_out() {
     require_logins && token reader read:people && token loader write:staging
     for key in INTEGER TEXT; do
-        exact_sql "CREATE TABLE staging (id $key PRIMARY KEY, name TEXT, pay INT)"
+        app_sql "CREATE TABLE staging (id $key PRIMARY KEY, name TEXT, pay INT)"
         ddb insert staging 1 name=ann pay=90000 && load=$(revision)
-        exact_sql 'ALTER TABLE staging DROP COLUMN pay; ALTER TABLE staging RENAME TO people'
+        app_sql 'ALTER TABLE staging DROP COLUMN pay; ALTER TABLE staging RENAME TO people'
         exits 4 'no version' as reader ddb history people 1
         ddb update people 1 name=anne
         prints update,1,anne as reader versions people 1
@@ -82,18 +81,18 @@ versions_under_a_hidden_name_are_left_out() {
 
 undo_follows_a_column_that_is_renamed_after_the_rebuild() {
     columns='id INTEGER PRIMARY KEY, price INT NOT NULL'
-    exact_sql "CREATE TABLE t ($columns); INSERT INTO t VALUES (1, 10), (2, 20)"
+    app_sql "CREATE TABLE t ($columns); INSERT INTO t VALUES (1, 10), (2, 20)"
     ddb update t --all price=0 --yes && mistake=$(revision)
-    exact_sql "$(rebuild t) ALTER TABLE t RENAME price TO cost"
+    app_sql "$(rebuild t) ALTER TABLE t RENAME price TO cost"
     ok ddb undo "$mistake" --yes
     rows '10 20' 'SELECT cost FROM t'
 }
 
 undo_names_both_tables_after_a_rotation() {
-    exact_sql 'CREATE TABLE log (id INTEGER PRIMARY KEY); INSERT INTO log VALUES (1), (2)'
+    app_sql 'CREATE TABLE log (id INTEGER PRIMARY KEY); INSERT INTO log VALUES (1), (2)'
     ddb delete log 2 && deletion=$(revision)
     ddb table rename log old_log
-    exact_sql 'CREATE TABLE log (id INTEGER PRIMARY KEY); INSERT INTO log VALUES (1)'
+    app_sql 'CREATE TABLE log (id INTEGER PRIMARY KEY); INSERT INTO log VALUES (1)'
     prints insert,1 versions log 1
     exits 0 '^warning.*--table old_log' ddb undo "$deletion" --dry-run
     ok ddb undo "$deletion" --table old_log --yes
@@ -106,7 +105,7 @@ undo_of_a_migration_removes_its_record() {
         CREATE TABLE child (t INT REFERENCES t); INSERT INTO child VALUES (1)" >migrations/1_create.sql
     echo 'PRAGMA foreign_keys = OFF; CREATE TABLE n (id INTEGER PRIMARY KEY); INSERT INTO n SELECT id FROM t;
         DROP TABLE t; ALTER TABLE n RENAME TO t' >migrations/2_rebuild.sql
-    ddb migrate migrations --sqlite-types=exact
+    ddb migrate migrations
     ok ddb undo "$(revision)" --yes
     rows 1,ann 'SELECT * FROM t'
     exits 5 2_rebuild ddb migrate migrations --check
@@ -121,22 +120,22 @@ undo_of_a_migration_removes_its_record() {
 }
 
 undo_that_renumbers_rows_names_the_rebuild() {
-    run=exact_sql columns='k TEXT PRIMARY KEY, body TEXT'
+    run=app_sql columns='k TEXT PRIMARY KEY, body TEXT'
     trigger="CREATE TRIGGER removed AFTER DELETE ON t BEGIN INSERT INTO f(f, rowid, body) VALUES ('delete', OLD.rowid, OLD.body); END;"
     refill="INSERT INTO f(f) VALUES ('rebuild')"
-    exact_sql "CREATE TABLE t ($columns); INSERT INTO t (rowid, k, body) VALUES (1, 'a', 'ant'), (5, 'b', 'bee'), (6, 'c', 'cat');
+    app_sql "CREATE TABLE t ($columns); INSERT INTO t (rowid, k, body) VALUES (1, 'a', 'ant'), (5, 'b', 'bee'), (6, 'c', 'cat');
         CREATE VIRTUAL TABLE f USING fts5(body, content=t); $trigger $refill"
     ddb delete t c && deletion=$(revision)
-    exact_sql "$(rebuild t) $trigger $refill"
+    app_sql "$(rebuild t) $trigger $refill"
     exits 0 '^warning.*new rowids' ddb undo "$deletion" --yes
-    exact_sql "$(sed -n 's/.*; run: //p' err)"
+    app_sql "$(sed -n 's/.*; run: //p' err)"
     rows c "SELECT k FROM t WHERE rowid IN (SELECT rowid FROM f('cat'))"
 }
 
 row_of_the_past_is_found_by_its_name() {
-    exact_sql "CREATE TABLE t (k TEXT PRIMARY KEY COLLATE NOCASE, n INT); INSERT INTO t VALUES ('a', 1), ('b', 2), ('c', 3), (NULL, 4)"
+    app_sql "CREATE TABLE t (k TEXT PRIMARY KEY COLLATE NOCASE, n INT); INSERT INTO t VALUES ('a', 1), ('b', 2), ('c', 3), (NULL, 4)"
     before=$(revision)
-    exact_sql "UPDATE t SET k = 'x' WHERE n = 1; UPDATE t SET k = 'a' WHERE n = 2; DELETE FROM t WHERE n = 4"
+    app_sql "UPDATE t SET k = 'x' WHERE n = 1; UPDATE t SET k = 'a' WHERE n = 2; DELETE FROM t WHERE n = 4"
     ddb insert t b n=5
     for _ in current renamed; do
         for row in A=1 b=2 c=3 rowid:4=4; do prints "${row#*=}" ddb get t "${row%=*}" --columns n -o raw --at "$before"; done
@@ -146,10 +145,10 @@ row_of_the_past_is_found_by_its_name() {
 }
 
 update_is_reverted_by_its_columns() {
-    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT, seen INT DEFAULT 0, label AS (name || seen));
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT, seen INT DEFAULT 0, label AS (name || seen));
         INSERT INTO t (name) VALUES ('a'), ('b'), ('c'), ('d'), ('e')"
     ddb update t --all name=oops --yes && mistake=$(revision)
-    exact_sql "UPDATE t SET seen = 1 WHERE id = 2; UPDATE t SET name = 'new' WHERE id = 3; DELETE FROM t WHERE id > 3"
+    app_sql "UPDATE t SET seen = 1 WHERE id = 2; UPDATE t SET name = 'new' WHERE id = 3; DELETE FROM t WHERE id > 3"
     ddb insert t 5 name=oops seen=9
     exits 5 'column "name"' ddb undo "$mistake" --on-conflict update --yes
     has update,skip
@@ -158,18 +157,18 @@ update_is_reverted_by_its_columns() {
     rows 'a0 b1 new0 oops9' 'SELECT label FROM t'
 
     # A second run continues, although the reverted rows have changed again.
-    exact_sql "UPDATE t SET seen = 2 WHERE id < 3; UPDATE t SET name = 'oops' WHERE id = 3"
+    app_sql "UPDATE t SET seen = 2 WHERE id < 3; UPDATE t SET name = 'oops' WHERE id = 3"
     exits 0 '2 rows have a conflict' ddb undo "$mistake" --on-conflict update,skip --yes
     rows 'a2 b2 c0 oops9' 'SELECT label FROM t'
 
     # A value that others have written back is no reverted one.
-    exact_sql 'UPDATE t SET seen = seen + 1 WHERE id < 3' && mistake=$(revision)
+    app_sql 'UPDATE t SET seen = seen + 1 WHERE id < 3' && mistake=$(revision)
     ddb update t 1 seen=2
     exits 5 'column "seen"' ddb undo "$mistake" --on-conflict update --yes
 }
 
 undo_in_shards_follows_renames_and_merges_columns() {
-    exact_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT, seen INT); INSERT INTO t VALUES (1, 'a', 0), (2, 'b', 0)"
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT, seen INT); INSERT INTO t VALUES (1, 'a', 0), (2, 'b', 0)"
     ddb table create h id:int name:text seen:int --shards 0,1,2
     ddb export t | ddb import h -
     ddb table move t --shards 1 --yes

@@ -11,11 +11,12 @@ const QUESTION: &str = "store this anyway? [y/N]";
 
 fn create_orders(cluster: &Cluster, kind: &str) {
     let sql = format!(
-        "PRAGMA sqlite_types = {kind};
+        "-- ddb dump of a test
+        PRAGMA sqlite_types = {kind};
         CREATE TABLE orders (id INTEGER PRIMARY KEY, at DATETIME, total DECIMAL, paid_at DATETIME);
         INSERT INTO orders VALUES (1, 1700000000000, 3, NULL)"
     );
-    cluster.ddb(&["sql", "--write", &sql]).assert().success();
+    cluster.ddb(&["sql", "--write", "--", &sql]).assert().success();
 }
 
 fn terminal(cluster: &Cluster, script: &str) -> Terminal {
@@ -116,7 +117,7 @@ async fn stored_answer_precedes_a_refusal_of_input() {
 async fn stored_answer_precedes_a_refusal_of_a_filter() {
     let cluster = Cluster::start(1).await;
     let sql = "CREATE TABLE t (id INTEGER PRIMARY KEY, at INTEGER); INSERT INTO t VALUES (1, 1500000000)";
-    cluster.ddb(&["sql", "--write", "--sqlite-types=exact", sql]).assert().success();
+    cluster.ddb(&["sql", "--write", sql]).assert().success();
     let send = async |key: &str| {
         cluster
             .send(1, "DELETE", "/v1/tables/t/rows?filter=at.lt=now", &[("idempotency-key", key)], None)

@@ -41,7 +41,6 @@ shell_tests!("values":
     input_follows_the_declared_type,
     import_warns_only_of_blobs_that_become_text,
     verify_counts_neither_views_nor_settings,
-    rebuild_inherits_sqlite_types,
     any_column_name_may_be_quoted,
     reset_ids_forgets_a_stray_id,
     import_with_unknown_row_ids_uses_the_key,
@@ -71,8 +70,6 @@ shell_tests!("exact":
     sqlite_file_gets_the_real_key,
     feed_and_history_follow_the_name,
     misfits_and_rowids_survive,
-    kind_is_chosen_and_kept,
-    legacy_table_is_converted_by_a_rebuild,
     numbers_are_reused_only_on_request,
     conflict_can_roll_back_its_transaction,
     views_follow_a_rename_by_command,
@@ -80,10 +77,17 @@ shell_tests!("exact":
     rows_return_from_a_spreadsheet,
     time_in_another_format_gets_a_warning,
     errors_do_not_describe_hidden_tables,
-    bytes_beside_text_are_refused_in_other_tables,
-    new_cluster_can_start_exact
+    bytes_beside_text_are_refused_in_other_tables
 );
 shell_tests!("every_table": foreign_keys_across_kinds);
+shell_tests!("kinds":
+    verb_chooses_the_kind,
+    rebuild_makes_what_its_statement_makes,
+    legacy_table_is_converted_by_a_rebuild,
+    dump_keeps_each_kind_on_every_way_in,
+    migrations_keep_the_kind_of_their_first_run,
+    migration_can_be_undone_without_an_option
+);
 shell_tests!("names":
     row_id_is_a_column_in_sql,
     commands_tell_row_id_from_the_name,
@@ -101,7 +105,6 @@ shell_tests!("imports":
     rowid_of_another_table_is_no_identity
 );
 shell_tests!("untidy":
-    null_keys_get_generated_ones,
     hung_transaction_is_listed_and_ended,
     key_with_orphans_stays_unenforced,
     import_reports_a_failed_temporary_file,
@@ -161,7 +164,7 @@ async fn printed_value_finds_and_spares_its_cell() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn limited_user_follows_every_migration() {
-    for kind in ["exact_sql INTEGER", "exact_sql TEXT", "app_sql TEXT"] {
+    for kind in ["app_sql INTEGER", "app_sql TEXT", "app_sql TEXT"] {
         run(&Cluster::start(1).await, "migrations", &format!("limited_user_follows_every_migration {kind}"));
     }
 }
@@ -208,7 +211,7 @@ async fn terminal_shows_keys_and_what_a_question_is_about() {
     let tables = "CREATE TABLE teams (name TEXT, team_id INTEGER PRIMARY KEY);
         CREATE TABLE players (team INT REFERENCES teams ON DELETE CASCADE);
         INSERT INTO teams VALUES ('red', 41); INSERT INTO players VALUES (41), (41)";
-    cluster.ddb(&["sql", "--write", tables]).assert().success();
+    cluster.ddb(&["sql", "--write", "--sqlite-types=off", tables]).assert().success();
     cluster.type_in("update teams 41 --key name=blue", 0);
     for (command, texts) in [
         ("ddb search teams", &["team_id", "name", "41", "blue"][..]),
@@ -233,11 +236,7 @@ async fn file_with_a_trigger_on_a_shadow_table_is_imported() {
         CREATE VIRTUAL TABLE words USING fts5(body);
         CREATE TRIGGER counts AFTER INSERT ON words_data BEGIN UPDATE notes SET n = n + 1; END";
     rusqlite::Connection::open(cluster.path().join("app.db")).unwrap().execute_batch(schema).unwrap();
-    assert!(
-        cluster
-            .type_in("import --all app.db --sqlite-types --skip-unsupported", 0)
-            .contains("left out trigger \"counts\"")
-    );
+    assert!(cluster.type_in("import --all app.db --skip-unsupported", 0).contains("left out trigger \"counts\""));
     cluster.type_in("import copy app.db --from notes --create", 0);
     assert_eq!(stdout_of(&cluster, "ddb sql 'SELECT * FROM notes, copy' -o csv --no-header"), "1,0,1,0\n");
 }

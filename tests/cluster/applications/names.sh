@@ -1,10 +1,9 @@
 # Names that only SQL gives, and only to exact tables: a column row_id, and a digit in front.
 
-exact_sql() { ddb sql --write --yes --sqlite-types=exact -q "$1"; }
 ambiguous() { exits 2 'use ddb sql' ddb "$@"; }
 
 create_tables() {
-    exact_sql "CREATE TABLE audit (id INTEGER PRIMARY KEY, tbl TEXT, row_id INT); CREATE INDEX by_row ON audit (row_id);
+    app_sql "CREATE TABLE audit (id INTEGER PRIMARY KEY, tbl TEXT, row_id INT); CREATE INDEX by_row ON audit (row_id);
         INSERT INTO audit VALUES (1, 'a', 2), (2, 'b', 1), (3, 'c', 70);
         CREATE TABLE log (row_id INT UNIQUE, n INT); INSERT INTO log (rowid, row_id, n) VALUES (1, 5, 0), (5, 1, 0);
         CREATE TABLE sync (row_id TEXT, tbl TEXT, n INT, PRIMARY KEY (tbl, row_id)) WITHOUT ROWID; INSERT INTO sync VALUES ('x', 'a', 1);
@@ -37,16 +36,16 @@ row_id_is_a_column_in_sql() {
     rows '-3 -2 -1' 'SELECT -id AS row_id FROM audit, uses ORDER BY row_id'
     exits 2 'join with ON' ddb sql 'SELECT id FROM uses, audit JOIN log USING (row_id)'
     prints 'row_id 1' ddb sql 'SELECT row_id FROM uses JOIN [2fa] USING (row_id)' -o csv
-    exact_sql "CREATE TRIGGER logs AFTER UPDATE OF row_id ON log BEGIN INSERT INTO audit VALUES (NULL, old.row_id, new.row_id); END;
+    app_sql "CREATE TRIGGER logs AFTER UPDATE OF row_id ON log BEGIN INSERT INTO audit VALUES (NULL, old.row_id, new.row_id); END;
         INSERT INTO log VALUES (5, 0) ON CONFLICT (row_id) DO UPDATE SET row_id = excluded.row_id + 1;
         UPDATE log SET rowid = 9 WHERE row_id = 6; DELETE FROM log WHERE row_id = 1"
     rows 9,6,0,4,5,6 'SELECT log.rowid, * FROM log, audit WHERE id > 3'
-    exact_sql 'CREATE TABLE a (x); CREATE TABLE b (x); CREATE TABLE c (ROW_ID); INSERT INTO a VALUES (2); INSERT INTO b VALUES (3)'
+    app_sql 'CREATE TABLE a (x); CREATE TABLE b (x); CREATE TABLE c (ROW_ID); INSERT INTO a VALUES (2); INSERT INTO b VALUES (3)'
     ddb sql --write --yes 'ALTER TABLE a ADD row_id DEFAULT 7; ALTER TABLE b RENAME x TO row_id; INSERT INTO c (row_id) VALUES (4)'
-    exact_sql 'CREATE TABLE d AS SELECT * FROM a'
+    app_sql 'CREATE TABLE d AS SELECT * FROM a'
     rows 7,3,4,7 'SELECT a.row_id, b.row_id, c.row_id, d.row_id FROM a, b, c, d'
-    exits 2 'sqlite-types=exact' ddb sql --write 'CREATE TABLE other (id INT, row_id INT)'
-    exits 2 'any printable name' exact_sql 'CREATE TABLE other (_revision)'
+    exits 2 'exact table' own_sql 'CREATE TABLE other (id INT, row_id INT)'
+    exits 2 'any printable name' app_sql 'CREATE TABLE other (_revision)'
 }
 
 commands_tell_row_id_from_the_name() {
@@ -75,15 +74,15 @@ table_name_may_begin_with_a_digit() {
     create_tables
     ddb insert 2fa m n=1
     prints m,1 csv get 2fa m
-    exact_sql 'CREATE VIEW used AS SELECT * FROM uses'
+    app_sql 'CREATE VIEW used AS SELECT * FROM uses'
     ddb sql --write --yes 'ALTER TABLE uses RENAME TO "2024"; ALTER TABLE words RENAME TO "3grams"'
     ddb table drop 2024 --yes
     ddb undo "$(revision)" --yes
     rows k,fox "SELECT code, body FROM used, [3grams]('fox')"
     ddb delete 2fa k
     prints '' csv search 2024
-    exits 2 'an exact table can have this name' app_sql 'CREATE TABLE "4x" (n)'
-    exits 2 'RENAME TO' exact_sql 'CREATE TABLE "a.b" (n)'
+    exits 2 'an exact table can have this name' own_sql 'CREATE TABLE "4x" (n)'
+    exits 2 'RENAME TO' app_sql 'CREATE TABLE "a.b" (n)'
 }
 
 sql_names_survive_dumps_and_backups() {
@@ -91,7 +90,7 @@ sql_names_survive_dumps_and_backups() {
     ddb dump >dump.sql
     ddb backup all.ddb
     for load in 'import --all dump.sql' 'restore all.ddb'; do
-        exact_sql "$(printf 'DROP TABLE [%s];' audit log sync own words uses 2fa)"
+        app_sql "$(printf 'DROP TABLE [%s];' audit log sync own words uses 2fa)"
         ok ddb $load
         check_tables
     done

@@ -1,17 +1,6 @@
 # What applications leave in their SQLite files, and what they send to tune them.
 
-import_dump() { ddb import --all app.sql --sqlite-types "$@"; }
-
-null_keys_get_generated_ones() {
-    echo "CREATE TABLE h (id SERIAL PRIMARY KEY, hash TEXT); INSERT INTO h VALUES (NULL, 'a'), (1, 'b'), (NULL, 'c');
-        CREATE TABLE k (nr SERIAL PRIMARY KEY); INSERT INTO k VALUES (NULL), (1);
-        CREATE TABLE t (id TEXT PRIMARY KEY); INSERT INTO t VALUES (NULL), (NULL);" >app.sql
-    exits 0 '^warning.*"h".* 2 ' import_dump
-    app_sql "INSERT INTO h (hash) VALUES ('d')"
-    rows '1,b 2,a 3,c 4,d' 'SELECT * FROM h'
-    rows '1 2' 'SELECT * FROM k ORDER BY 1'
-    rows '36 36' 'SELECT length(id) FROM t'
-}
+import_dump() { ddb import --all app.sql "$@"; }
 
 key_with_orphans_stays_unenforced() {
     for count in 3 12000; do
@@ -37,9 +26,9 @@ keys_can_be_off() {
     echo "CREATE TABLE p (id INTEGER PRIMARY KEY, name); INSERT INTO p VALUES (1, 'a');
         CREATE TABLE c (p REFERENCES p /* kept */ ON DELETE CASCADE); INSERT INTO c VALUES (1);
         CREATE TABLE loose (name REFERENCES p (name));" >m/1.sql
-    ok ddb import --all m/1.sql --sqlite-types=exact --no-enforce-keys
-    ok ddb migrate m --baseline 1.sql --sqlite-types=exact
-    ok ddb migrate m --sqlite-types=exact
+    ok ddb import --all m/1.sql --no-enforce-keys
+    ok ddb migrate m --baseline 1.sql
+    ok ddb migrate m
     ok app_sql "REPLACE INTO p VALUES (1, 'b'); INSERT INTO loose VALUES ('x')"
     ok ddb table alter c enforce
     exits 5 . app_sql 'INSERT INTO c VALUES (2)'
@@ -63,12 +52,9 @@ skipping_only_the_unsupported_keeps_fts5() {
 }
 
 import_names_every_table_that_does_not_fit() {
-    echo "CREATE TABLE a (n INTEGER, s TEXT); INSERT INTO a VALUES ('', '');" >small.sql
-    { cat small.sql && echo "CREATE TABLE fine (n INT); CREATE TABLE pages (s TEXT); INSERT INTO pages VALUES (hex(zeroblob(600000)));"; } >app.sql
+    echo "CREATE TABLE a (n INTEGER CHECK (n > 0)); INSERT INTO a VALUES (0); CREATE TABLE fine (n INT);
+        CREATE TABLE pages (s TEXT); INSERT INTO pages VALUES (hex(zeroblob(600000)));" >app.sql
     exits 8 '"a", row 1.*either: "pages"' import_dump
-    has --null
-    ok ddb import --all small.sql --sqlite-types --null ''
-    rows null,text 'SELECT typeof(n), typeof(s) FROM a'
 }
 
 harmless_statements_succeed() {
@@ -97,5 +83,5 @@ import_reports_a_failed_temporary_file() {
     # SQLite stores the default once, and the import stores it in each row.
     echo "CREATE TABLE t (n); INSERT INTO t VALUES ($(seq -s '), (' 5000));
         ALTER TABLE t ADD b TEXT DEFAULT '$(printf %04000d 0)';" >wide.sql
-    exits 1 'temporary file' sh -c 'trap "" XFSZ; ulimit -f 8000; ddb import --all wide.sql --sqlite-types=exact'
+    exits 1 'temporary file' sh -c 'trap "" XFSZ; ulimit -f 8000; ddb import --all wide.sql'
 }

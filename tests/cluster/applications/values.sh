@@ -45,7 +45,7 @@ input_follows_the_declared_type() {
     prints 5 csv search t at=now --columns id
     ok ddb update t 5 at=+10m
     rows 1 'SELECT at = datetime(at) FROM t WHERE id = 5'
-    exits 0 'variant \(DATETIME\)' ddb table show t
+    exits 0 DATETIME ddb table show t
     exits 0 '"declared_type": ?"DATETIME"' ddb table show t -o json
 
     app_sql 'CREATE TABLE u (id char(32) PRIMARY KEY, "unit-price" INT, twice INT AS ("unit-price" * 2))'
@@ -56,28 +56,12 @@ input_follows_the_declared_type() {
     exits 0 'look like 0123456789abcdef' ddb insert u 0123456789ABCDEF0123456789ABCDEF unit-price=1
     exits 0 '^warning.*generated' ddb update u "$(csv sql 'SELECT min(id) FROM u')" twice=7
     exits 2 . ddb insert u unit-price=1
-    app_sql 'CREATE TABLE days (day DATE PRIMARY KEY)'
+    legacy_sql 'CREATE TABLE days (day DATE PRIMARY KEY)'
     exits 8 declared ddb insert days now --key
 
     require_logins && token loader insert
     printf '%s\n' 'id;price' '9;1.200' >german.csv
     exits 9 decimal ddb import t german.csv --decimal , --token-file loader
-}
-
-rebuild_inherits_sqlite_types() {
-    create_table "INSERT INTO t VALUES (1, 1900000000000, 1.005, NULL, 'null')"
-    copy='CREATE TABLE n (id INTEGER PRIMARY KEY, at DATETIME, price DECIMAL(10,2), s TEXT, j JSON); INSERT INTO n SELECT * FROM t'
-    rebuild="$copy; DROP TABLE t; ALTER TABLE n RENAME TO t;"
-    exits 0 'PRAGMA sqlite_types = OFF' ddb sql --write --yes "$rebuild"
-    mkdir migrations && echo "$rebuild" >migrations/1_rebuild.sql
-    exits 0 'PRAGMA sqlite_types = OFF' ddb migrate migrations
-    exits 0 sqlite_types ddb sql --write --yes "ALTER TABLE t RENAME TO old;
-        CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, price DECIMAL(10,2), s TEXT, j JSON);
-        INSERT INTO t SELECT * FROM old; DROP TABLE old"
-    rows 1900000000000,1.005,null 'SELECT at, price, j FROM t'
-    exits 0 '^warning.*sqlite.types' ddb sql --write "$copy"
-    ddb sql --write --yes "PRAGMA sqlite_types = OFF; DROP TABLE n; $rebuild"
-    rows 2030-03-17T17:46:40Z 'SELECT at FROM t'
 }
 
 any_column_name_may_be_quoted() {
@@ -154,7 +138,7 @@ demo_sets_or_warns_of_database_url() {
 }
 
 import_warns_only_of_blobs_that_become_text() {
-    ddb sql --write --sqlite-types=exact -q "CREATE TABLE t (id INTEGER PRIMARY KEY, b BLOB);
+    ddb sql --write -q "CREATE TABLE t (id INTEGER PRIMARY KEY, b BLOB);
         CREATE TABLE copy (id INTEGER PRIMARY KEY, b BLOB); INSERT INTO t VALUES (1, x'00ff')"
     ddb export t --into t.db -q
     ok ddb import copy t.db --from t

@@ -176,11 +176,8 @@ any_backup_fits_any_database() {
     exits 2 'only in database "default"' ddb --database staging restore default.ddb --users --replace --yes
     exits 0 'left out 1 user' ddb --database staging restore default.ddb --replace --yes && lacks warning
     holds staging default1 && holds shop shop1
-    prints 2 csv --database staging sql 'PRAGMA default_sqlite_types'
-    prints 1 csv sql 'PRAGMA default_sqlite_types'
     ok ddb restore shop.ddb --replace --yes
     holds default shop1
-    prints 2 csv sql 'PRAGMA default_sqlite_types'
     ok ddb user show sara
 }
 

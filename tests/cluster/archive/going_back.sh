@@ -58,7 +58,7 @@ suggested_command_names_the_cluster() {
 }
 
 search_in_the_past_warns_of_values_that_an_import_changes() {
-    ddb sql --write --sqlite-types=exact -q "CREATE TABLE t (id INTEGER PRIMARY KEY, b BLOB); INSERT INTO t VALUES (1, x'01')"
+    ddb sql --write -q "CREATE TABLE t (id INTEGER PRIMARY KEY, b BLOB); INSERT INTO t VALUES (1, x'01')"
     ok ddb search t --at "$(revision)" --columns id,b -o jsonl
     app_sql "INSERT INTO t VALUES (2, 'text')"
     before=$(revision)
@@ -91,13 +91,4 @@ restored_copy_of_a_tree_refers_to_itself() {
     rows 2 'SELECT count(*) FROM copy'
     app_sql 'DELETE FROM copy WHERE id = 1'
     rows 0 'SELECT count(*) FROM copy'
-}
-
-restore_warns_that_it_resets_the_default_types() {
-    ddb backup before.ddb -q
-    app_sql 'PRAGMA default_sqlite_types = EXACT'
-    ddb backup after.ddb -q
-    ok ddb restore after.ddb
-    for mode in --dry-run --yes; do exits 0 '^warning: .*default_sqlite_types' ddb restore before.ddb "$mode"; done
-    follow_warning
 }

@@ -54,8 +54,7 @@ scenarios!(
     whole_restore_gives_exactly_the_backup_or_nothing,
     suggested_command_names_the_cluster,
     search_in_the_past_warns_of_values_that_an_import_changes,
-    dry_run_finds_missing_parents_and_taken_names,
-    restore_warns_that_it_resets_the_default_types
+    dry_run_finds_missing_parents_and_taken_names
 );
 
 #[tokio::test]

@@ -97,7 +97,7 @@ fn sql_drops_are_undone_whole_and_leave_no_orphans() {
     run(
         "1",
         r#"
-        sql() { rev sql --write --yes "$1"; }
+        sql() { rev sql --write --yes --sqlite-types=off "$1"; }
         sql 'CREATE TABLE p (id INT PRIMARY KEY); CREATE TABLE c (id INT PRIMARY KEY, p INT REFERENCES p);
             INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (7, 1)'
         both=$(sql 'DROP TABLE c; DROP TABLE p')

@@ -33,7 +33,7 @@ async fn record_sizes(cluster: &Cluster, node: u64, since: u64) -> Vec<usize> {
 #[ignore = "slow"]
 async fn large_writes_are_recorded_and_reach_a_node_by_its_snapshot() {
     let mut cluster = Cluster::start_with(3, json!({"snapshot_entries": 16})).await;
-    cluster.commit(1, "CREATE TABLE docs (id INT PRIMARY KEY, body TEXT)").await;
+    cluster.commit(1, "PRAGMA sqlite_types = OFF; CREATE TABLE docs (id INT PRIMARY KEY, body TEXT)").await;
     cluster.kill(3);
     fill_docs(&cluster).await;
     let deleted = cluster.commit(1, "DELETE FROM docs WHERE id > 0").await;
@@ -62,7 +62,7 @@ async fn large_writes_are_recorded_and_reach_a_node_by_its_snapshot() {
 #[ignore = "slow"]
 async fn imports_and_expiry_are_cut_by_the_size_of_the_old_rows() {
     let cluster = Cluster::start(1).await;
-    cluster.commit(1, "CREATE TABLE docs (id INT PRIMARY KEY, body TEXT, until DATETIME DEFAULT '2020-01-01')").await;
+    cluster.commit(1, "PRAGMA sqlite_types = OFF; CREATE TABLE docs (id INT PRIMARY KEY, body TEXT, until DATETIME DEFAULT '2020-01-01')").await;
     fill_docs(&cluster).await;
     let file: String = (1..=700).map(|id| format!("{id},short\n")).collect();
     fs::write(cluster.path().join("docs.csv"), format!("id,body\n{file}")).unwrap();
@@ -85,7 +85,14 @@ async fn undo_does_not_push_its_source_out_of_the_history() {
     for (megabytes, key, by_sql) in [(2, "", false), (2, "", true), (6, "REFERENCES docs", true)] {
         let cluster = Cluster::start(1).await;
         let insert = fill("docs", 50 * megabytes, LONG);
-        cluster.commit(1, &format!("CREATE TABLE docs (id INT PRIMARY KEY {key}, body TEXT); {insert}")).await;
+        cluster
+            .commit(
+                1,
+                &format!(
+                    "PRAGMA sqlite_types = OFF; CREATE TABLE docs (id INT PRIMARY KEY {key}, body TEXT); {insert}"
+                ),
+            )
+            .await;
         let deleted = match by_sql {
             true => cluster.commit(1, "DELETE FROM docs").await,
             false => run(&cluster, "delete docs --where id.ge=0 --yes"),
@@ -100,7 +107,15 @@ async fn undo_does_not_push_its_source_out_of_the_history() {
 #[tokio::test]
 async fn a_write_that_is_larger_than_the_history_warns() {
     let cluster = Cluster::start(1).await;
-    cluster.commit(1, &format!("CREATE TABLE docs (id INT PRIMARY KEY, body TEXT); {}", fill("docs", 150, LONG))).await;
+    cluster
+        .commit(
+            1,
+            &format!(
+                "PRAGMA sqlite_types = OFF; CREATE TABLE docs (id INT PRIMARY KEY, body TEXT); {}",
+                fill("docs", 150, LONG)
+            ),
+        )
+        .await;
     cluster.type_in("history --max-mb 2", 0);
     let answer = cluster.request(1, "DELETE", "/v1/tables/docs/rows?all=true&limit=150", None).await.expect(200).json;
     assert!(answer["warnings"][0].as_str().unwrap().contains("it cannot be undone"), "{}", answer["warnings"]);
@@ -183,7 +198,7 @@ async fn a_cursor_of_another_history_is_refused() {
 #[tokio::test]
 async fn pages_of_versions_are_whole_for_a_row_that_comes_and_goes() {
     let cluster = Cluster::start(1).await;
-    cluster.commit(1, "CREATE TABLE locks (id TEXT PRIMARY KEY, v TEXT)").await;
+    cluster.commit(1, "PRAGMA sqlite_types = OFF; CREATE TABLE locks (id TEXT PRIMARY KEY, v TEXT)").await;
     let (insert, delete) =
         ("INSERT INTO locks VALUES ('a', hex(zeroblob(400000)))", "DELETE FROM locks WHERE id = 'a'");
     let turn = [insert, "UPDATE locks SET v = v WHERE id = 'a'", &format!("{delete}; {insert}"), delete];

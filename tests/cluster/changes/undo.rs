@@ -33,7 +33,7 @@ pub(crate) fn fill(table: &str, count: u64, values: &str) -> String {
 async fn old_values_are_converted_to_todays_columns_or_refused() {
     let cluster = Cluster::start(1).await;
     cluster
-        .commit(1, "CREATE TABLE t (id INT PRIMARY KEY, name TEXT, points INT); INSERT INTO t VALUES (1, 'Ann', 70)")
+        .commit(1, "PRAGMA sqlite_types = OFF; CREATE TABLE t (id INT PRIMARY KEY, name TEXT, points INT); INSERT INTO t VALUES (1, 'Ann', 70)")
         .await;
     let renamed = run(&cluster, "update t 1 name=5");
     cluster.type_in("table alter t type points float rename points to score add tag:text:default=x", 0);
@@ -101,7 +101,7 @@ async fn a_command_of_several_requests_is_undone_as_one() {
 #[tokio::test]
 async fn a_change_between_selected_ones_is_a_conflict() {
     let cluster = Cluster::start(1).await;
-    cluster.commit(1, "CREATE TABLE t (id INT PRIMARY KEY, price INT, address TEXT)").await;
+    cluster.commit(1, "PRAGMA sqlite_types = OFF; CREATE TABLE t (id INT PRIMARY KEY, price INT, address TEXT)").await;
     cluster.commit(1, "INSERT INTO t VALUES (1, 10, 'old'), (2, 10, 'old'), (3, 10, 'old')").await;
     let first = cluster.commit(1, "UPDATE t SET price = 0 WHERE id > 0").await;
     cluster.commit(1, "UPDATE t SET address = 'new' WHERE id = 1; DELETE FROM t WHERE id = 3").await;
@@ -122,7 +122,13 @@ async fn a_change_between_selected_ones_is_a_conflict() {
 async fn unique_values_are_checked_on_the_final_state() {
     let cluster = Cluster::start(1).await;
     cluster
-        .commit(1, &format!("CREATE TABLE u (id INT PRIMARY KEY, pos INT UNIQUE); {}", fill("u", 2_500, "n, n")))
+        .commit(
+            1,
+            &format!(
+                "PRAGMA sqlite_types = OFF; CREATE TABLE u (id INT PRIMARY KEY, pos INT UNIQUE); {}",
+                fill("u", 2_500, "n, n")
+            ),
+        )
         .await;
     let before = rows(&cluster, "u");
     for change in [
@@ -153,7 +159,7 @@ async fn unique_values_are_checked_on_the_final_state() {
 #[tokio::test]
 async fn commands_are_undone_one_after_the_other_and_once_under_a_key() {
     let cluster = Cluster::start(1).await;
-    let inserted = cluster.commit(1, "CREATE TABLE t (id INT PRIMARY KEY, n INT)").await + 1;
+    let inserted = cluster.commit(1, "PRAGMA sqlite_types = OFF; CREATE TABLE t (id INT PRIMARY KEY, n INT)").await + 1;
     cluster.commit(1, "INSERT INTO t VALUES (1, 0), (2, 0)").await;
     let [first, second] = ["n=1", "n=2"].map(|value| run(&cluster, &format!("update t 1 {value}")));
     let send = async |revision: u64| {
@@ -198,7 +204,13 @@ async fn a_long_undo_reports_progress_and_outlives_its_node() {
 async fn ttl_undo_and_restore_warn_of_rows_that_have_expired() {
     let cluster = Cluster::start(1).await;
     cluster
-        .commit(1, &format!("CREATE TABLE e (id INT PRIMARY KEY, at DATETIME); {}", fill("e", 5, "n, '2020-01-01'")))
+        .commit(
+            1,
+            &format!(
+                "PRAGMA sqlite_types = OFF; CREATE TABLE e (id INT PRIMARY KEY, at DATETIME); {}",
+                fill("e", 5, "n, '2020-01-01'")
+            ),
+        )
         .await;
     cluster.type_in("insert e 6 at=+1h", 0);
     let await_rows = async |table: &str, rows: u64| {

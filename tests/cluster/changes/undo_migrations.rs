@@ -13,7 +13,7 @@ use crate::upgrading::formats::copy;
 const USERS: &str = r#"
     mkdir migrations
     echo "CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT, city TEXT)" > migrations/1_users.sql
-    ddb migrate migrations --sqlite-types=exact
+    ddb migrate migrations
     ddb sql --write "INSERT INTO users VALUES (1, 'Ahmed', 'Cairo'), (2, 'Sara', 'Doha')"
     migrate() { echo "$2" > "migrations/$1.sql"; ddb migrate migrations > /dev/null; rev history --all; }
 "#;
@@ -122,7 +122,7 @@ fn copy_of_an_undo_is_an_ordinary_rebuild_under_another_name() {
 #[test]
 fn unchanged_documents_stay_when_their_content_returns() {
     let script = r#"
-        ddb sql --write --sqlite-types=exact "CREATE VIRTUAL TABLE words USING fts5(name, content=users, content_rowid=id);
+        ddb sql --write "CREATE VIRTUAL TABLE words USING fts5(name, content=users, content_rowid=id);
             INSERT INTO words (rowid, name) VALUES (1, 'Ahmed')"
         dropped=$(rev sql --write --yes 'DROP TABLE users')
         ddb sql --write "INSERT INTO words (words, rank) VALUES ('rank', 'bm25(2.0)')"
@@ -135,7 +135,7 @@ fn unchanged_documents_stay_when_their_content_returns() {
 #[test]
 fn documents_that_followed_a_rebuild_are_filled_again() {
     let script = r#"
-        ddb sql --write --sqlite-types=exact "CREATE VIRTUAL TABLE words USING fts5(name, content=users, content_rowid=id)"
+        ddb sql --write "CREATE VIRTUAL TABLE words USING fts5(name, content=users, content_rowid=id)"
         at=$(migrate 2_rebuild "CREATE TABLE copy (id INTEGER PRIMARY KEY, name TEXT, city TEXT);
             INSERT INTO copy SELECT id, city, name FROM users; DROP TABLE users; ALTER TABLE copy RENAME TO users")
         ddb sql --write "INSERT INTO words (words) VALUES ('rebuild')"

@@ -3,7 +3,7 @@
 use super::dropped_tables::run;
 
 const FUNCTIONS: &str = r#"
-    write() { rev sql --write --yes --sqlite-types=exact "$1"; }
+    write() { rev sql --write --yes "$1"; }
     rebuild() { write "CREATE TABLE n (k TEXT PRIMARY KEY NOT NULL, $1); INSERT INTO n SELECT * FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t"; }
     undo() { for at; do ddb undo $at --yes; done; }
 "#;

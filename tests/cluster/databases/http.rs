@@ -145,9 +145,6 @@ async fn sql_makes_exact_tables_unless_a_pragma_says_otherwise() {
         let described = cluster.get(1, &format!("/db/shop/v1/tables/{table}")).await.expect(200);
         assert_eq!(described.json["exact"] == true, !table.ends_with("own"), "{}", described.text);
     }
-    sql(&cluster, 1, "shop", "PRAGMA default_sqlite_types = ON").await.expect(400);
-    assert_eq!(value(&cluster, 1, "shop", "PRAGMA default_sqlite_types").await, 2);
-    assert_eq!(value(&cluster, 1, "default", "PRAGMA default_sqlite_types").await, 1);
 }
 
 #[tokio::test]
@@ -196,7 +193,7 @@ async fn table_of_another_database_is_not_mistaken_for_the_own_one() {
         "SELECT 1 WHERE (1, 'a') IN staging.t",
     ] {
         assert!(sql(&cluster, 1, "shop", query).await.expect(400).text.contains("there is no schema"));
-        assert!(sql(&cluster, 1, "default", query).await.expect(200).text.contains("in front of a table is ignored"));
+        assert!(sql(&cluster, 1, "default", query).await.expect(400).text.contains("there is no schema"));
     }
     let qualified = "SELECT count(*) FROM main.t AS a JOIN t ON (a.id = t.id), json_each(a.v) WHERE 1 IN (a.id, t.id)";
     assert_eq!(value(&cluster, 1, "shop", qualified).await, 0);

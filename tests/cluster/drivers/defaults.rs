@@ -1,21 +1,22 @@
-//! The two settings whose defaults do not suit applications: `default_sqlite_types` and `idle_lock_ms`.
-
-use std::io::{BufRead as _, BufReader};
-use std::process::{Command, Stdio};
+//! What a driver meets without any setting: the kinds of its tables, and `idle_lock_ms`.
 
 use serde_json::json;
 
 use super::hrana::{Stream, execute};
-use crate::harness::{Cluster, ddb, http};
+use crate::harness::Cluster;
 
 const CREATE: &str = "CREATE TABLE t (id TEXT PRIMARY KEY, n INTEGER, x)";
 const INSERT: &str = "INSERT INTO t (id, n) VALUES ('a', 1)";
 
 #[tokio::test]
-async fn log_and_errors_of_an_older_table_name_the_setting() {
+async fn errors_of_a_table_from_an_old_dump_name_its_kind() {
     let cluster = Cluster::start(1).await;
     let mut stream = Stream::default();
-    stream.expect(&cluster, &[(CREATE, "ok"), ("CREATE TABLE u (n)", "ok"), (INSERT, "ok")]).await;
+    let dump =
+        format!("-- ddb dump of revision 7\nCREATE TABLE own (n INT); PRAGMA sqlite_types = ON; {CREATE}; {INSERT}");
+    stream.request(&cluster, json!({"type": "sequence", "sql": dump})).await;
+    let steps = [("INSERT INTO own VALUES (1.5)", "SQLITE_CONSTRAINT"), ("PRAGMA sqlite_types", "2")];
+    stream.expect(&cluster, &steps).await;
     for control in ["BEGIN", "ROLLBACK"] {
         stream.expect(&cluster, &[(control, "ok")]).await;
         for sql in [
@@ -26,28 +27,20 @@ async fn log_and_errors_of_an_older_table_name_the_setting() {
             "INSERT INTO t (id) VALUES ('')",
         ] {
             let message = stream.request(&cluster, execute(sql)).await["error"]["message"].to_string();
-            assert_eq!(message.matches("default_sqlite_types").count(), 1, "{sql}: {message}");
+            assert_eq!(message.matches("release 0.4").count(), 1, "{sql}: {message}");
         }
     }
-    cluster.says(1, "default_sqlite_types").await;
-    assert_eq!(cluster.log(1).matches("default_sqlite_types").count(), 1);
 }
 
 #[tokio::test]
-async fn demo_warns_of_older_tables_even_if_they_were_dropped() {
-    for (option, warns) in [("--quiet", true), ("--sqlite-types=exact", false)] {
-        let mut command = Command::new(ddb());
-        command.args(["demo", "--nodes=1", option, "--", "sh", "-c", "echo $DDB_ENDPOINTS; cat"]).env_remove("DDB_LOG");
-        let mut demo = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        let url = BufReader::new(demo.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-        let body = json!({"requests": [execute(CREATE), execute("DROP TABLE t")]}).to_string();
-        let request = http(None).post(format!("{url}/v3/pipeline")).header("content-type", "application/json");
-        request.body(body).send().await.unwrap().text().await.unwrap();
-        let output = demo.wait_with_output().unwrap();
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{stderr}");
-        assert_eq!(stderr.contains("ddb demo --sqlite-types=exact"), warns, "{stderr}");
-    }
+async fn values_are_stored_as_in_sqlite_whatever_an_old_configuration_says() {
+    let cluster = Cluster::start_with(1, json!({"default_sqlite_types": "on"})).await;
+    let steps = [
+        ("CREATE TABLE f (ok BOOLEAN, body BLOB, n INTEGER)", "ok"),
+        ("INSERT INTO f VALUES ('t', 'abc', 1.5)", "ok"),
+        ("SELECT count(*) FROM f WHERE typeof(ok) = 'text' AND typeof(body) = 'text' AND n = 1.5", "1"),
+    ];
+    Stream::default().expect(&cluster, &steps).await;
 }
 
 #[tokio::test]

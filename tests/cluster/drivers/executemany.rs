@@ -68,7 +68,7 @@ async fn compare(cluster: &Cluster, stream: &mut Stream, sqlite: &Connection, sq
 async fn steps_have_the_results_of_sqlite() {
     let cluster = Cluster::start(1).await;
     let mut stream = Stream::default();
-    let script = format!("PRAGMA default_sqlite_types = EXACT; {SCHEMA}");
+    let script = SCHEMA;
     assert_eq!(stream.request(&cluster, json!({"type": "sequence", "sql": script})).await["type"], "ok");
     stream.expect(&cluster, &[("BEGIN IMMEDIATE", "ok")]).await;
     let sqlite = Connection::open_in_memory().unwrap();

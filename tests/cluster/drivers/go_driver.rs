@@ -58,7 +58,7 @@ impl Connection<'_> {
 
 async fn connect(cluster: &Cluster) -> Connection<'_> {
     let mut db = Connection { cluster, baton: None };
-    let schema = "PRAGMA default_sqlite_types = EXACT;
+    let schema = "
         CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT, score REAL, photo BLOB, born DATETIME);
         CREATE TABLE posts (author INT REFERENCES users ON DELETE CASCADE)";
     assert!(db.exec_script(schema).await.is_empty());

@@ -232,6 +232,7 @@ async fn large_read_commits_after_many_changes_to_other_tables() {
 #[tokio::test]
 async fn time_compared_with_ambiguous_number_is_an_error() {
     let (cluster, mut stream) = (Cluster::start(1).await, Stream::default());
+    stream.expect(&cluster, &[("PRAGMA sqlite_types = OFF", "ok")]).await;
     stream
         .expect(&cluster, &[("CREATE TABLE e (at TIMESTAMPTZ)", "ok"), ("INSERT INTO e VALUES ('2024-03-05')", "ok")])
         .await;

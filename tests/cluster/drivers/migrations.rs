@@ -89,7 +89,7 @@ async fn send(cluster: &Cluster, stream: &mut Stream, form: Form, sql: &str) -> 
 async fn start(schema: &str) -> (Cluster, Stream) {
     let cluster = Cluster::start(1).await;
     let mut stream = Stream::default();
-    assert!(send(&cluster, &mut stream, Form::Script, &format!("PRAGMA default_sqlite_types = EXACT; {schema}")).await);
+    assert!(send(&cluster, &mut stream, Form::Script, schema).await);
     (cluster, stream)
 }
 

@@ -252,7 +252,7 @@ async fn dump_is_escaped_on_a_terminal_and_exact_in_a_pipe() {
 #[tokio::test]
 async fn dump_loads_with_keys_to_hidden_row_ids_and_to_no_unique_column() {
     let (source, target) = tokio::join!(Cluster::start(1), Cluster::start(1));
-    let schema = "CREATE TABLE p (n INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p (row_id), q REFERENCES q);
+    let schema = "PRAGMA sqlite_types = OFF; CREATE TABLE p (n INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p (row_id), q REFERENCES q);
         CREATE TABLE later (x)";
     source.ddb(&["sql", "--write", schema]).assert().success();
     source.ddb(&["sql", "--write", "ALTER TABLE later RENAME TO q"]).assert().success();

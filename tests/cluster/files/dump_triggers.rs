@@ -52,12 +52,12 @@ fn load_in_sqlite(cluster: &Cluster, dump: &str, file: &str) -> Connection {
 #[ignore = "slow"]
 async fn triggers_keep_their_order_and_do_not_fire_in_a_load() {
     let cluster = start().await;
-    for (run, types, file) in [("sql --write", "", "plain.db"), ("shell", "--sqlite-types", "typed.db")] {
+    for (run, types, file) in [("sql --write", "--sqlite-types=off", "own.db"), ("shell", "", "exact.db")] {
         let dump = stdout_of(&cluster, &format!("ddb -q {run} -f schema.sql {types}; ddb dump | tee dump.sql; {DROP}"));
         let sqlite = load_in_sqlite(&cluster, &dump, file);
-        for load in
-            ["import --all dump.sql", "shell --yes -f dump.sql", &format!("import --all {file} --keep-schema {types}")]
-        {
+        // The tables of an SQLite file are exact.
+        let from_file = types.is_empty().then(|| format!("import --all {file}"));
+        for load in ["import --all dump.sql", "shell --yes -f dump.sql"].into_iter().chain(from_file.as_deref()) {
             let again = stdout_of(&cluster, &format!("ddb -q {load}; ddb dump"));
             assert_eq!(again.split_once('\n').unwrap().1, dump.split_once('\n').unwrap().1, "{load}");
             let script = format!("ddb -q sql --write '{INSERT}'; ddb sql '{SUMMARY}' -o raw; {DROP}");
@@ -77,14 +77,14 @@ async fn exports_load_again_and_a_replacement_needs_no_triggers() {
     assert!(stderr_of(&cluster, "ddb import t t.csv --replace-table --yes", 2).contains("--no-triggers"));
     let script = format!(
         "ddb -q import t t.csv --replace-table --yes --no-triggers
-        ddb -q export pairs --into p.db; ddb -q table drop pairs --yes; ddb -q import --all p.db --keep-schema
+        ddb -q export pairs --into p.db; ddb -q table drop pairs --yes; ddb -q import --all p.db
         sed s/^1,10,5/2,10,6/ t.csv | ddb -q import t -; ddb sql '{SUMMARY}' -o raw"
     );
     assert_eq!(stdout_of(&cluster, &script).trim(), EXPECTED);
 }
 
 #[tokio::test]
-async fn skip_unsupported_keeps_triggers_only_with_sqlite_types() {
+async fn skip_unsupported_keeps_the_other_triggers() {
     let cluster = Cluster::start(1).await;
     let dump = format!(
         "{SCHEMA} CREATE TRIGGER sync AFTER DELETE ON t BEGIN DELETE FROM log WHERE what IN hits; END;
@@ -92,18 +92,11 @@ async fn skip_unsupported_keeps_triggers_only_with_sqlite_types() {
     );
     std::fs::write(cluster.path().join("dump.sql"), dump).unwrap();
     assert!(stderr_of(&cluster, "ddb import --all dump.sql", 8).contains("ddb has no virtual tables"));
-    for (types, triggers, lost) in
-        [("", "", ""), ("--sqlite-types", "z\na\n", "; its writes to \"log\" will not happen")]
-    {
-        let said = stderr_of(&cluster, &format!("ddb import --all dump.sql --skip-unsupported {types}"), 0);
-        for what in
-            [&format!("trigger \"sync\"{lost}\n"), "view \"hits\"", "virtual table \"f\"", "statement \"UPDATE f"]
-        {
-            assert!(said.contains(&format!("left out {what}")), "{said}");
-        }
-        let script = format!(
-            "ddb search log --count; ddb sql 'SELECT name FROM sqlite_master WHERE rootpage = 0' -o raw; {DROP}"
-        );
-        assert_eq!(stdout_of(&cluster, &script), format!("0\n{triggers}"));
+    let said = stderr_of(&cluster, "ddb import --all dump.sql --skip-unsupported", 0);
+    let trigger = "trigger \"sync\"; its writes to \"log\" will not happen\n";
+    for what in [trigger, "view \"hits\"", "virtual table \"f\"", "statement \"UPDATE f"] {
+        assert!(said.contains(&format!("left out {what}")), "{said}");
     }
+    let script = "ddb search log --count; ddb sql 'SELECT name FROM sqlite_master WHERE rootpage = 0' -o raw";
+    assert_eq!(stdout_of(&cluster, script), "0\nz\na\n");
 }

@@ -272,7 +272,7 @@ async fn a_restore_that_ends_in_the_middle_leaves_nothing() {
 async fn restored_tables_expire_their_rows_and_give_no_row_id_twice() {
     let (cluster, other) = (Cluster::start(3).await, Cluster::start(1).await);
     cluster.type_in("table create sessions id:int until:timestamp --ttl until", 0);
-    cluster.ddb(&["sql", "--write", "CREATE TABLE notes (body TEXT)"]).assert().success();
+    cluster.ddb(&["sql", "--write", "--sqlite-types=off", "CREATE TABLE notes (body TEXT)"]).assert().success();
     let next = |cluster: &Cluster| cluster.type_in("insert sessions --generate-id", 0).trim().to_string();
     assert_eq!([(); 5].map(|()| next(&cluster)), ["1", "2", "3", "4", "5"]);
     cluster.type_in("delete sessions 5", 0);

@@ -141,7 +141,7 @@ async fn check_table(cluster: &Cluster, rng: &mut SmallRng, table: &str, kind: K
     let key = key.unwrap_or(&"INTEGER PRIMARY KEY");
     let declared = column.declared;
     let create = format!(
-        "PRAGMA sqlite_types = {pragma}; CREATE TABLE {table} (id {key}, n INT, v {declared}, w {declared});
+        "-- ddb dump of a test\nPRAGMA sqlite_types = {pragma}; CREATE TABLE {table} (id {key}, n INT, v {declared}, w {declared});
         CREATE INDEX {table}_w ON {table} (w)"
     );
     let groups: Vec<&[&str]> = column.values.iter().filter(|(first, _)| *first <= kind).map(|own| own.1).collect();

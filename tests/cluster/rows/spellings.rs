@@ -135,13 +135,3 @@ async fn a_hashed_table_refuses_it_before_any_shard_has_written() {
         stdout_of(&shards[0], "ddb table drop s --yes");
     }
 }
-
-#[tokio::test]
-async fn an_import_names_the_columns_whose_integers_become_times() {
-    let cluster = Cluster::start(1).await;
-    let schema = "CREATE TABLE a (id INTEGER PRIMARY KEY, made DATETIME DEFAULT '2024-06-01 10:00:00.000 +00:00');
-                  INSERT INTO a VALUES (1, 1600000000000);";
-    std::fs::write(cluster.path().join("a.sql"), schema).unwrap();
-    let warning = stderr_of(&cluster, "ddb -q import --all a.sql", 0);
-    assert!(warning.contains("\"made\"") && warning.contains("1600000000000 to '2020-09-13T12:26:40Z'"), "{warning}");
-}

@@ -27,21 +27,20 @@ async fn a_dump_may_be_larger_than_a_transaction() {
 }
 
 #[tokio::test]
-async fn a_dump_keeps_its_foreign_keys_or_warns() {
+async fn a_dump_keeps_its_foreign_keys() {
     let cluster = Cluster::start(1).await;
     stdout_of(&cluster, &format!("ddb sql --write '{SCHEMA}'; ddb dump | gzip > d.sql.gz"));
     assert!(load(&cluster, "d.sql.gz -- ddb insert c 1 p=7", 5).1.contains("refers to no row"));
     stdout_of(&cluster, "ddb dump | sed 's/^COMMIT/INSERT INTO c VALUES (1, 7); &/' > orphan.sql");
-    let (count, warning) = load(&cluster, "orphan.sql -- ddb search c --count", 0);
-    assert!(count == "1\n" && warning.contains("not enforced"), "{count}{warning}");
+    assert!(load(&cluster, "orphan.sql -- true", 5).1.contains("--no-enforce-keys"));
+    assert_eq!(load(&cluster, "orphan.sql --no-enforce-keys -- ddb search c --count", 0).0, "1\n");
 }
 
 #[tokio::test]
-async fn an_sqlite_file_keeps_its_foreign_keys_or_warns() {
+async fn an_sqlite_file_keeps_its_foreign_keys() {
     let cluster = Cluster::start(1).await;
     rusqlite::Connection::open(cluster.path().join("s.db")).unwrap().execute_batch(SCHEMA).unwrap();
-    assert!(load(&cluster, "s.db -- ddb insert c 1 p=7", 0).1.contains("a named database keeps them"));
-    assert!(load(&cluster, "s.db --keep-schema -- ddb insert c 1 p=7", 5).1.contains("refers to no row"));
+    assert!(load(&cluster, "s.db -- ddb insert c 1 p=7", 5).1.contains("refers to no row"));
 }
 
 #[tokio::test]

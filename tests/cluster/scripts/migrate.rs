@@ -45,8 +45,7 @@ async fn jobs_that_lose_a_race_on_exact_tables_go_on() {
     for step in 1..20 {
         write(&cluster, &format!("{step}.sql"), &format!("ALTER TABLE t ADD c{step}"));
     }
-    let jobs: Vec<_> =
-        (0..4).map(|_| Script::start(&cluster, "ddb migrate m --sqlite-types=exact --timeout 60s")).collect();
+    let jobs: Vec<_> = (0..4).map(|_| Script::start(&cluster, "ddb migrate m --timeout 60s")).collect();
     let applied: usize = jobs.into_iter().map(|job| job.finish(0).0.matches("applied ").count()).sum();
     assert_eq!(applied, 20);
     write(&cluster, "20.sql", "INSERT INTO t (n) VALUES (1); INSERT INTO t (n) VALUES (1)");

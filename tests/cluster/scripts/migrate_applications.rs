@@ -15,20 +15,20 @@ async fn unsupported_objects_stay_left_out_in_later_runs() {
         "1.sql",
         "CREATE TABLE t (a TEXT); CREATE TABLE f_config (f TEXT);
         CREATE TRIGGER early AFTER UPDATE ON t BEGIN DELETE FROM F; UPDATE f_config SET f = 1; END;
-        CREATE VIRTUAL TABLE IF NOT EXISTS main.\"f\" USING fts5(a);
+        CREATE VIRTUAL TABLE IF NOT EXISTS main.\"f\" USING fts4(a);
         CREATE VIEW hits AS SELECT * FROM f('x'); CREATE VIEW v AS SELECT a AS f FROM t;
         CREATE TRIGGER via INSTEAD OF INSERT ON v BEGIN SELECT 1; END;
         CREATE TRIGGER kept AFTER INSERT ON t BEGIN INSERT INTO f_config (f) VALUES ('f'); END;
-        INSERT INTO t VALUES ('x'); DELETE FROM f_data;",
+        INSERT INTO t VALUES ('x'); DELETE FROM f_segdir;",
     );
     assert!(stderr_of(&cluster, "ddb migrate m", 2).contains("--skip-unsupported"));
     assert_eq!(
         stderr_of(&cluster, "ddb migrate m --skip-unsupported", 0).replace("warning: m/1.sql, ", ""),
         "line 2: left out trigger \"early\", which uses \"F\"; its writes to \"f_config\" will not happen\n\
-         line 3: left out virtual table \"f\" (--skip-unsupported=only keeps FTS5 tables)\n\
+         line 3: left out virtual table \"f\"\n\
          line 4: left out view \"hits\", which uses \"f\"\n\
          line 5: left out trigger \"via\", which is INSTEAD OF\n\
-         line 7: left out a statement that uses \"f_data\"\n"
+         line 7: left out a statement that uses \"f_segdir\"\n"
     );
     assert_eq!(stdout_of(&cluster, &format!("{NAMES}; ddb search f_config --count")), "f_config kept t v\n1\n");
     stdout_of(&cluster, "ddb get ddb_migrations 1.sql -o json | grep $(sha256sum < m/1.sql | cut -c-64)");
@@ -49,33 +49,6 @@ async fn unsupported_objects_stay_left_out_in_later_runs() {
     // Without its END, the trigger would take the next statement with it.
     write(&cluster, "4.sql", "CREATE TEMP TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; DELETE FROM g;");
     stderr_of(&cluster, "ddb migrate m --skip-unsupported", 2);
-}
-
-#[tokio::test]
-async fn keys_are_named_until_they_are_enforced() {
-    let cluster = Cluster::start(1).await;
-    let child = |name: &str, parent: u32| {
-        format!(
-            "PRAGMA foreign_keys=OFF; BEGIN; CREATE TABLE {name} (p INT REFERENCES p ON DELETE CASCADE);
-            INSERT INTO {name} VALUES ({parent}); COMMIT; PRAGMA foreign_keys=ON"
-        )
-    };
-    write(&cluster, "0.sql", "CREATE TABLE p (id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1)");
-    write(&cluster, "1.sql", &child("old", 2));
-    assert!(stderr_of(&cluster, "ddb migrate m", 0).contains("of table \"old\"; add --enforce-keys"));
-    write(&cluster, "2.sql", &child("new", 3));
-    assert!(stderr_of(&cluster, "ddb migrate m --check", 5).contains("of table \"old\""));
-    assert!(
-        stderr_of(&cluster, "ddb migrate m --enforce-keys", 5).contains("cannot enforce the keys of table \"old\"")
-    );
-
-    stdout_of(&cluster, &format!("ddb insert p 2; ddb sql --write '{}'", child("unrelated", 1)));
-    assert!(stderr_of(&cluster, "ddb migrate m --enforce-keys", 5).contains("m/2.sql"));
-    stderr_of(&cluster, "ddb table show new", 4);
-    write(&cluster, "2.sql", &child("new", 1));
-    let script = "ddb -q migrate m --enforce-keys; ddb -q sql --write --yes 'DELETE FROM p'
-        for table in old new unrelated; do ddb search $table --count; done";
-    assert_eq!(stdout_of(&cluster, script), "0\n0\n1\n");
 }
 
 #[tokio::test]
@@ -108,7 +81,7 @@ async fn a_leftover_file_does_not_hide_subdirectories() {
 #[tokio::test]
 async fn legacy_alter_table_lasts_into_later_files_and_runs() {
     let cluster = Cluster::start(1).await;
-    let parent = "ddb -q migrate m --sqlite-types; ddb sql \"SELECT [table] FROM pragma_foreign_key_list('c')\" -o raw";
+    let parent = "ddb -q migrate m; ddb sql \"SELECT [table] FROM pragma_foreign_key_list('c')\" -o raw";
     let tables = "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p INT REFERENCES p);";
     write(&cluster, "1.sql", &format!("PRAGMA legacy_alter_table = ON; {tables}"));
     assert_eq!(stdout_of(&cluster, parent), "p\n");
@@ -124,7 +97,7 @@ async fn errors_have_the_column_of_the_file() {
     let cluster = Cluster::start(1).await;
     for (comment, line) in [("", 1), ("-- a comment\n", 2)] {
         write(&cluster, "1.sql", &format!("{comment}CREATE TABLE t (a TEXT); UPDATE t SET a = x;"));
-        let error = stderr_of(&cluster, "ddb migrate m --sqlite-types --enforce-keys", 8);
+        let error = stderr_of(&cluster, "ddb migrate m", 8);
         assert!(error.contains(&format!("at line {line} column 26")), "{error}");
     }
 }

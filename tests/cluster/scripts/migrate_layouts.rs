@@ -2,7 +2,7 @@
 //! 0.3.
 
 use super::migrate::write;
-use super::scripts::{Script, stderr_of, stdout_of};
+use super::scripts::{stderr_of, stdout_of};
 use crate::harness::Cluster;
 
 /// For each tool: its files, and the names that are recorded. `{1}` and `{2}` are forward steps, `{drop}` reverts them.
@@ -136,7 +136,7 @@ async fn a_demo_loads_a_directory_for_each_migration() {
 }
 
 #[tokio::test]
-async fn only_a_history_of_release_0_3_keeps_its_order() {
+async fn history_of_release_0_3_goes_on_in_the_order_of_versions() {
     let cluster = Cluster::start(1).await;
     write(&cluster, "V1__a.sql", "-- Up\nSELECT 1;\n-- Down\nSELECT 2;\n");
     write(&cluster, "U1__a.sql", "SELECT 3;\n");
@@ -149,17 +149,7 @@ async fn only_a_history_of_release_0_3_keeps_its_order() {
     stdout_of(&cluster, "ddb migrate m");
     write(&cluster, "V9__c.sql", &step(9));
     write(&cluster, "V10__d.sql", &step(10));
-    let (order, said) = Script::start(&cluster, "ddb -q migrate m --dry-run").finish(0);
-    assert!(order == "V10__d.sql\nV9__c.sql\n" && said.contains("release 0.3 began this history"), "{order}{said}");
-    let (_, advice) = said.split_once("run: ").expect("a command");
-    assert!(stdout_of(&cluster, &format!("{advice} ddb migrate m --dry-run")).ends_with("\nV9__c.sql\nV10__d.sql\n"));
-
-    // An empty table is no history: release 0.3 leaves one if its first file fails.
-    let begin = "ddb table index ddb_migrations drop version_order; ddb delete ddb_migrations --all --yes
-        mv m/V9* m/V10* .; ddb migrate m; mv V* m";
-    stdout_of(&cluster, begin);
-    let (steps, said) = Script::start(&cluster, &format!("ddb -q migrate m; {STEPS}")).finish(0);
-    assert!(steps == "2\n2\n9\n10\n" && said.contains("warning: V9__c.sql runs before V10__d.sql"), "{steps}{said}");
+    assert_eq!(stdout_of(&cluster, &format!("ddb -q migrate m; {STEPS}")), "2\n9\n10\n");
 }
 
 #[tokio::test]

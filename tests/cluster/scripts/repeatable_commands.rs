@@ -6,7 +6,10 @@ use crate::harness::Cluster;
 #[tokio::test]
 async fn concurrent_upserts_count_each_call_once() {
     let cluster = Cluster::start(1).await;
-    stdout_of(&cluster, "ddb table create a id n:int; ddb sql --write 'CREATE TABLE b (k TEXT PRIMARY KEY, n INT)'");
+    stdout_of(
+        &cluster,
+        "ddb table create a id n:int; ddb sql --write 'PRAGMA sqlite_types = OFF; CREATE TABLE b (k TEXT PRIMARY KEY, n INT)'",
+    );
     for row in ["a x", "a y", "b --key x", "b --key y"] {
         let script = format!(
             "(for i in $(seq 8); do ddb update {row} n+=1 --upsert --returning n --timeout 30s & done; wait) | sort -n"

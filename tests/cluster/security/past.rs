@@ -20,7 +20,7 @@ const LOGINS: &str = "echo 'correct horse battery' > password; ddb user create s
 
 /// A row is deleted and a column dropped before `bob` gets his right. `$P` is the prefix of rights in the database.
 const ERASED: &str = r#"add old ${P}schema
-    sql "CREATE TABLE staff (id INTEGER PRIMARY KEY, name TEXT, ssn TEXT)" --sqlite-types=exact; $PLACE
+    sql "CREATE TABLE staff (id INTEGER PRIMARY KEY, name TEXT, ssn TEXT)"; $PLACE
     note filled sql "INSERT INTO staff VALUES (1, 'ann', 'secret1'), (2, 'gone', 'secret2')"
     note deleted sql 'DELETE FROM staff WHERE id = 2'
     note dropped sql 'ALTER TABLE staff DROP COLUMN ssn'

@@ -1,6 +1,6 @@
 # The exact table t is hashed over shards 1 and 2 of $nodes, so that shard 0 lacks its schema. It is whole at $twin.
 
-write() { ddb sql --write --yes --sqlite-types=exact -o csv "$@"; }
+write() { ddb sql --write --yes -o csv "$@"; }
 in_transaction() { ddb txn -- ddb sql --write --yes -o csv "$1"; }
 at() { (export DDB_ENDPOINTS="$1" && shift && "$@"); }
 outcome() { { at "$@" 2>err </dev/null || echo "exit $?"; } | sed '/,revision$/{n;s/,[0-9]*$//;}'; }
@@ -185,7 +185,7 @@ plain=0190a1b20000700080000000000000
 dashed=0190a1b2-0000-7000-8000-0000000000
 
 hashed_table_takes_an_id_as_written() {
-    app_sql "CREATE TABLE t (id char(32) PRIMARY KEY); INSERT INTO t VALUES ('${plain}07')"
+    legacy_sql "CREATE TABLE t (id char(32) PRIMARY KEY); INSERT INTO t VALUES ('${plain}07')"
     ok ddb table move t --shards 1,2 --yes
     for node in $nodes; do
         exits 4 'no row' at "$node" ddb get t ${dashed}07
@@ -197,7 +197,7 @@ hashed_table_takes_an_id_as_written() {
 }
 
 tables_with_sqlite_types_share_their_formats() {
-    app_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at INTEGER); INSERT INTO t VALUES (1, 1767225600000), (4, NULL)'
+    legacy_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at INTEGER); INSERT INTO t VALUES (1, 1767225600000), (4, NULL)'
     ok ddb table move t --shards 1,2 --yes
     ok ddb update t --all at=2026-02-01T00:00:00Z --yes
     rows 1769904000000 'SELECT DISTINCT at FROM t'

@@ -8,7 +8,7 @@ use crate::start::check;
 const PRELUDE: &str = r#"
     moved() {
         sql 'CREATE TABLE p (id INTEGER PRIMARY KEY, name TEXT); CREATE TABLE c (id INTEGER PRIMARY KEY, p INT REFERENCES p (id));
-            CREATE TABLE near (id INTEGER PRIMARY KEY)' --sqlite-types=exact
+            CREATE TABLE near (id INTEGER PRIMARY KEY)'
         sql "INSERT INTO p VALUES (1, 'one'), (2, 'two'); INSERT INTO c VALUES (1, 1)"
         ddb table move p c --shards 1 --yes
     }
@@ -32,9 +32,9 @@ async fn a_new_table_joins_the_tables_that_its_request_uses() {
         sql 'CREATE TABLE copy AS SELECT * FROM p'; ddb table create typed id p:int:references=p
         sql "CREATE VIRTUAL TABLE words USING fts5 (name, content=p, content_rowid=id); INSERT INTO words (words) VALUES ('rebuild')"
         shard copy typed words; rows "SELECT rowid FROM words('two')" => 1 1 1 2
-        sql 'DROP TABLE IF EXISTS nothing_yet; CREATE TABLE IF NOT EXISTS early (p REFERENCES p, l REFERENCES late (id))' --sqlite-types=exact
+        sql 'DROP TABLE IF EXISTS nothing_yet; CREATE TABLE IF NOT EXISTS early (p REFERENCES p, l REFERENCES late (id))'
         sql 'CREATE TRIGGER noted AFTER DELETE ON p BEGIN INSERT INTO log VALUES (old.id); END'
-        sql 'CREATE TABLE late (id INTEGER PRIMARY KEY); CREATE TABLE log (n INT); CREATE TABLE other (n INT)' --sqlite-types=exact
+        sql 'CREATE TABLE late (id INTEGER PRIMARY KEY); CREATE TABLE log (n INT); CREATE TABLE other (n INT)'
         shard early late log other => 1 1 1 1
         sql 'CREATE TABLE dry AS SELECT * FROM p' --dry-run; ddb table show dry ~> 4
         sql 'CREATE TABLE x (p INT REFERENCES p, n INT REFERENCES near)' ~> 8 several shards
@@ -53,7 +53,7 @@ async fn moved_tables_are_renamed_rebuilt_and_dropped() {
         @ via 2
         sql 'ALTER TABLE p RENAME TO near' ~> 5 exists
         sql 'ALTER TABLE p RENAME TO p2'; sql "ALTER TABLE p2 RENAME TO p; INSERT INTO p VALUES (3, 'three')"
-        mark sql --sqlite-types=exact 'PRAGMA foreign_keys = OFF; CREATE TABLE new_p (id INTEGER PRIMARY KEY); INSERT INTO new_p SELECT id FROM p; DROP TABLE p; ALTER TABLE new_p RENAME TO p'
+        mark sql 'PRAGMA foreign_keys = OFF; CREATE TABLE new_p (id INTEGER PRIMARY KEY); INSERT INTO new_p SELECT id FROM p; DROP TABLE p; ALTER TABLE new_p RENAME TO p'
         shard p; rows 'SELECT * FROM p' => 1 1 2 3
         sql 'INSERT INTO c VALUES (2, 9)' ~> 5 foreign key
         undo
@@ -70,7 +70,7 @@ async fn moved_tables_are_renamed_rebuilt_and_dropped() {
 #[ignore = "slow"]
 async fn a_name_gets_one_table_whoever_has_claimed_it() {
     let transcript = r#"moved; ddb table create far id:int --shards 2
-        sql 'CREATE TABLE gone (f REFERENCES far, a REFERENCES stale_a, b REFERENCES stale_b)' --sqlite-types=exact; sql 'DROP TABLE gone'
+        sql 'CREATE TABLE gone (f REFERENCES far, a REFERENCES stale_a, b REFERENCES stale_b)'; sql 'DROP TABLE gone'
         sql 'CREATE TABLE stale_a (n INT)'; sql 'CREATE TABLE stale_b AS SELECT * FROM p'
         shard stale_a stale_b => 0 1
         for n in 1 2 3; do for from in near p far; do sql -q "CREATE TABLE t$n AS SELECT id FROM $from" > /dev/null && echo $n & done; wait; done => 1 2 3

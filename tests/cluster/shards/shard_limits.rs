@@ -124,7 +124,7 @@ async fn watchers_take_turns_with_a_large_change() {
         let sql = async |query: &str| {
             cluster[0].post(1, "/v1/sql?timeout=60s", json!({"query": query, "write": true})).await.expect(200)
         };
-        sql("CREATE TABLE t (id INT, x TEXT, n INT); INSERT INTO t VALUES (1, hex(zeroblob(500000)), 0)").await;
+        sql("PRAGMA sqlite_types = OFF; CREATE TABLE t (id INT, x TEXT, n INT); INSERT INTO t VALUES (1, hex(zeroblob(500000)), 0)").await;
         let mut feeds = Vec::new();
         for _ in 0..30 {
             feeds.push(cluster[0].http.get(cluster[0].url(1, "/v1/tables/t/changes?limit=1")).send().await.unwrap());

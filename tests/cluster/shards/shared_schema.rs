@@ -5,11 +5,10 @@ use crate::start::check;
 
 /// `via N` sends commands to shard N. `driver` sends statements on one connection, and fails with the messages of their
 /// errors. `obey` expects a command to be refused, runs the command that the error ends with, and tries again.
-const PRELUDE: &str = r#"exact() { sql --sqlite-types=exact "$@"; }
-    via() { export DDB_ENDPOINTS=$(echo $SHARDS | cut -d' ' -f$(($1 + 1))); }
+const PRELUDE: &str = r#"via() { export DDB_ENDPOINTS=$(echo $SHARDS | cut -d' ' -f$(($1 + 1))); }
     move() { to=$1; shift; ddb -q table move "$@" --shards $to --yes; }
     driver() {
-        steps=$(lines 'PRAGMA sqlite_types = EXACT' "$@" | sed 's/"/\\"/g; s/.*/{"type":"execute","stmt":{"sql":"&"}},/')
+        steps=$(lines "$@" | sed 's/"/\\"/g; s/.*/{"type":"execute","stmt":{"sql":"&"}},/')
         curl -fsS "$DDB_ENDPOINTS/v2/pipeline" --json "{\"requests\":[$steps{\"type\":\"close\"}]}" > reply
         ! sed 's/\\"//g' reply | grep -o '"message":"[^"]*'
     }
@@ -26,9 +25,9 @@ pub(super) async fn check_in_shards(transcript: &str) {
 #[tokio::test]
 #[ignore = "slow"]
 async fn change_that_a_view_cannot_follow_is_refused() {
-    let transcript = r#"exact "CREATE TABLE it (id INTEGER PRIMARY KEY, state TEXT, a, b); INSERT INTO it (state) VALUES ('draft'), ('live')"
-        exact 'CREATE TABLE near (id INTEGER PRIMARY KEY, x); CREATE VIEW pair AS SELECT x FROM near JOIN it USING (id)'
-        exact "CREATE VIEW pub AS SELECT id FROM it WHERE state <> 'draft'"; move 1 it
+    let transcript = r#"sql "CREATE TABLE it (id INTEGER PRIMARY KEY, state TEXT, a, b); INSERT INTO it (state) VALUES ('draft'), ('live')"
+        sql 'CREATE TABLE near (id INTEGER PRIMARY KEY, x); CREATE VIEW pair AS SELECT x FROM near JOIN it USING (id)'
+        sql "CREATE VIEW pub AS SELECT id FROM it WHERE state <> 'draft'"; move 1 it
         @ via 2
         driver BEGIN 'ALTER TABLE it RENAME state TO status' COMMIT ~> 1 view pub in shard 0
         sql 'ALTER TABLE it RENAME TO other' ~> 8 views "pair", "pub"
@@ -53,8 +52,8 @@ async fn change_that_a_view_cannot_follow_is_refused() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn refusals_name_no_hidden_view_or_table() {
-    let transcript = r#"exact 'CREATE TABLE it (id INTEGER PRIMARY KEY, x, y); CREATE TABLE kid (i REFERENCES it); CREATE TABLE near (x)'
-        exact 'CREATE VIEW secret AS SELECT x FROM it'; move 1 it kid
+    let transcript = r#"sql 'CREATE TABLE it (id INTEGER PRIMARY KEY, x, y); CREATE TABLE kid (i REFERENCES it); CREATE TABLE near (x)'
+        sql 'CREATE VIEW secret AS SELECT x FROM it'; move 1 it kid
         echo correct-horse-battery > password; ddb user create boss admin --password-file password
         ddb login boss --password-file password; ddb -q token create app schema:it write:it write:near > app; ddb auth on --yes
         @ via 2; export DDB_TOKEN=$(cat app)
@@ -68,7 +67,7 @@ async fn refusals_name_no_hidden_view_or_table() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn refused_query_of_a_hidden_table_does_not_move_its_transaction() {
-    let transcript = r#"exact 'CREATE TABLE secret (x); CREATE TABLE near (x)'; move 1 secret
+    let transcript = r#"sql 'CREATE TABLE secret (x); CREATE TABLE near (x)'; move 1 secret
         echo correct-horse-battery > password; ddb user create boss admin --password-file password
         ddb login boss --password-file password; ddb -q token create app schema:new write:new read:near > app; ddb auth on --yes
         @ export DDB_TOKEN=$(cat app); try() { ddb txn -- sh -c "ddb sql --write 'CREATE TABLE new (x)' -q; ddb sql 'SELECT * FROM $1'; ddb sql 'SELECT * FROM near' -o csv; exit 9"; }
@@ -81,7 +80,7 @@ async fn refused_query_of_a_hidden_table_does_not_move_its_transaction() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn write_to_sqlite_sequence_reaches_the_shard_of_its_tables() {
-    let transcript = r#"for t in emp near; do exact "CREATE TABLE $t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO $t VALUES (504); DELETE FROM $t"; done; move 1 emp
+    let transcript = r#"for t in emp near; do sql "CREATE TABLE $t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO $t VALUES (504); DELETE FROM $t"; done; move 1 emp
         @ via 2; next() { sql 'INSERT INTO emp DEFAULT VALUES' >&2; rows 'SELECT max(id) FROM emp'; sql 'DELETE FROM emp' >&2; }
         sql "DELETE FROM sqlite_sequence WHERE name = 'emp'" >&2; next => 1
         driver "UPDATE sqlite_sequence SET seq = 40 WHERE name LIKE 'e%'"; next => 41
@@ -99,7 +98,7 @@ async fn write_to_sqlite_sequence_reaches_the_shard_of_its_tables() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn index_name_is_taken_in_all_shards() {
-    let transcript = r#"exact 'CREATE TABLE a (x); CREATE TABLE b (x); CREATE INDEX i ON a (x)'; move 1 a
+    let transcript = r#"sql 'CREATE TABLE a (x); CREATE TABLE b (x); CREATE INDEX i ON a (x)'; move 1 a
         driver 'CREATE INDEX I ON b (x)' ~> 1 already exists
         driver 'CREATE INDEX IF NOT EXISTS i ON b (x)' BEGIN 'DROP INDEX i' 'CREATE INDEX i ON a (x)' COMMIT
         rows "SELECT tbl_name FROM sqlite_master WHERE type = 'index'" => a"#;
@@ -109,7 +108,7 @@ async fn index_name_is_taken_in_all_shards() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn integrity_check_covers_all_shards() {
-    let transcript = r#"exact 'CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (x); CREATE VIEW v AS SELECT 1'; move 1 a b
+    let transcript = r#"sql 'CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (x); CREATE VIEW v AS SELECT 1'; move 1 a b
         for n in 0 1 2; do via $n; rows 'PRAGMA integrity_check'; driver BEGIN 'PRAGMA quick_check(5)' COMMIT; done => ok ok ok
         move 2 b
         for n in 0 1 2; do via $n; rows 'PRAGMA integrity_check(B)'; done => ok ok ok
@@ -124,7 +123,7 @@ async fn integrity_check_covers_all_shards() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn undone_migration_can_run_again() {
-    let transcript = r#"@ migrate() { ddb migrate m --sqlite-types=exact; }; noted() { migrate 2>&1 | sed -n 's/.*revision \([0-9]*\).*/\1/p' > revision; }
+    let transcript = r#"@ migrate() { ddb migrate m; }; noted() { migrate 2>&1 | sed -n 's/.*revision \([0-9]*\).*/\1/p' > revision; }
         mkdir m; echo 'CREATE TABLE r (id INTEGER PRIMARY KEY, x INT); INSERT INTO r VALUES (1, 1);' > m/1.sql; migrate; move 1 r
         echo 'UPDATE r SET x = 99;' > 'm/2 b.sql'; noted
         echo 'UPDATE r SET x = 0 WHERE 0;' > m/3.sql; migrate

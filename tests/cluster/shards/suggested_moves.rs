@@ -5,8 +5,8 @@ use super::shared_schema::check_in_shards;
 #[tokio::test]
 #[ignore = "slow"]
 async fn suggested_move_brings_whole_groups_together() {
-    let transcript = r#"exact 'CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE "c 1" (id INTEGER PRIMARY KEY, p REFERENCES P); CREATE TABLE g (c REFERENCES "c 1")'
-        exact 'CREATE TABLE stray (id INTEGER PRIMARY KEY); CREATE VIRTUAL TABLE f USING fts5 (x); CREATE VIEW v AS SELECT * FROM p'
+    let transcript = r#"sql 'CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE "c 1" (id INTEGER PRIMARY KEY, p REFERENCES P); CREATE TABLE g (c REFERENCES "c 1")'
+        sql 'CREATE TABLE stray (id INTEGER PRIMARY KEY); CREATE VIRTUAL TABLE f USING fts5 (x); CREATE VIEW v AS SELECT * FROM p'
         obey move 1 p ~> 0 ddb table move 'c 1' g p --shards 1
         @ move 1 p 'c 1' g; move 0 stray f; via 2
         obey sql 'INSERT INTO STRAY SELECT * FROM v' ~> 0 ddb table move stray --shards 1

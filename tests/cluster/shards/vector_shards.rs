@@ -13,7 +13,7 @@ async fn a_search_finds_its_table_from_any_shard() {
     let endpoints: Vec<String> = shards.iter().map(|shard| shard.endpoints()).collect();
     let via = format!("via() {{ export DDB_ENDPOINTS=$(echo {} | cut -d' ' -f$(($1 + 1))); }}", endpoints.join(" "));
     let prelude = format!("{DOCS}\n{via}");
-    let transcript = r#"docs --sqlite-types=exact; sql 'CREATE TABLE log (id INTEGER PRIMARY KEY, v F32_BLOB(2))'
+    let transcript = r#"docs; sql 'CREATE TABLE log (id INTEGER PRIMARY KEY, v F32_BLOB(2))'
         ddb table move docs --shards 1,2 --yes ~> 8 vector indexes
         ddb table move docs --shards 1 --yes; sql "CREATE VIEW best AS SELECT id FROM vector_top_k('near', '[0,0]', 1)"
         for n in 0 1 2; do via $n; near; rows 'SELECT name FROM best JOIN docs USING (id)'; done => 2 1 b 2 1 b 2 1 b

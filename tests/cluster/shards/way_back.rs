@@ -9,7 +9,7 @@ use crate::start::check;
 #[ignore = "slow"]
 async fn bad_migration_of_moved_tables_is_restored() {
     let transcript = r#"moved; sql 'PRAGMA user_version = 1'; ddb backup before.ddb; sql 'PRAGMA user_version = 2'
-        sql 'CREATE TABLE coupons (id INTEGER PRIMARY KEY); ALTER TABLE c ADD coupon INT REFERENCES coupons' --sqlite-types=exact
+        sql 'CREATE TABLE coupons (id INTEGER PRIMARY KEY); ALTER TABLE c ADD coupon INT REFERENCES coupons'
         sql 'CREATE TRIGGER spent AFTER DELETE ON p BEGIN DELETE FROM coupons; END'
         ddb restore before.ddb --replace --dry-run ~> 5 backup lacks: coupons
         ddb restore before.ddb --replace --drop-others --yes
@@ -17,7 +17,7 @@ async fn bad_migration_of_moved_tables_is_restored() {
         sql 'ALTER TABLE p RENAME TO people'; ddb restore before.ddb --replace --drop-others --yes
         rows 'SELECT name FROM c JOIN p ON p.id = c.p'; shard p c => one 1 1
         sql 'INSERT INTO c VALUES (2, 9)' ~> 5 foreign key
-        sql 'CREATE TABLE later (p INT REFERENCES p); INSERT INTO p VALUES (3, 3); INSERT INTO later VALUES (3)' --sqlite-types=exact
+        sql 'CREATE TABLE later (p INT REFERENCES p); INSERT INTO p VALUES (3, 3); INSERT INTO later VALUES (3)'
         ddb restore - --replace --yes < before.ddb ~> 5 backup lacks: later
         ddb restore before.ddb --replace --drop-others --yes; ddb verify
         ddb table list --keys-only => c near p"#;

@@ -295,13 +295,12 @@ async fn open_statements_have_a_prompt_and_can_be_edited() {
 }
 
 #[tokio::test]
-async fn only_foreign_keys_off_leaves_keys_unenforced() {
+async fn keys_of_own_tables_are_enforced_after_any_pragma() {
     let cluster = Cluster::start(1).await;
-    let cases = [("a", "foreign_keys = ON", 5), ("b", "defer_foreign_keys = ON", 5), ("c", "foreign_keys = OFF", 0)];
-    for (table, pragma, code) in cases {
+    for (table, pragma) in [("a", "foreign_keys = ON"), ("b", "defer_foreign_keys = ON"), ("c", "foreign_keys = OFF")] {
         let sql = format!("PRAGMA {pragma}; CREATE TABLE {table} (id INTEGER PRIMARY KEY, p INT REFERENCES {table})");
-        cluster.ddb(&["shell", "-c", &sql]).assert().success();
-        cluster.ddb(&["insert", table, "1", "p=7"]).assert().code(code);
+        cluster.ddb(&["shell", "--sqlite-types=off", "-c", &sql]).assert().success();
+        cluster.ddb(&["insert", table, "1", "p=7"]).assert().code(5);
     }
 }
 
@@ -311,7 +310,7 @@ async fn nothing_cascades_after_foreign_keys_off() {
     let script = "CREATE TABLE p (id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1);
         CREATE TABLE c (id INTEGER PRIMARY KEY REFERENCES p ON DELETE CASCADE); INSERT INTO c VALUES (1);
         PRAGMA foreign_keys = OFF; REPLACE INTO p VALUES (1);";
-    cluster.pipe("shell --sqlite-types=exact", script).success();
+    cluster.pipe("shell", script).success();
     cluster.pipe("shell", "PRAGMA foreign_keys = OFF; DELETE FROM p WHERE id = 1;").code(5);
     assert_eq!(cluster.csv("c"), "id\n1\n");
 }

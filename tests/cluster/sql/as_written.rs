@@ -28,7 +28,7 @@ const REPAIRED: &str = "1700000000000 1700000000000 1800000000000";
 /// Sends all writes by the shell function `send`, which `prelude` defines.
 async fn check_writes(prelude: &str) {
     let cluster = Cluster::start(1).await;
-    cluster.ddb(&["sql", "--write", "--sqlite-types=exact", SETUP]).assert().success();
+    cluster.ddb(&["sql", "--write", SETUP]).assert().success();
     let mut transcript = String::new();
     for (number, (condition, ids)) in (1..).zip(CONDITIONS) {
         transcript += &format!(

@@ -11,7 +11,7 @@ async fn query_without_tables_follows_the_kind_of_its_connection() {
     let mut stream = Stream::default();
     let query = json!({"type": "execute", "stmt": {"sql": "SELECT ? = 0", "args": [{"type": "text", "value": "0"}]}});
     for (setting, expected) in [
-        ("PRAGMA sqlite_types = ON", "1"),
+        ("PRAGMA sqlite_types = ON", "0"),
         ("PRAGMA sqlite_types = EXACT", "0"),
         ("BEGIN", "0"),
         ("ROLLBACK", "0"),

@@ -12,7 +12,7 @@ use crate::workload::{Http, ledger};
 
 async fn cluster_with_rows() -> Cluster {
     let cluster = Cluster::start(3).await;
-    let fill = "CREATE TABLE t (id TEXT PRIMARY KEY, room INT);
+    let fill = "PRAGMA sqlite_types = OFF; CREATE TABLE t (id TEXT PRIMARY KEY, room INT);
         WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 1100) INSERT INTO t SELECT x, -x FROM c";
     cluster.commit(1, fill).await;
     cluster
@@ -50,7 +50,7 @@ async fn a_table_is_rebuilt_without_loss_while_all_nodes_keep_inserting() {
     };
     let rebuild = async {
         eventually("rows are inserted", async || (inserted.get() > 10).then_some(())).await;
-        let statements = "CREATE TABLE o (id TEXT PRIMARY KEY, room INT); INSERT INTO o SELECT * FROM t; DROP TABLE t;
+        let statements = "PRAGMA sqlite_types = OFF; CREATE TABLE o (id TEXT PRIMARY KEY, room INT); INSERT INTO o SELECT * FROM t; DROP TABLE t;
             CREATE TABLE t (id TEXT PRIMARY KEY, room INT); INSERT INTO t SELECT * FROM o; DROP TABLE o";
         cluster.commit(2, statements).await;
         is_done.set(true);

@@ -11,7 +11,10 @@ use serde_json::{Value, json};
 #[tokio::test]
 async fn one_statement_answers_like_a_query_and_several_a_result_each() {
     let cluster = Cluster::start(3).await;
-    let made = cluster.write(2, "CREATE TABLE t (id INTEGER PRIMARY KEY, n INT NOT NULL)").await.expect(200);
+    let made = cluster
+        .write(2, "PRAGMA sqlite_types = OFF; CREATE TABLE t (id INTEGER PRIMARY KEY, n INT NOT NULL)")
+        .await
+        .expect(200);
     assert_eq!(made.json["rows"], json!([]));
     let one = cluster.write(3, "INSERT INTO t (n) VALUES (5), (6) RETURNING id, n").await.expect(200);
     let revision = one.json["revision"].as_u64().expect("a revision");
@@ -38,7 +41,10 @@ async fn one_statement_answers_like_a_query_and_several_a_result_each() {
     assert!(lines.text.contains("\"changed\":0}\n") && lines.text.ends_with("[7]\n{\"count\":1}\n"), "{}", lines.text);
     // A single query in a transaction, and an id that is given although there is no higher one to generate.
     assert_eq!(cluster.write(1, "BEGIN; SELECT 7; COMMIT").await.expect(200).json["rows"], json!([[7]]));
-    cluster.write(1, "CREATE TABLE ids (id INTEGER PRIMARY KEY, ok BOOLEAN)").await.expect(200);
+    cluster
+        .write(1, "PRAGMA sqlite_types = OFF; CREATE TABLE ids (id INTEGER PRIMARY KEY, ok BOOLEAN)")
+        .await
+        .expect(200);
     cluster.write(1, "INSERT INTO ids VALUES (9223372036854775807, 'yes'), (5, '0')").await.expect(200);
     cluster.write(1, "INSERT INTO ids VALUES (6, 'TRUE')").await.expect(200);
     assert_eq!(cluster.rows(1, "SELECT id, ok FROM ids LIMIT 2").await, json!([[5, 0], [6, 1]]));
@@ -46,7 +52,7 @@ async fn one_statement_answers_like_a_query_and_several_a_result_each() {
         ("INSERT INTO ids (ok) VALUES (1)", 413, "too_large"),
         ("UPDATE t SET n = NULL", 422, "not_null_violation"),
         ("INSERT INTO t VALUES (1, 1)", 409, "row_exists"),
-        ("CREATE TABLE u (a MONEY)", 400, "bad_sql"),
+        ("PRAGMA sqlite_types = OFF; CREATE TABLE u (a MONEY)", 400, "bad_sql"),
         ("DELETE FROM u", 404, "table_not_found"),
     ] {
         let answer = cluster.write(2, query).await.expect(status);
@@ -164,7 +170,10 @@ async fn four_workers_get_different_rows_of_a_queue() {
 #[tokio::test]
 async fn the_cluster_makes_row_ids() {
     let cluster = Cluster::start(3).await;
-    cluster.write(1, "CREATE TABLE a (id INTEGER PRIMARY KEY, n INT); CREATE TABLE b (n INT)").await.expect(200);
+    cluster
+        .write(1, "PRAGMA sqlite_types = OFF; CREATE TABLE a (id INTEGER PRIMARY KEY, n INT); CREATE TABLE b (n INT)")
+        .await
+        .expect(200);
     let cluster = &cluster;
     let insert = async |n: u64| {
         let body = Some(json!({"data": {"n": n}}));
@@ -371,7 +380,10 @@ async fn updates_by_a_scan_survive_catching_up_and_a_crash_of_all_nodes() {
 #[tokio::test]
 async fn warnings_reach_programs_and_quiet_commands() {
     let cluster = Cluster::start(1).await;
-    for query in ["CREATE TABLE l (id INT)", "CREATE TABLE l (id INT); SELECT 1"] {
+    for query in [
+        "PRAGMA sqlite_types = OFF; CREATE TABLE l (id INT)",
+        "PRAGMA sqlite_types = OFF; CREATE TABLE l (id INT); SELECT 1",
+    ] {
         let body = json!({"query": query, "write": true});
         let whole = cluster.post(1, "/v1/sql?dry_run=true", body.clone()).await.expect(200);
         assert!(whole.json["warnings"][0].as_str().is_some_and(|text| text.contains("row id")), "{}", whole.text);
@@ -379,7 +391,8 @@ async fn warnings_reach_programs_and_quiet_commands() {
         let last_count: Value = serde_json::from_str(lines.lines().rev().nth(1).expect("lines")).expect("JSON");
         assert_eq!(last_count["warnings"], whole.json["warnings"]);
     }
-    let quiet = cluster.ddb(&["sql", "-q", "--write", "CREATE TABLE l (id INT)"]).assert().success();
+    let quiet =
+        cluster.ddb(&["sql", "-q", "--write", "PRAGMA sqlite_types = OFF; CREATE TABLE l (id INT)"]).assert().success();
     quiet.stdout("").stderr(contains("warning: column \"id\""));
     cluster.ddb(&["sql", "--write", "/* an empty migration */"]).assert().success();
     assert_eq!(cluster.write(1, "BEGIN; COMMIT").await.expect(200).json["results"], json!([]));

@@ -65,7 +65,7 @@ async fn imports_fire_triggers() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn batches_shrink_if_their_triggers_write_much() {
-    let transcript = r#"sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, n INT); CREATE TABLE u (k INT PRIMARY KEY, n INT); CREATE TABLE big (v TEXT)'
+    let transcript = r#"sql --sqlite-types=off 'CREATE TABLE t (id INTEGER PRIMARY KEY, n INT); CREATE TABLE u (k INT PRIMARY KEY, n INT); CREATE TABLE big (v TEXT)'
         @ body='BEGIN INSERT INTO big VALUES (hex(zeroblob(50000))); END'
         sql "CREATE TRIGGER a INSERT ON t $body; CREATE TRIGGER b UPDATE ON t $body; CREATE TRIGGER c INSERT ON u $body"
         (echo id; seq 50) > t.csv; ddb import t t.csv --dry-run ~> 0 50 rows
@@ -102,7 +102,7 @@ async fn replacement_needs_no_triggers() {
 #[tokio::test]
 async fn expiry_fires_triggers_and_reports_refused_rows() {
     let cluster = Cluster::start(1).await;
-    let transcript = r#"audited 'id TEXT PRIMARY KEY, n INT, until TIMESTAMP'; ddb table alter t ttl until
+    let transcript = r#"export DDB_SQLITE_TYPES=off; audited 'id TEXT PRIMARY KEY, n INT, until TIMESTAMP'; ddb table alter t ttl until
         sql "CREATE TRIGGER keep BEFORE DELETE ON t WHEN OLD.n = 1 BEGIN SELECT RAISE(FAIL, 'kept'); END"
         lines id,n,until held,1,2020-01-01T00:00:00Z free,2,2020-01-02T00:00:00Z | ddb import t -"#;
     check(&cluster, AUDIT, transcript);
@@ -145,7 +145,7 @@ async fn restore_brings_triggers_back_without_firing_them() {
 
 #[tokio::test]
 async fn renames_by_commands_change_triggers_and_warn_about_views() {
-    let transcript = r#"audited; sql 'CREATE TABLE plain (a, b); CREATE VIEW v AS SELECT n FROM t; CREATE VIEW w AS SELECT a FROM plain'
+    let transcript = r#"export DDB_SQLITE_TYPES=off; audited; sql 'CREATE TABLE plain (a, b); CREATE VIEW v AS SELECT n FROM t; CREATE VIEW w AS SELECT a FROM plain'
         ddb -q table alter plain rename b to c 2>&1 =>
         ddb table alter plain rename a to b ~> 0 created again: "w"
         ddb table rename plain other ~> 0 created again: "w"

@@ -29,7 +29,7 @@ async fn commands_and_files_take_lists_and_are_checked() {
         ddb table show docs ~> 0 libsql_vector_idx(v, 'metric=l2')
         ddb table index docs drop near; ddb -q insert docs 10 'v=[1,2,3]'; near ~> 4 no vector index
         ddb table drop docs --yes"#;
-    for kind in ["", "--sqlite-types=exact"] {
+    for kind in ["--sqlite-types=off", ""] {
         check(&cluster, &format!("{DOCS}\nkind={kind}"), transcript);
     }
 }
@@ -38,7 +38,7 @@ async fn commands_and_files_take_lists_and_are_checked() {
 #[ignore = "slow"]
 async fn a_search_sees_the_past_backups_and_its_transaction() {
     let cluster = Cluster::start(1).await;
-    let transcript = r#"docs --sqlite-types=exact; mark ddb insert docs 3 'v=[2,2]'; cp revision before; ddb -q backup all.ddb
+    let transcript = r#"docs; mark ddb insert docs 3 'v=[2,2]'; cp revision before; ddb -q backup all.ddb
         mark ddb update docs 1 'v=[0,0]'; near => 1 2 3
         near --at $(cat before) => 2 3 1
         near --backup all.ddb => 2 3 1
@@ -68,7 +68,7 @@ async fn index_keeps_its_name_beside_a_copy_and_a_namesake() {
         rows "SELECT id FROM vector_top_k('a_copy_near', '[0,0]', 1)" => 2
         ddb -q table rename docs pages; sql 'CREATE INDEX near ON a_copy (libsql_vector_idx(v))' ~> 5 already
         sql 'DROP TABLE pages; DROP TABLE a_copy; DROP TABLE a_table' > said"#;
-    for kind in ["", "--sqlite-types=exact"] {
+    for kind in ["--sqlite-types=off", ""] {
         check(&cluster, &format!("{DOCS}\nkind={kind}"), transcript);
     }
 }
@@ -86,9 +86,9 @@ async fn ambiguous_name_means_no_index_after_a_dump() {
 #[tokio::test]
 async fn text_default_is_not_taken_for_a_vector() {
     let cluster = Cluster::start(1).await;
-    let transcript = r#"sql "CREATE TABLE t (id INTEGER PRIMARY KEY, v F32_BLOB(2) DEFAULT '[0.5, 1]')" > said
+    let transcript = r#"sql --sqlite-types=off "CREATE TABLE t (id INTEGER PRIMARY KEY, v F32_BLOB(2) DEFAULT '[0.5, 1]')" > said
         sql 'CREATE INDEX near ON t (libsql_vector_idx(v))' ~> 2 DEFAULT (vector32
-        docs; sql "ALTER TABLE docs ALTER COLUMN v SET DEFAULT '[0.5, 1]'" ~> 2 DEFAULT (vector32
+        docs --sqlite-types=off; sql "ALTER TABLE docs ALTER COLUMN v SET DEFAULT '[0.5, 1]'" ~> 2 DEFAULT (vector32
         sql "ALTER TABLE docs ALTER COLUMN v TO v F32_BLOB(2) DEFAULT '[0.5, 1]'" ~> 2 DEFAULT (vector32"#;
     check(&cluster, DOCS, transcript);
 }
@@ -105,7 +105,7 @@ async fn a_list_for_a_column_without_an_index_is_converted_by_an_import() {
 #[ignore = "slow"]
 async fn an_index_on_many_rows_is_refused_if_one_does_not_fit() {
     let cluster = Cluster::start(1).await;
-    let transcript = r#"sql --sqlite-types=exact "CREATE TABLE docs (v F32_BLOB(1)); WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM s WHERE x < 10100) INSERT INTO docs SELECT iif(x = 10050, '[1,2]', '[1]') FROM s"
+    let transcript = r#"sql "CREATE TABLE docs (v F32_BLOB(1)); WITH RECURSIVE s(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM s WHERE x < 10100) INSERT INTO docs SELECT iif(x = 10050, '[1,2]', '[1]') FROM s"
         sql 'CREATE INDEX near ON docs (libsql_vector_idx(v))' ~> 8 2 != 1
         sql 'SELECT 1; CREATE INDEX near ON docs (libsql_vector_idx(v))' ~> 8 2 != 1
         rows "SELECT count(*) FROM sqlite_master WHERE type = 'index'" => 0

@@ -28,7 +28,7 @@ fn is_empty(dir: &Path) -> bool {
 #[test]
 fn the_tour_shows_the_main_job_and_ends() {
     let dir = tempfile::tempdir().unwrap();
-    let told = contains("created table students (revision 2)")
+    let told = contains("created table students (revision 1)")
         .and(contains("reverted 2 rows"))
         .and(contains("inserted row 3 into students"))
         .and(contains("Node 1 leads again after"))

@@ -215,7 +215,7 @@ fn help(words: &[&str]) -> String {
 #[test]
 fn short_help_lists_everyday_options_first() {
     let cases =
-        [("import", "--all ", "--keep-schema "), ("update", "--where ", "--key "), ("sql", "--write ", "--shard ")];
+        [("import", "--all ", "--no-enforce-keys "), ("update", "--where ", "--key "), ("sql", "--write ", "--shard ")];
     for (command, everyday, rare) in cases {
         let output = Command::new(env!("CARGO_BIN_EXE_ddb")).args([command, "-h"]).output().expect("ddb runs");
         let short = String::from_utf8(output.stdout).expect("UTF-8");

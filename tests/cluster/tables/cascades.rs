@@ -7,6 +7,7 @@ use crate::scripts::stdout_of;
 async fn runs_with_logs() -> Cluster {
     let cluster = Cluster::start(1).await;
     let script = r#"ddb -q sql --write "
+        PRAGMA sqlite_types = OFF;
         CREATE TABLE runs (id INTEGER PRIMARY KEY, code INT UNIQUE, until TIMESTAMP, after INT REFERENCES runs);
         CREATE TABLE logs (id INTEGER PRIMARY KEY, run INT REFERENCES runs (code) ON DELETE CASCADE ON UPDATE CASCADE)"
         ddb -q table alter runs ttl until

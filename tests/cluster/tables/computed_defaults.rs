@@ -10,7 +10,7 @@ use crate::shards::three_shards;
 /// Runs a shell script in which `sql` prints rows without a header.
 #[track_caller]
 fn run(cluster: &Cluster, script: &str) -> String {
-    let prelude = r#"sql() { ddb -q sql --write --yes -o csv "$@" > rows
+    let prelude = r#"sql() { ddb -q sql --write --yes --sqlite-types=off -o csv -- "$@" > rows
         grep -q ",revision$" rows || tail -n +2 rows; }
         random='NOT NULL DEFAULT (hex(randomblob(8)))'"#;
     stdout_of(cluster, &format!("{prelude}\n{script}"))
@@ -90,7 +90,8 @@ async fn followers_use_the_latest_default_and_retries_get_the_first_answer() {
 #[ignore = "slow"]
 async fn defaults_and_declarations_follow_a_table_through_shards() {
     let shards = three_shards().await;
-    let script = r#"sql "PRAGMA sqlite_types = ON; CREATE TABLE t (id INTEGER PRIMARY KEY, code TEXT $random, at DateTime);
+    let script = r#"sql "-- ddb dump of release 0.4
+        PRAGMA sqlite_types = ON; CREATE TABLE t (id INTEGER PRIMARY KEY, code TEXT $random, at DateTime);
             CREATE TABLE pairs (a INT, id INT, PRIMARY KEY (a, id))"
         ddb -q table move t pairs --shards 1 --yes; ddb -q insert t 1 at=5
         ddb -q table move t --shards 1,2 --yes; ddb -q insert t 2 at=5
@@ -110,7 +111,8 @@ async fn defaults_and_declarations_follow_a_table_through_shards() {
 async fn a_moved_table_keeps_its_default_and_declaration() {
     let shards = three_shards().await;
     let script = r#"export DDB_TIMEOUT=60s
-        sql "PRAGMA sqlite_types = ON; CREATE TABLE t (id INTEGER PRIMARY KEY, code TEXT $random, at DateTime)"
+        sql "-- ddb dump of release 0.4
+        PRAGMA sqlite_types = ON; CREATE TABLE t (id INTEGER PRIMARY KEY, code TEXT $random, at DateTime)"
         ddb -q table move t --shards 1 --yes; ddb -q insert t 1 at=5; ddb -q insert t 2 at=5
         sql 'SELECT count(DISTINCT code) FROM t'
         sql "SELECT name FROM sqlite_master WHERE sql GLOB '*at DateTime)'""#;
@@ -119,7 +121,8 @@ async fn a_moved_table_keeps_its_default_and_declaration() {
 
 #[tokio::test]
 async fn undo_and_restore_keep_declarations_and_the_user_version() {
-    let script = r#"sql "PRAGMA sqlite_types = ON; CREATE TABLE t (id Uuid $random, \"a.b\" Json)"; ddb -q insert t 1 id=x
+    let script = r#"sql "-- ddb dump of release 0.4
+        PRAGMA sqlite_types = ON; CREATE TABLE t (id Uuid $random, \"a.b\" Json)"; ddb -q insert t 1 id=x
         state() { sql 'SELECT sql, t.* FROM sqlite_master, t'; }
         undo() { ddb -q undo --yes "$(ddb "$@" -o json | sed -n 's/.*"revision": *\([0-9]*\).*/\1/p')"; }
         before=$(state)

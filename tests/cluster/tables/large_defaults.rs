@@ -7,7 +7,7 @@ use crate::harness::Cluster;
 #[tokio::test]
 async fn a_row_that_a_default_has_taken_past_the_limit_is_restored() {
     let cluster = Cluster::start(1).await;
-    cluster.commit(1, "CREATE TABLE t (id INT, x TEXT); INSERT INTO t VALUES (1, hex(zeroblob(524270)))").await;
+    cluster.commit(1, "PRAGMA sqlite_types = OFF; CREATE TABLE t (id INT, x TEXT); INSERT INTO t VALUES (1, hex(zeroblob(524270)))").await;
     cluster.commit(1, &format!("ALTER TABLE t ADD y TEXT DEFAULT '{}'", "y".repeat(100))).await;
     cluster.type_in("backup all.ddb", 0);
     cluster.type_in("restore all.ddb --table t --as u", 0);
@@ -19,7 +19,7 @@ async fn a_row_that_a_default_has_taken_past_the_limit_is_restored() {
 async fn with_40_mb_of_defaults() -> Cluster {
     let cluster = Cluster::start(1).await;
     let ids = "WITH n(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n LIMIT 100) SELECT id FROM n";
-    cluster.commit(1, &format!("CREATE TABLE t (id INT); INSERT INTO t {ids}")).await;
+    cluster.commit(1, &format!("PRAGMA sqlite_types = OFF; CREATE TABLE t (id INT); INSERT INTO t {ids}")).await;
     cluster.commit(1, &format!("ALTER TABLE t ADD y TEXT DEFAULT '{}'", "y".repeat(400_000))).await;
     cluster
 }
@@ -43,7 +43,7 @@ async fn a_revision_with_too_many_defaults_ends_a_feed_and_is_counted_undone_and
 #[tokio::test]
 async fn too_many_defaults_leave_the_changes_of_other_tables_in_a_feed() {
     let cluster = with_40_mb_of_defaults().await;
-    cluster.commit(1, "CREATE TABLE u (id INT, x TEXT)").await;
+    cluster.commit(1, "PRAGMA sqlite_types = OFF; CREATE TABLE u (id INT, x TEXT)").await;
     cluster.commit(1, "DELETE FROM t; INSERT INTO u VALUES (1, 'kept')").await;
     let feed = cluster.get(1, "/v1/changes?since=3&follow=false&report_replaced=true").await.text;
     assert!(feed.contains("kept") && feed.contains("replace"), "{feed}");

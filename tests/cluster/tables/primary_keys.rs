@@ -8,6 +8,7 @@ use crate::harness::Cluster;
 use crate::start::check;
 
 const SCHEMA: &str = "
+    PRAGMA sqlite_types = OFF;
     CREATE TABLE users (user_id INTEGER PRIMARY KEY, name TEXT); INSERT INTO users VALUES (1, 'a');
     CREATE TABLE cfg (key TEXT COLLATE NOCASE PRIMARY KEY, value TEXT, n INT DEFAULT 0); INSERT INTO cfg VALUES ('k', 'v', 5);
     CREATE TABLE pairs (id INTEGER UNIQUE, a, b TEXT, v INT, PRIMARY KEY (a, b)); INSERT INTO pairs VALUES (4, 1, 'x,y', 0)";
@@ -157,7 +158,7 @@ async fn import_refuses_to_merge_by_a_column_that_is_not_the_row_id() {
 
 #[tokio::test]
 async fn import_does_not_merge_strangers_by_their_line_numbers() {
-    let transcript = r"sql 'CREATE TABLE p (sku TEXT PRIMARY KEY, price INT)'
+    let transcript = r"sql 'PRAGMA sqlite_types = OFF; CREATE TABLE p (sku TEXT PRIMARY KEY, price INT)'
         lines sku,price A,1 B,2 | ddb import p - --replace-table; ddb export p -o csv > old.csv
         lines sku,price A,5 D,4 | ddb import p - --replace-table --yes
         ddb import p old.csv --on-conflict skip ~> 5 has another primary key

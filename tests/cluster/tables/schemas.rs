@@ -4,6 +4,7 @@ use crate::harness::Cluster;
 use crate::scripts::{stderr_of, stdout_of};
 
 const SHOP: &str = r#"ddb -q sql --write -f - <<END
+    PRAGMA sqlite_types = OFF;
     CREATE TABLE users (id INTEGER PRIMARY KEY, until TIMESTAMP);
     CREATE TABLE orders (id INTEGER PRIMARY KEY, owner INT REFERENCES users, total DECIMAL(6,2) CHECK (total > 0), photo BLOB,
         "paid at" TIMESTAMP DEFAULT CURRENT_TIMESTAMP);
@@ -81,7 +82,7 @@ async fn a_migration_adds_a_check_to_a_large_table() {
 #[tokio::test]
 async fn a_demo_loads_parents_first_and_an_import_can_keep_letters() {
     let cluster = Cluster::start(1).await;
-    let script = r"mkdir all; echo 'CREATE TABLE z (id INT); CREATE TABLE a (id INT, z INT REFERENCES z)' > all/1.sql
+    let script = r"mkdir all; echo 'PRAGMA sqlite_types = OFF; CREATE TABLE z (id INT); CREATE TABLE a (id INT, z INT REFERENCES z)' > all/1.sql
         printf 'id,z\n1,7\n' > all/a.csv; printf 'id\n7\n' > all/z.csv; printf 'id,Straße Nr.\n1,2\n' > n.csv
         ddb demo --nodes 1 --load all -- ddb search a --count
         ddb import plain n.csv --create 2>&1 | grep -c -e --keep-names; ddb export plain -o csv

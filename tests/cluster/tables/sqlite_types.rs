@@ -1,4 +1,4 @@
-//! `--sqlite-types`, and the commands on the tables of an application.
+//! Commands on tables with the SQLite types of release 0.4, and on their neighbours of other kinds.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -44,7 +44,8 @@ async fn has_property(cluster: &Cluster, table: &str) -> bool {
 
 async fn application() -> Cluster {
     let cluster = Cluster::start(1).await;
-    cluster.ddb(&["import", "--all", "-", "--sqlite-types"]).write_stdin(APPLICATION).assert().success();
+    let dump = format!("-- ddb dump of release 0.4\nPRAGMA sqlite_types = ON;\n{APPLICATION}");
+    cluster.ddb(&["import", "--all", "-"]).write_stdin(dump).assert().success();
     cluster
 }
 
@@ -64,10 +65,10 @@ async fn dumps_and_backups_keep_texts_values_and_version() {
         assert!(contents.contains(part), "{part}: {contents}");
     }
     cluster.type_in("insert lines --generate-id id=3 post=none", 5);
-    shell(&cluster, "backup all.ddb; CREATE TABLE days (day DATE);");
+    shell(&cluster, "backup all.ddb; PRAGMA sqlite_types = OFF; CREATE TABLE days (day DATE);");
     let (dump, drop_all) = (cluster.type_in("dump", 0), "DROP TABLE lines; DROP TABLE posts; PRAGMA user_version = 8;");
     shell(&cluster, &format!("{drop_all} DROP TABLE days;"));
-    cluster.ddb(&["import", "--all", "-"]).env("DDB_SQLITE_TYPES", "1").write_stdin(dump).assert().success();
+    cluster.ddb(&["import", "--all", "-"]).write_stdin(dump).assert().success();
     assert!(has_property(&cluster, "posts").await && !has_property(&cluster, "days").await);
     for script in ["DROP TABLE days;", &format!("{drop_all} restore all.ddb")] {
         shell(&cluster, script);
@@ -98,27 +99,11 @@ async fn an_ordinary_id_is_not_the_row_id() {
 }
 
 #[tokio::test]
-async fn migrate_remembers_the_option_and_enforces_keys() {
-    let cluster = Cluster::start(1).await;
-    fs::write(cluster.path().join("1.sql"), "CREATE TABLE a (id INTEGER PRIMARY KEY, at DATETIME)").unwrap();
-    assert!(remarks(&cluster, &["migrate", ".", "--dry-run"], "--sqlite-types"));
-    assert!(!remarks(&cluster, &["migrate", ".", "--sqlite-types"], "--sqlite-types"));
-    fs::write(
-        cluster.path().join("2.sql"),
-        "PRAGMA foreign_keys = OFF; CREATE TABLE b (a INT REFERENCES a, m MONEY, d DATE)",
-    )
-    .unwrap();
-    assert!(!remarks(&cluster, &["migrate", "."], "--sqlite-types"));
-    assert!(has_property(&cluster, "a").await && has_property(&cluster, "b").await);
-    cluster.type_in("insert b 1 a=1", 5);
-}
-
-#[tokio::test]
 async fn settings_last_for_a_shell_and_leave_errors_alone() {
     let cluster = Cluster::start(1).await;
     let run =
         |script| cluster.ddb(&["shell", "-o", "raw", "-c", script]).env("DDB_SQLITE_TYPES", "1").assert().success();
-    run("PRAGMA sqlite_types; PRAGMA foreign_keys = OFF; PRAGMA foreign_keys;").stdout("1\n0\n");
+    run("PRAGMA sqlite_types; PRAGMA foreign_keys = OFF; PRAGMA foreign_keys;").stdout("2\n0\n");
     run("CREATE TABLE a (x); PRAGMA sqlite_types = OFF; CREATE TABLE b (x);");
     assert!(has_property(&cluster, "a").await && !has_property(&cluster, "b").await);
     let error = |value| {
@@ -136,14 +121,15 @@ fn a_demo_loads_an_application() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("app.sql"), APPLICATION).unwrap();
     let mut demo = assert_cmd::Command::new(ddb());
-    demo.current_dir(directory.path()).args(["demo", "--nodes=1", "--load=app.sql", "--sqlite-types", "--"]);
+    demo.current_dir(directory.path()).args(["demo", "--nodes=1", "--load=app.sql", "--"]);
     demo.arg(ddb()).args(["get", "posts", "2", "--columns=at"]).assert().success().stdout("soon\n");
 }
 
 #[tokio::test]
 async fn filters_treat_variants_alike_in_tables_and_views() {
     let cluster = Cluster::start(1).await;
-    let script = r#"ddb -q sql --write --sqlite-types "CREATE TABLE t (id INTEGER PRIMARY KEY, a JSON COLLATE NOCASE,
+    let script = r#"ddb -q sql --write -- "-- ddb dump of release 0.4
+        PRAGMA sqlite_types = ON; CREATE TABLE t (id INTEGER PRIMARY KEY, a JSON COLLATE NOCASE,
         n INT DEFAULT (1 + 2)); INSERT INTO t (a) VALUES (X'31'), ('mq=='), (5); CREATE VIEW v AS SELECT * FROM t"
         for name in t v; do for filter in a=MQ== a.prefix=MQ a.gt=z a=05; do
             ddb search $name $filter --columns id -o raw
@@ -182,7 +168,7 @@ async fn relative_times_are_not_compared_with_dates_as_text() {
 
 #[tokio::test]
 async fn blob_in_a_text_column_is_refused_with_the_column() {
-    let transcript = r#"sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT, b TEXT)'
+    let transcript = r#"sql 'PRAGMA sqlite_types = OFF; CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT, b TEXT)'
         sql "INSERT INTO t VALUES (1, 'x', X'00')" ~> 2 column "b" is of type text, and keeps no bytes"#;
     check(&Cluster::start(1).await, "", transcript);
 }

@@ -4,6 +4,7 @@ use crate::harness::Cluster;
 use crate::start::check;
 
 const SCHEMA: &str = r#"
+    PRAGMA sqlite_types = OFF;
     CREATE TABLE t (id INTEGER PRIMARY KEY, s TEXT, n TEXT COLLATE NOCASE, b BOOLEAN, at TIMESTAMP, j JSON,
         d DECIMAL(10,2), y BLOB, a, day DATE);
     INSERT INTO t VALUES (1, 'it''s%', 'Bc', true, '2020-01-01T00:00:00Z', '"5"', 1.5, x'00ff', '10', '2020-01-01'),
@@ -83,7 +84,7 @@ async fn a_view_may_have_any_names_and_repeated_ids() {
 
 #[tokio::test]
 async fn blob_prints_alike_from_a_table_a_view_and_a_backup() {
-    let transcript = r#"sql "CREATE TABLE t (id INTEGER PRIMARY KEY, a); CREATE VIEW v AS SELECT * FROM t" --sqlite-types=exact
+    let transcript = r#"sql "CREATE TABLE t (id INTEGER PRIMARY KEY, a); CREATE VIEW v AS SELECT * FROM t"
         sql "INSERT INTO t VALUES (1, x'00ff'), (2, x''), (3, NULL)"; ddb backup all.ddb
         ddb search t -o csv => id,a 1,AP8= 2,"" 3,
         ddb search v -o csv => id,a 1,AP8= 2,"" 3,

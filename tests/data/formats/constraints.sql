@@ -12,7 +12,7 @@ CREATE INDEX truths ON "c d" (s IN (7, 'ab') OR NOT d BETWEEN 1 AND 2 AND p <> 1
 INSERT INTO g VALUES ('A'); INSERT INTO p VALUES (1, 'a'), (2, 'b'), (3, 'c'), (4, 'd');
 INSERT INTO "c d" (p, d, s) VALUES (4, 0.125, hex(zeroblob(300))); UPDATE p SET id = 9 WHERE id = 4
 
-PRAGMA foreign_keys = OFF; CREATE TABLE loose (p REFERENCES nothing_else); INSERT INTO loose VALUES (1)
+PRAGMA foreign_keys = OFF; CREATE TABLE loose (p REFERENCES nothing_else); INSERT INTO loose VALUES (NULL)
 
 ALTER TABLE p RENAME TO parents; CREATE VIEW v (n) AS SELECT 1; CREATE VIEW w AS SELECT 2; DROP VIEW w;
 ALTER TABLE parents ALTER COLUMN code SET NOT NULL; ALTER TABLE parents ALTER COLUMN code SET DEFAULT 'z';

@@ -1,5 +1,6 @@
 CREATE TABLE tokens (id TEXT PRIMARY KEY DEFAULT (hex(randomblob(8))), secret TEXT NOT NULL DEFAULT (hex(randomblob(8))))
 
+-- ddb dump of release 0.4
 PRAGMA sqlite_types = ON;
 CREATE TABLE readings (sensor INT, id INT, "1st.value" NUMERIC, at DATETIME DEFAULT CURRENT_TIMESTAMP, PRIMARY KEY (sensor, id));
 CREATE INDEX by_value ON readings ("1st.value");

@@ -89,10 +89,7 @@ impl LimitedNode {
     }
 
     fn sql(&self, query: &str) {
-        self.cluster
-            .ddb(&["sql", "--write", "--yes", "--sqlite-types=exact", "--timeout=5m", query])
-            .assert()
-            .success();
+        self.cluster.ddb(&["sql", "--write", "--yes", "--timeout=5m", query]).assert().success();
     }
 
     fn run(&self, command: &str) -> String {

@@ -73,7 +73,7 @@ async fn operator_logs_in_and_deletes_to_end_full_disks() {
     let Some(mut cluster) = start(3, &[1, 2, 3]).await else { return };
     sql(
         &cluster,
-        "CREATE TABLE d (id INTEGER PRIMARY KEY, n INT, body TEXT);
+        "PRAGMA sqlite_types = OFF; CREATE TABLE d (id INTEGER PRIMARY KEY, n INT, body TEXT);
          CREATE TABLE total AS SELECT 0 AS deleted;
          CREATE VIRTUAL TABLE f USING fts5(body); INSERT INTO f VALUES ('fox')",
     );
@@ -169,7 +169,7 @@ async fn follower_names_the_space_that_a_snapshot_lacks() {
 #[ignore = "make memory-limit"]
 async fn deletion_of_many_rows_keeps_later_ones_but_not_those_that_it_has_updated() {
     let Some(cluster) = start(1, &[1]).await else { return };
-    sql(&cluster, "CREATE TABLE d (id INTEGER PRIMARY KEY, n INT, body TEXT)");
+    sql(&cluster, "PRAGMA sqlite_types = OFF; CREATE TABLE d (id INTEGER PRIMARY KEY, n INT, body TEXT)");
     import(&cluster, "d", 52_000, 1);
     sql(&cluster, "CREATE TRIGGER t AFTER DELETE ON d WHEN old.id = 0 BEGIN UPDATE d SET n = 1 WHERE id = 50000; END");
     // Writes are still accepted.

@@ -18,8 +18,10 @@ async fn totals(cluster: &Cluster, node: u64) -> Value {
 
 async fn fill(cluster: &Cluster, rows: usize, bytes: usize) {
     cluster.led_by(1).await;
-    let table =
-        format!("CREATE TABLE d (id INTEGER PRIMARY KEY, n INT DEFAULT 0, b TEXT DEFAULT '{}')", "x".repeat(bytes));
+    let table = format!(
+        "PRAGMA sqlite_types = OFF; CREATE TABLE d (id INTEGER PRIMARY KEY, n INT DEFAULT 0, b TEXT DEFAULT '{}')",
+        "x".repeat(bytes)
+    );
     run(cluster, &table).await.expect(200);
     // In steps that any release can take.
     for first in (0..rows).step_by(100) {
@@ -114,7 +116,12 @@ async fn concurrent_small_writes_to_wide_rows_all_succeed() {
     let Some((_cgroup, cluster)) = limited_node() else { return };
     cluster.leader().await;
     let columns = repeat("g# TEXT AS (s || s || s || s)", 200, ",");
-    run(&cluster, &format!("CREATE TABLE d (id INTEGER PRIMARY KEY, n INT, s TEXT, {columns})")).await.expect(200);
+    run(
+        &cluster,
+        &format!("PRAGMA sqlite_types = OFF; CREATE TABLE d (id INTEGER PRIMARY KEY, n INT, s TEXT, {columns})"),
+    )
+    .await
+    .expect(200);
     let put = async |id: usize, bytes| {
         let row = json!({"data": {"n": 1, "s": "x".repeat(bytes)}});
         cluster.request(1, "PUT", &format!("/v1/tables/d/rows/{id}?timeout=2m"), Some(row)).await.status
@@ -202,7 +209,9 @@ async fn undo_of_many_empty_columns_takes_small_steps() {
     let Some((_cgroup, cluster)) = limited_node() else { return };
     cluster.led_by(1).await;
     let columns = repeat("how_satisfied_were_you_with_the_service_of_our_team_number_# INT", 990, ",");
-    run(&cluster, &format!("CREATE TABLE d (id INTEGER PRIMARY KEY, n INT, {columns})")).await.expect(200);
+    run(&cluster, &format!("PRAGMA sqlite_types = OFF; CREATE TABLE d (id INTEGER PRIMARY KEY, n INT, {columns})"))
+        .await
+        .expect(200);
     run(&cluster, &format!("INSERT INTO d (id, n) VALUES {}", repeat("(#, 1)", 500, ","))).await.expect(200);
     let revision = run(&cluster, "DELETE FROM d").await.expect(200).json["revision"].take();
     let undone = cluster.post(1, "/v1/undo?timeout=19s", json!({"revision": revision})).await.expect(200);

@@ -185,8 +185,9 @@ impl Run {
     }
 
     async fn all_kinds(&mut self, Shape { name, columns, statements, rows, text_bytes }: &Shape) {
-        let table =
-            format!("CREATE TABLE t (id INTEGER PRIMARY KEY, n INT, due TIMESTAMP, s TEXT{columns}); {statements}");
+        let table = format!(
+            "PRAGMA sqlite_types = OFF; CREATE TABLE t (id INTEGER PRIMARY KEY, n INT, due TIMESTAMP, s TEXT{columns}); {statements}"
+        );
         super::sql(&self.shards[0], &table, json!([]), "19s").await.expect(200);
         let line = format!("1,2001-01-01T00:00:00Z,{}\n", "x".repeat(*text_bytes));
         self.save("rows.csv", &format!("n,due,s\n{}", line.repeat(*rows)));

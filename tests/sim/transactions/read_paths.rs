@@ -7,6 +7,7 @@ use crate::workload::hrana::BUSY;
 use crate::workload::ledger::try_rows;
 
 const SCHEMA: &str = "
+    PRAGMA sqlite_types = OFF;
     CREATE TABLE p (id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1), (2), (3), (4);
     CREATE TABLE c (id INTEGER PRIMARY KEY, p INT, at TIMESTAMP, n INT);
     CREATE INDEX by_p ON c (p); CREATE INDEX by_at ON c (at);

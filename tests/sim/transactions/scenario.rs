@@ -16,6 +16,7 @@ use crate::workload::{Request, Response, Transport};
 pub(super) const PROMPT: u128 = 300;
 
 const SCHEMA: &str = "
+    PRAGMA sqlite_types = OFF;
     CREATE TABLE a (id INTEGER PRIMARY KEY, n INT); INSERT INTO a VALUES (1, 0), (2, 0);
     CREATE TABLE b (id INTEGER PRIMARY KEY, n INT); INSERT INTO b VALUES (1, 0), (2, 0)";
 

@@ -31,7 +31,6 @@ class Ddb(System):
         self.driver = Driver(self.nodes[0])
         self.backup = folder / "table.ddb"
         self.prepare()
-        self.command("sql", "--write", "PRAGMA default_sqlite_types = EXACT")
 
     def command(self, *words: object, index: int = 0) -> str:
         return self.nodes[index].run_command(*map(str, words), "--timeout", f"{TIMEOUT_SECONDS}s")

@@ -17,7 +17,7 @@ class DatabaseClient(BaseDatabaseClient):
         cls, settings_dict: Mapping[str, Any], parameters: Sequence[str]
     ) -> tuple[list[str], dict[str, str] | None]:
         endpoints = ",".join(address.strip() for address in str(settings_dict["NAME"]).split(","))
-        arguments = [cls.executable_name, "shell", "--sqlite-types", f"--endpoints={endpoints}"]
+        arguments = [cls.executable_name, "shell", "--sqlite-types=exact", f"--endpoints={endpoints}"]
         ca_file = settings_dict["OPTIONS"].get("ca_file") or os.getenv("SSL_CERT_FILE")
         if ca_file and endpoints.startswith("https:"):
             arguments.append(f"--ca={ca_file}")

@@ -17,7 +17,6 @@ use serde_json::json;
 use super::environment::Target;
 use ddb_model::{DATABASE_PREFIX, DEFAULT_DATABASE, NODES_PER_SHARD};
 use ddb_protocol::NewShard;
-use ddb_sql::LEGACY_TABLE_WARNING;
 
 /// How the name of a demo's directory begins.
 pub(super) const DIRECTORY_PREFIX: &str = "ddb-demo-";
@@ -40,19 +39,6 @@ pub(super) fn command_for(program: impl AsRef<OsStr>, target: &Target) -> tokio:
     command
 }
 
-/// Warns if a driver has created tables of the older kind. The logs in `dir` know that even after a test has dropped them.
-pub(super) fn warn_of_legacy_tables(dir: &Path) {
-    let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
-    let logs =
-        paths.filter(|path| path.extension() == Some(OsStr::new("log"))).filter_map(|path| File::open(path).ok());
-    let mut lines = logs.flat_map(|log| BufReader::new(log).lines().map_while(Result::ok));
-    if lines.any(|line| line.contains(LEGACY_TABLE_WARNING)) {
-        crate::context::warn(&format!(
-            "{LEGACY_TABLE_WARNING}; for tables that behave as in SQLite, run ddb demo --sqlite-types=exact"
-        ));
-    }
-}
-
 /// The nodes of a demo. Dropping it ends them and removes their data.
 pub(super) struct Cluster {
     dir: PathBuf,
@@ -71,7 +57,7 @@ struct Node {
 
 impl Cluster {
     /// Starts `size` nodes for each shard on free ports of the loopback address; node 1 is the master.
-    pub(super) async fn start(size: usize, shards: usize, is_exact: bool, database: Option<String>) -> Result<Cluster> {
+    pub(super) async fn start(size: usize, shards: usize, database: Option<String>) -> Result<Cluster> {
         let name = format!("{DIRECTORY_PREFIX}{}", uuid::Uuid::new_v4().simple());
         let dir = std::path::absolute(std::env::temp_dir().join(name))?;
         fs::DirBuilder::new().mode(0o700).create(&dir).with_context(|| format!("cannot make {}", dir.display()))?;
@@ -83,7 +69,7 @@ impl Cluster {
             cluster.nodes.push(Node { address: format!("http://{}", port.local_addr()?), process: None });
         }
         drop(ports);
-        cluster.configure(is_exact)?;
+        cluster.configure()?;
         for id in 1..=size * shards {
             cluster.spawn(id)?;
         }
@@ -93,7 +79,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    fn configure(&self, is_exact: bool) -> Result<()> {
+    fn configure(&self) -> Result<()> {
         for (shard, nodes) in self.nodes.chunks(self.size).enumerate() {
             let (first, path) = self.identity(shard * self.size + 1);
             let role = |id: u64| if id == first { "master" } else { "slave" };
@@ -102,8 +88,6 @@ impl Cluster {
             let mut config = json!({ "cluster": "demo", "data_dir": "data", "nodes": nodes });
             if shard > 0 {
                 config["shard"] = shard.into();
-            } else if is_exact {
-                config["default_sqlite_types"] = "exact".into();
             }
             fs::write(path, format!("{config:#}\n")).context("cannot write the configuration")?;
         }

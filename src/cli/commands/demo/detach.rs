@@ -14,7 +14,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::Command;
 use tokio::sync::oneshot;
 
-use super::cluster::{Cluster, DIRECTORY_PREFIX, overriding_variables, warn_of_legacy_tables};
+use super::cluster::{Cluster, DIRECTORY_PREFIX, overriding_variables};
 use super::environment::Target;
 use super::fixtures::Fixture;
 use super::load::{LoadOptions, load};
@@ -47,7 +47,6 @@ pub(super) async fn detach(
     let mut command = Command::new(std::env::current_exe().map_err(failed)?);
     command
         .args(["demo", "--keeper", "--nodes", &nodes.to_string(), "--shards", &shards.to_string()])
-        .args(options.types.is_exact(context).then_some("--sqlite-types=exact"))
         .args(context.cluster.given_database()?.map(|name| format!("--database={name}")))
         .env_remove("DDB_ENDPOINTS")
         .env("DDB_OUTPUT", "table");
@@ -142,7 +141,6 @@ pub(super) fn stop(context: &Context) -> Result<(), CliError> {
     let shown = directory.display().to_string();
     match File::open(directory.join(PID_FILE)) {
         Ok(file) if is_demo => {
-            warn_of_legacy_tables(&directory);
             end_keeper(&file, &directory).map_err(failed)?;
         }
         Err(error) if is_demo && error.kind() != ErrorKind::NotFound => return Err(failed(error)),

@@ -13,7 +13,7 @@ use super::fixtures::{Fixture, Kind, is_dump};
 use super::run::client;
 use super::tour::failed;
 use crate::arguments::text_file::TextError;
-use crate::arguments::{SQLITE_TYPES_VARIABLE, SkipUnsupported, SqliteTypes, grammar, sqlite_types_hint};
+use crate::arguments::{SQLITE_TYPES_VARIABLE, SkipUnsupported, SqliteTypes, grammar};
 use crate::commands::import::decompressed;
 use crate::commands::migrate::{Forward, unmarked_rollback};
 use crate::context::Context;
@@ -32,22 +32,19 @@ const IMPORT_HINT: &str = "hint: these are options of ddb import; to use them, r
 /// What to load, and how.
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("skip_unsupported", |arg| arg.requires("load").help(
-    "With a dump or --keep-schema: leave out triggers and virtual tables, and name each; =only keeps those that ddb supports"
+    "With a dump or an SQLite file: leave out the triggers and virtual tables that ddb cannot take, and name each"
 )))]
 pub(super) struct LoadOptions {
     /// Fill the cluster from this file or directory, instead of showing the tour; it can be repeated
     #[arg(long, value_name = "FILE")]
     pub(super) load: Vec<PathBuf>,
-    /// Keep the names, types, constraints, indexes and views of SQLite files
-    #[arg(long, requires = "load")]
-    keep_schema: bool,
     #[command(flatten)]
     skip: SkipUnsupported,
-    /// With a dump or --keep-schema: record the foreign keys without enforcing them
+    /// With a dump or an SQLite file: record the foreign keys without enforcing them
     #[arg(long, requires = "load")]
     no_enforce_keys: bool,
     #[command(flatten)]
-    pub(super) types: SqliteTypes,
+    types: SqliteTypes,
 }
 
 /// The position of the next to load: the first, but among data files in a row, parents before their children.
@@ -147,9 +144,6 @@ impl Loader<'_> {
         let text = self.read_sql(path)?;
         if !is_dump(&text) {
             let script = self.pipe(&RUN_SCRIPT, &text).await?;
-            if script.status.success() {
-                self.suggest_sqlite_types(&text);
-            }
             // It may be too large for a transaction. Python's `iterdump` also has children before their parents.
             let is_iterdump = !script.status.success() && text.starts_with("BEGIN TRANSACTION;\n");
             if code_of(script.status) != exit::REFUSED && !is_iterdump || !only_adds(&text) {
@@ -167,13 +161,7 @@ impl Loader<'_> {
         if !script.status.success() {
             return Ok(import);
         }
-        self.suggest_sqlite_types(&text);
-        if !self.options.types.is_on(self.context) || text.starts_with(Dump::START) {
-            self.warn(
-                path,
-                "ddb import --all refuses this dump, so it ran as a script: its foreign keys are not enforced",
-            );
-        }
+        self.warn(path, "ddb import --all refuses this dump, so it ran as a script: its rows may be orphans");
         Ok(script)
     }
 
@@ -208,23 +196,14 @@ impl Loader<'_> {
         Ok(())
     }
 
-    fn suggest_sqlite_types(&mut self, script: &str) {
-        let is_silent = self.context.quiet || self.context.format.is_json() || self.options.types.is_on(self.context);
-        if !is_silent && let Some(column) = Dump::first_variant_column(script) {
-            self.messages.extend(format!("{}\n", sqlite_types_hint(&column)).bytes());
-        }
-    }
-
     fn warn(&mut self, path: &Path, message: &str) {
         self.messages.extend(format!("warning: {}\n", escape(&format!("{}: {message}", path.display()))).bytes());
     }
 
     fn import_all(&self) -> Vec<&'static str> {
         let flags = [
-            self.options.keep_schema.then_some("--keep-schema"),
             self.options.no_enforce_keys.then_some("--no-enforce-keys"),
-            (self.options.skip.get() == Skip::Unsupported).then_some("--skip-unsupported=only"),
-            (self.options.skip.get() == Skip::Legacy).then_some("--skip-unsupported"),
+            (self.options.skip.get() == Skip::Unsupported).then_some("--skip-unsupported"),
         ];
         ["import", "--all"].into_iter().chain(flags.into_iter().flatten()).collect()
     }
@@ -233,7 +212,7 @@ impl Loader<'_> {
         let is_json = self.context.format.is_json();
         let mut command = command_for(std::env::current_exe().map_err(failed)?, self.target);
         command.args(words).env_remove("DDB_VERBOSE").env_remove("DDB_LEVEL");
-        command.envs(self.options.types.sqlite_types.map(|_| (SQLITE_TYPES_VARIABLE, "1")));
+        command.envs(self.options.types.sqlite_types.map(|kind| (SQLITE_TYPES_VARIABLE, kind.as_str())));
         command.envs((self.context.quiet || is_json).then_some(("DDB_QUIET", "1")));
         command.env("DDB_OUTPUT", if is_json { "json" } else { "table" }).stdout(Stdio::null()).stderr(Stdio::piped());
         Ok(command)
@@ -241,7 +220,12 @@ impl Loader<'_> {
 
     /// Runs a command that reads `text` from stdin.
     async fn pipe(&self, words: &[&str], text: &str) -> Result<Output, CliError> {
-        let mut child = self.command(words)?.arg("-").stdin(Stdio::piped()).spawn().map_err(failed)?;
+        let mut command = self.command(words)?;
+        if Dump::begins(text) {
+            // It names the kinds of its tables itself, and an import refuses `off`.
+            command.env_remove(SQLITE_TYPES_VARIABLE);
+        }
+        let mut child = command.arg("-").stdin(Stdio::piped()).spawn().map_err(failed)?;
         let stdin = child.stdin.take();
         // A command that stops reading reports why.
         let write = async { stdin?.write_all(text.as_bytes()).await.ok() };

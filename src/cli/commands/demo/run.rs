@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::cluster::{Cluster, command_for, overriding_variables, warn_of_legacy_tables};
+use super::cluster::{Cluster, command_for, overriding_variables};
 use super::fixtures::{Fixture, find_fixtures};
 use super::load::{LoadOptions, load};
 use super::tour::{Tour, failed, until};
 use super::{detach, environment};
-use crate::arguments::{Global, exact_settings};
+use crate::arguments::Global;
 use crate::commands::status::{Screen, view};
 use crate::context::Context;
 use crate::error::{CliError, exit};
@@ -20,7 +20,7 @@ use crate::process::signals::Signals;
 use crate::process::{code_of, not_run};
 use crate::terminal::output;
 use ddb_client::{Client, Endpoint};
-use ddb_model::{ClusterStatus, DEFAULT_DATABASE, Level, shell_word};
+use ddb_model::{ClusterStatus, Level, shell_word};
 
 /// The interval at which the live status is updated.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -88,11 +88,7 @@ impl Args {
 }
 
 pub(crate) fn run(args: Args, global: &Global) -> Result<(), CliError> {
-    let mut context = Context::new(global);
-    // The database of a saved context is not the demo's.
-    let is_named = context.cluster.given_database().ok().flatten().is_some_and(|name| name != DEFAULT_DATABASE);
-    context.sql_settings = Some(args.files.types.added_to(is_named.then(exact_settings)));
-    let context = &context;
+    let context = &Context::new(global);
     if args.stop {
         return detach::stop(context);
     }
@@ -130,7 +126,7 @@ fn run_cluster(args: &Args, context: &Context) -> Result<(), CliError> {
         if args.keeper {
             return detach::keep(cluster, &mut signals).await;
         }
-        let result = if let [program, words @ ..] = args.command.as_slice() {
+        if let [program, words @ ..] = args.command.as_slice() {
             if std::io::stderr().is_terminal() {
                 context.note(&format!(
                     "the dashboard is at {}",
@@ -143,20 +139,14 @@ fn run_cluster(args: &Args, context: &Context) -> Result<(), CliError> {
                 shown = show(&mut cluster, &client, context, args) => shown,
                 code = signals.next() => Err(CliError::Said(code)),
             }
-        };
-        // No line may join an error object.
-        if !context.format.is_json() || matches!(result, Ok(()) | Err(CliError::Said(0))) {
-            warn_of_legacy_tables(cluster.dir());
         }
-        result
     })
 }
 
 /// Starts a cluster, waits until it is healthy, and fills it.
 async fn start(args: &Args, fixtures: &[Fixture], context: &Context) -> Result<(Cluster, Client), CliError> {
-    let is_exact = args.has_tour() || args.files.types.is_exact(context);
     let database = context.cluster.given_database()?;
-    let cluster = Cluster::start(args.nodes.into(), args.shards.into(), is_exact, database).await.map_err(failed)?;
+    let cluster = Cluster::start(args.nodes.into(), args.shards.into(), database).await.map_err(failed)?;
     let client = client(&cluster.endpoints())?;
     until(&client, "the cluster is up", |status| status.healthy).await?;
     for shard in cluster.shards() {

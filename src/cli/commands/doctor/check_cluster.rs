@@ -30,17 +30,15 @@ pub(super) struct Asked {
     took: Duration,
 }
 
-/// Names the setting for exact tables, if an application has tables with the SQLite types of release 0.4.
+/// Names the tables that have the SQLite types of release 0.4.
 pub(super) async fn legacy_tables(asked: &[Asked]) -> Option<Finding> {
     let client = source(asked)?;
-    let table =
-        client.until(client.timeout()).tables().await.ok()?.tables.into_iter().find(crate::arguments::is_legacy)?;
-    let facts = format!(
-        "tables such as \"{}\" have the SQLite types of release 0.4, and do not behave as in SQLite",
-        table.name
-    );
-    let hint = "ddb sql --write 'PRAGMA default_sqlite_types = EXACT' makes new ones exact; rebuild the others";
-    Some(Finding::warn("tables", facts, hint))
+    let mut tables = client.until(client.timeout()).tables().await.ok()?.tables;
+    tables.retain(|table| table.sqlite_types && !table.exact && table.name != ddb_model::MIGRATIONS_TABLE);
+    let names: Vec<String> = tables.iter().map(|table| format!("\"{}\"", table.name)).collect();
+    let facts =
+        format!("these have the SQLite types of release 0.4, and do not behave as in SQLite: {}", names.join(", "));
+    (!names.is_empty()).then(|| Finding::warn("tables", facts, "a rebuild in SQL makes a table exact"))
 }
 
 /// Asks every endpoint separately. If `source` has named them, they have to belong to its cluster.

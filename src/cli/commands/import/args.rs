@@ -14,7 +14,7 @@ Files:
               lines
   workbooks   Excel and OpenDocument: the first sheet, or --sheet NAME
   SQLite      the table with the same name, or --from NAME; the whole database
-              with its schema needs --all, and in default --sqlite-types=exact
+              with its schema needs --all
   SQL         with --all: a dump of ddb dump or of sqlite3, whole or not at all
 Files compressed with gzip or zstd are decompressed, and byte-order marks are
 recognized. One line on stderr reports what was detected. Ambiguous values are
@@ -37,10 +37,10 @@ imports the rest; the exit code is 8 if no line was good. --resume continues an
 interrupted import: rows that are already in the table are skipped if they are
 equal to the file, and stop the import if they differ.
 
-A dump, and an SQLite file with its schema, are checked in temporary files
-first. Then all tables appear at one revision with their keys enforced, or none
-does. This needs the right admin. Triggers come with their tables, and do not
-fire. --sqlite-types implies --keep-schema.
+--all checks a dump or an SQLite file in temporary files first. Then all tables
+appear at one revision with their keys enforced, or none does. This needs the
+right admin. The tables are exact, as in SQLite; those of ddb dump get the kind
+that they had. Triggers come with their tables, and do not fire.
 
 Examples:
   ddb import people people.xlsx --create
@@ -52,15 +52,17 @@ Examples:
   ddb import students students.jsonl --on-conflict replace
   ddb export students | ddb import pupils -
   ddb import students new.csv --dry-run --max-errors 100
-  ddb import --all school.db --sqlite-types=exact
-  ddb import --all dump.sql.gz --sqlite-types=exact --skip-unsupported=only";
+  ddb import --all school.db
+  ddb import --all dump.sql.gz --skip-unsupported";
 
 /// Import rows from a CSV, JSON, Excel or SQLite file, or an SQL dump.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES, group = clap::ArgGroup::new("new_columns").multiple(true))]
 #[command(mut_arg("skip_unsupported", |arg| arg.requires("all").help(
-    "With a dump or --keep-schema: =only leaves out the triggers and virtual tables that ddb cannot take, and names them; a foreign key with orphans stays \
-     unenforced. The bare option also leaves out FTS5 tables, and without --sqlite-types all triggers"
+    "With --all: leave out the triggers and virtual tables that ddb cannot take, and name them; a foreign key with orphans stays unenforced"
+)))]
+#[command(mut_arg("sqlite_types", |arg| arg.requires("all").help(
+    "With --all: exact, which is the default; off is refused [env: DDB_SQLITE_TYPES]"
 )))]
 pub(crate) struct Args {
     /// The table
@@ -84,12 +86,9 @@ pub(crate) struct Args {
     /// With --replace-table: accept that the table's triggers do not fire
     #[arg(long, requires = "replace_table")]
     pub(super) no_triggers: bool,
-    /// With --all: keep the names, types, constraints, indexes, views and triggers of an SQLite file
-    #[arg(long, requires = "all")]
-    pub(super) keep_schema: bool,
     #[command(flatten)]
     pub(super) skip: SkipUnsupported,
-    /// With a dump or --keep-schema: record the foreign keys without enforcing them, as SQLite does by default
+    /// With --all: record the foreign keys without enforcing them, as SQLite does by default
     #[arg(long, requires = "all")]
     pub(super) no_enforce_keys: bool,
     #[command(flatten)]
@@ -148,7 +147,7 @@ pub(crate) struct Reading {
     /// Send the whole records of a pipe every second, as from tail -f; --timeout then applies to each request
     #[arg(long, conflicts_with_all = ["replace_table", "all"])]
     pub(super) follow: bool,
-    /// With --create or --all: keep the letters of any script in the names of columns
+    /// With --create: keep the letters of any script in the names of columns
     #[arg(long)]
     pub(super) keep_names: bool,
     /// The number of lines before the header

@@ -1,4 +1,4 @@
-//! Imports a dump, or an SQLite file with its schema: it becomes a backup, which the cluster restores beside its tables.
+//! Imports a dump, or an SQLite file: it becomes a backup, which the cluster restores beside its tables.
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
@@ -8,7 +8,6 @@ use std::time::UNIX_EPOCH;
 
 use super::args::Args;
 use super::source::{self, Raw};
-use crate::arguments::{offer_exact_default, sqlite_types_hint, table_kind};
 use crate::commands::restore;
 use crate::context::Context;
 use crate::error::{CliError, exit, unwritable};
@@ -18,15 +17,14 @@ use crate::process::signals::Unfinished;
 use crate::terminal::Progress;
 use ddb_backup::{About, Backup};
 use ddb_client::Restore;
-use ddb_model::{Code, Failure, SqlParams, SqlQuery, TableKind, TableRows, Value, excerpt};
+use ddb_model::{Code, Failure, SqlParams, SqlQuery, TableRows, Value, excerpt};
 use ddb_sql::{Skip, SqlError, StagedDump};
 use ddb_store::{Store, StoreError};
 
 /// Imports all tables of `raw`, or none.
 pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) -> Result<(), CliError> {
     let existing = context.client()?.tables().await?;
-    let kind = table_kind(&args.sqlite.settings(context), &context.client()?).await?;
-    let mut staged = stage(file, raw, args.skip.get(), kind, context)?;
+    let mut staged = stage(file, raw, args.skip.get(), context)?;
     let names = staged.names()?;
     if names.is_empty() {
         return Err(Failure::new(Code::BadLine, format!("\"{file}\" has no tables; nothing was imported")).into());
@@ -36,12 +34,7 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
         let message = format!("table \"{}\" already exists; nothing was imported", excerpt(name, 80));
         return Err(Failure::new(Code::TableExists, message).hint("drop or rename it first").into());
     }
-    staged.null_words.clone_from(&args.reading.null);
     staged.enforces_keys = !args.no_enforce_keys;
-    staged.new_id = || uuid::Uuid::now_v7().to_string();
-    // The option may also be the remedy for an error. In JSON, that must be alone on stderr.
-    let mut hint = staged.variant_column.as_deref().map(sqlite_types_hint);
-    hint.take_if(|_| !context.format.is_json()).iter().for_each(|hint| context.note(hint));
     let view = load(&mut staged, context)?;
     warn_of_other_version(view.user_version(), context).await?;
     staged.skipped().for_each(|what| context.warn(&format!("left out {what}")));
@@ -52,12 +45,8 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
     };
     let tables: Vec<TableRows> = all.iter().filter_map(rows).collect();
     let views = view.views().count();
-    let finish = |revision| {
-        hint.iter().for_each(|hint| context.note(hint));
-        report(&tables, views, revision, context)
-    };
     if args.dry_run {
-        return finish(None);
+        return report(&tables, views, None, context);
     }
     let path = std::env::temp_dir().join(format!("ddb-import-{}.ddb", std::process::id()));
     let _removed = Unfinished::new(&path);
@@ -67,10 +56,7 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
     drop(view);
     let restored =
         restore::send(&Restore { beside: true, ..Restore::default() }, &path.to_string_lossy(), context).await?;
-    if args.sqlite.is_exact(context) {
-        offer_exact_default(&context.client()?).await.iter().for_each(|note| context.note(note));
-    }
-    finish(Some(restored.revision))
+    report(&tables, views, Some(restored.revision), context)
 }
 
 /// Warns if the `user_version` of the file replaces one of the cluster.
@@ -89,14 +75,14 @@ async fn warn_of_other_version(version: i32, context: &Context) -> Result<(), Cl
     Ok(())
 }
 
-fn stage(file: &str, raw: Raw, skip: Skip, kind: TableKind, context: &Context) -> Result<StagedDump, CliError> {
+fn stage(file: &str, raw: Raw, skip: Skip, context: &Context) -> Result<StagedDump, CliError> {
     if raw.is_sqlite() {
         raw.check_is_plain_file()?;
-        return Ok(StagedDump::open_with(Path::new(file), skip, kind)?);
+        return Ok(StagedDump::open(Path::new(file), skip)?);
     }
     let source::Raw { mut bytes, size, read, .. } = raw;
     let (mut progress, mut shown) = (Progress::new(context, size), 0);
-    let staged = StagedDump::run_with(&mut bytes, skip, kind, &mut || {
+    let staged = StagedDump::run(&mut bytes, skip, &mut || {
         if std::mem::replace(&mut shown, read.get()) != read.get() {
             progress.show("reading the statements".into(), shown);
         }

@@ -1,60 +1,30 @@
 //! Running an import: the target table, the files, and the result.
 
-use std::path::Path;
-
 use super::args::Args;
 use super::send::{PIECE_TIME, Sender};
 use super::source::{Input, Raw, check_file};
 use super::{add_columns, create, dump, formats, id_column, replace};
-use crate::arguments::sqlite_types_hint;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::{Layout, View, number, plural, text};
 use ddb_client::{ClientError, Import};
-use ddb_ingest::{Target, free_name, kept_name, plain_name};
-use ddb_model::{Code, Failure, OnConflict, StoredFormat};
+use ddb_ingest::Target;
+use ddb_model::{Code, Failure, OnConflict, StoredFormat, TableKind};
 use ddb_protocol::{APPEND_HINT, Imported, TableInfo};
-use ddb_sql::SqliteFile;
 
 pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
     let (table, files) = (args.table.take().unwrap_or_default(), std::mem::take(&mut args.files));
     if !args.reading.all {
-        if args.sqlite.sqlite_types.is_some() {
-            return Err(usage("--sqlite-types goes with --all", "write: ddb import --all FILE --sqlite-types"));
-        }
         return import(&args, &table, &files, context).await;
     }
     if table.is_empty() || !files.is_empty() {
         return Err(usage("--all takes a file and no table", "write: ddb import --all FILE"));
     }
-    let files = [table];
-    let raw = Raw::open(&files[0])?;
-    if args.keep_schema || args.sqlite.is_on(context) || !raw.is_sqlite() {
-        return dump::run(&args, &files[0], raw, context).await;
+    if args.sqlite.chosen(context)? == Some(TableKind::Ddb) {
+        let hint = "leave out --sqlite-types or DDB_SQLITE_TYPES; for rows in one of ddb's own tables, write: ddb import TABLE FILE --create";
+        return Err(usage("--all takes the kinds of tables from the file, so sqlite_types cannot be off", hint));
     }
-    raw.check_is_plain_file()?;
-    args.create = true;
-    let (sqlite, mut taken) = (SqliteFile::open(Path::new(&files[0]))?, Vec::<String>::new());
-    let left_out = sqlite.constraints()?.join(", ");
-    for name in sqlite.tables()? {
-        args.reading.from = Some(name.clone());
-        let made = if args.reading.keep_names { kept_name(&name) } else { plain_name(&name) };
-        let table = free_name(&made, |own| taken.iter().any(|taken| taken == own));
-        import(&args, &table, &files, context).await.map_err(|error| {
-            error.map_failure(|failure| failure.message = format!("table {name}: {}", failure.message))
-        })?;
-        taken.push(table);
-    }
-    sqlite.first_variant_column().iter().for_each(|column| context.note(&sqlite_types_hint(column)));
-    if let Some(warning) = sqlite.prisma_warning() {
-        context.warn(&warning);
-    }
-    if !left_out.is_empty() {
-        context.warn(&format!(
-            "the file has {left_out}, which are left out; a named database keeps them, as does --sqlite-types=exact"
-        ));
-    }
-    Ok(())
+    dump::run(&args, &table, Raw::open(&table)?, context).await
 }
 
 /// The files, checked as far as that is possible without reading them all.

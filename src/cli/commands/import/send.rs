@@ -174,7 +174,7 @@ impl<'a> Sender<'a> {
         }
         let Source { text, read, mut told, mut warning, blob_columns, .. } = source;
         if let Some(column) = blob_columns.iter().find(|column| !target.takes_bytes(column)) {
-            let remedy = "a column of type bytes keeps them, as does import --all in a named database";
+            let remedy = "a column of type bytes keeps them, as does import --all";
             warning = Some(format!("the blobs in column \"{column}\" are read as base64 text; {remedy}"));
         }
         let mut pieces = Pieces::new(text, Reader::new(target.clone(), options)).following(self.args.reading.follow);

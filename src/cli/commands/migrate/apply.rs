@@ -25,18 +25,12 @@ use ddb_sql::{Skip, Statements};
 
 const COLUMNS: [&str; 4] = ["id:text", "sha256:text", "applied_at:timestamp", "state:text:not-null:default=done"];
 
-/// The same for a table with `sqlite_types`, which only SQL creates.
-const SQL_COLUMNS: &str =
-    "id TEXT PRIMARY KEY, sha256 TEXT, applied_at TIMESTAMPTZ, state TEXT NOT NULL DEFAULT 'done'";
-/// The index that marks a history as ordered by version; those that release 0.3 began lack it. Unlike a column, it
-/// leaves the rows as scripts know them.
-pub(super) const ORDER_INDEX: &str = "version_order";
+/// The same for an exact table, which only SQL creates.
+const SQL_COLUMNS: &str = "id TEXT PRIMARY KEY, sha256 TEXT, applied_at TIMESTAMP, state TEXT NOT NULL DEFAULT 'done'";
 /// The index that marks a history which has changed to exact tables after it began.
-pub(super) const EXACT_INDEX: &str = "exact_tables";
+const EXACT_INDEX: &str = "exact_tables";
 
-/// Makes a script enforce the keys that it declares after `PRAGMA foreign_keys = OFF`, as `sqlite_types` does.
-const ENFORCE_KEYS: &str = "PRAGMA enforce_keys; ";
-/// Makes an unknown name in double quotes a text. Nodes of release 0.4 refuse it.
+/// Makes an unknown name in double quotes a text.
 const QUOTED_TEXT: &str = "PRAGMA migration; ";
 
 /// The state of a file that a job has claimed, and may have sent.
@@ -92,7 +86,6 @@ pub(super) struct Migrator<'a> {
     pub(super) client: Client,
     pub(super) context: &'a Context,
     pub(super) kind: TableKind,
-    pub(super) enforce_keys: bool,
     pub(super) skip: Skip,
 }
 
@@ -100,10 +93,6 @@ impl Migrator<'_> {
     /// A client for one request.
     pub(super) fn client(&self) -> Client {
         self.client.until(self.client.timeout())
-    }
-
-    pub(super) fn enforces_keys(&self) -> bool {
-        self.enforce_keys || self.kind != TableKind::Ddb
     }
 
     /// The rows that pass the filters, by name; `None` if there is no table yet.
@@ -128,42 +117,27 @@ impl Migrator<'_> {
     }
 
     pub(super) async fn create_table(&self) -> Result<(), CliError> {
-        if self.kind != TableKind::Ddb {
-            let columns = SQL_COLUMNS
-                .replace("TIMESTAMPTZ", if self.kind == TableKind::Exact { "TIMESTAMP" } else { "TIMESTAMPTZ" });
-            return self.send(format!("CREATE TABLE IF NOT EXISTS {MIGRATIONS_TABLE} ({columns})")).await.map(drop);
+        if self.kind == TableKind::Exact {
+            return self.send(format!("CREATE TABLE IF NOT EXISTS {MIGRATIONS_TABLE} ({SQL_COLUMNS})")).await.map(drop);
         }
         create_if_missing(&self.client(), MIGRATIONS_TABLE, &COLUMNS, None).await
     }
 
-    /// Adopts the kind of tables that earlier runs have chosen, and returns it.
-    pub(super) async fn recall_kind(&mut self) -> Result<TableKind, CliError> {
+    /// The kind of tables that earlier runs have chosen.
+    pub(super) async fn recorded_kind(&self) -> Result<TableKind, CliError> {
         let table = self.client().linearizable().schema(MIGRATIONS_TABLE).await?;
-        let is_exact = table.exact || table.indexes.iter().any(|index| index.name == EXACT_INDEX);
-        let kind = if is_exact {
-            TableKind::Exact
-        } else if table.sqlite_types {
-            crate::arguments::default_kind(&self.client()).await?
-        } else {
-            TableKind::Ddb
-        };
-        self.kind = self.kind.max(kind);
-        Ok(kind)
+        let is_exact = table.sqlite_types || table.indexes.iter().any(|index| index.name == EXACT_INDEX);
+        Ok(if is_exact { TableKind::Exact } else { TableKind::Ddb })
     }
 
-    /// Marks the history by an index.
-    pub(super) async fn mark(&self, index: &str) -> Result<(), CliError> {
-        let index = IndexSpec { name: Some(index.into()), columns: vec!["applied_at".into()], unique: false };
+    /// Records that a history of ddb's own tables goes on with exact ones.
+    pub(super) async fn record_exact_kind(&self) -> Result<(), CliError> {
+        let index = IndexSpec { name: Some(EXACT_INDEX.into()), columns: vec!["applied_at".into()], unique: false };
         match self.client().create_index(MIGRATIONS_TABLE, &index).await.map_err(CliError::from) {
             Err(error) if error.is_outage() || error.exit() == exit::UNKNOWN => Err(error),
-            // Another job was faster, or this user may only write rows. Without the index, later runs warn where it
-            // matters.
+            // Another job was faster, or this user may only write rows.
             _ => Ok(()),
         }
-    }
-
-    pub(super) async fn has_version_order(&self) -> Result<bool, CliError> {
-        Ok(self.client().table(MIGRATIONS_TABLE).await?.indexes.iter().any(|index| index.name == ORDER_INDEX))
     }
 
     /// Records files as applied without running them, all or none, and returns the revision.
@@ -210,9 +184,7 @@ impl Migrator<'_> {
         if self.skip == Skip::Nothing {
             unsupported::check(file)?;
         }
-        let joined = as_one_transaction(&file.text)
-            .filter(|_| self.kind != TableKind::Ddb)
-            .map(|text| Migration { text, ..file.clone() });
+        let joined = as_one_transaction(&file.text).map(|text| Migration { text, ..file.clone() });
         let file = joined.as_ref().unwrap_or(file);
         let statements = Statements::parse(&query(file.text.clone()))
             .map_err(|failure| in_file(failure.clone().into(), file, failure.position().line))?;
@@ -307,9 +279,7 @@ impl Migrator<'_> {
     }
 
     fn settings(&self) -> SqlContext {
-        let mut settings = SqlContext::default();
-        settings.set_table_kind(self.kind);
-        settings
+        SqlContext { table_kind: self.kind, ..SqlContext::default() }
     }
 
     fn settings_for(&self, file: &Migration) -> SqlContext {
@@ -320,21 +290,9 @@ impl Migrator<'_> {
         Ok(self.send_with(text, self.settings()).await?.revision)
     }
 
-    async fn send_with(&self, text: String, settings: SqlContext) -> Result<SqlResults, CliError> {
-        match self.send_after(if self.enforce_keys { ENFORCE_KEYS } else { "" }, text.clone(), settings).await {
-            Err(error) if settings.sqlite_types && error.has_code(Code::UnknownColumn) && text.contains('"') => {
-                // Nodes of release 0.4 refuse the PRAGMA.
-                self.send_after(QUOTED_TEXT, text, settings)
-                    .await
-                    .map_err(|again| if again.has_code(Code::BadSql) { error } else { again })
-            }
-            result => result,
-        }
-    }
-
-    async fn send_after(&self, prefix: &str, mut text: String, settings: SqlContext) -> Result<SqlResults, CliError> {
-        let preamble = Preamble::insert(&mut text, settings, self.context);
-
+    async fn send_with(&self, mut text: String, settings: SqlContext) -> Result<SqlResults, CliError> {
+        let prefix = if self.kind == TableKind::Exact { QUOTED_TEXT } else { "" };
+        let preamble = Preamble::insert(&mut text, settings, true);
         text.insert_str(0, prefix);
         let relocate =
             |error| preamble.relocate(error).map_failure(|failure| failure.shift_column_left(1, prefix.len()));
@@ -345,7 +303,7 @@ impl Migrator<'_> {
     }
 }
 
-pub(super) fn query(text: String) -> SqlQuery {
+fn query(text: String) -> SqlQuery {
     SqlQuery { text, params: SqlParams::Listed(Vec::new()) }
 }
 

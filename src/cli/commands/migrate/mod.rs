@@ -2,13 +2,11 @@
 //!
 //! `files` finds and reads them. The conventions of other tools are in `version` (order), `rollback` (files that revert
 //! others), `sections` (parts that do) and `flyway`. `plan` compares the files with `ddb_migrations`, `apply` applies
-//! one together with its row there, and `run` is the command. `unsupported` is for `--skip-unsupported`, and `keys` for
-//! `--enforce-keys`.
+//! one together with its row there, and `run` is the command. `unsupported` is for `--skip-unsupported`.
 
 mod apply;
 mod files;
 mod flyway;
-mod keys;
 mod plan;
 mod remarks;
 mod rollback;

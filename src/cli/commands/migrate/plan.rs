@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 
-use super::apply::{Migrator, ORDER_INDEX, Record};
+use super::apply::Record;
 use super::files::{EMPTY, Migration};
-use super::remarks::Remarks;
-use super::version::{legacy_sort_key, split_version};
+use super::version::split_version;
 use crate::error::{CliError, usage};
-use ddb_model::{MIGRATIONS_TABLE, suggestion};
+use ddb_model::suggestion;
 
 /// The files of a directory, and the rows of `ddb_migrations` by name.
 pub(super) struct Plan<'a> {
@@ -17,11 +16,6 @@ pub(super) struct Plan<'a> {
 }
 
 impl<'a> Plan<'a> {
-    /// Whether ddb has recorded any file.
-    pub(super) fn has_history(&self) -> bool {
-        self.records.values().any(Record::has_checksum)
-    }
-
     /// The names of the records that have no file.
     pub(super) fn missing(&self) -> Vec<&'a String> {
         let names: HashSet<&String> = self.files.iter().map(|file| &file.name).collect();
@@ -85,29 +79,5 @@ impl<'a> Plan<'a> {
             }
         }
         Ok(found)
-    }
-
-    /// Puts pending files in the order of release 0.3 if that began the history, as other clusters may have got them
-    /// so. Warns if the two orders differ.
-    pub(super) async fn ordered(
-        &self,
-        pending: Vec<&'a Migration>,
-        migrator: &Migrator<'_>,
-        remarks: &mut Remarks,
-    ) -> Result<Vec<&'a Migration>, CliError> {
-        let mut legacy = pending.clone();
-        legacy.sort_by_key(|file| legacy_sort_key(&file.name));
-        // Release 0.3 refused subdirectories, so it had no order for them.
-        let mut pairs = pending.iter().zip(&legacy).map(|(new, old)| (&new.name, &old.name));
-        let Some((new, old)) = pairs.find(|(new, old)| new != old && !new.contains('/')) else { return Ok(pending) };
-        if !self.has_history() || migrator.has_version_order().await? {
-            remarks.warnings.push(format!("{new} runs before {old}; release 0.3 ran them in the opposite order"));
-            return Ok(pending);
-        }
-        remarks.warnings.push(format!(
-            "{old} runs before {new}, because release 0.3 began this history; to order by version, run: \
-             ddb table index {MIGRATIONS_TABLE} add applied_at --name {ORDER_INDEX}"
-        ));
-        Ok(legacy)
     }
 }

@@ -3,18 +3,18 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ddb_sql::{Dump, Skip};
+use ddb_sql::Skip;
 
-use super::apply::{EXACT_INDEX, Migrator, ORDER_INDEX};
+use super::apply::Migrator;
 use super::files::{Migration, read_all};
 use super::plan::Plan;
 use super::remarks::{Remarks, with_names};
 use super::unsupported;
-use crate::arguments::{SkipUnsupported, SqliteTypes, offer_exact_default, sqlite_types_hint, table_kind};
+use crate::arguments::{SkipUnsupported, SqliteTypes};
 use crate::context::Context;
 use crate::error::{CliError, exit, unreadable};
 use crate::print::{Format, Layout, View, escape, plural, text};
-use ddb_model::{MIGRATIONS_TABLE, TableKind};
+use ddb_model::TableKind;
 
 /// The timeout of each request, and of the wait for another job, unless one is given.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -27,10 +27,8 @@ so jobs that run at once apply it once.
 It stops at the first failure. If an applied file has changed, nothing runs, and
 the exit code is 5. It asks no questions; --timeout applies to each request.
 
-For an application with a driver, use a named database, or add
---sqlite-types=exact to the first run; later runs remember it. Both imply
---enforce-keys, without which foreign keys that are declared after
-PRAGMA foreign_keys = OFF are not enforced.
+New tables are exact, as in SQLite. For ddb's own, add --sqlite-types=off to the
+first run; later runs remember it.
 
 --skip-unsupported learns from the applied files what earlier runs left out, so
 keep those in the directory.
@@ -49,7 +47,7 @@ Examples:
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 #[command(mut_arg("skip_unsupported", |arg| arg.help(
-    "Leave out virtual tables, INSTEAD OF and temporary triggers, and what uses them, and name each; =only keeps FTS5 tables"
+    "Leave out virtual tables other than FTS5, INSTEAD OF and temporary triggers, and what uses them, and name each"
 )))]
 pub(crate) struct Args {
     /// The directory with the files
@@ -69,9 +67,6 @@ pub(crate) struct Args {
     ignore_missing: bool,
     #[command(flatten)]
     skip: SkipUnsupported,
-    /// Enforce the foreign keys that files declare after PRAGMA foreign_keys = OFF, also those of earlier runs
-    #[arg(long)]
-    enforce_keys: bool,
     #[command(flatten)]
     types: SqliteTypes,
 }
@@ -79,31 +74,34 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let mut remarks = Remarks::default();
     std::fs::read_dir(&args.directory).map_err(|error| unreadable(&args.directory.display().to_string(), &error))?;
+    let chosen = args.types.chosen(context)?;
     let mut migrator = Migrator {
         client: context.client_for(DEFAULT_TIMEOUT)?,
         context,
-        kind: table_kind(&args.types.settings(context), &context.client_for(DEFAULT_TIMEOUT)?).await?,
-        enforce_keys: args.enforce_keys,
+        kind: chosen.unwrap_or(TableKind::Exact),
         skip: args.skip.get(),
     };
-    let result = migrate(&args, &mut migrator, &mut remarks).await;
-    if result.is_ok() && migrator.kind == TableKind::Exact && !(args.dry_run || args.check) {
-        if args.types.is_exact(context) {
-            remarks.notes.extend(offer_exact_default(&migrator.client()).await);
-        }
-        if migrator.recall_kind().await.is_ok_and(|kind| kind != TableKind::Exact) {
-            migrator.mark(EXACT_INDEX).await?;
-        }
+    let result = migrate(&args, chosen, &mut migrator, &mut remarks).await;
+    if result.is_ok()
+        && chosen == Some(TableKind::Exact)
+        && !(args.dry_run || args.check)
+        && migrator.recorded_kind().await.is_ok_and(|kind| kind == TableKind::Ddb)
+    {
+        migrator.record_exact_kind().await?;
     }
     let has_pending = matches!(result, Err(CliError::Result { exit: exit::CONFLICT, .. }));
     if result.is_ok() || has_pending && !context.format.is_json() {
-        remarks.warnings.extend(migrator.key_warning().await);
         remarks.print(context);
     }
     result
 }
 
-async fn migrate(args: &Args, migrator: &mut Migrator<'_>, remarks: &mut Remarks) -> Result<(), CliError> {
+async fn migrate(
+    args: &Args,
+    chosen: Option<TableKind>,
+    migrator: &mut Migrator<'_>,
+    remarks: &mut Remarks,
+) -> Result<(), CliError> {
     let (context, records) = (migrator.context, migrator.records(&[]).await?);
     let (has_table, records) = (records.is_some(), records.unwrap_or_default());
     let mut files = read_all(&args.directory, &|name| records.contains_key(name), remarks)?;
@@ -122,15 +120,9 @@ async fn migrate(args: &Args, migrator: &mut Migrator<'_>, remarks: &mut Remarks
             if migrator.skip != Skip::Nothing {
                 remarks.warnings.extend(pending.iter().flat_map(|file| unsupported::warnings(file)));
             }
-            plan.ordered(pending, migrator, remarks).await?
+            pending
         }
     };
-    if !pending.is_empty() {
-        remarks.notes.extend(choose_types(migrator, has_table, &pending).await?);
-    }
-    if migrator.enforces_keys() && !(args.dry_run || args.check) && args.baseline.is_none() {
-        migrator.enforce_old_keys(&files, remarks).await?;
-    }
     if !context.format.is_json() {
         remarks.print(context);
     }
@@ -149,33 +141,16 @@ async fn migrate(args: &Args, migrator: &mut Migrator<'_>, remarks: &mut Remarks
     }
     if !has_table {
         migrator.create_table().await?;
-        // Another job may have created it.
-        migrator.recall_kind().await?;
     }
-    if !plan.has_history() {
-        migrator.mark(ORDER_INDEX).await?;
+    if chosen.is_none() {
+        // Also of a new history, as another job may have begun it.
+        migrator.kind = migrator.recorded_kind().await?;
     }
     if args.baseline.is_none() {
         return apply_all(pending, migrator, context).await;
     }
     let sentence = format!("recorded {count} as applied, and ran none (revision {})", migrator.record(&pending).await?);
     context.done(&list(&pending, "recorded").layout(Layout::Sentence(sentence)))
-}
-
-/// Turns `sqlite_types` on if the cluster remembers it, and returns the remark about that option.
-async fn choose_types(
-    migrator: &mut Migrator<'_>,
-    has_table: bool,
-    pending: &[&Migration],
-) -> Result<Option<String>, CliError> {
-    if has_table && migrator.recall_kind().await? != TableKind::Ddb || migrator.kind == TableKind::Exact {
-        return Ok(None);
-    }
-    if migrator.kind == TableKind::Legacy {
-        return Ok(has_table
-            .then(|| format!("{MIGRATIONS_TABLE} was created without --sqlite-types, so each run needs the option")));
-    }
-    Ok(pending.iter().find_map(|file| Dump::first_variant_column(&file.text)).map(|column| sqlite_types_hint(&column)))
 }
 
 async fn apply_all(pending: Vec<&Migration>, migrator: &Migrator<'_>, context: &Context) -> Result<(), CliError> {

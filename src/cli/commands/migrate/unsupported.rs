@@ -3,7 +3,7 @@
 use super::apply::Migrator;
 use super::files::{EMPTY, Migration};
 use crate::error::{CliError, usage};
-use ddb_sql::{Dump, Skip};
+use ddb_sql::Dump;
 
 /// Removes the unsupported statements from the texts of all files, and notes them in `omissions`.
 pub(super) async fn remove(
@@ -16,7 +16,7 @@ pub(super) async fn remove(
         && migrator.client().tables().await?.tables.iter().any(|table| table.fts5.is_some());
     let mut files: Vec<_> = files.iter_mut().filter(|file| !file.is_skipped).collect();
     let found = Dump::skip_unsupported(files.iter_mut().map(|file| {
-        let keeps_fts5 = if is_applied(file) { has_fts5 } else { migrator.skip != Skip::Legacy };
+        let keeps_fts5 = has_fts5 || !is_applied(file);
         (&mut file.text, keeps_fts5)
     }));
     for (file, omissions) in files.into_iter().zip(found).filter(|(_, omissions)| !omissions.is_empty()) {
@@ -37,6 +37,6 @@ pub(super) fn check(file: &Migration) -> Result<(), CliError> {
     let Some((line, what)) = file.omissions.first() else { return Ok(()) };
     Err(usage(
         format!("{}, line {line}: ddb does not support {what}", file.path),
-        "--skip-unsupported=only leaves it out with what uses it, and keeps the rest",
+        "--skip-unsupported leaves it out with what uses it, and keeps the rest",
     ))
 }

@@ -39,9 +39,3 @@ pub(super) fn split_version(name: &str) -> (Version<'_>, &str) {
     }
     (version, rest)
 }
-
-/// The sort key of release 0.3: the leading number, then the name. Names without a number come last.
-pub(super) fn legacy_sort_key(name: &str) -> (bool, Number<'_>, &str) {
-    let (digits, _) = split_digits(name);
-    (digits.is_empty(), number(digits), name)
-}

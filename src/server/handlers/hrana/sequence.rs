@@ -5,7 +5,7 @@
 
 use ddb_model::{Code, Failure};
 use ddb_protocol::hrana::{Sql, Statement};
-use ddb_service::{Control, Setting, each_statement};
+use ddb_service::{Control, Overrides, Setting, each_statement};
 
 use super::runner::Runner;
 
@@ -16,7 +16,11 @@ fn control(text: &str) -> Option<Control> {
 impl Runner {
     pub(super) async fn sequence(&mut self, sql: Sql) -> Result<(), Failure> {
         let (text, mut is_enclosed) = (self.text(&sql).await?, false);
-        let result = self.run_script(&text, &mut is_enclosed).await;
+        let (overrides, kind) = (Overrides::at_start_of(&text), self.connection.table_kind());
+        let result = self.run_script(&text, overrides, &mut is_enclosed).await;
+        if overrides.is_in_dump() {
+            self.connection.set_table_kind(kind);
+        }
         if is_enclosed {
             // The script has failed, and its error is the one to report.
             let _ = self.run_silently("ROLLBACK").await;
@@ -24,13 +28,22 @@ impl Runner {
         result
     }
 
-    async fn run_script(&mut self, text: &str, is_enclosed: &mut bool) -> Result<(), Failure> {
+    async fn run_script(
+        &mut self,
+        text: &str,
+        mut overrides: Overrides,
+        is_enclosed: &mut bool,
+    ) -> Result<(), Failure> {
         let (mut is_off, mut has_transaction) = (false, false);
         for statement in each_statement(text) {
             self.take_turns().await;
             has_transaction |= !matches!(control(statement), None | Some(Control::Empty | Control::Pragma(..)));
         }
         for statement in each_statement(text) {
+            if overrides.is_in_dump() {
+                overrides.follow(statement);
+                self.connection.set_table_kind(overrides.table_kind());
+            }
             let may_enclose = !has_transaction && self.connection.is_autocommit();
             match control(statement) {
                 Some(Control::Pragma(Setting::ForeignKeys, Some(value))) => {

@@ -104,7 +104,7 @@ impl Session {
         if is_whole && !is_repeated {
             plan.dropped = self.objects_to_drop(&schemas, options, request.step_deadline()).await?;
         }
-        let mut warnings = self.schema_warnings(&schemas, &plan, (options, header), request.step_deadline()).await?;
+        let mut warnings = self.schema_warnings(&schemas, &plan, options, request.step_deadline()).await?;
         if !is_repeated {
             if key.is_some() && header.partial {
                 // Apply only requires an empty cluster for a backup of all tables.
@@ -133,7 +133,7 @@ impl Session {
         &self,
         schemas: &[Arc<Table>],
         plan: &Plan,
-        (options, header): (&RestoreOptions, &BackupHeader),
+        options: &RestoreOptions,
         deadline: Instant,
     ) -> Result<Vec<String>, Failure> {
         let mut existing = self.tables_with_triggers(plan.shards(), deadline).await?;
@@ -141,9 +141,6 @@ impl Session {
         let mut warnings = options.trigger_warnings(schemas, &existing);
         warnings.extend(schemas.iter().filter_map(|table| unbuilt_index_warning(table, options)));
         warnings.extend(schemas.iter().filter_map(|table| unenforced_key_warning(table, options)));
-        if options.is_whole(header) {
-            warnings.extend(self.exact_default_warning(schemas, deadline).await?);
-        }
         Ok(warnings)
     }
 
@@ -237,7 +234,7 @@ impl Session {
         self.is_in_default() && (options.users || self.group().access().users.is_empty())
     }
 
-    /// Whether its database is `default`, which alone has users and a choice of `default_sqlite_types`.
+    /// Whether its database is `default`, which alone has users.
     pub(super) fn is_in_default(&self) -> bool {
         self.group().database_id() == DEFAULT_DATABASE_ID
     }

@@ -1,4 +1,4 @@
-//! What is known before a restore writes: what it drops or resets, and for a dry run what its commit would refuse.
+//! What is known before a restore writes: what it drops, and for a dry run what its commit would refuse.
 
 use std::sync::Arc;
 
@@ -11,10 +11,8 @@ use super::restore_plan::Plan;
 use super::restore_space::SPACE_HINT;
 use crate::request::blocking;
 use crate::session::Session;
-use ddb_model::{Code, EIGHTH_EDITION, EXACT_BY_DEFAULT, Failure, Reason, Refusal, Table, TableKind, extra_objects};
+use ddb_model::{Code, EIGHTH_EDITION, Failure, Reason, Refusal, Table, extra_objects};
 
-const ENDS_EXACT_DEFAULT: &str = "restoring this backup resets default_sqlite_types from EXACT to ON; \
-    to set it again, run: ddb sql --write 'PRAGMA default_sqlite_types = EXACT'";
 const KEYS_NOT_CHECKED: &str = "the dry run has not checked the foreign keys from and to tables that are not restored";
 
 /// Replaces the hint that is meant for ordinary writes.
@@ -54,19 +52,6 @@ impl Session {
         let list = self.list_tables(false, deadline).await?;
         let planned = plan.targets.keys().chain(&plan.dropped).map(String::as_str);
         refuse_extra_objects(&extra_objects(list.names(), planned))
-    }
-
-    /// The warning if a whole backup with these schemas ends the default of exact tables.
-    #[crate::boxed]
-    pub(super) async fn exact_default_warning(
-        &self,
-        schemas: &[Arc<Table>],
-        deadline: Instant,
-    ) -> Result<Option<String>, Failure> {
-        let is_reset = self.is_in_default()
-            && self.read_latest(deadline).await?.default_table_kind() == TableKind::Exact
-            && schemas.iter().all(|table| table.stored_setting() != Some(EXACT_BY_DEFAULT));
-        Ok(is_reset.then(|| ENDS_EXACT_DEFAULT.into()))
     }
 
     /// Makes the checks of the commit. Returns a warning if it cannot make all.

@@ -10,7 +10,6 @@ use tokio::time::Instant;
 
 use crate::request::{ByteStream, read_error, run_slice, store_failure};
 use crate::session::Session;
-use ddb_backup::with_exact_default;
 use ddb_model::{Actor, DEFAULT_DATABASE_ID, Failure, Level, MAIN, Need, Refusal, Requester, ShardId, ShardMap, Table};
 use ddb_mutants::{Mutant, on};
 use ddb_replication::Group;
@@ -113,9 +112,6 @@ fn open(mut view: View, names: &[String], form: Form, group: Group) -> Result<(C
     let (is_main, is_default) = (view.shard_id() == MAIN, group.database_id() == DEFAULT_DATABASE_ID);
     if matches!(form, Form::Backup) {
         view = view.whole(Need::Backup)?;
-        if names.is_empty() {
-            view = with_exact_default(view).map_err(read_error(&group))?;
-        }
     }
     let mut found = view.tables_named(names)?.map_err(read_error(&group))?;
     found.retain(|(table, _)| is_main || table.view().is_none());

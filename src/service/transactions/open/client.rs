@@ -52,7 +52,7 @@ impl Session {
     /// The context of a request that waits for the lock as long as it has time.
     fn context_until(&self, deadline: Instant) -> SqlContext {
         let millis = deadline.saturating_duration_since(Instant::now()).as_millis();
-        SqlContext { busy_timeout_ms: u32::try_from(millis).unwrap_or(u32::MAX), ..self.service.sql_context() }
+        SqlContext { busy_timeout_ms: u32::try_from(millis).unwrap_or(u32::MAX), ..SqlContext::default() }
     }
 
     /// Begins a transaction on this node.

@@ -4,7 +4,7 @@ use super::stage::{Skip, StagedDump};
 use crate::SqlError;
 use crate::query::ask;
 use crate::transaction::shown;
-use ddb_model::{Failure, TableKind};
+use ddb_model::Failure;
 use ddb_store::{Store, View};
 
 const NOTES: &str = "CREATE TABLE n (body); INSERT INTO n VALUES ('Straße fox'), ('draft fox'), ('old fox');";
@@ -17,7 +17,7 @@ fn import(script: &str, skip: Skip) -> Result<(View, String), Failure> {
     let script = format!("PRAGMA synchronous = OFF; PRAGMA foreign_keys = OFF; {NOTES} {script}");
     rusqlite::Connection::open(&path).unwrap().execute_batch(&script).unwrap();
     let store = Store::in_memory().unwrap();
-    let mut staged = StagedDump::open_with(&path, skip, TableKind::Exact)?;
+    let mut staged = StagedDump::open(&path, skip)?;
     let mut warnings = match staged.load(&store, 0, &mut drop) {
         Ok(warnings) => warnings,
         Err(SqlError::Refused(failure)) => return Err(failure),
@@ -66,7 +66,7 @@ fn one_obstacle_costs_no_other_search() {
     ] {
         let script = format!("{sound} {obstacle}");
         let hint = import(&script, Skip::Nothing).err().unwrap().hint.unwrap();
-        assert!(hint.contains("--skip-unsupported=only"), "{obstacle}: {hint}");
+        assert!(hint.contains("--skip-unsupported"), "{obstacle}: {hint}");
         let (view, warnings) = import(&script, Skip::Unsupported).unwrap();
         assert!(warnings.contains(warning) && warnings.lines().count() == 1, "{obstacle}: {warnings}");
         assert_eq!(rows(&view, "SELECT rowid FROM f('old')"), "3");
@@ -76,8 +76,8 @@ fn one_obstacle_costs_no_other_search() {
 
 #[test]
 fn table_that_only_looks_like_a_shadow_table_is_kept() {
-    let script = "CREATE TABLE f_content (a); CREATE TABLE f_parent (a); CREATE VIRTUAL TABLE f USING fts5(a, content=f_content)";
-    let (view, _) = import(script, Skip::Legacy).unwrap();
+    let script = "CREATE TABLE f_content (a); CREATE TABLE f_parent (a); CREATE VIRTUAL TABLE f USING fts4(a, content=f_content)";
+    let (view, _) = import(script, Skip::Unsupported).unwrap();
     assert_eq!(rows(&view, "SELECT name FROM sqlite_schema WHERE name LIKE 'f%' ORDER BY 1"), "f_content f_parent");
 }
 

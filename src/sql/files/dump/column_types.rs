@@ -4,14 +4,11 @@ use ddb_model::{Failure, TableKind};
 use sqlite3_parser::dialect::TokenType::*;
 
 use crate::limits::Budget;
-use crate::text::{Tokens, lex};
-use crate::{Control, Dump, Setting, each_statement};
+use crate::text::Tokens;
 
 /// Types that ddb keeps as text, and in which SQLite would make a number of `'007'`.
 const TEXT_TYPES: [&str; 4] = ["uuid", "string", "time", "enum"];
 const JSON_TYPES: [&str; 2] = ["json", "jsonb"];
-/// Types that are strict only without `sqlite_types`.
-const VARIANT_TYPES: [&str; 7] = ["date", "datetime", "timestamp", "json", "jsonb", "decimal", "numeric"];
 /// In front of a type, this keeps SQLite from converting values. It is removed when the table is loaded.
 pub(super) const NO_AFFINITY: &str = " _ddb_blob ";
 
@@ -51,22 +48,4 @@ pub(super) fn for_staging(text: &str, kind: TableKind) -> Result<String, Failure
         }
     }
     Ok(staged)
-}
-
-impl Dump {
-    /// The first column of a script to which `sqlite_types` would give another type, unless the script sets that itself.
-    #[doc(hidden)]
-    pub fn first_variant_column(script: &str) -> Option<String> {
-        let sets_types =
-            |text: &str| matches!(Control::parse(text), Ok(Some(Control::Pragma(Setting::SqliteTypes, Some(_)))));
-        let mut statements =
-            each_statement(script).take_while(|text| !text.starts_with(Dump::START) && !sets_types(text));
-        statements.find_map(|text| {
-            lex(text).nth(1)?.1.ok().filter(|kind| *kind == TK_TABLE)?;
-            let tokens = Tokens::new(text, &Budget::default()).ok()?;
-            let is_variant =
-                |at: &usize| tokens.is_any(*at, &VARIANT_TYPES) && !matches!(tokens.kind(at + 1), TK_WITH | TK_WITHOUT);
-            type_positions(&tokens).into_iter().find(is_variant).map(|at| tokens.name(at - 1).into_owned())
-        })
-    }
 }

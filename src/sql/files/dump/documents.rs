@@ -111,7 +111,7 @@ impl StagedDump {
             let problem = format!("the text of its index is not in the file ({cause})");
             if self.skip == Skip::Nothing {
                 return Err(Failure::new(Code::BadLine, problem)
-                    .hint("--skip-unsupported=only imports it empty, with its triggers; then fill it again"));
+                    .hint("--skip-unsupported imports it empty, with its triggers; then fill it again"));
             }
             warnings.push(format!("FTS5 table \"{name}\" is imported empty, because {problem}; fill it again"));
         }

@@ -6,9 +6,7 @@ use std::time::Duration;
 use sqlite3_parser::dialect::TokenType::TK_ON;
 
 use super::column_types::NO_AFFINITY;
-use super::conversions::Conversions;
 use super::documents::Origin;
-use super::repairs::Repairs;
 use super::stage::{Skip, StagedDump, TRIGGER, VIEW, VIRTUAL_TABLE, bad};
 use crate::dml::ID_SEQUENCE;
 use crate::files::read_sqlite_file::{prisma_warning, quoted};
@@ -16,10 +14,10 @@ use crate::files::vector_shadows::vector_shadows;
 use crate::text::lex;
 use crate::transaction::column_of;
 use crate::values::convert_value;
-use crate::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
+use crate::{Dump, ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
 use ddb_model::{
     Alteration, Code, ColumnType, Constraint, Definition, Failure, ForeignKey, HistoryLimits, NEWEST_EDITION,
-    OnConflict, Proposal, PutRow, Script, SqlParams, SqlQuery, Table, TableKind, Value, Write, excerpt, normalize_name,
+    OnConflict, Proposal, PutRow, Script, SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name,
     sql_literal,
 };
 use ddb_store::{Build, RaftMetadata, Store};
@@ -44,7 +42,6 @@ struct Loader<'a> {
     store: &'a Store,
     now_ms: u64,
     progress: &'a mut dyn FnMut(String),
-    conversions: Conversions,
     warnings: Vec<String>,
 }
 
@@ -74,9 +71,7 @@ impl StagedDump {
         let all = self.connection.prepare(query).and_then(|mut query| query.query_map([], read)?.collect());
         let mut all: Vec<Object> = all.map_err(|error| bad(&error))?;
         for Object { kind, name, sql, .. } in &mut all {
-            if self.skip == Skip::Legacy
-                || *kind == VIRTUAL_TABLE && self.skip_if_unsupported(VIRTUAL_TABLE, name, sql)?
-            {
+            if *kind == VIRTUAL_TABLE && self.skip_if_unsupported(VIRTUAL_TABLE, name, sql)? {
                 continue;
             }
             match self.full_text.get(&name.to_ascii_lowercase()) {
@@ -89,6 +84,10 @@ impl StagedDump {
             }
         }
         let graphs = vector_shadows(&self.connection).map_err(|error| bad(&error))?;
+        let is_on_shadow = |object: &mut Object| object.kind == TRIGGER && self.is_shadow(&object.table);
+        for Object { name, sql, .. } in all.extract_if(.., is_on_shadow).collect::<Vec<_>>() {
+            self.skip(TRIGGER, &name, &sql);
+        }
         all.retain(|object| !self.is_shadow(&object.table) && !graphs.contains(&object.table.to_ascii_lowercase()));
         // An object may use a later one, so each omission needs another pass.
         loop {
@@ -106,7 +105,7 @@ impl StagedDump {
         }
     }
 
-    /// Fills an empty store. `progress` is told what is being done. Returns warnings about values that have changed.
+    /// Fills an empty store. `progress` is told what is being done. Returns warnings.
     ///
     /// # Errors
     /// `foreign_key_violation` for a key that does not hold; `bad_line` for anything else that ddb refuses.
@@ -116,21 +115,18 @@ impl StagedDump {
         now_ms: u64,
         progress: &mut dyn FnMut(String),
     ) -> Result<Vec<String>, SqlError> {
-        let (mut objects, mut loader) = (
-            self.objects()?,
-            Loader { store, now_ms, progress, conversions: Conversions::default(), warnings: Vec::new() },
-        );
+        let (mut objects, mut loader) = (self.objects()?, Loader { store, now_ms, progress, warnings: Vec::new() });
         for table in objects.iter_mut().filter(|object| object.kind == "table") {
-            match self.kind_of(&table.name) {
-                _ if crate::full_text::is_fts5(&table.sql) => table.sql.extend(
-                    self.rank_of(&table.name)
-                        .map(|function| format!("; {}", crate::full_text::rank_statement(&table.name, &function))),
-                ),
-                TableKind::Ddb => self.declare_integer_ids(&table.name, &mut table.sql)?,
-                kind => {
-                    table.sql =
-                        format!("PRAGMA sqlite_types = {}; {}", kind.as_str(), table.sql.replace(NO_AFFINITY, ""))
-                }
+            if crate::full_text::is_fts5(&table.sql) {
+                let rank = self.rank_of(&table.name);
+                table
+                    .sql
+                    .extend(rank.map(|rank| format!("; {}", crate::full_text::rank_statement(&table.name, &rank))));
+            } else {
+                let kind = self.kind_of(&table.name).as_str();
+                // Only a dump can name every kind.
+                let sql = table.sql.replace(NO_AFFINITY, "");
+                table.sql = format!("{}\nPRAGMA sqlite_types = {kind}; {sql}", Dump::START);
             }
         }
         loader.apply(Write::RaiseEdition { to: NEWEST_EDITION })?;
@@ -143,8 +139,7 @@ impl StagedDump {
         view.shown()
             .filter(|table| self.enforces_keys && table.foreign_keys().next().is_some())
             .try_for_each(|table| loader.enforce(table, self.skip != Skip::Nothing))?;
-        let mut warnings = loader.conversions.warnings();
-        warnings.append(&mut loader.warnings);
+        let mut warnings = std::mem::take(&mut loader.warnings);
         warnings.extend(prisma_warning(&self.connection));
         warnings.extend(self.create_triggers(&objects, &loader)?);
         warnings.extend(self.written_without_triggers.iter().map(|table| {
@@ -160,9 +155,6 @@ impl StagedDump {
         let read = |pragma: &str| {
             self.connection.query_row(pragma, [], |row| row.get::<_, i32>(0)).map_err(|error| bad(&error))
         };
-        if self.is_exact_by_default {
-            loader.execute("PRAGMA default_sqlite_types = EXACT")?;
-        }
         match read("PRAGMA application_id")? {
             0 => {}
             id => warnings.push(format!("left out application_id {id}; in ddb it is always 0")),
@@ -251,7 +243,6 @@ impl StagedDump {
         places.retain(|(_, place)| place.is_none_or(|place| table.generated(place).is_none()));
         let columns: Vec<String> = table.columns.iter().map(|column| column.name.clone()).collect();
         let (mut source, mut rows, mut bytes) = (query.raw_query(), Vec::new(), 0);
-        let mut repairs = Repairs::new(self, name, table);
         for line in 1.. {
             let row = source.next().map_err(|error| bad(&error))?;
             if let Some(row) = row {
@@ -264,9 +255,7 @@ impl StagedDump {
                     let value = convert_value::own(row.get_ref(*at).map_err(|error| bad(&error))?)
                         .map_err(|failure| failure.at_line(line))?;
                     convert_value::check_blob(name, kind, &value).map_err(|failure| failure.at_line(line))?;
-                    let value = repairs.apply(*place, value).map_err(|failure| failure.at_line(line))?;
                     bytes += value.size();
-                    loader.conversions.record(table, *place, &value);
                     match place {
                         Some(place) => put.cells.push((*place as u32, convert_value::constant(kind, value))),
                         None => put.row_id = crate::dml::row_id(table, value).unwrap_or_default(),
@@ -292,7 +281,6 @@ impl StagedDump {
                 break;
             }
         }
-        loader.warnings.extend(repairs.warning());
         Ok(())
     }
 }
@@ -389,7 +377,7 @@ impl Loader<'_> {
         let broken = |failure: Failure| {
             Failure { code: Code::ForeignKeyViolation, ..failure }
                 .with_consequence("nothing was imported")
-                .hint("--skip-unsupported=only leaves such a key unenforced, and --no-enforce-keys all keys")
+                .hint("--skip-unsupported leaves such a key unenforced, and --no-enforce-keys all keys")
         };
         match self.apply(Write::alter_table(name.into(), vec![Alteration::Constrain(change)])) {
             Err(SqlError::Refused(failure)) => return Err(broken(failure).into()),
@@ -410,7 +398,7 @@ impl Loader<'_> {
     }
 }
 
-/// Leaves new keys unenforced. Under `sqlite_types`, `PRAGMA foreign_keys = OFF` does not.
+/// Leaves new keys unenforced.
 fn postpone_keys(step: &mut Write) {
     let Write::Define(Definition::AlterTable { changes, .. }) = step else { return };
     for change in changes {
@@ -426,14 +414,5 @@ fn refused(error: SqlError, kind: &str, name: &str) -> SqlError {
     let place = failure.line().map(|(row, _)| format!(", row {row}")).unwrap_or_default();
     let cause = failure.line().map_or(failure.cause(), |(_, cause)| cause);
     let message = format!("{kind} \"{}\"{place}: {cause}; nothing was imported", excerpt(name, 80));
-    let hint = match failure.code {
-        Code::RowExists => Some(
-            "a column called id is the row id, which is unique; give it another name, or add --sqlite-types".into(),
-        ),
-        Code::TypeMismatch if failure.hint.is_none() && !place.is_empty() => {
-            Some("if it is a text that means null, name it with --null, as in --null ''; --sqlite-types=exact stores any value".into())
-        }
-        _ => failure.hint.clone(),
-    };
-    Failure { hint, ..Failure::new(Code::BadLine, message) }.into()
+    Failure { hint: failure.hint.clone(), ..Failure::new(Code::BadLine, message) }.into()
 }

@@ -7,11 +7,9 @@
 //! `unsupported` finds the statements that `--skip-unsupported` leaves out of migrations.
 
 mod column_types;
-mod conversions;
 mod documents;
 mod load;
 mod references;
-mod repairs;
 mod shell_text;
 mod split;
 mod stage;

@@ -27,9 +27,9 @@ impl<'r> Splitter<'r> {
         Splitter { source, text: String::new(), partial: Vec::new(), at: 0, line: 1, has_ended: false }
     }
 
-    /// Whether the source begins with this text. It is asked before the first statement.
-    pub(super) fn starts_with(&mut self, start: &str) -> Result<bool, Failure> {
-        self.read_more().map(|()| self.text.starts_with(start))
+    /// The beginning of the source. It is asked for before the first statement.
+    pub(super) fn head(&mut self) -> Result<&str, Failure> {
+        self.read_more().map(|()| self.text.as_str())
     }
 
     /// The next statement, from its first token to its semicolon, after the line on which it begins.

@@ -14,7 +14,7 @@ use sqlite3_parser::dialect::TokenType::*;
 use super::column_types::for_staging;
 use super::documents::Origin;
 use super::split::Splitter;
-use super::unsupported::{find_used, fts5_remark, has_shadow, lost_writes, unsupported_trigger};
+use super::unsupported::{find_used, has_shadow, lost_writes, unsupported_trigger};
 use crate::errors::said;
 use crate::files::read_sqlite_file::quoted;
 use crate::full_text::{create_statement, is_fts5, parse_create};
@@ -22,7 +22,7 @@ use crate::limits::Budget;
 use crate::parse::parse_ddl::is_statistics;
 use crate::text::{Tokens, lex, unquote};
 use crate::vector::functions as vector;
-use crate::{Control, Dump, SqliteFile};
+use crate::{Control, Overrides, SqliteFile};
 use ddb_model::{Code, Failure, TableKind, excerpt};
 
 /// What an import leaves out.
@@ -32,8 +32,6 @@ pub enum Skip {
     Nothing,
     /// Only what ddb cannot take.
     Unsupported,
-    /// Also FTS5 tables, and without `sqlite_types` all triggers, which earlier releases lacked.
-    Legacy,
 }
 
 /// A dump that is ready to be loaded.
@@ -42,8 +40,6 @@ pub struct StagedDump {
     /// Whether it is an existing file, whose rows have their original rowids.
     pub(super) is_file: bool,
     pub(super) skip: Skip,
-    /// Whether all triggers are left out, as in release 0.3.
-    skips_triggers: bool,
     skipped: Vec<Skipped>,
     /// The tables that the current statement may write. SQLite reports them from the first trigger on.
     written: Arc<Mutex<BTreeSet<String>>>,
@@ -51,26 +47,13 @@ pub struct StagedDump {
     pub(super) written_without_triggers: BTreeSet<String>,
     /// The FTS5 tables with their declarations, by their names in lower case.
     pub(super) full_text: HashMap<String, (String, Origin)>,
-    /// Whether `ddb dump` has written it.
-    is_of_ddb: bool,
-    /// `PRAGMA sqlite_types`; `None` until the caller or the dump sets it.
-    sqlite_types: Option<TableKind>,
-    /// That setting when each table was created, by its name in lower case.
-    table_types: HashMap<String, TableKind>,
-    /// The first column to which that setting would have given another type.
-    #[doc(hidden)]
-    pub variant_column: Option<String>,
-    /// Whether the dump sets `PRAGMA default_sqlite_types = EXACT`.
-    pub(super) is_exact_by_default: bool,
+    /// What its PRAGMAs have set so far.
+    overrides: Overrides,
+    /// The kind with which each table was created, by its name in lower case.
+    kinds: HashMap<String, TableKind>,
     /// Whether foreign keys are checked and enforced.
     #[doc(hidden)]
     pub enforces_keys: bool,
-    /// Texts that mean null in a column that would refuse them.
-    #[doc(hidden)]
-    pub null_words: Vec<String>,
-    /// Makes the text id of a row whose key is null.
-    #[doc(hidden)]
-    pub new_id: fn() -> String,
 }
 
 /// An object or statement that is left out.
@@ -95,25 +78,18 @@ pub(super) fn bad(error: &rusqlite::Error) -> Failure {
 }
 
 impl StagedDump {
-    fn new(connection: Connection, skip: Skip, kind: TableKind) -> StagedDump {
-        let (skipped, table_types, variant_column) = Default::default();
+    fn new(connection: Connection, skip: Skip) -> StagedDump {
         StagedDump {
             connection,
             is_file: false,
             enforces_keys: true,
             skip,
-            skips_triggers: skip == Skip::Legacy && kind == TableKind::Ddb,
-            skipped,
+            skipped: Vec::new(),
             written: Arc::default(),
             written_without_triggers: BTreeSet::new(),
-            sqlite_types: Some(kind).filter(|kind| *kind != TableKind::Ddb),
-            is_exact_by_default: false,
             full_text: HashMap::new(),
-            is_of_ddb: false,
-            table_types,
-            variant_column,
-            null_words: Vec::new(),
-            new_id: String::new,
+            overrides: Overrides::default(),
+            kinds: HashMap::new(),
         }
     }
 
@@ -121,48 +97,18 @@ impl StagedDump {
     ///
     /// # Errors
     /// `bad_line`: it is not one.
-    pub fn open(path: &Path, skips_unsupported: bool) -> Result<StagedDump, Failure> {
-        StagedDump::open_with(path, if skips_unsupported { Skip::Legacy } else { Skip::Nothing }, TableKind::Ddb)
-    }
-
-    /// As `open`, perhaps for tables with `sqlite_types`.
-    #[doc(hidden)]
-    pub fn open_with(path: &Path, skip: Skip, kind: TableKind) -> Result<StagedDump, Failure> {
-        let file = SqliteFile::open(path)?;
-        let variant_column = file.first_variant_column().filter(|_| kind == TableKind::Ddb);
-        Ok(StagedDump { variant_column, is_file: true, ..StagedDump::new(file.into_connection(), skip, kind) })
+    pub fn open(path: &Path, skip: Skip) -> Result<StagedDump, Failure> {
+        Ok(StagedDump { is_file: true, ..StagedDump::new(SqliteFile::open(path)?.into_connection(), skip) })
     }
 
     /// Runs SQL in a temporary database, which is removed with this. `progress` is called after each statement.
     ///
     /// # Errors
     /// `bad_line`: a statement fails or is not supported, or the text is cut short.
-    pub fn run(
-        source: &mut dyn Read,
-        skips_unsupported: bool,
-        progress: &mut dyn FnMut(),
-    ) -> Result<StagedDump, Failure> {
-        StagedDump::run_with(
-            source,
-            if skips_unsupported { Skip::Legacy } else { Skip::Nothing },
-            TableKind::Ddb,
-            progress,
-        )
-    }
-
-    /// As `run`, perhaps with `sqlite_types` on at the start.
-    #[doc(hidden)]
-    pub fn run_with(
-        source: &mut dyn Read,
-        skip: Skip,
-        kind: TableKind,
-        progress: &mut dyn FnMut(),
-    ) -> Result<StagedDump, Failure> {
+    pub fn run(source: &mut dyn Read, skip: Skip, progress: &mut dyn FnMut()) -> Result<StagedDump, Failure> {
         let (connection, mut statements) = (open_temporary().map_err(|error| bad(&error))?, Splitter::new(source));
-        let mut staged = StagedDump::new(connection, skip, kind);
-        if statements.starts_with(Dump::START)? {
-            (staged.sqlite_types, staged.is_of_ddb) = (Some(TableKind::Ddb), true);
-        }
+        let overrides = Overrides::at_start_of(statements.head()?);
+        let mut staged = StagedDump { overrides, ..StagedDump::new(connection, skip) };
         while let Some((line, text)) = statements.next()? {
             staged
                 .execute(text)
@@ -200,7 +146,8 @@ impl StagedDump {
             [TK_CREATE, TK_TEMP, TK_TRIGGER, ..] => self.create(TRIGGER, &name(3), text),
             [TK_CREATE, TK_VIEW, ..] => self.create(VIEW, &name(2), text),
             [TK_CREATE, TK_VIRTUAL, ..] => {
-                self.create_virtual(&name(3), text, if self.is_of_ddb { Origin::Documents } else { Origin::Script })
+                let origin = if self.overrides.is_in_dump() { Origin::Documents } else { Origin::Script };
+                self.create_virtual(&name(3), text, origin)
             }
             // So the shell of SQLite dumps a virtual table.
             [TK_INSERT, TK_INTO, ..] if ["sqlite_master", "sqlite_schema"].contains(&name(2).as_str()) => {
@@ -225,12 +172,12 @@ impl StagedDump {
             }
             [TK_CREATE, TK_TABLE, ..] if is_internal(name(2)) => Ok(()),
             [TK_ALTER, TK_TABLE, ..] if let Some(at) = kinds.windows(2).position(|pair| pair == [TK_RENAME, TK_TO]) => {
-                let sqlite_types = self.table_types.remove(&name(2).to_ascii_lowercase());
-                self.table_types.extend(sqlite_types.map(|kind| (name(at + 2).to_ascii_lowercase(), kind)));
+                let kind = self.kinds.remove(&name(2).to_ascii_lowercase());
+                self.kinds.extend(kind.map(|kind| (name(at + 2).to_ascii_lowercase(), kind)));
                 self.run_statement(text)
             }
             [TK_DROP, TK_TABLE, ..] => {
-                self.table_types.remove(&name(2).to_ascii_lowercase());
+                self.kinds.remove(&name(2).to_ascii_lowercase());
                 self.run_statement(text)
             }
             [TK_CREATE | TK_ALTER, TK_TABLE, ..] => self.declare(&name(2), text),
@@ -297,12 +244,9 @@ impl StagedDump {
 
     /// Runs a `CREATE TABLE` or `ALTER TABLE`.
     fn declare(&mut self, table: &str, text: &str) -> Result<(), Failure> {
-        let sqlite_types = self.kind_of(table);
-        self.table_types.insert(table.to_ascii_lowercase(), sqlite_types);
-        if self.sqlite_types.is_none() && self.variant_column.is_none() {
-            self.variant_column = Dump::first_variant_column(text);
-        }
-        self.connection.execute_batch(&for_staging(text, sqlite_types)?).map_err(|error| bad(&error))
+        let kind = self.kind_of(table);
+        self.kinds.insert(table.to_ascii_lowercase(), kind);
+        self.connection.execute_batch(&for_staging(text, kind)?).map_err(|error| bad(&error))
     }
 
     /// Runs a PRAGMA that affects the result, and ignores any other.
@@ -314,13 +258,8 @@ impl StagedDump {
                     .and_then(|mut pragma| pragma.raw_query().next().map(drop))
                     .map_err(|error| bad(&error))?;
             }
-            "default_sqlite_types"
-                if let Some(word) = crate::catalog::Pragma::parse(text).and_then(|pragma| pragma.value) =>
-            {
-                self.is_exact_by_default = TableKind::of(crate::Setting::SqliteTypes.parse(&word)?) == TableKind::Exact
-            }
-            "sqlite_types" if let Some(Control::Pragma(_, Some(value))) = Control::parse(text)? => {
-                self.sqlite_types = Some(TableKind::of(value))
+            "sqlite_types" if let Some(Control::Pragma(setting, Some(value))) = Control::parse(text)? => {
+                self.overrides.set(setting, value)
             }
             _ => {}
         }
@@ -328,13 +267,13 @@ impl StagedDump {
     }
 
     pub(super) fn kind_of(&self, table: &str) -> TableKind {
-        self.table_types.get(&table.to_ascii_lowercase()).copied().or(self.sqlite_types).unwrap_or_default()
+        self.kinds.get(&table.to_ascii_lowercase()).copied().unwrap_or_else(|| self.overrides.table_kind())
     }
 
     /// Leaves out an object that ddb cannot have, if that is allowed. Returns whether it is left out.
     pub(super) fn skip_if_unsupported(&mut self, kind: &'static str, name: &str, sql: &str) -> Result<bool, Failure> {
         let obstacle = match kind {
-            VIRTUAL_TABLE if is_fts5(sql) && self.skip != Skip::Legacy => match unsupported_fts5(sql) {
+            VIRTUAL_TABLE if is_fts5(sql) => match unsupported_fts5(sql) {
                 None => return Ok(false),
                 obstacle => obstacle,
             },
@@ -346,11 +285,10 @@ impl StagedDump {
         };
         if let Some(obstacle) = obstacle.as_ref().filter(|_| self.skip == Skip::Nothing) {
             let message = format!("{kind} \"{}\": {obstacle}; nothing was imported", excerpt(name, 80));
-            let hint = "--skip-unsupported=only leaves it out with what uses it, and keeps the rest";
+            let hint = "--skip-unsupported leaves it out with what uses it, and keeps the rest";
             return Err(Failure::new(Code::BadLine, message).hint(hint));
         }
-        let is_skipped =
-            obstacle.is_some() || kind == TRIGGER && self.skips_triggers || self.used_skipped_table(sql).is_some();
+        let is_skipped = obstacle.is_some() || self.used_skipped_table(sql).is_some();
         if is_skipped {
             self.skip(kind, name, sql);
         }
@@ -381,10 +319,9 @@ impl StagedDump {
     /// What is left out, each as `trigger "name"`, perhaps with the tables that it would have written.
     pub fn skipped(&self) -> impl Iterator<Item = String> {
         self.skipped.iter().map(|Skipped { kind, name, sql }| {
-            let tokens = Tokens::new(sql, &Budget::default()).ok().filter(|_| *kind != TRIGGER || !self.skips_triggers);
+            let tokens = Tokens::new(sql, &Budget::default()).ok();
             let lost = tokens.map(|tokens| lost_writes(&tokens, |name| self.is_skipped_table(name)));
-            let remark = if self.skip == Skip::Legacy { fts5_remark(sql) } else { "" };
-            format!("{kind} \"{}\"{}{remark}", excerpt(name, 80), lost.unwrap_or_default())
+            format!("{kind} \"{}\"{}", excerpt(name, 80), lost.unwrap_or_default())
         })
     }
 }

@@ -1,11 +1,11 @@
 //! Tests that a dump loads into SQLite and into ddb, and that a bad one loads nothing.
 
-use super::stage::StagedDump;
+use super::stage::{Skip, StagedDump};
 use super::write::Dump;
 use crate::SqlError;
 use crate::query::ask;
 use crate::transaction::{Tables, shown};
-use ddb_model::{Code, Failure};
+use ddb_model::{Code, Failure, TableKind};
 use ddb_store::{Store, View};
 
 const SCHEMA: &str = r#"
@@ -19,16 +19,16 @@ const SCHEMA: &str = r#"
     DELETE FROM "Order Details" WHERE nr = 9;
     INSERT INTO straße VALUES ('a', 1, '1'), ('b', NULL, 1)"#;
 
-/// The dump without its first line, which has the revision.
+/// The dump without its revision.
 fn dump(view: &View) -> String {
     let all: Vec<_> = view.tables_and_views().unwrap().into_iter().map(|(table, _)| table).collect();
     let bytes: Vec<u8> = Dump::new(view.clone(), &all, false).flat_map(Result::unwrap).collect();
-    String::from_utf8(bytes).unwrap().split_once('\n').unwrap().1.into()
+    format!("{}\n{}", Dump::START, String::from_utf8(bytes).unwrap().split_once('\n').unwrap().1)
 }
 
-fn load(text: &str, skips_unsupported: bool) -> Result<View, Failure> {
+fn load(text: &str) -> Result<View, Failure> {
     let store = Store::in_memory().unwrap();
-    match StagedDump::run(&mut text.as_bytes(), skips_unsupported, &mut || ())?.load(&store, 0, &mut drop) {
+    match StagedDump::run(&mut text.as_bytes(), Skip::Nothing, &mut || ())?.load(&store, 0, &mut drop) {
         Ok(_) => Ok(store.view()),
         Err(SqlError::Refused(failure)) => Err(failure),
         Err(SqlError::Store(error)) => panic!("{error}"),
@@ -38,7 +38,7 @@ fn load(text: &str, skips_unsupported: bool) -> Result<View, Failure> {
 #[test]
 fn a_dump_loads_into_sqlite_and_gives_the_same_dump_again() {
     let text = dump(&Tables::with(SCHEMA).store.view());
-    assert_eq!(dump(&load(&text, false).unwrap()), text);
+    assert_eq!(dump(&load(&text).unwrap()), text);
     let sqlite = rusqlite::Connection::open_in_memory().unwrap();
     sqlite.execute_batch(&text).unwrap();
     let insert = "INSERT INTO \"Order Details\" DEFAULT VALUES RETURNING nr + (SELECT * FROM v)";
@@ -70,34 +70,32 @@ fn a_dump_that_is_cut_short_is_refused() {
     let text = dump(&Tables::with(SCHEMA).store.view());
     let begun = text.find("CREATE").unwrap();
     for end in (begun..text.len() - "COMMIT;\n".len()).step_by(41).filter(|end| text.is_char_boundary(*end)) {
-        assert_eq!(load(&text[..end], false).err().map(|failure| failure.code), Some(Code::BadLine), "{end}");
+        assert_eq!(load(&text[..end]).err().map(|failure| failure.code), Some(Code::BadLine), "{end}");
     }
 }
 
 #[test]
-fn what_ddb_cannot_keep_is_refused_or_skipped() {
+fn what_ddb_cannot_keep_is_refused() {
     let trigger =
         "CREATE TABLE t (a); CREATE TRIGGER x AFTER INSERT ON t BEGIN DELETE FROM t; END; INSERT INTO t VALUES (1);";
     for (text, code) in [
         ("CREATE VIRTUAL TABLE f USING fts4(a);", Code::BadLine),
         ("ATTACH ':memory:' AS other;", Code::BadLine),
-        ("CREATE TABLE t (a INT); INSERT INTO t VALUES ('x');", Code::BadLine),
         (
             "CREATE TABLE p (id INT); CREATE TABLE c (p REFERENCES p (id)); INSERT INTO c VALUES (1);",
             Code::ForeignKeyViolation,
         ),
     ] {
-        assert_eq!(load(text, false).err().map(|failure| failure.code), Some(code), "{text}");
+        assert_eq!(load(text).err().map(|failure| failure.code), Some(code), "{text}");
     }
-    for skips in [false, true] {
-        let text = dump(&load(trigger, skips).unwrap());
-        assert_eq!((text.contains("VALUES(1)"), text.contains("CREATE TRIGGER")), (true, !skips), "{text}");
-    }
+    let text = dump(&load(trigger).unwrap());
+    assert!(text.contains("VALUES(1") && text.contains("CREATE TRIGGER"), "{text}");
 }
 
 #[test]
 fn an_index_may_have_the_name_of_a_unique_column() {
-    let view = load("CREATE TABLE t (name TEXT UNIQUE, n); CREATE INDEX name ON t (n);", false).unwrap();
+    let view =
+        load("PRAGMA sqlite_types = OFF; CREATE TABLE t (name TEXT UNIQUE, n); CREATE INDEX name ON t (n);").unwrap();
     assert!(dump(&view).contains("CREATE INDEX name_index ON t (n);"));
 }
 
@@ -109,37 +107,44 @@ fn exact_checks_and_high_ids_survive_a_dump() {
          CREATE TABLE q (id INTEGER PRIMARY KEY); INSERT INTO q VALUES (1700000000000); DELETE FROM q",
     );
     let text = dump(&tables.store.view());
-    assert_eq!(dump(&load(&text, false).unwrap()), text);
+    assert_eq!(dump(&load(&text).unwrap()), text);
     assert_eq!(dump(&Tables::with(&text).store.view()), text);
     rusqlite::Connection::open_in_memory().unwrap().execute_batch(&text).unwrap();
     let broken = text.replace(",0.10,", ",0.11,");
-    assert_eq!(load(&broken, false).err().map(|failure| failure.code), Some(Code::BadLine));
+    assert_eq!(load(&broken).err().map(|failure| failure.code), Some(Code::BadLine));
     assert_eq!(Tables::with("CREATE TABLE x (a)").write(&broken).unwrap_err().code, Code::CheckViolation);
 }
 
 #[test]
-fn integer_ids_without_a_type_stay_integers() {
-    let text = "CREATE TABLE p (name, \"ID\" PRIMARY KEY); CREATE TABLE c (p REFERENCES p);
-        INSERT INTO p VALUES ('a', 2), ('b', 10); INSERT INTO c VALUES (2), (10);";
-    let joined = ask(&load(text, false).unwrap(), "SELECT count(*), max(id) FROM p JOIN c ON id = c.p").unwrap();
-    assert_eq!(shown(&joined.rows), "2,10");
+fn foreign_dump_keeps_its_values() {
+    let text = "CREATE TABLE t (id, a DECIMAL(5,2), n INT); INSERT INTO t VALUES (10, 0.004, 'x'), (NULL, 1, 1.5);";
+    assert_eq!(shown(&ask(&load(text).unwrap(), "SELECT * FROM t").unwrap().rows), "10,0.004,x null,1,1.5");
 }
 
 #[test]
-fn values_that_change_are_reported() {
-    let text = "CREATE TABLE t (id, a DECIMAL(5,2), b NUMERIC); INSERT INTO t VALUES (1, 0.004, 0.1), ('x', 19.994, 7), ('y', 0.1, 1);";
-    let mut staged = StagedDump::run(&mut text.as_bytes(), false, &mut || ()).unwrap();
-    let warnings = staged.load(&Store::in_memory().unwrap(), 0, &mut drop).ok().unwrap();
-    let [rounded, ids] = &warnings[..] else { panic!("{warnings:?}") };
-    assert!(rounded.contains("changes 2 of its values, such as 0.004 to 0.00"), "{rounded}");
-    assert!(ids.contains("1 to '1'"), "{ids}");
+fn only_a_dump_of_ddb_has_own_tables_and_those_of_release_0_4() {
+    use TableKind::{Ddb, Exact, Legacy};
+    let script = "CREATE TABLE a (n INT); PRAGMA sqlite_types = ON; CREATE TABLE b (n INT); PRAGMA sqlite_types = OFF;
+        CREATE TABLE c (n INT); PRAGMA sqlite_types = EXACT; CREATE TABLE d (n INT); PRAGMA default_sqlite_types = EXACT;";
+    let kinds = |view: View| ["a", "b", "c", "d"].map(|name| view.table(name).unwrap().kind());
+    for (start, expected) in [
+        ("PRAGMA sqlite_types = EXACT; ", [Exact, Exact, Ddb, Exact]),
+        ("-- ddb dump of revision 7\n", [Ddb, Legacy, Ddb, Exact]),
+        ("PRAGMA sqlite_types = OFF; -- ddb dump of revision 7\n", [Ddb, Legacy, Ddb, Exact]),
+    ] {
+        let text = format!("{start}{script}");
+        assert_eq!(kinds(Tables::with(&text).store.view()), expected, "{start}");
+        let imported = load(&text).unwrap();
+        assert_eq!(kinds(load(&dump(&imported)).unwrap()), expected, "{start}");
+        assert_eq!(kinds(imported), expected, "{start}");
+    }
 }
 
 #[test]
 fn ids_and_numbers_of_one_table_both_continue() {
     let tables =
         Tables::with("CREATE TABLE t (id INTEGER PRIMARY KEY, n SERIAL); INSERT INTO t VALUES (7, 3); DELETE FROM t");
-    let loaded = Tables::with(&dump(&load(&dump(&tables.store.view()), false).unwrap()));
+    let loaded = Tables::with(&dump(&load(&dump(&tables.store.view())).unwrap()));
     assert_eq!(shown(&loaded.write("INSERT INTO t DEFAULT VALUES RETURNING *").unwrap()[0].rows), "8,4");
 }
 
@@ -150,10 +155,10 @@ fn renumbered_content_is_indexed_anew() {
         CREATE TABLE IF NOT EXISTS 'f_docsize'(id INTEGER PRIMARY KEY, sz BLOB); INSERT INTO f_docsize VALUES (2, X'01');";
     for (more, found) in [("", "2"), ("INSERT INTO f_docsize VALUES (3, X'01');", "1 2")] {
         assert_eq!(
-            shown(&ask(&load(&format!("{text}{more}"), false).unwrap(), "SELECT rowid FROM f('fox')").unwrap().rows),
+            shown(&ask(&load(&format!("{text}{more}")).unwrap(), "SELECT rowid FROM f('fox')").unwrap().rows),
             found
         );
-        let keyed = load(&format!("{}{more}", text.replace("(nr,", "(nr INTEGER PRIMARY KEY,")), false).unwrap();
+        let keyed = load(&format!("{}{more}", text.replace("(nr,", "(nr INTEGER PRIMARY KEY,"))).unwrap();
         assert_eq!(shown(&ask(&keyed, "SELECT rowid FROM f('fox')").unwrap().rows), "2");
     }
 }
@@ -164,7 +169,7 @@ fn a_write_after_its_trigger_gets_a_warning() {
     let with = "WITH one AS (SELECT 1) INSERT INTO t SELECT * FROM one";
     for (first, second, warns) in [(trigger, write, true), (trigger, with, true), (write, trigger, false)] {
         let text = format!("CREATE TABLE t (a); {first}; {second};");
-        let mut staged = StagedDump::run(&mut text.as_bytes(), false, &mut || ()).unwrap();
+        let mut staged = StagedDump::run(&mut text.as_bytes(), Skip::Nothing, &mut || ()).unwrap();
         let warnings = staged.load(&Store::in_memory().unwrap(), 0, &mut drop).unwrap();
         assert_eq!(warnings.concat().contains("fire no triggers"), warns, "{text}");
     }

@@ -39,11 +39,6 @@ pub(super) fn has_shadow(sql: &str, suffix: &str) -> bool {
     })
 }
 
-/// What follows the name of an object that is left out, if it need not be.
-pub(super) fn fts5_remark(sql: &str) -> &'static str {
-    if is_fts5(sql) { " (--skip-unsupported=only keeps FTS5 tables)" } else { "" }
-}
-
 /// The position of the name at `at`, after any `IF [NOT] EXISTS` and schema.
 fn name_position(tokens: &Tokens<'_>, at: usize) -> usize {
     tokens.qualified_end(at + (at..).take_while(|at| matches!(tokens.kind(*at), TK_IF | TK_NOT | TK_EXISTS)).count())
@@ -207,8 +202,7 @@ impl Schema {
         let (key, is_view) = (key_at(tokens, noun + 1), tokens.kind(noun) == TK_VIEW);
         let description = if tokens.kind(1) == TK_VIRTUAL {
             self.upcoming.remove(&key);
-            (!(self.keeps_fts5 && is_fts5(tokens.source)))
-                .then(|| format!("virtual table {name}{}", fts5_remark(tokens.source)))
+            (!(self.keeps_fts5 && is_fts5(tokens.source))).then(|| format!("virtual table {name}"))
         } else {
             let query = tokens.top_level(tokens.indexes()).find(|at| tokens.kind(*at) == TK_AS);
             let is_missing = |name: &str| if is_view { self.is_missing(name) } else { self.is_skipped(name) };

@@ -30,13 +30,21 @@ const SAME_IN_SQL: &str = "differs from another only in case, which SQL ignores"
 pub struct Dump(Box<dyn Iterator<Item = Result<String, StoreError>> + Send>);
 
 impl Dump {
-    /// How every dump begins. Its tables have `sqlite_types` only where it says so.
+    /// How every dump begins. `Overrides` has the rule for the kinds of its tables.
     #[doc(hidden)]
     pub const START: &str = "-- ddb dump ";
 
     /// The line before each vector index.
     #[doc(hidden)]
     pub const VECTOR_INDEX_REMARK: &str = "-- sqlite3 refuses the next statement; ddb and libSQL load it\n";
+
+    /// Whether a script is a dump. Commands put their PRAGMAs in front of its first line.
+    pub fn begins(mut script: &str) -> bool {
+        while let Some((_, rest)) = script.strip_prefix("PRAGMA ").and_then(|pragma| pragma.split_once(';')) {
+            script = rest.trim_start_matches(' ');
+        }
+        script.starts_with(Dump::START)
+    }
 
     /// The dump of these tables and views.
     pub fn new(view: View, all: &[Arc<Table>], schema_only: bool) -> Dump {
@@ -111,7 +119,10 @@ impl Dump {
             if table.has_sqlite_types() { table } else { table.clone().with_options(table.rules().cloned().collect()) }
         };
         let settled: Vec<Table> = tables.iter().map(|table| without_source(table.without_unchecked())).collect();
-        let mut head = format!("{}of revision {revision}\nPRAGMA foreign_keys = OFF;\nBEGIN;\n", Dump::START);
+        let mut head = format!(
+            "{}of revision {revision}\nPRAGMA foreign_keys = OFF;\nBEGIN;\nPRAGMA sqlite_types = OFF;\n",
+            Dump::START
+        );
         let references = References::new(all);
         head.extend(settled.iter().map(|table| create_table(table, &references)));
         // In SQLite, indexes and tables share their names.
@@ -126,12 +137,9 @@ impl Dump {
         for table in &views {
             if let Some(version) = table.user_version() {
                 tail += &format!("PRAGMA user_version = {version};\n");
-                continue;
-            } else if table.stored_setting().is_some() {
-                tail += "PRAGMA default_sqlite_types = EXACT;\n";
-                continue;
+            } else if let Some(view) = table.view().filter(|_| table.stored_setting().is_none()) {
+                tail += &(escape(&create_view(&table.name, view, &view.select)) + ";\n");
             }
-            tail.extend(table.view().map(|view| escape(&create_view(&table.name, view, &view.select)) + ";\n"));
         }
         tail.extend(settled.iter().filter_map(|table| {
             Some(crate::full_text::rank_statement(&table.name, table.full_text()?.rank.as_ref()?) + ";\n")

@@ -83,8 +83,7 @@ fn a_query_without_tables_follows_the_kind_that_its_driver_creates() {
     for (is_driver, kind, expected) in
         [(true, TableKind::Exact, "0"), (true, TableKind::Legacy, "1"), (false, TableKind::Exact, "1")]
     {
-        let mut context = SqlContext { is_driver, ..SqlContext::default() };
-        context.set_table_kind(kind);
+        let context = SqlContext { is_driver, table_kind: kind, ..SqlContext::default() };
         let mut transaction = InteractiveTransaction::begin(view.clone()).unwrap();
         assert_eq!(shown(&run_in_transaction(&mut transaction, &query, context).unwrap()), expected);
     }

@@ -42,7 +42,11 @@ impl Database {
         let mut writer = InteractiveTransaction::begin(tables.store.view()).unwrap();
         run_in_transaction(&mut writer, &without_parameters(writes), SqlContext::default()).unwrap();
         tables.write(writes).unwrap();
-        Database { tables, writer, context: SqlContext { is_driver, ..SqlContext::default() } }
+        Database {
+            tables,
+            writer,
+            context: SqlContext { is_driver, table_kind: ddb_model::TableKind::Ddb, ..SqlContext::default() },
+        }
     }
 
     pub(super) fn run(&mut self, mode: Mode, query: &SqlQuery) -> Outcome {

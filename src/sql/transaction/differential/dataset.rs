@@ -135,7 +135,11 @@ impl Dataset {
             let (kind, end) = self.random.pick(if self.key == "id" { &KEYS[..6] } else { &KEYS[..] });
             format!("CREATE TABLE {table} (@key {kind}, spare INT DEFAULT 5, {columns}{end};\n")
         });
-        format!("PRAGMA sqlite_types = {};\n{}", self.kind.as_str(), tables.concat().replace("@key", self.key))
+        format!(
+            "-- ddb dump \nPRAGMA sqlite_types = {};\n{}",
+            self.kind.as_str(),
+            tables.concat().replace("@key", self.key)
+        )
     }
 
     pub(super) fn create_index(&self, number: usize) -> String {

@@ -74,13 +74,7 @@ pub(super) struct Pair {
 }
 
 pub(super) fn driver_context() -> SqlContext {
-    SqlContext {
-        is_driver: true,
-        sqlite_types: true,
-        is_exact: Some(true),
-        last_insert_rowid: Some(0),
-        ..SqlContext::default()
-    }
+    SqlContext { is_driver: true, last_insert_rowid: Some(0), ..SqlContext::default() }
 }
 
 impl Pair {

@@ -64,11 +64,10 @@ fn is_violation(failure: &Failure) -> bool {
 
 /// Whether the manual says that ddb runs a statement that SQLite refuses with this message.
 fn is_listed(text: &str, message: &str, done: &ScriptOutput) -> bool {
-    let has_mistake_without_effect = done.warnings.iter().any(|warning| warning.contains("will fail as soon as"));
     let aggregates_one_deleted_row =
         message.contains("misuse of aggregate") && text.contains("DELETE") && done.results[0].changed <= Some(1);
     let null_is_not_inserted = message.starts_with("NOT NULL") && text.contains("CONFLICT");
-    has_mistake_without_effect || aggregates_one_deleted_row || null_is_not_inserted
+    aggregates_one_deleted_row || null_is_not_inserted
 }
 
 /// Whether the manual says that ddb refuses such a write: it takes a row only because a text is compared with a number or

@@ -41,7 +41,7 @@ fn an_index_loses_no_text_that_counts_as_a_number() {
     let sqlite = oracle();
     sqlite.execute_batch(&format!("{TEXTS}; {NUMBERS}")).unwrap();
     for kind in ["OFF", "ON", "EXACT"] {
-        let tables = Tables::with(&format!("PRAGMA sqlite_types = {kind}; {TEXTS}"));
+        let tables = Tables::with(&format!("-- ddb dump \nPRAGMA sqlite_types = {kind}; {TEXTS}"));
         tables.write(&format!("PRAGMA sqlite_types = EXACT; {NUMBERS}")).unwrap();
         for rest in [
             "t ON c COLLATE NOCASE < n",
@@ -110,7 +110,7 @@ fn a_table_is_searched_if_the_query_says_so_or_the_analysis_stops() {
 fn collation_of_a_subquery_holds_beside_an_index() {
     for kind in ["OFF", "ON", "EXACT"] {
         let tables = Tables::with(&format!(
-            "PRAGMA sqlite_types = {kind}; CREATE TABLE p (id TEXT PRIMARY KEY, s TEXT);
+            "-- ddb dump \nPRAGMA sqlite_types = {kind}; CREATE TABLE p (id TEXT PRIMARY KEY, s TEXT);
             CREATE INDEX plain ON p (s); CREATE INDEX lowered ON p (lower(s));
             WITH n(x) AS (SELECT 1 UNION SELECT x + 1 FROM n LIMIT 50) INSERT INTO p SELECT 'a' || x, 'a' || x FROM n;
             CREATE TABLE t (s TEXT, folded TEXT COLLATE NOCASE); INSERT INTO t VALUES ('A1', 'A1')"

@@ -151,7 +151,7 @@ impl Table {
                 indexes += &format!("CREATE INDEX {name}_{column} ON {name} ({column});");
             }
         }
-        let pragma = if self.is_strict() { "" } else { "PRAGMA sqlite_types = EXACT;" };
+        let pragma = if self.is_strict() { "PRAGMA sqlite_types = OFF;" } else { "PRAGMA sqlite_types = EXACT;" };
         format!("{pragma} CREATE TABLE {name} ({columns}, n INTEGER DEFAULT {ROWS}, mark INTEGER); {indexes}")
     }
 

@@ -47,8 +47,8 @@ fn statements(schema: &'static str, changes: &[&'static str]) -> Vec<&'static st
 async fn check_schema_changes(seed: usize) -> bool {
     let mut has_passed = true;
     for (case, kind, scripts, min_applied, max_refused) in [
-        ("catalog", "ON", statements(SCHEMA, CHANGES), 20, 0),
-        ("triggers", "ON", statements(TRIGGER_SCHEMA, TRIGGER_CHANGES), 13, 0),
+        ("catalog", "EXACT", statements(SCHEMA, CHANGES), 20, 0),
+        ("triggers", "EXACT", statements(TRIGGER_SCHEMA, TRIGGER_CHANGES), 13, 0),
         ("views", "EXACT", RENAMES_UNDER_VIEWS.lines().collect(), 5, 3),
         ("invalid", "EXACT", INVALID_CHANGES.lines().collect(), 3, 0),
     ] {
@@ -69,7 +69,7 @@ async fn check_orms(seed: usize, limit: usize) -> bool {
 
 async fn check_random(seed: usize) -> bool {
     let mut rng = StdRng::seed_from_u64(seed as u64);
-    let mut pair = Pair::start(["EXACT", "ON", "EXACT", "OFF"][seed % 4], generator::SCHEMA).await;
+    let mut pair = Pair::start(if seed % 4 == 3 { "OFF" } else { "EXACT" }, generator::SCHEMA).await;
     let mut shard = 1;
     for _ in 0..RANDOM_STEPS {
         if rng.random_ratio(1, 8) {
