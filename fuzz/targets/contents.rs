@@ -2,6 +2,6 @@
 
 #![no_main]
 
-use ddb::store::fuzz::{content, contents};
+use ddb_store::fuzz::{content, contents};
 
 libfuzzer_sys::fuzz_target!(init: ddb_fuzz::seed("contents", &contents()), |bytes: &[u8]| content(bytes));

@@ -2,6 +2,6 @@
 
 #![no_main]
 
-use ddb::protocol::fuzz::{import, imports};
+use ddb_protocol::fuzz::{import, imports};
 
 libfuzzer_sys::fuzz_target!(init: ddb_fuzz::seed("imports", &imports()), |bytes: &[u8]| import(bytes));

@@ -2,6 +2,6 @@
 
 #![no_main]
 
-use ddb::replication::fuzz::{log, records};
+use ddb_replication::fuzz::{log, records};
 
 libfuzzer_sys::fuzz_target!(init: ddb_fuzz::seed("records", &records()), |bytes: &[u8]| log(bytes));

@@ -2,6 +2,6 @@
 
 #![no_main]
 
-use ddb::sql::fuzz::{script, scripts};
+use ddb_sql::fuzz::{script, scripts};
 
 libfuzzer_sys::fuzz_target!(init: ddb_fuzz::seed("scripts", &scripts()), |bytes: &[u8]| script(bytes));

@@ -2,6 +2,6 @@
 
 #![no_main]
 
-use ddb::replication::fuzz::{segment, segments};
+use ddb_replication::fuzz::{segment, segments};
 
 libfuzzer_sys::fuzz_target!(init: ddb_fuzz::seed("segments", &segments()), |bytes: &[u8]| segment(bytes));

@@ -2,6 +2,6 @@
 
 #![no_main]
 
-use ddb::sql::fuzz::{vector, vectors};
+use ddb_sql::fuzz::{vector, vectors};
 
 libfuzzer_sys::fuzz_target!(init: ddb_fuzz::seed("vectors", &vectors()), |bytes: &[u8]| vector(bytes));

@@ -2,6 +2,6 @@
 
 #![no_main]
 
-use ddb::protocol::fuzz::{word, words};
+use ddb_protocol::fuzz::{word, words};
 
 libfuzzer_sys::fuzz_target!(init: ddb_fuzz::seed("words", &words()), |bytes: &[u8]| word(bytes));

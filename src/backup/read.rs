@@ -59,14 +59,12 @@ impl Reader {
     }
 
     /// As `take`, without the parts. A few bytes may unpack to very many rows.
-    #[doc(hidden)]
     pub fn check(&mut self, mut bytes: &[u8]) -> Result<(), BadBackup> {
         while !self.take_some(std::mem::take(&mut bytes))?.is_empty() {}
         Ok(())
     }
 
     /// Adds the next bytes, and returns the first of the complete parts; none if it needs more bytes.
-    #[doc(hidden)]
     pub fn take_some(&mut self, bytes: &[u8]) -> Result<Vec<Held>, BadBackup> {
         let mut waiting = std::mem::take(&mut self.waiting);
         waiting.extend_from_slice(bytes);

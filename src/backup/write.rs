@@ -22,7 +22,6 @@ pub struct About {
 
 impl About {
     /// The header for these tables and views at a revision and an edition. Only a backup of all tables has `users`.
-    #[doc(hidden)]
     pub fn header(
         self,
         (revision, edition): (u64, u32),

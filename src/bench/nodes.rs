@@ -64,14 +64,12 @@ impl Nodes {
     }
 
     /// The same nodes, read at the level of this name.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_level(self, level: &'static str) -> Nodes {
         Nodes { level, ..self }
     }
 
     /// The same nodes, with the table in this named database.
-    #[doc(hidden)]
     #[must_use]
     pub fn in_database(self, name: Option<&str>) -> Nodes {
         Nodes { prefix: name.map_or(String::new(), |name| format!("{DATABASE_PREFIX}{name}")), ..self }
@@ -98,14 +96,12 @@ impl Nodes {
     }
 
     /// Requires this cluster id of all nodes but those at the `given` addresses.
-    #[doc(hidden)]
     #[must_use]
     pub fn pinned<'a>(self, cluster_id: Option<String>, given: impl Iterator<Item = &'a str>) -> Nodes {
         Nodes { cluster_id, given_hosts: given.map(|address| without_scheme(address).into()).collect(), ..self }
     }
 
     /// As `Process::of`, for a node of this cluster.
-    #[doc(hidden)]
     pub async fn process(&self, address: &str) -> Option<Process> {
         Process::read(self.peer(without_scheme(address))).await
     }

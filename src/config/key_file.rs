@@ -9,7 +9,6 @@ const NAME: &str = "cluster.key";
 
 impl Config {
     /// The directory in which a new cluster creates its key by itself, if there is one.
-    #[doc(hidden)]
     pub fn key_directory() -> Option<PathBuf> {
         directory(&environment)
     }
@@ -20,7 +19,6 @@ impl Config {
     }
 
     /// The key of the configuration in the file `config`, or the place for one.
-    #[doc(hidden)]
     pub fn key_file(config: &Path) -> PathBuf {
         key_file(config, &environment)
     }

@@ -25,7 +25,6 @@ impl Config {
     }
 
     /// The memory for a large transaction, in bytes.
-    #[doc(hidden)]
     pub fn transaction_bytes(&self) -> u64 {
         match self.transaction_mb {
             0 => default_bytes(&read_file),
@@ -34,13 +33,11 @@ impl Config {
     }
 
     /// The memory for applying one write of any kind, in bytes.
-    #[doc(hidden)]
     pub fn write_bytes(&self) -> u64 {
         write_bytes(self.transaction_mb, &read_file)
     }
 
     /// The lowest memory limit of this process's cgroups in bytes, and the directory of the cgroup that has it.
-    #[doc(hidden)]
     pub fn cgroup_limit() -> Option<(u64, PathBuf)> {
         cgroup_limit(&read_file)
     }

@@ -25,7 +25,6 @@ pub struct NodeConfig {
 
 impl Config {
     /// Whether `DDB_NODES` is set, and a file has overridden it with other nodes.
-    #[doc(hidden)]
     pub fn overrides_nodes_variable(&self) -> bool {
         environment(VARIABLE).is_some_and(|list| !parse_variable(&list).is_ok_and(|nodes| nodes == self.nodes))
     }

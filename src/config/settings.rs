@@ -259,7 +259,6 @@ impl Config {
     }
 
     /// Loads the configuration that `found` returns.
-    #[doc(hidden)]
     pub fn load_found(explicit: Option<&Path>) -> Result<Option<Config>, ConfigError> {
         read_found(explicit)?.map(|file| Config::of(&file, &environment, &[])).transpose()
     }

@@ -30,7 +30,6 @@ pub struct Options {
     /// Whether unknown names are ignored.
     pub ignore_extra: bool,
     /// Whether the fields that a CSV record lacks at its end are null.
-    #[doc(hidden)]
     pub pad: bool,
     /// Whether the names of new columns keep the letters of other scripts.
     pub keep_names: bool,
@@ -209,7 +208,6 @@ impl Target {
     }
 
     /// As `new`, for a table whose column `id` is not the row id.
-    #[doc(hidden)]
     pub fn with_ordinary_id(table: &str, mut columns: Vec<(String, ColumnType)>, id: Option<&str>) -> Target {
         let id = id.unwrap_or("row_id");
         if columns.iter().all(|(name, _)| name != id) {
@@ -219,7 +217,6 @@ impl Target {
     }
 
     /// As `new`, for the description of a table. With `has_ordinary_id`, its column `id` is not the row id.
-    #[doc(hidden)]
     pub fn of_table(table: &str, specs: &[ColumnSpec], id: Option<&str>, has_ordinary_id: bool) -> Target {
         let columns = specs.iter().map(|column| (column.name.clone(), column.kind.for_commands())).collect();
         let new = if has_ordinary_id { Target::with_ordinary_id } else { Target::new };
@@ -229,13 +226,11 @@ impl Target {
     }
 
     /// Whether a column decodes base64.
-    #[doc(hidden)]
     pub fn takes_bytes(&self, column: &str) -> bool {
         self.columns.iter().any(|(name, kind)| name.eq_ignore_ascii_case(column) && *kind == ColumnType::Bytes)
     }
 
     /// Whether a format of dates can apply to any column.
-    #[doc(hidden)]
     pub fn takes_dates(&self) -> bool {
         self.open
             || self.columns.iter().any(|(_, kind)| matches!(kind, ColumnType::Date | ColumnType::Timestamp))
@@ -245,7 +240,6 @@ impl Target {
     }
 
     /// The table with the formats of these columns.
-    #[doc(hidden)]
     pub fn with_formats(mut self, formats: &[(String, StoredFormat)]) -> Target {
         for (name, format) in formats {
             if let Some(profile) = self.profiles.iter_mut().find(|profile| profile.name == *name) {
@@ -256,19 +250,16 @@ impl Target {
     }
 
     /// The profiles of the columns that an application has declared.
-    #[doc(hidden)]
     pub fn profiles(&self) -> &[ColumnProfile] {
         &self.profiles
     }
 
     /// The table with the columns whose types were guessed from only the first rows.
-    #[doc(hidden)]
     pub fn with_guessed(self, guessed: Vec<String>) -> Target {
         Target { guessed, ..self }
     }
 
     /// The table with the columns in which an empty field is empty text.
-    #[doc(hidden)]
     pub fn with_required_texts(self, required_texts: Vec<String>) -> Target {
         Target { required_texts, ..self }
     }

@@ -113,7 +113,6 @@ impl Reader {
     ///
     /// # Errors
     /// As `push`.
-    #[doc(hidden)]
     pub fn flush(&mut self) -> Result<(), Failure> {
         if self.body.is_none() && detect_format::is_detectable(&self.text) {
             self.begin()?;

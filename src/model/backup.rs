@@ -99,7 +99,6 @@ impl BackupHeader {
     ///
     /// # Errors
     /// `bad_request`.
-    #[doc(hidden)]
     pub fn check_whole(&self) -> Result<(), Failure> {
         if !self.partial {
             return Ok(());

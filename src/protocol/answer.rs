@@ -298,13 +298,11 @@ impl TableInfo {
     }
 
     /// The expression of a column, if it is generated.
-    #[doc(hidden)]
     pub fn generated_as(&self, column: &str) -> Option<&str> {
         self.generated.iter().find(|generated| generated.name == column).map(|generated| generated.sql.as_str())
     }
 
     /// Its columns as writes see them: a generated one takes any value, and ignores it.
-    #[doc(hidden)]
     pub fn input_columns(&self) -> Vec<ColumnSpec> {
         let input = |column: &ColumnSpec| match self.generated_as(&column.name) {
             Some(_) => ColumnSpec::plain(&column.name, ColumnType::Any),
@@ -314,7 +312,6 @@ impl TableInfo {
     }
 
     /// The text columns of an exact table that refuse null, other than its key. Applications leave them empty instead.
-    #[doc(hidden)]
     pub fn required_texts(&self) -> Vec<String> {
         let texts = self
             .columns
@@ -335,13 +332,11 @@ impl TableInfo {
     }
 
     /// Whether its primary key is something else than the row id.
-    #[doc(hidden)]
     pub fn has_separate_key(&self) -> bool {
         !self.exact && self.primary_key.iter().any(|column| column != "id" || self.ordinary_id)
     }
 
     /// Whether its columns tell the name of a row, so that printed rows need no `row_id`.
-    #[doc(hidden)]
     pub fn has_name_columns(&self) -> bool {
         self.id_column().is_some() || self.exact && !self.primary_key.is_empty()
     }
@@ -393,7 +388,6 @@ impl TableList {
     }
 
     /// The names of its tables and views.
-    #[doc(hidden)]
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.tables.iter().map(|table| table.name.as_str()).chain(self.views.iter().map(|view| view.name.as_str()))
     }

@@ -94,7 +94,6 @@ impl Group {
     }
 
     /// This node's time, or a majority's if that agrees on another one: milliseconds since 1970, UTC.
-    #[doc(hidden)]
     pub fn majority_time_ms(&self) -> u64 {
         self.now_ms().saturating_add_signed(self.core.clocks.correction_ms())
     }
@@ -125,13 +124,11 @@ impl Group {
     }
 
     /// As `history_room`, during a bulk deletion. On a full disk it is much smaller.
-    #[doc(hidden)]
     pub fn history_room_for_deletion(&self) -> u64 {
         self.share_of(self.core.disk_space.history_room(self.local().write_limits().disk))
     }
 
     /// As `Store::last_undo_ms`.
-    #[doc(hidden)]
     pub fn last_undo_ms(&self) -> u64 {
         self.database.store.last_undo_ms()
     }
@@ -188,7 +185,6 @@ impl Group {
 
     /// Whether this is a new cluster with a cluster key, in which logins have to be turned on before anything else. A
     /// node that joins a cluster counts as such until it has the cluster's data.
-    #[doc(hidden)]
     pub fn must_enable_logins(&self) -> bool {
         let core = &self.core;
         let is_new = core.config.cluster_key.is_some()
@@ -201,7 +197,6 @@ impl Group {
     ///
     /// # Errors
     /// As for `read` and `propose`.
-    #[doc(hidden)]
     pub async fn enable_logins(&self) -> Result<(), Failure> {
         let deadline = Instant::now() + ENABLE_LOGINS_TIMEOUT;
         // A new node of an old cluster has no data yet either. The barrier waits until it has.
@@ -296,7 +291,6 @@ impl Group {
     }
 
     /// Refuses a copy of a running peer; call it before `check_peer`.
-    #[doc(hidden)]
     pub async fn check_peer_address(&self, headers: &http::HeaderMap) -> Result<(), Failure> {
         self.dialer.check_address(headers).await
     }

@@ -41,7 +41,6 @@ pub use access::{Credentials, RevocationCheck, UserChange};
 pub use bulk::{
     BulkChanged, BulkError, Disconnected, Import, ImportFormat, RestoreOptions, UndoOutcome, Upload, UploadLimits,
 };
-#[doc(hidden)]
 pub use databases::DatabaseChange;
 pub use ddb_ingest::Options as FileOptions;
 pub use ddb_shards::{Body, Exchange, HEADER as SHARD_HEADER, Head, no_shard};

@@ -32,11 +32,9 @@ pub struct Session {
     /// How fresh its reads must be.
     pub consistency: ReadWant,
     /// Whether its queries have the level `leader`. All other reads follow `consistency`.
-    #[doc(hidden)]
     pub uses_leader_lease: bool,
     /// The time for an operation that becomes a large transaction, if its deadline gives less. With `None` it is deferred:
     /// its sender does not expect a long wait, and is told to ask again.
-    #[doc(hidden)]
     pub large_timeout: Option<Duration>,
     /// Whether a write with a misfit is refused, instead of stored with a warning.
     pub(super) refuses_misfits: bool,
@@ -139,13 +137,11 @@ impl Session {
     }
 
     /// Waits for the rest of a request; the slow log tells that time apart.
-    #[doc(hidden)]
     pub async fn receive<T>(&self, receive: impl Future<Output = T>) -> T {
         self.trace.measure(Wait::Body, receive).await
     }
 
     /// Checks the operation's right again, because it may have been revoked while the request was on its way.
-    #[doc(hidden)]
     pub async fn reauthorize(&self) -> Result<(), Failure> {
         let need = self.trace.operation.need();
         if need.is_some() && self.group().auth_mode() == AuthMode::On {
@@ -163,25 +159,21 @@ impl Session {
     }
 
     /// An error about a table, without the names of its columns if the client may not read it.
-    #[doc(hidden)]
     pub fn redact(&self, table: &str, failure: Failure) -> Failure {
         self.service.auth.redact(&self.requester, table, failure)
     }
 
     /// Counts a request that could have used TLS and did not.
-    #[doc(hidden)]
     pub fn record_plaintext(&self) {
         self.service.auth.shared.plaintext.record(self.origin, self.group().now_ms());
     }
 
     /// As `Service::history_start`.
-    #[doc(hidden)]
     pub fn history_start(&self) -> Option<u64> {
         self.service.history_start()
     }
 
     /// Names the table of the operation in the slow log.
-    #[doc(hidden)]
     pub fn record_table(&self, table: impl FnOnce() -> Option<String>) {
         self.trace.record_table(table);
     }
@@ -192,7 +184,6 @@ impl Session {
     }
 
     /// As `hold`, for the answer to what has already taken effect.
-    #[doc(hidden)]
     pub fn hold_regardless(&self, answer: Vec<u8>) -> Bytes {
         let reserved = self.service.node.answers.reserver();
         let _ = reserved(answer.capacity());
@@ -219,13 +210,11 @@ impl Session {
     }
 
     /// Where the request runs.
-    #[doc(hidden)]
     pub fn destination(&self) -> Destination {
         self.route.destination
     }
 
     /// Whether it is served whatever rights it lacks, which are recorded.
-    #[doc(hidden)]
     pub fn is_on_trial(&self) -> bool {
         self.requester.trial.is_some()
     }

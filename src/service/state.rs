@@ -161,13 +161,11 @@ impl Service {
     }
 
     /// Its name; `None` for `default`.
-    #[doc(hidden)]
     pub fn name(&self) -> Option<&str> {
         self.name.as_deref()
     }
 
     /// Its revision on this node.
-    #[doc(hidden)]
     pub fn revision(&self) -> u64 {
         self.group.local().revision()
     }
@@ -181,13 +179,12 @@ impl Service {
         self.group.config().shard > 0 || self.group.local().shard().is_some()
     }
 
-    #[doc(hidden)]
+    /// The slow requests of this node.
     pub fn slow_log(&self) -> &Arc<SlowLog> {
         &self.node.slow_log
     }
 
     /// The revision after which the history begins on this node; `None` if there is none.
-    #[doc(hidden)]
     pub fn history_start(&self) -> Option<u64> {
         self.group.local().history().map(|history| history.oldest)
     }

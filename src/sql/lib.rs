@@ -50,7 +50,6 @@ pub use parse::fuzz;
 pub use parse::{Control, Statements, Syntax, each_statement};
 pub use plan::{index_ends, search_index};
 pub use query::{Answered, Scan, Sink, describe, run};
-#[doc(hidden)]
 pub use query::{IntegrityChecks, IntegrityProblems, check_shard_integrity};
 pub use remote::{Fetch, Groups, IdHint, OrderedSearch, RemoteRows, RemoteTables, run_remote};
 pub use text::{DriverStatement, TableReferences, Unterminated, find_semicolon, possible_names, unquoted_tokens};

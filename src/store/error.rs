@@ -68,13 +68,11 @@ impl StoreError {
     }
 
     /// Whether a batch was abandoned because it needs more disk space than its caller allowed.
-    #[doc(hidden)]
     pub fn is_beyond_window(&self) -> bool {
         self.is_of(&LocalLimit::Window)
     }
 
     /// Whether a read has failed because the pages of its view were given back to the disk.
-    #[doc(hidden)]
     pub fn is_of_ended_view(&self) -> bool {
         self.is_of(&LocalLimit::OldView)
     }
@@ -94,13 +92,11 @@ impl StoreError {
     }
 
     /// Whether a batch was abandoned because it needs more memory than its caller allowed.
-    #[doc(hidden)]
     pub fn is_out_of_memory(&self) -> bool {
         matches!(self, StoreError::Io { source, .. } if source.kind() == io::ErrorKind::OutOfMemory)
     }
 
     /// Whether a file could not be opened because the process or the system has no file descriptor left.
-    #[doc(hidden)]
     pub fn lacks_descriptor(&self) -> bool {
         matches!(self, StoreError::Io { source, .. } if ddb_disk::lacks_descriptor(source))
     }

@@ -21,7 +21,6 @@ const OTHERS: u32 = 0o007;
 
 impl crate::Store {
     /// Gives the free pages of a store that is not open back to its disk. It reads the whole file several times.
-    #[doc(hidden)]
     pub fn compact_file(path: &Path) -> Result<(), StoreError> {
         open_file(path, CACHE_BYTES)?.compact()
     }

@@ -153,7 +153,6 @@ impl Store {
     }
 
     /// Refuses all writes once the store has this revision, so that a replay can end within a log entry.
-    #[doc(hidden)]
     pub fn stop_at(&self, revision: u64) {
         self.inner.last_revision.store(revision, Ordering::Relaxed);
     }
@@ -183,7 +182,6 @@ impl Store {
 
     /// Applies the steps of a large script to a private copy, so that its commit only has to publish the result. Returns whether
     /// that has worked; it gives up once `has_memory` is false for the bytes that finishing would take.
-    #[doc(hidden)]
     pub fn prepare(&self, actor: &Actor, steps: &[Write], has_memory: fn(usize) -> bool) -> bool {
         let mut prepared = lock(&self.inner.prepared);
         (*prepared, *lock(&self.inner.prepared_steps)) = (None, Some(steps.into()));
@@ -224,7 +222,6 @@ impl Store {
     }
 
     /// Whether a commit is prepared, or being prepared. One that is outdated or not `is_wanted` is freed.
-    #[doc(hidden)]
     pub fn keep_preparation(&self, is_wanted: bool) -> bool {
         let mut prepared = match self.inner.prepared.try_lock() {
             Ok(prepared) => prepared,
@@ -237,13 +234,11 @@ impl Store {
     }
 
     /// When an undo has last written, or 0 if none has since the start.
-    #[doc(hidden)]
     pub fn last_undo_ms(&self) -> u64 {
         self.inner.last_undo_ms.load(Ordering::Relaxed)
     }
 
     /// How many commits have published their preparation.
-    #[doc(hidden)]
     pub fn published_preparations(&self) -> u64 {
         self.inner.published.load(Ordering::Relaxed)
     }
@@ -301,7 +296,6 @@ impl Store {
     }
 
     /// `pending_bytes`, without those of one large transaction.
-    #[doc(hidden)]
     pub fn backlog(&self) -> usize {
         self.inner.engine.backlog()
     }
@@ -316,18 +310,16 @@ impl Store {
     }
 
     /// Sets whether the batches from now on commit a large transaction.
-    #[doc(hidden)]
     pub fn set_applying_large(&self, is_large: bool) {
         self.inner.engine.is_batch_large.store(is_large, Ordering::Release);
     }
 
-    #[doc(hidden)]
+    /// Whether it is applying a large batch.
     pub fn is_applying_large(&self) -> bool {
         self.inner.engine.is_batch_large.load(Ordering::Acquire)
     }
 
     /// Whether a large transaction takes so much memory that a checkpoint is due for it alone.
-    #[doc(hidden)]
     pub fn has_large_backlog(&self) -> bool {
         let engine = &self.inner.engine;
         engine.budget().checkpoint_pressure(0, engine.snapshot().large_bytes()) >= 1.0
@@ -373,7 +365,6 @@ impl Store {
 
     /// Opens the file again if a write to it has found no space, and there may be some now; returns whether it did.
     /// Earlier views stay readable until the next checkpoint.
-    #[doc(hidden)]
     pub fn reopen_after_full_disk(&self) -> Result<bool, StoreError> {
         if !self.inner.engine.is_closed() {
             return Ok(false);
@@ -384,13 +375,11 @@ impl Store {
     }
 
     /// Sets the limits of drafts and trials on later views.
-    #[doc(hidden)]
     pub fn set_write_limits(&self, limits: WriteLimits) {
         self.inner.engine.set_write_limits(limits);
     }
 
     /// The disk cost of all writes up to the last checkpoint, and of those since.
-    #[doc(hidden)]
     pub fn disk_cost(&self) -> (u64, u64) {
         let snapshot = self.inner.engine.snapshot();
         let durable = snapshot.base.tip().disk_total;
@@ -448,7 +437,6 @@ impl Store {
     }
 
     /// Whether its path now names another file than the open one. During a checkpoint the answer is no.
-    #[doc(hidden)]
     pub fn is_file_replaced(&self) -> bool {
         self.inner.engine.is_file_replaced()
     }

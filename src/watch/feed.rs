@@ -147,7 +147,6 @@ impl Feed {
     }
 
     /// If the cluster has got shards: the selection, position and terms with which a merged feed has to go on.
-    #[doc(hidden)]
     pub fn into_rest(self) -> Option<(Selection, u64, Terms)> {
         let terms = Terms { limit: self.terms.limit.map(|limit| limit - self.sent), ..self.terms };
         self.is_handed_over.then(|| (Selection::clone(&self.shared.selection), self.position, terms))

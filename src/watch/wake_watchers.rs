@@ -55,7 +55,6 @@ impl Feeds {
     }
 
     /// The feeds of another database of this node, which share the memory of these.
-    #[doc(hidden)]
     pub fn beside(&self, group: Group) -> Arc<Feeds> {
         Feeds::with_memory(group, self.memory.clone())
     }

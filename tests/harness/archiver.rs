@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use ddb::backup::{Held, Reader};
+use ddb_backup::{Held, Reader};
 use rand::seq::IndexedRandom as _;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;

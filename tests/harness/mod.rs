@@ -402,7 +402,7 @@ impl Cluster {
 /// A client that trusts these certificates.
 pub fn http(pem: Option<&[u8]>) -> reqwest::Client {
     reqwest::Client::builder()
-        .tls_backend_preconfigured(ddb::tls::client_config(pem).expect("a configuration"))
+        .tls_backend_preconfigured(ddb_tls::client_config(pem).expect("a configuration"))
         .pool_max_idle_per_host(64)
         .build()
         .expect("a client")

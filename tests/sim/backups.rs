@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ddb::backup::{Held, Reader};
-use ddb::model::{BackupHeader, Value};
+use ddb_backup::{Held, Reader};
+use ddb_model::{BackupHeader, Value};
 use rand::Rng as _;
 use serde_json::json;
 

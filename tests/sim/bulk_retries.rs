@@ -1,6 +1,6 @@
 //! Retries of a change by filter, after its rows have changed.
 
-use ddb::model::Thresholds;
+use ddb_model::Thresholds;
 use serde_json::json;
 
 use crate::scene::play;

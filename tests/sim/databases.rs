@@ -9,9 +9,9 @@ use std::io::ErrorKind;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ddb::disk::Disk as _;
-use ddb::replication::Group;
+use ddb_disk::Disk as _;
 use ddb_model::{AccessStep, Actor, Code, ColumnSpec, DEFAULT_DATABASE, DatabaseId, DatabaseStep, User, Value, Write};
+use ddb_replication::Group;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use tokio::time::{Instant, sleep};

@@ -3,8 +3,8 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use ddb::model::{ColumnSpec, IdempotencyKey, OLDEST_EDITION, Proposal, Write};
-use ddb::store::{RaftMetadata, Store};
+use ddb_model::{ColumnSpec, IdempotencyKey, OLDEST_EDITION, Proposal, Write};
+use ddb_store::{RaftMetadata, Store};
 use serde_json::{Value, json};
 
 use crate::scene::{Scene, ask, play};

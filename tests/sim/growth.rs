@@ -16,7 +16,7 @@ use crate::world::{Shared, name};
 #[test]
 fn nodes_that_are_added_to_the_file_form_no_cluster_beside_the_one_with_data() {
     for seed in 1..4 {
-        ddb::world::simulate(seed);
+        ddb_world::simulate(seed);
         let shared = Shared::new(3, false);
         shared.with(1, |node| node.lists = Some(1));
         let mut sim = build(seed, &shared);

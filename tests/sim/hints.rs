@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ddb::model::NEWEST_EDITION;
+use ddb_model::NEWEST_EDITION;
 use serde_json::{Value, json};
 
 use crate::scene::{Scene, ask, play};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ddb::disk::SimDisk;
+use ddb_disk::SimDisk;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 

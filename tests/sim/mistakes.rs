@@ -4,7 +4,7 @@
 use std::sync::mpsc::Sender;
 use std::time::Duration;
 
-use ddb::disk::SimDisk;
+use ddb_disk::SimDisk;
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
@@ -54,7 +54,7 @@ pub(crate) struct DiskCopies {
 impl Fault {
     pub(crate) fn cause(self, scene: &mut Scene, copies: &mut DiskCopies) {
         match self {
-            Fault::PowerOff(node) => scene.lose_power(node, ddb::world::random_u64()),
+            Fault::PowerOff(node) => scene.lose_power(node, ddb_world::random_u64()),
             Fault::Start(node) => scene.restart(node),
             Fault::Snapshot => copies.snapshots = scene.shared.ids().map(|node| scene.copy_disk(node)).collect(),
             Fault::KeepLog => copies.whole_log = Some(scene.copy_disk(1)),

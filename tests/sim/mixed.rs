@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 
-use ddb::disk::SimDisk;
-use ddb::model::Thresholds;
+use ddb_disk::SimDisk;
+use ddb_model::Thresholds;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rand::{Rng as _, SeedableRng as _};

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use ddb::disk::Disk;
-use ddb::model::OLDEST_EDITION;
+use ddb_disk::Disk;
+use ddb_model::OLDEST_EDITION;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};

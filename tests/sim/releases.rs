@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use ddb::model::NEWEST_EDITION;
+use ddb_model::NEWEST_EDITION;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use ddb::disk::SimDisk;
-use ddb::model::{Answer, Write};
-use ddb::replication::Replay;
-use ddb::store::{Store, View};
+use ddb_disk::SimDisk;
+use ddb_model::{Answer, Write};
+use ddb_replication::Replay;
+use ddb_store::{Store, View};
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 

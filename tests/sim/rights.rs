@@ -3,8 +3,8 @@
 
 use std::rc::Rc;
 
-use ddb::protocol::digest_text;
-use ddb::secrets::{digest_of, new_token};
+use ddb_protocol::digest_text;
+use ddb_secrets::{digest_of, new_token};
 use rand::Rng as _;
 use serde_json::{Value, json};
 use turmoil::Sim;

@@ -154,7 +154,7 @@ pub(crate) struct Outcome {
 /// Runs one seed.
 pub(crate) fn run(seed: u64, length: Length) -> Outcome {
     watch_panics(Some(seed));
-    ddb::world::simulate(seed);
+    ddb_world::simulate(seed);
     mixed::thresholds(seed).install();
     log_out();
     let said = Said::default();

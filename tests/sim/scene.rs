@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use ddb::disk::SimDisk;
+use ddb_disk::SimDisk;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use turmoil::Sim;
@@ -34,7 +34,7 @@ pub(crate) fn play_seed(seed: u64, nodes: u64, play: impl FnOnce(&mut Scene)) {
 /// As `play_seed`, with this resolution of simulated time.
 pub(crate) fn play_with_tick(seed: u64, nodes: u64, tick: Duration, play: impl FnOnce(&mut Scene)) {
     watch_panics(Some(seed));
-    ddb::world::simulate(seed);
+    ddb_world::simulate(seed);
     let said = Said::default();
     listening(&said, || {
         let shared = Shared::new(nodes, false);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ddb::model::Thresholds;
+use ddb_model::Thresholds;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

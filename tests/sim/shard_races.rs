@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use ddb::model::{Distribution, Thresholds};
+use ddb_model::{Distribution, Thresholds};
 use futures::future::join_all;
 use serde_json::{Value, json};
 use tokio::task::{JoinHandle, spawn_local};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ddb::protocol::digest_text;
-use ddb::secrets::{digest_of, new_token};
+use ddb_protocol::digest_text;
+use ddb_secrets::{digest_of, new_token};
 use serde_json::{Value, json};
 
 use crate::http::{log_in, log_out};

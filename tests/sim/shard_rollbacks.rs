@@ -5,9 +5,9 @@ use std::cell::Cell;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use ddb::disk::SimDisk;
-use ddb::model::OLDEST_EDITION;
-use ddb::protocol::digest_text;
+use ddb_disk::SimDisk;
+use ddb_model::OLDEST_EDITION;
+use ddb_protocol::digest_text;
 use futures::channel::mpsc::{UnboundedSender, unbounded};
 use futures::future::LocalBoxFuture;
 use futures::{FutureExt as _, StreamExt as _};

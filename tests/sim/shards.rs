@@ -3,9 +3,9 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use ddb::model::Thresholds;
-use ddb::protocol::digest_text;
-use ddb::secrets::{digest_of, new_token};
+use ddb_model::Thresholds;
+use ddb_protocol::digest_text;
+use ddb_secrets::{digest_of, new_token};
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
@@ -288,7 +288,7 @@ fn a_shard_that_was_given_up_takes_no_write_when_it_starts_again() {
 #[ignore = "slow"]
 fn an_upgrade_checks_all_shards_before_it_raises_any() {
     play_seed(1, NODES, |scene| {
-        let (new, old) = (ddb::model::NEWEST_EDITION, ddb::model::NEWEST_EDITION - 1);
+        let (new, old) = (ddb_model::NEWEST_EDITION, ddb_model::NEWEST_EDITION - 1);
         (1..=NODES).for_each(|node| scene.runs(node, Some(old)));
         begin(scene);
         let renew = |scene: &mut Scene, node| {

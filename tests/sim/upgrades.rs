@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use ddb::model::NEWEST_EDITION;
+use ddb_model::NEWEST_EDITION;
 use rand::Rng as _;
 use rand::seq::IteratorRandom as _;
 use serde_json::json;

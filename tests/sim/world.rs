@@ -8,12 +8,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use ddb::config::{Config, NodeConfig};
-use ddb::disk::{Disk as _, SimDisk};
-use ddb::model::{Configured, NEWEST_EDITION, NODES_PER_SHARD, ShardId};
-use ddb::replication::{Group, Recovery, StartError};
-use ddb::server::{Limits, run};
-use ddb::world::{Clock, Dialled, Listener, Network, Stream, World};
+use ddb_config::{Config, NodeConfig};
+use ddb_disk::{Disk as _, SimDisk};
+use ddb_model::{Configured, NEWEST_EDITION, NODES_PER_SHARD, ShardId};
+use ddb_replication::{Group, Recovery, StartError};
+use ddb_server::{Limits, run};
+use ddb_world::{Clock, Dialled, Listener, Network, Stream, World};
 use futures::future::LocalBoxFuture;
 use tokio::time::Instant;
 

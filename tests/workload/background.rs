@@ -64,7 +64,7 @@ impl Background {
         let (stop, steps) = (Arc::<AtomicBool>::default(), Arc::<AtomicU64>::default());
         let (stopped, progress) = (stop.clone(), steps.clone());
         let run = async move || {
-            let client = reqwest::Client::builder().tls_backend_preconfigured(ddb::tls::client_config(None).unwrap());
+            let client = reqwest::Client::builder().tls_backend_preconfigured(ddb_tls::client_config(None).unwrap());
             let client = client.connect_timeout(Duration::from_millis(500)).build().unwrap();
             let mut workload = Workload::new(Http { client, urls }, options);
             while !stopped.load(Ordering::Relaxed) {

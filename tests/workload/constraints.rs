@@ -87,7 +87,7 @@ impl Generator<'_> {
             let away = format!("{table}_{}", self.serial);
             let mut operation = sql(format!("ALTER TABLE {table} RENAME TO {away}"));
             let back = Request::new("PATCH", format!("/v1/tables/{away}"));
-            operation.requests.push(back.body("application/json", ddb::protocol::encode_rename_table(table)));
+            operation.requests.push(back.body("application/json", ddb_protocol::encode_rename_table(table)));
             return Operation { sql: String::new(), ..operation };
         }
         sql(format!(

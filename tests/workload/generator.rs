@@ -3,8 +3,8 @@
 //! Every table has the columns `k` (unique), `g`, `n` (not null) and `s`; those that come and go begin with `x`, or
 //! with `y` if they are generated.
 
-use ddb::protocol::digest_text;
-use ddb::secrets::{digest_of, new_token};
+use ddb_protocol::digest_text;
+use ddb_secrets::{digest_of, new_token};
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;

@@ -139,7 +139,6 @@ impl Surveyor {
     }
 
     /// A surveyor for the columns that an existing table lacks. Its survey also lists those that the table has.
-    #[doc(hidden)]
     pub fn extending(target: &Target) -> Surveyor {
         let reader = Reader::new(Target { extends: true, ..target.clone() }, Options::default());
         Surveyor { reader, ..Surveyor::new(&target.table, None, &Options::default()) }
@@ -175,7 +174,6 @@ impl Surveyor {
     ///
     /// # Errors
     /// As `push`.
-    #[doc(hidden)]
     pub fn flush(&mut self) -> Result<(), Failure> {
         self.reader.flush()?;
         self.see_lines()

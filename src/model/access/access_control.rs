@@ -219,14 +219,12 @@ impl AccessControl {
     }
 
     /// The same users and tokens, for the requests to a named database.
-    #[doc(hidden)]
     #[must_use]
     pub fn in_database(&self, name: &str) -> AccessControl {
         AccessControl { database: Some(name.into()), ..self.clone() }
     }
 
     /// The name that `in_database` was given.
-    #[doc(hidden)]
     pub fn database(&self) -> Option<&str> {
         self.database.as_deref()
     }

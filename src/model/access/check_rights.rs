@@ -7,7 +7,6 @@ use crate::{AccessControl, AccessStep, Actor, Need, Principal, Reason, Right, Ta
 
 impl AccessControl {
     /// Whether there is any table, existing or not, that `who` may write to.
-    #[doc(hidden)]
     pub fn may_write_any(&self, who: &Principal) -> bool {
         let mut rights = who.user().map(|user| self.rights_of(user)).unwrap_or_default();
         if let Principal::Token(token) = who {
@@ -57,7 +56,6 @@ impl AccessControl {
     ///
     /// # Errors
     /// As for `check`.
-    #[doc(hidden)]
     pub fn check_any_right_in(&self, database: &str, actor: &Actor, wanted: Option<Need<'_>>) -> Result<(), Reason> {
         let who = self.principal(actor).ok_or_else(|| Reason::unknown(actor))?;
         let Some(user) = who.user() else { return Ok(()) };

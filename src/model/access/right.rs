@@ -262,7 +262,6 @@ impl fmt::Display for Need<'_> {
 
 impl Need<'_> {
     /// The right `schema` on all tables.
-    #[doc(hidden)]
     pub const ALL_SCHEMAS: Need<'static> = Need::Table(TableRight::Schema, "%");
 
     /// Whether a right in a named database can be sufficient.

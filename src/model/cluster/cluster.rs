@@ -262,7 +262,6 @@ pub struct ClusterStatus {
     pub lock_holders: Vec<LockHolder>,
     /// The continuous archives that the cluster expects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[doc(hidden)]
     pub archives: Vec<crate::ArchiveStatus>,
     /// The history of changes that the answering node has; none before the edition that has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -367,7 +366,6 @@ pub struct NodeDigest {
 
 impl NodeDigest {
     /// The answer for a node without a hash.
-    #[doc(hidden)]
     pub fn failed(id: u64, error: String) -> NodeDigest {
         NodeDigest { id, hash: None, tables: None, rows: None, error: Some(error) }
     }

@@ -251,18 +251,15 @@ impl Failure {
     }
 
     /// The revision after which the past is open to the sender, if the request needed an earlier change.
-    #[doc(hidden)]
     pub fn readable_since(&self) -> Option<u64> {
         if let Some(Detail::BeforeRight { revision }) = self.detail() { Some(*revision) } else { None }
     }
 
     /// The hint for what only a table with release 0.4's SQLite types refuses.
-    #[doc(hidden)]
     pub const EXACT_HINT: &str =
         "only an exact table allows this: this one has the SQLite types of release 0.4, until you rebuild it in SQL";
 
     /// Whether its hint is the only way forward, so that it must reach even a client that drops hints.
-    #[doc(hidden)]
     pub fn needs_hint(&self) -> bool {
         self.reason().is_some_and(Reason::is_over_budget)
             || matches!(self.detail(), Some(Detail::Sql(SqlErrorKind::Unsupported)))
@@ -303,7 +300,6 @@ impl Failure {
 
     /// What counts as `settled` from a node that does not say. Such a node looks for the idempotency key before most
     /// refusals.
-    #[doc(hidden)]
     pub fn is_presumed_settled(&self) -> bool {
         use Code::{Forbidden, ShardLost, TableMoved, TooManyTries, Unauthenticated};
         let precedes_lookup = matches!(self.code, Unauthenticated | Forbidden | TooManyTries | TableMoved | ShardLost);

@@ -16,7 +16,6 @@ const DEFAULT_DATE: i64 = 946_684_800;
 
 impl Function {
     /// Whether SQLite would read its clock for a call with this argument.
-    #[doc(hidden)]
     pub fn reads_clock(self, argument: &str) -> bool {
         matches!(self, Function::Date | Function::DateTime | Function::UnixEpoch)
             && ["now", "subsec", "subsecond"].iter().any(|word| word.eq_ignore_ascii_case(until_nul(argument)))

@@ -189,7 +189,6 @@ impl Filter {
     }
 
     /// Whether it asks for values before or after `now`, `+30m` or `-1d`, or a guess at that syntax such as `NOW()`.
-    #[doc(hidden)]
     pub fn has_relative_bound(&self) -> bool {
         self.op.is_order() && is_relative_word(&self.text)
     }
@@ -253,7 +252,6 @@ impl Condition {
     }
 
     /// The operator, and the value if it compares with exactly one; for planning.
-    #[doc(hidden)]
     pub fn comparison(&self) -> (Op, Option<Value>) {
         let (op, literal) = match &self.test {
             Predicate::Equal(literal) => (Op::Eq, literal),
@@ -279,7 +277,6 @@ impl Condition {
     }
 
     /// An equality for each of the few values or spellings that it asks for; none for any other condition.
-    #[doc(hidden)]
     pub fn alternatives(&self) -> Vec<Condition> {
         let Predicate::In(words) = &self.test else { return Vec::new() };
         let equality = |word: &Literal| Condition { test: Predicate::Equal(word.clone()), ..self.clone() };
@@ -295,7 +292,6 @@ impl Condition {
     }
 
     /// Whether only `passes` can test it, as it is on several values.
-    #[doc(hidden)]
     pub fn needs_whole_row(&self) -> bool {
         self.named.is_some()
     }

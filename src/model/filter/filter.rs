@@ -40,16 +40,14 @@ pub enum Op {
     /// `column.null=true|false`
     Null,
     /// A comparison of instants, which a node makes of a filter on a column that is declared as a time. Since edition 5.
-    #[doc(hidden)]
     Time(TimeOp),
     /// A comparison of what the values of an application's column stand for, which a node makes. Since edition 6.
-    #[doc(hidden)]
     Typed(FilterType, TimeOp),
 }
 
 /// The operators of `Op::Time` and `Op::Typed`.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "these are the operators of filters")]
 pub enum TimeOp {
     Eq,
     Ne,

@@ -10,7 +10,6 @@ use crate::value::{Literal, Number, TimeScale, uuid_spellings};
 use crate::{ColumnType, ValueRef, value_from_text};
 
 /// What a filter takes its words and the stored values for.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FilterType {
     /// Instants, where numbers are milliseconds.

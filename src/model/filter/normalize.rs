@@ -24,7 +24,6 @@ fn elapsed_word(word: &str) -> Option<String> {
     spelling::time_of_day(word).or_else(|| stored_elapsed_time(ValueRef::Text(word)).map(|_| word.into()))
 }
 
-#[doc(hidden)]
 impl Filter {
     /// The position of the column that it tests, or that has the names of the rows.
     pub fn place(&self, table: &Table) -> Option<usize> {

@@ -5,7 +5,6 @@ use crate::{ColumnType, Filter, Op, Table, Value, ValueRef, compare_numbers};
 
 impl Table {
     /// Whether its row ids are texts only because no type was declared for them.
-    #[doc(hidden)]
     pub fn has_untyped_ids(&self) -> bool {
         matches!(self.id_type(), None | Some(ColumnType::Any))
     }

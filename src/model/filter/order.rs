@@ -109,13 +109,11 @@ impl Order {
     }
 
     /// The positions of its columns that are declared as times.
-    #[doc(hidden)]
     pub fn time_columns(&self, table: &Table) -> Vec<usize> {
         self.by.iter().filter_map(|by| by.column).filter(|place| table.meaning(*place).is_time()).collect()
     }
 
     /// The same order, with those columns sorted as instants and before their other values. No index has that order.
-    #[doc(hidden)]
     pub fn by_instants(&self, table: &Table, scale: TimeScale) -> Order {
         let times = self.time_columns(table);
         let mut order = Order { text: format!("{}@{}t", self.text, scale as u8), by: self.by.clone() };

@@ -163,7 +163,6 @@ impl IndexPlan {
     }
 }
 
-#[doc(hidden)]
 impl Condition {
     /// In an index on the column at this position: the entries of each value that can pass, if there is such a list.
     pub fn index_points(&self, column: usize) -> Option<Vec<KeyRange>> {

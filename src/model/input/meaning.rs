@@ -68,7 +68,6 @@ pub fn uuid_for(declared: Option<&str>, uuid: String) -> String {
     if is_char_32(declared) { uuid.replace('-', "") } else { uuid }
 }
 
-#[doc(hidden)]
 impl Table {
     /// What the column at this position is meant to hold.
     pub fn meaning(&self, place: usize) -> Meaning {

@@ -78,7 +78,6 @@ impl InputWarnings {
     }
 }
 
-#[doc(hidden)]
 impl Cell {
     /// Its text, whether that is a word or an exact value.
     pub fn as_text(&self) -> Option<&str> {
@@ -91,7 +90,6 @@ fn written_instant(text: &str) -> Option<i128> {
     stored_instant(ValueRef::Text(text)).or_else(|| instant(&spelling::timestamp(text.trim())?))
 }
 
-#[doc(hidden)]
 impl Table {
     /// The profile of the column at this position, without a format.
     pub fn profile(&self, place: usize) -> ColumnProfile {

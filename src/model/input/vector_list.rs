@@ -2,7 +2,6 @@
 
 use crate::{Cell, ColumnType, Table, Value, VectorError, parse_vector};
 
-#[doc(hidden)]
 impl Cell {
     /// Its text, if that begins as a list does.
     pub fn as_list(&self) -> Option<&str> {
@@ -15,7 +14,6 @@ impl Cell {
     }
 }
 
-#[doc(hidden)]
 impl Table {
     /// The `n` of the column at `place`, if it is declared as `type_name(n)`.
     pub fn declared_dimensions(&self, place: usize, type_name: &str) -> Option<u64> {

@@ -59,7 +59,6 @@ pub fn split_assignment(word: &str) -> Option<(&str, &str)> {
 
 impl Table {
     /// The name that a word stands for in this table.
-    #[doc(hidden)]
     pub fn column_named<'w>(&self, word: &'w str) -> Cow<'w, str> {
         resolve(word, |name| self.columns.iter().any(|column| column.name == name))
     }

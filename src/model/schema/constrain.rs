@@ -49,36 +49,26 @@ pub enum Constraint {
     /// Gives a new table its flags; an existing one ignores it. Since edition 4.
     SetFlags(super::flags::TableFlags),
     /// Makes a new column generated. Since edition 4, as are the following.
-    #[doc(hidden)]
     Generate(super::generated::GeneratedColumn),
     /// Lets a table without a column `id` get an ordinary one.
-    #[doc(hidden)]
     AllowOrdinaryId,
     /// Makes a new table temporary. Only drafts get it.
-    #[doc(hidden)]
     Temporary,
     /// Sets the `ON CONFLICT` of the unique index with this name, or else of the row id.
-    #[doc(hidden)]
     OnConflict(Option<String>, super::options::Resolution),
     /// Makes generated ids follow the highest that exists. Since edition 5.
     ResetIds,
     /// Makes a new table exact. Since edition 5, as are the following.
-    #[doc(hidden)]
     SetExact(Box<super::ExactOptions>),
     /// Allows a table the long names and wide indexes that exact ones may have.
-    #[doc(hidden)]
     RaiseLimits,
     /// Makes a new exact table an FTS5 table, or replaces the declaration of one.
-    #[doc(hidden)]
     SetFullText(std::sync::Arc<super::FullText>),
     /// Stops enforcing all foreign keys. Since edition 6.
-    #[doc(hidden)]
     NoEnforce,
     /// Gives an exact table the option `SqlNames`. Since edition 6.
-    #[doc(hidden)]
     AllowSqlNames,
     /// Adds a vector index. If existing rows do not fit, nothing is left of it. Since edition 7.
-    #[doc(hidden)]
     AddVectorIndex {
         /// Its name.
         name: String,

@@ -46,7 +46,6 @@ pub struct ExactOptions {
     pub rollback_on_null: Vec<u32>,
 }
 
-#[doc(hidden)]
 impl Table {
     /// Its properties, if it is exact. They follow its flags, because each row's key depends on them.
     #[inline]
@@ -58,11 +57,13 @@ impl Table {
         if let Some(TableOption::Exact(exact)) = self.options.get_mut(1) { Some(exact) } else { None }
     }
 
+    /// Whether it behaves as in SQLite.
     #[inline]
     pub fn is_exact(&self) -> bool {
         self.exact().is_some()
     }
 
+    /// Its kind.
     pub fn kind(&self) -> TableKind {
         match self.exact() {
             Some(_) => TableKind::Exact,

@@ -29,7 +29,6 @@ impl TableFlags {
 
 impl Table {
     /// Its flags. They are the first option, because each row's key depends on them.
-    #[doc(hidden)]
     #[inline]
     pub fn flags(&self) -> Option<TableFlags> {
         if let Some(TableOption::Flags(flags)) = self.options.first() { Some(*flags) } else { None }
@@ -50,13 +49,11 @@ impl Table {
     }
 
     /// The name of the column that is its row id, or else `row_id`.
-    #[doc(hidden)]
     pub fn id_name(&self) -> &str {
         self.id_column().map_or("row_id", |place| &self.columns[place].name)
     }
 
     /// The rules for its own name, and for those of its parents.
-    #[doc(hidden)]
     pub fn table_naming(&self) -> Naming {
         if self.allows_sql_names() {
             Naming::Sql
@@ -68,7 +65,6 @@ impl Table {
     }
 
     /// The same schema with the index limit of edition 4.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_index_room(&self) -> Table {
         let flags = self.flags().is_none().then(|| TableOption::Flags(TableFlags::default()));

@@ -66,7 +66,6 @@ pub struct ForeignKey<Column = u32> {
 
 impl<Column: Clone> ForeignKey<Column> {
     /// The same key with its columns in another form.
-    #[doc(hidden)]
     pub fn with_columns<Other>(&self, columns: Vec<Other>) -> ForeignKey<Other> {
         let ForeignKey {
             name, table, references, on_delete, on_update, is_deferred, is_enforced, ignores_case, ..

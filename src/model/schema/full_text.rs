@@ -17,7 +17,6 @@ pub struct FullText {
     pub rank: Option<String>,
 }
 
-#[doc(hidden)]
 impl Table {
     /// Its declaration, if it is an FTS5 table.
     #[inline]
@@ -30,6 +29,7 @@ impl Table {
         self.full_text()?.content.as_deref().filter(|name| !name.is_empty())
     }
 
+    /// Refuses `what` if it is an FTS5 table.
     pub fn refuse_if_full_text(&self, what: &str) -> Result<(), Reason> {
         self.full_text().map_or(Ok(()), |_| Err(Reason::NotForFullText { table: self.name.clone(), what: what.into() }))
     }

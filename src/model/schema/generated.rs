@@ -24,8 +24,8 @@ pub struct GeneratedColumn {
     pub is_stored: bool,
 }
 
-#[doc(hidden)]
 impl Table {
+    /// Its generated columns.
     pub fn generated_columns(&self) -> impl Iterator<Item = &GeneratedColumn> {
         self.options
             .iter()

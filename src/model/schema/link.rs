@@ -266,7 +266,6 @@ impl Link {
     }
 
     /// The integer id of the parent of a row with these values, if its key is one that needs no conversion.
-    #[doc(hidden)]
     pub fn parent_rowid(&self, row: &[Value]) -> Option<i64> {
         let (Some(Lookup::RowId), [child], [parent]) =
             (&self.parents, &self.child_columns[..], &self.parent_columns[..])
@@ -308,7 +307,6 @@ impl Link {
     }
 
     /// As `violation`, with the name of the child.
-    #[doc(hidden)]
     pub fn violation_by(&self, row: Option<String>, is_parent_removed: bool) -> Refusal {
         let (table, columns, parent) = (self.child.name.clone(), self.child_names(), self.key.table.as_str().into());
         let names = self.referenced_names();

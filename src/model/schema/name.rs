@@ -32,7 +32,6 @@ pub enum Naming {
     /// Since edition 5, for the names of some tables with `sqlite_types`: as `Wide`, with up to 255 bytes.
     Long,
     /// Since edition 6, for the names of some exact tables: as `Long`, and also a digit in front.
-    #[doc(hidden)]
     Sql,
 }
 
@@ -89,7 +88,6 @@ pub fn check_name(what: &str, name: &str) -> Result<(), Refusal> {
 }
 
 /// As `check_name`, for a table that may have been created with `sqlite_types`.
-#[doc(hidden)]
 pub fn check_table_name(name: &str) -> Result<(), Refusal> {
     check_letters(Naming::Sql, "table", name)
 }

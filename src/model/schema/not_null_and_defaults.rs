@@ -104,7 +104,6 @@ impl Table {
     }
 
     /// The positions of the columns whose default is computed, with their expressions.
-    #[doc(hidden)]
     pub fn computed_defaults(&self) -> impl Iterator<Item = (usize, &str)> {
         self.options.iter().filter_map(|option| match option {
             TableOption::Default(id, ColumnDefault::Computed(sql)) => Some((self.place_of(*id)?, sql.as_str())),

@@ -33,31 +33,22 @@ pub enum TableOption {
     /// Its declaration in SQL. Since edition 4.
     Source(std::sync::Arc<super::source::TableSource>),
     /// A trigger. Since edition 4.
-    #[doc(hidden)]
     Trigger(std::sync::Arc<super::trigger::Trigger>),
     /// A generated column. Since edition 4.
-    #[doc(hidden)]
     Generated(super::generated::GeneratedColumn),
     /// It exists only in the draft of a transaction. This is never stored.
-    #[doc(hidden)]
     Temporary,
     /// What SQL does about a conflict in the unique index with this name, or else in the row id. Since edition 4.
-    #[doc(hidden)]
     OnConflict(Option<String>, Resolution),
     /// It is an exact table. Since edition 5, as are the following.
-    #[doc(hidden)]
     Exact(Box<super::ExactOptions>),
     /// It has the limits of an exact table.
-    #[doc(hidden)]
     RaisedLimits,
     /// It has the documents of an FTS5 table.
-    #[doc(hidden)]
     FullText(std::sync::Arc<super::FullText>),
     /// It may have a column `row_id`, and its name and those of its parents may begin with a digit. Since edition 6.
-    #[doc(hidden)]
     SqlNames,
     /// The index with this id is a vector index. Since edition 7.
-    #[doc(hidden)]
     VectorIndex(u32, super::VectorIndex),
 }
 
@@ -102,7 +93,6 @@ pub enum Unchecked {
     /// The column with this id, which was added with such a part.
     Column(u32),
     /// The vector index with this id. Since edition 7.
-    #[doc(hidden)]
     VectorIndex(u32),
 }
 
@@ -176,7 +166,6 @@ impl Table {
     }
 
     /// The `ON CONFLICT` of a unique index, or else of the row id.
-    #[doc(hidden)]
     pub fn resolution(&self, index: Option<&Index>) -> Option<Resolution> {
         self.options.iter().find_map(|option| match option {
             TableOption::OnConflict(name, resolution) if name.as_ref() == index.map(|index| &index.name) => {
@@ -186,13 +175,12 @@ impl Table {
         })
     }
 
-    #[doc(hidden)]
+    /// Whether a constraint has an `ON CONFLICT` clause.
     pub fn has_resolutions(&self) -> bool {
         self.options.iter().any(|option| matches!(option, TableOption::OnConflict(..)))
     }
 
     /// Whether it is a temporary table or view.
-    #[doc(hidden)]
     pub fn is_temporary(&self) -> bool {
         self.options.iter().any(|option| matches!(option, TableOption::Temporary))
     }

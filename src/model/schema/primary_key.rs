@@ -23,7 +23,6 @@ pub fn split_key<'k>(
     Ok(values)
 }
 
-#[doc(hidden)]
 impl Table {
     /// The positions of the columns of the primary key; none if rows are named by it anyway, or it is missing.
     pub fn key_columns(&self) -> Vec<usize> {

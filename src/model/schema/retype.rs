@@ -168,7 +168,6 @@ impl Table {
 
     /// Whether rows store each column as it is read, by ascending ids. Dropping a column keeps that; retyping one may
     /// not, and neither do columns that only a query has added.
-    #[doc(hidden)]
     pub fn is_stored_in_order(&self) -> bool {
         let ids = self.columns.iter().map(|column| column.id);
         self.retype.conversions.is_empty() && ids.chain([self.next_column]).is_sorted()

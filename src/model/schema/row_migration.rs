@@ -50,7 +50,6 @@ impl RowMigration {
 
     /// The migration into a table that has taken the place of another, by the names of their columns. `added` gives the
     /// value of a new column by its position.
-    #[doc(hidden)]
     pub fn by_name(old: &Table, new: &Table, added: impl Fn(usize) -> Value) -> RowMigration {
         let lineage = |(place, column): (usize, &Column)| {
             let alike = || old.columns.iter().position(|own| own.name.eq_ignore_ascii_case(&column.name));
@@ -66,7 +65,6 @@ impl RowMigration {
     }
 
     /// This migration, followed by another.
-    #[doc(hidden)]
     #[must_use]
     pub fn then(&self, next: RowMigration) -> RowMigration {
         let chain = |step: Lineage| match step.origin {

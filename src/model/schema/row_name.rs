@@ -18,7 +18,6 @@ pub enum RowLocator {
     Rowid(RowKey),
 }
 
-#[doc(hidden)]
 impl Table {
     /// Whether commands name its rows by their key, and not by the stored row id.
     #[inline]

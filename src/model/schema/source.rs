@@ -46,8 +46,8 @@ impl TableSource {
     }
 }
 
-#[doc(hidden)]
 impl Table {
+    /// The SQL that declared it, if that is kept.
     pub fn source(&self) -> Option<&TableSource> {
         self.options
             .iter()
@@ -79,10 +79,12 @@ impl Table {
         self.options.iter().filter(|option| !matches!(option, TableOption::Source(_)))
     }
 
+    /// Whether it has an option that is a rule.
     pub fn has_rules(&self) -> bool {
         self.rules().next().is_some()
     }
 
+    /// The same table with another source.
     #[must_use]
     pub fn with_source(&self, source: Arc<TableSource>) -> Table {
         self.clone().with_options(self.rules().cloned().chain([TableOption::Source(source)]).collect())

@@ -64,7 +64,6 @@ impl Table {
     }
 
     /// As `declare_named`, with flags.
-    #[doc(hidden)]
     pub fn declare_with(
         id: u32,
         name: &str,

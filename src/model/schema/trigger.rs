@@ -48,7 +48,6 @@ impl Trigger {
     }
 }
 
-#[doc(hidden)]
 impl Table {
     /// Its triggers, the oldest first.
     pub fn triggers(&self) -> impl DoubleEndedIterator<Item = &Arc<Trigger>> {
@@ -57,6 +56,7 @@ impl Table {
             .filter_map(|option| if let TableOption::Trigger(trigger) = option { Some(trigger) } else { None })
     }
 
+    /// Whether it has triggers.
     pub fn has_triggers(&self) -> bool {
         self.triggers().next().is_some()
     }

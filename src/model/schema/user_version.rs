@@ -12,14 +12,13 @@ pub const STORED_SETTINGS: [&str; 2] = [USER_VERSION, EXACT_BY_DEFAULT];
 /// The ordinary table in which `ddb migrate` records the applied files.
 pub const MIGRATIONS_TABLE: &str = "ddb_migrations";
 
-#[doc(hidden)]
 impl ViewDefinition {
+    /// The view that stores this `user_version`.
     pub fn of_user_version(version: i32) -> ViewDefinition {
         ViewDefinition { columns: Vec::new(), select: format!("SELECT {version}") }
     }
 }
 
-#[doc(hidden)]
 impl Table {
     /// Which of `STORED_SETTINGS` this view is, perhaps as a hidden copy in a restore.
     pub fn stored_setting(&self) -> Option<&'static str> {

@@ -25,7 +25,6 @@ pub fn not_for_hashed(table: &str, what: &str) -> Reason {
 
 impl Table {
     /// Adds the states of the indexes in another shard. An index is ready if it is in all, and failed if it is in any.
-    #[doc(hidden)]
     pub fn merge_index_states(&mut self, part: &Table) {
         for index in self.indexes.iter_mut().filter(|index| !index.is_failed()) {
             match part.indexes.iter().find(|other| other.id == index.id).map(|other| &other.state) {
@@ -60,7 +59,6 @@ impl Table {
     }
 
     /// As `check_hashable`, for a table that is moved or restored. The hint says how it can be hashed.
-    #[doc(hidden)]
     pub fn require_hashable(&self) -> Result<(), Failure> {
         let refuse = |reason: Reason, hint: &str| Failure::from(Refusal::from(reason)).hint(hint);
         self.check_hashable().map_err(|reason| match reason {
@@ -132,7 +130,6 @@ impl Write {
     }
 
     /// The table that it renames, or of which it renames or drops a column. Triggers have to follow that.
-    #[doc(hidden)]
     pub fn changed_names(&self) -> Option<&str> {
         match self {
             Write::AlterTable { name, changes } | Write::Define(Definition::AlterTable { name, changes }) => changes

@@ -38,10 +38,8 @@ pub enum ShardStep {
     /// Makes a main that was recovered go on without the catalog of a shard, which is then lost.
     GiveUp(ShardId),
     /// As `Adopt`, and stores the id of that version of the catalog.
-    #[doc(hidden)]
     AdoptWithId(Box<CatalogUpdate>, u64),
     /// Stores the next sync point of a shard: first in that shard, then in main. It takes no revision.
-    #[doc(hidden)]
     Sync {
         /// The shard, which is not main.
         shard: ShardId,

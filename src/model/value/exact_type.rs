@@ -26,7 +26,6 @@ pub enum ExactType {
     Boolean,
 }
 
-#[doc(hidden)]
 impl ExactType {
     /// The type that is closest to one of ddb's.
     pub fn like(kind: ColumnType) -> ExactType {
@@ -111,7 +110,6 @@ fn stored_text(number: f64) -> String {
     }
 }
 
-#[doc(hidden)]
 impl ColumnType {
     /// The type by which commands, files and the dashboard read and describe a column.
     pub fn for_commands(self) -> ColumnType {

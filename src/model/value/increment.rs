@@ -47,7 +47,6 @@ fn decimal_sum(value: &Value, amount: &Value) -> Option<Value> {
     nearest.is_finite().then_some(sum.to_int().map_or(Value::Float(nearest), Value::Int))
 }
 
-#[doc(hidden)]
 impl Table {
     /// Replaces each increment of an application's decimal by its exact sum with `values`. Since edition 6.
     pub fn add_decimals(&self, cells: &mut [(String, Cell)], values: &[Value]) {
@@ -64,7 +63,6 @@ impl Table {
     }
 }
 
-#[doc(hidden)]
 impl ColumnSpec {
     /// The exact sum of the default and `amount`, if the column has an application's decimals.
     pub fn add_to_decimal_default(&self, amount: &Value) -> Option<Value> {

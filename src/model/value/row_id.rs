@@ -50,7 +50,6 @@ impl RowKey {
     }
 
     /// The bytes of that key.
-    #[doc(hidden)]
     pub fn int_bytes(n: i64) -> [u8; 8] {
         ((n as u64) ^ (1 << 63)).to_be_bytes()
     }

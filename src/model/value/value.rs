@@ -81,7 +81,6 @@ pub enum Cell {
     /// A number to add to the current value; only in updates. From edition 3 on.
     Increment(Value),
     /// A default that a node has computed. Only a new or replaced row takes it. From edition 4 on.
-    #[doc(hidden)]
     Default(Box<ComputedDefault>),
 }
 

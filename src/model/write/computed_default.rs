@@ -14,8 +14,8 @@ pub struct ComputedDefault {
     pub schema_revision: u64,
 }
 
-#[doc(hidden)]
 impl Cell {
+    /// Whether it is a computed default.
     pub fn is_default(&self) -> bool {
         matches!(self, Cell::Default(_))
     }
@@ -26,7 +26,6 @@ impl Cell {
     }
 }
 
-#[doc(hidden)]
 impl PutRow {
     /// Its cells, with their names among the `columns` of its batch.
     pub fn named_cells<'a>(&'a self, columns: &'a [String]) -> impl Iterator<Item = (&'a String, &'a Cell)> + Clone {
@@ -34,7 +33,6 @@ impl PutRow {
     }
 }
 
-#[doc(hidden)]
 impl Table {
     /// The computed defaults that a new row with these cells lacks.
     pub fn missing_defaults<'c>(
@@ -84,7 +82,6 @@ impl Table {
     }
 }
 
-#[doc(hidden)]
 impl Write {
     /// Whether it may create or replace a row of a `selected` table, and leave columns to their defaults.
     pub fn inserts_into(&self, selected: &impl Fn(&str) -> bool) -> bool {

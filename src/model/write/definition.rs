@@ -62,10 +62,10 @@ pub enum Definition {
         to: String,
     },
     /// Replaces the triggers of a table. Since edition 4.
-    #[doc(hidden)]
+    #[expect(missing_docs, reason = "the comment of the variant explains its fields")]
     SetTriggers { name: String, triggers: Vec<std::sync::Arc<crate::Trigger>> },
     /// Creates a temporary view. Only drafts get it.
-    #[doc(hidden)]
+    #[expect(missing_docs, reason = "the comment of the variant explains its fields")]
     CreateTemporaryView { name: String, view: ViewDefinition },
 }
 
@@ -140,7 +140,6 @@ impl Write {
     }
 
     /// The write that creates a table with flags.
-    #[doc(hidden)]
     pub fn create_table_with(
         name: String,
         mut columns: Vec<ColumnSpec>,

@@ -106,22 +106,19 @@ pub enum ScriptStep {
     /// Sets how foreign keys work in the steps that follow.
     SetKeyMode(KeyMode),
     /// Describes the whole script. Since edition 4, as are the following.
-    #[doc(hidden)]
     Header(Box<crate::ScriptHeader>),
     /// Steps that earlier log entries have brought.
-    #[doc(hidden)]
     Staged(crate::StagedSteps),
     /// Sets whether the following steps include what triggers and the actions of foreign keys do.
-    #[doc(hidden)]
     SetTriggersHandled(bool),
     /// Deletes a row, which the history shows as expired.
-    #[doc(hidden)]
+    #[expect(missing_docs, reason = "the comment of the variant explains its fields")]
     ExpireRow { table: String, row_id: String },
     /// Builds the new indexes of a table and checks its new constraints, in at most this many steps.
-    #[doc(hidden)]
+    #[expect(missing_docs, reason = "the comment of the variant explains its fields")]
     ValidateRows { table: String, steps: u32 },
     /// Notes in the history that the script reverts the migration after `start` and up to `end`. Since edition 7.
-    #[doc(hidden)]
+    #[expect(missing_docs, reason = "the comment of the variant explains its fields")]
     NoteUndo { start: u64, end: u64 },
 }
 

@@ -83,8 +83,8 @@ impl ScriptHeader {
     }
 }
 
-#[doc(hidden)]
 impl Script {
+    /// Its first step, if that is a header.
     pub fn header(&self) -> Option<&ScriptHeader> {
         if let Some(Write::Step(ScriptStep::Header(header))) = self.steps.first() { Some(header) } else { None }
     }
@@ -95,7 +95,6 @@ impl Script {
     }
 }
 
-#[doc(hidden)]
 impl Write {
     /// Calls `each` for the tables that it reads or changes, with the right for that.
     pub fn each_table<'w>(&'w self, mut each: impl FnMut(TableRight, &'w str)) {

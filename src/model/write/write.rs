@@ -336,16 +336,14 @@ pub enum Write {
         tables: Vec<(u64, u32)>,
     },
     /// Stores a piece of a large script in a hidden table. It takes no revision.
-    #[doc(hidden)]
+    #[expect(missing_docs, reason = "the comment of the variant explains its fields")]
     StagePiece { transaction: u64, number: u32, bytes: bytes::Bytes },
     /// As `Transaction`, with primary keys in place of row ids. Each operation has a text id, in case it inserts a row.
-    #[doc(hidden)]
+    #[expect(missing_docs, reason = "the comment of the variant explains its fields")]
     KeyedTransaction { checks: Vec<Check>, operations: Vec<Operation>, text_ids: Vec<String> },
     /// Records how far a continuous archive is. It takes no revision.
-    #[doc(hidden)]
     Archive(crate::ArchiveStep),
     /// Creates, drops or purges a named database.
-    #[doc(hidden)]
     Database(crate::DatabaseStep),
     /// Removes all rows of a table at once. Not released yet.
     #[cfg(feature = "next-edition")]
@@ -382,13 +380,11 @@ pub struct IdempotencyKey {
 
 impl IdempotencyKey {
     /// A key that a node makes for one commit. Keys that are made one after the other are stored next to each other.
-    #[doc(hidden)]
     pub fn for_fence(now_ms: u64, secret: u128) -> IdempotencyKey {
         IdempotencyKey { key: format!("~{now_ms:x}{:x}", secret as u64), digest: u128::MAX }
     }
 
     /// Whether it is such a key, whose proposer has to learn of each attempt with an unknown outcome.
-    #[doc(hidden)]
     pub fn is_for_fence(&self) -> bool {
         self.digest == u128::MAX
     }

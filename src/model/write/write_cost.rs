@@ -148,7 +148,6 @@ pub struct WriteBudget {
 }
 
 /// Estimates for the nodes that divide work into batches. Apply does not use them.
-#[doc(hidden)]
 impl Table {
     /// About the size of the index entries of a row with these values; without them, about the largest size.
     pub fn index_bytes(&self, values: Option<&[Value]>) -> usize {

@@ -4,7 +4,6 @@ use crate::{AccessStep, Write};
 
 impl Write {
     /// Whether it may take access away.
-    #[doc(hidden)]
     pub fn may_revoke(&self) -> bool {
         match self {
             Write::Access(AccessStep::PutUser { create, .. }) => !create,
@@ -15,7 +14,6 @@ impl Write {
     }
 
     /// Whether it changes what belongs to the cluster, and so is only for the database `default`.
-    #[doc(hidden)]
     pub fn is_of_cluster(&self) -> bool {
         match self {
             Write::Continue { write, .. } => write.is_of_cluster(),
@@ -25,7 +23,6 @@ impl Write {
     }
 
     /// Whether, as a write of `default`, it may change the other databases: their list, their edition or their users.
-    #[doc(hidden)]
     pub fn affects_other_databases(&self) -> bool {
         match self {
             Write::Continue { write, .. } => write.affects_other_databases(),

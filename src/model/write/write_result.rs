@@ -84,7 +84,6 @@ pub enum Effect {
         rows: u64,
     },
     /// As `Transacted`, with the row id of each result; it is empty if there is no such row.
-    #[doc(hidden)]
     TransactedByKey(Vec<OperationResult>, Vec<String>),
 }
 

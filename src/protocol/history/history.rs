@@ -206,13 +206,11 @@ impl Undo {
     }
 
     /// Whether rows with a conflict are left as they are.
-    #[doc(hidden)]
     pub fn skips_conflicts(&self) -> bool {
         matches!(self.on_conflict.as_deref(), Some("skip" | "update,skip"))
     }
 
     /// Whether only the changed columns of updated rows are reverted.
-    #[doc(hidden)]
     pub fn merges_columns(&self) -> bool {
         matches!(self.on_conflict.as_deref(), Some("update" | "update,skip"))
     }

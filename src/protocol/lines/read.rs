@@ -8,7 +8,6 @@ use crate::rows::{Columns, Exact};
 use ddb_model::{Cell, Code, ColumnType, Failure, Ids, PutRow, Table, Value, check_row_id};
 
 /// The most fields of a CSV record, as in a spreadsheet. A field of one byte takes up to 300 in memory.
-#[doc(hidden)]
 pub const MAX_FIELDS: usize = 16_384;
 
 /// The meaning of a name in a line.
@@ -258,7 +257,6 @@ fn generated(prefix: &str, line: u64) -> String {
 }
 
 /// Whether a row id has the form of a line number without a prefix.
-#[doc(hidden)]
 pub fn is_line_number(row_id: &str) -> bool {
     row_id.starts_with('0') && row_id.parse().is_ok_and(|line| generated("", line) == row_id)
 }
@@ -272,7 +270,6 @@ fn misfit(id: &str, wanted: &str) -> Failure {
 }
 
 /// Refuses a record with more than `MAX_FIELDS`.
-#[doc(hidden)]
 pub fn check_field_count(count: usize) -> Result<(), Failure> {
     if count > MAX_FIELDS { Err(bad(format!("it has more than {MAX_FIELDS} fields"))) } else { Ok(()) }
 }

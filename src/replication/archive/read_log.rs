@@ -58,7 +58,6 @@ impl GroupState {
     }
 }
 
-#[doc(hidden)]
 impl Group {
     /// Sets how much log this node holds for archivers.
     pub fn set_archive_hold(&self, config: &Config) {

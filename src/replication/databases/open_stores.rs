@@ -37,7 +37,6 @@ pub(crate) fn open_stores(directory: &Directory, default: Store, log: &LogStore)
 }
 
 /// The missing, outdated or damaged file of a database with which the stopped node in `path` would not start.
-#[doc(hidden)]
 pub fn find_damaged_store(path: &Path) -> Option<StoreError> {
     let open = |default: Store| {
         let index = applied_index(&default.marks()).unwrap_or(u64::MAX);

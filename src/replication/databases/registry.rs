@@ -114,7 +114,6 @@ impl DatabaseState {
     }
 }
 
-#[doc(hidden)]
 impl Group {
     /// The named databases, as this node knows them now.
     pub fn list_databases(&self) -> Arc<DatabaseList> {

@@ -119,13 +119,11 @@ pub enum DirectoryError {
         file: PathBuf,
     },
     /// The same for a node of a shard, which cannot be forked: the reason, and the file that records it.
-    #[doc(hidden)]
     #[error(
         "{0}; if the node has really moved, delete {1}. To copy a cluster with shards, restore a backup into a new one"
     )]
     ShardCopy(String, PathBuf),
     /// Its node has a new address, and a configuration without the other members.
-    #[doc(hidden)]
     #[error("{why}; if the node has really moved, list them there, or add --join. {copy_hint}")]
     MovedAlone {
         /// Both addresses.

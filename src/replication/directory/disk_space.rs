@@ -74,13 +74,11 @@ fn low_space(size: u64) -> u64 {
 
 impl Group {
     /// The most bytes of dropped tables and history together; `None` while no disk is low on space.
-    #[doc(hidden)]
     pub fn retention_room(&self) -> Option<u64> {
         self.core.disk_space.retention_room().map(|room| self.share_of(room))
     }
 
     /// The disk space that deletions may still take; `None` unless the disks are full or nearly so.
-    #[doc(hidden)]
     pub fn deletion_room(&self) -> Option<u64> {
         let space = &self.core.disk_space;
         let free = space.free_for_writes();

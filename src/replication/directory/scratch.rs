@@ -63,13 +63,11 @@ impl Group {
     }
 
     /// The data directory, unless the disk is simulated.
-    #[doc(hidden)]
     pub fn real_directory(&self) -> Option<std::path::PathBuf> {
         self.core.directory.lock().is_some().then(|| self.core.directory.path().into())
     }
 
     /// A function that measures the disk's free bytes, and how many of them caches have to leave for writes.
-    #[doc(hidden)]
     pub fn disk_gauge(&self) -> impl Fn() -> (u64, u64) + Send + Sync + use<> {
         let core = Arc::downgrade(&self.core);
         move || {

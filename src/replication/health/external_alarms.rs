@@ -117,13 +117,11 @@ impl GroupState {
 
 impl Group {
     /// This node's alarm that other shards call it, although it has no catalog.
-    #[doc(hidden)]
     pub fn shard_claim(&self) -> Option<AlarmReport> {
         self.core.shard_claim()
     }
 
     /// Replaces this node's alarms of one kind, and logs those that begin or end.
-    #[doc(hidden)]
     pub fn report_alarms(&self, code: AlarmCode, reports: &[AlarmReport]) {
         let mut all = self.core.alarms.external.0.lock().unwrap_or_else(PoisonError::into_inner);
         let own = all.entry(self.id()).or_default();

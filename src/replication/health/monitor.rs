@@ -121,13 +121,11 @@ impl GroupState {
 
 impl Group {
     /// Refuses writes for lack of memory, including those from other nodes, or takes them again.
-    #[doc(hidden)]
     pub fn report_memory(&self, is_exhausted: bool) {
         self.core.findings.lacks_memory.store(is_exhausted, Ordering::Relaxed);
     }
 
     /// Raises or clears the alarm about expired rows that cannot be deleted.
-    #[doc(hidden)]
     pub fn report_overdue_rows(&self, message: Option<String>) {
         let mut known = self.core.findings.overdue_rows.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(message) = message.as_ref().filter(|_| *known != message) {
@@ -137,7 +135,6 @@ impl Group {
     }
 
     /// Reports the cluster keys in use, and why the files for TLS cannot be loaded, if they cannot.
-    #[doc(hidden)]
     pub fn report_keys(&self, ids: Vec<String>, error: Option<String>) {
         *self.core.findings.key_ids.lock().unwrap_or_else(PoisonError::into_inner) = ids;
         *self.core.findings.key_error.lock().unwrap_or_else(PoisonError::into_inner) = error;

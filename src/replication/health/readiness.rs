@@ -46,7 +46,6 @@ impl Group {
     }
 
     /// As `checks`, and the node has to catch up promptly: a few entries of an import can be seconds of work.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn readiness(&self) -> Vec<Check> {
         let mut checks = self.checks();
@@ -73,7 +72,6 @@ impl Group {
     }
 
     /// The checks in `/readyz?for=reads`, which tries a default read.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn read_readiness(&self) -> Vec<Check> {
         let result = if self.known_leader().is_some() || self.core.is_fenced() {

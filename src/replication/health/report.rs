@@ -91,7 +91,6 @@ fn history(view: &View) -> Option<HistoryStatus> {
 
 impl Group {
     /// Puts the facts about this handle's database into a status.
-    #[doc(hidden)]
     pub fn describe_database(&self, status: &mut ClusterStatus) {
         let view = self.local();
         status.revision = view.revision();

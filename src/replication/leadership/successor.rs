@@ -7,7 +7,6 @@ use crate::members::node_of;
 
 impl Group {
     /// The node that leads in place of this one, if this one is about to stop.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn successor(&self) -> Option<u64> {
         let (own, mut health) = (self.core.disk(), self.core.health.subscribe());

@@ -59,7 +59,6 @@ impl Drop for Holder {
 
 impl Group {
     /// Runs `work`, whose writes wait for an open transaction only until `deadline`.
-    #[doc(hidden)]
     pub fn with_busy_deadline<T>(deadline: Instant, work: impl Future<Output = T>) -> impl Future<Output = T> {
         WRITER.scope(Writer::BusyDeadline(deadline), work)
     }

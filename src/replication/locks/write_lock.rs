@@ -95,13 +95,11 @@ struct Status {
 
 impl Group {
     /// Takes the write lock, without tables; `None` if others have it until the deadline.
-    #[doc(hidden)]
     pub async fn write_lock(&self, user: Option<String>, deadline: Instant) -> Option<WriteLock> {
         self.write_lock_of(self.database.clone(), user, deadline).await
     }
 
     /// Adds the permit for a large transaction to a write lock. False if another database has it until the deadline.
-    #[doc(hidden)]
     pub async fn acquire_large_permit(&self, lock: &mut WriteLock, deadline: Instant) -> bool {
         // With one database, its write lock is that permit.
         if lock.large_permit.is_some() || self.list_databases().databases.is_empty() {
@@ -139,19 +137,16 @@ impl Group {
     }
 
     /// Whether writes to one of these tables, in lower case, would wait for the write lock.
-    #[doc(hidden)]
     pub fn is_any_locked(&self, tables: &[String]) -> bool {
         self.database.write_gate.is_any_locked(tables)
     }
 
     /// The number of writes that wait for the write lock at this node.
-    #[doc(hidden)]
     pub fn blocked_writes(&self) -> usize {
         self.database.write_gate.blocked_writes()
     }
 
     /// The term in which this node leads with a quorum, if it does.
-    #[doc(hidden)]
     pub fn leader_term(&self) -> Option<u64> {
         let is_serving = self.core.health.borrow().serving() == Some(self.core.disk());
         is_serving
@@ -161,13 +156,11 @@ impl Group {
     }
 
     /// Names the transaction that has the write lock in the hint of an error. The status shows it to every user.
-    #[doc(hidden)]
     pub fn name_lock_holder(&self, failure: Failure) -> Failure {
         self.database.write_gate.name_lock_holder(failure)
     }
 
     /// The transaction that has the write lock, and for how long it has had it.
-    #[doc(hidden)]
     pub fn lock_holder(&self) -> Option<LockHolder> {
         let (LockOwner { node, user }, age) = self.database.write_gate.lock_holder()?;
         Some(LockHolder { node, user, seconds: age.as_secs() })

@@ -63,13 +63,10 @@ pub struct Recovery {
     /// The addresses of all members by id, as the cluster stored them.
     pub members: BTreeMap<u64, String>,
     /// Whether a recovery in place has already made this node the only member, and is not complete.
-    #[doc(hidden)]
     pub is_interrupted: bool,
     /// Whether the node is in a cluster with shards.
-    #[doc(hidden)]
     pub is_sharded: bool,
     /// The revision of each named database, by its name. `revision` is that of `default`.
-    #[doc(hidden)]
     pub named_revisions: BTreeMap<String, u64>,
     config: Config,
     id: u64,
@@ -91,7 +88,6 @@ impl Recovery {
     }
 
     /// As `prepare`; with `fork`, the result is an unrelated cluster of that name.
-    #[doc(hidden)]
     pub async fn prepare_as(config: &Config, id: u64, fork: Option<&str>) -> Result<Recovery, StartError> {
         let mut recovery = Recovery::inspect(config, id, fork).await?;
         recovery.prepare_copy().await?;
@@ -99,7 +95,6 @@ impl Recovery {
     }
 
     /// Locks and reads the data of node `id`, without changing or copying it.
-    #[doc(hidden)]
     pub async fn inspect(config: &Config, id: u64, fork: Option<&str>) -> Result<Recovery, StartError> {
         let path = config.data_dir.join(format!("node-{id}"));
         if !path.exists() {
@@ -140,7 +135,6 @@ impl Recovery {
     }
 
     /// Why a copy cannot replace the data directory; `None` if it can.
-    #[doc(hidden)]
     pub fn copy_obstacle(&self) -> Result<Option<String>, StartError> {
         let path = self.location.as_path();
         if is_mount_point(path) {
@@ -157,7 +151,6 @@ impl Recovery {
     }
 
     /// Copies the data directory and converts the copy, for `finish`.
-    #[doc(hidden)]
     pub async fn prepare_copy(&mut self) -> Result<(), StartError> {
         let (path, copy) = (self.directory.path(), self.copy_path());
         let failed = io_error(&copy);
@@ -172,7 +165,6 @@ impl Recovery {
     }
 
     /// Converts the data directory itself. It can be repeated after a failure or a crash.
-    #[doc(hidden)]
     pub async fn finish_in_place(self) -> Result<(), StartError> {
         let (path, disk) = (self.directory.path(), self.directory.disk());
         let failed = io_error(path);

@@ -39,11 +39,9 @@ impl AccessLease {
 
 impl Group {
     /// After this long, all leases have expired.
-    #[doc(hidden)]
     pub const ACCESS_LEASE_EXPIRY: Duration = EXPIRY;
 
     /// Whether this node knows all revocations that were acknowledged.
-    #[doc(hidden)]
     pub fn has_access_lease(&self) -> bool {
         let began = self.core.access_lease.state().began;
         began.is_some_and(|(instant, ms)| {
@@ -52,7 +50,6 @@ impl Group {
     }
 
     /// A linearizable read that renews the lease.
-    #[doc(hidden)]
     pub async fn read_with_lease(&self, by: &Requester, deadline: Instant) -> Result<View, Failure> {
         let began = (Instant::now(), self.now_ms());
         let view = self.read(by, ReadWant::default(), deadline).await?;
@@ -62,7 +59,6 @@ impl Group {
     }
 
     /// Waits until no node has a lease without the writes that are committed now.
-    #[doc(hidden)]
     pub async fn await_access_leases(&self) {
         let expiry = Instant::now() + EXPIRY;
         if !on(Mutant::LeaseNotAwaited) && timeout_at(expiry, self.are_leases_current(expiry)).await != Ok(true) {
@@ -80,7 +76,6 @@ impl Group {
     }
 
     /// Waits until this node and all others that answer have applied the writes that are committed now.
-    #[doc(hidden)]
     pub async fn await_members(&self, deadline: Instant) -> Result<(), Failure> {
         self.read(&Requester::trusted(), ReadWant::default(), deadline).await?;
         let peers = self.core.network.book().nodes().into_values().filter(|disk| *disk != self.core.disk());

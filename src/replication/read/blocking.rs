@@ -35,7 +35,6 @@ pub fn store_failure(error: StoreError) -> Failure {
 
 impl Group {
     /// Reads the store on a thread that may block.
-    #[doc(hidden)]
     pub async fn read_blocking<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> Result<T, StoreError> + Send + 'static,

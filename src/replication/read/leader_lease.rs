@@ -71,7 +71,6 @@ impl LeaderLease {
 
 impl Group {
     /// As `read`, but the leader skips the round while it has its lease.
-    #[doc(hidden)]
     pub async fn read_at_leader_level(
         &self,
         by: &Requester,

@@ -185,7 +185,6 @@ impl GroupState {
     }
 }
 
-#[doc(hidden)]
 impl Group {
     /// The lowest limit in the shard, in bytes. A node that is down counts too, as it will apply the transaction later.
     #[crate::boxed]

@@ -15,14 +15,12 @@ pub(crate) type Delegate = Box<dyn Fn(Bytes) -> BoxFuture<'static, Result<Bytes,
 
 impl Group {
     /// Has `delegate` run all delegated requests from now on. Only the first call counts.
-    #[doc(hidden)]
     pub fn accept_delegated(&self, delegate: Delegate) {
         // A second service of this group would do the same.
         let _ = self.database.delegate.set(delegate);
     }
 
     /// Sends a request once to the leader, if that is another node. `permit` is released when the leader is replaced.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn delegate(
         &self,

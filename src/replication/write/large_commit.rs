@@ -43,13 +43,11 @@ pub async fn enter_large_stage(stage: &str) {
 
 impl Group {
     /// Whether this node is applying the commit of a large transaction.
-    #[doc(hidden)]
     pub fn is_applying_large(&self) -> bool {
         self.core.stores.is_applying_large()
     }
 
     /// Waits until the previous large transaction has left this node's memory, or until the deadline.
-    #[doc(hidden)]
     pub async fn await_large_checkpoint(&self, deadline: Instant) {
         while self.core.stores.has_large_backlog() && !self.core.has_no_room() && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;

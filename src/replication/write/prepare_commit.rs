@@ -36,7 +36,6 @@ pub(crate) struct PrepareRequest {
     pub(crate) steps: Vec<Write>,
 }
 
-#[doc(hidden)]
 impl Group {
     /// Prepares the steps of a script whose pieces are committed. It leaves the commit a part of the time until `deadline`.
     #[crate::boxed]

@@ -34,7 +34,6 @@ impl Group {
     }
 
     /// As `propose`, for a caller that may need the write again.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn propose_borrowed(
         &self,
@@ -74,7 +73,6 @@ impl Group {
     }
 
     /// Lets a batch that is ready leave first, so that it is replicated while the caller prepares its write.
-    #[doc(hidden)]
     pub async fn yield_to_batch(&self) {
         self.database.local.yield_to_batch().await;
     }

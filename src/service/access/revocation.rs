@@ -39,7 +39,6 @@ pub struct RevocationCheck {
 impl Session {
     /// The check for the stream that the operation has returned; `None` if it needs none. `named` finds the tables in
     /// the operation's arguments.
-    #[doc(hidden)]
     pub fn stream_check(&self, named: impl FnOnce() -> Vec<String>) -> Option<RevocationCheck> {
         let operation = &self.trace.operation;
         // The progress of a write has no rows. Each of its steps is checked, and its last line must tell the outcome.

@@ -29,7 +29,6 @@ impl From<Failure> for BulkError {
 
 impl BulkError {
     /// An error after this many rows. If there are any, "not applied" would be wrong for the whole command.
-    #[doc(hidden)]
     pub fn after(rows: u64, has_key: bool, mut failure: Failure) -> BulkError {
         // Without a key, a retry would append or increment the first rows again.
         if rows > 0 && !has_key && failure.code == Code::TableMoved {

@@ -31,7 +31,6 @@ pub struct BulkChanged {
 
 impl Session {
     /// Changes all rows of a table that pass the filters.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn change_by_filter(
         &self,

@@ -64,7 +64,6 @@ impl Session {
     }
 
     /// Routes a request with a file. If no shard can take it any more, an earlier attempt may have been imported.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn route_upload(
         &self,

@@ -8,7 +8,6 @@ impl Service {
     /// The public id of the cluster, which is the same in all shards; `None` until the first leader has chosen one.
     ///
     /// It is a hash of the random id of shard 0. That id stays private: without a cluster key it admits peers.
-    #[doc(hidden)]
     pub fn cluster_id(&self) -> Option<String> {
         let random_id = match self.shards.local().filter(|local| local.id != MAIN) {
             Some(local) => local.map.group_id(MAIN)?.to_string(),

@@ -15,7 +15,6 @@ use ddb_replication::ChangeOrder;
 
 impl Session {
     /// The status of all nodes. `is_loopback` says that only this machine can reach this one.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn cluster_status(&self, is_loopback: bool) -> ClusterStatus {
         let group = self.group();
@@ -27,7 +26,6 @@ impl Session {
     }
 
     /// Compares the data of all nodes.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn verify(&self, deadline: Instant) -> Result<VerifyReport, Failure> {
         match self.service.shards.local() {
@@ -36,7 +34,7 @@ impl Session {
         }
     }
 
-    #[doc(hidden)]
+    /// The release of each node, and what is left to do for an upgrade.
     #[crate::boxed]
     pub async fn upgrade_status(&self, deadline: Instant) -> Result<Upgrade, Failure> {
         match self.service.shards.local() {
@@ -46,7 +44,6 @@ impl Session {
     }
 
     /// Raises the edition, without waiting for the nodes in `without`.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn finish_upgrade(&self, without: Vec<u64>, deadline: Instant) -> Result<Upgrade, Failure> {
         match self.service.shards.local() {
@@ -55,13 +52,13 @@ impl Session {
         }
     }
 
-    #[doc(hidden)]
+    /// The nodes of this shard.
     #[crate::boxed]
     pub async fn members(&self) -> Vec<NodeStatus> {
         self.group().nodes().await
     }
 
-    #[doc(hidden)]
+    /// Adds, removes or changes members.
     #[crate::boxed]
     pub async fn change_members(
         &self,
@@ -75,7 +72,6 @@ impl Session {
     }
 
     /// Transfers leadership, or changes the preferred leader.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn set_leader(&self, request: LeaderRequest, deadline: Instant) -> Result<Led, Failure> {
         let LeaderRequest { id, time, prefer } = request;

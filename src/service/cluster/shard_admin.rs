@@ -41,14 +41,12 @@ fn keep_separator(map: &ShardMap, tables: &[String], target: Distribution) -> Re
 
 impl Session {
     /// Adds the nodes at `address` as a shard; returns the revision.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn add_shard(&self, id: ShardId, address: String, deadline: Instant) -> Result<u64, Failure> {
         self.service.shards.add(&self.requester.actor, id, address, deadline).await
     }
 
     /// Removes a shard; returns the revision.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn remove_shard(
         &self,
@@ -78,7 +76,6 @@ impl Session {
     }
 
     /// Moves tables, or waits for the same move. Returns its revision, or `None` if it goes on.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn move_tables(
         &self,
@@ -182,7 +179,6 @@ impl Session {
     }
 
     /// Cancels the move of tables; returns the revision.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn cancel_move(&self, deadline: Instant) -> Result<u64, Failure> {
         let none = || Failure::new(Code::ConditionFailed, "no tables are being moved; nothing was changed");

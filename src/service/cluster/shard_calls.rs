@@ -23,7 +23,6 @@ impl Session {
     ///
     /// # Errors
     /// `forbidden`; with `is_required` also if it comes from a client.
-    #[doc(hidden)]
     pub fn admit_shard(&mut self, header: Option<&[u8]>, has_key: bool, is_required: bool) -> Result<(), Failure> {
         self.service.shards.record_stray_call(header.filter(|_| is_required), has_key);
         let is_expected =
@@ -40,26 +39,22 @@ impl Session {
     }
 
     /// Brings the catalog up to date if this node has just started.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn await_catalog(&self) -> Result<(), Failure> {
         if self.service.shards.has_fetched() { Ok(()) } else { self.service.shards.fetch_once().await }
     }
 
     /// Why this node's shard serves nothing after a recovery, a rollback, or a start with empty directories.
-    #[doc(hidden)]
     pub fn recovery_failure(&self) -> Option<Failure> {
         self.service.shards.recovery_failure().or_else(|| self.service.shards.emptied_failure())
     }
 
     /// Why this node's shard serves nothing: it was recovered, or has not been added.
-    #[doc(hidden)]
     pub fn catalog_failure(&self) -> Option<Failure> {
         self.service.shards.required().err().filter(|_| self.is_sharded())
     }
 
     /// The encoded reply to a call.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn answer_call(&self, name: &str, body: &[u8], deadline: Instant) -> Result<Vec<u8>, Failure> {
         let shards = &self.service.shards;

@@ -95,7 +95,6 @@ impl Session {
     }
 
     /// All shards, and the move of tables. A cluster without shards has one.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn list_shards(&self) -> Result<ShardList, Failure> {
         let shards = &self.service.shards;
@@ -166,7 +165,6 @@ impl Session {
 
 impl crate::state::Service {
     /// The answers of the nodes of the other shards that give one.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn ask_other_shards(&self, question: &str) -> Vec<String> {
         let Some(local) = self.shards.local() else { return Vec::new() };

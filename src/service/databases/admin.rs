@@ -15,8 +15,8 @@ use ddb_model::{
 use ddb_protocol::{DatabaseInfo, moment};
 
 /// What happens to a database.
-#[doc(hidden)]
 #[derive(Clone, Copy)]
+#[expect(missing_docs, reason = "these are the commands of `ddb database`")]
 pub enum DatabaseChange {
     Create,
     Drop,
@@ -37,7 +37,6 @@ impl DatabaseChange {
 
 impl Session {
     /// The databases that the client may know of, by name.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn list_databases(&self, deadline: Instant) -> Result<Vec<DatabaseInfo>, Failure> {
         self.read(self.consistency, deadline).await?;
@@ -48,7 +47,6 @@ impl Session {
     }
 
     /// Changes a database on all nodes that answer, and returns it. One that is gone is described as it last was.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn change_database(
         &self,
@@ -91,7 +89,6 @@ impl Session {
     }
 
     /// Makes a status that of a named database. Returns whether that exists, and the client may know of it.
-    #[doc(hidden)]
     pub fn select_in_status(&self, database: &str, status: &mut ClusterStatus) -> bool {
         let service = self.service.database(database).ok().filter(|_| self.may_know_of(database));
         match &service {
@@ -106,7 +103,6 @@ impl Session {
     }
 
     /// Its database.
-    #[doc(hidden)]
     pub fn database(&self) -> &Arc<Service> {
         &self.service
     }

@@ -16,7 +16,6 @@ impl Session {
     ///
     /// # Errors
     /// As for `authenticate`; `database_not_found`, `bad_name`.
-    #[doc(hidden)]
     pub async fn authenticate_in(
         &mut self,
         database: &str,

@@ -37,7 +37,6 @@ impl Service {
     ///
     /// # Errors
     /// `database_not_found`, `bad_name`.
-    #[doc(hidden)]
     pub fn database(self: &Arc<Self>, name: &str) -> Result<Arc<Service>, Failure> {
         debug_assert!(self.name.is_none());
         if name == DEFAULT_DATABASE {

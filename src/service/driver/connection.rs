@@ -56,7 +56,6 @@ pub struct Connection {
 
 impl Session {
     /// The connection with this baton, or a new one. `wanted` are the ids of the stored texts that the request uses.
-    #[doc(hidden)]
     pub async fn resume_connection(&self, baton: Option<&str>, wanted: BTreeSet<i32>) -> Result<Connection, Failure> {
         if self.group().auth_mode() == AuthMode::On {
             // The login may have been revoked while the request was on its way.

@@ -17,7 +17,6 @@ calls! {
 
 impl Session {
     /// The commands that changed any table which the client may read.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn all_commands(
         &self,

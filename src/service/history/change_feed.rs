@@ -48,7 +48,6 @@ async fn continue_in_shards(
 
 impl Session {
     /// A feed of the changes after the revision or time `since`, else after now.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn watch(
         &self,

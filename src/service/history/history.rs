@@ -33,7 +33,6 @@ pub struct PageRequest<'a, Cursor> {
 
 impl Session {
     /// The commands that changed a table.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn table_history(
         &self,
@@ -85,7 +84,6 @@ impl Session {
     }
 
     /// The versions of a row, as JSON.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn row_history(
         &self,
@@ -145,7 +143,6 @@ impl Session {
     }
 
     /// The size and the limits of the history, and the revision and time of the moment in `options`.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn history_info(&self, options: &RequestOptions<'_>) -> Result<Revisioned<HistoryInfo>, Failure> {
         self.require_history(options.deadline).await?;
@@ -166,7 +163,6 @@ impl Session {
     }
 
     /// Changes how much history is kept.
-    #[doc(hidden)]
     pub async fn limit_history(
         &self,
         change: impl FnOnce(HistoryLimits) -> Result<HistoryLimits, Failure>,

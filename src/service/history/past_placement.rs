@@ -36,7 +36,6 @@ impl Session {
     ///
     /// # Errors
     /// `cross_shard` if it would need several shards.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn past_target(
         &self,

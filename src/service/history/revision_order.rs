@@ -25,7 +25,6 @@ calls! {
 
 impl Session {
     /// The warning for a finished read of the operation's tables at `moment`, if its rows are in doubt.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn revision_order_warning(&self, moment: &str, deadline: Instant) -> Option<String> {
         let Ok(Moment::Revision(read_at)) = Moment::parse(moment) else { return None };

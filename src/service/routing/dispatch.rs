@@ -38,7 +38,6 @@ impl<'a, T> Dispatch<'a, T> {
 
 impl Session {
     /// Calls `attempt` with a session that has the request's route, until the result does not ask for another route.
-    #[doc(hidden)]
     pub async fn dispatch<T, F: Future<Output = Result<T, Failure>>>(
         &self,
         Dispatch { target, key, deadline, mut max_redirects, failure_of }: Dispatch<'_, T>,
@@ -78,7 +77,6 @@ impl Session {
     }
 
     /// The session for the only attempt of a request.
-    #[doc(hidden)]
     pub async fn routed(&self, target: &Target, key: Option<&str>, deadline: Instant) -> Result<Session, Failure> {
         Ok(self.with_route(self.resolve(target, key, None, deadline).await?))
     }

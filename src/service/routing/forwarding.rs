@@ -18,7 +18,6 @@ impl Session {
     ///
     /// # Errors
     /// `no_leader`; its outcome is unknown once the request was sent. `overloaded`.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn forward(
         &self,

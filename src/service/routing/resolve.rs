@@ -107,7 +107,6 @@ pub(crate) fn expand_names(
 
 impl Session {
     /// Whether requests have to be routed.
-    #[doc(hidden)]
     pub fn is_sharded(&self) -> bool {
         self.service.is_sharded()
     }
@@ -116,7 +115,6 @@ impl Session {
     ///
     /// # Errors
     /// `shard_not_found`.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn limit_to_shard(&mut self, shard: u64, deadline: Instant) -> Result<(), Failure> {
         let shards = &self.service.shards;
@@ -131,7 +129,6 @@ impl Session {
     }
 
     /// The shard to which the operation is limited.
-    #[doc(hidden)]
     pub fn shard_filter(&self) -> Option<ShardId> {
         self.shard_filter
     }

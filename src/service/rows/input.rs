@@ -23,7 +23,6 @@ fn prepare(view: &View, mut write: Write, now_ms: u64, remote: &RemoteFormats) -
 
 impl Session {
     /// Sets whether `propose_input` refuses misfits.
-    #[doc(hidden)]
     pub fn refuse_misfits(&mut self, refuses_misfits: bool) {
         self.refuses_misfits = refuses_misfits;
     }
@@ -126,7 +125,6 @@ impl Session {
     }
 
     /// Takes the remarks and warnings about the input of the operation, and adds other warnings.
-    #[doc(hidden)]
     pub fn notices_with(&self, others: impl IntoIterator<Item = String>) -> Notices {
         let mut remarks = std::mem::take(&mut *self.trace.remarks());
         let mut warnings = std::mem::take(&mut *self.trace.warnings());

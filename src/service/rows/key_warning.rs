@@ -5,7 +5,6 @@ use ddb_model::{Cell, PutMode, Value, Write, excerpt};
 
 impl Session {
     /// The warning for a write that names a row id and leaves out the table's primary key, in case it inserts the row.
-    #[doc(hidden)]
     pub fn key_warning(&self, write: &Write) -> Option<String> {
         let Write::Put { table, row_id, cells, mode: PutMode::Insert | PutMode::Replace, .. } = write else {
             return None;

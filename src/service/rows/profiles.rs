@@ -19,7 +19,6 @@ calls! {
 
 impl Session {
     /// How commands read the columns of a table in this shard. With `whole`, all rows are searched for times.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn column_profiles(
         &self,

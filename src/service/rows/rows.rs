@@ -72,7 +72,7 @@ fn find_row(view: &View, GetRow { actor, table, row_id, .. }: &GetRow) -> Result
 }
 
 impl Session {
-    #[doc(hidden)]
+    /// One row.
     pub async fn get_row(
         &self,
         table: &str,
@@ -121,7 +121,6 @@ impl Session {
     }
 
     /// The current revision of a row, if it exists.
-    #[doc(hidden)]
     pub async fn row_revision(&self, table: &str, row_id: &str, deadline: Instant) -> Result<Option<u64>, Failure> {
         let view = self.read_latest(deadline).await?;
         let table = view.table(table)?;
@@ -138,7 +137,6 @@ impl Session {
     }
 
     /// Replicates a single write.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn write(&self, write: Write, options: &RequestOptions<'_>) -> Answer {
         let key = options.key_for(&write)?;
@@ -165,7 +163,6 @@ impl Session {
     }
 
     /// Inserts a row with a generated id, and returns that.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn insert_with_new_id(
         &self,
@@ -189,7 +186,6 @@ impl Session {
     }
 
     /// Applies the operations of a `Write::Transaction` if its conditions hold. Returns their results, and a warning.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn transact(
         &self,

@@ -50,7 +50,7 @@ pub struct Search<'a> {
 }
 
 impl Session {
-    #[doc(hidden)]
+    /// A page of the rows that match.
     #[crate::boxed]
     pub async fn search(
         &self,
@@ -67,7 +67,6 @@ impl Session {
     }
 
     /// The rows of a table at one revision, as a stream of lines.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn export(
         &self,

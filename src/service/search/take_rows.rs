@@ -72,7 +72,6 @@ impl Session {
     }
 
     /// Returns the rows that were taken, and a warning.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn take_rows(
         &self,

@@ -161,7 +161,6 @@ impl Session {
     }
 
     /// Runs a query that only reads. The deadline is that of its first rows.
-    #[doc(hidden)]
     pub async fn query(
         &self,
         query: Arc<SqlQuery>,

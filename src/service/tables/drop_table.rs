@@ -21,7 +21,6 @@ calls! {
 
 impl Session {
     /// Drops a table; returns whether an undo can bring it back, and a warning if only the disks prevent that.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn drop_table(
         &self,

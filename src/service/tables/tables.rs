@@ -13,7 +13,6 @@ use ddb_store::{Build, StoreError, View};
 
 impl Session {
     /// The tables that the client may see, on request with their sizes.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn list_tables(&self, with_sizes: bool, deadline: Instant) -> Result<TableList, Failure> {
         if self.is_sharded() {
@@ -46,7 +45,7 @@ impl Session {
         Ok(list)
     }
 
-    #[doc(hidden)]
+    /// The schema and the size of a table.
     #[crate::boxed]
     pub async fn describe_table(
         &self,
@@ -65,7 +64,6 @@ impl Session {
     }
 
     /// Whether a value for `id` names the row in a table of this shard. A missing table is left to the write.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn takes_id_as_row_id(&self, name: &str, deadline: Instant) -> Result<bool, Failure> {
         if !self.group().local().has_table(name) {
@@ -76,7 +74,6 @@ impl Session {
 
     /// Creates or alters a table, or creates or drops an index. Returns the new schema, and warnings. If types change,
     /// the old schema stays until all rows are checked.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn change_schema(
         &self,
@@ -111,7 +108,6 @@ impl Session {
     }
 
     /// Creates a hashed table, in main.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn create_hashed(
         &self,

@@ -171,7 +171,6 @@ impl Committed {
     }
 
     /// The encoded answer, which counts as memory for SQL in place of the results, until it is dropped.
-    #[doc(hidden)]
     pub fn into_answer(mut self, bytes: Vec<u8>) -> Bytes {
         self.memory.iter_mut().for_each(|memory| memory.shrink_to(bytes.len()));
         ddb_memory::with_guard(bytes, self.memory)

@@ -49,7 +49,6 @@ impl Session {
     }
 
     /// Sets `large_timeout` to the user's timeout, or else to the default.
-    #[doc(hidden)]
     pub fn allow_large(&mut self, timeout: Option<Duration>) {
         self.large_timeout = Some(timeout.unwrap_or(LARGE_TIMEOUT));
     }

@@ -37,7 +37,6 @@ type SqlReply = (u64, TypedResults, Vec<String>);
 
 impl Session {
     /// Whether a typed call suits a write: its reply is small, as no limit counts that memory.
-    #[doc(hidden)]
     pub fn can_call_with(&self, references: &TableReferences, has_key: bool) -> bool {
         references.writes && !references.defines && (has_key || !references.returns_rows) && !self.is_on_trial()
     }

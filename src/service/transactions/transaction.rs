@@ -88,7 +88,6 @@ impl Session {
     }
 
     /// Tells the audit log what the statements of the operation were, and whether they took effect.
-    #[doc(hidden)]
     pub fn audit_statements(&self, statements: &Statements, is_committed: bool) {
         self.audit_actions(|| statements.actions(), statements.declare(), is_committed);
     }

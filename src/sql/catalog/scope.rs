@@ -37,13 +37,11 @@ impl ClusterCatalog {
     }
 
     /// Sets the usage of each shard.
-    #[doc(hidden)]
     pub fn set_usage(&mut self, usage: Vec<ShardUsage>) {
         self.usage = usage;
     }
 
     /// Adds the result of one shard's integrity check.
-    #[doc(hidden)]
     pub fn add_problems(&mut self, problems: IntegrityProblems) {
         for (table, found) in problems {
             self.problems.entry(table).or_default().extend(found);

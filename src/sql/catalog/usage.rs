@@ -13,10 +13,11 @@ pub(crate) enum Measure {
 }
 
 /// What one shard adds to each measure.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct ShardUsage {
+    /// Its last revision.
     pub revision: u64,
+    /// Its size in pages.
     pub pages: u64,
 }
 

@@ -28,7 +28,6 @@ fn needs_exact_table(statement: &Statement, failure: &Failure, view: &View) -> b
 
 impl Syntax {
     /// The error of its only statement, as a driver expects it.
-    #[doc(hidden)]
     pub fn driver_error(&self, failure: Failure, view: &View) -> Failure {
         let message = self.all.first().and_then(|statement| self.sqlite_message(statement, &failure, view));
         let needs_exact = self.all.first().is_some_and(|statement| needs_exact_table(statement, &failure, view));

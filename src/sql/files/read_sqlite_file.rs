@@ -97,7 +97,6 @@ impl SqliteFile {
     ///
     /// # Errors
     /// `bad_line`: there is no such table, or it cannot be read.
-    #[doc(hidden)]
     pub fn find_blobs(&self, table: &str) -> Result<(Vec<String>, Vec<String>), Failure> {
         let name = self.find(table)?;
         let scan = || -> rusqlite::Result<(Vec<String>, Vec<String>)> {

@@ -104,7 +104,6 @@ impl SearchIndexes {
     }
 
     /// As `start`, for another database of the node, in the same directory.
-    #[doc(hidden)]
     pub fn start_beside(
         &self,
         view: &View,
@@ -115,14 +114,12 @@ impl SearchIndexes {
     }
 
     /// Frees the space of all indexes. It blocks.
-    #[doc(hidden)]
     pub fn discard_all(&self) {
         let all: Vec<_> = self.state().indexes.values().cloned().collect();
         all.iter().for_each(|(index, _)| self.discard(index));
     }
 
     /// Puts the temporary indexes of a store below this directory. Call it before the first search.
-    #[doc(hidden)]
     pub fn set_temporary_parent(view: &View, directory: PathBuf) {
         SearchIndexes::of(view).temporary_parent.get_or_init(|| directory);
     }

@@ -23,7 +23,6 @@ pub(crate) const SHADOW_SUFFIXES: [&str; 5] = ["data", "idx", "docsize", "config
 
 impl SearchIndexes {
     /// The name of the FTS5 table `t` if this name is `t_docsize`, and no table or view has it.
-    #[doc(hidden)]
     pub fn docsize_owner(view: &View, name: &str) -> Option<String> {
         let (owner, _) = name.rsplit_once('_').filter(|(_, suffix)| alike(suffix, "docsize"))?;
         let owner = view.named_ignoring_case(owner).into_iter().find(|table| table.full_text().is_some())?;

@@ -240,7 +240,6 @@ impl Reservation {
     }
 
     /// Grows to this size, if it is smaller.
-    #[doc(hidden)]
     pub fn grow_to(&mut self, bytes: usize) -> Result<(), Failure> {
         if bytes > self.bytes { self.grow(bytes - self.bytes) } else { Ok(()) }
     }

@@ -6,7 +6,6 @@ use ddb_model::{SqlAction, SqlContext, SqlParams, SqlQuery};
 impl Statements {
     /// `None` unless they read and write rows, and do nothing else. Each has two results: its own, and one with
     /// `last_insert_rowid()` and the number of rows that it has read.
-    #[doc(hidden)]
     pub fn batch(mut parts: Vec<Statements>, context: SqlContext) -> Option<Statements> {
         if parts.iter().any(|part| part.count() != 1 || part.declare()) || parts.iter().all(Statements::writes_nothing)
         {

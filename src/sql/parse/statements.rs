@@ -28,19 +28,14 @@ const PARAMETER_BYTES: usize = 128;
 pub struct Statements {
     syntax: Arc<Syntax>,
     /// That of their connection, if they have one.
-    #[doc(hidden)]
     pub context: SqlContext,
     /// With shards, if they read the catalog.
-    #[doc(hidden)]
     pub cluster_catalog: Option<Arc<crate::ClusterCatalog>>,
     /// With shards, if they `need_remote_schemas`.
-    #[doc(hidden)]
     pub remote_schemas: Option<Arc<crate::RemoteSchemas>>,
     /// The command that runs in their place, if they are its footprint.
-    #[doc(hidden)]
     pub command: Option<Arc<ddb_model::Write>>,
     /// If there are any, their only statement runs once with each of these lists of arguments (`transaction/repeated_steps`).
-    #[doc(hidden)]
     pub repeats: Arc<[Vec<Value>]>,
     /// The values of the parameters, by the names in the statements.
     pub(crate) given: HashMap<String, Value>,
@@ -229,7 +224,6 @@ impl Syntax {
     }
 
     /// Whether there is a single statement, which is an `INSERT`.
-    #[doc(hidden)]
     pub fn is_insert(&self) -> bool {
         matches!(self.all[..], [Statement::Insert(_)])
     }
@@ -248,7 +242,6 @@ impl Syntax {
     }
 
     /// The tables whose rows or schemas they change, also by the names that they give them.
-    #[doc(hidden)]
     pub fn written_tables(&self) -> impl Iterator<Item = String> {
         let new_names = self.all.iter().filter_map(|statement| match statement.declared()? {
             Declared::Rename { to, .. } => Some(to.clone()),
@@ -262,7 +255,6 @@ impl Syntax {
     }
 
     /// Whether a statement may return rows.
-    #[doc(hidden)]
     pub fn returns_rows(&self) -> bool {
         self.all.iter().any(|own| own.dml().map_or(own.declared().is_none(), |dml| dml.returning.is_some()))
     }
@@ -318,7 +310,6 @@ impl Syntax {
     }
 
     /// Whether they create an index or a trigger, whose name may be taken in another shard, or change a name that a view may use.
-    #[doc(hidden)]
     pub fn need_remote_schemas(&self) -> bool {
         self.all.iter().filter_map(Statement::declared).any(|declared| match declared {
             Declared::Alter { change, .. } => {

@@ -29,17 +29,14 @@ pub trait Sink {
         false
     }
     /// Whether its client never sees the warnings of the answer.
-    #[doc(hidden)]
     fn drops_warnings(&self) -> bool {
         false
     }
     /// The settings of its client's connection, if that is a driver.
-    #[doc(hidden)]
     fn driver_context(&self) -> Option<SqlContext> {
         None
     }
     /// In a cluster with shards: the tables of all of them, if the query reads the catalog.
-    #[doc(hidden)]
     fn cluster_catalog(&self) -> Option<Arc<crate::ClusterCatalog>> {
         None
     }

@@ -58,7 +58,6 @@ pub trait RemoteTables: Send + Sync {
     }
 
     /// Whether `fetch` honours `Fetch::search`. Otherwise SQLite sorts the rows.
-    #[doc(hidden)]
     fn supports_ordered_search(&self) -> bool {
         false
     }
@@ -86,7 +85,6 @@ pub struct Fetch {
     /// The positions of the columns that are needed.
     pub columns: Vec<usize>,
     /// If it is set, the shards run this instead.
-    #[doc(hidden)]
     #[serde(skip)]
     pub search: Option<OrderedSearch>,
 }

@@ -31,14 +31,12 @@ pub struct TableReferences {
     /// The tables and views that they read or write, without the new names of renamed tables.
     pub tables: BTreeSet<String>,
     /// The tables whose past they read, as in `"users@41"`. These are not among the tables.
-    #[doc(hidden)]
     pub past_tables: BTreeSet<String>,
     /// The views that they create or drop, and the stored settings that they use.
     pub defined_views: BTreeSet<String>,
     /// The indexes that they drop.
     pub dropped_indexes: BTreeSet<String>,
     /// The vector indexes that they search. Those of parameters are only known to `of_query` and `in_transaction`.
-    #[doc(hidden)]
     pub searched_indexes: BTreeSet<String>,
     has_index_parameter: bool,
     /// The triggers that they drop.
@@ -56,21 +54,17 @@ pub struct TableReferences {
     /// Whether they check the foreign keys of all tables.
     pub checks_all_keys: bool,
     /// What their integrity checks cover. Those tables may be in any shard, and are not among `tables`.
-    #[doc(hidden)]
     pub integrity_checks: IntegrityChecks,
     declares_content: bool,
     /// Whether they read `sqlite_master` or the like, which is not among the tables.
     pub reads_catalog: bool,
     /// Whether they are queries whose results depend on nothing but schemas and sequences.
-    #[doc(hidden)]
     pub reads_only_schemas: bool,
-    /// Whether it reads a version or the size of the database, and whether the size is among those.
-    #[doc(hidden)]
+    /// Whether it reads a version or the size of the database.
     pub reads_usage: bool,
-    #[doc(hidden)]
+    /// Whether it reads the size of the database.
     pub counts_pages: bool,
     /// Whether it is a query of `data_version` alone, which needs no schemas.
-    #[doc(hidden)]
     pub reads_only_data_version: bool,
     /// The number of statements, without those that begin and end a transaction.
     pub statements: usize,
@@ -122,7 +116,6 @@ fn begins_cte(tokens: &Tokens<'_>, with: usize) -> bool {
 
 impl TableReferences {
     /// Whether a statement creates an FTS5 table with external content.
-    #[doc(hidden)]
     pub fn declares_content(&self) -> bool {
         self.declares_content
     }
@@ -136,21 +129,18 @@ impl TableReferences {
     }
 
     /// As `of`, with the indexes that its parameters name.
-    #[doc(hidden)]
     pub fn of_query(text: &str, params: Option<&SqlParams>) -> Result<Arc<TableReferences>, Failure> {
         let found = TableReferences::of(text)?;
         if found.has_index_parameter { TableReferences::parse(text, params).map(Arc::new) } else { Ok(found) }
     }
 
     /// Those of a text that is routed like one of several statements.
-    #[doc(hidden)]
     pub fn in_transaction(text: &str, params: &SqlParams) -> Result<Arc<TableReferences>, Failure> {
         TableReferences::parse(text, Some(params))
             .map(|found| Arc::new(TableReferences { statements: found.statements + 1, ..found }))
     }
 
     /// Whether they name a table, perhaps through a vector index.
-    #[doc(hidden)]
     pub fn names_tables(&self) -> bool {
         !self.tables.is_empty()
             || !self.past_tables.is_empty()
@@ -213,13 +203,11 @@ impl TableReferences {
     }
 
     /// As `id_filters`, or else the filter for another column, which may be the key.
-    #[doc(hidden)]
     pub fn key_filters(&self, params: Option<&SqlParams>) -> Vec<Filter> {
         self.id_condition.iter().filter_map(|condition| condition.to_filter(params)).collect()
     }
 
     /// The first row id that the statements give as a literal or parameter.
-    #[doc(hidden)]
     pub fn id_hint(&self, params: &SqlParams) -> Option<IdHint> {
         self.first_id.hint(params)
     }

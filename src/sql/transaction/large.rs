@@ -21,7 +21,6 @@ pub struct LargeLimits {
 
 impl Transaction {
     /// Makes it large, before or between statements.
-    #[doc(hidden)]
     pub fn make_large(&mut self, limits: LargeLimits) {
         self.budget.set_limit(limits.bytes);
         self.workspace.draft.set_action_limit(Some(limits.bytes));

@@ -37,7 +37,6 @@ pub struct ScriptOutput {
     /// The memory for the script and the results.
     pub memory: Reservation,
     /// The pieces of a large script, which have to be in the log before it.
-    #[doc(hidden)]
     pub pieces: Option<ddb_store::PieceWriter>,
 }
 
@@ -84,13 +83,11 @@ impl Transaction {
     }
 
     /// Says whether it will be discarded. It then only warns about rows that a comparison has found by mistake.
-    #[doc(hidden)]
     pub fn set_dry_run(&mut self, is_dry_run: bool) {
         self.is_dry_run = is_dry_run;
     }
 
     /// Tells, also after its end, whether it has not reached a row of a hashed table, which decides its shard.
-    #[doc(hidden)]
     pub fn lacks_shard_key(&self) -> impl Fn() -> bool + use<> {
         let reads = self.workspace.read_set.clone();
         move || reads.shard_keys.as_ref().is_some_and(ShardKeys::is_undecided)

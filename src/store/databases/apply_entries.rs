@@ -33,7 +33,6 @@ pub struct BatchTarget {
 /// Empty stores, by the id of the database that may get each.
 type SpareStores = BTreeMap<DatabaseId, Arc<NamedStore>>;
 
-#[doc(hidden)]
 impl Stores {
     /// As `Store::apply_entries`, with the running checksums of all databases together.
     ///

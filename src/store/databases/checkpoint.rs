@@ -10,7 +10,6 @@ use crate::tables::RaftMetadata;
 use ddb_disk::fail_point;
 use ddb_mutants::{Mutant, on};
 
-#[doc(hidden)]
 impl Stores {
     /// As `Store::checkpoint`. The other stores have each entry before `default` has, and are sealed after it, so their files
     /// get at least its entries. That holds too when a failed flush is repeated.
@@ -48,6 +47,7 @@ impl Stores {
         self.stores_with_files().iter().try_for_each(|named| named.store.release_free_pages(limit))
     }
 
+    /// As `Store::reopen_after_full_disk`, for each store.
     pub fn reopen_after_full_disk(&self) -> Result<bool, StoreError> {
         let mut has_reopened = self.0.default.reopen_after_full_disk()?;
         for named in self.stores_with_files() {

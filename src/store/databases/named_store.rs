@@ -10,7 +10,6 @@ use ddb_model::DatabaseId;
 use ddb_mutants::{Mutant, on};
 
 /// A time in which one store serves a named database without a break.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct StoreEpoch {
     cache_namespace: u64,

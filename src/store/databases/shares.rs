@@ -27,7 +27,6 @@ fn max_min_share(total: u64, mut others: Vec<u64>) -> u64 {
     left
 }
 
-#[doc(hidden)]
 impl Stores {
     /// The size of each database's data.
     fn sizes(&self) -> Vec<(DatabaseId, u64)> {

@@ -56,7 +56,6 @@ impl View {
     }
 }
 
-#[doc(hidden)]
 impl StoreViews {
     /// All views, `default` first.
     pub fn iter(&self) -> impl Iterator<Item = &View> {
@@ -93,7 +92,6 @@ impl StoreViews {
     }
 }
 
-#[doc(hidden)]
 impl StoresReceiver {
     /// As `Receiver::write`.
     pub fn write(&mut self, chunk: &[u8]) -> Result<(), StoreError> {
@@ -137,18 +135,18 @@ impl StoresReceiver {
     }
 }
 
-#[doc(hidden)]
 impl ReceivedStores {
+    /// The position of the snapshot in the log.
     pub fn marks(&self) -> &RaftMetadata {
         self.default.marks()
     }
 
+    /// The edition of the snapshot.
     pub fn edition(&self) -> u32 {
         self.default.edition()
     }
 }
 
-#[doc(hidden)]
 impl Stores {
     /// The current views. It waits for a batch that is being applied.
     pub fn views(&self) -> StoreViews {
@@ -157,6 +155,7 @@ impl Stores {
         StoreViews { default: self.0.default.view(), named }
     }
 
+    /// Begins to receive a snapshot.
     pub fn receive(&self) -> Result<StoresReceiver, StoreError> {
         let default = self.0.default.clone();
         Ok(StoresReceiver {

@@ -64,7 +64,6 @@ impl NamedStores {
     }
 }
 
-#[doc(hidden)]
 impl Stores {
     /// The usual size of redb's cache for one store.
     pub const CACHE_BYTES: usize = CACHE_BYTES;
@@ -232,40 +231,49 @@ impl Stores {
         self.fold(false, false, |found, store| found || test(store))
     }
 
+    /// As `Store::set_memory`, for all stores.
     pub fn set_memory(&self, bytes: usize) {
         *lock(&self.0.memory_bytes) = Some(bytes);
         self.fold(false, (), |(), store| store.set_memory(bytes));
         self.divide_page_cache();
     }
 
+    /// As `Store::set_write_limits`, for all stores.
     pub fn set_write_limits(&self, limits: WriteLimits) {
         self.fold(false, (), |(), store| store.set_write_limits(limits));
     }
 
+    /// As `Store::pending_bytes`, for all stores.
     pub fn pending_bytes(&self) -> usize {
         self.fold(true, 0, |sum, store| sum + store.pending_bytes())
     }
 
+    /// As `Store::backlog`, for all stores.
     pub fn backlog(&self) -> usize {
         self.fold(true, 0, |sum, store| sum + store.backlog())
     }
 
+    /// As `Store::checkpoint_pressure`, for all stores.
     pub fn checkpoint_pressure(&self) -> f64 {
         self.fold(true, 0.0, |sum, store| sum + store.checkpoint_pressure())
     }
 
+    /// As `Store::write_delay`, for all stores.
     pub fn write_delay(&self, written: usize) -> Duration {
         self.0.default.write_delay_at(self.backlog(), written)
     }
 
+    /// As `Store::is_overloaded`, for all stores.
     pub fn is_overloaded(&self) -> bool {
         self.0.default.is_overloaded_at(self.backlog()) && !self.is_applying_large()
     }
 
+    /// As `Store::is_applying_large`, for all stores.
     pub fn is_applying_large(&self) -> bool {
         self.any(Store::is_applying_large)
     }
 
+    /// As `Store::has_large_backlog`, for all stores.
     pub fn has_large_backlog(&self) -> bool {
         self.fold(true, false, |found, store| found || store.has_large_backlog())
     }
@@ -290,6 +298,7 @@ impl Stores {
         self.0.default.is_file_replaced() || due.any(|(_, named)| named.store.is_file_replaced())
     }
 
+    /// As `Store::disk_bytes`, for all stores.
     pub fn disk_bytes(&self) -> u64 {
         self.fold(false, 0, |sum, store| sum + store.disk_bytes())
     }

@@ -72,12 +72,11 @@ impl Draft {
     }
 
     /// The tables without its changes.
-    #[doc(hidden)]
     pub fn before(&self) -> &View {
         &self.before
     }
 
-    #[doc(hidden)]
+    /// Its current state, to which it can return.
     pub fn mark(&self) -> DraftMark {
         DraftMark {
             snapshot: self.snapshot.clone(),
@@ -88,7 +87,6 @@ impl Draft {
 
     /// Undoes the writes since a mark, also after an error; later marks and views become invalid. If a schema has changed
     /// since, which may have rewritten the deferred checks, it does nothing and returns false.
-    #[doc(hidden)]
     pub fn roll_back(&mut self, mark: &DraftMark) -> Result<bool, StoreError> {
         self.cursors = FileCursors::default();
         if !self.snapshot.schemas.ptr_eq(&mark.snapshot.schemas) {
@@ -106,14 +104,12 @@ impl Draft {
     }
 
     /// Continues with the rights that the reader has in a later view.
-    #[doc(hidden)]
     pub fn read_like(&mut self, later: &View) {
         self.before.viewer.clone_from(&later.viewer);
         self.catalog.access = later.access().clone();
     }
 
     /// Checks the deferred foreign keys, which stay due.
-    #[doc(hidden)]
     pub fn check_deferred_keys(&mut self) -> Result<Result<(), Refusal>, StoreError> {
         let checks = self.catalog.key_work.checks.clone();
         let result = self.check_keys(true);
@@ -122,7 +118,6 @@ impl Draft {
     }
 
     /// Applies a write to any tables; false if it is refused.
-    #[doc(hidden)]
     pub fn apply_whole(&mut self, write: &Write) -> Result<bool, StoreError> {
         let mut tables = Vec::new();
         write.each_table(|_, table| tables.push(table));
@@ -138,48 +133,41 @@ impl Draft {
     }
 
     /// Whether the reader of the original view may read a table.
-    #[doc(hidden)]
     pub fn sender_may_see(&self, table: &str) -> bool {
         self.before.may_see(table)
     }
 
     /// Sets whether its views show all tables. Returns what it was before.
-    #[doc(hidden)]
     pub fn set_privileged(&mut self, is_privileged: bool) -> bool {
         std::mem::replace(&mut self.is_privileged, is_privileged)
     }
 
-    #[doc(hidden)]
+    /// Whether a trigger is working on it, which needs no rights.
     pub fn is_privileged(&self) -> bool {
         self.is_privileged
     }
 
     /// Whether the last `ScriptStep::SetTriggersHandled` was true.
-    #[doc(hidden)]
     pub fn handles_triggers(&self) -> bool {
         self.catalog.key_work.handles_triggers
     }
 
     /// Replaces the usual limits of actions by this much memory.
-    #[doc(hidden)]
     pub fn set_action_limit(&mut self, bytes: Option<usize>) {
         self.catalog.key_work.max_bytes = bytes;
     }
 
     /// The actions that the last writes have left to their script.
-    #[doc(hidden)]
     pub fn take_actions(&mut self) -> Vec<ParentChange> {
         std::mem::take(&mut self.catalog.key_work.delegated)
     }
 
     /// The first `most` rows that an action concerns.
-    #[doc(hidden)]
     pub fn children(&mut self, change: &ParentChange, most: usize) -> Result<Vec<RowKey>, StoreError> {
         Ok(self.inspect(|executor| Ok(executor.children(&change.link, &change.old, most)?.keys()))?.unwrap_or_default())
     }
 
     /// The effect of a command's write to at most one row, and what it would make of that row. Nothing changes.
-    #[doc(hidden)]
     pub fn intent(
         &mut self,
         write: &Write,
@@ -198,19 +186,16 @@ impl Draft {
     }
 
     /// Sets the part of a command that is blamed if the next writes break a foreign key.
-    #[doc(hidden)]
     pub fn set_part(&mut self, part: Option<ddb_model::Part>) {
         self.catalog.key_work.part = part;
     }
 
     /// What its changes will cost as one write, and the limits beyond which it refuses further ones.
-    #[doc(hidden)]
     pub fn cost(&self) -> (WriteCost, WriteLimits) {
         (self.catalog.meter.write, self.snapshot.write_limits)
     }
 
     /// Whether it has enough changes for one batch of a bulk command, and their foreign keys hold.
-    #[doc(hidden)]
     pub fn is_full_batch(&mut self) -> Result<bool, StoreError> {
         Ok(fills_batch(self.catalog.meter.write, self.snapshot.write_limits) && self.check_deferred_keys()?.is_ok())
     }

@@ -9,7 +9,6 @@ use crate::error::StoreError;
 /// The space that must be free on the disk, in addition to the bytes in memory, before a checkpoint is tried.
 const SPARE_BYTES: u64 = 1 << 20;
 
-#[doc(hidden)]
 impl View {
     /// About the size of all keys and values at the last checkpoint.
     pub fn data_bytes(&self) -> u64 {

@@ -18,7 +18,6 @@ pub(crate) type Outcomes = (Vec<Answer>, Vec<Option<u64>>);
 impl Store {
     /// As `apply_for`, for log entries with their budgets; also returns the running checksum before the first proposal
     /// and after each.
-    #[doc(hidden)]
     pub fn apply_entries<'p>(
         &self,
         entries: impl Iterator<Item = (Option<WriteBudget>, impl Iterator<Item = (&'p Actor, &'p Proposal)>)> + Clone,

@@ -63,7 +63,6 @@ impl Store {
 
 impl View {
     /// Tells the stores of named databases apart in a cache of the whole process. It is 0 for all other stores.
-    #[doc(hidden)]
     pub fn cache_namespace(&self) -> u64 {
         self.snapshot().origin.serial.get().copied().unwrap_or(0)
     }

@@ -138,7 +138,6 @@ impl Summarizer<'_> {
     }
 }
 
-#[doc(hidden)]
 impl View {
     /// Sums up the revisions after `start` and up to `end`, whoever may read their tables. The history must have them.
     pub fn summarize(&self, start: u64, end: u64) -> Result<ChangeSummary, StoreError> {

@@ -170,26 +170,22 @@ pub struct Changes {
 
 impl Changes {
     /// The same with rows that have no values. A large revision comes in several items, to bound the memory.
-    #[doc(hidden)]
     pub fn without_values(self) -> Changes {
         Changes { has_values: false, ..self }
     }
 
     /// Ends the iteration at a revision that needs more memory than this; `oversized` then returns it.
-    #[doc(hidden)]
     pub fn with_memory_limit(self, memory_limit: Option<usize>) -> Changes {
         Changes { memory_limit, ..self }
     }
 
     /// The revision at which the memory limit has ended the iteration.
-    #[doc(hidden)]
     pub fn oversized(&self) -> Option<OversizedRevision> {
         self.oversized
     }
 
     /// The wanted views and exact tables whose definitions the last item has changed without a change of their columns. Only
     /// `without_values` finds them.
-    #[doc(hidden)]
     pub fn redefined(&self) -> &[String] {
         &self.redefined
     }

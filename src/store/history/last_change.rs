@@ -25,7 +25,6 @@ impl View {
     }
 
     /// A revision after which neither the rows nor the schema of a current table have changed.
-    #[doc(hidden)]
     pub fn last_change(&self, table: &Table) -> u64 {
         self.snapshot().summary.last_change(table.id)
     }

@@ -61,7 +61,6 @@ impl RowSearch {
 
 impl View {
     /// As `at`, for a view in which only this row of a table may be read, by `named_row`.
-    #[doc(hidden)]
     pub fn row_at(&self, revision: u64, table: &str, row_id: &str) -> Result<Result<View, Failure>, StoreError> {
         let snapshot = self.snapshot();
         let mut searches = BTreeMap::new();

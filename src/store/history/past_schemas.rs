@@ -125,7 +125,6 @@ impl View {
     }
 
     /// Whether the history has an earlier schema of this table.
-    #[doc(hidden)]
     pub fn was_altered(&self, table: &Table) -> Result<bool, StoreError> {
         Ok(schemas_after(self.snapshot(), table.id, 0)?.next().is_some())
     }

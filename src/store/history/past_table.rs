@@ -87,7 +87,6 @@ impl PastEntries {
     }
 }
 
-#[doc(hidden)]
 impl View {
     /// The table that had this name, in any case, at a revision. `reserve` is as for `at`.
     ///

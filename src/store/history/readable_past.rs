@@ -54,7 +54,6 @@ pub(crate) fn before_right(table: &str, since: u64) -> Failure {
         .with_detail(Detail::BeforeRight { revision: since })
 }
 
-#[doc(hidden)]
 impl View {
     /// Finds out since when the reader has its rights. A token counts as its user.
     pub fn readable_past(&self) -> Result<ReadablePast, StoreError> {

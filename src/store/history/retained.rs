@@ -19,7 +19,6 @@ pub(crate) fn retained_tables(snapshot: &Snapshot) -> Result<Vec<(u64, Table)>, 
 
 impl View {
     /// The retained tables to purge so that the rest fit into `room` bytes beside the history. Later drops are kept first.
-    #[doc(hidden)]
     pub fn retained_beyond(&self, room: u64) -> Result<Vec<(u64, Table)>, StoreError> {
         let (mut excess, mut room) = (Vec::new(), room.saturating_sub(self.history_size()?.bytes));
         for (dropped_at, table) in retained_tables(self.snapshot())?.into_iter().rev() {
@@ -32,13 +31,11 @@ impl View {
     }
 
     /// Whether a table would be among those if it were dropped now.
-    #[doc(hidden)]
     pub fn would_purge(&self, table: &Table, room: u64) -> Result<bool, StoreError> {
         Ok(self.bytes(table, self.rows(table)?)? > room.saturating_sub(self.history_size()?.bytes))
     }
 
     /// The revisions that dropped the retained tables of this name which the reader could read, oldest first.
-    #[doc(hidden)]
     pub fn retained_drops(&self, name: &str) -> Result<Vec<u64>, StoreError> {
         let mut drops = Vec::new();
         for (dropped_at, table) in retained_tables(self.snapshot())? {

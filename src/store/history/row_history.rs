@@ -50,7 +50,6 @@ pub struct RowHistory<'q> {
 
 impl View {
     /// Opens the history of a row of a current table.
-    #[doc(hidden)]
     pub fn row_history<'q>(
         &'q self,
         table: &'q Arc<Table>,

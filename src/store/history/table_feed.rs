@@ -48,7 +48,6 @@ impl FeedPage {
     }
 }
 
-#[doc(hidden)]
 impl View {
     /// The next changes of a table, up to this view's revision; `None` if the history does not have them.
     pub fn feed_page(&self, table: &Table, from: FeedPosition) -> Result<Option<FeedPage>, StoreError> {

@@ -151,7 +151,6 @@ impl View {
     ///
     /// # Errors
     /// The store's file cannot be read, or is damaged.
-    #[doc(hidden)]
     pub fn gap_around(&self, revision: u64) -> Result<Option<(u64, u64)>, StoreError> {
         // A whole restore continues at the microseconds since 1970, even if it fails.
         const MIN_AFTER_RESTORE: u64 = 1_000_000_000_000_000;

@@ -50,7 +50,6 @@ pub struct Versions {
 
 impl View {
     /// The row that has a primary key, or else the last that had it. `None` if the reader's history knows none.
-    #[doc(hidden)]
     pub fn last_row_with_key(
         &self,
         table: &Arc<Table>,

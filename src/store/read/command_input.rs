@@ -211,7 +211,6 @@ impl Converter<'_> {
     }
 }
 
-#[doc(hidden)]
 impl View {
     /// Whether `prepare_input` has to read rows, or may need a newer schema than this view's.
     pub fn input_needs_reads(&self, write: &mut Write, now_ms: u64) -> bool {

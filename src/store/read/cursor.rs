@@ -109,7 +109,6 @@ impl RowCursor {
 
     /// Continues with the rows in these ranges of an index, each read backwards. With `by_values`, rows with equal values
     /// still come by ascending id.
-    #[doc(hidden)]
     pub fn look_up_back(&mut self, index: &Index, ranges: &[KeyRange], by_values: bool) {
         let prefix = keys::index(self.table.id, index.id);
         let ranges = ranges.iter().map(|range| bounds(&prefix, range)).collect();
@@ -118,7 +117,6 @@ impl RowCursor {
 
     /// Continues with the entries in these ranges of an index. Only the id and this many of the columns that it covers
     /// can be read. With `skips_duplicates`, rows that repeat the values in these columns may be left out.
-    #[doc(hidden)]
     pub fn scan_covering(&mut self, index: &Index, ranges: &[KeyRange], columns: usize, skips_duplicates: bool) {
         let scan = CoveringScan::new(&self.table, index, ranges, columns, skips_duplicates);
         match &mut self.rows {
@@ -128,7 +126,6 @@ impl RowCursor {
     }
 
     /// Gives the following rows one more column for each of these terms.
-    #[doc(hidden)]
     pub fn compute(&mut self, terms: &[ddb_model::IndexTerm]) {
         if self.computed.len() < terms.len() {
             (self.computed, self.altered) = (terms.into(), true);
@@ -136,14 +133,12 @@ impl RowCursor {
     }
 
     /// The key of the current row.
-    #[doc(hidden)]
     pub fn key(&self) -> RowKey {
         RowKey(self.key_bytes().to_vec())
     }
 
     /// How far it has read while it stands on a row, as a key of the ranges that it was given: of rows, or of an index.
     /// Backwards by values, that is the start of the entries with the current values. `None` without ranges.
-    #[doc(hidden)]
     pub fn position(&self) -> Option<&[u8]> {
         let entry = match &self.rows {
             Rows::None | Rows::Under(Keys::Known(_), _) => return None,
@@ -224,7 +219,6 @@ impl RowCursor {
     }
 
     /// As `row`, with the values of the computed terms after those of the columns.
-    #[doc(hidden)]
     pub fn row_with_terms(&self) -> Result<(RowKey, Row), StoreError> {
         let (key, mut row) = self.row()?;
         for term in &self.computed {

@@ -13,7 +13,6 @@ use ddb_model::{
 const FIRST_ROWS: usize = 64;
 const FIRST_BYTES: usize = 1 << 20;
 
-#[doc(hidden)]
 impl View {
     /// The format of the column that a filter needs a sample of.
     pub fn filter_format(&self, table: &Arc<Table>, filter: &Filter) -> Result<Option<StoredFormat>, StoreError> {

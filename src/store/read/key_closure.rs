@@ -7,7 +7,6 @@ use crate::{StoreError, View};
 
 impl View {
     /// Adds the tables that these refer to, directly or not.
-    #[doc(hidden)]
     pub fn add_ancestors(&self, names: &mut BTreeSet<String>) {
         let mut pending: Vec<String> = names.iter().cloned().collect();
         while let Some(name) = pending.pop() {
@@ -19,7 +18,6 @@ impl View {
     }
 
     /// Adds the tables that refer to these, or that their triggers use, directly or not.
-    #[doc(hidden)]
     pub fn add_descendants(&self, names: &mut BTreeSet<String>) -> Result<(), StoreError> {
         let (snapshot, mut pending): (_, Vec<String>) = (self.snapshot(), names.iter().cloned().collect());
         while let Some(name) = pending.pop() {

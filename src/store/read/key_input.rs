@@ -45,7 +45,6 @@ impl KeyKind {
     }
 }
 
-#[doc(hidden)]
 impl View {
     /// The spelling under which a row has this key; the key as it is written wins. `profiles` are those of the key's
     /// columns.

@@ -61,13 +61,11 @@ impl View {
     }
 
     /// The enforced keys that refer to a table.
-    #[doc(hidden)]
     pub fn links_to(&self, table: &Arc<Table>) -> Result<Vec<Arc<Link>>, StoreError> {
         Ok(self.links(table)?.children)
     }
 
     /// The first `most` rows that refer to the parent with this key.
-    #[doc(hidden)]
     pub fn children_of(&self, link: &Link, key: &RowKey, most: usize) -> Result<Vec<RowKey>, StoreError> {
         let Some(parent) = &link.parent else { return Ok(Vec::new()) };
         let mut known = ExistingKeyCache::default();

@@ -117,7 +117,6 @@ fn index_of_values(table: &Table, place: usize) -> Option<IndexPlan> {
     IndexPlan::best(table, &[not_null.bind(table).ok()?], None)
 }
 
-#[doc(hidden)]
 impl View {
     /// Whether a column without a format in this shard takes that of another shard.
     pub fn shares_formats(&self, table: &Table) -> bool {

@@ -9,7 +9,6 @@ use crate::engine::MemTable;
 impl View {
     /// Whether the tables of this name, in any case, may differ from those in an `earlier` view. The answer depends on when
     /// this node started, so apply must not use it.
-    #[doc(hidden)]
     pub fn has_changed_since(&self, earlier: &View, name: &str) -> bool {
         let (tables, summary) = (self.named_ignoring_case(name), &self.snapshot().summary);
         tables != earlier.named_ignoring_case(name)
@@ -17,7 +16,6 @@ impl View {
     }
 
     /// Gives a script its revision if the script's tables are unchanged, so that apply has fewer changes to compare.
-    #[doc(hidden)]
     pub fn advance_script(&self, script: &mut ddb_model::Script) {
         if script
             .seen
@@ -30,13 +28,11 @@ impl View {
     }
 
     /// The bytes of the changes since an `earlier` view, whose pages in the file cannot be reused while it exists.
-    #[doc(hidden)]
     pub fn changed_bytes_since(&self, earlier: &View) -> u64 {
         self.snapshot().log.end().saturating_sub(earlier.snapshot().log.end())
     }
 
     /// For each of some earlier views, the memory that neither this view nor those before it keep.
-    #[doc(hidden)]
     pub fn retained_bytes<'v>(&self, earlier: impl Iterator<Item = &'v View>) -> Vec<usize> {
         let mut counted: BTreeSet<_> = self.memtables().map(Arc::as_ptr).collect();
         let retained = |view: &View| {

@@ -26,7 +26,6 @@ impl View {
     }
 
     /// The schema with exactly this name, even if it is hidden or the reader may not see it.
-    #[doc(hidden)]
     pub fn schema_for_write(&self, name: &str) -> Option<&Arc<Table>> {
         self.snapshot().schemas.get(name)
     }
@@ -68,7 +67,6 @@ impl View {
     }
 
     /// `PRAGMA user_version`.
-    #[doc(hidden)]
     pub fn user_version(&self) -> i32 {
         self.view_named(USER_VERSION).and_then(|view| view.user_version()).unwrap_or(0)
     }
@@ -130,7 +128,7 @@ impl View {
 pub struct VisibleSchemas(Schemas, Option<Arc<super::viewer::Viewer>>);
 
 impl View {
-    #[doc(hidden)]
+    /// Its schemas, as its reader sees them.
     pub fn visible_schemas(&self) -> VisibleSchemas {
         VisibleSchemas(self.snapshot().schemas.clone(), self.viewer.clone())
     }

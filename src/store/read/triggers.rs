@@ -6,7 +6,6 @@ use std::sync::Arc;
 use crate::{StoreError, View};
 use ddb_model::{Table, Trigger, Write};
 
-#[doc(hidden)]
 impl View {
     /// All triggers with their tables, whoever may read those.
     pub fn triggers(&self) -> impl Iterator<Item = (&Arc<Table>, &Arc<Trigger>)> {
@@ -14,6 +13,7 @@ impl View {
         tables.flat_map(|table| table.triggers().map(move |trigger| (table, trigger)))
     }
 
+    /// Whether any table has triggers.
     pub fn has_triggers(&self) -> bool {
         !self.snapshot().summary.triggered.is_empty()
     }

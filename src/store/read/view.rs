@@ -76,7 +76,6 @@ impl View {
     }
 
     /// The continuous archives, by id.
-    #[doc(hidden)]
     pub fn archive_slots(&self) -> Result<std::collections::BTreeMap<u32, ddb_model::ArchiveSlot>, StoreError> {
         Ok(self.snapshot.look(&keys::archives(), |record| decode(self.snapshot.file(), record))?.unwrap_or_default())
     }
@@ -160,7 +159,6 @@ impl View {
     }
 
     /// The digest under each of these idempotency keys, if it has an answer.
-    #[doc(hidden)]
     pub fn stored_digests(&self, keys: impl IntoIterator<Item = String>) -> Result<Vec<Option<u128>>, StoreError> {
         let (mut catalog, mut known) = (Catalog::without_tables(&self.snapshot)?, ExistingKeyCache::default());
         catalog.asks = self.viewer.as_ref().and_then(|viewer| viewer.principal());
@@ -192,7 +190,6 @@ impl View {
     }
 
     /// Those of them with a foreign key that is not enforced.
-    #[doc(hidden)]
     pub fn tables_with_unenforced_keys(&self) -> impl Iterator<Item = &Arc<Table>> {
         let names = self.snapshot.summary.unenforced.iter().filter(|name| self.may_see(name));
         names.filter_map(|name| self.snapshot.schemas.get(name))
@@ -468,7 +465,6 @@ pub(super) fn decode_row(file: &str, table: &Table, key: &RowKey, record: &[u8])
     RowRecord::read(file, table, record).map(|record| record.into_row(table, key))
 }
 
-#[doc(hidden)]
 impl View {
     /// The memory that it keeps of a large transaction which was not in the file yet.
     pub fn large_bytes(&self) -> usize {

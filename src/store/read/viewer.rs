@@ -99,7 +99,6 @@ impl Viewer {
 
 impl View {
     /// The same view with the reader of `other`.
-    #[doc(hidden)]
     pub fn read_like(mut self, other: &View) -> View {
         self.viewer.clone_from(&other.viewer);
         self
@@ -114,20 +113,17 @@ impl View {
     }
 
     /// The tables that this view of the past lacks for its reader.
-    #[doc(hidden)]
     pub fn withheld_tables(&self) -> impl Iterator<Item = &Arc<Table>> {
         self.viewer.iter().flat_map(|viewer| &viewer.withheld).map(|withheld| &withheld.table)
     }
 
     /// The refusal for a name of one of those, in any case.
-    #[doc(hidden)]
     pub fn refusal_if_withheld(&self, name: &str) -> Option<Failure> {
         let mut withheld = self.viewer.as_ref()?.withheld.iter();
         withheld.find(|own| own.table.name.eq_ignore_ascii_case(name)).map(WithheldTable::refusal)
     }
 
     /// Whether the rights of `latest` would newly show a table of this view that is gone, or may have changed before the grant.
-    #[doc(hidden)]
     pub fn would_reveal_past(&self, latest: &View) -> Result<bool, StoreError> {
         let Some(viewer) = &self.viewer else { return Ok(false) };
         if latest.viewer.as_ref().is_some_and(|now| now.has_same_rights(viewer)) {
@@ -172,13 +168,11 @@ impl View {
     }
 
     /// Whether it has a temporary table with exactly this name.
-    #[doc(hidden)]
     pub fn is_temporary(&self, name: &str) -> bool {
         self.is_speculative() && self.schema_for_write(name).is_some_and(|table| table.is_temporary())
     }
 
     /// The same view for what needs no rights: triggers, and the check for conflicts.
-    #[doc(hidden)]
     pub fn privileged(&self) -> View {
         View::new(self.snapshot().clone())
     }

@@ -99,13 +99,11 @@ impl Contents {
     }
 
     /// Whether `take_some` needs the same frame again.
-    #[doc(hidden)]
     pub fn is_within_frame(&self) -> bool {
         self.resume_at > 0
     }
 
     /// As `take`, with limited memory.
-    #[doc(hidden)]
     pub fn take_some(&mut self, frame: &[u8]) -> Result<Vec<Held>, StoreError> {
         let pairs = match parse(frame)? {
             Some((_, length)) if length != frame.len() => return Err(bad("a frame is longer than it says")),

@@ -184,10 +184,10 @@ async fn a_long_undo_reports_progress_and_outlives_its_node() {
     cluster.type_in("table create m id:int n:int", 0);
     let file: String = (1..=40_000).map(|id| format!("{id},1\n")).collect();
     std::fs::write(cluster.path().join("m.csv"), format!("id,n\n{file}")).unwrap();
-    let request = ddb::protocol::Undo { revision: Some(run(&cluster, "import m m.csv")), ..Default::default() };
-    let endpoints: Vec<_> = [3, 2].map(|id| ddb::client::Endpoint::parse(&cluster.node(id).address).unwrap()).into();
-    let client = ddb::client::Client::new(&endpoints, std::time::Duration::from_secs(19), Default::default()).unwrap();
-    let kill_once_begun = |progress: ddb::protocol::UndoProgress| {
+    let request = ddb_protocol::Undo { revision: Some(run(&cluster, "import m m.csv")), ..Default::default() };
+    let endpoints: Vec<_> = [3, 2].map(|id| ddb_client::Endpoint::parse(&cluster.node(id).address).unwrap()).into();
+    let client = ddb_client::Client::new(&endpoints, std::time::Duration::from_secs(19), Default::default()).unwrap();
+    let kill_once_begun = |progress: ddb_protocol::UndoProgress| {
         if progress.reverted > 0 && cluster.is_running(3) {
             assert_eq!(progress.total, Some(40_000));
             cluster.kill(3);

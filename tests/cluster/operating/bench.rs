@@ -4,7 +4,7 @@ use crate::harness;
 use std::process::{Command, Stdio};
 
 use crate::harness::{Cluster, eventually};
-use ddb::bench::{Access, Process};
+use ddb_bench::{Access, Process};
 use rustix::process::Signal;
 use serde_json::Value;
 

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use ddb::model::{Actor, Cell, Precondition, Proposal, PutMode, Write};
-use ddb::store::{RaftMetadata, Store};
+use ddb_model::{Actor, Cell, Precondition, Proposal, PutMode, Write};
+use ddb_store::{RaftMetadata, Store};
 use serde_json::{Value, json};
 
 use crate::harness::{Cluster, eventually, http};
@@ -20,7 +20,7 @@ async fn diverged(nodes: &[u64]) -> Cluster {
     cluster.ids().into_iter().rev().for_each(|id| assert_eq!(cluster.terminate(id), Some(143)));
     let (cells, mode) = (vec![("v".into(), Cell::Text("other".into()))], PutMode::Update);
     let write = Write::Put { table: "t".into(), row_id: "1".into(), cells, mode, when: Precondition::Always };
-    let proposal = Proposal { write, key: None, at_ms: ddb::world::World::default().clock.now_ms() };
+    let proposal = Proposal { write, key: None, at_ms: ddb_world::World::default().clock.now_ms() };
     for id in nodes {
         let store = Store::open(&cluster.data(*id).join("store.redb")).expect("a store");
         store.apply_for([(&Actor::Trusted, &proposal)].into_iter(), RaftMetadata::default()).expect("applied");

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-use ddb::model::ColumnType;
+use ddb_model::ColumnType;
 use serde_json::{Value, json};
 
 use crate::harness::Cluster;

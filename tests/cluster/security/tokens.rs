@@ -58,7 +58,7 @@ async fn a_token_ends_with_the_token_that_created_it_also_after_a_restore() {
 }
 
 async fn refuses_a_used_secret_and_a_long_chain(cluster: &Cluster, by: &str) {
-    let sha256 = ddb::protocol::digest_text(&ddb::secrets::digest_of(by));
+    let sha256 = ddb_protocol::digest_text(&ddb_secrets::digest_of(by));
     assert_eq!(create(cluster, by, "again", json!({"sha256": sha256})).await.expect(409).code(), "token_exists");
     for n in 1..=17 {
         let (path, role) = (format!("/v1/users/r{n}"), if n == 1 { "as:job".into() } else { format!("as:r{}", n - 1) });

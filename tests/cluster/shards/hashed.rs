@@ -234,7 +234,7 @@ async fn a_hashed_table_gives_the_answers_of_a_whole_one() {
     }
     // Rows 1 and 7 are in shard 0.
     let elsewhere = (1..)
-        .find(|id| ddb::model::Distribution::new(&[0, 1, 2], None).unwrap().shard_of(&id.to_string()) == 1)
+        .find(|id| ddb_model::Distribution::new(&[0, 1, 2], None).unwrap().shard_of(&id.to_string()) == 1)
         .unwrap();
     for shard in &pair.shards[..2] {
         shard.type_in(&format!("insert hashed {elsewhere} g=1 --upsert"), 0);

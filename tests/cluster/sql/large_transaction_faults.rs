@@ -187,7 +187,7 @@ async fn a_kill_at_any_stage_leaves_one_whole_table_and_no_pieces() {
             }
             for id in cluster.ids() {
                 cluster.terminate(id);
-                let store = ddb::store::Store::open(&cluster.data(id).join("store.redb")).unwrap();
+                let store = ddb_store::Store::open(&cluster.data(id).join("store.redb")).unwrap();
                 assert!(!store.view().has_pieces(), "{stage}, {victim:?}: node {id}");
             }
         }

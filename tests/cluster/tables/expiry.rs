@@ -13,7 +13,7 @@ use crate::security::{ask, closed, say, token};
 /// A timestamp so many milliseconds from now.
 fn from_now(ms: i64) -> String {
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).expect("a clock");
-    ddb::model::utc_ms((now.as_millis() as i64 + ms) as u64)
+    ddb_model::utc_ms((now.as_millis() as i64 + ms) as u64)
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::harness::{Cluster, eventually};
-use ddb::model::OLDEST_EDITION;
+use ddb_model::OLDEST_EDITION;
 use serde_json::json;
 
 fn is_packed(path: &Path) -> bool {

@@ -16,10 +16,10 @@ fn without_row_id(line: &str) -> &str {
 }
 
 async fn assert_upgrades(cluster: &Cluster) {
-    assert_eq!(cluster.get(1, "/v1/upgrade").await.json["edition"], ddb::model::OLDEST_EDITION);
+    assert_eq!(cluster.get(1, "/v1/upgrade").await.json["edition"], ddb_model::OLDEST_EDITION);
     cluster.type_in("wait --for nodes=all --timeout 60s", 0);
     assert!(
-        cluster.type_in("upgrade finish --yes", 0).contains(&format!("uses edition {}", ddb::model::NEWEST_EDITION))
+        cluster.type_in("upgrade finish --yes", 0).contains(&format!("uses edition {}", ddb_model::NEWEST_EDITION))
     );
 }
 

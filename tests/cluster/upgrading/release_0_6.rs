@@ -92,7 +92,7 @@ async fn shards_that_were_killed_in_a_move_raise_themselves_and_complete_it() {
         for shard in &shards {
             assert!(shard.type_in("export t -o csv --no-header --timeout 60s", 0) == rows, "the rows differ");
         }
-        assert_eq!(shards[0].get(1, "/v1/upgrade").await.json["edition"], ddb::model::OLDEST_EDITION);
+        assert_eq!(shards[0].get(1, "/v1/upgrade").await.json["edition"], ddb_model::OLDEST_EDITION);
         shards[0].type_in("insert t 9000 v=new --timeout 60s", 0);
         shards[0].verify().await;
     }

@@ -48,7 +48,7 @@ pub(crate) struct Client {
 impl Load {
     pub(crate) fn new(urls: Vec<String>) -> Arc<Load> {
         let http = reqwest::Client::builder()
-            .tls_backend_preconfigured(ddb::tls::client_config(None).expect("a configuration"))
+            .tls_backend_preconfigured(ddb_tls::client_config(None).expect("a configuration"))
             .connect_timeout(Duration::from_millis(500))
             .build()
             .expect("a client");

@@ -1,7 +1,7 @@
 //! The measurements of the comparison.
 
-use ddb::bench::{Via, Workload};
-use ddb::model::Level;
+use ddb_bench::{Via, Workload};
+use ddb_model::Level;
 
 use super::etcd::SHARED;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use ddb::bench::Outcome;
+use ddb_bench::Outcome;
 
 use super::cells::{CELLS, Cell};
 

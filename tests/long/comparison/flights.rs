@@ -6,8 +6,8 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ddb::bench::{Nodes, Plan, Spread, Stop, Via, Workload, fill, run};
-use ddb::model::{ClusterStatus, Level};
+use ddb_bench::{Nodes, Plan, Spread, Stop, Via, Workload, fill, run};
+use ddb_model::{ClusterStatus, Level};
 use serde_json::{Value, json};
 
 use super::etcd::Etcd;

@@ -14,8 +14,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cells::{CELLS, Cell};
-use ddb::bench::{Nodes, Outcome, Plan, Spread, Stop, Target, fill, run};
-use ddb::model::ClusterStatus;
+use ddb_bench::{Nodes, Outcome, Plan, Spread, Stop, Target, fill, run};
+use ddb_model::ClusterStatus;
 use etcd::Etcd;
 use figures::{Figures, cpu_of};
 use serde_json::json;

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use ddb::model::{RestoreStep, ShardStep, Write};
+use ddb_model::{RestoreStep, ShardStep, Write};
 use serde_json::json;
 
 use super::repeat;
@@ -255,7 +255,7 @@ async fn cost_test_sends_every_costly_kind_of_write() {
     let mut kinds = BTreeSet::new();
     for (cluster, id) in run.shards.iter_mut().zip([1, 101]) {
         cluster.kill(id);
-        let log = ddb::replication::Replay::open(&ddb::disk::RealDisk::new(&cluster.data(id))).await.unwrap();
+        let log = ddb_replication::Replay::open(&ddb_disk::RealDisk::new(&cluster.data(id))).await.unwrap();
         kinds.extend(log.writes().iter().flatten().filter_map(costly_kind));
     }
     assert_eq!(kinds.len(), COSTLY_KINDS, "{kinds:?}");

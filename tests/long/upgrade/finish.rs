@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use ddb::model::NEWEST_EDITION;
+use ddb_model::NEWEST_EDITION;
 use serde_json::json;
 
 use super::mixture::{ask, before, cluster_of, has_older_edition, old_cluster, start, stop, verify, wait_for_all};

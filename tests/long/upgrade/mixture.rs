@@ -20,7 +20,7 @@ pub(crate) fn before() -> PathBuf {
 /// Whether the earlier release lacks the newest edition, so that an upgrade from it has to be finished.
 pub(crate) fn has_older_edition() -> bool {
     // Releases 0.1 to 0.7 have editions 1 to 7.
-    release(&before()) as u32 + 1 < ddb::model::NEWEST_EDITION
+    release(&before()) as u32 + 1 < ddb_model::NEWEST_EDITION
 }
 
 /// A program with one more edition: this tree, built with the feature `next-edition`.

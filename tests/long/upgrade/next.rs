@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ddb::model::NEWEST_EDITION;
+use ddb_model::NEWEST_EDITION;
 use serde_json::{Value, json};
 
 use super::finish::{changed, files, goes_on, upgrade};

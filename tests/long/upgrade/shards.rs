@@ -46,7 +46,7 @@ async fn shards_upgrade_one_by_one_and_serve_the_old_client() {
         assert!(
             shards[0]
                 .type_in("upgrade finish --yes", 0)
-                .contains(&format!("uses edition {}", ddb::model::NEWEST_EDITION))
+                .contains(&format!("uses edition {}", ddb_model::NEWEST_EDITION))
         );
         assert_watchers_see_writes(&shards, 200).await;
         for words in [

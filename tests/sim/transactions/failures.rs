@@ -1,8 +1,8 @@
 //! Transactions that lose their node, their lease or their rights, and commits whose answers are lost.
 
-use ddb::model::Thresholds;
-use ddb::protocol::digest_text;
-use ddb::secrets::{digest_of, new_token};
+use ddb_model::Thresholds;
+use ddb_protocol::digest_text;
+use ddb_secrets::{digest_of, new_token};
 use futures::future::join;
 use serde_json::{Value, json};
 

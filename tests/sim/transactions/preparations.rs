@@ -1,6 +1,6 @@
 //! Large commits that the nodes prepare while other clients create tables.
 
-use ddb::model::Thresholds;
+use ddb_model::Thresholds;
 use serde_json::json;
 use tokio::time::Instant;
 

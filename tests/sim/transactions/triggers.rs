@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use ddb::model::Thresholds;
+use ddb_model::Thresholds;
 use futures::future::try_join;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;

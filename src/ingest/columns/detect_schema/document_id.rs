@@ -5,7 +5,6 @@ use crate::columns::header::{DOCUMENT_ID, DOCUMENT_ID_COLUMN, folded};
 
 impl Surveyor {
     /// Says whether the import will accept row ids that repeat, and rows without one. By default it accepts both.
-    #[doc(hidden)]
     pub fn accept_ids(&mut self, repeated: bool, missing: bool) {
         (self.accepts_repeated_ids, self.accepts_missing_ids) = (repeated, missing);
     }

@@ -43,13 +43,11 @@ impl Failure {
     }
 
     /// The refusal of a write with these warnings about misfits.
-    #[doc(hidden)]
     pub fn for_misfits(misfits: &[String]) -> Failure {
         Failure::new(Code::TypeMismatch, format!("{MISFITS_REFUSED}{}", misfits.join("\n")))
     }
 
     /// The warnings in such a refusal, one a line, unless another attempt may have been applied.
-    #[doc(hidden)]
     pub fn refused_misfits(&self) -> Option<&str> {
         let is_refusal = self.code == Code::TypeMismatch && self.fate == WriteOutcome::NotApplied;
         self.message.strip_prefix(MISFITS_REFUSED).filter(|_| is_refusal)
@@ -64,7 +62,6 @@ impl Failure {
     }
 
     /// Corrects the message for SQL in which `width` characters were inserted into a line, before the error.
-    #[doc(hidden)]
     pub fn shift_column_left(&mut self, line: usize, width: usize) {
         let place = format!("at line {line} column ");
         let Some((before, after)) = self.message.rsplit_once(&place) else { return };
@@ -89,19 +86,16 @@ impl Failure {
     }
 
     /// The error of a retry, after an attempt whose outcome is unknown.
-    #[doc(hidden)]
     pub fn after_unknown_outcome(self) -> Failure {
         if self.settled || self.fate == WriteOutcome::Unknown { self } else { self.after_earlier_attempt() }
     }
 
     /// The error of a retry, which says nothing about the attempts before it.
-    #[doc(hidden)]
     pub fn after_earlier_attempt(self) -> Failure {
         self.with_consequence("an earlier attempt may have been applied").unknown()
     }
 
     /// The error of a batch, after earlier ones have changed this many rows.
-    #[doc(hidden)]
     pub fn after_changing(mut self, rows: u64) -> Failure {
         self.message = format!("{}{CHANGED_BEFORE}{rows} rows were changed", self.cause());
         self

@@ -38,7 +38,6 @@ impl StoredFailure {
 
 impl Failure {
     /// An error of which only the code and the message have arrived.
-    #[doc(hidden)]
     pub fn from_message(code: Code, message: String) -> Failure {
         let detail = parse_detail(code, &message).map(Box::new);
         let position =
@@ -47,7 +46,6 @@ impl Failure {
     }
 
     /// The refusal of a password after too many wrong ones.
-    #[doc(hidden)]
     pub fn too_many_tries(seconds: u64) -> Failure {
         let message = format!("too many wrong passwords for this user from this address; wait {seconds} s");
         Failure::new(Code::TooManyTries, message).with_detail(Detail::RetryAfter { seconds })

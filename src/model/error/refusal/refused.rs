@@ -94,7 +94,6 @@ impl Refusal {
 
 impl Reason {
     /// Whether it depends on the resources of the nodes, and not on the data. It concerns the whole write.
-    #[doc(hidden)]
     pub fn is_over_budget(&self) -> bool {
         matches!(self, Reason::ExceedsMemory { .. } | Reason::ExceedsDisk { .. } | Reason::Postponed {})
     }
@@ -102,13 +101,11 @@ impl Reason {
 
 impl Failure {
     /// The facts, if it is a refusal that has kept them.
-    #[doc(hidden)]
     pub fn reason(&self) -> Option<&Reason> {
         if let Some(Detail::Refusal(reason)) = self.detail() { Some(reason) } else { None }
     }
 
     /// Whether the same statements may succeed as a large transaction.
-    #[doc(hidden)]
     pub fn needs_large_transaction(&self) -> bool {
         matches!(
             self.reason(),
@@ -117,7 +114,6 @@ impl Failure {
     }
 
     /// Whether a request was not run because it is large, and has to be sent again with time for that.
-    #[doc(hidden)]
     pub fn is_deferred(&self) -> bool {
         self.code == Code::TooLarge && self.retryable
     }

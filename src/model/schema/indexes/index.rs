@@ -99,7 +99,6 @@ impl Index {
     }
 
     /// As `entry`, into the memory of an earlier one. Returns whether the row has an entry.
-    #[doc(hidden)]
     pub fn write_entry(
         &self,
         table: &Table,
@@ -177,7 +176,6 @@ impl Table {
     }
 
     /// The most columns of one of its indexes.
-    #[doc(hidden)]
     pub fn max_index_columns(&self) -> usize {
         if self.has_raised_limits() { RAISED_INDEX_COLUMNS } else { MAX_INDEX_COLUMNS }
     }

@@ -25,7 +25,6 @@ pub struct IndexTerm {
 
 impl IndexTerm {
     /// Its value in a row. Only a row that a partial index leaves out can fail to have one.
-    #[doc(hidden)]
     pub fn value(&self, table: &Table, key: &RowKey, values: &[Value]) -> Option<Value> {
         match self.expression.as_column().and_then(|id| table.place_of(id)) {
             Some(place) => Some(indexed_value(table, place, key, values).1.into_owned()),

@@ -61,7 +61,6 @@ impl VectorIndex {
     }
 
     /// Its term in `CREATE INDEX`.
-    #[doc(hidden)]
     pub fn to_sql(&self, table: &Table) -> String {
         let option = match self.metric {
             Metric::Cosine => "",
@@ -71,7 +70,6 @@ impl VectorIndex {
     }
 }
 
-#[doc(hidden)]
 impl Table {
     /// The definition of an index, if it is a vector index.
     pub fn vector_index(&self, index: &Index) -> Option<&VectorIndex> {
@@ -89,6 +87,7 @@ impl Table {
         self.indexes.iter().filter_map(|index| Some((index, self.vector_index(index)?)))
     }
 
+    /// Whether it has a vector index.
     pub fn has_vector_index(&self) -> bool {
         self.vector_indexes().next().is_some()
     }

@@ -10,7 +10,7 @@ use ddb_protocol::{AuthInfo, PlainInfo, RefusalInfo, mode_name, moment};
 use ddb_world::{Exposure, Origin};
 
 impl Session {
-    #[doc(hidden)]
+    /// Whether clients need a login, and whom this node has refused.
     #[crate::boxed]
     pub async fn auth_status(&self, deadline: Instant) -> Result<Revisioned<AuthInfo>, Failure> {
         let view = self.read(self.consistency, deadline).await?;
@@ -19,7 +19,6 @@ impl Session {
     }
 
     /// Sets whether clients need a login.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn set_auth(
         &self,

@@ -44,7 +44,6 @@ impl Session {
     }
 
     /// Ends the session's login; returns the revision.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn logout(&self, options: &RequestOptions<'_>) -> Result<u64, Failure> {
         if let Credentials::Token(token) = &self.credentials
@@ -64,7 +63,6 @@ impl Session {
     }
 
     /// Who the client is, and its rights.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn whoami(&self, deadline: Instant) -> Result<Whoami, Failure> {
         // The login may just have ended at another node. Without a quorum, this node's knowledge has to do.
@@ -79,13 +77,11 @@ impl Session {
     }
 
     /// Whether the client has all rights without a login.
-    #[doc(hidden)]
     pub fn is_unrestricted(&self) -> bool {
         self.group().auth_mode() != AuthMode::On || self.requester.actor == Actor::Trusted
     }
 
     /// Checks a right in an operation that everybody may call, and whose credentials were therefore not checked.
-    #[doc(hidden)]
     pub async fn require(&self, need: Need<'_>) -> Result<(), Failure> {
         let actor = self.service.auth.authenticate(&self.credentials, self.origin).await?;
         self.service.auth.check(&Requester { actor, trial: None }, Some(need)).await

@@ -11,7 +11,6 @@ use ddb_world::random_bytes;
 
 impl Session {
     /// The client's own tokens, or with `all` all visible ones, including logins.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn list_tokens(&self, all: bool, deadline: Instant) -> Result<Revisioned<TokenList>, Failure> {
         let view = self.read(self.consistency, deadline).await?;
@@ -29,7 +28,7 @@ impl Session {
         Ok(Revisioned { value: TokenList { tokens }, revision: view.revision() })
     }
 
-    #[doc(hidden)]
+    /// Creates a token.
     #[crate::boxed]
     pub async fn create_token(
         &self,
@@ -74,7 +73,6 @@ impl Session {
     }
 
     /// Revokes a token of `user`, else one of the client's own; returns the revision.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn revoke_token(
         &self,

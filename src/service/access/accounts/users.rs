@@ -25,7 +25,7 @@ pub enum UserChange {
 }
 
 impl Session {
-    #[doc(hidden)]
+    /// All users.
     #[crate::boxed]
     pub async fn list_users(&self, deadline: Instant) -> Result<Revisioned<UserList>, Failure> {
         let view = self.read(self.consistency, deadline).await?;
@@ -35,7 +35,7 @@ impl Session {
         Ok(Revisioned { value: UserList { users: users().collect() }, revision: view.revision() })
     }
 
-    #[doc(hidden)]
+    /// One user.
     #[crate::boxed]
     pub async fn get_user(&self, name: &str, deadline: Instant) -> Result<Revisioned<UserInfo>, Failure> {
         self.check_own_account(Need::Own(name), deadline).await?;
@@ -45,7 +45,6 @@ impl Session {
     }
 
     /// Changes the rights and the password of a user. Returns its new state, and whether it was created.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn change_user(
         &self,
@@ -74,7 +73,6 @@ impl Session {
     }
 
     /// Returns the revision.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn drop_user(&self, name: &str, options: &RequestOptions<'_>) -> Result<u64, Failure> {
         Ok(self.write(Write::Access(AccessStep::DropUser { name: name.into() }), options).await?.revision)

@@ -47,7 +47,6 @@ fn json_frame(value: &impl serde::Serialize) -> Result<Vec<u8>, Failure> {
     serde_json::to_vec(value).map(|json| frame(&json)).map_err(|error| Failure::internal(error.to_string()))
 }
 
-#[doc(hidden)]
 impl Session {
     /// The current restore point, and the stores of these shards at that point. An empty frame ends those of each shard.
     #[crate::boxed]

@@ -16,7 +16,6 @@ const READ_ALL: Need<'static> = Need::Table(TableRight::Read, "%");
 
 impl Session {
     /// Whether no table can be hidden from the client.
-    #[doc(hidden)]
     pub fn may_read_all(&self) -> bool {
         self.has_right(READ_ALL)
     }
@@ -27,7 +26,6 @@ impl Session {
     }
 
     /// The tables with these names as SQL, or all tables and views that the client may read.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn dump(
         &self,
@@ -53,7 +51,6 @@ impl Session {
     }
 
     /// A backup of the tables with these names, or of all tables and, in `default`, the users.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn backup(&self, names: Vec<String>, deadline: Instant) -> Result<Revisioned<ByteStream>, Failure> {
         let (memory, group, is_whole) =

@@ -26,7 +26,6 @@ use ddb_shards::no_shard;
 
 impl Session {
     /// Restores the tables of a backup, whose next chunk may take `idle_timeout`. Returns what was restored, and warnings.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn restore(
         &self,

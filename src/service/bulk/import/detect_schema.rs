@@ -14,7 +14,6 @@ impl Session {
     ///
     /// # Errors
     /// The file does not arrive, or has a line that could not be imported.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn detect_schema(
         &self,

@@ -36,7 +36,7 @@ use ddb_world::time_uuid;
 const MAX_ERRORS_SHOWN: usize = 20;
 
 impl Session {
-    #[doc(hidden)]
+    /// Imports the rows of a file as it arrives.
     #[crate::boxed]
     pub async fn import(
         &self,

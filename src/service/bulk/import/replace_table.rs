@@ -14,7 +14,6 @@ use ddb_store::View;
 impl Session {
     /// Creates an empty replacement with the table's current schema. Its rows fire no triggers, which has to be
     /// allowed by `no_triggers`.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn begin_replacement(
         &self,
@@ -42,7 +41,6 @@ impl Session {
     }
 
     /// Replaces the table's rows; if it has any, this must be confirmed.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn commit_replacement(
         &self,
@@ -82,7 +80,6 @@ impl Session {
     }
 
     /// Removes a replacement; the table keeps its rows.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn drop_replacement(
         &self,

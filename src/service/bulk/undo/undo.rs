@@ -41,7 +41,6 @@ pub type UndoOutcome = (Undone, Result<(UndoReport, Vec<String>), Failure>);
 
 impl Session {
     /// Returns the work of an undo, which can outlive the session, and its progress.
-    #[doc(hidden)]
     pub async fn undo(
         &self,
         UndoRequest { undo, options: migration_options }: UndoRequest,

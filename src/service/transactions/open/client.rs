@@ -31,7 +31,6 @@ fn has_ended() -> Failure {
     wrong_state("the transaction was already committed")
 }
 
-#[doc(hidden)]
 impl Session {
     /// The id as clients get it. In a named database it ends with that one's id, and so is invalid in any other.
     pub fn format_transaction_id(&self, id: TransactionId) -> String {
@@ -56,7 +55,6 @@ impl Session {
     }
 
     /// Begins a transaction on this node.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn begin_transaction(&self, mode: TransactionMode, deadline: Instant) -> Result<TransactionId, Failure> {
         self.begin_with(mode, None, self.context_until(deadline), deadline).await
@@ -82,7 +80,6 @@ impl Session {
     }
 
     /// Runs statements in a transaction. If one fails, all are undone, and the transaction stays open.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn execute_in_transaction(
         &self,
@@ -123,7 +120,6 @@ impl Session {
     }
 
     /// As `execute_in_transaction`, for operations on rows. Returns their results and warnings.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn transact_in(
         &self,
@@ -143,7 +139,6 @@ impl Session {
     }
 
     /// Tells a transaction that its client is not idle.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn keep_transaction_alive(&self, id: TransactionId, deadline: Instant) -> Result<(), Failure> {
         match self.send(id, Request::KeepAlive, SqlContext::default(), deadline).await? {
@@ -153,7 +148,6 @@ impl Session {
     }
 
     /// Commits a transaction. It may be repeated. If a deferred foreign key refuses it, the transaction stays open.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn commit_transaction(&self, id: TransactionId, deadline: Instant) -> Result<Committed, Failure> {
         self.commit_with(id, self.context_until(deadline), deadline).await
@@ -183,7 +177,6 @@ impl Session {
     }
 
     /// Rolls a transaction back, if it is not already.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn roll_back_transaction(&self, id: TransactionId) -> Result<(), Failure> {
         match self.settle(id).await {

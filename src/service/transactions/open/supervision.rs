@@ -28,7 +28,6 @@ impl Service {
     }
 
     /// The transactions that run on this node.
-    #[doc(hidden)]
     pub fn list_transactions(&self) -> TransactionList {
         let node = self.group.id();
         let transactions: Vec<_> = self.transactions.all().values().filter_map(|entry| describe(entry, node)).collect();
@@ -42,7 +41,6 @@ impl Service {
 
     /// Rolls back the transaction with this id in the list. False if it is not open here, or its commit has begun.
     /// Only an admin of the cluster may do that in `default`, and finds those of all databases there.
-    #[doc(hidden)]
     pub fn abort_transaction(&self, id: &str) -> bool {
         let found = self
             .transactions
@@ -94,7 +92,6 @@ impl Service {
     }
 
     /// Serves for `time` before the node stops, and longer for active transactions. Returns whether another node leads.
-    #[doc(hidden)]
     #[crate::boxed]
     pub async fn drain(&self, time: Duration) -> bool {
         let deadline = Instant::now() + MAX_FINISH_TIME;

@@ -52,7 +52,6 @@ pub struct StagedDump {
     /// The kind with which each table was created, by its name in lower case.
     kinds: HashMap<String, TableKind>,
     /// Whether foreign keys are checked and enforced.
-    #[doc(hidden)]
     pub enforces_keys: bool,
 }
 

@@ -115,7 +115,6 @@ struct Schema {
 impl Dump {
     /// Replaces the unsupported statements of consecutive scripts by spaces. Returns for each script the lines and
     /// descriptions of those statements. Each script comes with whether its FTS5 tables are kept.
-    #[doc(hidden)]
     pub fn skip_unsupported<'s>(scripts: impl Iterator<Item = (&'s mut String, bool)>) -> Vec<Vec<(usize, String)>> {
         let mut schema = Schema::default();
         scripts

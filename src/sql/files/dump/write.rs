@@ -31,11 +31,9 @@ pub struct Dump(Box<dyn Iterator<Item = Result<String, StoreError>> + Send>);
 
 impl Dump {
     /// How every dump begins. `Overrides` has the rule for the kinds of its tables.
-    #[doc(hidden)]
     pub const START: &str = "-- ddb dump ";
 
     /// The line before each vector index.
-    #[doc(hidden)]
     pub const VECTOR_INDEX_REMARK: &str = "-- sqlite3 refuses the next statement; ddb and libSQL load it\n";
 
     /// Whether a script is a dump. Commands put their PRAGMAs in front of its first line.
@@ -59,7 +57,6 @@ impl Dump {
     }
 
     /// Refuses names that SQLite cannot have, as nothing would load their dump.
-    #[doc(hidden)]
     pub fn check_names(all: &[Arc<Table>]) -> Result<(), Failure> {
         let repeated = first_repeated(all.iter().map(|table| table.name.as_str()))
             .map(|name| format!("table \"{name}\" {SAME_IN_SQL}"));
@@ -75,7 +72,6 @@ impl Dump {
     }
 
     /// Only the rows of these tables.
-    #[doc(hidden)]
     pub fn rows(view: View, all: &[Arc<Table>]) -> Dump {
         let tables: Vec<Arc<Table>> = all.iter().filter(|table| table.view().is_none()).cloned().collect();
         let references = References::new(all);
@@ -86,7 +82,6 @@ impl Dump {
     }
 
     /// The statements that keep new rows of these tables from getting the numbers of deleted ones.
-    #[doc(hidden)]
     pub fn sequences(view: &View, all: &[Arc<Table>]) -> Result<String, StoreError> {
         let mut rows = String::new();
         let mut add = |name: String, last: i64| {
@@ -110,7 +105,6 @@ impl Dump {
     }
 
     /// What comes before the rows of these tables and views, and after them.
-    #[doc(hidden)]
     pub fn around_rows(revision: u64, all: &[Arc<Table>], sequences: &str) -> (String, String) {
         let (views, tables): (Vec<&Arc<Table>>, Vec<&Arc<Table>>) =
             all.iter().partition(|table| table.view().is_some());

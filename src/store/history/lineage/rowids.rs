@@ -11,7 +11,6 @@ use ddb_model::Table;
 impl View {
     /// The last revision at which the rows of the table `earlier` had the rowids that they have in `present`. It is 0 if
     /// there is none, and `u64::MAX` if no revision is an exception.
-    #[doc(hidden)]
     pub fn rowids_kept_until(&self, earlier: u32, present: &Table) -> Result<u64, StoreError> {
         let mut id = present.id;
         let mut until = u64::MAX;

@@ -211,7 +211,6 @@ impl View {
 
     /// The other names of a table and its predecessors that the reader may know, with the id of each. The names that
     /// copies had during a rebuild are left out.
-    #[doc(hidden)]
     pub fn former_names(&self, table: &Table) -> Result<BTreeSet<(u32, String)>, StoreError> {
         let tenures = Tenures::of_all(self, 0)?;
         let lineage = Lineage::read(self, &tenures, table.id, self.oldest())?;

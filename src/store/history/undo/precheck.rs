@@ -72,7 +72,6 @@ pub struct UndoPlan {
     /// The transactions.
     pub reverts: Reverts,
     /// What people should see before they confirm it.
-    #[doc(hidden)]
     pub sample: UndoSample,
 }
 
@@ -237,7 +236,6 @@ impl View {
     }
 
     /// As `plan_undo`, within a budget. With `merges_columns`, only the changed columns of updated rows are reverted.
-    #[doc(hidden)]
     pub fn plan_undo_within(
         &self,
         scope: &UndoScope,

@@ -76,14 +76,12 @@ impl Reverts {
     }
 
     /// Makes the next transaction read its rows again in this view, and merge the reverted columns into them.
-    #[doc(hidden)]
     pub fn refresh_from(&mut self, latest: View) {
         self.latest = Some(latest);
         self.saved = Some((self.walk.mark(), self.state.clone()));
     }
 
     /// Goes back to the last `refresh_from`, for another attempt at that transaction.
-    #[doc(hidden)]
     pub fn rewind(&mut self) -> Result<(), StoreError> {
         let Some((mark, state)) = self.saved.take() else { return Ok(()) };
         self.state = state;
@@ -91,7 +89,6 @@ impl Reverts {
     }
 
     /// The number of planned rows that were left out, because they had a conflict when they were read again.
-    #[doc(hidden)]
     pub fn late_conflicts(&self) -> u64 {
         self.state.late_conflicts
     }
@@ -146,13 +143,11 @@ impl Reverts {
     }
 
     /// As `next_write`, but a transaction of any size comes in parts.
-    #[doc(hidden)]
     pub fn next_part(&mut self) -> Result<Option<(Write, u64)>, StoreError> {
         self.read(self.has_constraints)
     }
 
     /// If another part of the same transaction follows: about the memory to apply those so far.
-    #[doc(hidden)]
     pub fn unfinished_bytes(&self) -> Option<usize> {
         let (rows, old, new) = self.state.earlier;
         (rows > 0).then_some(2 * (old + new) + rows * ROW_BYTES)

@@ -102,7 +102,6 @@ fn hashed_refusal(revision: u64) -> UndoError {
 
 impl View {
     /// Plans the undo of a drop or a replacement; `None` if the scope is not the revision of one.
-    #[doc(hidden)]
     pub fn plan_undrop(&self, scope: &UndoScope, memory: &mut PlanMemory<'_>) -> Result<Option<UndropPlan>, UndoError> {
         let revision = scope.from;
         let is_known = (self.oldest() + 1..=self.revision()).contains(&revision);
@@ -204,7 +203,6 @@ impl View {
     }
 
     /// Checks the rights for bringing back a table that lost its name at a revision. `was_dropped` unless it was renamed.
-    #[doc(hidden)]
     pub fn check_may_bring_back(
         &self,
         table: &Table,

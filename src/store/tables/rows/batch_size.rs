@@ -89,20 +89,17 @@ impl WriteExecutor<'_, '_> {
 
 impl View {
     /// Whether deleting, or else updating, a row of a table may change other rows.
-    #[doc(hidden)]
     pub fn has_actions(&self, table: &Arc<Table>, is_deletion: bool) -> Result<bool, StoreError> {
         let links = self.links(table)?.children;
         Ok(links.iter().any(|link| !matches!(link.action(is_deletion), Action::NoAction | Action::Restrict)))
     }
 
     /// What this node expects that a write may cost.
-    #[doc(hidden)]
     pub fn write_limits(&self) -> WriteLimits {
         self.snapshot().write_limits
     }
 
     /// Whether a batch of the usual size may cost too much for a table, apart from actions.
-    #[doc(hidden)]
     pub fn has_costly_batches(&self, table: &Table) -> bool {
         // A row may leave a tombstone, and each of its index entries may move.
         let (keys, limits) = (MAX_OPERATIONS * 2 * (1 + table.indexes.len()), self.write_limits());
@@ -110,7 +107,6 @@ impl View {
     }
 
     /// After how many rows a batch of a bulk change or an import should end; `None` to propose it whole.
-    #[doc(hidden)]
     pub fn batch_limit(&self, table: &str, write: &Write, now_ms: u64) -> Result<Option<usize>, StoreError> {
         self.with_executor(table, now_ms, |executor| {
             executor.catalog.key_work.trial = Some(Trial::default());
@@ -122,7 +118,6 @@ impl View {
     }
 
     /// Tries to delete expired rows one by one, until their actions fill a batch.
-    #[doc(hidden)]
     pub fn plan_expiry(&self, table: &str, row_ids: Vec<String>, now_ms: u64) -> Result<ExpiryPlan, StoreError> {
         self.with_executor(table, now_ms, |executor| {
             let (mut plan, mut trial) = (ExpiryPlan::default(), Trial::default());

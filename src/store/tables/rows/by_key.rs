@@ -176,7 +176,6 @@ impl KeyedExecutor for WriteExecutor<'_, '_> {
 
 impl View {
     /// The id of the row with a primary key. In a table without such an index, a key is itself the row id.
-    #[doc(hidden)]
     pub fn resolve_key(&self, table: &Table, key: &str) -> Result<Result<Option<String>, Refusal>, StoreError> {
         match resolve_key(table, key, |pair| self.snapshot().look(pair, |value| Ok(value.to_vec()))) {
             Ok(row_id) => Ok(Ok(row_id)),

@@ -233,7 +233,6 @@ impl WriteExecutor<'_, '_> {
 
 impl View {
     /// The row that a command names.
-    #[doc(hidden)]
     pub fn named_row(&self, table: &Arc<Table>, row_id: &str) -> Result<Result<Option<Row>, Refusal>, StoreError> {
         match self.locate(table, row_id)? {
             Ok(Some(key)) => self.row(table, &key).map(Ok),
@@ -242,7 +241,6 @@ impl View {
     }
 
     /// The key for the row id of a command; `None` for a name that no row has.
-    #[doc(hidden)]
     pub fn locate(&self, table: &Arc<Table>, row_id: &str) -> Result<Result<Option<RowKey>, Refusal>, StoreError> {
         if !table.has_named_rows() {
             return Ok(RowKey::new(table, row_id).map(Some));

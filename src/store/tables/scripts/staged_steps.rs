@@ -46,7 +46,6 @@ impl PieceWriter {
     }
 
     /// Appends a step that is encoded already, and needs only this right.
-    #[doc(hidden)]
     pub fn push_encoded(&mut self, right: TableRight, table: &str, encoded: &[u8]) {
         self.tables.insert(right, table);
         self.append(encoded);

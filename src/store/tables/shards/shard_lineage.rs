@@ -106,19 +106,16 @@ impl View {
     }
 
     /// The id of a version of the catalog, if this shard has it.
-    #[doc(hidden)]
     pub fn catalog_id(&self, version: u64) -> Result<Option<u64>, StoreError> {
         self.snapshot().look(&keys::catalog_id(version), |id| decode(self.snapshot().file(), id))
     }
 
     /// The version of the catalog before which main no longer checks ids.
-    #[doc(hidden)]
     pub fn catalog_horizon(&self) -> Result<u64, StoreError> {
         Ok(self.lineage()?.horizon)
     }
 
     /// The previous and the latest sync point of a shard; number 0 stands for none.
-    #[doc(hidden)]
     pub fn sync_points(&self, shard: ShardId) -> Result<[SyncPoint; 2], StoreError> {
         let lineage = self.lineage()?;
         Ok(self.shard().map(|local| lineage.sync_points(&local.map, shard)).unwrap_or_default())
