@@ -12,7 +12,7 @@ use crate::context::Context;
 use crate::error::{CliError, unreadable, unwritable, usage};
 use crate::print::{Format, Layout, View, number, text};
 use ddb_client::Client;
-use ddb_model::{DEFAULT_DATABASE, check_database_name};
+use ddb_model::{Code, DEFAULT_DATABASE, check_database_name};
 
 const SUFFIX: &str = ".ddb";
 
@@ -30,7 +30,12 @@ impl Context {
 
 /// The named databases of a cluster, without the dropped ones.
 pub(super) async fn named_databases(client: &Client) -> Result<Vec<String>, CliError> {
-    let in_use = client.databases().await?.into_iter().filter(|database| database.dropped.is_none());
+    let databases = match client.databases().await {
+        // The backup before an upgrade must work at any node, also one that has no databases.
+        Err(error) if error.has_code(Code::NotFound) => Vec::new(),
+        result => result?,
+    };
+    let in_use = databases.into_iter().filter(|database| database.dropped.is_none());
     Ok(in_use.map(|database| database.name).filter(|name| name != DEFAULT_DATABASE).collect())
 }
 
