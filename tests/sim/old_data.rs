@@ -135,7 +135,7 @@ fn require_held_back(scene: &mut Scene, nodes: &[u64]) {
         }
         assert_eq!(request(scene, node, "GET", "/readyz").0, 503);
         assert_eq!(request(scene, node, "GET", "/v1/tables/students/rows/900?level=stale").0, 200);
-        let (status, found) = request(scene, node, "GET", "/v1/tables/students/rows?name=keyed&level=stale");
+        let (status, found) = request(scene, node, "GET", "/v1/tables/students/rows?filter=name=keyed&level=stale");
         assert_eq!((status, found["rows"].as_array().map(Vec::len)), (200, Some(1)), "{found}");
         assert_eq!(request(scene, node, "GET", "/v1/backup?level=stale").0, 200);
         assert_eq!(marked_edition(scene, node), 2);
