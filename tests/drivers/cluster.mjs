@@ -1,6 +1,5 @@
 // Real nodes on loopback, three by default, with an optional load balancer in front of them.
 
-import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
