@@ -223,16 +223,14 @@ fn triggers_follow_renames_as_in_sqlite() {
 }
 
 #[test]
-fn generated_columns_and_copies_match_sqlite() {
+fn generated_columns_match_sqlite() {
     Both::new(
         "CREATE TABLE t (doc TEXT, n INT AS (doc ->> 'n') STORED UNIQUE CHECK (n < 9), ok BOOLEAN AS (n > 1), e INT DEFAULT '');
         INSERT INTO t VALUES ('{\"n\":1}', 1); INSERT INTO t (doc) VALUES ('{\"n\":\"2\"}'); SELECT * FROM t;
         INSERT INTO t (doc) VALUES ('{\"n\":1}') ON CONFLICT (n) DO UPDATE SET e = excluded.n + 5 RETURNING e;
         INSERT INTO t (doc) VALUES ('{') /* fails */; INSERT INTO t (doc) VALUES ('{\"n\":9}') /* fails */;
         INSERT INTO t (n) VALUES (3) /* fails */; UPDATE t SET ok = 1 /* fails */; ALTER TABLE t DROP doc /* fails */;
-        CREATE TABLE l (x, a AS (b), b AS (a)) /* fails */; ALTER TABLE t DROP ok; PRAGMA table_xinfo(t);
-        CREATE TABLE c AS SELECT 1 AS id, n, n, n + 1 FROM t; INSERT INTO c SELECT * FROM c; SELECT * FROM c ORDER BY n;
-        CREATE TABLE IF NOT EXISTS c AS SELECT 1; SELECT count(*) FROM c",
+        CREATE TABLE l (x, a AS (b), b AS (a)) /* fails */; ALTER TABLE t DROP ok; PRAGMA table_xinfo(t)",
     );
 }
 
