@@ -307,7 +307,7 @@ impl Group {
         self.core.draining.store(true, Ordering::Relaxed);
         let leave = async {
             loop {
-                // Repeatedly: a node of an earlier release gives leadership back to a draining one.
+                // Repeatedly: the others may elect it again.
                 self.hand_over(true).await;
                 self.leadership_moved(Instant::now() + DRAIN_CHECK_INTERVAL).await;
             }

@@ -92,7 +92,7 @@ async fn run_transactions(history: &History, mut rng: StdRng, record: &Record) -
 
 /// Runs the mixed workload until it is told to stop; `None` if a law was broken.
 async fn run_workload(name: &'static str, seed: u64, record: &Record) -> Option<Workload<Network>> {
-    let release = if are_mixed(seed) { Release::V0_2 } else { Release::Current };
+    let release = if are_mixed(seed) { Release::V0_7 } else { Release::Current };
     let mut workload = Workload::new(Network(*record.shared.ids().end()), Options::shared(seed, name, release));
     while !record.stop.get() {
         workload.step().await.map_err(|error| record.shared.problem(error)).ok()?;

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::constraints::hashed_table;
 use super::driver::Options;
-use super::generator::{Operation, Release, operation, sql};
+use super::generator::{Operation, operation, sql};
 use super::sqlite_types::{exact_table, sqlite_table};
 use super::transport::Request;
 
@@ -23,16 +23,13 @@ pub(super) fn create_table(name: &str, shape: usize, options: Options) -> Operat
         json!([id, "k:int:unique", "g:int", "n:int:not-null:default=0", "s:text", "until:timestamp", "x0:int"])
     };
     let create = |body| operation(Request::new("POST", "/v1/tables").json(body), String::new());
-    let (mut operation, id) = match (shape, options.release) {
-        (0, _) if options.is_hashed && options.seed % 4 == 3 => (hashed_exact_table(name), "id"),
+    let (mut operation, id) = match shape {
+        0 if options.is_hashed && options.seed % 4 == 3 => (hashed_exact_table(name), "id"),
         _ if options.is_hashed => (create(hashed_table(name, shape)), ["id", "id", "row_id"][shape]),
-        (0 | 1, release) if release >= Release::V0_5 && options.seed % 4 == 3 => {
-            (exact_table(name, ["INTEGER", "TEXT NOT NULL"][shape]), "id")
-        }
-        (0, _) => (create(json!({"name": name, "columns": columns("id:int")})), "id"),
-        (_, Release::V0_1) => (create(json!({"name": name, "columns": columns("id:text")})), "id"),
-        (1, _) => (create(json!({"name": name, "columns": columns("id:text"), "ttl": "until"})), "id"),
-        (_, release) if release >= Release::V0_4 && options.seed % 3 != 2 => (sqlite_table(name), "row_id"),
+        0 | 1 if options.seed % 4 == 3 => (exact_table(name, ["INTEGER", "TEXT NOT NULL"][shape]), "id"),
+        0 => (create(json!({"name": name, "columns": columns("id:int")})), "id"),
+        1 => (create(json!({"name": name, "columns": columns("id:text"), "ttl": "until"})), "id"),
+        _ if options.seed % 3 != 2 => (sqlite_table(name), "row_id"),
         _ => {
             let columns = "k INT PRIMARY KEY, g INT, n INT NOT NULL DEFAULT 0, s TEXT, until DATETIME, x0 INT";
             (

@@ -168,11 +168,11 @@ impl<T: Transport> Workload<T> {
     }
 
     fn can_match(&self) -> bool {
-        self.options.release >= Release::V0_5 && !self.options.is_hashed
+        !self.options.is_hashed
     }
 
     fn can_undo_migrations(&self) -> bool {
-        self.options.release >= Release::V0_7 && !self.options.is_hashed
+        !self.options.is_hashed
     }
 
     fn kinds(&self) -> impl Iterator<Item = Kind> + use<T> {
@@ -186,13 +186,9 @@ impl<T: Transport> Workload<T> {
         let mut names: Vec<&str> = self.kinds().map(|(name, ..)| name).collect();
         names.retain(|name| !(self.options.is_hashed && NOT_FOR_HASHED.contains(name)));
         names.extend(["refusal", "repetition", "concurrent writes", "index check"]);
-        if self.options.release > Release::V0_1 {
-            names.extend(["undo", "restore", "read of the past", "feed"]);
-        }
-        if self.options.release >= Release::V0_4 {
-            names.extend(Removal::ALL.into_iter().filter(|way| way.suits(self.options)).map(Removal::name));
-            names.push(OPEN_TRANSACTION);
-        }
+        names.extend(["undo", "restore", "read of the past", "feed"]);
+        names.extend(Removal::ALL.into_iter().filter(|way| way.suits(self.options)).map(Removal::name));
+        names.push(OPEN_TRANSACTION);
         names.extend(self.can_undo_migrations().then_some(UNDO_OF_MIGRATION));
         if self.options.is_exclusive {
             names.extend(["full restore", "trimmed history"]);
@@ -211,7 +207,7 @@ impl<T: Transport> Workload<T> {
             let operation = create_table(&self.slots[self.current].name, self.current, self.options);
             return self.write("create table", Scope::Table, operation).await;
         };
-        let Options { release, is_exclusive, .. } = self.options;
+        let is_exclusive = self.options.is_exclusive;
         let choice = self.rng.random_range(0..100);
         // These end the history, so they come once, and not at the start.
         let is_due = |kind| is_exclusive && self.steps > 60 && !self.counts.contains_key(kind);
@@ -224,12 +220,12 @@ impl<T: Transport> Workload<T> {
                 self.count("index check");
                 before.check_index(&self.transport, node, index).await
             }
-            17..25 if release > Release::V0_1 => self.undo(&before, 3).await,
-            25..29 if release > Release::V0_1 => self.back_up_or_restore(&before).await,
+            17..25 => self.undo(&before, 3).await,
+            25..29 => self.back_up_or_restore(&before).await,
             29..32 if is_due("full restore") => self.restore_all().await,
             32..35 if is_due("trimmed history") => self.trim_history().await,
-            35..39 if release >= Release::V0_4 => self.remove_and_undo(&before).await,
-            39..45 if release >= Release::V0_4 => self.run_open_transaction(before).await,
+            35..39 => self.remove_and_undo(&before).await,
+            39..45 => self.run_open_transaction(before).await,
             _ => {
                 // Those that have not taken effect yet are more likely, above all late in a run, which waits for them.
                 let weight = if self.steps > 100 { 20 } else { 2 };
@@ -319,9 +315,7 @@ impl<T: Transport> Workload<T> {
         if state.revision < revision {
             return Err(format!("L2: revision {revision} was acknowledged, and a read has {}", state.revision));
         }
-        if self.options.release > Release::V0_1 {
-            self.check_history(&state).await?;
-        }
+        self.check_history(&state).await?;
         if self.can_match() && (self.slot().states.is_empty() || self.steps.is_multiple_of(3)) {
             state.check_words(&self.transport, node).await?;
         }
@@ -387,7 +381,7 @@ impl<T: Transport> Workload<T> {
         if scope == Scope::Rows && !operation.sql.contains(EXPIRED) {
             self.slot().commands.extend(Command::new(revision, before, &after));
             // Only an undo that follows at once is sure to succeed.
-            if self.options.release > Release::V0_1 && self.rng.random_ratio(1, 5) {
+            if self.rng.random_ratio(1, 5) {
                 return self.undo(&after, 1).await;
             }
         }
@@ -396,7 +390,7 @@ impl<T: Transport> Workload<T> {
 
     /// Sends several writes at once, which then conflict and share log entries.
     async fn write_concurrently(&mut self, before: &TableState) -> Checked {
-        let contests_ids = self.options.release >= Release::V0_3 && self.rng.random_ratio(1, 3);
+        let contests_ids = self.rng.random_ratio(1, 3);
         let mut requests = Vec::new();
         let mut scopes = Vec::new();
         for _ in 0..self.rng.random_range(2..=5) {
@@ -423,7 +417,7 @@ impl<T: Transport> Workload<T> {
         self.count("repetition");
         // Its token may have been revoked, and rights are checked before the key. So is a move, which asks for a retry.
         let is_final = response.status != 401 && response.json["error"]["retryable"] != true;
-        if self.options.release >= Release::V0_3 && (response.is_not_applied() && is_final || response.is_settled()) {
+        if response.is_not_applied() && is_final || response.is_settled() {
             return Err(format!("L3: the repetition of an acknowledged write denies its effect: {response}"));
         }
         TableState::require_same("L3, after a repetition", Some(before), self.observe(0).await?.as_ref())

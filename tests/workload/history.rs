@@ -10,9 +10,9 @@ use rand::seq::IteratorRandom as _;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::table::{Cells, Rows, TableState, identity, list, require_equal, rows_of, text, unexpired};
+use super::table::{Cells, Rows, TableState, list, require_equal, rows_of, text, unexpired};
 use super::transport::{PATIENCE, RETRY_PAUSE};
-use super::{Checked, Release, Request, Response, Transport, Workload};
+use super::{Checked, Request, Response, Transport, Workload};
 
 /// An acknowledged change of rows, which can be undone.
 #[derive(Clone)]
@@ -32,11 +32,6 @@ impl Command {
         let written: Vec<_> = ids.map(|id| (id.clone(), after.row_revisions.get(id).copied())).collect();
         (!written.is_empty()).then_some(Command { revision, before, written, after: after.rows.clone() })
     }
-}
-
-fn is_retyped(before: &TableState, after: &TableState) -> bool {
-    let is_same = |a: &Value, b: &Value| identity(&text(&a["name"])) == identity(&text(&b["name"]));
-    before.columns().iter().any(|a| after.columns().iter().any(|b| is_same(a, b) && a["type"] != b["type"]))
 }
 
 /// A row after an `alter` record with these columns.
@@ -77,7 +72,7 @@ fn copy(from: &TableState, lines: &[Value], revision: u64) -> Checked<Rows> {
     Ok(rows)
 }
 
-/// As `copy`, with the columns taken from `to`, as the `alter` records of release 0.2 lack defaults and renames.
+/// As `copy`, with the columns taken from `to`, for a feed that repeats its `alter` records.
 fn follow(from: &TableState, lines: &[Value], to: &TableState) -> Checked<Rows> {
     let mut rows = from.rows.clone();
     for line in lines.iter().filter(|line| line["revision"].as_u64() <= Some(to.revision)) {
@@ -111,16 +106,12 @@ impl<T: Transport> Workload<T> {
     /// The name belongs to another table from now on, or to none.
     pub(super) fn forget_table(&mut self) {
         self.slot().states.clear();
-        if self.options.release < Release::V0_3 {
-            self.slot().commands.clear();
-        }
     }
 
     /// Whether the history lacks the changes after `revision` for a good reason.
     async fn is_unavailable(&mut self, response: &Response, revision: u64) -> Checked<bool> {
         match response.code() {
-            "needs_upgrade" => Ok(true),
-            // Full disks shorten it, and an upgrade begins it.
+            // Full disks shorten it.
             "compacted" if !self.options.is_exclusive => Ok(self.oldest_revision().await? > revision),
             _ => Ok(false),
         }
@@ -159,7 +150,7 @@ impl<T: Transport> Workload<T> {
         }
         self.count("feed");
         // The feed of a hashed table has each `alter` once for each shard.
-        if self.options.release >= Release::V0_3 && !self.options.is_hashed {
+        if !self.options.is_hashed {
             return require_equal(&law, &now.rows, &copy(&then, &lines, now.revision)?);
         }
         require_equal(&law, &now.project(&now.rows), &now.project(&follow(&then, &lines, now)?))
@@ -186,15 +177,13 @@ impl<T: Transport> Workload<T> {
         let Some(command) = slot.commands.iter().rev().take(depth).choose(&mut self.rng).cloned() else {
             return Ok(());
         };
-        let has_faults = self.options.release < Release::V0_3;
-        let mut since = slot.states.iter().filter(|state| state.revision >= command.revision);
-        if now.has_expired_rows() || has_faults && since.any(|state| is_retyped(&command.before, state)) {
+        if now.has_expired_rows() {
             return Ok(());
         }
         // The states of another table are forgotten.
         let is_same_table = slot.states.first().is_some_and(|first| first.revision < command.revision);
         let is_last = slot.states.iter().rev().nth(1).is_some_and(|state| state.revision < command.revision);
-        let merges_columns = self.options.release >= Release::V0_7 && self.steps.is_multiple_of(2);
+        let merges_columns = self.steps.is_multiple_of(2);
         let on_conflict = if merges_columns { "update" } else { "error" };
         let request =
             Request::new("POST", "/v1/undo").json(json!({"revision": command.revision, "on_conflict": on_conflict}));
@@ -221,14 +210,10 @@ impl<T: Transport> Workload<T> {
         }
         // A unique index that is being built may have had duplicates, and takes no new ones.
         let is_building = |index: &Value| index["unique"] == true && index["state"] == "building";
-        if (has_faults || command.before.indexes().iter().any(is_building)) && response.code() == "unique_violation" {
+        if command.before.indexes().iter().any(is_building) && response.code() == "unique_violation" {
             return Ok(());
         }
-        // Before edition 3, a last batch that skips all its rows leaves no record that names its command.
-        let is_unrecorded = has_faults
-            && response.to_string().contains("changed no rows")
-            && command.written.iter().all(|(_, revision)| revision.is_some_and(|revision| revision < command.revision));
-        if is_last && !is_unrecorded && !self.is_unavailable(&response, command.before.revision).await? {
+        if is_last && !self.is_unavailable(&response, command.before.revision).await? {
             return Err(format!("L6: the last command cannot be undone: {response}"));
         }
         TableState::require_same("L6, after a refusal", Some(now), Some(&after))
@@ -254,8 +239,8 @@ impl<T: Transport> Workload<T> {
                 self.forget_table();
                 TableState::require_same("L4", Some(&then), self.observe(response.revision()).await?.as_ref())
             }
-            Some(response) if response.code() != "needs_upgrade" => Err(format!("L4: {response}")),
-            _ => Ok(()),
+            Some(response) => Err(format!("L4: {response}")),
+            None => Ok(()),
         }
     }
 

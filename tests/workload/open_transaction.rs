@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use rand::Rng as _;
 
-use super::generator::{Generator, Release};
+use super::generator::Generator;
 use super::history::Command;
 use super::hrana::{Ending, Stream, UNKNOWN};
 use super::table::{EXPIRED, TableState};
@@ -115,7 +115,7 @@ async fn run_batch(stream: &mut Stream<'_, impl Transport>, statements: &[String
 
 impl<T: Transport> Workload<T> {
     pub(super) async fn run_open_transaction(&mut self, before: TableState) -> Checked {
-        let has_many = self.options.release >= Release::V0_7 && !self.options.is_hashed;
+        let has_many = !self.options.is_hashed;
         let mut generator = self.generator(&before);
         let statements = generator.open_transaction();
         let many =

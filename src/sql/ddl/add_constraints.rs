@@ -127,8 +127,8 @@ impl Executor<'_> {
             .map(|id| table.column_name(id).into())
             .collect();
         let is_plain = key.index.as_columns().is_some();
-        let is_named =
-            !key.name.is_empty() && !(table.has_sqlite_types() && !is_added && table.index(&key.name).is_ok());
+        let is_taken = table.has_sqlite_types() && !is_added && table.index(&key.name).is_ok();
+        let is_named = !key.name.is_empty() && !is_taken;
         let existing = table.indexes.iter().find(|index| {
             is_plain && !is_named && index.unique && !index.is_failed() && table.index_columns(index) == columns
         });
