@@ -105,7 +105,7 @@ async fn migrate_each(layouts: &[Layout]) {
         write_layout(&cluster, layout);
         let script = format!(
             "ddb -q sql --write '{}'; ddb -q migrate m; ddb -q migrate m --check 2>&1; {STEPS}
-            ddb search ddb_migrations --keys-only
+            ddb search ddb_migrations --keys-only --order id
             ddb -q sql --write --yes 'DROP TABLE steps; DROP TABLE ddb_migrations'; rm -r m",
             step(0)
         );
