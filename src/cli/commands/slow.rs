@@ -1,13 +1,11 @@
 //! `ddb slow`: shows slow requests.
 
-use std::cmp::Reverse;
-
 use super::each_node;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Layout, View, number, text};
 use ddb_model::Value;
-use ddb_protocol::{SlowEntry, SlowRequest};
+use ddb_protocol::{SlowEntries, SlowRequest};
 
 const EXAMPLES: &str = "\
 Each node remembers its last 100 requests that took longer than slow_ms in its
@@ -47,8 +45,7 @@ const SPARE: [&str; 8] = ["status", "body_ms", "quorum_ms", "write_ms", "columns
 pub(crate) async fn run(context: &Context) -> Result<(), CliError> {
     let nodes =
         each_node::ask(each_node::all(context).await?, context, async |client| client.slow_entries().await).await?;
-    let mut entries: Vec<SlowEntry> = nodes.into_iter().flat_map(|node| node.requests).collect();
-    entries.sort_by_key(|entry| Reverse(entry.request.time.clone()));
+    let entries = SlowEntries::merge(nodes);
     let title = if entries.is_empty() { "no request took long" } else { "requests that took long, the last one first" };
     let mut view = View::list(&COLUMNS, entries.iter().map(|entry| row(&entry.request)).collect());
     if entries.iter().any(|entry| entry.database.is_some()) {

@@ -1,5 +1,7 @@
 //! Descriptions of slow requests: which ones, and where their time went, without any values.
 
+use std::cmp::Reverse;
+
 use serde::{Deserialize, Serialize};
 
 /// A slow request.
@@ -74,9 +76,34 @@ pub struct SlowEntries {
     pub requests: Vec<SlowEntry>,
 }
 
+impl SlowEntries {
+    /// The requests of several nodes, the last one first.
+    pub fn merge(nodes: Vec<SlowEntries>) -> Vec<SlowEntry> {
+        let mut entries: Vec<SlowEntry> = nodes.into_iter().flat_map(|node| node.requests).collect();
+        entries.sort_by_cached_key(|entry| Reverse(ddb_model::instant(&entry.request.time)));
+        entries
+    }
+}
+
 impl SlowRequest {
     /// The remaining time in milliseconds, spent processing.
     pub fn work_ms(&self) -> u64 {
         self.took_ms.saturating_sub(self.body_ms + self.quorum_ms + self.write_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_are_merged_by_their_instants_whatever_their_digits() {
+        let node = |seconds: &str| {
+            let request = SlowRequest { time: format!("2027-01-05T10:00:{seconds}Z"), ..SlowRequest::default() };
+            SlowEntries { node: 1, slow_ms: 1, requests: vec![SlowEntry { database: None, request }] }
+        };
+        let merged = SlowEntries::merge(["55", "55.65", "55.6"].map(node).into());
+        let seconds: Vec<&str> = merged.iter().map(|entry| &entry.request.time[17..]).collect();
+        assert_eq!(seconds, ["55.65Z", "55.6Z", "55Z"]);
     }
 }

@@ -125,9 +125,7 @@ pub(crate) async fn logs(app: &App, ask: RequestContext) -> Result<Response, Fai
 pub(crate) async fn slow(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     let mut told = app.service.slow_log().latest();
     if ask.params.flag("all")? {
-        let nodes: Vec<SlowEntries> = ask_nodes(app, &Question::Slow).await?;
-        told.requests = nodes.into_iter().flat_map(|node| node.requests).collect();
-        told.requests.sort_by(|a, b| b.request.time.cmp(&a.request.time));
+        told.requests = SlowEntries::merge(ask_nodes(app, &Question::Slow).await?);
     }
     reply::encoded(200, &told)
 }
