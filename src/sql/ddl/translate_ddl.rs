@@ -93,7 +93,7 @@ pub(crate) struct NewTable {
     pub(super) full_text: Option<std::sync::Arc<ddb_model::FullText>>,
     pub(super) is_temporary: bool,
     /// The query of `CREATE TABLE … AS`, which decides the columns.
-    pub(super) query: Option<String>,
+    pub(crate) query: Option<String>,
 }
 
 /// Translates a statement that declares tables or indexes; refuses everything that ddb does not support.

@@ -377,6 +377,26 @@ impl Syntax {
         }
     }
 
+    /// The tables that they replace by a copy, whose kind no PRAGMA of theirs chooses.
+    pub fn rebuilt_tables(&self) -> Vec<&str> {
+        let (mut created, mut removed, mut has_copy) = (Vec::new(), Vec::new(), false);
+        let is_among = |names: &[&str], name: &str| names.iter().any(|other| other.eq_ignore_ascii_case(name));
+        for (statement, overrides) in self.all.iter().zip(&self.overrides) {
+            has_copy |= matches!(statement, Statement::Insert(_));
+            match statement.declared() {
+                Some(Declared::Table(table)) if !overrides.has_table_kind() => {
+                    has_copy |= table.query.is_some();
+                    created.push(&*table.name);
+                }
+                Some(Declared::Rename { table, to }) if is_among(&created, table) => created.push(to),
+                Some(Declared::Rename { table: name, .. } | Declared::DropTable { name, .. }) => removed.push(&**name),
+                _ => {}
+            }
+        }
+        removed.retain(|name| has_copy && is_among(&created, name));
+        removed
+    }
+
     /// The first column that they drop: its table and its name.
     pub fn dropped_column(&self) -> Option<(&str, &str)> {
         self.all.iter().find_map(|statement| match statement.declared()? {

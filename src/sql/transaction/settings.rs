@@ -134,6 +134,11 @@ impl Overrides {
         context
     }
 
+    /// Whether a PRAGMA has chosen the kind of new tables.
+    pub(crate) fn has_table_kind(&self) -> bool {
+        self.values[Setting::SqliteTypes as usize].is_some()
+    }
+
     /// The kind of a new table, on a connection that has chosen none.
     pub fn table_kind(&self) -> TableKind {
         self.apply(SqlContext::default()).table_kind

@@ -66,7 +66,8 @@ dump_keeps_each_kind_on_every_way_in() {
     ddb dump >new.sql
     # Until release 0.7, no PRAGMA came before the first table.
     awk '/sqlite_types = OFF/ && !seen++ { next } 1' new.sql >old.sql
-    for file in new.sql old.sql; do
+    { printf '\357\273\277' && cat new.sql; } >marked.sql
+    for file in new.sql old.sql marked.sql; do
         for load in "import --all $file" "sql --write --yes -f $file" "shell --yes -f $file"; do
             CASE=$load
             app_sql 'DROP TABLE a; DROP TABLE b; DROP TABLE c'
@@ -96,6 +97,35 @@ migrations_keep_the_kind_of_their_first_run() {
     ok ddb migrate m
     kinds 'a:own b:own c:exact d:own ddb_migrations:own e:exact'
     ok ddb insert b 1 a=1
+}
+
+failed_first_migration_does_not_choose_the_kind() {
+    mkdir m
+    echo 'CREATE TABLE a (id INTEGER GENERATED ALWAYS AS IDENTITY PRIMARY KEY)' >m/1.sql
+    exits 2 1.sql ddb migrate m
+    ok ddb migrate m --sqlite-types=off
+    echo 'CREATE TABLE b (n INT)' >m/2.sql
+    ok ddb migrate m
+    kinds 'a:own b:own ddb_migrations:exact'
+}
+
+history_of_own_tables_converts_no_exact_table_unasked() {
+    mkdir m
+    echo 'CREATE TABLE a (n INT)' >m/1.sql
+    ok ddb migrate m --sqlite-types=off
+    app_sql "CREATE TABLE t (done BOOLEAN); INSERT INTO t VALUES ('t')"
+    copy='CREATE TABLE new (done BOOLEAN); INSERT INTO new SELECT * FROM t; DROP TABLE t; ALTER TABLE new RENAME TO t'
+    for rebuild in "$copy" 'ALTER TABLE t RENAME TO old; CREATE TABLE T AS SELECT * FROM old; DROP TABLE old'; do
+        echo "$rebuild" >m/2.sql
+        exits 2 'rebuilds the exact table "t"' ddb migrate m
+    done
+    echo "PRAGMA sqlite_types = EXACT; $copy" >m/2.sql
+    echo 'CREATE TABLE new (n INT); INSERT INTO new SELECT n FROM a; DROP TABLE a; ALTER TABLE new RENAME TO a' >m/3.sql
+    ok ddb migrate m
+    echo "$copy" >m/4.sql
+    ok ddb migrate m --sqlite-types=exact
+    kinds 'a:own ddb_migrations:own t:exact'
+    rows t 'SELECT done FROM t'
 }
 
 migration_can_be_undone_without_an_option() {

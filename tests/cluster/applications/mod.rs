@@ -86,6 +86,8 @@ shell_tests!("kinds":
     legacy_table_is_converted_by_a_rebuild,
     dump_keeps_each_kind_on_every_way_in,
     migrations_keep_the_kind_of_their_first_run,
+    failed_first_migration_does_not_choose_the_kind,
+    history_of_own_tables_converts_no_exact_table_unasked,
     migration_can_be_undone_without_an_option
 );
 shell_tests!("names":

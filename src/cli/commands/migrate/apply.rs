@@ -17,8 +17,8 @@ use crate::error::{CliError, exit, usage};
 use crate::print::value_text;
 use ddb_client::{Client, Search};
 use ddb_model::{
-    Cell, Code, Failure, Filter, IndexSpec, MIGRATIONS_TABLE, Op, Part, Precondition, PutMode, SqlContext, SqlParams,
-    SqlQuery, TableKind, WriteOutcome,
+    Cell, Code, Failure, Filter, MIGRATIONS_TABLE, Op, Part, Precondition, PutMode, SqlContext, SqlParams, SqlQuery,
+    TableKind, WriteOutcome,
 };
 use ddb_protocol::SqlResults;
 use ddb_sql::{Skip, Statements};
@@ -27,8 +27,6 @@ const COLUMNS: [&str; 4] = ["id:text", "sha256:text", "applied_at:timestamp", "s
 
 /// The same for an exact table, which only SQL creates.
 const SQL_COLUMNS: &str = "id TEXT PRIMARY KEY, sha256 TEXT, applied_at TIMESTAMP, state TEXT NOT NULL DEFAULT 'done'";
-/// The index that marks a history which has changed to exact tables after it began.
-const EXACT_INDEX: &str = "exact_tables";
 
 /// Makes an unknown name in double quotes a text.
 const QUOTED_TEXT: &str = "PRAGMA migration; ";
@@ -86,6 +84,8 @@ pub(super) struct Migrator<'a> {
     pub(super) client: Client,
     pub(super) context: &'a Context,
     pub(super) kind: TableKind,
+    /// Whether the command names that kind; otherwise it is the history's.
+    pub(super) is_kind_chosen: bool,
     pub(super) skip: Skip,
 }
 
@@ -121,23 +121,6 @@ impl Migrator<'_> {
             return self.send(format!("CREATE TABLE IF NOT EXISTS {MIGRATIONS_TABLE} ({SQL_COLUMNS})")).await.map(drop);
         }
         create_if_missing(&self.client(), MIGRATIONS_TABLE, &COLUMNS, None).await
-    }
-
-    /// The kind of tables that earlier runs have chosen.
-    pub(super) async fn recorded_kind(&self) -> Result<TableKind, CliError> {
-        let table = self.client().linearizable().schema(MIGRATIONS_TABLE).await?;
-        let is_exact = table.sqlite_types || table.indexes.iter().any(|index| index.name == EXACT_INDEX);
-        Ok(if is_exact { TableKind::Exact } else { TableKind::Ddb })
-    }
-
-    /// Records that a history of ddb's own tables goes on with exact ones.
-    pub(super) async fn record_exact_kind(&self) -> Result<(), CliError> {
-        let index = IndexSpec { name: Some(EXACT_INDEX.into()), columns: vec!["applied_at".into()], unique: false };
-        match self.client().create_index(MIGRATIONS_TABLE, &index).await.map_err(CliError::from) {
-            Err(error) if error.is_outage() || error.exit() == exit::UNKNOWN => Err(error),
-            // Another job was faster, or this user may only write rows.
-            _ => Ok(()),
-        }
     }
 
     /// Records files as applied without running them, all or none, and returns the revision.
@@ -191,6 +174,7 @@ impl Migrator<'_> {
         if statements.roll_back() {
             return Err(usage(format!("{} ends with ROLLBACK, so it cannot be applied", file.path), "write COMMIT"));
         }
+        self.check_rebuilds(file, &statements).await?;
         let (text, (line, width)) = with_record(file, &statements);
         let error = match self.send_with(text, self.settings_for(file)).await {
             Ok(results) => return Ok(Some(results.revision)),

@@ -12,6 +12,7 @@ mod remarks;
 mod rollback;
 mod run;
 mod sections;
+mod table_kind;
 mod transactions;
 mod unsupported;
 mod version;

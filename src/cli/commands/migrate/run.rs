@@ -79,15 +79,12 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         client: context.client_for(DEFAULT_TIMEOUT)?,
         context,
         kind: chosen.unwrap_or(TableKind::Exact),
+        is_kind_chosen: chosen.is_some(),
         skip: args.skip.get(),
     };
-    let result = migrate(&args, chosen, &mut migrator, &mut remarks).await;
-    if result.is_ok()
-        && chosen == Some(TableKind::Exact)
-        && !(args.dry_run || args.check)
-        && migrator.recorded_kind().await.is_ok_and(|kind| kind == TableKind::Ddb)
-    {
-        migrator.record_exact_kind().await?;
+    let result = migrate(&args, &mut migrator, &mut remarks).await;
+    if result.is_ok() && chosen == Some(TableKind::Exact) && !(args.dry_run || args.check) {
+        migrator.record_kind().await?;
     }
     let has_pending = matches!(result, Err(CliError::Result { exit: exit::CONFLICT, .. }));
     if result.is_ok() || has_pending && !context.format.is_json() {
@@ -96,12 +93,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     result
 }
 
-async fn migrate(
-    args: &Args,
-    chosen: Option<TableKind>,
-    migrator: &mut Migrator<'_>,
-    remarks: &mut Remarks,
-) -> Result<(), CliError> {
+async fn migrate(args: &Args, migrator: &mut Migrator<'_>, remarks: &mut Remarks) -> Result<(), CliError> {
     let (context, records) = (migrator.context, migrator.records(&[]).await?);
     let (has_table, records) = (records.is_some(), records.unwrap_or_default());
     let mut files = read_all(&args.directory, &|name| records.contains_key(name), remarks)?;
@@ -142,9 +134,11 @@ async fn migrate(
     if !has_table {
         migrator.create_table().await?;
     }
-    if chosen.is_none() {
+    if !migrator.is_kind_chosen {
         // Also of a new history, as another job may have begun it.
         migrator.kind = migrator.recorded_kind().await?;
+    } else if has_table && records.is_empty() {
+        migrator.record_kind().await?;
     }
     if args.baseline.is_none() {
         return apply_all(pending, migrator, context).await;
