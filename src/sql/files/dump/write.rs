@@ -41,7 +41,7 @@ impl Dump {
         while let Some((_, rest)) = script.strip_prefix("PRAGMA ").and_then(|pragma| pragma.split_once(';')) {
             script = rest.trim_start_matches(' ');
         }
-        script.starts_with(Dump::START)
+        script.trim_start_matches('\u{feff}').starts_with(Dump::START)
     }
 
     /// The dump of these tables and views.
