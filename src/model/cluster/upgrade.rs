@@ -54,7 +54,12 @@ impl Upgrade {
         let newest = nodes.iter().map(NodeStatus::newest_edition).max().unwrap_or(OLDEST_EDITION);
         let next = Some(newest).filter(|newest| *newest > edition);
         let mut todo = Vec::new();
-        if let Some(next) = next {
+        if edition < OLDEST_EDITION {
+            todo.push(format!(
+                "start this release on all nodes, whose leader then raises the data to edition {OLDEST_EDITION}"
+            ));
+            todo.push("when ddb status says that all is well: ddb upgrade finish --yes".into());
+        } else if let Some(next) = next {
             for node in nodes.iter().filter(|node| node.up && node.newest_edition() < next) {
                 let release = node.version.as_deref().unwrap_or("?");
                 todo.push(format!("start the new release on node {}, which runs ddb {release}", node.id));
@@ -133,6 +138,9 @@ mod tests {
         );
         let message = begun.needed(new).message;
         assert!(message.contains("as node 2, node 3 may not know it"), "{message}");
+        assert!(
+            of(old - 1, &[node(1, Some(new)), node(2, None)]).todo[0].starts_with("start this release on all nodes")
+        );
         assert_eq!(of(old, &[node(1, Some(old)), node(2, None)]).next, None, "nobody knows another one");
     }
 }
