@@ -102,7 +102,7 @@ impl Generator<'_> {
                 "SERIAL, second TEXT DEFAULT '', CONSTRAINT pair PRIMARY KEY (second, first)",
                 "DATE DEFAULT CURRENT_DATE",
             ]);
-            self.try_sql(format!("CREATE TABLE new (first {first})")).await;
+            self.try_sql(format!("PRAGMA sqlite_types = OFF; CREATE TABLE new (first {first})")).await;
             let changes: Vec<Value> = specs.iter().map(|spec| json!({"add": spec})).collect();
             self.cluster.request(1, "PATCH", "/v1/tables/new", Some(json!({"changes": changes}))).await.expect(200);
         }
