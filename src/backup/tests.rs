@@ -136,6 +136,12 @@ fn the_first_backup_is_read_by_every_later_release() {
 }
 
 #[test]
+fn a_header_without_views_counts_them() {
+    let (header, _) = read(&backup(&store()), 4096).unwrap();
+    assert_eq!(serde_json::to_value(header).unwrap()["views"], 0);
+}
+
+#[test]
 fn a_null_that_release_0_2_left_in_a_not_null_column_is_restored_as_the_default() {
     let (store, mode, when) = (store(), PutMode::Replace, Precondition::Always);
     let add = |word| Alteration::Add(ColumnSpec::parse(word).unwrap());

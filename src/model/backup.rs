@@ -32,7 +32,7 @@ pub struct BackupHeader {
     #[serde(default, skip_serializing_if = "is_zero")]
     pub users: u64,
     /// The number of its views. A backup of some tables has none.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default)]
     pub views: u64,
     /// Whether it has only the tables that were named. Release 0.2 does not say.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
