@@ -56,6 +56,18 @@ test('Django finds and migrates imported tables with long names', options, async
   assert.equal(await run(['long_names.py', 'resume'], { ...env, DATABASE_URL: cluster.urls[1] }), expected);
 });
 
+test('Django gives long names as on SQLite, and migrate renames the shortened ones', options, async (t) => {
+  const { cluster, run } = await startProject(t, python, 'django_project');
+  const env = { DJANGO_SETTINGS_MODULE: 'settings', SQLITE_FILE: join(cluster.directory, 'app.db') };
+  const onDdb = { ...env, DATABASE_URL: cluster.urls[1] };
+  await run(['-m', 'django', 'makemigrations', 'library'], env);
+  await run(['long_names.py', 'begin'], env);
+  await run(['-m', 'django', 'migrate', 'library', 'zero'], env);
+  await run(['long_names.py', 'begin'], onDdb);
+  await run(['long_names.py', 'shorten'], onDdb);
+  assert.equal(await run(['long_names.py', 'resume'], onDdb), await run(['long_names.py', 'resume'], env));
+});
+
 test("dbshell opens ddb shell in Django's database, with the token and the certificate", options, async (t) => {
   const { cluster, cwd, run } = await startProject(t, python, 'django_project', 'https');
   const { DATABASE_URL, DDB_TOKEN, CA_FILE } = await login(cluster);

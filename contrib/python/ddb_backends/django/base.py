@@ -6,6 +6,7 @@ from typing import Any
 from django.core.exceptions import ImproperlyConfigured
 from django.db import IntegrityError
 from django.db.backends.sqlite3 import base
+from django.db.models.signals import pre_migrate
 from django.utils.asyncio import async_unsafe
 
 from .. import dbapi
@@ -13,13 +14,15 @@ from .client import DatabaseClient
 from .creation import DatabaseCreation
 from .cursor import Cursor
 from .features import DatabaseFeatures
-from .introspection import DatabaseIntrospection
 from .operations import DatabaseOperations
 from .request_method import is_safe_request
 from .schema import DatabaseSchemaEditor
+from .shortened_tables import rename_shortened_tables
 
 CONNECT_OPTIONS = {"ca_file", "defer_function_errors", "node_timeout", "timeout"}
 OPTIONS = {"init_command", "transaction_mode", *CONNECT_OPTIONS}
+
+pre_migrate.connect(rename_shortened_tables)
 
 
 class DatabaseWrapper(base.DatabaseWrapper):
@@ -29,7 +32,6 @@ class DatabaseWrapper(base.DatabaseWrapper):
     client_class = DatabaseClient
     creation_class = DatabaseCreation
     features_class = DatabaseFeatures
-    introspection_class = DatabaseIntrospection
     ops_class = DatabaseOperations
     transaction_modes = base.DatabaseWrapper.transaction_modes | {"AUTO"}
 

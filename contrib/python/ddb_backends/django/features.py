@@ -10,7 +10,6 @@ _TEST_SKIPS = {
         for lookup in ("exact", "greaterthan", "lessthan")
     },
     "ddb: regular expressions have no backreferences.": {"lookup.tests.LookupTests.test_regex_backreferencing"},
-    "ddb: index names are shortened to 58 characters.": {"indexes.tests.SchemaIndexesTests.test_index_name"},
 }
 
 

@@ -5,26 +5,10 @@ from collections.abc import Sequence
 from django.db.backends.sqlite3 import operations
 
 from .dates import DateOperations
-from .introspection import MAX_NAME_LENGTH
 
 
 class DatabaseOperations(DateOperations, operations.DatabaseOperations):
     compiler_module = "ddb_backends.django.compiler"
-
-    def max_name_length(self) -> int:
-        return MAX_NAME_LENGTH
-
-    def quote_name(self, name: str) -> str:
-        if len(name) == MAX_NAME_LENGTH:
-            name = self._stored_name(name)
-        return name if name.startswith('"') and name.endswith('"') else f'"{name}"'
-
-    def sequence_reset_by_name_sql(self, style: object, sequences: Sequence[dict[str, str]]) -> list[str]:
-        stored = [{**sequence, "table": self._stored_name(sequence["table"])} for sequence in sequences]
-        return list(super().sequence_reset_by_name_sql(style, stored))
-
-    def _stored_name(self, table_name: str) -> str:
-        return str(self.connection.introspection.identifier_converter(table_name))
 
     def _quote_params_for_last_executed_query(self, params: Sequence[object]) -> tuple[str, ...]:
         """Quotes parameters for the debug log, without the base class's extra query."""
@@ -42,4 +26,4 @@ class DatabaseOperations(DateOperations, operations.DatabaseOperations):
             SELECT name FROM referrers
         """
         with self.connection.cursor() as cursor:
-            return [name for (name,) in cursor.execute(sql, [self._stored_name(table_name)])]
+            return [name for (name,) in cursor.execute(sql, [table_name])]

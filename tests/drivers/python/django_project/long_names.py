@@ -1,10 +1,12 @@
-"""Models whose table names the back end would shorten. Usage: python long_names.py begin|resume"""
+"""Models with long table names. Usage: python long_names.py begin|shorten|resume"""
 
 import sys
 
 import django
+from django.core.management import call_command
 from django.core.management.color import no_style
 from django.db import connection, models
+from django.db.backends.utils import truncate_name
 
 django.setup()
 
@@ -46,6 +48,17 @@ def begin():
     add_rows()
 
 
+def shorten():
+    """Gives the tables the names of release 0.7, and lets `migrate` rename them."""
+    owner = External._meta.db_table
+    holidays = NotificationPreference.excluded_recipient_groups_on_holidays.through._meta.db_table
+    stems = {owner: owner, f"{owner}_recipients": f"{truncate_name(owner, 58)}_recipients", holidays: holidays}
+    with connection.cursor() as cursor:
+        for name, stem in stems.items():
+            cursor.execute(f"ALTER TABLE {name} RENAME TO {truncate_name(stem, 58)}")
+    call_command("migrate", "library", "zero", verbosity=0)
+
+
 def resume():
     add_rows()
     field = models.TextField(null=True)
@@ -60,4 +73,4 @@ def resume():
     add_rows()
 
 
-{"begin": begin, "resume": resume}[sys.argv[1]]()
+{"begin": begin, "shorten": shorten, "resume": resume}[sys.argv[1]]()
