@@ -15,9 +15,10 @@ from . import dbapi
 from .address import database_name
 
 URL_FORMAT = (
-    "sqlite+ddb://[:TOKEN@]HOST[:PORT][/db/NAME/]"
+    "sqlite+ddb://[:TOKEN@]HOST[:PORT][/db/NAME][/level/leader]/"
     "[?database=NAME&host=HOST:PORT&secure=true&ca_file=PATH&timeout=SECONDS&node_timeout=SECONDS]"
 )
+_PATH = re.compile(r"(?:db/(?P<database>[\w-]+)(?:/+|$))?(?:(?P<level>level/leader)/*)?")
 _URL_OPTIONS: dict[str, Callable[[str], object]] = {
     "ca_file": str,
     "timeout": float,
@@ -32,10 +33,14 @@ _URL_OPTIONS: dict[str, Callable[[str], object]] = {
 }
 
 
-def _with_database(host: str, database: str | None) -> str:
-    """Adds the URL's database to a `host=` that names none."""
+def _with_path(host: str, database: str | None, level: str | None) -> str:
+    """Adds the URL's database and level to a `host=` that does not name its own."""
     node, _, path = host.partition("/")
-    return f"{node}/db/{database}/{path}" if database and not database_name(f"/{path}") else host
+    if level and (own := _PATH.fullmatch(path)) and not own["level"]:
+        path = f"{path.rstrip('/')}/{level}/".lstrip("/")
+    if database and not database_name(f"/{path}"):
+        path = f"db/{database}/{path}"
+    return f"{node}/{path}" if path else host
 
 
 def _integer_if_exact(sql: str) -> str:
@@ -75,7 +80,7 @@ class DdbDialect(SQLiteDialect_pysqlite):
         return QueuePool
 
     def create_connect_args(self, url: URL) -> ConnectArgsType:
-        path = re.fullmatch(r"(?:db/([\w-]+)/{0,2})?", url.database or "")
+        path = _PATH.fullmatch(url.database or "")
         if not url.host or url.username or not path:
             raise ArgumentError(f"invalid URL: expected {URL_FORMAT}")
         # `URL.normalized_query` fails in SQLAlchemy 2.0.0.
@@ -83,8 +88,9 @@ class DdbDialect(SQLiteDialect_pysqlite):
         options = {name: values[-1] for name, values in query.items()}
         options.pop("host", None)
         # For applications that take the path of an SQLite URL for a file, and change it.
-        database = options.pop("database", path[1])
-        if (database is not None and not re.fullmatch(r"[\w-]+", database)) or path[1] not in (None, database):
+        named, level = path.group("database", "level")
+        database = options.pop("database", named)
+        if (database is not None and not re.fullmatch(r"[\w-]+", database)) or named not in (None, database):
             raise ArgumentError('the URL option "database" must be a name, and agree with the path')
         arguments: dict[str, Any] = {"auth_token": url.password}
         try:
@@ -99,7 +105,7 @@ class DdbDialect(SQLiteDialect_pysqlite):
         if "ca_file" in arguments and scheme == "http":
             raise ArgumentError('the URL option "ca_file" needs secure=true')
         first = str(URL.create(scheme, host=url.host, port=url.port)).removeprefix(f"{scheme}://")
-        addresses = (f"{scheme}://{_with_database(host, database)}" for host in (first, *query.get("host", ())))
+        addresses = (f"{scheme}://{_with_path(host, database, level)}" for host in (first, *query.get("host", ())))
         return [",".join(addresses)], arguments
 
     def on_connect(self) -> None:  # type: ignore[override]
