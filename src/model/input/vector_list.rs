@@ -1,6 +1,6 @@
 //! Columns that are declared for vectors. Commands and files may give them a list, which is never valid base64.
 
-use crate::{Cell, ColumnType, Table, Value, VectorError, parse_vector};
+use crate::{Cell, ColumnType, DIMENSION_BYTES, Table, Value, VectorError, parse_vector};
 
 impl Cell {
     /// Its text, if that begins as a list does.
@@ -22,17 +22,25 @@ impl Table {
         size.trim().parse().ok()
     }
 
-    /// Turns a list for a column `F32_BLOB(n)` into its blob. Any other cell stays as it is.
+    /// Turns a list for a column `F32_BLOB(n)` into its blob. Any other cell stays as it is. Returns the warning about a
+    /// list of another length than `n`.
     ///
     /// # Errors
     /// The list is no vector.
-    pub fn convert_vector_list(&self, place: usize, cell: &mut Cell) -> Result<(), VectorError> {
-        if let Some(list) = cell.as_list()
-            && self.columns[place].kind.for_commands() == ColumnType::Bytes
-            && self.declared_dimensions(place, "F32_BLOB").is_some()
-        {
-            *cell = Cell::Exact(Value::Bytes(parse_vector(list.as_bytes())?));
-        }
-        Ok(())
+    pub fn convert_vector_list(&self, place: usize, cell: &mut Cell) -> Result<Option<String>, VectorError> {
+        let Some(list) = cell.as_list().filter(|_| self.columns[place].kind.for_commands() == ColumnType::Bytes) else {
+            return Ok(None);
+        };
+        let Some(declared) = self.declared_dimensions(place, "F32_BLOB") else { return Ok(None) };
+        let blob = parse_vector(list.as_bytes())?;
+        let length = (blob.len() / DIMENSION_BYTES) as u64;
+        *cell = Cell::Exact(Value::Bytes(blob));
+        Ok((length != declared).then(|| {
+            format!(
+                "a vector of length {length} does not fit column \"{}\", which is declared as F32_BLOB({declared}); \
+                 a search that compares it with the others fails",
+                self.columns[place].name
+            )
+        }))
     }
 }

@@ -160,11 +160,13 @@ impl Converter<'_> {
 
     fn convert_vector_lists(&mut self, table: &Table, cells: &mut [(String, Cell)]) {
         for (name, cell) in cells.iter_mut().filter(|(_, cell)| cell.as_list().is_some()) {
-            if let Some(place) = position(table, name)
-                && let Err(error) = table.convert_vector_list(place, cell)
-            {
-                let message = format!("invalid list for column \"{name}\" of table \"{}\": {error}", table.name);
-                self.refusal.get_or_insert(Failure::new(Code::TypeMismatch, message));
+            let Some(place) = position(table, name) else { continue };
+            match table.convert_vector_list(place, cell) {
+                Ok(misfit) => self.record((table.id, place), misfit.map(InputNotice::Misfit)),
+                Err(error) => {
+                    let message = format!("invalid list for column \"{name}\" of table \"{}\": {error}", table.name);
+                    self.refusal.get_or_insert(Failure::new(Code::TypeMismatch, message));
+                }
             }
         }
     }

@@ -84,6 +84,17 @@ async fn ambiguous_name_means_no_index_after_a_dump() {
 }
 
 #[tokio::test]
+async fn a_list_of_another_length_is_stored_with_a_warning() {
+    let cluster = Cluster::start(1).await;
+    let transcript = r#"sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, v F32_BLOB(3))' > said
+        ddb insert t 1 'v=[1,2]' ~> 0 a vector of length 2 does not fit
+        lines id,v '2,"[1]"' | ddb import t - ~> 0 a vector of length 1 does not fit
+        ddb -q insert t 3 'v=[1,2,3]' 2>&1 | wc -l => 0
+        rows 'SELECT length(v) FROM t' => 8 4 12"#;
+    check(&cluster, "", transcript);
+}
+
+#[tokio::test]
 async fn text_default_is_not_taken_for_a_vector() {
     let cluster = Cluster::start(1).await;
     let transcript = r#"sql --sqlite-types=off "CREATE TABLE t (id INTEGER PRIMARY KEY, v F32_BLOB(2) DEFAULT '[0.5, 1]')" > said

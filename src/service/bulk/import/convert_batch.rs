@@ -120,8 +120,14 @@ impl BatchConverter {
         self.invalid_lists.clear();
         for row in rows {
             for (place, cell) in &mut row.cells {
-                if let Err(error) = self.table.convert_vector_list(*place as usize, cell) {
-                    self.invalid_lists.entry(row.line).or_insert(error);
+                match self.table.convert_vector_list(*place as usize, cell) {
+                    Ok(None) => {}
+                    Ok(Some(misfit)) => {
+                        self.warnings.entry(*place as usize).or_insert(misfit);
+                    }
+                    Err(error) => {
+                        self.invalid_lists.entry(row.line).or_insert(error);
+                    }
                 }
             }
         }
