@@ -183,7 +183,7 @@ impl SqlResult {
 }
 
 /// The action of a statement, for a dry run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SqlAction {
     /// `select`, `insert`, `create_table` and the like.
     pub action: &'static str,
@@ -191,6 +191,10 @@ pub struct SqlAction {
     pub name: Option<String>,
     /// Whether it affects all rows of the table.
     pub all_rows: bool,
+    /// What it does to the schema, in words for people; `None` if it only reads or writes rows.
+    pub schema_change: Option<String>,
+    /// The column that it drops.
+    pub dropped_column: Option<String>,
 }
 
 /// What a script read of one table.

@@ -6,4 +6,4 @@ mod sql_results;
 
 pub use open_transactions::{LockStatus, TransactionInfo, TransactionList, TransactionNode};
 pub use sql::{SqlLine, SqlShape, decode_sql_line, encode_sql, parse_sql, parse_sql_params};
-pub use sql_results::{SqlResults, StatementResult, decode_sql_results, encode_sql_answer, encode_sql_results};
+pub use sql_results::{DryRun, SqlResults, StatementResult, decode_sql_results, encode_sql_answer, encode_sql_results};

@@ -1,6 +1,7 @@
 //! The results of SQL that writes, in JSON. A single statement has the format of a query, with `changed` beside the
 //! rows. Several have `{"results":[{"columns","rows","count","changed"?}…],"revision"}`, or lines one after the other.
-//! A dry run also lists the actions of the statements: `"statements":[{"action","name"?,"all_rows"?}…]`.
+//! A dry run also lists the actions of the statements:
+//! `"statements":[{"action","name"?,"schema_change"?,"dropped_column"?,"all_rows"?}…],"changes_nothing"?`.
 
 use serde::Deserialize;
 
@@ -9,15 +10,24 @@ use crate::json::{write_number, write_text};
 use crate::rows::Answered;
 use ddb_model::{Failure, SqlAction, SqlResult, Value};
 
+/// What a dry run tells beside the results. The default is for statements that have really run.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct DryRun<'a> {
+    /// The action of each statement.
+    pub actions: &'a [SqlAction],
+    /// Whether it is known that the statements would write nothing.
+    pub changes_nothing: bool,
+}
+
 /// Encodes the results of statements, and the `actions` of a dry run. Only a single statement can have the format CSV.
 pub fn encode_sql_results(results: &[SqlResult], actions: &[SqlAction], revision: u64, shape: SqlShape) -> Vec<u8> {
-    encode_sql_answer(results, actions, &[], revision, shape)
+    encode_sql_answer(results, DryRun { actions, changes_nothing: false }, &[], revision, shape)
 }
 
 /// As `encode_sql_results`, with warnings: at the top level or, as lines, beside the last count.
 pub fn encode_sql_answer(
     results: &[SqlResult],
-    actions: &[SqlAction],
+    dry_run: DryRun<'_>,
     warnings: &[String],
     revision: u64,
     shape: SqlShape,
@@ -39,14 +49,14 @@ pub fn encode_sql_answer(
         write_array(&mut out, &warnings.iter().cloned().map(Value::Text).collect::<Vec<_>>());
         out.extend(end);
     }
-    if !actions.is_empty() && !shape.is_csv() {
-        write_actions(&mut out, actions, shape);
+    if !dry_run.actions.is_empty() && !shape.is_csv() {
+        write_actions(&mut out, dry_run, shape);
     }
     out
 }
 
 /// Appends the actions: as the last line, or within the object in `out`.
-fn write_actions(out: &mut Vec<u8>, actions: &[SqlAction], shape: SqlShape) {
+fn write_actions(out: &mut Vec<u8>, DryRun { actions, changes_nothing }: DryRun<'_>, shape: SqlShape) {
     if shape == SqlShape::Lines {
         out.push(b'{');
     } else {
@@ -54,16 +64,21 @@ fn write_actions(out: &mut Vec<u8>, actions: &[SqlAction], shape: SqlShape) {
         out.push(b',');
     }
     out.extend_from_slice(b"\"statements\":[");
-    for (at, SqlAction { action, name, all_rows }) in actions.iter().enumerate() {
+    for (at, SqlAction { action, name, all_rows, schema_change, dropped_column }) in actions.iter().enumerate() {
         out.extend_from_slice(if at > 0 { b",{\"action\":" } else { b"{\"action\":" });
         write_text(out, action);
-        if let Some(name) = name {
-            out.extend_from_slice(b",\"name\":");
-            write_text(out, name);
+        for (field, text) in [("name", name), ("schema_change", schema_change), ("dropped_column", dropped_column)] {
+            if let Some(text) = text {
+                out.extend_from_slice(format!(",\"{field}\":").as_bytes());
+                write_text(out, text);
+            }
         }
         out.extend_from_slice(if *all_rows { b",\"all_rows\":true}" } else { b"}" });
     }
-    out.extend_from_slice(if shape == SqlShape::Lines { b"]}\n" } else { b"]}" });
+    out.extend_from_slice(if changes_nothing { b"],\"changes_nothing\":true}" } else { b"]}" });
+    if shape == SqlShape::Lines {
+        out.push(b'\n');
+    }
 }
 
 fn write_all(out: &mut Vec<u8>, results: &[SqlResult], revision: u64) {
@@ -173,8 +188,8 @@ mod tests {
     fn a_dry_run_tells_what_each_statement_does() {
         let changed = [SqlResult { changed: Some(3), ..SqlResult::default() }];
         let actions = [
-            SqlAction { action: "delete", name: Some("t".into()), all_rows: true },
-            SqlAction { action: "select", name: None, all_rows: false },
+            SqlAction { action: "delete", name: Some("t".into()), all_rows: true, ..SqlAction::default() },
+            SqlAction { action: "select", ..SqlAction::default() },
         ];
         let told = r#""statements":[{"action":"delete","name":"t","all_rows":true},{"action":"select"}]}"#;
         let text = |shape| String::from_utf8(encode_sql_results(&changed, &actions, 7, shape)).unwrap();

@@ -8,7 +8,7 @@ use ddb_model::Failure;
 use ddb_protocol::LineFormat;
 use ddb_service::{ExportFormat, Session};
 
-/// `GET /v1/tables/{table}/export?format=&filter=`.
+/// `GET /v1/tables/{table}/export?format=&filter=&order=`.
 pub(crate) async fn export(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let format = match request.params.get("format") {
         None => ExportFormat::Lines(LineFormat::Jsonl),
@@ -17,7 +17,8 @@ pub(crate) async fn export(session: &Session, request: RequestContext) -> Result
             LineFormat::parse(name).map_err(|failure| failure.hint("formats are jsonl, csv and excel"))?,
         ),
     };
-    let lines = session.export(&request.table, &request.params.filters()?, format, &request.read_options()).await?;
+    let (filters, order) = (request.params.filters()?, request.params.get("order"));
+    let lines = session.export(&request.table, &filters, order, format, &request.read_options()).await?;
     let kind = if format == ExportFormat::Lines(LineFormat::Jsonl) {
         "application/x-ndjson"
     } else {

@@ -7,7 +7,7 @@ use warp::reply::Response;
 use crate::request::{RequestContext, bad};
 use crate::response::reply::{self, at_revision, bytes};
 use ddb_model::{Failure, SqlColumn, SqlParams, SqlQuery, Value};
-use ddb_protocol::{SqlShape, encode_sql_answer, parse_sql, parse_sql_params};
+use ddb_protocol::{DryRun, SqlShape, encode_sql_answer, parse_sql, parse_sql_params};
 use ddb_service::{RowEncoder, Session, Statements};
 
 /// `POST /v1/sql?format=&dry_run=&at=&transaction=`.
@@ -72,7 +72,8 @@ async fn write(
     let (shape, options) = decode().inspect_err(|_| session.audit_statements(statements, false))?;
     let committed = session.execute(query, statements, &options).await?;
     let (revision, actions) = (committed.revision, if options.dry_run { statements.actions() } else { Vec::new() });
-    let body = encode_sql_answer(&committed.results, &actions, &committed.warnings, revision, shape);
+    let dry_run = DryRun { actions: &actions, changes_nothing: committed.changes_nothing };
+    let body = encode_sql_answer(&committed.results, dry_run, &committed.warnings, revision, shape);
     Ok(at_revision(bytes(200, shape.content_type(), committed.into_answer(body)), revision))
 }
 
@@ -90,7 +91,7 @@ async fn in_transaction(
     }
     let done =
         session.execute_in_transaction(session.parse_transaction_id(id)?, query, may_write, request.deadline).await?;
-    let body = encode_sql_answer(&done.results, &[], &done.warnings, done.revision, shape);
+    let body = encode_sql_answer(&done.results, DryRun::default(), &done.warnings, done.revision, shape);
     Ok(at_revision(bytes(200, shape.content_type(), session.hold_regardless(body)), done.revision))
 }
 

@@ -225,7 +225,7 @@ pub(crate) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     },
     Route { params: &["yes"], ..write(WRITE, Endpoint::EndReplacement, "POST", REPLACEMENT, BodyKind::Nothing) },
     write(WRITE, Endpoint::DropReplacement, "DELETE", REPLACEMENT, BodyKind::Nothing),
-    get(READ, Endpoint::Export, "/v1/tables/{table}/export", &["format", "filter", "at", "shard"]),
+    get(READ, Endpoint::Export, "/v1/tables/{table}/export", &["format", "filter", "order", "at", "shard"]),
     get(READ, Endpoint::TableChanges, "/v1/tables/{table}/changes", CHANGES_PARAMS),
     get(Access::Named, Endpoint::Changes, "/v1/changes", ALL_CHANGES_PARAMS),
     get(READ, Endpoint::TableHistory, "/v1/tables/{table}/history", &["since", "limit", "cursor"]),

@@ -72,6 +72,7 @@ impl Session {
         &self,
         table: &str,
         filters: &[Filter],
+        order: Option<&str>,
         format: ExportFormat,
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<ByteStream>, Failure> {
@@ -81,14 +82,19 @@ impl Session {
             filters,
             words: None,
             columns: None,
-            order: None,
+            order,
             limit: None,
             cursor: None,
             explain: false,
             count: false,
             shape,
         };
-        let (scan, first) = self.start_scan(&search, Encoding::Export(format), options).await?;
+        let started = self.start_scan(&search, Encoding::Export(format), options).await;
+        let (scan, first) = started.map_err(|failure| match failure.code {
+            // An export has no pages.
+            Code::TooLarge if order.is_some() => failure.hint("remove the order, add a filter, or index those columns"),
+            _ => failure,
+        })?;
         scan.plan.table.check_exportable()?;
         // The first chunk is made before the answer begins, so that an early error gets its own status.
         let (scan, more) = if scan.done || first.len() >= CHUNK_BYTES {

@@ -20,6 +20,8 @@ pub struct Committed {
     pub results: Vec<SqlResult>,
     /// Warnings about the statements and their writes.
     pub warnings: Vec<String>,
+    /// Whether the statements are known to write nothing. A result from another node or a stored one does not tell.
+    pub changes_nothing: bool,
     pub(crate) memory: Option<Reservation>,
 }
 
@@ -60,10 +62,12 @@ impl Prepared {
         if has_key && may_write {
             store_answer(&mut script, &results, &choices)?;
         }
-        let committed = Committed { revision: script.revision, results, warnings, memory: Some(memory) };
+        let revision = script.revision;
         let tables = script.seen.iter().map(|seen| seen.table.to_lowercase()).collect();
-        let write = Some(script.into_checked_write(filters, reads, guards))
-            .filter(|write| may_write && (has_key || !write.changes_nothing()));
+        let write = script.into_checked_write(filters, reads, guards);
+        let changes_nothing = write.changes_nothing();
+        let committed = Committed { revision, results, warnings, changes_nothing, memory: Some(memory) };
+        let write = Some(write).filter(|_| may_write && (has_key || !changes_nothing));
         Ok(Prepared { write, choices, pieces: pieces.map(Box::new), committed, tables, ..Prepared::empty(0) })
     }
 
@@ -163,7 +167,7 @@ impl Committed {
     pub(super) fn from_parts(
         (revision, TypedResults(results), warnings): (u64, TypedResults, Vec<String>),
     ) -> Committed {
-        Committed { revision, results, warnings, memory: None }
+        Committed { revision, results, warnings, ..Committed::default() }
     }
 
     pub(crate) fn into_parts(self) -> (u64, TypedResults, Vec<String>) {

@@ -8,6 +8,7 @@ mod add_constraints;
 mod compile_expression;
 mod convert_constants;
 mod create_table_as;
+mod describe_ddl;
 mod exact_table;
 mod execute_ddl;
 mod generated_columns;

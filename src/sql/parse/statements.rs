@@ -346,6 +346,8 @@ impl Syntax {
     /// The actions of the statements, for a dry run; empty if everything is rolled back at the end.
     pub fn actions(&self) -> Vec<SqlAction> {
         let action = |statement: &Statement| {
+            let schema_change = statement.declared().map(Declared::describe);
+            let dropped_column = statement.declared().and_then(Declared::dropped_column).map(String::from);
             let (action, name, all_rows) = match statement {
                 Statement::Insert(own) => ("insert", &own.dml.table, false),
                 Statement::Update(own) => ("update", &own.dml.table, own.selection.is_whole),
@@ -355,7 +357,7 @@ impl Syntax {
                     Declared::View { name, .. } => ("create_view", name, false),
                     Declared::DropView { name, .. } => ("drop_view", name, false),
                     Declared::UserVersion(_) => {
-                        return SqlAction { action: "set_user_version", name: None, all_rows: false };
+                        return SqlAction { action: "set_user_version", schema_change, ..SqlAction::default() };
                     }
                     Declared::Redefine { table, .. }
                     | Declared::Alter { table, .. }
@@ -366,9 +368,9 @@ impl Syntax {
                     Declared::DropTrigger { name, .. } => ("drop_trigger", name, false),
                     Declared::DropIndex { name, .. } => ("drop_index", name, false),
                 },
-                _ => return SqlAction { action: "select", name: None, all_rows: false },
+                _ => return SqlAction { action: "select", ..SqlAction::default() },
             };
-            SqlAction { action, name: Some(name.clone()), all_rows }
+            SqlAction { action, name: Some(name.clone()), all_rows, schema_change, dropped_column }
         };
         if self.rolls_back {
             Vec::new()

@@ -90,3 +90,41 @@ async fn the_command_passes_on_what_comes_with_the_key_of_its_link() {
     relay.kill().expect("it ran");
     relay.wait().expect("it has ended");
 }
+
+#[tokio::test]
+async fn a_dry_run_describes_changes_of_the_schema_and_knows_when_there_are_none() {
+    let cluster = Cluster::start(1).await;
+    let schema = "CREATE TABLE t (a, b); CREATE TRIGGER tr AFTER INSERT ON t BEGIN SELECT 1; END";
+    cluster.write(1, schema).await.expect(200);
+    let dry_run = async |query: &str| {
+        cluster.post(1, "/v1/sql?dry_run=true", json!({"query": query, "write": true})).await.expect(200).json
+    };
+    let answer = dry_run("DROP TRIGGER tr; ALTER TABLE t DROP COLUMN b; DELETE FROM t WHERE a").await;
+    let dropped = r#"drop column "b" of table "t" with its values"#;
+    let statements = json!([
+        {"action": "drop_trigger", "name": "tr", "schema_change": r#"drop trigger "tr""#},
+        {"action": "alter_table", "name": "t", "schema_change": dropped, "dropped_column": "b"},
+        {"action": "delete", "name": "t"},
+    ]);
+    assert_eq!(answer["statements"], statements);
+    for (query, changes_nothing) in [
+        ("DROP TRIGGER tr", false),
+        ("PRAGMA user_version = 7", false),
+        ("CREATE VIEW v AS SELECT 1", false),
+        ("INSERT INTO t VALUES (1, 2)", false),
+        ("DROP TRIGGER IF EXISTS other", true),
+        ("CREATE TABLE IF NOT EXISTS t (a)", true),
+        ("DELETE FROM t", true),
+    ] {
+        assert_eq!(dry_run(query).await["changes_nothing"] == true, changes_nothing, "{query}");
+    }
+}
+
+#[tokio::test]
+async fn an_export_takes_an_order() {
+    let cluster = Cluster::start(1).await;
+    let rows = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INT); INSERT INTO t VALUES (1, 5), (2, 9), (3, 7), (4, 0)";
+    cluster.write(1, rows).await.expect(200);
+    let export = cluster.get(1, "/v1/tables/t/export?format=csv&order=-n&filter=n.gt=0").await.expect(200);
+    assert_eq!(export.text, "id,n\n2,9\n3,7\n1,5\n");
+}
