@@ -29,14 +29,19 @@ impl About {
         users: Option<u64>,
     ) -> BackupHeader {
         let rows = |(table, rows): &(Arc<Table>, u64)| TableRows { table: table.name.clone(), rows: *rows };
+        // The last release can read it, unless a table has a newer form.
+        let needed = tables.iter().map(|(table, _)| table.needs()).filter(|needed| *needed > OLDEST_EDITION).max();
         BackupHeader {
             format: FORMAT,
             cluster: self.cluster,
             revision,
             time: self.time,
             release: env!("CARGO_PKG_VERSION").into(),
-            // No later edition has added to what a backup contains, so the last release can read it.
-            edition: if on(Mutant::BackupTooNew) { NEWEST_EDITION } else { edition.min(OLDEST_EDITION) },
+            edition: if on(Mutant::BackupTooNew) {
+                NEWEST_EDITION
+            } else {
+                needed.unwrap_or(edition.min(OLDEST_EDITION))
+            },
             level: self.stale.then(|| "stale".into()),
             tables: tables.iter().filter(|(table, _)| table.view().is_none()).map(rows).collect(),
             views: tables.iter().filter(|(table, _)| table.view().is_some()).count() as u64,

@@ -5,7 +5,7 @@
 //! applied (`frozen_rules`). A cluster uses one edition, which `Write::RaiseEdition` raises; docs/developing.md describes
 //! how to add a rule.
 
-use crate::{MapChange, RestoreStep, ShardStep, Write};
+use crate::{MapChange, RestoreStep, ShardStep, Table, TableOption, Write};
 
 /// The edition of release 0.8.
 pub const EIGHTH_EDITION: u32 = 8;
@@ -30,6 +30,20 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
     }
 }
 
+impl TableOption {
+    /// The edition in which it may be stored. Only what is newer than the oldest edition is listed.
+    fn needs(&self) -> u32 {
+        OLDEST_EDITION
+    }
+}
+
+impl Table {
+    /// The edition that a release has to know to read it.
+    pub fn needs(&self) -> u32 {
+        self.options().iter().map(TableOption::needs).fold(OLDEST_EDITION, u32::max)
+    }
+}
+
 impl Write {
     /// The edition in which it may be proposed. Only what is newer than the oldest edition is listed.
     pub fn needs(&self) -> u32 {
@@ -39,6 +53,9 @@ impl Write {
                 script.writes().map(Write::needs).fold(OLDEST_EDITION, u32::max)
             }
             Write::Continue { write, .. } => write.needs(),
+            Write::Restore(RestoreStep::TableWithOptions(_, options)) => {
+                options.iter().map(TableOption::needs).fold(OLDEST_EDITION, u32::max)
+            }
             Write::Restore(RestoreStep::ShowAlone { .. })
             | Write::Shard(ShardStep::Change(MapChange::CommitRestore { .. })) => EIGHTH_EDITION,
             #[cfg(feature = "next-edition")]
