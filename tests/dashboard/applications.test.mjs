@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { launch, open } from './browser.mjs';
+import { launch, open, undo } from './browser.mjs';
 import { Cluster, until } from './cluster.mjs';
 
 let cluster;
@@ -47,7 +47,7 @@ test('a blob in a variant never becomes text', async () => {
   await page.getByText('change it with SQL').waitFor();
   await page.getByRole('button', { name: 'v is null' }).click();
   await page.getByRole('button', { name: 'Save' }).click();
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo(page);
   await until('the blob is back', async () => await stored() === "X'00FF'");
   await write('UPDATE files SET v = 1');
   await page.reload();
@@ -76,7 +76,7 @@ test('generated columns are read-only, triggers are shown, and Undo reverts thei
   await page.getByRole('button', { name: 'Save' }).click();
   await until('the value is computed', async () => await page.locator('#field-twice').inputValue() === '8');
   assert.equal(await logged(), 1);
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo(page);
   await page.getByText('does not fire triggers').waitFor();
   assert.equal(await logged(), 0);
   await page.goto(`${cluster.address(1)}/#/tables/items?schema=1`);
@@ -104,7 +104,7 @@ for (const [table, type, literal, name, added] of [
     await page.locator('#field-n').fill('2');
     await page.getByRole('button', { name: 'Save' }).click();
     await until('the row is changed', async () => await rows() === "2,X'00FF','text'");
-    await page.getByRole('button', { name: 'Undo' }).click();
+    await undo(page);
     await until('the misfit is back', async () => await rows() === "1.5,X'00FF','text'");
     await page.goto(`${cluster.address(1)}/#/tables/${table}`);
     await page.getByRole('button', { name: 'New row' }).click();

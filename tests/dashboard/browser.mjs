@@ -20,9 +20,13 @@ export function launch() {
 /**
  * A page at an address; `page.faults` has what it did wrong. With DASHBOARD_FILES its files come from that folder, so that
  * a change is tried without a build.
+ *
+ * Tests click faster than people, so each click counts as a first one, unless the test is about `doubleClicks`.
  */
-export async function open(browser, address, options = {}) {
+export async function open(browser, address, { doubleClicks, ...options } = {}) {
   const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, acceptDownloads: true, ...options });
+  // Input between two clicks parts them.
+  if (!doubleClicks) await context.addInitScript(() => addEventListener('pointerdown', () => window.dispatchEvent(new Event('input')), true));
   const page = await context.newPage();
   page.setDefaultTimeout(60_000);
   page.faults = [];
@@ -75,4 +79,19 @@ export async function fits(page, what) {
     return [Math.max(main.scrollWidth, document.documentElement.scrollWidth - main.offsetLeft), main.clientWidth];
   });
   assert.ok(inner <= outer, `${what} is ${inner} pixels wide in ${outer}`);
+}
+
+/** Presses the Undo of the last message, and confirms its preview. */
+export async function undo(page) {
+  await page.locator('.dock').getByRole('button', { name: /^Undo/ }).click();
+  await page.getByRole('button', { name: 'Undo it' }).click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+}
+
+/** Runs statements on the page of SQL, with writes allowed. */
+export async function runSql(page, text) {
+  await page.getByLabel('Allow writes').check();
+  await page.getByRole('button', { name: /^Run/ }).waitFor();
+  await page.getByRole('textbox', { name: 'Query' }).fill(text);
+  await page.keyboard.press('Control+Enter');
 }

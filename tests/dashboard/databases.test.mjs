@@ -89,6 +89,18 @@ test('edits, imports, exports and the feed stay in the database, with any number
   assert.equal(await page.title(), 'Live · shop · ddb');
 });
 
+test('without a login, a query is remembered for its database alone', async () => {
+  await visit('/db/shop/#/sql');
+  const editor = page.getByRole('textbox', { name: 'Query' });
+  await editor.fill('DELETE FROM items');
+  await page.evaluate(() => localStorage.setItem('queries', '["SELECT \'of release 0.7\'"]'));
+  await chooser().selectOption('blog');
+  await page.waitForURL(/blog/);
+  assert.deepEqual([await editor.inputValue(), await page.evaluate(() => localStorage.getItem('queries'))], ['', null]);
+  await page.goto(`${cluster.address(1)}/db/shop/#/sql`);
+  assert.equal(await editor.inputValue(), 'DELETE FROM items');
+});
+
 test('the pages of the cluster work at the address of a dropped database', async () => {
   await visit('/db/old/');
   await page.getByRole('heading', { name: 'All is well' }).waitFor();
@@ -142,8 +154,8 @@ test('a user with rights in one database logs in, finds it, and sees no other', 
   await page.getByLabel('User').fill('ann');
   await page.getByLabel('Password').fill('battery staple');
   await button('Log in').click();
+  await page.waitForURL(`${cluster.address(1)}/db/shop/#/tables`);
   await offers(['default', 'shop']);
-  await page.getByRole('link', { name: 'shop' }).click();
   await page.getByRole('link', { name: 'items' }).click();
   await page.getByText('edited').dblclick();
   await page.getByRole('textbox', { name: 'name' }).fill('by ann');

@@ -176,6 +176,22 @@ test('the forms ask too, and write nothing if the dry run gets no answer', async
   await page.getByText('Changed price of team 8').waitFor();
 });
 
+test('a cell asks before it stores a vector of another length', async () => {
+  for (const [kind, table] of [['EXACT', 'points'], ['OFF', 'spots']]) {
+    const query = `PRAGMA sqlite_types = ${kind}; CREATE TABLE ${table} (id INTEGER PRIMARY KEY, v F32_BLOB(3)); INSERT INTO ${table} (id) VALUES (1)`;
+    await cluster.send('POST', '/v1/sql', { query, write: true });
+    await visit(`tables/${table}`);
+    await heading(table);
+    await edit(1, '[1, 2]');
+    await question().getByText('declared as F32_BLOB(3)').waitFor();
+    await button('Cancel', question()).click();
+    assert.deepEqual(await select(`SELECT v FROM ${table}`), [null]);
+    await page.locator('.editor textarea').fill('[1, 2, 3]');
+    await page.keyboard.press('Enter');
+    await cell(1).getByText('12 bytes').waitFor();
+  }
+});
+
 test('an import shows its warnings', async () => {
   await visit('tables/teams');
   await button('Import').click();

@@ -2,7 +2,7 @@
 import js from '@eslint/js';
 
 const named = (names) => Object.fromEntries(names.split(' ').map((name) => [name, 'readonly']));
-const both = named('AbortController AbortSignal Blob DOMException TextDecoder URL URLSearchParams console crypto fetch performance setTimeout clearTimeout Buffer');
+const both = named('AbortController AbortSignal Blob DOMException TextDecoder URL URLSearchParams console crypto fetch performance setInterval setTimeout clearTimeout Buffer');
 const browser = named(`DataTransfer DragEvent Element Event File FormData HTMLDetailsElement HTMLElement HTMLTableCellElement MouseEvent Node ResizeObserver XMLHttpRequest addEventListener document
   getComputedStyle history localStorage location navigator removeEventListener sessionStorage window`.replace(/\s+/g, ' '));
 

@@ -47,6 +47,43 @@ test('a node that dies under an edit: the edit stays, and is saved when the node
   await page.context().close();
 });
 
+for (const [fate, signal] of [['killed', 'SIGKILL'], ['frozen', 'SIGSTOP']]) {
+  test(`the page of a leader that is ${fate} says so, greys out what it knew, and links to the others`, async () => {
+    const page = await open(browser, cluster.address(1));
+    await page.getByRole('heading', { name: 'All is well' }).waitFor();
+    const colour = () => page.getByRole('rowheader', { name: '1 this page' }).evaluate((cell) => getComputedStyle(cell).color);
+    const usual = await colour();
+    cluster.processes[0].kill(signal);
+    await page.getByRole('heading', { name: 'Node 1 does not answer' }).waitFor({ timeout: 3_000 * PATIENCE });
+    assert.equal(await page.locator('.verdict').getByRole('link', { name: 'node 2' }).getAttribute('href'), `${cluster.address(2)}/`);
+    await page.getByRole('cell', { name: 'was leader' }).waitFor();
+    assert.notEqual(await colour(), usual);
+    assert.equal(await page.getByText(/All is well|Let it lead/).count(), 0);
+    await accessible(page, 'a leader that is gone');
+    if (signal === 'SIGSTOP') cluster.processes[0].kill('SIGCONT');
+    else cluster.serve(1);
+    await page.getByRole('heading', { name: 'All is well' }).waitFor();
+    assert.deepEqual(page.faults, []);
+    await page.context().close();
+  });
+}
+
+test('what cannot be read again is not shown as current, and an edit outlasts that', async () => {
+  const page = await open(browser, `${cluster.address(2)}/#/tables/t`);
+  await page.locator('tbody td').nth(1).dblclick();
+  await page.keyboard.type('typed');
+  const busy = (route) => route.fulfill({ status: 429, json: { error: { code: 'overloaded', message: 'too many requests' } } });
+  await page.route(/\/v1\/(tables|status)/, busy);
+  await page.getByText('This page may be out of date: too many requests').waitFor();
+  await page.getByRole('link', { name: 'Not known' }).waitFor();
+  assert.equal(await page.locator('main.unconfirmed').count(), 1);
+  await page.unrouteAll();
+  await page.locator('main:not(.unconfirmed)').waitFor();
+  assert.equal(await page.getByRole('textbox', { name: 'name' }).inputValue(), 'typed');
+  assert.deepEqual(page.faults, []);
+  await page.context().close();
+});
+
 test('ddb dashboard goes on to another node, names an endpoint in commands, and says when no node answers', async () => {
   const relay = spawn(process.env.DDB_BINARY, ['dashboard', '--no-open', '-e', cluster.address(3)], { stdio: ['ignore', 'pipe', 'ignore'] });
   try {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { accessible, launch, open } from './browser.mjs';
+import { accessible, launch, open, undo } from './browser.mjs';
 import { Cluster, until } from './cluster.mjs';
 
 let cluster;
@@ -47,7 +47,7 @@ test('the undo of a migration shows its preview, and asks first', async () => {
   if (await question.isVisible()) await question.locator('button.danger').click();
   const asked = page.getByRole('dialog', { name: /^Undo revision/ });
   for (const answer of ['Cancel', 'Undo it']) {
-    await page.getByRole('button', { name: 'Undo', exact: true }).click();
+    await page.getByRole('button', { name: /^Undo ALTER/ }).click();
     await asked.getByText('rename table "memos" back to "notes"').waitFor();
     await asked.getByText('1 row changed; values return in body').waitFor();
     await accessible(page, 'the undo of a migration');
@@ -141,10 +141,10 @@ test('a deletion of many rows is taken back as one', async () => {
   await page.getByRole('button', { name: 'Delete all rows' }).click();
   await page.getByRole('button', { name: 'Delete 2 rows' }).click();
   await page.getByText('There are no rows yet.').waitFor();
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo(page);
   await page.getByText('1–2 of 2 rows').waitFor();
-  await page.getByText('Took back the change of 2 rows').waitFor();
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await page.getByText('Reverted 2 rows').waitFor();
+  await undo(page);
   await page.getByText('There are no rows yet.').waitFor();
   assert.deepEqual(page.faults, []);
   await page.context().close();

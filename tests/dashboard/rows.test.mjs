@@ -5,7 +5,7 @@ import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { after, before, beforeEach, test } from 'node:test';
 import { promisify } from 'node:util';
-import { accessible, inSight, launch, open } from './browser.mjs';
+import { accessible, inSight, launch, open, undo } from './browser.mjs';
 import { Cluster, until } from './cluster.mjs';
 
 const execute = promisify(execFile);
@@ -53,7 +53,7 @@ test('a table is created, filled and dropped by mouse', async () => {
   await drop.click();
   await page.getByText('Dropped the table pets').waitFor();
   assert.equal((await fetch(`${cluster.address(1)}/v1/tables/pets`)).status, 404);
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo(page);
   await page.getByText('Brought back pets with 1 row').waitFor();
   assert.equal(JSON.parse(await exact(`${rows('pets')}/7`)).data.name, 'Rex');
   await cluster.send('DELETE', '/v1/tables/pets');
@@ -83,7 +83,7 @@ test('cells are edited by keyboard, exact to the last digit, and undone', async 
   await page.keyboard.press('Enter');
   await page.getByText('Changed doc of exact').waitFor();
   assert.match(await exact(rows('exact')), /"doc":\{"b":2.50,"10":\[\],"9":0.10\}/);
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo(page);
   await until('the value of before', async () => (await exact(rows('exact'))).includes('"doc":{"b":1.50,"10":2,"9":1}'));
   await cell(1, 4).getByText('{"b":1.50').waitFor();
   // Null and an empty text are two things, and each can be typed.
@@ -140,8 +140,8 @@ test('what was not shown comes back too, and line ends stay', async () => {
   await page.goto(`${cluster.address(2)}/#/tables/wide?columns=name`);
   await cell(1, 2).hover();
   await page.getByRole('button', { name: 'Delete row 1' }).click();
-  await page.getByRole('button', { name: 'Undo' }).click();
-  await page.getByText('Added wide 1').waitFor();
+  await undo(page);
+  await page.getByText('Reverted 1 row').waitFor();
   assert.ok((await exact(`${rows('wide')}/1`)).includes(whole), await exact(`${rows('wide')}/1`));
   await page.goto(`${cluster.address(2)}/#/tables/wide?columns=note`);
   await cell(1, 2).getByText(/^a/).waitFor();
@@ -249,7 +249,11 @@ test('a file becomes a table; it is filtered, sorted and exported', async () => 
   assert.match(page.url(), /#\/tables\/people\?filter=First_Name=Name\+3&order=-score$/);
   await page.getByText('Export', { exact: true }).click();
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'CSV', exact: true }).click()]);
-  assert.equal((await readFile(await download.path(), 'utf8')).split('\n').length, 27);
+  const exported = await readFile(await download.path(), 'utf8');
+  const scores = exported.trim().split('\n').slice(1).map((line) => Number(line.split(',')[2]));
+  assert.deepEqual([scores.length, scores], [25, scores.toSorted((a, b) => b - a)]);
+  const command = await page.locator('.menu[open]').getByRole('button', { name: 'Copy as ddb' }).getAttribute('title');
+  assert.equal((await execute('sh', ['-c', command.replace(/^ddb/, '"$DDB_BINARY"').replace(/ > \S+$/, '')])).stdout, exported);
 });
 
 test('a file with any header becomes a table, by drop, at the second try too', async () => {
@@ -271,7 +275,7 @@ test('a file with any header becomes a table, by drop, at the second try too', a
   await page.getByText('Imported 2 rows into anywhere').waitFor();
   const data = JSON.parse(await exact(`${rows('anywhere')}/1`)).data;
   assert.deepEqual(data, { id: 1, Stra_e: 'Allee 1', PLZ: '01067', c2019: 5, column: 'Ann', column_2: 7, total: '1' });
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo(page);
   await page.getByText('Dropped the table anywhere again').waitFor();
   assert.equal((await fetch(`${cluster.address(1)}/v1/tables/anywhere`)).status, 404);
 });
@@ -328,8 +332,8 @@ test('rows are deleted after it was said how many, and one comes back', async ()
   await page.goto(`${cluster.address(2)}/#/tables/old?filter=name=n1`);
   await cell(1, 2).hover();
   await page.getByRole('button', { name: 'Delete row 1' }).click();
-  await page.getByRole('button', { name: 'Undo' }).click();
-  await page.getByText('Added old 1').waitFor();
+  await undo(page);
+  await page.getByText('Reverted 1 row').waitFor();
   await page.getByText('More', { exact: true }).click();
   await page.getByRole('button', { name: 'Delete the rows that pass' }).click();
   await page.getByRole('button', { name: 'Delete 2 rows' }).click();
@@ -374,25 +378,6 @@ test('a file for Excel has no formulas, and CSV stays exact', async () => {
   assert.equal(await saved('Save as CSV'), 'id,x,n\n1,=1+1,-1\n');
 });
 
-test('a logout clears the history of queries', async () => {
-  const user = { user: 'leaver', password: 'correct horse battery' };
-  await cluster.send('PUT', '/v1/users/leaver', { rights: ['read'], password: user.password });
-  await page.goto(`${cluster.address(2)}/#/sql`);
-  await page.getByRole('textbox', { name: 'Query' }).fill('SELECT 41 + 1');
-  await page.getByRole('button', { name: 'Run' }).click();
-  await page.getByRole('cell', { name: '42' }).waitFor();
-  const history = () => page.evaluate(() => localStorage.getItem('queries'));
-  assert.match(await history(), /41/);
-  await page.goto(`${cluster.address(2)}/#/access`);
-  await page.getByRole('button', { name: 'Log in' }).click();
-  await page.getByLabel('User').fill(user.user);
-  await page.getByLabel('Password').fill(user.password);
-  await page.getByLabel('Password').press('Enter');
-  await page.getByRole('button', { name: 'Log out' }).click();
-  await page.getByLabel('Password').waitFor();
-  assert.equal(await history(), null);
-});
-
 test('statements write once they may: many rows after a question, and all of it can be undone', async () => {
   await cluster.send('POST', '/v1/tables', { name: 'marks', columns: ['id:int', 'grade'] });
   for (const id of [1, 2, 3]) await cluster.send('PUT', `${rows('marks')}/${id}`, { data: { grade: 'C' } });
@@ -413,7 +398,7 @@ test('statements write once they may: many rows after a question, and all of it 
   await asked.getByRole('button', { name: 'Change 3 rows' }).click();
   await page.getByText('Changed 3 rows').waitFor();
   assert.equal(await grades(), 'AAA');
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await undo(page);
   await until('the grades of before', async () => (await grades()) === 'CCC');
   await query.fill("SELECT count(*) AS before FROM marks WHERE grade = 'B'; UPDATE marks SET grade = 'B' WHERE id = 2 RETURNING id, grade");
   await query.press('Control+Enter');
@@ -450,4 +435,58 @@ test('copied commands run as they stand', async () => {
   assert.match(await run(command.replace(/^ddb/, process.env.DDB_BINARY)), /it's .*a 'b' \$c/);
   const curl = await page.getByRole('button', { name: 'Copy as curl' }).getAttribute('title');
   assert.match(await run(curl), /"row_id":"it's"/);
+});
+
+test('the address has the order and the page, so Back and a reload keep both', async () => {
+  const query = `CREATE TABLE paged (id INTEGER PRIMARY KEY, n INT);
+    WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 350) INSERT INTO paged SELECT i, -i FROM c`;
+  await cluster.send('POST', '/v1/sql', { query, write: true });
+  const begins = async (range, id) => {
+    await page.getByText(`${range} of 350 rows`).waitFor();
+    await cell(1, 1).getByText(id, { exact: true }).waitFor();
+  };
+  const press = (name) => page.getByRole('button', { name, exact: true }).click();
+  await page.goto(`${cluster.address(2)}/#/tables/paged`);
+  await press('n');
+  await begins('1–100', '350');
+  await press('Next');
+  await begins('101–200', '250');
+  await page.goBack();
+  await begins('1–100', '350');
+  await page.goBack();
+  await begins('1–100', '1');
+  await page.goto(`${cluster.address(2)}/#/tables/paged?order=n&page=2`);
+  await begins('101–200', '250');
+  await press('Next');
+  await begins('201–300', '150');
+  assert.match(page.url(), /\?order=n&page=3$/);
+  await cell(1, 1).getByRole('link').click();
+  await page.getByRole('heading', { name: '150' }).waitFor();
+  await page.goBack();
+  await begins('201–300', '150');
+  await page.reload();
+  await press('Previous');
+  await begins('101–200', '250');
+  await page.goto(`${cluster.address(2)}/#/tables/paged?page=9`);
+  await page.getByText('The rows end before this page.').waitFor();
+});
+
+test('a link changes an open page of SQL, and a query that begins with a comment can be copied', async () => {
+  const query = page.getByRole('textbox', { name: 'Query' });
+  await page.goto(`${cluster.address(2)}/#/sql?q=SELECT+1`);
+  await page.getByLabel('Allow writes').check();
+  const text = '-- the answer\nSELECT 41 + 1';
+  await page.goto(`${cluster.address(2)}/#/sql?q=${encodeURIComponent(text)}`);
+  await until('the editor has the new query', async () => (await query.inputValue()) === text);
+  assert.equal(await page.getByLabel('Allow writes').isChecked(), false);
+  const command = await page.getByRole('button', { name: 'Copy as ddb' }).getAttribute('title');
+  assert.match((await execute('sh', ['-c', command.replace(/^ddb/, '"$DDB_BINARY"')])).stdout, /42/);
+});
+
+test('an export that the node refuses says why', async () => {
+  await cluster.send('POST', '/v1/tables', { name: 'unsorted', columns: ['id:int'] });
+  await page.goto(`${cluster.address(2)}/#/tables/unsorted?order=missing`);
+  await page.getByText('Export', { exact: true }).click();
+  await page.getByRole('button', { name: 'CSV', exact: true }).click();
+  await page.locator('.dock').getByText(/"missing"/).waitFor();
 });

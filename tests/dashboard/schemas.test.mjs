@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, afterEach, before, test } from 'node:test';
-import { accessible, launch, open } from './browser.mjs';
+import { accessible, launch, open, undo } from './browser.mjs';
 import { Cluster, until } from './cluster.mjs';
 
 const SCHEMA = `
@@ -76,7 +76,7 @@ test('violations are shown as refusals, and undo restores the rows of a cascade'
   await button('Delete row').click();
   await button('Undo').waitFor();
   assert.equal((await cluster.get(`/v1/${DETAILS}`)).rows, 2);
-  await button('Undo').click();
+  await undo(page);
   await until('the child row', async () => (await cluster.get(`/v1/${DETAILS}`)).rows === 3);
 });
 

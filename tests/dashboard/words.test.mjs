@@ -90,6 +90,8 @@ test('ranked rows grow in one page, and ordered rows have pages', async () => {
   await button('Next').click();
   await shows('101–200 of 200 rows');
   await page.goBack();
+  await shows('1–100 of 200 rows');
+  await page.goBack();
   await shows('1–200 of 200 rows, the best first');
 });
 

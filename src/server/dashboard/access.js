@@ -2,7 +2,7 @@
  * Users, their rights and tokens, and refused requests.
  */
 
-import { locked, read, relayed, send, token, write } from './api.js';
+import { locked, read, send, token, write } from './api.js';
 import { both, curl, ddb } from './copy.js';
 import { attempt, changes, Confirm, Copy, CopyButton, count, Dialog, Failed, Stale, tell, useLoad } from './parts.js';
 import { html, useState } from './preact.js';
@@ -36,18 +36,14 @@ export function AccessPage() {
   const [doomed, doom] = useState(/** @type {User | null} */ (null));
   const me = useLoad((signal) => /** @type {Promise<Whoami>} */ (ask('/v1/whoami', signal)), [token.value]).value;
   const auth = useLoad((signal) => /** @type {Promise<Auth>} */ (ask('/v1/auth', signal)), [], 5_000);
-  const users = useLoad(async (signal) => /** @type {User[]} */ ((await ask('/v1/users', signal)).users), []);
-  const tokens = useLoad(async (signal) => /** @type {Token[]} */ ((await ask('/v1/tokens', signal, [['all', 'true']])).tokens), []);
-  const leave = () => attempt(async () => {
-    localStorage.removeItem('queries');
-    await send('POST', '/v1/logout');
-    token.set('');
-    locked.set(true);
-  });
+  // The lists are not polled, so they are read again when the right to see them ends or returns.
+  const isRefused = Boolean(auth.failure);
+  const users = useLoad(async (signal) => /** @type {User[]} */ ((await ask('/v1/users', signal)).users), [isRefused]);
+  const tokens = useLoad(async (signal) => /** @type {Token[]} */ ((await ask('/v1/tokens', signal, [['all', 'true']])).tokens), [isRefused]);
   return html`
     <header class="head"><${Title} of="Access" />
       <span class="soft">${me?.user ? `You are ${me.user}: ${joinRights(me.rights)}` : 'You are not logged in'}</span>
-      <span class="tools">${/* The login behind ddb dashboard is that of the shell. */ !relayed() && (me?.user && token.value ? html`<button type="button" onClick=${leave}>Log out</button>` : html`<button type="button" onClick=${() => locked.set(true)}>Log in</button>`)}
+      <span class="tools">${!token.value && html`<button type="button" onClick=${() => locked.set(true)}>Log in</button>`}
         <button type="button" onClick=${() => show('token')}>New token</button><button type="button" class="primary" onClick=${() => show('user')}>New user</button></span></header>
     <${Failed} of=${auth.failure} />
     ${auth.value && html`<${Mode} auth=${auth.value} />`}

@@ -62,6 +62,11 @@ export class Failure extends Error {
     const unknown = this.outcome === 'unknown' ? '. Whether it took effect is not known' : '';
     return this.message + unknown;
   }
+
+  /** Whether the node has refused the request itself, so that repeating it does not help. */
+  get isRefusal() {
+    return this.status >= 400 && this.status < 429 && this.status !== 408;
+  }
 }
 
 /** @typedef {import('./types.js').Status} Status */
@@ -83,6 +88,9 @@ export const cluster = new Signal(/** @type {Status | null} */ (null));
 /** The time since which the node has not answered; 0 while it does. */
 export const away = new Signal(0);
 
+/** Why the last request for the status has failed; `cluster` is then out of date. */
+export const statusFailure = new Signal(/** @type {Failure | null} */ (null));
+
 /** How often the node has come back. */
 export const returns = new Signal(0);
 
@@ -93,15 +101,21 @@ token.followers.add((value) => sessionStorage.setItem('token', value));
 /** Whether the node requires a login. */
 export const locked = new Signal(false);
 
+/** Forgets the token, and with it all that the page keeps for its user, and shows the login form. */
+export function endLogin() {
+  token.set('');
+  locked.set(true);
+}
+
 /** The headers that every request has. @returns {Record<string, string>} */
 export function credentials() {
   return token.value ? { authorization: `Bearer ${token.value}` } : {};
 }
 
-/** The time of the node's last answer. */
-let heard = 0;
+/** For how many milliseconds the visible page has heard nothing from the node. */
+let silence = 0;
 export const hear = () => {
-  heard = Date.now();
+  silence = 0;
 };
 
 /** Whether the page comes from `ddb dashboard`, which forwards its requests to any node that answers. */
@@ -149,21 +163,23 @@ export async function send(method, path, ask = {}) {
   /** @type {Record<string, string>} */
   const headers = { ...credentials(), ...ask.headers };
   if (ask.body !== undefined) headers['content-type'] ??= 'application/json';
-  const silence = () => new Failure({ code: 'unreachable', message: `${here()} does not answer`, outcome: method === 'GET' ? undefined : 'unknown' });
+  const unreachable = () => new Failure({ code: 'unreachable', message: `${here()} does not answer`, outcome: method === 'GET' ? undefined : 'unknown' });
+  const sender = token.value;
   let answer;
   try {
     answer = await fetch(address(path, ask.query), { method, headers, body: ask.body, signal, cache: 'no-store' });
   } catch (error) {
     if (ask.signal?.aborted) throw error;
-    throw silence();
+    throw unreachable();
   }
   told = answer.headers.get('ddb-endpoints') ?? told;
   const wrong = answer.ok ? null : failure(answer.status, await answer.text());
   // This is what `ddb dashboard` says when no node answers.
-  if (wrong?.code === 'unreachable') throw silence();
+  if (wrong?.code === 'unreachable') throw unreachable();
   hear();
+  if (token.value !== sender) throw new DOMException('the answer is for an earlier login', 'AbortError');
   if (!wrong) return answer;
-  if (answer.status === 401 && path !== '/v1/login') locked.set(true);
+  if (answer.status === 401 && path !== '/v1/login' && !locked.value) endLogin();
   throw wrong;
 }
 
@@ -240,31 +256,53 @@ export async function write(method, path, ask = {}) {
 }
 
 /** How often the status of the cluster is requested, in milliseconds. */
-const BEAT = 2_000;
+const BEAT = 1_000;
+
+/** The silence after which a node counts as away. `ddb dashboard` needs two seconds more to try the next one. */
+const maxSilence = () => (relayed() ? 4_500 : 2_500);
+
+/** The step in which silence is counted. Unlike a clock, steps leave out the time in which the page itself is busy. */
+const TICK = 250;
+
+function markAway() {
+  if (!away.value) away.set(Date.now());
+}
 
 /** Requests the status of the cluster. */
 export async function look() {
   try {
     const answer = await send('GET', '/v1/status', { within: 3_000 });
     cluster.set(await answer.json());
-    if (away.value) {
-      away.set(0);
-      returns.set(returns.value + 1);
-    }
+    statusFailure.set(null);
   } catch (error) {
-    if (error instanceof Failure && error.code !== 'unreachable') return;
-    // A busy node may be late with one answer although others arrive.
-    if (!away.value && Date.now() - heard > 1_900) away.set(Date.now());
+    if (!(error instanceof Failure)) return;
+    statusFailure.set(error);
+    if (error.code === 'unreachable') {
+      // A busy node may be late with one answer although others arrive.
+      if (silence >= BEAT) markAway();
+      return;
+    }
+  }
+  if (away.value) {
+    away.set(0);
+    returns.set(returns.value + 1);
   }
 }
 
 /** Repeats the request while the tab is visible; a hidden tab keeps no connection. */
 export async function follow() {
+  setInterval(() => {
+    if (!document.hidden) silence += TICK;
+    if (silence >= maxSilence()) markAway();
+  }, TICK);
   for (;;) {
+    const next = Date.now() + BEAT;
     if (!document.hidden) await look();
     await new Promise((done) => {
-      setTimeout(done, BEAT);
-      document.addEventListener('visibilitychange', done, { once: true });
+      const waited = new AbortController();
+      const wake = () => done(waited.abort());
+      setTimeout(wake, Math.min(BEAT, next - Date.now()));
+      document.addEventListener('visibilitychange', wake, { signal: waited.signal });
     });
   }
 }

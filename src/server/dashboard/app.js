@@ -4,26 +4,26 @@
 
 import { AccessPage } from './access.js';
 import { SlowPage, TransactionsPage } from './activity.js';
-import { away, cluster, database, databases, follow, here, locked, read, relayed, token, useSignal } from './api.js';
-import { Cluster, verdict } from './cluster.js';
-import { ConfirmUndo } from './history.js';
+import { away, cluster, database, databases, follow, here, locked, read, relayed, statusFailure, token, useSignal } from './api.js';
+import { Cluster, OtherNodes, verdict } from './cluster.js';
 import { Live } from './live.js';
-import { Login } from './login.js';
+import { goToOwnDatabase, Login, LogOut } from './login.js';
 import { Logs } from './logs.js';
-import { attempt, changes, close, Copy, CopyButton, Dialog, messages, tell, useKeys, useLoad, Warnings } from './parts.js';
+import { attempt, changes, close, Copy, CopyButton, Dialog, ignoreDoubleClicks, messages, tell, unconfirmed, useKeys, useLoad, Warnings } from './parts.js';
 import { html, render, useEffect, useRef, useState } from './preact.js';
-import { go, link, linkAtNode, linkInDatabase, useRoute } from './route.js';
+import { go, link, linkInDatabase, useRoute } from './route.js';
 import { ConfirmValues } from './row.js';
 import { Sql } from './sql.js';
 import { TablePage } from './table.js';
 import { Sidebar, Tables } from './tables.js';
+import { ConfirmUndo, HistoryPage } from './undo.js';
 
 /** The pages: the first part of their address, their name, and the key that follows `g`. @type {Array<[string, string, string]>} */
-const PAGES = [['', 'Cluster', 'c'], ['tables', 'Tables', 't'], ['live', 'Live', 'v'], ['sql', 'SQL', 's'], ['transactions', 'Transactions', 'x'], ['slow', 'Slow', 'w'], ['logs', 'Logs', 'l'], ['access', 'Access', 'a']];
+const PAGES = [['', 'Cluster', 'c'], ['tables', 'Tables', 't'], ['live', 'Live', 'v'], ['sql', 'SQL', 's'], ['history', 'History', 'h'], ['transactions', 'Transactions', 'x'], ['slow', 'Slow', 'w'], ['logs', 'Logs', 'l'], ['access', 'Access', 'a']];
 
 /** The list of keyboard shortcuts. */
 const KEYS = [
-  ['?', 'shows these keys'], ['g, then c t v s x w l a', 'cluster, tables, live, SQL, transactions, slow requests, logs, access'], ['/', 'filters a table, or finds one'], ['n', 'a new row, or a new table'],
+  ['?', 'shows these keys'], ['g, then c t v s h x w l a', 'cluster, tables, live, SQL, history, transactions, slow requests, logs, access'], ['/', 'filters a table, or finds one'], ['n', 'a new row, or a new table'],
   ['arrows, Home, End', 'move between the cells of a table, or in the list of tables'], ['Enter or F2', 'edits a cell, or opens a row; on a primary or foreign key Enter opens and F2 edits'], ['Enter, Escape', 'in a cell: saves, or leaves it as it was'],
   ['Ctrl Enter', 'runs a query'], ['Ctrl Space', 'completes a name in a query'],
 ];
@@ -35,6 +35,7 @@ function Page({ route }) {
   if (first === 'tables' && rest.length) return html`<${TablePage} key=${rest[0]} path=${rest} query=${route.query} />`;
   if (first === 'tables') return html`<${Tables} />`;
   if (first === 'sql') return html`<${Sql} query=${route.query} />`;
+  if (first === 'history') return html`<${HistoryPage} key=${route.query.get('cursor')} cursor=${route.query.get('cursor') ?? ''} />`;
   if (first === 'live') return html`<${Live} query=${route.query} />`;
   if (first === 'access') return html`<${AccessPage} />`;
   if (first === 'transactions') return html`<${TransactionsPage} />`;
@@ -44,18 +45,20 @@ function Page({ route }) {
   return html`<div class="empty"><h1>There is no such page</h1><a class="button" href=${link([])}>To the cluster</a></div>`;
 }
 
-/** The message that the node of this page does not answer, with links to the others. */
-function Away() {
-  const since = useSignal(away);
-  const status = useSignal(cluster);
-  if (!since) return null;
-  // `ddb dashboard` goes on to the others by itself, with the login that they want.
-  const others = relayed() ? [] : (status?.nodes ?? []).filter((node) => node.id !== status?.node);
-  return html`<div class="message failed" role="alert">
-    <p><b>${relayed() ? 'No node answers, or ddb dashboard has ended.' : `${here()} does not answer.`}</b> This page goes on by itself when it is back, and keeps what you are editing.
-      ${others.length > 0 && html` Go on at ${others.map((node, at) => html`${at > 0 && ', '}<a key=${node.id} href=${linkAtNode(node.address)} target="_blank" rel="noopener noreferrer">node ${node.id}</a>`)}.`}</p>
-  </div>`;
+/** Says why the page is greyed out: its node does not answer, or what it shows could not be read again. */
+function Unconfirmed() {
+  const [failure] = useSignal(unconfirmed);
+  if (useSignal(away)) {
+    return html`<div class="message failed" role="alert">
+      <p><b>${relayed() ? 'No node answers, or ddb dashboard has ended.' : `${here()} does not answer.`}</b> This page goes on by itself when it is back, and keeps what you are editing.
+        ${' '}What it shows may be out of date. <${OtherNodes} /></p>
+    </div>`;
+  }
+  return failure ? html`<div class="message failed" role="alert"><p><b>This page may be out of date:</b> ${failure.text}</p></div>` : null;
 }
+
+/** The most characters of a statement in its Undo button. */
+const STATEMENT_LENGTH = 200;
 
 /** The latest action, and errors. The area reduces the page instead of covering it. */
 function Dock() {
@@ -65,22 +68,23 @@ function Dock() {
   const undo = async (message) => {
     work(true);
     await attempt(async () => {
-      if ((await message.undo?.()) === false) return;
+      if ((await message.undo?.(message.statement ?? message.text)) === false) return;
       if (messages.value.includes(message)) tell({ text: `Taken back: ${message.text}` });
       changes.set(changes.value + 1);
     });
     work(false);
   };
   return html`<footer class="dock" aria-label="Messages">
-    <${Away} />
+    <${Unconfirmed} />
     ${list.filter((message) => message.failed).map((message) => html`<div class="message failed" role="alert" key=${message.id}>
       <p>${message.text}${message.hint && html`<br /><span class="soft">${message.hint}</span>`}</p>
       <span class="tools"><${CopyButton} text=${[message.text, message.hint].filter(Boolean).join('\n')} label="Copy" />
         <button type="button" class="plain" aria-label="Close this message" onClick=${() => close(message.id)}>✕</button></span>
     </div>`)}
     <div role="status">${list.filter((message) => !message.failed).map((message) => html`<div class="message" key=${message.id}>
-      <p>${message.text}${message.hint && html` <span class="soft">${message.hint}</span>`}</p>
-      <span class="tools">${message.undo && html`<button type="button" disabled=${busy} onClick=${() => undo(message)}>Undo</button>`}
+      <p id=${`message-${message.id}`}>${message.text}${message.hint && html` <span class="soft">${message.hint}</span>`}</p>
+      <span class="tools">${message.undo && html`<button type="button" class="undo" aria-describedby=${`message-${message.id}`} aria-disabled=${busy} onClick=${() => busy || undo(message)}>
+          Undo${message.statement && html` <code>${message.statement.slice(0, STATEMENT_LENGTH)}</code>`}</button>`}
         ${message.commands && html`<${Copy} ...${message.commands} />`}
         <button type="button" class="plain" aria-label="Close this message" onClick=${() => close(message.id)}>✕</button></span>
       <${Warnings} of=${message.warnings} />
@@ -111,7 +115,7 @@ function Theme() {
     document.documentElement.dataset.theme = THEMES[at][0];
     localStorage.setItem('theme', THEMES[at][0]);
   }, [at]);
-  return html`<button type="button" class="plain" aria-label=${`Colours: ${THEMES[at][1]}`} title=${`Colours: ${THEMES[at][1]}`} onClick=${() => set((at + 1) % THEMES.length)}>${['◐', '○', '●'][at]}</button>`;
+  return html`<button type="button" class="plain" data-repeatable aria-label=${`Colours: ${THEMES[at][1]}`} title=${`Colours: ${THEMES[at][1]}`} onClick=${() => set((at + 1) % THEMES.length)}>${['◐', '○', '●'][at]}</button>`;
 }
 
 /**
@@ -143,6 +147,8 @@ function App() {
   const route = useRoute();
   const status = useSignal(cluster);
   const gone = useSignal(away) > 0;
+  const isStatusKnown = !useSignal(statusFailure);
+  const isUnconfirmed = useSignal(unconfirmed).length > 0 || gone;
   const isLocked = useSignal(locked);
   // The commands of all pages depend on the list.
   useSignal(databases);
@@ -166,7 +172,7 @@ function App() {
     led.current = event.key === 'g' ? Date.now() : 0;
     if (page) event.preventDefault();
   });
-  const health = status && verdict(status);
+  const health = status && isStatusKnown ? verdict(status) : null;
   const tone = gone ? 'bad' : health?.tone ?? '';
   // Each dialog has a parent of its own: Preact may move it among siblings, after which it is no longer modal.
   return html`
@@ -177,13 +183,14 @@ function App() {
       <button type="button" class="plain burger" aria-expanded=${menu} aria-controls="nav" onClick=${() => open(!menu)}>Menu</button>
       <nav id="nav" aria-label="Pages" class=${menu ? 'open' : ''}>${PAGES.map(([path, name]) => html`<a key=${path} href=${link(path ? [path] : [])} aria-current=${(route.path[0] ?? '') === path ? 'page' : undefined}>${name}</a>`)}</nav>
       <span class="state">
-        <a class=${`health ${tone}`} href=${link([])}>${gone ? `${here()} is silent` : health?.head ?? 'Not known yet'}</a>
+        <a class=${`health ${tone}`} href=${link([])}>${gone ? `${here()} is silent` : health?.head ?? 'Not known'}</a>
+        <${LogOut} />
         <${Theme} />
         <button type="button" class="plain" aria-label="Keys" title="Keys" onClick=${() => show(true)}>?</button>
       </span>
     </header>
     ${!isLocked && route.path[0] === 'tables' && route.path.length > 1 && html`<${Sidebar} current=${route.path[1]} />`}
-    <main id="main" ref=${main} tabindex="-1"><div class="page"><${Page} route=${route} /></div>
+    <main id="main" ref=${main} tabindex="-1" class=${isUnconfirmed ? 'unconfirmed' : ''}><div class="page"><${Page} route=${route} /></div>
       <div><${ConfirmValues} /></div>
       <div>${keys && html`<${Keys} close=${() => show(false)} />`}</div>
     </main>
@@ -197,6 +204,8 @@ if (key) {
   token.set(key[1]);
   sessionStorage.setItem('relayed', '1');
   history.replaceState(null, '', link([]));
+  goToOwnDatabase().catch(() => {});
 }
+ignoreDoubleClicks();
 void follow();
 render(html`<${App} />`, document.body);

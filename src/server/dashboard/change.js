@@ -2,11 +2,11 @@
  * Changes single rows. Each change is sent with the revision that the user saw, and can be undone.
  */
 
-import { Failure, look, read, send, Signal, write, writeKey } from './api.js';
+import { Failure, look, read, send, Signal, token, write, writeKey } from './api.js';
 import { both, cellWords, idWord, rowPath, tablePath } from './copy.js';
 import { members } from './exact.js';
-import { undoOf } from './history.js';
 import { count, counted, tell } from './parts.js';
+import { undoOf } from './undo.js';
 import { bodyOf, idName, isBase64, isNamedByKey, keyNames, keyText, rowOf } from './values.js';
 
 /**
@@ -26,17 +26,6 @@ export async function rowNow(table, id, signal) {
     if (error instanceof Failure && error.code === 'row_not_found') return null;
     throw error;
   }
-}
-
-/**
- * Undoes a write by its inverse, unless the table has triggers or foreign key actions: only the node knows the rows that
- * these changed, and its undo runs no new ones. Only the node can bring back a blob in a variant, too.
- * @param {string} table @param {number | string} revision @param {() => Promise<unknown>} inverse
- */
-async function revert(table, revision, inverse) {
-  const hasActions = (await dependentTables(table)).length > 0;
-  const schema = JSON.parse((await read(tablePath(table), { headers: { prefer: 'return=minimal' } })).text);
-  return (((hasActions || schema.triggers || variants(schema).length > 0) && undoOf(revision)) || inverse)();
 }
 
 /** The commands of an update. @param {string} table @param {Row} row @param {Map<string, Cell>} cells */
@@ -59,13 +48,12 @@ export async function update(table, row, cells, key) {
   const headers = { 'if-match': `"${row.revision}"` };
   const { revision } = await write('PATCH', rowPath(table, row.id), { body: bodyOf(cells), headers, key });
   const now = (await rowNow(table, row.id)) ?? row;
-  const before = new Map([...cells.keys()].map((name) => [name, { raw: row.data.get(name) ?? 'null' }]));
   const text = await describeWrite('update', `${[...cells.keys()].join(', ')} of ${await rowName(table, now)}`, { table, rows: 1, revision });
   latest.set({ table, row: now });
   tell({
     text,
     commands: updateCommands(table, row, cells),
-    undo: () => revert(table, revision, () => update(table, now, before)),
+    undo: undoOf(revision),
   });
   return now;
 }
@@ -87,19 +75,17 @@ export function insertCommands(table, id, cells) {
  * @param {string} [key]
  */
 export async function insert(table, id, cells, key = writeKey()) {
-  let own = id;
-  if (own === null) {
-    const answer = await send('POST', `${tablePath(table)}/rows`, { body: bodyOf(cells), headers: { 'idempotency-key': key } });
-    own = members(await answer.text()).get('row_id') ?? 'null';
-    void look();
-  } else {
-    await write('PUT', rowPath(table, own), { body: bodyOf(cells), headers: { 'if-none-match': '*' }, key });
-  }
+  const [body, headers] = [bodyOf(cells), { 'idempotency-key': key }];
+  const answer = id === null ? await send('POST', `${tablePath(table)}/rows`, { body, headers })
+    : await send('PUT', rowPath(table, id), { body, headers: { ...headers, 'if-none-match': '*' } });
+  const written = members(await answer.text());
+  const own = id ?? written.get('row_id') ?? 'null';
+  void look();
   const now = await rowNow(table, own);
   tell({
     text: `Added ${await rowName(table, now ?? { id: own, data: new Map() })}`,
     commands: insertCommands(table, id, cells),
-    undo: async () => now && revert(table, now.revision, () => remove(table, now)),
+    undo: undoOf(written.get('revision') ?? '0'),
   });
 }
 
@@ -111,14 +97,11 @@ export function removeCommands(table, row) {
 
 /** Deletes a row, if nobody has changed it. @param {string} table @param {Row} row @returns {Promise<void>} */
 export async function remove(table, row) {
-  // The page may show only some of its columns, and all of them have to come back.
-  const whole = (await rowNow(table, row.id)) ?? row;
   const { revision } = await write('DELETE', rowPath(table, row.id), { headers: { 'if-match': `"${row.revision}"` } });
-  const cells = new Map([...whole.data].map(([name, raw]) => [name, { raw }]));
   tell({
-    text: await describeWrite('delete', await rowName(table, whole), { table, rows: 1, revision }),
+    text: await describeWrite('delete', await rowName(table, row), { table, rows: 1, revision }),
     commands: removeCommands(table, row),
-    undo: () => revert(table, revision, () => insert(table, row.id, cells)),
+    undo: undoOf(revision),
   });
 }
 
@@ -239,19 +222,21 @@ export const typedColumns = (cells) => [...cells].filter(([, cell]) => 'text' in
 
 /** The open question about values that do not fit their declared types. */
 export const question = new Signal(/** @type {{warnings: string[], answer: (store: boolean) => void} | null} */ (null));
+token.followers.add(() => question.value?.answer(false));
 
 /** The idempotency keys of confirmed writes, which are retried without another dry run. @type {Set<string>} */
 const confirmed = new Set();
 
 /**
- * Whether to go on with a write. In a table with SQLite's types, the user is asked if a dry run has warnings.
+ * Whether to go on with a write. In a table with SQLite's types, and for a vector, the user is asked if a dry run has warnings.
  * @param {Table} table @param {'insert' | 'update'} op
  * @param {Raw | null} id null for one that the cluster makes
  * @param {Map<string, Cell>} cells
  * @param {string} key the idempotency key of the write
  */
 export async function confirmValues(table, op, id, cells, key) {
-  if (!table.sqlite_types || !typedColumns(cells).length || confirmed.has(key)) return true;
+  const mayMisfit = typedColumns(cells).some((name) => table.sqlite_types || holdsBytes(table, name));
+  if (!mayMisfit || confirmed.has(key)) return true;
   const body = `{"operations":[{"${op}":{"table":${JSON.stringify(table.name)},"row_id":${id ?? '""'},${bodyOf(cells).slice(1)}}]}`;
   const { warnings = [] } = await write('POST', '/v1/transactions', { query: [['dry_run', 'true'], ['key', id === null ? 'true' : undefined]], body }).catch((error) => {
     // The write itself reports a refusal, or finds the conflict behind it.

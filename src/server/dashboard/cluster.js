@@ -1,14 +1,13 @@
 /**
- * The cluster: problems with their solutions, the nodes, and their load in the last hour.
+ * The cluster: problems with their solutions, the shards, the nodes, and their load in the last hour.
  */
 
-import { cluster, relayed, send, useSignal, write } from './api.js';
+import { away, cluster, here, relayed, send, statusFailure, useSignal, write } from './api.js';
 import { both, curl, ddb } from './copy.js';
 import { dashes, Figures, Graphs } from './graph.js';
 import { attempt, Copy, CopyButton, count, size, span, tell, useLoad } from './parts.js';
 import { html, useRef, useState } from './preact.js';
 import { linkAtNode, Title } from './route.js';
-import { Shards } from './shards.js';
 
 /**
  * @typedef {import('./api.js').Status} Status
@@ -120,8 +119,26 @@ function commandFor({ code, node, hint }) {
   return code === 'node_waiting' ? ddb(...hint.split(' ').slice(1)) : undefined;
 }
 
+/** Links to the current view at the other nodes. `ddb dashboard` goes on to those by itself, with the login that they want. */
+export function OtherNodes() {
+  const status = useSignal(cluster);
+  const others = relayed() ? [] : (status?.nodes ?? []).filter((node) => node.id !== status?.node);
+  const links = others.map((node, at) => html`${at > 0 && ', '}<a key=${node.id} href=${linkAtNode(node.address)} target="_blank" rel="noopener noreferrer">node ${node.id}</a>`);
+  return others.length > 0 && html`Go on at ${links}.`;
+}
+
 export function Cluster() {
   const status = useSignal(cluster);
+  const failure = useSignal(statusFailure);
+  const isAway = useSignal(away) > 0;
+  if (isAway || failure) {
+    return html`
+      <header class="verdict bad">
+        <${Title} of="Cluster">${isAway ? sentence(`${here()} does not answer`) : 'The state of the cluster is not known'}</${Title}>
+        <p>${isAway ? 'The state of the cluster is not known.' : `${sentence(failure?.text ?? '')}.`} ${status && 'Below is what was last reported.'} <${OtherNodes} /></p>
+      </header>
+      ${status && html`<div class="unconfirmed"><${Nodes} status=${status} isCurrent=${false} /></div>`}`;
+  }
   if (!status) return html`<${Title} of="Cluster" />`;
   const { tone, head, text } = verdict(status);
   const down = downShards(status);
@@ -133,7 +150,7 @@ export function Cluster() {
     </header>
     <${Troubles} troubles=${troubles(status)} />
     ${status.shard !== undefined && html`<${Shards} />`}
-    <${Nodes} status=${status} />
+    <${Nodes} status=${status} isCurrent />
     <${LastHour} leader=${status.leader?.id} />`;
 }
 
@@ -163,8 +180,30 @@ const lead = async (id, before) => {
   tell({ text: `Node ${id} leads, for ten minutes at least`, commands, undo: before === undefined ? undefined : () => lead(before, id) });
 };
 
-/** @param {{status: Status}} props */
-function Nodes({ status }) {
+/** The shards with their nodes, and the move of tables. */
+function Shards() {
+  const { value } = useLoad(async (signal) => {
+    /** @type {{shards: import('./types.js').Shard[], move: import('./types.js').Move | null}} */
+    const list = await (await send('GET', '/v1/shards', { signal })).json();
+    return list;
+  }, [], 2_000);
+  if (!value) return null;
+  const { shards, move } = value;
+  return html`<section aria-labelledby="shards">
+    <header class="head"><h2 id="shards">Shards</h2><span class="tools"><${Copy} ...${both(['shard', 'list'], 'GET', '/v1/shards')} /></span></header>
+    ${move && html`<p>Moving ${move.tables.join(', ')} to shard ${move.shards.join(', ')}: ${count(move.rows)} of ${count(move.of)} rows${move.problem && `; ${move.problem}`}</p>`}
+    <div class="scroll" tabindex="0" role="region" aria-label="All shards"><table class="data">
+      <thead><tr>${['shard', 'nodes', 'leader', 'tables', 'rows', 'data'].map((name, at) => html`<th scope="col" class=${at > 2 ? 'number' : ''}>${name}</th>`)}</tr></thead>
+      <tbody>${shards.map((shard) => html`<tr key=${shard.id} class=${shard.quorum ? '' : 'down'}>
+        <th scope="row">${shard.id}</th><td>${shard.nodes.join(', ')}</td><td>${shard.quorum ? shard.leader : 'none'}</td>
+        ${[count(shard.tables), count(shard.rows), size(shard.bytes)].map((figure) => html`<td class="number">${figure}</td>`)}
+      </tr>`)}</tbody>
+    </table></div>
+  </section>`;
+}
+
+/** @param {{status: Status, isCurrent: boolean}} props */
+function Nodes({ status, isCurrent }) {
   // The ids of a shard begin with its number.
   const nodes = [...status.nodes, ...status.other_nodes ?? []].sort((a, b) => a.id - b.id);
   return html`<section aria-labelledby="nodes">
@@ -174,7 +213,7 @@ function Nodes({ status }) {
         <th scope="col" class="number">revision</th><th scope="col" class="number">sync</th><th scope="col" class="number">data</th><th scope="col" class="number">disk free</th><th scope="col">version</th></tr></thead>
       <tbody>${nodes.map((node) => html`<tr key=${node.id} class=${node.healthy ? '' : 'down'}>
         <th scope="row">${node.id}${node.id === status.node && html` <small class="soft">this page</small>`}</th>
-        <td><span class=${`role ${node.healthy ? roleOf(node, status.quorum) : 'silent'}`}>${roleOf(node, status.quorum)}</span>${status.quorum && node.healthy && node.role === 'follower' && status.nodes.includes(node) && html` <button type="button" class="plain lead" aria-label=${`Let node ${node.id} lead`} title=${ddb('node', 'transfer', String(node.id))} onClick=${() => attempt(() => lead(node.id, status.leader?.id))}>Let it lead</button>`}</td>
+        <td>${isCurrent ? html`<span class=${`role ${node.healthy ? roleOf(node, status.quorum) : 'silent'}`}>${roleOf(node, status.quorum)}</span>` : `was ${roleOf(node, status.quorum)}`}${isCurrent && status.quorum && node.healthy && node.role === 'follower' && status.nodes.includes(node) && html` <button type="button" class="plain lead" aria-label=${`Let node ${node.id} lead`} title=${ddb('node', 'transfer', String(node.id))} onClick=${() => attempt(() => lead(node.id, status.leader?.id))}>Let it lead</button>`}</td>
         <td>${node.id === status.node || relayed() ? node.address : html`<a href=${linkAtNode(node.address)}>${node.address}</a>`}</td>
         <td class="number">${node.lag === null || node.lag === undefined ? '–' : node.lag ? (node.lag === 1 ? '1 entry' : `${count(node.lag)} entries`) : '0'}</td>
         <td class="number">${count(node.revision)}</td>

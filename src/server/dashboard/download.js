@@ -23,7 +23,11 @@ function follow(href, name) {
  * @param {string} path @param {[string, string][]} query @param {string} name
  */
 export async function download(path, query, name) {
-  if (!token.value) return follow(address(path, query), name);
+  if (!token.value) {
+    // The browser would not show the reason for a refusal.
+    await (await send('GET', path, { query, within: 3_600_000 })).body?.cancel();
+    return follow(address(path, query), name);
+  }
   const pick = /** @type {any} */ (window).showSaveFilePicker;
   const file = pick && (await pick({ suggestedName: name }));
   const answer = await send('GET', path, { query, within: 3_600_000 });

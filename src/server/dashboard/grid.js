@@ -16,8 +16,8 @@ import { idName, inField, isNumber, isReadOnly, isSearched, keyNames, keyText, o
  * @typedef {import('./values.js').Column} Column
  * @typedef {import('./values.js').Table} Table
  * @typedef {import('./values.js').Cell} Cell
- * @typedef {{filters: string[], match: string, shard: string, order: string, columns: string, limit: number}} Search
- * @typedef {{rows: Row[], cursor: string | null, hasMore: boolean, stale: boolean, of: string, after: number}} Page `after` counts the changes of this page that it reflects.
+ * @typedef {{filters: string[], match: string, shard: string, order: string, columns: string, limit: number, page: number}} Search
+ * @typedef {{rows: Row[], cursor: string | null, hasMore: boolean, stale: boolean, number: number, of: string, after: number}} Page `after` counts the changes of this page that it reflects.
  */
 
 /** The number of rows per page. */
@@ -32,7 +32,8 @@ export function selectionOf({ filters, match, shard }) {
 }
 
 /** What stands in the place of no rows. @param {Search} search */
-function emptyText({ filters, match, shard }) {
+function emptyText({ filters, match, shard, page }) {
+  if (page > 1) return 'The rows end before this page.';
   if (match) return `No row ${shard && `in shard ${shard} `}has these words${filters.length ? ' and passes the filters' : ''}.`;
   return filters.length ? 'No row passes.' : 'There are no rows yet.';
 }
@@ -125,22 +126,47 @@ function withKeys(table, columns) {
   return columns && [...new Set([...splitNames(columns), ...keys])].map(quoteName).join();
 }
 
+/** The most rows that one request skips. */
+const MAX_SKIPPED = 10_000;
+
+/**
+ * The cursor of a page that was not reached from the one before, as after a reload. Null if the rows end earlier.
+ * @param {Table} table @param {Search} search @param {AbortSignal} signal
+ * @returns {Promise<string | null>}
+ */
+async function skipToPage(table, search, signal) {
+  let cursor = /** @type {string | null} */ ('');
+  for (let left = (search.page - 1) * PAGE; left > 0 && cursor !== null; left -= MAX_SKIPPED) {
+    /** @type {Array<[string, string]>} */
+    const query = [...selectionOf(search), ['order', search.order], ['columns', quoteName(table.columns[0]?.name ?? '')], ['limit', String(Math.min(left, MAX_SKIPPED))], ['cursor', cursor]];
+    cursor = JSON.parse((await read(`${tablePath(table.name)}/rows`, { query, signal })).text).cursor ?? null;
+  }
+  return cursor;
+}
+
 /**
  * @param {{table: Table, search: Search, set: (change: Partial<Search>) => void}} props
  */
 export function Grid({ table, search, set }) {
-  const { match, order, columns, limit } = search;
+  const { match, order, columns, limit, page: number } = search;
   const ranked = isRanked(search);
-  const [trail, walk] = useState(/** @type {string[]} */ ([]));
-  const cursor = ranked ? undefined : trail[trail.length - 1];
-  const of = JSON.stringify([search, cursor]);
+  // The address has the number of the page. These are the cursors of the pages that were seen, by order and number.
+  const cursors = useRef(/** @type {Map<string, string>} */ (new Map())).current;
+  const of = JSON.stringify(search);
   const fresh = useLoad(async (signal) => {
+    const after = changes.value;
+    const cursor = cursors.get(`${order} ${number}`) ?? await skipToPage(table, search, signal);
+    if (cursor === null) return /** @type {Page} */ ({ rows: [], cursor, hasMore: false, stale: false, number, of, after });
+    cursors.set(`${order} ${number}`, cursor);
     /** @type {Array<[string, string | undefined]>} */
     const query = [...selectionOf(search), ['order', order], ['columns', withKeys(table, columns)], ['limit', String(ranked ? limit + 1 : limit)], ['cursor', cursor]];
-    const after = changes.value;
-    const answer = await read(`${tablePath(table.name)}/rows`, { query, signal });
+    const answer = await read(`${tablePath(table.name)}/rows`, { query, signal }).catch((error) => {
+      // The cursors of a table that was replaced are refused.
+      if (error.isRefusal) cursors.clear();
+      throw error;
+    });
     const found = pageOf(answer.text);
-    return /** @type {Page} */ ({ ...found, rows: found.rows.slice(0, limit), hasMore: found.rows.length > limit, stale: answer.stale, of, after });
+    return /** @type {Page} */ ({ ...found, rows: found.rows.slice(0, limit), hasMore: found.rows.length > limit, stale: answer.stale, number, of, after });
   }, [table.name, table.revision, of], 5_000);
   const [page, show] = useState(/** @type {Page | null} */ (null));
   const [edit, begin] = useState(/** @type {{row: Row, column: Column} | null} */ (null));
@@ -148,6 +174,11 @@ export function Grid({ table, search, set }) {
   const replace = (row) => show((old) => old && { ...old, rows: old.rows.map((one) => (one.id === row.id ? row : one)) });
   const body = useRef(/** @type {HTMLTableSectionElement | null} */ (null));
   useEffect(() => {
+    // The rows from before a refusal do not return.
+    if (!fresh.value) {
+      show(null);
+      begin(null);
+    }
     if (!fresh.value || fresh.value.of !== of || edit) return;
     // Changes by others are shown on request; changes on this page immediately.
     if (page?.of !== of || page.stale !== fresh.value.stale || page.after !== fresh.value.after) show(fresh.value);
@@ -160,11 +191,11 @@ export function Grid({ table, search, set }) {
     const first = body.current?.rows[0]?.cells[0];
     if (first && !body.current?.querySelector('[tabindex="0"]')) first.tabIndex = 0;
   });
-  if (!page) return match ? html`<${Searching} failure=${fresh.failure} />` : html`<${Failed} of=${fresh.failure} />`;
+  if (!page || !fresh.value) return match ? html`<${Searching} failure=${fresh.failure} />` : html`<${Failed} of=${fresh.failure} />`;
   const wanted = [...keyNames(table), ...splitNames(columns)];
   const all = orderedColumns(table).filter((column) => !columns || wanted.includes(column.name));
   const known = new Map(page.rows.map((row) => [row.id, row.revision]));
-  const now = fresh.value?.of === of ? fresh.value.rows : page.rows;
+  const now = fresh.value.of === of ? fresh.value.rows : page.rows;
   const fresher = now.filter((row) => Number(row.revision) > Number(known.get(row.id) ?? 0)).length;
   // A new row may also push another one off the page.
   const gone = page.rows.filter((row) => !now.some((one) => one.id === row.id)).length;
@@ -175,12 +206,11 @@ export function Grid({ table, search, set }) {
     const down = order === `-${word}`;
     const sorted = down || order === word;
     return html`<th key=${name} scope="col" class=${isNumber(type) ? 'number' : ''} aria-sort=${sorted ? (down ? 'descending' : 'ascending') : undefined}>
-      <button type="button" class="plain" title=${`${typeText(column)}; sort by ${name}`} onClick=${() => { walk([]); set({ order: nextOrder(order, word) }); }}>${name}<span class="arrow" aria-hidden="true">${sorted ? (down ? '↓' : '↑') : ''}</span></button>
+      <button type="button" class="plain" title=${`${typeText(column)}; sort by ${name}`} onClick=${() => set({ order: nextOrder(order, word) })}>${name}<span class="arrow" aria-hidden="true">${sorted ? (down ? '↓' : '↑') : ''}</span></button>
       <small class="type">${column.declared_type ?? type}</small></th>`;
   };
   return html`<div class="grid" aria-busy=${fresh.busy && page.of !== of}>
     ${page.stale && html`<p class="stale"><b>May be stale.</b> There is no leader: these are the rows as this node has them, and nothing can be written.</p>`}
-    <${Failed} of=${page.of === of && fresh.value ? null : fresh.failure} />
     <div class="scroll">
       <table class="data rows" role="grid" aria-label=${`Rows of ${table.name}`} aria-rowcount=${-1} onKeyDown=${moves} onfocusin=${remember}>
         <thead><tr>${all.map(head)}<th><span class="hidden">delete</span></th></tr></thead>
@@ -190,11 +220,11 @@ export function Grid({ table, search, set }) {
       ${page.rows.length === 0 && html`<p class="empty">${emptyText(search)}</p>`}
     </div>
     <footer class="pages">
-      <${Total} table=${table} search=${search} first=${ranked ? 1 : trail.length * PAGE + 1} shown=${page.rows.length} />
+      <${Total} table=${table} search=${search} first=${(page.number - 1) * PAGE + 1} shown=${page.rows.length} />
       ${fresher + gone > 0 && html`<button type="button" class="news" onClick=${() => { begin(null); show(fresh.value ?? page); }}>${count(Math.max(fresher, gone))} ${fresher ? 'new or changed' : 'gone'}: show</button>`}
       <span class="right">${ranked ? html`<button type="button" disabled=${!page.hasMore} onClick=${() => set({ limit: limit + PAGE })}>Show more</button>` : html`
-        <button type="button" disabled=${!trail.length} onClick=${() => walk(trail.slice(0, -1))}>Previous</button>
-        <button type="button" disabled=${!page.cursor || page.of !== of} onClick=${() => walk([...trail, page.cursor ?? ''])}>Next</button>`}
+        <button type="button" disabled=${number === 1} onClick=${() => set({ page: number - 1 })}>Previous</button>
+        <button type="button" disabled=${!page.cursor || page.of !== of} onClick=${() => { cursors.set(`${order} ${number + 1}`, page.cursor ?? ''); set({ page: number + 1 }); }}>Next</button>`}
       </span>
     </footer>
   </div>`;

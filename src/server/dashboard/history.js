@@ -1,13 +1,13 @@
 /**
- * All versions of a row, each of which can be restored, and undoing whole commands and migrations.
+ * All versions of a row, each of which can be restored.
  */
 
 import { refuseBlobs } from './change.js';
-import { Failure, read, Signal, useSignal, write } from './api.js';
+import { Failure, read } from './api.js';
 import { both, idWord, rowPath } from './copy.js';
 import { items, members } from './exact.js';
 import { Difference } from './live.js';
-import { attempt, changes, Confirm, Copy, counted, Failed, tell, useLoad, Warnings } from './parts.js';
+import { attempt, Copy, Failed, useLoad } from './parts.js';
 import { html, useState } from './preact.js';
 import { Local, plain, valueColumns } from './values.js';
 
@@ -16,22 +16,6 @@ import { Local, plain, valueColumns } from './values.js';
  * @typedef {import('./values.js').Table} Table
  * @typedef {{revision: string, time: string, op: string, data: Map<string, Raw> | null}} Version
  */
-
-/** What takes back the whole command that wrote a revision. @param {number | string} revision */
-export function undoOf(revision) {
-  const body = `{"revision":${revision}}`;
-  return async () => {
-    const told = await write('POST', '/v1/undo', { body, within: 600_000 });
-    const commands = both(['undo', String(revision), '--yes'], 'POST', '/v1/undo', { body });
-    const warnings = ['', ...told.warnings ?? []].join('; ');
-    if (told.tables) {
-      tell({ text: `Brought back ${told.tables.join(', ')} with ${counted(told.rows, 'row')}${warnings}`, commands });
-      changes.set(changes.value + 1);
-      return;
-    }
-    tell({ text: `Took back the change of ${counted(told.rows, 'row')}${warnings}`, commands, undo: told.rows ? undoOf(told.revision) : undefined });
-  };
-}
 
 /** @param {Raw} [list] @returns {Version[]} */
 export function versionsOf(list = '[]') {
@@ -94,57 +78,4 @@ export function History({ table, id, row, restore }) {
     ${past.older ? html`<footer class="pages"><button type="button" onClick=${() => more(most + 1_000)}>Older versions</button></footer>`
       : !past.complete && html`<p class="soft">The history reaches no further back.</p>`}
   </section>`;
-}
-
-/**
- * @typedef {object} Report the answer of `POST /v1/undo`
- * @property {number} rows
- * @property {number} revision
- * @property {number} [schema_changes]
- * @property {string[]} [tables]
- * @property {{rows: string[]}} [preview]
- * @property {string[]} [warnings]
- */
-
-/** The undo that waits for its confirmation. */
-const asked = new Signal(/** @type {{revision: number | string, planned: Report, end: (isDone: boolean) => void} | null} */ (null));
-
-/** @param {number | string} revision @param {boolean} isDryRun */
-const bodyOf = (revision, isDryRun) => `{"revision":${revision},"schema":true${isDryRun ? ',"dry_run":true' : ''}}`;
-
-/** @param {number | string} revision @param {boolean} isDryRun @returns {Promise<Report>} */
-const send = (revision, isDryRun) => write('POST', '/v1/undo', { body: bodyOf(revision, isDryRun), within: 600_000 });
-
-/** @param {Report} report */
-function describe({ rows, schema_changes: changes, tables }) {
-  if (tables) return `the drop of ${tables.join(', ')} with ${counted(rows, 'row')}`;
-  return [changes !== undefined && counted(changes, 'schema change'), counted(rows, 'row')].filter(Boolean).join(' and ');
-}
-
-/** What takes back a change of the schema. It returns false if the user declines. @param {number | string} revision */
-export function undoOfMigration(revision) {
-  return async () => {
-    const planned = await send(revision, true);
-    const isDone = await new Promise((end) => asked.set({ revision, planned, end }));
-    asked.set(null);
-    return isDone;
-  };
-}
-
-export function ConfirmUndo() {
-  const question = useSignal(asked);
-  if (!question) return null;
-  const { revision, planned, end } = question;
-  const commands = both(['undo', String(revision), '--yes'], 'POST', '/v1/undo', { body: bodyOf(revision, false) });
-  const act = async () => {
-    const done = await send(revision, false);
-    const undo = done.schema_changes === undefined ? undefined : undoOfMigration(done.revision);
-    tell({ text: `Reverted ${describe(done)}`, warnings: done.warnings, commands, undo });
-    end(true);
-  };
-  return html`<${Confirm} title=${`Undo revision ${revision}`} action="Undo it" commands=${commands} close=${() => end(false)} act=${act}>
-    <p>This reverts ${describe(planned)}.</p>
-    <ul>${planned.preview?.rows.map((line) => html`<li key=${line}>${line}</li>`)}</ul>
-    <${Warnings} of=${planned.warnings} />
-  </${Confirm}>`;
 }

@@ -4,12 +4,12 @@
 
 import { address, credentials, Failure, failure, write } from './api.js';
 import { curl, ddb, quote, tablePath } from './copy.js';
-import { undoOf } from './history.js';
 import { changes, Copy, count, counted, Dialog, Failed, size, span, tell, Warnings } from './parts.js';
 import { html, useEffect, useRef, useState } from './preact.js';
 import { go } from './route.js';
 import { dropEmpty, Precision, TypeSelect } from './schema.js';
 import { dropped, useDrop } from './table.js';
+import { undoOf } from './undo.js';
 
 /**
  * @typedef {import('./values.js').Table} Table
@@ -153,11 +153,12 @@ export function Import({ table, close }) {
       }
       const told = await sendFile(`${path}/import?${query}`, file, (sent) => advance({ sent, since }), stop.current.signal);
       made.current = '';
-      const back = told.rows ? undoOf(told.revision) : undefined;
-      const undo = table ? back : async () => {
-        await back?.();
+      const back = told.rows ? undoOf(told.revision, table ? undefined : `Then the table ${name} is dropped.`) : undefined;
+      const undo = table ? back : async (/** @type {string} */ subject) => {
+        if (back && !(await back(subject))) return false;
         await dropEmpty(name);
         tell({ text: `Dropped the table ${name} again` });
+        return true;
       };
       const skipped = told.skipped ? `, ${counted(told.skipped, 'row')} left as they were` : '';
       // The warnings about values that do not fit their declared types are among the remarks.

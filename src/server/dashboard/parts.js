@@ -2,7 +2,7 @@
  * Components for all pages: loading, messages, dialogs, commands to copy, and number formats.
  */
 
-import { cluster, database, Failure, returns, Signal, useSignal } from './api.js';
+import { away, cluster, database, Failure, returns, Signal, useSignal } from './api.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 
 /**
@@ -15,7 +15,8 @@ import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js'
  * @property {boolean} [sticky] whether an error outlasts the next success, because its write may have taken effect
  * @property {string} [hint]
  * @property {string[]} [warnings]
- * @property {() => Promise<unknown>} [undo]
+ * @property {string} [statement] the SQL that it is about, which its Undo names
+ * @property {(subject: string) => Promise<unknown>} [undo] gets the statement, or else the text; false means that the user declined
  * @property {Commands} [commands]
  */
 
@@ -34,7 +35,7 @@ export function tell(message) {
 /** Says what went wrong. @param {unknown} error */
 export function complain(error) {
   if (error instanceof DOMException && error.name === 'AbortError') return;
-  const failure = error instanceof Failure ? error : new Failure({ code: 'internal', message: String(error) });
+  const failure = asFailure(error);
   const others = messages.value.filter((old) => old.text !== failure.text);
   messages.set([...others, { id: ++last, failed: true, sticky: failure.outcome === 'unknown', text: failure.text, hint: failure.hint }]);
 }
@@ -59,16 +60,26 @@ export async function attempt(work) {
   }
 }
 
+/** Why the loads of this page that still show an old result could not repeat it. */
+export const unconfirmed = new Signal(/** @type {Failure[]} */ ([]));
+
+/** @param {unknown} error */
+const asFailure = (error) => (error instanceof Failure ? error : new Failure({ code: 'internal', message: String(error) }));
+
 /**
  * The result of `load`, which runs again when `deps` change, when the node comes back, and at an interval while the tab is
- * visible. The old result stays until there is a new one.
+ * visible. It has a `value` or a `failure`, never both.
+ *
+ * The old value stays until there is a new one, or a refusal takes its place. It outlasts a failure that may pass, so that
+ * no edit is lost, but is then listed as `unconfirmed`.
  * @template T
  * @param {(signal: AbortSignal) => Promise<T>} load
  * @param {unknown[]} deps
  * @param {number} [every]
  */
 export function useLoad(load, deps, every = 0) {
-  const [state, set] = useState(/** @type {{value?: T, failure?: unknown, busy: boolean}} */ ({ busy: true }));
+  const [state, set] = useState(/** @type {{value?: T, failure?: Failure, busy: boolean}} */ ({ busy: true }));
+  const isAway = useSignal(away) > 0;
   const [round, again] = useState(0);
   const back = useSignal(returns);
   const quorum = useSignal(cluster)?.quorum ?? true;
@@ -80,10 +91,10 @@ export function useLoad(load, deps, every = 0) {
       try {
         const value = await load(stop.signal);
         if (!stop.signal.aborted) set({ value, busy: false });
-      } catch (failure) {
-        // A silent node is reported once, below the page.
-        const told = failure instanceof Failure && failure.code === 'unreachable' ? undefined : failure;
-        if (!stop.signal.aborted) set((old) => ({ value: old.value, failure: told, busy: false }));
+      } catch (error) {
+        const failure = asFailure(error);
+        const willRetry = every ? !failure.isRefusal : failure.code === 'unreachable';
+        if (!stop.signal.aborted) set((old) => ({ value: willRetry ? old.value : undefined, failure, busy: false }));
       }
       if (every && !stop.signal.aborted) timer = setTimeout(beat, every);
     };
@@ -98,7 +109,15 @@ export function useLoad(load, deps, every = 0) {
       clearTimeout(timer);
     };
   }, [...deps, round, back, quorum, own]);
-  return { ...state, again: () => again((n) => n + 1) };
+  const doubt = state.value === undefined ? undefined : state.failure;
+  useEffect(() => {
+    if (!doubt) return undefined;
+    unconfirmed.set([...unconfirmed.value, doubt]);
+    return () => unconfirmed.set(unconfirmed.value.filter((other) => other !== doubt));
+  }, [doubt]);
+  // These are reported once, below the page.
+  const isReported = doubt || (isAway && state.failure?.code === 'unreachable');
+  return { ...state, failure: isReported ? undefined : state.failure, again: () => again((n) => n + 1) };
 }
 
 /**
@@ -113,12 +132,12 @@ export function useSteady(list, keyOf) {
   const after = useRef(own);
   useEffect(() => {
     // Changes of this page show at once.
-    if (!list || (seen && after.current === own)) return;
+    if (list && seen && after.current === own) return;
     after.current = own;
     see(list);
   }, [list]);
   const latest = new Map((list ?? []).map((entry) => [keyOf(entry), entry]));
-  const shown = (seen ?? list ?? []).map((entry) => latest.get(keyOf(entry)) ?? entry);
+  const shown = (list ? seen ?? list : []).map((entry) => latest.get(keyOf(entry)) ?? entry);
   const kept = shown.filter((entry) => latest.has(keyOf(entry))).length;
   return { shown, news: Math.max(latest.size, shown.length) - kept, show: () => see(list) };
 }
@@ -137,7 +156,7 @@ export function Stale() {
 /** A failure in the place of what could not be loaded. @param {{of: unknown}} props */
 export function Failed({ of }) {
   if (!of) return null;
-  const failure = of instanceof Failure ? of : new Failure({ code: 'internal', message: String(of) });
+  const failure = asFailure(of);
   return html`<div class="failed" role="alert">
     <p>${failure.text}</p>
     ${failure.hint && html`<p class="soft">${failure.hint}</p>`}
@@ -283,6 +302,36 @@ export function useKeys(press) {
     document.addEventListener('keydown', listen);
     return () => document.removeEventListener('keydown', listen);
   });
+}
+
+/** The longest pause, in milliseconds, and the largest move, in pixels, between the clicks of a double click. */
+const DOUBLE_CLICK = { pause: 500, distance: 16 };
+
+/** The buttons that write nothing, and that people press several times in a row. */
+const REPEATABLE = '[aria-pressed], [aria-expanded], [data-repeatable], thead button, .pages button';
+
+/**
+ * Lets a double click press one button, once. The first click may move the page, so that the second would land on another
+ * row's button, or answer a question that nobody has read.
+ */
+export function ignoreDoubleClicks() {
+  /** @type {{x: number, y: number, time: number, button: Element | null} | null} */
+  let previous = null;
+  for (const name of ['keydown', 'input']) addEventListener(name, () => { previous = null; }, true);
+  addEventListener('click', (event) => {
+    // Keys and scripts click without a pointer.
+    if (!event.detail) return;
+    const button = /** @type {Element} */ (event.target).closest('button');
+    const { x, y, timeStamp: time } = event;
+    const isQuick = previous && time - previous.time <= DOUBLE_CLICK.pause && Math.hypot(x - previous.x, y - previous.y) <= DOUBLE_CLICK.distance;
+    // The system's own pause may be longer.
+    const isSecond = isQuick || event.detail > 1;
+    if (button && isSecond && !(button === previous?.button && button.matches(REPEATABLE))) {
+      event.preventDefault();
+      event.stopPropagation();
+    }
+    previous = { x, y, time, button };
+  }, true);
 }
 
 const UNITS = ['bytes', 'KB', 'MB', 'GB', 'TB', 'PB'];

@@ -14,11 +14,17 @@ import { counted } from './parts.js';
  * @property {Raw[][]} rows
  * @property {number} [changed] the number of rows that it changed, if it writes
  *
- * @typedef {{action: string, name?: string, all_rows?: boolean}} Action What a statement does, as a dry run tells it.
+ * @typedef {object} Action What a statement does, as a dry run tells it.
+ * @property {string} action
+ * @property {string} [name]
+ * @property {boolean} [all_rows]
+ * @property {string} [schema_change] the node's words for it
+ * @property {string} [dropped_column]
  *
  * @typedef {object} Answer
  * @property {Result[]} results
  * @property {Action[]} actions only of a dry run of statements that write
+ * @property {boolean} changesNothing whether a dry run has found that nothing would be written
  * @property {string[]} notes
  * @property {boolean} more whether there are more rows than are shown
  * @property {boolean} stale
@@ -47,7 +53,7 @@ export async function run(query, signal, { write = false, dry = false, key } = {
   const reader = /** @type {ReadableStream<Uint8Array>} */ (answer.body).getReader();
   const decoder = new TextDecoder();
   /** @type {Answer} */
-  const all = { results: [], actions: [], notes: [], more: false, stale, revision: answer.headers.get('ddb-revision') ?? '0', ms: 0 };
+  const all = { results: [], actions: [], changesNothing: false, notes: [], more: false, stale, revision: answer.headers.get('ddb-revision') ?? '0', ms: 0 };
   let count = 0;
   let ended = false;
   /** @param {string} line */
@@ -59,7 +65,7 @@ export async function run(query, signal, { write = false, dry = false, key } = {
     }
     const told = JSON.parse(line);
     if (told.error) throw failure(200, line);
-    if (told.statements) all.actions = told.statements;
+    if (told.statements) Object.assign(all, { actions: told.statements, changesNothing: Boolean(told.changes_nothing) });
     else if (told.columns) all.results.push({ columns: told.columns, rows: [] });
     else last.changed = told.changed;
     ended = !told.columns;
@@ -89,24 +95,24 @@ export function changedRows({ results }) {
   return results.reduce((sum, result) => sum + (result.changed ?? 0), 0);
 }
 
-/** What statements do to a schema, in words. @type {Record<string, string>} */
-const SCHEMA = {
-  create_table: 'Create the table', alter_table: 'Change the schema of', drop_table: 'Drop, with all its rows, the table', create_index: 'Create an index on', drop_index: 'Drop the index',
-  create_view: 'Create the view', drop_view: 'Drop the view', set_user_version: 'Set',
-};
+/** Whether a statement changes a schema, as all do that are not about rows. @param {Action} action */
+export const isSchema = ({ action }) => !['select', 'insert', 'update', 'delete'].includes(action);
 
-/** Whether a statement changes a schema. @param {Action} action */
-export const isSchema = ({ action }) => action in SCHEMA;
-
-/** What a statement does, in words. @param {Action} action @param {Result} result */
-export function sentence({ action, name, all_rows }, { changed = 0 }) {
-  if (action in SCHEMA) return `${SCHEMA[action]} ${name ?? 'user_version'}`;
+/** What a statement does, in words. @param {Action} statement @param {Result} result */
+export function sentence(statement, { changed = 0 }) {
+  const { action, name = '', all_rows, schema_change } = statement;
+  // During an upgrade, a node of the last release may answer, which has no words for it.
+  if (isSchema(statement)) return (schema_change ?? `${action.replaceAll('_', ' ')}: ${name}`).replace(/^./, (first) => first.toUpperCase());
   const rows = all_rows && changed > 1 ? `all ${counted(changed, 'row')}` : counted(changed, 'row');
   if (action === 'insert') return `Add ${rows} to ${name}`;
   return `${action === 'delete' ? 'Delete' : 'Change'} ${rows} of ${name}`;
 }
 
-/** Whether to ask before it is done: many rows change, one changes with a warning (as of a cascade), or something is dropped that no undo brings back. @param {Answer} trial */
+/**
+ * Whether to ask before it is done: many rows change, one changes with a warning (as of a cascade), or the schema changes
+ * other than by something new.
+ * @param {Answer} trial
+ */
 export function wantsWord(trial) {
-  return changedRows(trial) > (trial.notes.length ? 0 : 1) || trial.actions.some(({ action }) => ['drop_table', 'alter_table', 'drop_index', 'drop_view'].includes(action));
+  return changedRows(trial) > (trial.notes.length ? 0 : 1) || trial.actions.some((statement) => isSchema(statement) && !statement.action.startsWith('create_'));
 }

@@ -184,9 +184,10 @@ function RowForm({ table, raw, name, loaded }) {
     await insert(table.name, raw, cells);
     changes.set(changes.value + 1);
   });
+  if (loaded.failure) return html`<${Failed} of=${loaded.failure} />`;
   if (!seen) {
     if (row === null) return html`<p class="soft">${name === plain(raw) ? `There is no row ${name} in` : `Row ${name} was deleted from`} <a href=${link(['tables', table.name])}>${table.name}</a>.</p><${History} table=${table} id=${raw} row=${null} restore=${revive} />`;
-    return html`<${Failed} of=${loaded.failure} />`;
+    return null;
   }
   const columns = valueColumns(table);
   /** @param {Column} column */

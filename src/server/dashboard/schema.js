@@ -5,9 +5,9 @@
 import { Failure, read, write } from './api.js';
 import { go, link } from './route.js';
 import { both, identifier, isPlainName, tablePath } from './copy.js';
-import { undoOf } from './history.js';
 import { attempt, changes, Confirm, Copy, count, counted, Dialog, Failed, Stale, tell } from './parts.js';
 import { html, useState } from './preact.js';
+import { hasSchemaUndo, undoOf } from './undo.js';
 import { idName, pageOf } from './values.js';
 
 /**
@@ -68,7 +68,7 @@ export function Drafts({ drafts, set }) {
       <button type="button" class="plain" aria-label=${`Remove column ${at + 1}`} disabled=${drafts.length === 1} onClick=${() => set(drafts.filter((_, other) => other !== at))}>✕</button>
       <${Precision} type=${draft.type} set=${(/** @type {string} */ type) => edit(at, { type })} />
     </fieldset>`)}
-    <button type="button" onClick=${() => set([...drafts, { name: '', type: 'text', more: '' }])}>Add a column</button>
+    <button type="button" data-repeatable onClick=${() => set([...drafts, { name: '', type: 'text', more: '' }])}>Add a column</button>
   </div>`;
 }
 
@@ -126,10 +126,14 @@ export function DropTable({ table, close }) {
   </${Confirm}>`;
 }
 
-/** One change of a table, said and offered to be copied. @param {Table} table @param {string} text @param {Commands} commands @param {() => Promise<unknown>} work @param {() => Promise<unknown>} [undo] */
-async function change(table, text, commands, work, undo) {
-  await work();
-  tell({ text: `${table.name}: ${text}`, commands, undo });
+/**
+ * One change of a table, said and offered to be copied. Where the history cannot revert it, Undo makes the inverse change.
+ * @param {Table} table @param {string} text @param {Commands} commands @param {() => Promise<{revision: number}>} work
+ * @param {() => Promise<unknown>} [inverse] @param {boolean} [isSetting] whether no history reverts it
+ */
+async function change(table, text, commands, work, inverse, isSetting = false) {
+  const { revision } = await work();
+  tell({ text: `${table.name}: ${text}`, commands, undo: hasSchemaUndo(table) && !isSetting ? undoOf(revision) : inverse });
   changes.set(changes.value + 1);
 }
 
@@ -144,7 +148,7 @@ export function Schema({ table }) {
     const send = (/** @type {string} */ body) => write('PATCH', path, { body });
     const commands = both(['table', 'alter', table.name, ...words], 'PATCH', path, { body });
     const undo = Array.isArray(back) ? () => send(JSON.stringify({ changes: back })) : back;
-    return { commands, act: () => change(table, text, commands, () => send(body), undo) };
+    return { commands, act: () => change(table, text, commands, () => send(body), undo, 'ttl' in changes[0]) };
   };
   /** @param {Column} column @param {string} to */
   const rename = (column, to) => alter(`${column.name} is called ${to}`, ['rename', column.name, 'to', to], [{ rename: { from: column.name, to } }],
@@ -163,7 +167,7 @@ export function Schema({ table }) {
   };
   /** @param {Column} column */
   const drop = (column) => ask({
-    title: `Drop ${column.name}`, action: 'Drop column', text: 'Its values go from every row, and do not come back.',
+    title: `Drop ${column.name}`, action: 'Drop column', text: `Its values go from every row. ${hasSchemaUndo(table) ? 'Undo can bring them back while the history lasts.' : 'Undo cannot bring them back.'}`,
     ...alter(`dropped ${column.name}`, ['drop', column.name], [{ drop: column.name }]),
   });
   /** @param {string | null} column */
@@ -194,7 +198,7 @@ export function Schema({ table }) {
       <thead><tr><th scope="col">name</th><th scope="col">type</th>${table.sqlite_types && html`<th scope="col">declared as</th><th scope="col">holds</th>`}<th scope="col">constraints</th><th><span class="hidden">drop</span></th></tr></thead>
       <tbody>${table.columns.map((column) => html`<tr key=${column.name}>
         <td><${Name} name=${column.name} save=${(/** @type {string} */ to) => attempt(rename(column, to).act)} /></td>
-        <td><${TypeSelect} label=${`Type of ${column.name}`} type=${column.type} set=${(/** @type {string} */ type) => retype(column, type)} /></td>
+        <td>${table.exact ? column.type : html`<${TypeSelect} label=${`Type of ${column.name}`} type=${column.type} set=${(/** @type {string} */ type) => retype(column, type)} />`}</td>
         ${table.sqlite_types && html`<td class="code">${column.declared_type}</td><td>${column.description}</td>`}
         <td>${facts(column)}</td>
         <td class="act"><button type="button" class="plain" aria-label=${`Drop column ${column.name}`} onClick=${() => drop(column)}>✕</button></td>
@@ -280,8 +284,9 @@ function Indexes({ table }) {
       const known = new Set((table.indexes ?? []).map((index) => index.name));
       let made = '';
       await change(table, `index on ${list.join(', ')}`, commands, async () => {
-        const { indexes } = await write('POST', path, { body });
-        made = indexes.find((/** @type {import('./values.js').Index} */ index) => !known.has(index.name))?.name;
+        const answer = await write('POST', path, { body });
+        made = answer.indexes.find((/** @type {import('./values.js').Index} */ index) => !known.has(index.name))?.name;
+        return answer;
       }, () => write('DELETE', `${path}/${encodeURIComponent(made)}`));
       name('');
     });

@@ -2,20 +2,22 @@
  * SQL: an editor with completion, the plan of a query, rows as they arrive, and statements that write.
  */
 
-import { cluster, Failure, read, useSignal, writeKey } from './api.js';
+import { cluster, Failure, read, relayed, token, useSignal, writeKey } from './api.js';
 import { both, identifier, isPlainName } from './copy.js';
 import { save } from './download.js';
-import { undoOf, undoOfMigration } from './history.js';
-import { changes, Confirm, Copy, count, counted, Failed, tell, useLoad, Warnings } from './parts.js';
-import { html, useEffect, useRef, useState } from './preact.js';
+import { keep, recall } from './login.js';
+import { changes, Confirm, Copy, CopyButton, count, counted, Failed, tell, useLoad, Warnings } from './parts.js';
+import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { changedRows, isSchema, MOST, run, sentence, wantsWord } from './query.js';
-import { go, Title } from './route.js';
+import { go, link, Title } from './route.js';
+import { hasSchemaUndo, undoOf } from './undo.js';
 import { distinct, isNumber, plain, Value } from './values.js';
 
 /**
  * @typedef {import('./exact.js').Raw} Raw
  * @typedef {import('./query.js').Result} Result
  * @typedef {import('./query.js').Answer} Answer
+ * @typedef {Answer & {text: string, isFinal: boolean}} Trial A dry run with its statements. `isFinal`: no undo can revert them.
  */
 
 /** The number of rows drawn at first; the rest follows on request. */
@@ -24,54 +26,95 @@ const MAX_HISTORY = 50;
 /** Longer statements do not get into the address. */
 const LINKED = 4_000;
 
+const NO_CHANGE = 'Nothing had to be changed';
+
 /** A timestamp, shown with the local time. */
 const MOMENT = /^"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z"$/;
 
 const KEYWORDS = 'SELECT FROM WHERE GROUP BY ORDER LIMIT JOIN LEFT ON AS AND OR NOT NULL IS IN LIKE BETWEEN DISTINCT HAVING UNION WITH COUNT SUM AVG MIN MAX CASE WHEN THEN ELSE END DESC'.split(' ');
 const WRITING = 'INSERT INTO VALUES UPDATE SET DELETE RETURNING CONFLICT CREATE TABLE INDEX UNIQUE ALTER ADD COLUMN DROP'.split(' ');
 
-/** The latest query first. @returns {string[]} */
-function remembered() {
-  return JSON.parse(localStorage.getItem('queries') ?? '[]');
-}
-
 /** @param {string} text @param {boolean} writes */
 function commandsOf(text, writes) {
   const query = text || 'SELECT 1';
-  return both(['sql', ...(writes ? ['--write'] : []), query], 'POST', '/v1/sql', { body: JSON.stringify(writes ? { query, write: true } : { query }) });
+  return both(['sql', ...(writes ? ['--write'] : []), ...(query.startsWith('-') ? ['--'] : []), query], 'POST', '/v1/sql', { body: JSON.stringify(writes ? { query, write: true } : { query }) });
+}
+
+/**
+ * Whether statements drop a column that no undo brings back. A table that they also drop returns as a whole.
+ * @param {Answer} trial @param {import('./values.js').Table[]} tables
+ */
+function losesColumn({ actions }, tables) {
+  const names = (/** @type {import('./query.js').Action[]} */ some) => some.map(({ name }) => name?.toLowerCase());
+  const [altered, dropped] = [names(actions.filter((one) => one.dropped_column)), names(actions.filter((one) => one.action === 'drop_table'))];
+  return tables.some((table) => !hasSchemaUndo(table) && altered.includes(table.name.toLowerCase()) && !dropped.includes(table.name.toLowerCase()));
 }
 
 /** @param {{query: URLSearchParams}} props */
 export function Sql({ query }) {
-  const [text, type] = useState(query.get('q') ?? remembered()[0] ?? '');
+  const linked = query.get('q');
+  const [text, setText] = useState(() => linked ?? recall('draft', ''));
+  /** @param {string} text */
+  const type = (text) => {
+    setText(text);
+    keep('draft', text);
+  };
   const [writes, allow] = useState(false);
-  const [history, keep] = useState(remembered);
-  const [answer, show] = useState(/** @type {(Answer & {tried?: boolean}) | null} */ (null));
-  const [trial, ask] = useState(/** @type {Answer | null} */ (null));
+  const [history, setHistory] = useState(() => recall('queries', /** @type {string[]} */ ([])));
+  const [answer, show] = useState(/** @type {(Answer & {tried?: boolean, hasNewSchema?: boolean}) | null} */ (null));
+  const [trial, ask] = useState(/** @type {Trial | null} */ (null));
   const [wrong, fail] = useState(/** @type {unknown} */ (null));
   const [busy, work] = useState(/** @type {AbortController | null} */ (null));
-  const key = useRef({ text: '', name: '' });
+  const key = useRef({ text: '', name: '', before: '' });
   const { tables = [], views = [] } = useLoad(async (signal) => JSON.parse((await read('/v1/tables', { signal })).text), []).value ?? {};
   const quorum = useSignal(cluster)?.quorum ?? true;
   useEffect(() => () => busy?.abort(), [busy]);
+  // The statement that this page itself has put into the address.
+  const ownLink = useRef(/** @type {string | null} */ (null));
+  useLayoutEffect(() => {
+    if (linked === null || linked === ownLink.current) return;
+    ownLink.current = null;
+    type(linked);
+    allow(false);
+    show(null);
+    ask(null);
+    fail(null);
+    if (token.value) go(['sql'], [], true);
+  }, [linked]);
 
-  /** Writes what a dry run has shown. @param {Answer} trial @param {AbortSignal} signal */
+  /** Writes what a dry run has shown. @param {Trial} trial @param {AbortSignal} signal */
   const write = async (trial, signal) => {
+    const { text } = trial;
     // Statements with an unknown outcome are repeated with their idempotency key, and take effect once.
-    if (key.current.text !== text) key.current = { text, name: writeKey() };
+    if (key.current.text !== text) key.current = { text, name: writeKey(), before: trial.revision };
     try {
       const done = await run(text, signal, { write: true, key: key.current.name });
       key.current.text = '';
       const rows = changedRows(done);
-      const schema = trial.actions.some(isSchema);
-      const what = [schema && 'the schema', rows && counted(rows, 'row')].filter(Boolean).join(' and ');
-      if (what) tell({ text: `Changed ${what}`, commands: commandsOf(text, true), undo: (schema ? undoOfMigration : undoOf)(done.revision) });
-      show(done);
+      // Statements that write nothing are answered with the revision of somebody else's command.
+      const hasWritten = done.revision !== key.current.before;
+      const hasNewSchema = hasWritten && trial.actions.some(isSchema);
+      const what = hasWritten && [hasNewSchema && 'the schema', rows && counted(rows, 'row')].filter(Boolean).join(' and ');
+      tell({ text: what ? `Changed ${what}` : hasWritten ? 'Ran the statement' : NO_CHANGE, statement: text, commands: commandsOf(text, true), undo: what && !trial.isFinal ? undoOf(done.revision) : undefined });
+      show({ ...done, hasNewSchema });
       changes.set(changes.value + 1);
     } catch (error) {
       if (!(error instanceof Failure && error.outcome === 'unknown')) key.current.text = '';
       throw error;
     }
+  };
+  /** @param {Answer} trial @param {string} text */
+  const skip = (trial, text) => {
+    show(trial);
+    tell({ text: NO_CHANGE, commands: commandsOf(text, true) });
+  };
+  /** @param {Trial} trial */
+  const writeConfirmed = async (trial) => {
+    const { signal } = new AbortController();
+    // Somebody else may have done the same while the question was open. Only a dry run tells that of a schema.
+    const isRetry = key.current.text === trial.text;
+    const again = changedRows(trial) || isRetry ? trial : await run(trial.text, signal, { write: true, dry: true });
+    return again.changesNothing ? skip(again, trial.text) : write({ ...trial, revision: again.revision }, signal);
   };
   /** @param {'run' | 'plan' | 'try'} how */
   const start = async (how) => {
@@ -80,14 +123,21 @@ export function Sql({ query }) {
     work(stop);
     fail(null);
     const next = [text, ...history.filter((old) => old !== text)].slice(0, MAX_HISTORY);
-    keep(next);
-    localStorage.setItem('queries', JSON.stringify(next));
-    if (text.length < LINKED) go(['sql'], [['q', text]], true);
+    setHistory(next);
+    keep('queries', next);
+    // The browser's history outlasts a login, so it gets no statement of a user.
+    ownLink.current = token.value || text.length >= LINKED ? '' : text;
+    go(['sql'], [['q', ownLink.current]], true);
     try {
       const told = await run(how === 'plan' ? `EXPLAIN QUERY PLAN ${text}` : text, stop.signal, { write: writes && how !== 'plan', dry: writes && how !== 'plan' });
       if (how !== 'run' || told.actions.every(({ action }) => action === 'select')) show({ ...told, tried: how === 'try' });
-      else if (wantsWord(told)) ask(told);
-      else await write(told, stop.signal);
+      else if (told.changesNothing) skip(told, text);
+      else {
+        const hasDrops = told.actions.some((statement) => statement.dropped_column);
+        const isFinal = hasDrops && losesColumn(told, JSON.parse((await read('/v1/tables', { signal: stop.signal })).text).tables);
+        if (wantsWord(told)) ask({ ...told, text, isFinal });
+        else await write({ ...told, text, isFinal }, stop.signal);
+      }
     } catch (error) {
       if (!stop.signal.aborted) {
         show(null);
@@ -99,7 +149,8 @@ export function Sql({ query }) {
   };
   return html`
     <header class="head"><${Title} of="SQL" /><span class="soft">SQLite’s, over all tables</span>
-      <span class="tools"><${Copy} ...${commandsOf(text, writes)} /></span></header>
+      <span class="tools"><${Copy} ...${commandsOf(text, writes)} />
+        ${!relayed() && text && text.length < LINKED && html`<${CopyButton} label="Copy link" text=${location.origin + location.pathname + link(['sql'], [['q', text]])} />`}</span></header>
     <div class="sql">
       <${Editor} text=${text} type=${type} tables=${tables} words=${[...views.map((/** @type {{name: string}} */ view) => view.name), ...KEYWORDS, ...(writes ? WRITING : [])]} run=${() => start('run')} />
       <div class="bar">
@@ -118,15 +169,16 @@ export function Sql({ query }) {
     ${writes && !quorum && html`<p class="stale">There is no leader, so nothing can be written.</p>`}
     ${answer?.more && html`<p class="note">There are more rows than the ${count(MOST)} that are shown. <code>ddb sql</code> prints all of them.</p>`}
     <${Warnings} of=${answer?.notes} />
-    ${answer?.tried && html`<div class="note calm"><p><b>Nothing was written.</b> This would:</p><${Deeds} trial=${answer} /></div>`}
+    ${answer?.tried && html`<div class="note calm"><p><b>Nothing was written.</b> This would${answer.changesNothing ? ' change nothing.' : ':'}</p>${!answer.changesNothing && html`<${Deeds} trial=${answer} />`}</div>`}
     ${answer?.results.map((result, at) => result.columns.length > 0 && html`<${Rows} key=${`${answer.ms} ${at}`} result=${result} />`)}
-    ${trial && html`<${Ask} trial=${trial} text=${text} close=${() => ask(null)} act=${() => write(trial, new AbortController().signal)} />`}`;
+    ${trial && html`<${Ask} trial=${trial} close=${() => ask(null)} act=${() => writeConfirmed(trial)} />`}`;
 }
 
-/** What came of the statements, in words. @param {Answer & {tried?: boolean}} answer */
+/** What came of the statements, in words. @param {Answer & {tried?: boolean, hasNewSchema?: boolean}} answer */
 function summary(answer) {
   const rows = answer.results.reduce((sum, result) => sum + result.rows.length, 0);
-  const changed = counted(changedRows(answer), 'row');
+  const hasNewSchema = answer.tried ? !answer.changesNothing && answer.actions.some(isSchema) : answer.hasNewSchema;
+  const changed = [hasNewSchema && 'the schema', (changedRows(answer) > 0 || !hasNewSchema) && counted(changedRows(answer), 'row')].filter(Boolean).join(' and ');
   if (answer.results.every((result) => result.changed === undefined)) return counted(rows, 'row');
   return answer.tried ? `${changed} would change` : `${changed} changed`;
 }
@@ -139,15 +191,15 @@ function Deeds({ trial }) {
 
 /**
  * Says what the statements would do before they do it.
- * @param {{trial: Answer, text: string, close: () => void, act: () => Promise<void>}} props
+ * @param {{trial: Trial, close: () => void, act: () => Promise<void>}} props
  */
-function Ask({ trial, text, close, act }) {
+function Ask({ trial, close, act }) {
   const rows = changedRows(trial);
   const dropped = trial.actions.find(({ action }) => action === 'drop_table')?.name;
-  return html`<${Confirm} title="Write to the tables" action=${rows && !dropped ? `Change ${counted(rows, 'row')}` : dropped ? 'Drop table' : 'Write'} name=${dropped} commands=${commandsOf(text, true)} close=${close} act=${act}>
+  return html`<${Confirm} title="Write to the tables" action=${dropped ? 'Drop table' : trial.actions.some(isSchema) ? 'Change the schema' : `Change ${counted(rows, 'row')}`} name=${dropped} commands=${commandsOf(trial.text, true)} close=${close} act=${act}>
     <${Deeds} trial=${trial} />
     <${Warnings} of=${trial.notes} />
-    ${trial.actions.some(isSchema) && html`<p class="soft">Changes of tables and their columns cannot be undone here.</p>`}
+    ${trial.isFinal && html`<p class="note">This cannot be undone: a dropped column only comes back in an exact table that is not hashed.</p>`}
   </${Confirm}>`;
 }
 

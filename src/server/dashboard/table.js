@@ -8,13 +8,13 @@ import { download } from './download.js';
 import { both, curl, ddb, quote, tablePath } from './copy.js';
 import { Filters, Words } from './filter.js';
 import { Grid, isRanked, PAGE, selectionOf } from './grid.js';
-import { undoOf } from './history.js';
 import { Import } from './import.js';
 import { attempt, changes, Confirm, Copy, CopyButton, counted, Failed, Menu, size, tell, useKeys, useLoad, Warnings } from './parts.js';
 import { html, useLayoutEffect, useState } from './preact.js';
 import { go, link, Title } from './route.js';
 import { NewRow, RowPage } from './row.js';
 import { DropTable, FullTextSchema, Schema } from './schema.js';
+import { undoOf } from './undo.js';
 import { keyNames, orderedColumns, quoteName, splitNames, tableOf, valueColumns } from './values.js';
 
 /**
@@ -32,7 +32,8 @@ function searchOf({ shards = [] }, query) {
   const [match, order, columns] = ['match', 'order', 'columns'].map((name) => query.get(name) ?? '');
   const shard = match && shards.length > 1 ? String(shards.find((id) => String(id) === query.get('shard')) ?? shards[0]) : '';
   const limit = isRanked({ match, order }) ? Math.max(PAGE, parseInt(query.get('limit') ?? '') || 0) : PAGE;
-  return { filters: query.getAll('filter'), match, shard, order, columns, limit };
+  const page = isRanked({ match, order }) ? 1 : Math.max(1, parseInt(query.get('page') ?? '') || 1);
+  return { filters: query.getAll('filter'), match, shard, order, columns, limit, page };
 }
 
 /** Parameters as the arguments of `ddb search`. @param {[string, string][]} query */
@@ -81,8 +82,9 @@ function Rows({ table, query }) {
   const search = searchOf(table, query);
   const schema = query.has('schema');
   const path = ['tables', table.name];
-  /** @param {Partial<Search>} change */
-  const set = (change) => go(path, [...queryOf({ ...search, ...change }), ['limit', String(change.limit ?? '')]], 'limit' in change);
+  /** Every other change leads to the first page. @param {Partial<Search>} change */
+  const set = ({ limit, page = 1, ...change }) =>
+    go(path, [...queryOf({ ...search, ...change }), ['limit', String(limit ?? '')], ['page', page > 1 ? String(page) : '']], limit !== undefined);
   const shut = () => show('');
   useKeys((event) => {
     if (event.key === 'n') show('new');
@@ -149,21 +151,24 @@ export function useDrop(inside, take) {
 
 /** @param {{table: string, hasVariants: boolean, search: Search}} props */
 function Export({ table, hasVariants, search }) {
-  const { filters, match } = search;
+  const { filters, match, order } = search;
+  // Only `ddb search` takes words and an order.
+  const words = match || order ? ['search', table, ...argumentsOf([...selectionOf(search), ['order', order]])] : ['export', table, ...filters];
+  const command = `${ddb(...words, '-o', 'csv')} > ${quote(`${table}.csv`)}`;
   if (match) {
     return html`<${Menu} label="Export">
       <small>Downloads cannot search for words. This command saves all matches as CSV.</small>
-      <${CopyButton} label="Copy as ddb" text=${`${ddb('search', table, ...argumentsOf(selectionOf(search)), '-o', 'csv')} > ${quote(`${table}.csv`)}`} />
+      <${CopyButton} label="Copy as ddb" text=${command} />
     </${Menu}>`;
   }
   const path = `${tablePath(table)}/export`;
-  const query = (format = '') => /** @type {[string, string][]} */ ([['format', format], ...(cluster.value?.quorum === false ? [['level', 'stale']] : []), ...filters.map((filter) => ['filter', filter])]);
+  const query = (format = '') => /** @type {[string, string][]} */ ([['format', format], ['order', order], ...(cluster.value?.quorum === false ? [['level', 'stale']] : []), ...filters.map((filter) => ['filter', filter])]);
   const item = (label = '', format = '', ending = format) => html`<button type="button" class="plain" onClick=${() => attempt(() => download(path, query(format), `${table}.${ending}`))}>${label}</button>`;
   return html`<${Menu} label="Export">
     ${item('CSV', 'csv')}${item('CSV for Excel', 'excel', 'csv')}${item('JSON Lines, every value exact', 'jsonl')}
     ${hasVariants && html`<small>Blobs in other columns than bytes become text.</small>`}
     <hr />
-    <${Copy} ddb=${`${ddb('export', table, ...filters, '-o', 'csv')} > ${quote(`${table}.csv`)}`} curl=${`${curl('GET', path, { query: query('csv') })} > ${quote(`${table}.csv`)}`} />
+    <${Copy} ddb=${command} curl=${`${curl('GET', path, { query: query('csv') })} > ${quote(`${table}.csv`)}`} />
   </${Menu}>`;
 }
 
@@ -193,7 +198,7 @@ function DeleteRows({ table, filters, close }) {
   const act = async () => {
     const { rows, revision } = await write('DELETE', path, { query, within: 600_000 });
     const text = await describeWrite('delete', `${counted(rows, 'row')} of ${table.name}`, { table: table.name, rows, revision });
-    tell({ text, commands, undo: undoOf(revision) });
+    tell({ text, commands, undo: rows ? undoOf(revision) : undefined });
     changes.set(changes.value + 1);
   };
   if (!told.value && !told.failure) return null;

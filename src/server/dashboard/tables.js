@@ -101,7 +101,7 @@ export function Tables() {
 export function Sidebar({ current }) {
   const [word, find] = useState('');
   const nav = useRef(/** @type {HTMLElement | null} */ (null));
-  const tables = useLoad(async (signal) => /** @type {Table[]} */ (JSON.parse((await read('/v1/tables', { signal })).text).tables), [current]).value ?? [];
+  const tables = useLoad(async (signal) => /** @type {Table[]} */ (JSON.parse((await read('/v1/tables', { signal })).text).tables), [current], 5_000).value ?? [];
   const names = tables.map(({ name }) => name).filter((name) => name.toLowerCase().includes(word.toLowerCase()));
   const tabStop = names.includes(current) ? current : names[0];
   useEffect(() => {
