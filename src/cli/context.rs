@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::error::{CliError, exit, unencrypted, unreadable};
 use super::print::{Format, Layout, Style, View, escape, plural};
 use super::transaction::Transaction;
-use crate::arguments::{ColorChoice, Explicit, Global};
+use crate::arguments::{ColorChoice, Explicit, Global, text_file};
 use crate::connect::{
     ClusterChoice, SavedContext, choose_database, learned_endpoints, local_socket, logins, with_cluster_options,
     with_database_option,
@@ -246,12 +246,15 @@ impl Context {
         }
         match self.ca().filter(|ca| !ca.is_empty()) {
             Some(text) if text.contains("-----BEGIN") => Ok(Some(text.into())),
-            Some(file) => std::fs::read(file).map(Some).map_err(|error| unreadable(file, &error)),
+            Some(file) => {
+                text_file::read_to_string(file).map(|text| Some(text.into())).map_err(|error| unreadable(file, &error))
+            }
             None => {
                 let config = Config::found(self.config.as_deref());
                 let beside = config.map(|config| Config::key_file(&config).with_extension("crt"));
                 let of_login = logins::find(endpoints).and_then(|login| login.ca).map(String::into_bytes);
-                let known = [beside.and_then(|path| std::fs::read(path).ok()), of_login];
+                let known =
+                    [beside.and_then(|path| text_file::read_to_string(path).ok().map(String::into_bytes)), of_login];
                 Ok(known.into_iter().flatten().reduce(|one, other| [one, other].join(&b'\n')))
             }
         }

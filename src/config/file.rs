@@ -26,7 +26,7 @@ impl File {
     pub(super) fn read(path: &Path) -> Result<File, ConfigError> {
         let unreadable = |source| ConfigError::Unreadable { path: path.into(), source };
         let bytes = std::fs::read(path).map_err(unreadable)?;
-        match file_text(bytes) {
+        match file_text(&bytes) {
             Ok(text) => Ok(File { path: path.into(), text: with_line_ends(text) }),
             Err(why) => Err(ConfigError::Malformed {
                 path: path.into(),

@@ -26,7 +26,7 @@ mod values;
 mod workbook;
 
 pub use columns::{ShownRow, Survey, Surveyor, clean_rows, first_rows, kept as kept_name, made as plain_name};
-pub use encoding_rs::Encoding;
+pub use ddb_model::Encoding;
 pub use input::{INCOMPLETE_MARKER, Packing, unpacked};
 pub use options::{Options, Target, decimal, delimiter, encoding, is_unquoted};
 pub use output::{Clean, explain, worded};

@@ -1,9 +1,7 @@
 //! Options for reading a file, and the table that it is read for.
 
-use encoding_rs::Encoding;
-
 use super::DateForm;
-use ddb_model::{ColumnProfile, ColumnSpec, ColumnType, Meaning, StoredFormat, column_name, excerpt};
+use ddb_model::{ColumnProfile, ColumnSpec, ColumnType, Encoding, Meaning, StoredFormat, column_name, excerpt};
 use ddb_protocol::LineFormat;
 
 /// Options for reading a file; whatever is not set is detected.
@@ -59,6 +57,11 @@ impl Options {
             *name = column_name::resolve(name, |name| target.position(name).is_some()).into_owned();
         }
         self
+    }
+
+    /// Whether an empty line is a row, in a file of one column.
+    pub(crate) fn keeps_empty_lines(&self) -> bool {
+        self.null.iter().any(String::is_empty)
     }
 
     /// Sets an option that has a text as its value, by its name in `ddb import`. Other names are ignored.

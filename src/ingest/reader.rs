@@ -5,14 +5,17 @@ use super::output::{Clean, MOST_BAD, Output};
 use crate::columns::{ColumnPlace, Names, Plan, name_unnamed};
 use crate::csv::{Rows, Taken, compare_header_with_rows};
 use crate::input::detect_format::{self, Begin, advice};
-use crate::input::{Decoder, MarkerScanner, check_is_text, unreadable};
+use crate::input::{MAGIC_BYTES, MarkerScanner, check_is_text, decode, unreadable};
 use crate::json::Objects;
-use crate::values::{decimal_remark, decimal_warnings};
-use ddb_model::{Code, Failure, excerpt};
+use crate::values::decimal_remark;
+use ddb_model::{Code, Failure, TextDecoder, excerpt, shell_option};
 use ddb_protocol::LineFormat;
 
 /// How many bytes are examined to detect the format.
 const DETECTION_BYTES: usize = 64 << 10;
+
+/// The most bytes of clean lines that wait for a number which shows the decimal separator of its column.
+const MAX_HELD_BYTES: usize = 8 << 20;
 
 /// The byte-order mark in UTF-8.
 const MARK: &[u8] = "\u{feff}".as_bytes();
@@ -21,7 +24,9 @@ const MARK: &[u8] = "\u{feff}".as_bytes();
 pub struct Reader {
     target: Target,
     options: Options,
-    decoder: Decoder,
+    decoder: TextDecoder,
+    /// The first bytes, as they were before decoding.
+    magic: Vec<u8>,
     /// Input that has not been processed.
     text: Vec<u8>,
     at: usize,
@@ -55,7 +60,8 @@ impl Reader {
         let options = options.unquoted_for(&target);
         Reader {
             target,
-            decoder: Decoder::new(options.encoding),
+            decoder: options.encoding.map(TextDecoder::new).unwrap_or_default(),
+            magic: Vec::new(),
             options,
             text: Vec::new(),
             at: 0,
@@ -87,7 +93,8 @@ impl Reader {
         self.ended |= marker_end.is_some();
         self.text.drain(..self.at);
         self.at = 0;
-        self.decoder.decode(bytes, self.ended, &mut self.text);
+        self.magic.extend(bytes.iter().take(MAGIC_BYTES - self.magic.len()));
+        decode(&mut self.decoder, bytes, self.ended, &mut self.text);
         // DOS marked the end of a text.
         if self.ended
             && let Some(rest) = self.text.trim_ascii_end().strip_suffix(b"\x1a")
@@ -105,6 +112,8 @@ impl Reader {
         }
         if marker_end.is_some() {
             self.stop(Failure::new(Code::BadLine, "the rows are incomplete: the command that wrote them has failed"));
+        } else if self.ended || self.out.bytes.len() > MAX_HELD_BYTES {
+            self.stop_if_ambiguous();
         }
         self.check_match()
     }
@@ -119,8 +128,22 @@ impl Reader {
         }
         if self.body.is_some() && self.stopped.is_none() {
             self.read();
+            self.stop_if_ambiguous();
         }
         self.check_match()
+    }
+
+    fn ambiguity(&self) -> Option<&Failure> {
+        match &self.body {
+            Some(Body::Rows(rows)) => rows.ambiguity(),
+            _ => None,
+        }
+    }
+
+    fn stop_if_ambiguous(&mut self) {
+        if let Some(failure) = self.ambiguity().filter(|_| self.stopped.is_none()) {
+            self.stop(failure.clone());
+        }
     }
 
     fn check_match(&self) -> Result<(), Failure> {
@@ -143,9 +166,9 @@ impl Reader {
         &self.head
     }
 
-    /// The number of bytes in clean lines.
+    /// The number of bytes in clean lines; 0 while it depends on later lines whether their numbers were read correctly.
     pub fn ready(&self) -> usize {
-        self.out.bytes.len()
+        if self.ambiguity().is_some() { 0 } else { self.out.bytes.len() }
     }
 
     /// The clean lines since the last call.
@@ -242,7 +265,8 @@ impl Reader {
                     (std::mem::take(&mut objects.names.renamed), std::mem::take(&mut objects.names.left));
                 remarks.extend(names_told(&renamed, &left));
                 if let Some(name) = objects.inner.take().filter(|_| self.target.open && objects.count == 1) {
-                    remarks.push(format!("the file is one object, and so one row: --from {name} takes the rows in it"));
+                    let option = shell_option("from", &name);
+                    remarks.push(format!("the file is one object, and so one row: {option} takes the rows in it"));
                 }
             }
             Some(Body::Rows(rows)) if self.ended => {
@@ -277,16 +301,12 @@ impl Reader {
                         "skipped {lines} the header: to keep such rows, use --skip-lines 1 and --columns"
                     ));
                 }
-                warnings.extend(rows.empty_lines.take_warning());
                 warnings.extend(rows.stray_quote.take());
-                warnings.append(&mut rows.late_values);
-                warnings.extend(decimal_warnings(&rows.decimals()));
                 warnings.extend(std::mem::take(&mut rows.lost_zeros).iter().map(|column| {
                     format!("column {column} loses the leading zeros that the sheet shows: a column declared text keeps them, unless it is the row id")
                 }));
             }
-            Some(Body::Rows(rows)) => warnings.append(&mut rows.late_values),
-            None => {}
+            _ => {}
         }
         warnings
     }
@@ -301,10 +321,10 @@ impl Reader {
     }
 
     fn begin(&mut self) -> Result<(), Failure> {
-        check_is_text(&self.text)?;
+        check_is_text(&self.magic, &self.text)?;
         let names = Names::new(&self.target, &self.options)?;
         let encoding = self.decoder.encoding();
-        let mut told: Vec<String> = encoding.iter().map(|name| name.to_string()).collect();
+        let mut told: Vec<String> = Vec::from_iter((encoding != "UTF-8").then(|| encoding.into()));
         if detect_format::format(&self.text, &self.options) == LineFormat::Jsonl {
             let objects = Objects::new(&self.text[self.at..], &self.target, names, &self.options, encoding);
             told.extend(objects.told().1.map(String::from));
@@ -317,8 +337,7 @@ impl Reader {
                 return Ok(());
             }
             if std::str::from_utf8(&begin.header).is_err() {
-                let (what, hint) = unreadable(&begin.header, encoding);
-                return Err(Failure::new(Code::BadLine, what).hint(hint).at_line(begin.lines));
+                return Err(unreadable(&begin.header, encoding).at_line(begin.lines));
             }
             self.check_names(&begin)?;
             let separator = begin.dialect.separator;
@@ -384,6 +403,9 @@ impl Reader {
     }
 
     fn stop(&mut self, failure: Failure) {
+        if self.ambiguity().is_some() {
+            self.out.take();
+        }
         self.stopped = Some(failure);
         self.text.clear();
         self.at = 0;

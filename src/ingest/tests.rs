@@ -40,6 +40,7 @@ fn an_ordinary_file_becomes_the_clean_one_however_it_is_cut() {
         (b"\xef\xbb\xbfID;Name;Price\r\n1;Ann;12,5\r\n2;Bob;\r\n", clean),
         (b"id\tname\tprice\r1\tAnn\t12.5\r2\tBob\t\r", clean),
         (b"id,name,price\r1,Ann,12.5\r2,Bob,\n", clean),
+        (b"id,name,price\n1,Ann,12.5\r2,Bob,\n", clean),
         (b"id,name,price\n1, \"Ann\" ,12.5\n002.0,Bob,\\N\n", clean),
         (b",id,name,price,\n0,1,Ann,12.5,\n1,2,Bob,\"\",\n", clean),
         (
@@ -73,8 +74,8 @@ fn texts_come_without_the_traces_of_other_programs() {
         }
     }
     let failure = read(&columns, b"id,name,Ann\xe9e\n1,Ann,2001\n", &Options::default(), 9).unwrap_err();
-    assert_eq!(failure.message, "line 1: it is not UTF-8: byte 0xe9 at column 12");
-    assert!(failure.hint.is_some_and(|hint| hint.starts_with("--encoding windows-1252 reads it as")));
+    assert_eq!(failure.message, "line 1: the character at column 12 is not UTF-8");
+    assert!(failure.hint.is_some_and(|hint| hint.contains("--encoding windows-1252")));
 }
 
 #[test]
@@ -107,7 +108,6 @@ fn pages_are_read_however_they_are_cut() {
 #[test]
 fn guesses_about_commas_and_points_are_told() {
     for (file, said) in [
-        ("id;price\n1;250\n2;336.465\n3;12.000\n", "points were read as decimal points in column price: --decimal ,"),
         ("id;price\n1;12,50\n", "commas were read as decimal commas in column price"),
         ("id;price\n1;336.465\n2;1.5\n", ""),
         ("id,price\n1,336.465\n", ""),
@@ -119,6 +119,41 @@ fn guesses_about_commas_and_points_are_told() {
         let told = told.into_iter().find(|told| !told.starts_with("read as")).unwrap_or_default();
         assert!(told.starts_with(said) && told.is_empty() == said.is_empty(), "{file}: {told}");
     }
+}
+
+#[test]
+fn no_line_is_ready_while_a_number_is_ambiguous() {
+    let begin = || {
+        let columns = PEOPLE.iter().map(|(name, kind)| (name.to_string(), *kind)).collect();
+        let mut reader = Reader::new(Target::new("t", columns, None), Options::default());
+        reader.push(format!("id;name;price\n1;{};7\n2;;1.250\n", "x".repeat(70_000)).as_bytes()).unwrap();
+        assert!(reader.ready() == 0 && !reader.is_stopped());
+        reader
+    };
+    let mut reader = begin();
+    reader.push(b"3;;2.5\n").unwrap();
+    assert!(reader.ready() > 0 && reader.take().bytes.ends_with(b"\n2,,1.250\n3,,2.5\n"));
+
+    let (mut ended, mut flushed, mut long) = (begin(), begin(), begin());
+    ended.push(&[]).and_then(|()| flushed.flush()).unwrap();
+    long.push(format!("3;{};4.500\n", "x".repeat(1 << 20)).repeat(8).as_bytes()).unwrap();
+    for reader in [ended, flushed, long] {
+        assert_eq!(reader.stopped().unwrap().message, "line 3: the number \"1.250\" in column \"price\" is ambiguous");
+    }
+}
+
+#[test]
+fn a_file_of_one_column_loses_no_line_in_silence() {
+    let (columns, file) = ([("word", ColumnType::Text)], b"word\n\na\n\r\n\nword\nb\n\n\n");
+    let options = Options { numbered: true, ..Options::default() };
+    let refused = read(&columns, file, &options, 3).unwrap().1;
+    let begins = ["2: it is empty", "4: it is empty", "5: it is empty", "6: it repeats the header"];
+    assert!(
+        refused.len() == 4 && refused.iter().zip(begins).all(|(said, begin)| said.starts_with(begin)),
+        "{refused:?}"
+    );
+    let options = Options { null: vec![String::new()], skip_lines: 1, columns: vec!["word".into()], ..options };
+    assert_eq!(read(&columns, file, &options, 3).unwrap(), ("word\n,\na\n,\n,\nword\nb\n".into(), Vec::new()));
 }
 
 #[test]
@@ -138,7 +173,7 @@ fn a_bad_line_is_refused_alone() {
                 "3: the quote that opens field 2 is not closed",
                 "5: row id \"x\" is not an integer, which column \"id\" of table \"t\" requires",
                 "6: it has 2 fields, and the header has 3",
-                "7: it is not UTF-8: byte 0xe9 at column 6",
+                "7: the character at column 6 is not UTF-8",
                 "8: text follows the closing quote of field 2",
                 "9: text \"1e999\" does not fit column \"price\" of table \"t\", which is float",
             ]

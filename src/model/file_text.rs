@@ -1,6 +1,9 @@
-//! Text of small files written by people: byte-order marks, UTF-16, and the line ends of old Macs.
+//! The one decoder for text that people save or pipe in: UTF-8, or the encoding that a byte-order mark names.
 
 use std::fmt;
+
+pub use encoding_rs::Encoding;
+use encoding_rs::{Decoder, DecoderResult, UTF_8};
 
 /// The position of bytes that are not text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -9,21 +12,14 @@ pub struct NotText {
     pub line: usize,
     /// The column, from 1.
     pub column: usize,
-    /// The first invalid byte.
-    pub byte: u8,
+    /// The name of the encoding in which they are invalid.
+    pub encoding: &'static str,
 }
 
 impl NotText {
-    /// The position after the valid text `good`.
-    fn behind(good: &str, byte: u8) -> NotText {
-        let last = good.rsplit('\n').next().unwrap_or_default();
-        let column = last.trim_start_matches('\u{feff}').chars().count() + 1;
-        NotText { line: good.matches('\n').count() + 1, column, byte }
-    }
-
     /// The reason, for a message.
     pub fn reason(&self) -> String {
-        format!("byte 0x{:02x} is not UTF-8; save the file as UTF-8", self.byte)
+        format!("it is not {}; save the file as UTF-8", self.encoding)
     }
 }
 
@@ -33,37 +29,66 @@ impl fmt::Display for NotText {
     }
 }
 
-/// Decodes a file: UTF-8, or UTF-16 with a byte-order mark. The mark is removed.
+/// Decodes a file piece by piece. It removes a byte-order mark, and replaces nothing.
+pub struct TextDecoder {
+    decoder: Decoder,
+    has_ended: bool,
+}
+
+impl Default for TextDecoder {
+    fn default() -> TextDecoder {
+        TextDecoder::new(UTF_8)
+    }
+}
+
+impl TextDecoder {
+    /// A decoder for a file in this encoding, unless it begins with the mark of another.
+    pub fn new(encoding: &'static Encoding) -> TextDecoder {
+        TextDecoder { decoder: encoding.new_decoder(), has_ended: false }
+    }
+
+    /// The name of the encoding, as far as the file has shown it.
+    pub fn encoding(&self) -> &'static str {
+        self.decoder.encoding().name()
+    }
+
+    /// Whether the last piece was decoded.
+    pub fn has_ended(&self) -> bool {
+        self.has_ended
+    }
+
+    /// Takes the next `bytes` of the file, and appends their characters to `text`.
+    ///
+    /// # Errors
+    /// Invalid bytes follow the end of `text`, which is the position. `bytes` then has what comes after them.
+    pub fn decode(&mut self, bytes: &mut &[u8], is_last: bool, text: &mut String) -> Result<(), NotText> {
+        while !self.has_ended {
+            text.reserve(self.decoder.max_utf8_buffer_length_without_replacement(bytes.len()).unwrap_or(bytes.len()));
+            let (result, read) = self.decoder.decode_to_string_without_replacement(bytes, text, is_last);
+            *bytes = &bytes[read..];
+            match result {
+                DecoderResult::InputEmpty => {
+                    self.has_ended = is_last;
+                    break;
+                }
+                DecoderResult::OutputFull => {}
+                DecoderResult::Malformed(..) => {
+                    let column = text.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
+                    return Err(NotText { line: text.matches('\n').count() + 1, column, encoding: self.encoding() });
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Decodes a whole file.
 ///
 /// # Errors
 /// The position of the first invalid byte.
-pub fn file_text(bytes: Vec<u8>) -> Result<String, NotText> {
-    match bytes.as_slice() {
-        [0xff, 0xfe, rest @ ..] => return wide(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => return wide(rest, u16::from_be_bytes),
-        _ => {}
-    }
-    let mut text = String::from_utf8(bytes).map_err(|error| {
-        let (good, rest) = error.as_bytes().split_at(error.utf8_error().valid_up_to());
-        NotText::behind(&String::from_utf8_lossy(good), rest.first().copied().unwrap_or_default())
-    })?;
-    if text.starts_with('\u{feff}') {
-        text.remove(0);
-    }
-    Ok(text)
-}
-
-fn wide(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NotText> {
-    // An odd last byte is not a character.
-    let units = bytes.chunks(2).map(|pair| <[u8; 2]>::try_from(pair).map_or(0xd800, unit));
-    let mut text = String::with_capacity(bytes.len());
-    for read in char::decode_utf16(units) {
-        match read {
-            Ok(character) => text.push(character),
-            Err(error) => return Err(NotText::behind(&text, error.unpaired_surrogate().to_be_bytes()[0])),
-        }
-    }
-    Ok(text)
+pub fn file_text(mut bytes: &[u8]) -> Result<String, NotText> {
+    let mut text = String::new();
+    TextDecoder::default().decode(&mut bytes, true, &mut text).map(|()| text)
 }
 
 /// Converts line ends to LF if the text uses CR alone.
@@ -81,12 +106,12 @@ mod tests {
         let little: Vec<u8> = [0xff, 0xfe].into_iter().chain(text.encode_utf16().flat_map(u16::to_le_bytes)).collect();
         let big: Vec<u8> = [0xfe, 0xff].into_iter().chain(text.encode_utf16().flat_map(u16::to_be_bytes)).collect();
         for bytes in [text.as_bytes().to_vec(), [b"\xef\xbb\xbf", text.as_bytes()].concat(), little.clone(), big] {
-            assert_eq!(file_text(bytes).as_deref(), Ok(text));
+            assert_eq!(file_text(&bytes).as_deref(), Ok(text));
         }
-        let cut = file_text(little[..little.len() - 1].to_vec()).unwrap_err();
-        assert_eq!((cut.line, cut.column), (2, 3));
-        let said = file_text(b"\xef\xbb\xbfa\n\xc3\xa9 Jos\xe9".to_vec()).unwrap_err().to_string();
-        assert_eq!(said, "line 2, column 6: byte 0xe9 is not UTF-8; save the file as UTF-8");
+        let cut = file_text(&little[..little.len() - 1]).unwrap_err();
+        assert_eq!((cut.line, cut.column, cut.encoding), (2, 3, "UTF-16LE"));
+        let said = file_text(b"\xef\xbb\xbfa\n\xc3\xa9 Jos\xe9").unwrap_err().to_string();
+        assert_eq!(said, "line 2, column 6: it is not UTF-8; save the file as UTF-8");
         assert_eq!(with_line_ends("a\rb\r".into()), "a\nb\n");
         assert_eq!(with_line_ends("a\r\nb\rc".into()), "a\r\nb\rc");
     }

@@ -43,7 +43,7 @@ pub use error::{
 pub use expression::{
     Affinity, Collation, Comparison, Expression, Function, Node, Operator, Rule, quote_if_needed, sql_literal,
 };
-pub use file_text::{NotText, file_text, with_line_ends};
+pub use file_text::{Encoding, NotText, TextDecoder, file_text, with_line_ends};
 pub use filter::{
     CheckedFilters, Condition, Filter, FilterType, IndexPlan, IndexSpan, KeyRange, MAX_FILTER_BYTES, MAX_FILTERS,
     NumericIdBound, Op, Order, RowIdPlan, SortPosition, TimeOp, Walk, equality_range, is_integer_id,
@@ -69,7 +69,7 @@ pub use shard::{
     SchemaUpdate, Shard, ShardCatalog, ShardId, ShardList, ShardMap, ShardNodes, ShardState, ShardStatus, ShardStep,
     SyncPoint, TablePiece, move_job, move_restore, next_revision, not_for_hashed, placement_key,
 };
-pub use shell_word::shell_word;
+pub use shell_word::{shell_option, shell_word};
 pub use sql::{SqlColumn, SqlContext, SqlParams, SqlQuery, StatementDescription, TransactionMode, TypedResults};
 pub use value::spelling;
 pub use value::value_from_text;

@@ -42,9 +42,9 @@ pub use history::{
 };
 pub use idempotency_key::{idempotency_key, key_text, sql_key};
 pub use lines::{
-    APPEND_HINT, EXCEL_MARK, LineFormat, MAX_FIELDS, RecordEnds, RowReader, check_field_count, check_object,
-    excel_text, is_line_number, missing_row_id, write_csv_field, write_csv_head, write_csv_text, write_excel_head,
-    write_excel_row, write_line,
+    APPEND_HINT, Dialect, EXCEL_MARK, Field, LineFormat, MAX_FIELDS, RecordEnds, RowReader, Scan, check_field_count,
+    check_object, count_lines, excel_text, is_line_number, line_length, missing_row_id, write_csv_field,
+    write_csv_head, write_csv_text, write_excel_head, write_excel_row, write_line,
 };
 pub use request::{
     encode_create_table, encode_create_table_in, encode_insert, encode_row_body, parse_cells, parse_create_table,

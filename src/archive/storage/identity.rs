@@ -23,6 +23,8 @@ pub(super) async fn load(path: &Path) -> Result<Vec<u8>> {
     let key = read(path)
         .await
         .map_err(|error| ArchiveError::Unusable(format!("cannot read \"{}\": {error}", path.display()), HINT))?;
+    // A key that age has encrypted is binary.
+    let key = ddb_model::file_text(&key).map_or(key, String::into_bytes);
     let locked = |reason: String| {
         ArchiveError::Unavailable(
             format!("cannot unlock \"{}\", which has a passphrase: {reason}", path.display()),

@@ -1,16 +1,25 @@
 //! Reading small text files named on the command line, with `-` for stdin.
 
 use std::io::{self, Read as _};
+use std::path::Path;
 
 use crate::error::{CliError, unreadable};
-use ddb_model::{NotText, file_text, with_line_ends};
+use ddb_model::{NotText, TextDecoder, file_text, with_line_ends};
 
 /// The exact text of a file, without a byte-order mark.
 ///
 /// # Errors
 /// The file cannot be read, or is not text.
 pub(crate) fn exact(file: &str) -> Result<String, TextError> {
-    file_text(bytes(file)?).map_err(TextError::NotText)
+    file_text(&bytes(file)?).map_err(TextError::NotText)
+}
+
+/// The text of a file that is never stdin.
+///
+/// # Errors
+/// As `exact`.
+pub(crate) fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
+    file_text(&std::fs::read(path)?).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why.to_string()))
 }
 
 /// The bytes of a file.
@@ -54,35 +63,41 @@ impl TextError {
 /// The lines of a text file, as they arrive.
 pub(crate) struct Lines<R> {
     read: R,
+    decoder: TextDecoder,
+    /// Decoded text, and how much of it was returned.
+    text: String,
+    at: usize,
     /// The number of lines so far.
     count: usize,
 }
 
 impl<R: FnMut(&mut Vec<u8>) -> io::Result<usize>> Lines<R> {
-    /// The lines of `read`, each with its LF.
+    /// The lines of a file, each with its LF. `read` appends the bytes up to the next LF.
     pub(crate) fn new(read: R) -> Lines<R> {
-        Lines { read, count: 0 }
+        Lines { read, decoder: TextDecoder::default(), text: String::new(), at: 0, count: 0 }
     }
 
-    /// Appends the next line to `text` and returns whether there was one. For UTF-16, or if lines end in CR alone, it
-    /// appends all lines.
+    /// Appends the next line to `text` and returns whether there was one.
     ///
     /// # Errors
     /// The file cannot be read, or is not text.
     pub(crate) fn next(&mut self, text: &mut String) -> Result<bool, TextError> {
-        let mut bytes = Vec::new();
-        let mut got = (self.read)(&mut bytes)?;
-        if got == 0 {
-            return Ok(false);
-        }
-        if self.count == 0 && matches!(bytes.as_slice(), [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
-            while got > 0 {
-                got = (self.read)(&mut bytes)?;
+        let mut searched = 0;
+        while !self.text[self.at + searched..].contains('\n') && !self.decoder.has_ended() {
+            self.text.drain(..std::mem::take(&mut self.at));
+            searched = self.text.len();
+            let mut bytes = Vec::new();
+            let is_last = (self.read)(&mut bytes)? == 0;
+            let decoded = self.decoder.decode(&mut bytes.as_slice(), is_last, &mut self.text);
+            decoded.map_err(|why| TextError::NotText(NotText { line: why.line + self.count, ..why }))?;
+            if is_last && self.count == 0 {
+                (self.text, searched) = (with_line_ends(std::mem::take(&mut self.text)), 0);
             }
         }
-        let line =
-            file_text(bytes).map_err(|why| TextError::NotText(NotText { line: why.line + self.count, ..why }))?;
-        text.push_str(&if self.count == 0 { with_line_ends(line) } else { line });
+        let Some(line) = self.text[self.at..].split_inclusive('\n').next() else { return Ok(false) };
+        // Concatenated files may have a byte-order mark each.
+        text.push_str(line.strip_prefix('\u{feff}').unwrap_or(line));
+        self.at += line.len();
         self.count += 1;
         Ok(true)
     }
@@ -110,11 +125,9 @@ mod tests {
     #[test]
     fn lines_come_one_by_one_and_a_bad_one_is_named() {
         assert_eq!(lines(b"\xef\xbb\xbfa\r\nb"), Ok(vec!["a\r\n".into(), "b".into()]));
-        assert_eq!(lines(b"\xff\xfea\0\n\0b\0"), Ok(vec!["a\nb".into()]));
-        assert_eq!(lines(b"a\rb\r"), Ok(vec!["a\nb\n".into()]));
-        assert_eq!(
-            lines(b"a\nJos\xe9\n"),
-            Err("f: line 2, column 4: byte 0xe9 is not UTF-8; save the file as UTF-8".into())
-        );
+        assert_eq!(lines(b"\xff\xfea\0\n\0b\0"), Ok(vec!["a\n".into(), "b".into()]));
+        assert_eq!(lines(b"\xfe\xff\x4e\n\0a\0\n"), Ok(vec!["上a\n".into()]));
+        assert_eq!(lines(b"a\rb\r"), Ok(vec!["a\n".into(), "b\n".into()]));
+        assert_eq!(lines(b"a\nJos\xe9\n"), Err("f: line 2, column 4: it is not UTF-8; save the file as UTF-8".into()));
     }
 }

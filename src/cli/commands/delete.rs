@@ -1,7 +1,7 @@
 //! `ddb delete`: deletes rows by id, from the command line or from stdin, or by a filter.
 
 use std::cell::Cell;
-use std::io::BufRead;
+use std::io::{self, BufRead};
 use std::time::Duration;
 
 use futures::StreamExt as _;
@@ -13,11 +13,12 @@ use super::rows::primary_key::{PrimaryKey, key_hint, suggest_key};
 use super::rows::show::printed_columns;
 use super::rows::written;
 use super::rows::written::meant_by;
+use crate::arguments::text_file::Lines;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::{Layout, View, number, plural, text};
 use ddb_client::{Client, ClientError};
-use ddb_model::{Change, Code, MAX_OPERATIONS, Operation, WriteOutcome};
+use ddb_model::{Change, Code, MAX_OPERATIONS, Operation, WriteOutcome, shell_word};
 use ddb_protocol::{Transacted, Written};
 
 /// The number of concurrent deletes.
@@ -84,11 +85,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         return Err(usage("confirmation is needed to delete the rows that stdin names", "add --yes"));
     }
     context.confirm(&format!("delete the rows of {table} that stdin names"), true)?;
-    named(&table, std::io::stdin().lock(), key, if_exists, context).await
-}
-
-fn unreadable_stdin(error: std::io::Error) -> CliError {
-    CliError::Usage { message: format!("cannot read stdin: {error}"), hint: None }
+    named(&table, io::stdin().lock(), key, if_exists, context).await
 }
 
 /// Deletes one row if the conditions hold.
@@ -142,7 +139,9 @@ async fn each(
                 Err(error) if is_absent(&error) && if_exists => ignored.push(row_id.as_str()),
                 Err(error) => {
                     stop.set(stop.get() || !is_absent(&error));
-                    errors.push(meant_by(row_id, error, |filter| format!("ddb delete {table} --where {filter}")));
+                    errors.push(meant_by(row_id, error, |filter| {
+                        format!("ddb delete {} --where {filter}", shell_word(table))
+                    }));
                 }
             }
         }
@@ -198,7 +197,7 @@ fn is_absent(error: &ClientError) -> bool {
 /// Deletes the rows whose ids are on these lines, in transactions of the largest size.
 async fn named(
     table: &str,
-    lines: impl BufRead,
+    mut input: impl BufRead,
     by_key: bool,
     if_exists: bool,
     context: &Context,
@@ -206,13 +205,13 @@ async fn named(
     let mut client = context.client_for(BATCH_TIME)?;
     let (key, mut hint) = (PrimaryKey::of(&client, table, by_key).await?, None);
     let (mut deleted, mut absent, mut transactions, mut revision) = (0_u64, 0_u64, 0_u64, 0);
-    let (mut lines, mut pending, mut most) = (lines.lines(), Vec::with_capacity(MAX_OPERATIONS), MAX_OPERATIONS);
+    let mut lines = Lines::new(|bytes: &mut Vec<u8>| input.read_until(b'\n', bytes));
+    let (mut pending, mut most) = (Vec::with_capacity(MAX_OPERATIONS), MAX_OPERATIONS);
     loop {
-        while let Some(line) = if pending.len() < most { lines.next() } else { None } {
-            let row_id = line.map_err(unreadable_stdin)?;
-            if !row_id.is_empty() {
-                pending.push(Operation::Delete { table: table.into(), row_id, if_exists: true });
-            }
+        while pending.len() < most
+            && let Some(row_id) = next_row_id(&mut lines)?
+        {
+            pending.push(Operation::Delete { table: table.into(), row_id, if_exists: true });
         }
         let batch = &pending[..most.min(pending.len())];
         if batch.is_empty() {
@@ -257,6 +256,15 @@ async fn named(
         revision = done.revision;
     }
     report(table, [deleted, absent, transactions, revision], if_exists, hint, context)
+}
+
+/// The next line of stdin that is not empty.
+fn next_row_id(lines: &mut Lines<impl FnMut(&mut Vec<u8>) -> io::Result<usize>>) -> Result<Option<String>, CliError> {
+    let mut line = String::new();
+    while line.is_empty() && lines.next(&mut line).map_err(|error| error.error_for("stdin"))? {
+        line.truncate(line.trim_end_matches(['\r', '\n']).len());
+    }
+    Ok(Some(line).filter(|line| !line.is_empty()))
 }
 
 /// Shows the result of `named`; `hint` is about its absent rows.

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::arguments::text_file;
 use crate::error::{CliError, usage};
 use ddb_client::{Credential, Endpoint};
 
@@ -49,14 +50,14 @@ pub(crate) fn find(endpoints: &[Endpoint]) -> Option<SavedLogin> {
 }
 
 fn read(path: &Path) -> io::Result<Document> {
-    let text = match fs::read(path) {
+    let text = match text_file::read_to_string(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Document::default()),
         text => text?,
     };
     if fs::metadata(path)?.permissions().mode() & 0o077 != 0 {
         return Err(io::Error::other("other users can read it"));
     }
-    Ok(serde_json::from_slice(&text)?)
+    Ok(serde_json::from_str(&text)?)
 }
 
 /// Stores a login instead of others for the same endpoints; without a login it only removes those.
@@ -67,7 +68,10 @@ pub(crate) fn save(endpoints: &[String], login: Option<SavedLogin>) -> Result<Pa
     let path = path().ok_or_else(|| usage("there is no directory for the login", "set HOME or XDG_CONFIG_HOME"))?;
     let shown = path.display().to_string();
     let failed = |error: io::Error| {
-        usage(format!("cannot write the login to {shown}: {error}"), format!("chmod 600 {shown}, or remove it"))
+        usage(
+            format!("cannot write the login to {shown}: {error}"),
+            format!("chmod 600 {}, or remove it", ddb_model::shell_word(&shown)),
+        )
     };
     let mut document = read(&path).map_err(failed)?;
     document.logins.retain(|known| !known.endpoints.iter().any(|known| endpoints.contains(known)));
@@ -109,7 +113,7 @@ pub(crate) fn credential(file: Option<&Path>, endpoints: &[Endpoint]) -> Result<
     let given = match file {
         Some(file) => {
             let name = file.display().to_string();
-            let text = fs::read_to_string(file).map_err(|error| crate::error::unreadable(&name, &error))?;
+            let text = text_file::read_to_string(file).map_err(|error| crate::error::unreadable(&name, &error))?;
             Some(text.trim().to_string())
         }
         None => std::env::var("DDB_TOKEN").ok().map(|token| token.trim().to_string()).filter(|token| !token.is_empty()),

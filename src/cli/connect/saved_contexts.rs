@@ -1,12 +1,13 @@
 //! The named clusters of `ddb context`: a private file beside the logins.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
 use super::logins;
+use crate::arguments::text_file;
 use crate::error::{CliError, unreadable, unwritable, usage};
 use ddb_client::Endpoint;
 use ddb_model::{excerpt, suggestion};
@@ -50,7 +51,7 @@ impl SavedContexts {
     /// It cannot be read.
     pub(crate) fn load() -> Result<SavedContexts, CliError> {
         let Some(path) = path() else { return Ok(SavedContexts::default()) };
-        let parsed = fs::read(&path).and_then(|text| Ok(serde_json::from_slice(&text)?));
+        let parsed = text_file::read_to_string(&path).and_then(|text| Ok(serde_json::from_str(&text)?));
         match parsed {
             Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
                 Ok(SavedContexts::default())

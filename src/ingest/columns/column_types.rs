@@ -5,9 +5,10 @@ use std::borrow::Cow;
 use super::column_warnings::Spellings;
 use super::header::{Column, ColumnPlace};
 use crate::DateForm;
+use crate::json::{exact_integer, has_fraction_or_exponent};
 use crate::options::Options;
-use crate::values::{Decimal, Word, has_thousands, is_day, is_plain, may_mean_null, moment, null_option, spelled};
-use ddb_model::{ColumnType, Value, excerpt, instant, is_date, value_from_text};
+use crate::values::{Decimal, Word, has_thousands, is_day, is_plain, may_mean_null, moment, spelled};
+use ddb_model::{Code, ColumnType, Failure, Value, excerpt, instant, is_date, shell_option, value_from_text};
 
 /// The most digits that a float can represent.
 const DIGITS: usize = 17;
@@ -36,7 +37,7 @@ const POINTS: u16 = 256;
 const COMMAS: u16 = 512;
 /// A whole number, such as `3.0`.
 const WHOLE: u16 = 1024;
-/// A row id in JSON.
+/// A string or an integer in JSON, which a row id or a text can be.
 const ROW_ID: u16 = 2048;
 
 /// What is known about a column so far.
@@ -54,9 +55,13 @@ pub(super) struct SeenColumn {
     /// Whether it has codes such as 1E5, and fractions, which show that those are numbers.
     has_codes: bool,
     has_fractions: bool,
+    /// Whether it has a JSON integer that neither an int nor a float holds.
+    has_long_integer: bool,
     /// Texts that may stand for no value, which decide nothing else.
     nulls: Vec<String>,
     pub(crate) decimal: Decimal,
+    /// Its first number whose separator is ambiguous, until another one decides.
+    pub(super) ambiguous: Option<String>,
     pub(super) spellings: Spellings,
 }
 
@@ -71,8 +76,10 @@ impl SeenColumn {
             commas: false,
             has_codes: false,
             has_fractions: false,
+            has_long_integer: false,
             nulls: Vec::new(),
             decimal,
+            ambiguous: None,
             spellings: Spellings::new(),
         }
     }
@@ -83,6 +90,7 @@ impl SeenColumn {
             return self.see_null(word);
         }
         let (kinds, number) = word_kinds(word, &mut self.decimal, options);
+        self.ambiguous = self.decimal.is_ambiguous().then(|| self.ambiguous.take().unwrap_or_else(|| word.into()));
         // Spreadsheets write exponents with a point or a sign.
         let is_code = word.contains(['e', 'E']) && !word.contains(['.', '+', '-']);
         self.has_codes |= is_code;
@@ -107,7 +115,9 @@ impl SeenColumn {
         if options.sheet && value.starts_with(b"\"") && may_mean_null(text) {
             return self.see_null(text);
         }
-        self.see(value_kinds(value, text, options), text);
+        let kinds = value_kinds(value, text, options);
+        self.has_long_integer |= kinds == ANY | ROW_ID;
+        self.see(kinds, text);
     }
 
     fn see(&mut self, can_be: u16, word: &str) {
@@ -131,16 +141,16 @@ impl SeenColumn {
             _ => "--decimal . or --decimal , tells what they mean",
         };
         match self.forms.as_deref().unwrap_or_default() {
-            [form] => Some(format!("dates, which stay text: --dates '{}' reads them", form.as_str())),
+            [form] => Some(format!("dates, which stay text: {} reads them", form.option())),
             [day, month, ..] => Some(format!(
-                "dates that may begin with the day or the month: --dates '{}' or '{}' tells",
-                day.as_str(),
-                month.as_str()
+                "dates that may begin with the day or the month: {} or {} tells",
+                day.option(),
+                month.option()
             )),
             [] if self.empty => None,
             [] if self.own_type() != ColumnType::Text && self.nulls.is_empty() => None,
             [] if self.own_type() != ColumnType::Text => {
-                let options: Vec<String> = self.nulls.iter().map(|null| null_option(null)).collect();
+                let options: Vec<String> = self.nulls.iter().map(|null| shell_option("null", null)).collect();
                 let (nulls, options) = (self.nulls.join(", "), options.join(" "));
                 Some(format!("{nulls} besides other values, which makes a column text: {options} reads it as null"))
             }
@@ -169,6 +179,7 @@ impl SeenColumn {
             // SQLite stores booleans as 0 and 1, and JSON as text.
             Some(kind @ (ColumnType::Bool | ColumnType::Json)) if fits(&kind) => kind,
             _ if self.empty || !self.nulls.is_empty() => ColumnType::Text,
+            _ if self.has_long_integer && self.can_be & ROW_ID != 0 => ColumnType::Text,
             // People type some codes as numbers, and others as texts.
             _ if options.sheet && self.own_type() == ColumnType::Any => ColumnType::Text,
             _ => self.own_type(),
@@ -178,9 +189,9 @@ impl SeenColumn {
     /// The type of the column if it is the row id; `None` if a value cannot be one.
     pub(super) fn row_id_type(&self, guess: ColumnType, is_json: bool) -> Option<ColumnType> {
         match guess {
-            ColumnType::Int => Some(guess),
-            ColumnType::Float if self.can_be & WHOLE != 0 && !is_json => Some(ColumnType::Int),
-            _ if !is_json || self.empty || self.can_be & TEXT != 0 => Some(ColumnType::Text),
+            ColumnType::Int | ColumnType::Text => Some(guess),
+            ColumnType::Float if self.can_be & WHOLE != 0 => Some(ColumnType::Int),
+            _ if !is_json || self.can_be & TEXT != 0 => Some(ColumnType::Text),
             // Strings and integers.
             _ => (self.can_be & ROW_ID != 0).then_some(ColumnType::Any),
         }
@@ -200,9 +211,9 @@ fn begins_as_number(word: &str) -> bool {
     !leads && number.strip_prefix('.').unwrap_or(number).starts_with(|c: char| c.is_ascii_digit())
 }
 
-/// The warning about a field that its column takes, but that would have changed the column's guessed type.
-pub(crate) fn late_value_warning(column: &Column, word: &str, id: &str, options: &Options) -> Option<String> {
-    let ColumnPlace::Kept(name) = &column.place else { return None };
+/// Refuses a field that its column takes, but that would have changed the column's guessed type.
+pub(crate) fn check_late_value(column: &Column, word: &str, id: &str, options: &Options) -> Result<(), Failure> {
+    let ColumnPlace::Kept(name) = &column.place else { return Ok(()) };
     let mut decimal = column.decimal;
     let keeps_type = match column.kind {
         kind if word.is_empty() || is_plain(word.as_bytes(), kind) => true,
@@ -213,14 +224,13 @@ pub(crate) fn late_value_warning(column: &Column, word: &str, id: &str, options:
         _ => true,
     };
     if keeps_type || matches!(spelled(word, false, column.kind, &mut decimal, options), Ok(Word::Null) | Err(_)) {
-        return None;
+        return Ok(());
     }
-    Some(format!(
-        "the first rows made column \"{name}\" {}, so the later value \"{}\" is converted to that type; \
-         --type {name}:text keeps it as written",
-        column.kind.as_str(),
-        excerpt(word, 60)
-    ))
+    let (kind, word) = (column.kind.as_str(), excerpt(word, 60));
+    let message = format!("the first rows made column \"{name}\" {kind}, which would change the value \"{word}\"");
+    let option = shell_option("type", &format!("{name}:text"));
+    Err(Failure::new(Code::TypeMismatch, message)
+        .hint(format!("drop the table or the new column, and import again with {option}")))
 }
 
 /// The types that fit a CSV field, and its value as a float.
@@ -286,7 +296,10 @@ fn value_kinds(value: &[u8], text: &str, options: &Options) -> u16 {
         Some(b'"') => TEXT | ANY | ROW_ID,
         Some(b'{' | b'[') => JSON | ANY,
         Some(b't' | b'f') => BOOL | ANY,
-        _ if text.parse::<i64>().is_ok() => INT | FLOAT | ANY | ROW_ID,
+        _ if text.parse::<i64>().is_ok() => INT | FLOAT | WHOLE | ANY | ROW_ID,
+        _ if !has_fraction_or_exponent(value) && Value::parse_json(text).is_ok() => FLOAT | ANY | ROW_ID,
+        _ if !has_fraction_or_exponent(value) => ANY | ROW_ID,
+        _ if !options.typed && exact_integer(text).is_some() => FLOAT | WHOLE | ANY,
         _ => FLOAT | ANY,
     }
 }

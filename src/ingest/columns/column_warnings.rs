@@ -3,7 +3,7 @@
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 
-use ddb_model::{ColumnType, excerpt};
+use ddb_model::{ColumnType, shell_option};
 
 /// How many distinct numbers of a column are remembered. Versions and codes have few.
 const MAX_NUMBERS: usize = 1_500;
@@ -41,8 +41,8 @@ pub(super) struct Spellings {
     booleans: BTreeSet<String>,
     /// A checksum of the first text of each number.
     numbers: HashMap<u64, u32>,
-    /// A text whose number another text has as well, and that number.
-    collision: Option<(String, f64)>,
+    /// Whether two texts are the same number, as `3.1` and `3.10` are.
+    has_collision: bool,
     /// What its amounts have; `None` once a value is something else.
     amounts: Option<Amount>,
 }
@@ -52,7 +52,7 @@ impl Spellings {
         Spellings {
             booleans: BTreeSet::new(),
             numbers: HashMap::new(),
-            collision: None,
+            has_collision: false,
             amounts: Some(Amount::default()),
         }
     }
@@ -66,9 +66,7 @@ impl Spellings {
     pub(super) fn see_number(&mut self, word: &str, number: f64) {
         let (checksum, has_room) = (crc32fast::hash(word.trim().as_bytes()), self.numbers.len() < MAX_NUMBERS);
         match self.numbers.entry(number.to_bits()) {
-            Entry::Occupied(first) if *first.get() != checksum => {
-                self.collision.get_or_insert_with(|| (excerpt(word, 40), number));
-            }
+            Entry::Occupied(first) if *first.get() != checksum => self.has_collision = true,
             Entry::Vacant(free) if has_room => drop(free.insert(checksum)),
             Entry::Occupied(_) | Entry::Vacant(_) => {}
         }
@@ -85,31 +83,28 @@ impl Spellings {
         });
     }
 
-    /// The warning for a column that gets this type.
-    pub(crate) fn warning(&self, name: &str, kind: ColumnType) -> Option<String> {
-        let keeps = format!("--type {name}:text keeps the texts");
+    /// Whether this type would lose what the texts say, although they all fit it.
+    pub(super) fn are_lost_in(&self, kind: ColumnType) -> bool {
         match kind {
             ColumnType::Bool => {
                 let words: Vec<&str> = self.booleans.iter().map(String::as_str).collect();
-                let is_certain = words.iter().all(|word| matches!(*word, "true" | "false"))
-                    || PAIRS.iter().any(|pair| words == pair);
-                (!is_certain)
-                    .then(|| format!("column {name} is read as bool, as it has only {}: {keeps}", words.join(", ")))
+                !words.iter().all(|word| matches!(*word, "true" | "false")) && !PAIRS.iter().any(|pair| words == pair)
             }
-            ColumnType::Int | ColumnType::Float => self.collision.as_ref().map(|(word, number)| {
-                format!(
-                    "different texts in column {name} become the same number, such as \"{word}\" for {number}: {keeps}"
-                )
-            }),
-            ColumnType::Text => match self.amounts? {
-                Amount { has_currency: true, .. } => Some(format!(
-                    "column {name} has amounts with a currency sign, which stay text: SQL cannot add them up"
-                )),
-                Amount { has_plus: true, is_quantity: true, .. } => Some(format!(
-                    "column {name} has amounts with a plus sign, which stay text: --type {name}:float reads them as numbers"
-                )),
-                _ => None,
-            },
+            ColumnType::Int | ColumnType::Float => self.has_collision,
+            _ => false,
+        }
+    }
+
+    /// The warning for a column that stays text.
+    pub(super) fn warning(&self, name: &str) -> Option<String> {
+        match self.amounts? {
+            Amount { has_currency: true, .. } => {
+                Some(format!("column {name} has amounts with a currency sign, which stay text: SQL cannot add them up"))
+            }
+            Amount { has_plus: true, is_quantity: true, .. } => Some(format!(
+                "column {name} has amounts with a plus sign, which stay text: {} reads them as numbers",
+                shell_option("type", &format!("{name}:float"))
+            )),
             _ => None,
         }
     }

@@ -6,15 +6,13 @@ use std::collections::HashSet;
 
 use super::column_types::SeenColumn;
 use super::header::{Names, folded, too_many_columns};
-use crate::csv::{Dialect, Scan};
-use crate::input::detect_format::line_length;
 use crate::json::entries;
 use crate::options::{Options, Target};
 use crate::output::worded;
 use crate::reader::Reader;
-use crate::values::{Decimal, decimal_remark, decimal_warnings};
-use ddb_model::{Code, ColumnSpec, ColumnType, Failure, MAX_COLUMNS, excerpt};
-use ddb_protocol::{LineFormat, check_object, missing_row_id};
+use crate::values::{Decimal, ambiguous_number, decimal_remark};
+use ddb_model::{Code, ColumnSpec, ColumnType, Failure, MAX_COLUMNS, excerpt, shell_option};
+use ddb_protocol::{Dialect, LineFormat, Scan, check_object, line_length, missing_row_id};
 
 /// The most bytes that a row may have.
 const MAX_ROW_BYTES: usize = 1 << 20;
@@ -48,6 +46,8 @@ pub struct Survey {
     pub repeated_id: Option<String>,
     /// Whether some rows have no id although the file has a column for it.
     pub lacks_ids: bool,
+    /// The error for a column of numbers whose decimal separator is ambiguous.
+    pub ambiguity: Option<Failure>,
 }
 
 /// A row for display: the names of its columns, and their values.
@@ -75,7 +75,7 @@ pub fn clean_rows(format: LineFormat, lines: &[u8]) -> impl Iterator<Item = Show
         while !rest.is_empty() {
             let Scan::Record { length: length @ 1.., .. } = Dialect::PLAIN.scan(rest, true, &mut fields) else {
                 // A line that was refused.
-                rest = &rest[line_length(rest, b'\n')..];
+                rest = &rest[line_length(rest)..];
                 continue;
             };
             let record = &rest[..length];
@@ -207,7 +207,7 @@ impl Surveyor {
                 Scan::Record { length, .. } => length,
                 // A line that was refused.
                 Scan::Lost { .. } | Scan::Open => {
-                    rest = &rest[line_length(rest, b'\n')..];
+                    rest = &rest[line_length(rest)..];
                     continue;
                 }
             };
@@ -330,7 +330,7 @@ impl Surveyor {
             );
         }
         if let (1, true, Some(name)) = (self.rows, self.largest > MAX_ROW_BYTES, self.reader.inner()) {
-            let hint = format!("--from {name} takes the rows in it");
+            let hint = format!("{} takes the rows in it", shell_option("from", name));
             return bad("the file is one object, and larger than a row may be", &hint);
         }
         if has("row_id") && (has("id") || !matches!(self.reader.target_id(), "id" | "row_id")) {
@@ -369,8 +369,19 @@ impl Surveyor {
         let own = own.filter(|name| !renamed.iter().any(|(_, to)| to == *name));
         let map = own.map(|name| (name.clone(), name.clone())).chain(renamed.iter().cloned()).collect();
         let lacks_ids = id.is_some() && self.with_id < self.rows;
+        let ambiguity = self.ambiguity(&columns);
         let Surveyor { first, repeated_id, rows, .. } = self;
-        Ok(Survey { columns, map, numbered, remarks, warnings, rows, first, id, repeated_id, lacks_ids })
+        Ok(Survey { columns, map, numbered, remarks, warnings, rows, first, id, repeated_id, lacks_ids, ambiguity })
+    }
+
+    /// The error for the first new column of numbers in which no value has shown the decimal separator.
+    fn ambiguity(&self, columns: &[ColumnSpec]) -> Option<Failure> {
+        let is_number = |kind| matches!(kind, ColumnType::Int | ColumnType::Float | ColumnType::Decimal(_));
+        self.columns.iter().find_map(|seen| {
+            let word = seen.ambiguous.as_ref().filter(|_| self.reader.target().position(&seen.name).is_none())?;
+            let has_numbers = columns.iter().any(|column| column.name == seen.name && is_number(column.kind));
+            has_numbers.then(|| ambiguous_number(&seen.name, word))
+        })
     }
 
     /// The columns with their types. Adds the remarks and warnings about them.
@@ -408,8 +419,11 @@ impl Surveyor {
                     None => open.push((what, seen.has_separated_numbers(), vec![&seen.name])),
                 }
             }
+            if told.is_none() && guess == ColumnType::Text && !is_strict {
+                warnings.extend(seen.spellings.warning(&seen.name));
+            }
+            let guess = if seen.spellings.are_lost_in(guess) { ColumnType::Text } else { guess };
             let kind = told.map_or(guess, |(_, kind)| *kind);
-            warnings.extend(seen.spellings.warning(&seen.name, kind).filter(|_| told.is_none() && !is_strict));
             match kind {
                 ColumnType::Int | ColumnType::Float | ColumnType::Decimal(_) => {
                     decimals.push((seen.name.as_str(), seen.decimal))
@@ -420,7 +434,7 @@ impl Surveyor {
             columns.push(ColumnSpec::plain(&seen.name, kind));
         }
         remarks.extend(decimal_remark(&decimals));
-        warnings.extend(decimal_warnings(&decimals).into_iter().chain(self.reader.warnings()));
+        warnings.extend(self.reader.warnings());
         for (what, are_numbers, names) in &open {
             let (columns, have) = if names.len() == 1 { ("column", "has") } else { ("columns", "have") };
             // SQL would add up only the digits before the first separator.

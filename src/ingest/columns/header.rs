@@ -7,12 +7,17 @@ use icu_normalizer::DecomposingNormalizerBorrowed;
 use super::unnamed_columns::numbered_name;
 use crate::options::{Options, Target};
 use crate::values::Decimal;
-use ddb_model::{Code, ColumnProfile, ColumnType, Failure, MAX_COLUMNS, check_name, excerpt, nearest, normalize_name};
+use ddb_model::{
+    Code, ColumnProfile, ColumnType, Failure, MAX_COLUMNS, check_name, column_name, excerpt, nearest, normalize_name,
+    shell_option,
+};
 use ddb_protocol::{missing_row_id, write_csv_text};
 
 /// The key of documents from MongoDB and similar stores, and its column if it cannot be the row id.
 pub(super) const DOCUMENT_ID: &str = "_id";
 pub(super) const DOCUMENT_ID_COLUMN: &str = "id_";
+
+const MAX_HINT_NAME_BYTES: usize = 1_000;
 
 /// The target of a column of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +37,7 @@ pub(crate) struct Column {
     pub(crate) kind: ColumnType,
     /// Its profile, in an application's table.
     pub(crate) profile: Option<ColumnProfile>,
-    /// Whether its type was guessed from the first rows, and no later value has spoken against that.
+    /// Whether its type was guessed from the first rows, so later values must not speak against it.
     pub(crate) is_guessed: bool,
     /// Whether an empty field is empty text.
     pub(crate) keeps_empty: bool,
@@ -271,7 +276,7 @@ impl Names {
     /// The first `many` columns, in the syntax of `--columns`.
     pub(crate) fn some(&self, many: usize) -> String {
         let names: Vec<&str> = self.target.columns.iter().take(many).map(|(name, _)| name.as_str()).collect();
-        names.join(",")
+        column_name::join_list(&names)
     }
 
     /// The mapping for the names in a header.
@@ -352,10 +357,9 @@ impl Names {
         let message = format!("table \"{}\" has no {columns} {}", self.target.table, quoted.join(", "));
         let own: Vec<&str> = self.target.columns.iter().map(|(name, _)| name.as_str()).collect();
         let first = names.first().copied().unwrap_or_default();
-        let shown = excerpt(first, 40);
         let hint = match nearest(first, own) {
-            Some(near) => format!("did you mean \"{near}\"? --map '{shown}={near}' says so"),
-            None => format!("{}; --map '{shown}=COLUMN' says which column it is", its_columns(&self.target)),
+            Some(near) => format!("did you mean \"{near}\"? {} says so", map_option(first, near)),
+            None => format!("{}; {} says which column it is", its_columns(&self.target), map_option(first, "COLUMN")),
         };
         Failure::new(Code::UnknownColumn, message)
             .hint(format!("{hint}, and --ignore-extra leaves it out; --add-columns adds it"))
@@ -383,14 +387,20 @@ fn its_columns(target: &Target) -> String {
     format!("its columns are: {}", names.join(", "))
 }
 
+/// The option that maps a name to a column, for a hint. What is longer than any name is not repeated.
+fn map_option(name: &str, column: &str) -> String {
+    shell_option("map", &format!("{}={column}", if name.len() > MAX_HINT_NAME_BYTES { "NAME" } else { name }))
+}
+
 fn twice(name: &str, other: &str, column: &str) -> Failure {
+    let (keep, omit) = (map_option(name, column), map_option(name, ""));
     let (name, other) = (excerpt(name, 80), excerpt(other, 80));
     if name == other {
         return Failure::new(Code::BadLine, format!("the header has column \"{name}\" twice"))
-            .hint(format!("map each in turn: --map '{name}={column}' --map '{name}=' leaves out the second"));
+            .hint(format!("map each in turn: {keep} {omit} leaves out the second"));
     }
     let message = format!("\"{other}\" and \"{name}\" of the file both map to column \"{column}\"");
-    Failure::new(Code::BadLine, message).hint(format!("--map '{name}=' leaves one of them out"))
+    Failure::new(Code::BadLine, message).hint(format!("{omit} leaves one of them out"))
 }
 
 /// The error for a file that no new table can hold.
@@ -416,75 +426,4 @@ impl Plan {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn plan(columns: &[&str], names: &[&str], options: &Options) -> Result<Vec<String>, String> {
-        let columns = columns.iter().map(|name| (name.to_string(), ColumnType::Text)).collect();
-        let names: Vec<String> = names.iter().map(ToString::to_string).collect();
-        let plan =
-            Names::new(&Target::new("t", columns, None), options).and_then(|own| own.plan(&names, b',', options));
-        let place = |column: Column| match column.place {
-            ColumnPlace::Kept(name) => name,
-            ColumnPlace::Left => "-".into(),
-            ColumnPlace::Nameless(_) => String::new(),
-        };
-        plan.map(|plan| plan.columns.into_iter().map(place).collect())
-            .map_err(|failure| format!("{} | {}", failure.message, failure.hint.unwrap_or_default()))
-    }
-
-    #[test]
-    fn a_name_stands_for_the_column_that_it_looks_like() {
-        let plain = Options::default();
-        let table = ["id", "first_name", "total_usd", "ano"];
-        let header = ["ID", "First Name", "Total (USD)", "Año", ""];
-        assert_eq!(plan(&table, &header, &plain).unwrap(), ["id", "first_name", "total_usd", "ano", ""]);
-        let extra = Options { ignore_extra: true, ..Options::default() };
-        assert_eq!(plan(&["id"], &["id", "remarks"], &extra).unwrap(), ["id", "-"]);
-        assert_eq!(plan(&["id", "a"], &["id", "a", "A"], &extra).unwrap(), ["id", "a", "-"]);
-        let map = vec![("Umsatz".into(), "revenue".into()), ("x".into(), String::new())];
-        let map = Options { map, ..Options::default() };
-        assert_eq!(plan(&["id", "revenue"], &["id", "UMSATZ", "x"], &map).unwrap(), ["id", "revenue", "-"]);
-    }
-
-    #[test]
-    fn what_cannot_be_told_is_refused_with_the_option_that_helps() {
-        let plain = Options::default();
-        for (table, header, said) in [
-            (
-                &["id", "name"][..],
-                &["id", "remarks", "zip"][..],
-                "table \"t\" has no columns \"remarks\", \"zip\" | its",
-            ),
-            (&["id", "name"], &["id", "nam"], "did you mean \"name\"? --map 'nam=name' says so, and --ignore-extra"),
-            (&["id", "name"], &["id", "name", "name"], "the header has column \"name\" twice"),
-            (&["id", "a_b"], &["id", "A b", "a-b"], "\"A b\" and \"a-b\" of the file both map to column \"a_b\""),
-            (&["id", "a_b", "ab"], &["id", "A b"], "has no column \"A b\""),
-            (&["id", "name"], &["name"], "it has no row id: column \"id\" is missing"),
-        ] {
-            let failure = plan(table, header, &plain).unwrap_err();
-            assert!(failure.contains(said), "{failure}");
-        }
-    }
-
-    #[test]
-    fn a_new_table_has_names_that_columns_can_have() {
-        for (name, wanted) in [
-            ("First Name", "First_Name"),
-            ("Año", "Ano"),
-            ("2020", "c2020"),
-            ("_rev", "rev"),
-            ("Total (USD)", "Total_USD"),
-            ("名前", "column"),
-            (" Id ", "id"),
-        ] {
-            assert_eq!(made(name), wanted);
-        }
-        for (name, wanted) in
-            [("Straße Nr.", "Straße_Nr"), ("An\u{303}o", "Año"), ("2020年", "c2020年"), ("€", "column"), (" Id ", "id")]
-        {
-            assert_eq!(kept(name), wanted);
-        }
-        assert_eq!(kept(&"名".repeat(30)), "名".repeat(21));
-    }
-}
+mod tests;

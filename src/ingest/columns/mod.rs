@@ -6,7 +6,7 @@ mod detect_schema;
 mod header;
 mod unnamed_columns;
 
-pub(crate) use column_types::late_value_warning;
+pub(crate) use column_types::check_late_value;
 pub(crate) use column_warnings::amount;
 pub use detect_schema::{ShownRow, Survey, Surveyor, clean_rows, first_rows};
 pub(crate) use header::free_name;

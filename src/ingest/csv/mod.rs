@@ -1,9 +1,10 @@
 //! Reading CSV with any separator.
 
-mod fields;
+mod ambiguous_numbers;
+mod one_column;
 mod rows;
+mod typed_values;
 mod warnings;
 
-pub(crate) use fields::{Dialect, Field, Scan};
 pub(crate) use rows::{Rows, Taken};
 pub(crate) use warnings::compare_header_with_rows;

@@ -2,16 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use super::fields::{Dialect, Field, Scan};
-use super::warnings::{EmptyLines, check_not_reordered, stray_quote};
-use crate::columns::{Column, ColumnPlace, Plan, check_unnamed, late_value_warning};
-use crate::input::detect_format::{Begin, line_length, without_line_end};
+use super::ambiguous_numbers::AmbiguousNumbers;
+use super::one_column::{EmptyLines, repeated_header};
+use super::typed_values::{exact, write_json};
+use super::warnings::{check_not_reordered, stray_quote};
+use crate::columns::{Column, ColumnPlace, Plan, check_late_value, check_unnamed};
+use crate::input::detect_format::{Begin, without_line_end};
 use crate::input::unreadable;
 use crate::options::{Options, Target};
 use crate::output::Output;
 use crate::values::{Decimal, Word, is_plain, null_hint, spelled_as_declared};
 use ddb_model::{Cell, Code, ColumnType, Failure, Meaning, Value};
-use ddb_protocol::{check_field_count, write_csv_text};
+use ddb_protocol::{Dialect, Field, Scan, check_field_count, count_lines, line_length, write_csv_text};
 
 /// Reads the records after the header.
 pub(crate) struct Rows {
@@ -23,15 +25,17 @@ pub(crate) struct Rows {
     header: Vec<u8>,
     /// Its names; none if no other header can follow.
     header_names: Vec<String>,
-    /// The original encoding of the file, if it was not UTF-8.
-    encoding: Option<&'static str>,
+    /// Its last line.
+    header_line: u64,
+    /// The original encoding of the file.
+    encoding: &'static str,
     fields: Vec<Field>,
     /// Whether records without special characters can be copied unchanged.
     plain: bool,
     /// How often the header was repeated.
     pub(crate) repeated: u64,
-    /// The empty lines of a file with one column, where they may have been nulls.
-    pub(crate) empty_lines: EmptyLines,
+    empty_lines: EmptyLines,
+    ambiguous: AmbiguousNumbers,
     /// A text column that contains the word NULL.
     pub(crate) null_word: Option<String>,
     /// A text column that may contain escaped line breaks or tabs.
@@ -44,8 +48,6 @@ pub(crate) struct Rows {
     pub(crate) stray_quote: Option<String>,
     /// The columns of a sheet that lost the leading zeros which it shows.
     pub(crate) lost_zeros: BTreeSet<String>,
-    /// The warnings about values that would have changed a guessed type.
-    pub(crate) late_values: Vec<String>,
 }
 
 /// The part of the text that was processed.
@@ -54,19 +56,19 @@ pub(crate) struct Taken {
     pub(crate) lines: u64,
 }
 
+const EMPTY_FIELD: Field = Field { start: 0, end: 0, quoted: false, escaped: false };
+
+fn is_blank(record: &[u8], field: &Field) -> bool {
+    !field.quoted && record[field.start..field.end].iter().all(|byte| *byte == b' ')
+}
+
 fn bad(message: impl Into<String>) -> Failure {
     Failure::new(Code::BadLine, message)
 }
 
 impl Rows {
-    pub(crate) fn new(
-        target: Target,
-        options: Options,
-        begin: Begin,
-        plan: Plan,
-        encoding: Option<&'static str>,
-    ) -> Rows {
-        let Begin { dialect, mut header, names, .. } = begin;
+    pub(crate) fn new(target: Target, options: Options, begin: Begin, plan: Plan, encoding: &'static str) -> Rows {
+        let Begin { dialect, mut header, names, lines: header_line, .. } = begin;
         // A database has no repeated headers, but it may have a row like one.
         if options.typed && !options.sheet {
             header.clear();
@@ -82,7 +84,8 @@ impl Rows {
             column.kind != ColumnType::Int && matches!(&column.place, ColumnPlace::Kept(name) if *name == target.id)
         });
         Rows {
-            late_values: Vec::new(),
+            header_line,
+            ambiguous: AmbiguousNumbers::default(),
             target,
             options,
             dialect,
@@ -132,6 +135,26 @@ impl Rows {
         guessed.collect()
     }
 
+    /// The error about a number that no later one has made unambiguous so far.
+    pub(crate) fn ambiguity(&self) -> Option<&Failure> {
+        self.ambiguous.first()
+    }
+
+    /// Whether the source has neither blank lines nor repeated headers, but may have rows like those.
+    fn is_database(&self) -> bool {
+        self.options.typed && !self.options.sheet
+    }
+
+    /// Appends the empty lines before a record.
+    fn write_empty_lines(&mut self, out: &mut Output) {
+        if self.empty_lines.is_empty() {
+            return;
+        }
+        let mut row = Vec::new();
+        let is_row = self.options.keeps_empty_lines() && self.write("", &[EMPTY_FIELD], &mut row).is_ok();
+        self.empty_lines.write(is_row.then_some(&row[..]), out);
+    }
+
     /// Appends the record at the start of `text`, which is on this line, to `out`; `None` if it is incomplete.
     ///
     /// # Errors
@@ -144,7 +167,7 @@ impl Rows {
         out: &mut Output,
     ) -> Result<Option<Taken>, Failure> {
         if let Some(length) = self.clean_length(text) {
-            self.empty_lines.see_record();
+            self.write_empty_lines(out);
             out.begin(line);
             out.bytes.extend_from_slice(&text[..length]);
             out.wrote(1);
@@ -155,11 +178,12 @@ impl Rows {
             Scan::Open => Ok(None),
             Scan::Lost { opens, closes } => {
                 // Only the line with the quote is lost; the following lines are rows again.
-                let lines = memchr::memchr_iter(self.dialect.newline, &text[..opens]).count() as u64;
-                let bytes = opens + line_length(&text[opens..], self.dialect.newline);
+                let lines = count_lines(&text[..=opens]) - 1;
+                let bytes = opens + line_length(&text[opens..]);
                 if bytes == text.len() && !ended {
                     return if late { Err(self.too_long().at_line(line)) } else { Ok(None) };
                 }
+                self.write_empty_lines(out);
                 out.refuse(line + lines, self.lost(text, opens, closes));
                 Ok(Some(Taken { bytes, lines: lines + 1 }))
             }
@@ -168,6 +192,13 @@ impl Rows {
                 // If the source has rows instead of lines, each counts as one.
                 let lines = if self.options.typed { 1 } else { lines };
                 let record = &text[..length];
+                if !self.is_database() && self.fields.iter().all(|field| is_blank(record, field)) {
+                    if self.plan.columns.len() == 1 {
+                        self.empty_lines.add(line);
+                    }
+                    return Ok(Some(Taken { bytes: length, lines }));
+                }
+                self.write_empty_lines(out);
                 check_not_reordered(&self.header_names, record, &self.fields)
                     .map_err(|failure| failure.at_line(line))?;
                 if lines > 1 && self.stray_quote.is_none() {
@@ -191,6 +222,7 @@ impl Rows {
                     }
                     Err(failure) => out.refuse(line, failure),
                 }
+                self.ambiguous.update(&self.plan.columns, record, &self.fields, line);
                 Ok(Some(Taken { bytes: length, lines }))
             }
         }
@@ -207,25 +239,25 @@ impl Rows {
         let (mut at, last) = (0, self.plan.columns.len().checked_sub(1)?);
         for (nth, column) in self.plan.columns.iter().enumerate() {
             let rest = &text[at..];
-            let length = memchr::memchr2(b',', b'\n', rest)?;
-            if (rest[length] == b'\n') != (nth == last) {
-                return None;
-            }
-            let word = &rest[..length];
+            let (word, after) = rest.split_at(memchr::memchr3(b',', b'\r', b'\n', rest)?);
+            let end = match (after, nth == last) {
+                ([b',', ..], false) | ([b'\n', ..], true) => 1,
+                ([b'\r', b'\n', ..], true) => 2,
+                _ => return None,
+            };
             let good = match (column.kind, word) {
-                (_, [] | [b'\r']) if column.keeps_empty => false,
-                (_, []) => true,
+                (_, []) => !column.keeps_empty,
                 _ if nth == 0 && self.header_names.iter().any(|name| name.as_bytes() == word) => false,
-                (_, [.., b' '] | [.., b' ', b'\r']) if self.text_id == Some(nth) => false,
+                (_, [.., b' ']) if self.text_id == Some(nth) => false,
                 (ColumnType::Any | ColumnType::Text | ColumnType::Json, [first, ..]) => {
-                    !matches!(first, b'"' | b' ' | b'\\') && !word.starts_with(b"NULL") && !word.ends_with(b"\r\r")
+                    !matches!(first, b'"' | b' ' | b'\\') && !word.starts_with(b"NULL")
                 }
-                (kind, word) => is_plain(word.strip_suffix(b"\r").unwrap_or(word), kind),
+                (kind, word) => is_plain(word, kind),
             };
             if !good {
                 return None;
             }
-            at += length + 1;
+            at += word.len() + end;
         }
         std::str::from_utf8(&text[..at]).is_ok().then_some(at)
     }
@@ -237,7 +269,8 @@ impl Rows {
     /// The error for a misplaced quote.
     fn lost(&self, text: &[u8], opens: usize, closes: Option<usize>) -> Failure {
         let field = self.fields.len() + usize::from(closes.is_none());
-        let Some(closes) = closes.filter(|closes| !text[opens..*closes].contains(&self.dialect.newline)) else {
+        let Some(closes) = closes.filter(|closes| memchr::memchr2(b'\r', b'\n', &text[opens..*closes]).is_none())
+        else {
             return bad(format!("the quote that opens field {field} is not closed"))
                 .hint("quotes inside quotes are written twice: \"\"");
         };
@@ -253,7 +286,7 @@ impl Rows {
         let mut fields = std::mem::take(&mut self.fields);
         let pads = self.options.pad && fields.len() < self.plan.columns.len();
         if pads {
-            fields.resize_with(self.plan.columns.len(), || Field { start: 0, end: 0, quoted: false, escaped: false });
+            fields.resize(self.plan.columns.len(), EMPTY_FIELD);
         }
         let row = self.row(record, &fields, strict && !pads);
         self.fields = fields;
@@ -261,23 +294,18 @@ impl Rows {
     }
 
     fn row(&mut self, record: &[u8], fields: &[Field], strict: bool) -> Result<Row, Failure> {
-        let first = fields.first().map_or(0, |field| field.end - field.start);
-        let bare = |field: &Field| !field.quoted && record[field.start..field.end].iter().all(|byte| *byte == b' ');
-        // A database has no blank lines, but it may have a row of nulls.
-        let is_database = self.options.typed && !self.options.sheet;
-        if !is_database && (first == 0 || record[0] == b' ') && fields.iter().all(bare) {
-            self.empty_lines.see_empty_line(self.plan.columns.len());
-            return Ok(Row::None);
-        }
-        self.empty_lines.see_record();
+        let bare = |field: &Field| is_blank(record, field);
         if self.repeats_header(record) {
+            if let ([_], Some(column)) = (&self.plan.columns[..], self.names().next()) {
+                return Err(repeated_header(column, self.header_line));
+            }
             self.repeated += 1;
             return Ok(Row::None);
         }
+        let is_database = self.is_database();
         let Ok(text) = std::str::from_utf8(record) else {
-            let (what, hint) = unreadable(record.trim_ascii_end(), self.encoding);
-            let hint = if is_database { "correct the text in the SQLite file".to_string() } else { hint };
-            return Err(bad(what).hint(hint));
+            let failure = unreadable(record, self.encoding);
+            return Err(if is_database { failure.hint("correct the text in the SQLite file") } else { failure });
         };
         let many = self.plan.columns.len();
         if fields.len() != many && (fields.len() < many || !fields[many..].iter().all(bare)) {
@@ -300,7 +328,7 @@ impl Rows {
         }
         let same = strict && self.plan.whole && fields.len() == many && !self.options.typed;
         if !self.target.guessed.is_empty() {
-            self.check_guesses(text, fields);
+            self.check_guesses(text, fields)?;
         }
         if same && self.is_clean(text, fields) {
             return Ok(Row::Same);
@@ -323,14 +351,13 @@ impl Rows {
         Ok(())
     }
 
-    fn check_guesses(&mut self, text: &str, fields: &[Field]) {
-        for (column, field) in self.plan.columns.iter_mut().zip(fields) {
+    fn check_guesses(&self, text: &str, fields: &[Field]) -> Result<(), Failure> {
+        for (column, field) in self.plan.columns.iter().zip(fields) {
             if column.is_guessed && (field.quoted || !self.options.typed) {
-                let warning = late_value_warning(column, &text[field.start..field.end], &self.target.id, &self.options);
-                column.is_guessed = warning.is_none();
-                self.late_values.extend(warning);
+                check_late_value(column, &text[field.start..field.end], &self.target.id, &self.options)?;
             }
         }
+        Ok(())
     }
 
     /// Whether the record repeats the header, as in concatenated files.
@@ -375,9 +402,7 @@ impl Rows {
         let mut wrong = None;
         let mut first = true;
         for (at, (column, field)) in self.plan.columns.iter_mut().zip(fields).enumerate() {
-            let raw = &text[field.start..field.end];
-            let unescaped = field.escaped.then(|| self.dialect.unescaped(raw, field.quoted));
-            let word = unescaped.as_deref().unwrap_or(raw);
+            let word = &*self.dialect.text(text, field);
             let name = match &mut column.place {
                 ColumnPlace::Left => continue,
                 ColumnPlace::Nameless(_) if self.options.ignore_extra => continue,
@@ -467,32 +492,4 @@ fn note_null(noted: &mut Option<String>, column: &Column) {
     if let (ColumnPlace::Kept(name), ColumnType::Any | ColumnType::Text) = (&column.place, column.kind) {
         *noted = Some(name.clone());
     }
-}
-
-/// The value of a field if the source has types: without quotes it is a number or a boolean if the column's type allows
-/// it, and JSON stays text.
-fn exact(word: Option<&str>, quoted: bool, kind: ColumnType) -> Value {
-    let Some(word) = word else { return Value::Null };
-    let exact = match kind {
-        ColumnType::Text
-        | ColumnType::Timestamp
-        | ColumnType::Date
-        | ColumnType::Variant
-        | ColumnType::Exact(_)
-        | ColumnType::Bytes => None,
-        ColumnType::Any if quoted => None,
-        ColumnType::Any
-        | ColumnType::Json
-        | ColumnType::Int
-        | ColumnType::Float
-        | ColumnType::Bool
-        | ColumnType::Decimal(_) => Value::parse_json(word).ok(),
-    };
-    exact.unwrap_or_else(|| Value::Text(word.into()))
-}
-
-fn write_json(out: &mut Vec<u8>, value: &Value) {
-    let mut json = String::new();
-    value.write_json(&mut json);
-    out.extend_from_slice(json.as_bytes());
 }

@@ -1,12 +1,12 @@
 //! Signs that a CSV file is not what it was read as: its first line is a row, a quote swallows rows, or a second header
 //! changes the order of the columns.
 
-use super::fields::{Dialect, Field};
 use crate::DateForm;
 use crate::columns::amount;
 use crate::input::detect_format::{Begin, HEADER_SEARCH_LINES, looks_like_row, record};
 use crate::values::{is_day, moment};
 use ddb_model::{Code, Failure, excerpt};
+use ddb_protocol::{Dialect, Field};
 
 /// Compares the header with the rows below it. Returns a warning if an amount stands above amounts.
 ///
@@ -47,7 +47,8 @@ fn is_date(word: &str) -> bool {
 
 /// The warning for a record whose lines would each be a row if its quotes were ordinary characters.
 pub(crate) fn stray_quote(dialect: Dialect, record: &[u8], columns: usize, line: u64) -> Option<String> {
-    let lines = record.strip_suffix(&[dialect.newline]).unwrap_or(record).split(|byte| *byte == dialect.newline);
+    let end = if record.ends_with(b"\r") { b'\r' } else { b'\n' };
+    let lines = record.strip_suffix(&[end]).unwrap_or(record).split(|byte| *byte == end);
     let fields: Vec<usize> = lines.map(|line| memchr::memchr_iter(dialect.separator, line).count() + 1).collect();
     (columns > 1 && fields.iter().all(|count| *count == columns)).then(|| {
         let count = fields.len();
@@ -75,31 +76,4 @@ pub(super) fn check_not_reordered(names: &[String], record: &[u8], fields: &[Fie
     }
     Err(Failure::new(Code::BadLine, "it repeats the header with the columns in another order")
         .hint("import the parts as separate files; if it is a row, use --skip-lines 1 and --columns A,B,C"))
-}
-
-/// Counts the empty lines before the last record of a file with one column. They are skipped, although a null is written
-/// in just that way.
-#[derive(Default)]
-pub(crate) struct EmptyLines {
-    before_last_record: u64,
-    after_last_record: u64,
-}
-
-impl EmptyLines {
-    pub(super) fn see_empty_line(&mut self, columns: usize) {
-        self.after_last_record += u64::from(columns == 1);
-    }
-
-    pub(super) fn see_record(&mut self) {
-        self.before_last_record += std::mem::take(&mut self.after_last_record);
-    }
-
-    /// The warning about those since the last call.
-    pub(crate) fn take_warning(&mut self) -> Option<String> {
-        let count = std::mem::take(&mut self.before_last_record);
-        let lines = if count == 1 { "line" } else { "lines" };
-        (count > 0).then(|| {
-            format!("skipped {count} empty {lines}, which in a file of one column may be nulls: JSON Lines keeps those")
-        })
-    }
 }

@@ -1,12 +1,11 @@
 //! Format detection from the beginning of a file: objects or fields, the separator, the position of the header.
 
 use crate::columns::Names;
-use crate::csv::{Dialect, Field, Scan};
 use crate::json::value_end;
 use crate::options::Options;
 use crate::values::moment;
-use ddb_model::{Code, Failure, excerpt};
-use ddb_protocol::{LineFormat, check_field_count};
+use ddb_model::{Code, Failure, shell_option};
+use ddb_protocol::{Dialect, Field, LineFormat, Scan, check_field_count, line_length};
 
 /// The separators to try, the most likely first.
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
@@ -42,27 +41,6 @@ pub(crate) fn is_detectable(text: &[u8]) -> bool {
         && (!text.starts_with(b"{") || value_end(text, 0).is_some() || memchr::memmem::find(text, b"\n{").is_some())
 }
 
-/// The length of the first line of `text`, including its end.
-pub(crate) fn line_length(text: &[u8], newline: u8) -> usize {
-    memchr::memchr(newline, text).map_or(text.len(), |at| at + 1)
-}
-
-/// The line end: CR if most lines end in CR alone, as from Excel for Mac, else LF. Line breaks in quotes do not count.
-fn newline(text: &[u8], options: &Options) -> u8 {
-    let (mut quoted, mut returns, mut feeds) = (false, 0_usize, 0_usize);
-    for at in memchr::memchr3_iter(b'"', b'\r', b'\n', text) {
-        match text[at] {
-            b'"' => quoted = !quoted && !options.unquoted,
-            _ if quoted => {}
-            b'\n' => feeds += 1,
-            _ => returns += usize::from(!matches!(text.get(at + 1), Some(b'\r' | b'\n'))),
-        }
-    }
-    // A lost quote hides lines.
-    let only_returns = text.contains(&b'\r') && !text.contains(&b'\n');
-    if returns > feeds || only_returns { b'\r' } else { b'\n' }
-}
-
 /// Whether the next records have as many fields as the header, whose length is `header`; with `pad` also fewer.
 fn divides(dialect: Dialect, text: &[u8], header: usize, many: usize, pad: bool) -> bool {
     let (mut rest, mut fields, mut rows, mut alike) = (&text[header..], Vec::new(), 0, 0);
@@ -85,19 +63,19 @@ fn is_padded(dialect: Dialect, header: &[u8]) -> bool {
     names.peek().is_some() && names.all(|field| header[field.start - usize::from(field.quoted) * 2] == b' ')
 }
 
-/// Detects the separator, line ends and header of a CSV file.
+/// Detects the separator and the header of a CSV file.
 ///
 /// # Errors
 /// There is no readable header.
 pub(crate) fn csv(text: &[u8], names: &Names, options: &Options) -> Result<Begin, Failure> {
-    let newline = newline(text, options);
+    let skips_blanks = options.columns.len() != 1 || !options.keeps_empty_lines();
     let (mut at, mut lines) = (0, 0);
     let mut separator = options.delimiter;
     loop {
-        let length = line_length(&text[at..], newline);
+        let length = line_length(&text[at..]);
         let line = text[at..at + length].trim_ascii();
         let told = told_separator(line).filter(|_| lines == options.skip_lines);
-        let blank = line.iter().all(|byte| matches!(byte, b' ' | b',' | b';' | b'\t' | b'|' | b'"'));
+        let blank = skips_blanks && line.iter().all(|byte| matches!(byte, b' ' | b',' | b';' | b'\t' | b'|' | b'"'));
         if length == 0 || (lines >= options.skip_lines && told.is_none() && !blank) {
             break;
         }
@@ -108,13 +86,8 @@ pub(crate) fn csv(text: &[u8], names: &Names, options: &Options) -> Result<Begin
     let rest = &text[at..];
     let candidates: &[u8] = separator.as_ref().map_or(&SEPARATORS, std::slice::from_ref);
     let read = |separator: &u8| {
-        let dialect = Dialect {
-            separator: *separator,
-            newline,
-            escape: options.escape,
-            padded: false,
-            unquoted: options.unquoted,
-        };
+        let dialect =
+            Dialect { separator: *separator, escape: options.escape, unquoted: options.unquoted, ..Dialect::PLAIN };
         record(dialect, rest).map(|(names, length, lines)| (dialect, names, length, lines))
     };
     let score = |(dialect, found, length, _): &(Dialect, Vec<String>, usize, u64)| {
@@ -130,11 +103,11 @@ pub(crate) fn csv(text: &[u8], names: &Names, options: &Options) -> Result<Begin
     let best = candidates.iter().filter_map(read).rev().max_by_key(score);
     let Some((mut dialect, found, length, taken)) = best else {
         if rest.is_empty() {
-            let dialect = Dialect { separator: separator.unwrap_or(b','), newline, ..Dialect::PLAIN };
+            let dialect = Dialect { separator: separator.unwrap_or(b','), ..Dialect::PLAIN };
             return Ok(Begin { dialect, names: Vec::new(), header: Vec::new(), bytes: at, lines });
         }
         // As R writes tables.
-        let is_spaced = memchr::memmem::find(&rest[..line_length(rest, newline)], b"\" \"").is_some();
+        let is_spaced = memchr::memmem::find(&rest[..line_length(rest)], b"\" \"").is_some();
         let failure = Failure::new(Code::BadLine, "a quote in the header is not closed").at_line(lines + 1);
         return Err(if is_spaced {
             failure.hint("if spaces separate the fields, use --delimiter ' '")
@@ -258,8 +231,7 @@ pub(crate) fn advice(text: &[u8], begin: &Begin, names: &Names) -> Option<String
     let columns = names.some(begin.names.len());
     let looks_like_a_row = names.known(&begin.names) == 0 && begin.names.iter().any(number);
     (looks_like_a_row && !columns.is_empty()).then(|| {
-        let shown = excerpt(&columns, 200);
-        format!("the first line looks like a row; if the file has no header, use --columns {shown}")
+        format!("the first line looks like a row; if the file has no header, use {}", shell_option("columns", &columns))
     })
 }
 
@@ -287,6 +259,7 @@ mod tests {
             ("sep=;\nid;name\n", b';', 14, 2),
             ("\"sep=,\"\r\n\r\nid,name\r\n", b',', 20, 3),
             ("id\r1\r", b',', 3, 1),
+            ("\r\nid,name\r1,a\n2,b\n", b',', 10, 2),
             ("id,x\r1,\"a\nb\"\r2,\"c\nd\"\r", b',', 5, 1),
             ("id\r\r\n5\"\r\r\n", b',', 5, 1),
             ("\n ,,\nid,name\n", b',', 13, 3),

@@ -1,7 +1,10 @@
 //! Recognition of files that are neither CSV nor JSON, and what to do with them.
 
-use super::detect_format::line_length;
 use ddb_model::{Code, Failure};
+use ddb_protocol::line_length;
+
+/// How many bytes show a binary format. The mark of tar comes last.
+pub(crate) const MAGIC_BYTES: usize = 262;
 
 /// The first bytes of binary formats, and a hint for each.
 const BINARY: [(&[u8], &str); 15] = [
@@ -28,8 +31,8 @@ const FROM_R: &str = "this is a file of R: write.csv(data, FILE, row.names = FAL
 const MARKUP: [&[u8]; 9] =
     [b"<!doctype", b"<html", b"<?xml", b"<table", b"<head", b"<body", b"<meta", b"<style", b"<!--"];
 
-/// The error for a file that is certainly neither CSV nor JSON.
-pub(crate) fn check_is_text(begin: &[u8]) -> Result<(), Failure> {
+/// The error for a file that is certainly neither CSV nor JSON, from its first bytes before and after decoding.
+pub(crate) fn check_is_text(begin: &[u8], decoded: &[u8]) -> Result<(), Failure> {
     let refused =
         |hint: &str| Err(Failure::new(Code::UnsupportedMediaType, "the file is neither CSV nor JSON").hint(hint));
     if let Some((_, hint)) = BINARY.iter().find(|(magic, _)| begin.starts_with(magic)) {
@@ -38,18 +41,18 @@ pub(crate) fn check_is_text(begin: &[u8]) -> Result<(), Failure> {
     if begin.starts_with(b"BZh") && begin.get(4..7) == Some(b"1AY") {
         return refused("this is bzip2: unpack it first: bunzip2 -c FILE | ddb import TABLE -");
     }
-    if begin.get(257..262) == Some(b"ustar") {
+    if begin.get(257..MAGIC_BYTES) == Some(b"ustar") {
         return refused("this is a tar archive: unpack it first: tar -xf FILE");
     }
-    let text = begin.trim_ascii_start();
-    let line = &text[..line_length(text, b'\n')];
+    let text = decoded.trim_ascii_start();
+    let line = &text[..line_length(text)];
     let is_markup = MARKUP.iter().any(|tag| text.get(..tag.len()).is_some_and(|own| own.eq_ignore_ascii_case(tag)));
     let is_one_tag = line.starts_with(b"<") && line.trim_ascii_end().ends_with(b">") && !line.contains(&b',');
     if is_markup || is_one_tag && text[line.len()..].trim_ascii_start().starts_with(b"<") {
         return refused("this is HTML or XML: if a spreadsheet opens it, save it there as CSV UTF-8");
     }
     // Neither names of columns nor JSON have NUL bytes, but UTF-16 has one for each letter of English.
-    let line = &begin[..line_length(begin, b'\n')];
+    let line = &decoded[..line_length(decoded)];
     match line.iter().position(|byte| *byte == 0) {
         None => Ok(()),
         Some(at) if at % 2 == 1 => refused("it has NUL bytes: if it is UTF-16, --encoding utf-16le reads it"),
@@ -79,7 +82,7 @@ mod tests {
             (&utf16("{\"id\":1}"), "--encoding utf-16le"),
             (&[&[0], utf16("id,name\n1,Ann").as_slice()].concat(), "--encoding utf-16be"),
         ] {
-            let said = check_is_text(begin).unwrap_err().hint.unwrap();
+            let said = check_is_text(begin, begin).unwrap_err().hint.unwrap();
             assert!(said.contains(hint), "{said}");
         }
         for begin in [
@@ -93,7 +96,7 @@ mod tests {
             "id\n\0\n",
             "BZh\n",
         ] {
-            assert_eq!(check_is_text(begin.as_bytes()), Ok(()), "{begin}");
+            assert_eq!(check_is_text(begin.as_bytes(), begin.as_bytes()), Ok(()), "{begin}");
         }
     }
 }

@@ -8,3 +8,4 @@ mod values;
 
 pub(crate) use entries::{entries, value_end};
 pub(crate) use objects::Objects;
+pub(crate) use values::{exact_integer, has_fraction_or_exponent};

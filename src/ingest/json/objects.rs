@@ -12,7 +12,7 @@ use crate::csv::Taken;
 use crate::input::unreadable;
 use crate::options::{Options, Target};
 use crate::output::Output;
-use ddb_model::{Code, ColumnType, Failure, excerpt};
+use ddb_model::{Code, ColumnType, Failure, excerpt, shell_option};
 
 /// The layout of the objects in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +85,7 @@ pub(crate) struct Objects {
     number_id: Option<String>,
     values: JsonValues,
     longest: usize,
-    encoding: Option<&'static str>,
+    encoding: &'static str,
     shape: Shape,
     /// The frame of an object with only known columns.
     frame: Frame,
@@ -113,7 +113,7 @@ impl Objects {
         target: &Target,
         names: Names,
         options: &Options,
-        encoding: Option<&'static str>,
+        encoding: &'static str,
     ) -> Objects {
         let text = begin.trim_ascii_start();
         let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
@@ -248,7 +248,8 @@ impl Objects {
             Some(_) => {
                 let shown = String::from_utf8_lossy(&rest[..rest.len().min(80)]);
                 let message = format!("an object was expected, not \"{}\"", excerpt(&shown, 20));
-                let hint = "rows are objects: {\"id\":1,\"name\":\"Ann\"}; convert rows that are arrays to CSV first";
+                let hint = "rows are objects: {\"id\":1,\"name\":\"Ann\"}; convert rows that are arrays to CSV first; \
+                    if the file is CSV, use --format csv";
                 Err(bad(message).hint(hint).at_line(line + lines(start)))
             }
         }
@@ -257,8 +258,7 @@ impl Objects {
     /// Appends an object that is on one line, with its names mapped to columns.
     fn put(&mut self, object: &[u8], line: u64, out: &mut Output) {
         if std::str::from_utf8(object).is_err() {
-            let (what, hint) = unreadable(object, self.encoding);
-            return out.refuse(line, bad(what).hint(hint));
+            return out.refuse(line, unreadable(object, self.encoding));
         }
         match self.mapped(object) {
             Ok(made) => {
@@ -328,7 +328,7 @@ impl Objects {
             let failure = self.names.names.unknown(&unknown.iter().map(String::as_str).collect::<Vec<_>>());
             let inner = self.inner.as_ref().filter(|name| self.count == 1 && unknown.contains(name));
             return Err(match inner {
-                Some(name) => failure.hint(format!("--from {name} takes the rows in it")),
+                Some(name) => failure.hint(format!("{} takes the rows in it", shell_option("from", name))),
                 None => failure,
             });
         }

@@ -67,12 +67,12 @@ impl JsonValues {
 }
 
 /// Whether a value is a number that is not written as an integer.
-pub(super) fn has_fraction_or_exponent(value: &[u8]) -> bool {
+pub(crate) fn has_fraction_or_exponent(value: &[u8]) -> bool {
     matches!(value.first(), Some(b'0'..=b'9' | b'-')) && memchr::memchr3(b'.', b'e', b'E', value).is_some()
 }
 
 /// The integer that a number such as `3.0` or `1.5e3` is. It goes by the digits, which a float could round.
-fn exact_integer(number: &str) -> Option<i64> {
+pub(crate) fn exact_integer(number: &str) -> Option<i64> {
     serde_json::from_str::<serde_json::Number>(number).ok()?;
     let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));

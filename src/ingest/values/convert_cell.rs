@@ -7,8 +7,8 @@ use super::decimal::{Decimal, check_whole, has_thousands, number};
 use super::timestamps::{day, moment};
 use crate::options::Options;
 use ddb_model::{
-    ColumnProfile, ColumnType, Meaning, StoredFormat, Value, ValueRef, relative_time, spelling, stored_instant,
-    value_from_text,
+    ColumnProfile, ColumnType, Meaning, StoredFormat, Value, ValueRef, relative_time, shell_option, spelling,
+    stored_instant, value_from_text,
 };
 
 /// Words that often stand for no value.
@@ -25,15 +25,9 @@ pub(crate) fn may_mean_null(word: &str) -> bool {
     NULL_WORDS.contains(&word.trim())
 }
 
-/// The option that reads a text as null.
-pub(crate) fn null_option(word: &str) -> String {
-    let is_plain = word.bytes().all(|byte| byte.is_ascii_alphanumeric());
-    if is_plain { format!("--null {word}") } else { format!("--null='{word}'") }
-}
-
 /// The hint for a text that does not fit and may stand for no value.
 pub(crate) fn null_hint(word: &str) -> Option<String> {
-    may_mean_null(word).then(|| format!("{} reads it as null", null_option(word)))
+    may_mean_null(word).then(|| format!("{} reads it as null", shell_option("null", word)))
 }
 
 /// How a text is written as a value.

@@ -1,46 +1,21 @@
 //! Date formats: those given by the user, and those that a text may have.
 
-use ddb_model::instant;
-use ddb_model::spelling;
+use jiff::fmt::strtime::BrokenDownTime;
+
+use ddb_model::{instant, shell_option, spelling};
 
 /// A date format: `%d/%m/%Y`, `%m/%d/%Y %I:%M %p`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DateForm {
     text: String,
-    parts: Vec<Part>,
+    /// The formats for jiff, which has one for each way to write a month's name.
+    variants: Vec<String>,
+    has_time: bool,
+    has_century: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Part {
-    Text(char),
-    Day,
-    Month,
-    MonthName,
-    Year,
-    ShortYear,
-    Hour,
-    Minute,
-    Second,
-    Half,
-}
-
-const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
-
-/// The number of the month with this name or abbreviation.
-fn month(word: &str) -> Option<u32> {
-    let word = word.to_lowercase();
-    (1..).zip(MONTHS).find(|(_, name)| word.starts_with(name)).map(|(number, _)| number)
-}
-
-/// The components of a date and time.
-#[derive(Clone, Copy, Default)]
-struct Moment {
-    year: u32,
-    month: u32,
-    day: u32,
-    time: [u32; 3],
-    afternoon: Option<bool>,
-}
+/// The names of months in jiff's terms: `Sep`, `September`, and the British `Sept`.
+const MONTH_NAMES: [&str; 3] = ["%b", "%B", "%bt"];
 
 impl DateForm {
     /// Parses a format.
@@ -48,33 +23,23 @@ impl DateForm {
     /// # Errors
     /// The valid syntax.
     pub fn parse(text: &str) -> Result<DateForm, String> {
-        let mut parts = Vec::new();
-        let mut chars = text.chars();
-        while let Some(c) = chars.next() {
-            parts.push(match c {
-                '%' => match chars.next() {
-                    Some('d') => Part::Day,
-                    Some('m') => Part::Month,
-                    Some('b' | 'B') => Part::MonthName,
-                    Some('Y') => Part::Year,
-                    Some('y') => Part::ShortYear,
-                    Some('H' | 'I') => Part::Hour,
-                    Some('M') => Part::Minute,
-                    Some('S') => Part::Second,
-                    Some('p') => Part::Half,
-                    _ => return Err("use %d %m %b %Y %y %H %I %M %S %p, as in %d/%m/%Y %H:%M".into()),
-                },
-                c => Part::Text(c),
-            });
+        // `%p` alone decides between the clocks.
+        let hour = if text.contains("%p") { "%I" } else { "%H" };
+        let format = text.replace("%B", "%b").replace("%I", "%H");
+        let fields: Vec<char> = format.split('%').skip(1).map(|rest| rest.chars().next().unwrap_or('%')).collect();
+        if !fields.iter().all(|field| "dmbYyHMSp".contains(*field)) {
+            return Err("use %d %m %b %Y %y %H %I %M %S %p, as in %d/%m/%Y %H:%M".into());
         }
-        if parts.iter().enumerate().any(|(at, part)| !matches!(part, Part::Text(_)) && parts[..at].contains(part)) {
+        if fields.iter().enumerate().any(|(at, field)| fields[..at].contains(field)) {
             return Err("it has a field twice; %m is the month, and %M the minute".into());
         }
-        let has = |wanted: &[Part]| parts.iter().any(|part| wanted.contains(part));
-        if has(&[Part::Day]) && has(&[Part::Month, Part::MonthName]) && has(&[Part::Year, Part::ShortYear]) {
-            return Ok(DateForm { text: text.into(), parts });
+        let has = |wanted: &str| fields.iter().any(|field| wanted.contains(*field));
+        if !(has("d") && has("mb") && has("Yy")) {
+            return Err("it needs a day, a month and a year, as in %d/%m/%Y".into());
         }
-        Err("it needs a day, a month and a year, as in %d/%m/%Y".into())
+        let mut variants: Vec<String> = MONTH_NAMES.map(|name| format.replace("%H", hour).replace("%b", name)).into();
+        variants.dedup();
+        Ok(DateForm { text: text.into(), variants, has_time: has("HMSp"), has_century: has("Y") })
     }
 
     /// The formats that a text may have: two if the day and the month could be swapped.
@@ -83,7 +48,7 @@ impl DateForm {
         while lengths.len() < 3 {
             let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
             let letters = rest.find(|c: char| !c.is_alphabetic()).unwrap_or(rest.len());
-            let named = letters >= 3 && month(&rest[..letters]).is_some();
+            let named = letters >= 3;
             if digits == 0 && !named {
                 return Vec::new();
             }
@@ -120,71 +85,30 @@ impl DateForm {
         self.text.starts_with("%Y-%d-%m")
     }
 
-    /// The format as given to `--dates`.
-    pub(crate) fn as_str(&self) -> &str {
-        &self.text
+    /// The option that gives this format.
+    pub(crate) fn option(&self) -> String {
+        shell_option("dates", &self.text)
     }
 
     /// Parses a text of this format and returns the timestamp in UTC, and whether it is a date alone. A time may follow
     /// if the format has none.
     pub(crate) fn read(&self, word: &str) -> Option<(String, bool)> {
-        let (mut moment, mut rest) = (Moment::default(), word);
-        for part in &self.parts {
-            rest = part.read(rest, &mut moment)?;
-        }
-        if let Some(afternoon) = moment.afternoon {
-            let hour = Some(moment.time[0]).filter(|hour| (1..=12).contains(hour))?;
-            moment.time[0] = hour % 12 + if afternoon { 12 } else { 0 };
-        }
-        let Moment { year, month, day, time: [hour, minute, second], .. } = moment;
-        let date = format!("{year:04}-{month:02}-{day:02}");
-        let has_time =
-            self.parts.iter().any(|part| matches!(part, Part::Hour | Part::Minute | Part::Second | Part::Half));
-        let text = if rest.is_empty() {
-            format!("{date}T{hour:02}:{minute:02}:{second:02}Z")
-        } else if has_time {
-            return None;
-        } else {
-            spelling::timestamp(&format!("{date}{rest}"))?
-        };
-        instant(&text).map(|_| (text, rest.is_empty() && !has_time))
+        self.variants.iter().find_map(|format| self.read_variant(format, word))
     }
-}
 
-impl Part {
-    /// Parses this component at the start of `text` and returns the rest.
-    fn read<'a>(self, text: &'a str, moment: &mut Moment) -> Option<&'a str> {
-        let [hour, minute, second] = &mut moment.time;
-        let (place, most) = match self {
-            Part::Text(c) => return text.strip_prefix(c),
-            Part::MonthName => {
-                let word = text.split(|c: char| !c.is_alphabetic()).next()?;
-                moment.month = month(word)?;
-                return Some(&text[word.len()..]);
-            }
-            Part::Half => {
-                let half = text.get(..2)?.to_lowercase();
-                moment.afternoon = Some(half == "pm").filter(|afternoon| *afternoon || half == "am");
-                moment.afternoon?;
-                return Some(&text[2..]);
-            }
-            Part::Day => (&mut moment.day, 2),
-            Part::Month => (&mut moment.month, 2),
-            Part::Year => (&mut moment.year, 4),
-            Part::ShortYear => (&mut moment.year, 2),
-            Part::Hour => (hour, 2),
-            Part::Minute => (minute, 2),
-            Part::Second => (second, 2),
-        };
-        let length = text.bytes().take(most).take_while(u8::is_ascii_digit).count();
-        *place = text[..length].parse().ok()?;
-        match self {
-            Part::Year if length < 4 => return None,
-            // As in POSIX, 69 to 99 are in the 20th century.
-            Part::ShortYear => *place += if *place < 69 { 2000 } else { 1900 },
-            _ => {}
+    fn read_variant(&self, format: &str, word: &str) -> Option<(String, bool)> {
+        let (fields, length) = BrokenDownTime::parse_prefix(format, word).ok()?;
+        let (time, rest) = (fields.to_datetime().ok()?, word.get(length..)?);
+        // For jiff, `%Y` also takes `24`, as the year 24.
+        if self.has_century && time.year() < 1000 && !word.contains(&format!("{:04}", time.year())) {
+            return None;
         }
-        Some(&text[length..])
+        let text = match rest {
+            "" => format!("{time}Z"),
+            _ if self.has_time => return None,
+            _ => spelling::timestamp(&format!("{}{rest}", time.date()))?,
+        };
+        instant(&text).map(|_| (text, rest.is_empty() && !self.has_time))
     }
 }
 
@@ -213,11 +137,12 @@ mod tests {
             ("5.3.24 09:30", &["%d.%m.%y", "%m.%d.%y"]),
             ("10.0.0.1", &[]),
             ("Monday", &[]),
+            ("05 Marketing 2024", &[]),
             ("", &[]),
             ("é 1 2000", &[]),
         ] {
             let found = DateForm::of(word);
-            assert_eq!(found.iter().map(DateForm::as_str).collect::<Vec<_>>(), forms, "{word}");
+            assert_eq!(found.iter().map(|form| form.text.as_str()).collect::<Vec<_>>(), forms, "{word}");
         }
     }
 }

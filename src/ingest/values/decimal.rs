@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use crate::options::Options;
-use ddb_model::excerpt;
+use ddb_model::{Code, Failure, excerpt};
 
 /// Other marks between thousands: spaces, and the apostrophes of Switzerland.
 const MARKS: [char; 6] = [' ', '\u{a0}', '\u{202f}', '\u{2009}', '\'', '’'];
@@ -47,6 +47,12 @@ impl Decimal {
     /// Whether a point is read as the decimal separator, even where it could separate thousands.
     pub(crate) fn takes_point(self) -> bool {
         self.is_point() || matches!(self, Decimal::AssumedPoint { .. })
+    }
+
+    /// Whether there were numbers with a separator, and in each it could also separate thousands.
+    pub(crate) fn is_ambiguous(self) -> bool {
+        use Decimal::{AssumedPoint, SeenComma, SeenPoint};
+        matches!(self, SeenComma { thousands: true } | SeenPoint { thousands: true } | AssumedPoint { thousands: true })
     }
 
     fn is_said(self) -> bool {
@@ -168,30 +174,20 @@ fn grouped(word: &str, mark: char) -> Result<String, Option<String>> {
 
 /// The remark on columns whose commas were found to be decimal commas.
 pub(crate) fn decimal_remark(columns: &[(&str, Decimal)]) -> Option<String> {
-    let names = listed(columns, |decimal| decimal == Decimal::SeenComma { thousands: false })?;
-    Some(format!("commas were read as decimal commas in {names}"))
-}
-
-/// The warnings about columns whose decimal separator could also separate thousands.
-pub(crate) fn decimal_warnings(columns: &[(&str, Decimal)]) -> Vec<String> {
-    let is_point =
-        |decimal| matches!(decimal, Decimal::SeenPoint { thousands: true } | Decimal::AssumedPoint { thousands: true });
-    let is_comma = |decimal| decimal == Decimal::SeenComma { thousands: true };
-    let warning = |signs: &str, other: char, names: Option<String>| {
-        Some(format!(
-            "{signs} were read as decimal {signs} in {}: --decimal {other} reads them as separators of thousands",
-            names?
-        ))
-    };
-    let all = [warning("points", ',', listed(columns, is_point)), warning("commas", '.', listed(columns, is_comma))];
-    all.into_iter().flatten().collect()
-}
-
-/// The columns whose separator is `wanted`, for a message.
-fn listed(columns: &[(&str, Decimal)], wanted: impl Fn(Decimal) -> bool) -> Option<String> {
-    let names: Vec<&str> = columns.iter().filter(|(_, decimal)| wanted(*decimal)).map(|(name, _)| *name).collect();
+    let with_commas = columns.iter().filter(|(_, decimal)| *decimal == Decimal::SeenComma { thousands: false });
+    let names: Vec<&str> = with_commas.map(|(name, _)| *name).collect();
     let noun = if names.len() == 1 { "column" } else { "columns" };
-    (!names.is_empty()).then(|| format!("{noun} {}", excerpt(&names.join(", "), 200)))
+    (!names.is_empty())
+        .then(|| format!("commas were read as decimal commas in {noun} {}", excerpt(&names.join(", "), 200)))
+}
+
+/// The error for a column whose separator has stayed ambiguous; `word` is its first number with one.
+pub(crate) fn ambiguous_number(column: &str, word: &str) -> Failure {
+    let word = excerpt(word.trim(), 40);
+    let (mark, other) = if word.contains(',') { (',', '.') } else { ('.', ',') };
+    let (whole, fraction) = (word.replace(mark, ""), word.replace(mark, "."));
+    Failure::new(Code::BadLine, format!("the number \"{word}\" in column \"{column}\" is ambiguous"))
+        .hint(format!("--decimal {other} reads it as {whole}, and --decimal {mark} as the fraction {fraction}"))
 }
 
 #[cfg(test)]
@@ -215,7 +211,7 @@ mod tests {
         }
         let columns = [("a", Decimal::SeenPoint { thousands: true }), ("b", Decimal::SeenComma { thousands: false })];
         assert!(decimal_remark(&columns).unwrap().ends_with("decimal commas in column b"));
-        assert!(decimal_warnings(&columns)[0].contains("column a: --decimal ,"));
+        assert_eq!(columns.map(|(_, decimal)| decimal.is_ambiguous()), [true, false]);
         assert_eq!(read(&["1,200", "950"], open).1, Decimal::SeenComma { thousands: true });
         assert_eq!(read(&["1,200", "2,5", "3,000"], open).1, Decimal::SeenComma { thousands: false });
         assert_eq!(read(&["1.087.863"], Decimal::Point).0, ["! --decimal , reads it as 1087863"]);

@@ -45,9 +45,9 @@ fn read(word: &str, form: Option<&DateForm>) -> Option<(String, bool)> {
 fn how(word: &str, spelled: &str) -> Option<String> {
     Some(match DateForm::of(word.trim()).as_slice() {
         [] => format!("{spelled}; --dates gives the format of others"),
-        [form] => format!("use --dates '{}'", form.as_str()),
+        [form] => format!("use {}", form.option()),
         [day, month, ..] => {
-            format!("day or month first? use --dates '{}' or --dates '{}'", day.as_str(), month.as_str())
+            format!("day or month first? use {} or {}", day.option(), month.option())
         }
     })
 }
@@ -107,6 +107,14 @@ mod tests {
             ("%d/%m/%Y", "5/3/2024", Some("2024-03-05T00:00:00Z")),
             ("%m/%d/%y %I:%M %p", "3/5/24 12:05 AM", Some("2024-03-05T00:05:00Z")),
             ("%d %b %Y", "5 March 2024", Some("2024-03-05T00:00:00Z")),
+            ("%d %b %Y", "05 Sept 2024", Some("2024-09-05T00:00:00Z")),
+            ("%d-%B-%y", "05-MAR-69", Some("1969-03-05T00:00:00Z")),
+            ("%d %b %Y", "05 Marketing 2024", None),
+            ("%d/%m/%Y", "05/03/24", None),
+            ("%d/%m/%Y", "01/01/0001", Some("0001-01-01T00:00:00Z")),
+            ("%d/%m/%Y", "30/02/2024", None),
+            ("%d%m%Y %H:%M:%S %p", "05032024 1:05:09 pm", Some("2024-03-05T13:05:09Z")),
+            ("%d.%m.%Y %I:%M", "5.3.2024 13:05", Some("2024-03-05T13:05:00Z")),
             ("%m/%d/%Y", "3/5/2024 1:05:00 PM", Some("2024-03-05T13:05:00Z")),
             ("%d/%m/%Y", "05/13/2024", None),
             ("%d/%m/%Y", "2024-03-05", Some("2024-03-05T00:00:00Z")),

@@ -68,8 +68,8 @@ pub fn sheet(file: Vec<u8>, name: Option<&str>) -> Result<Sheet, Failure> {
     });
     let visible = workbook.sheets_metadata().iter().find(|sheet| sheet.visible == SheetVisible::Visible);
     let hidden = visible.filter(|visible| name.is_none() && visible.name != *found).map(|visible| {
-        let (found, visible) = (excerpt(found, 80), excerpt(&visible.name, 80));
-        format!("the first sheet, \"{found}\", is hidden: --sheet '{visible}' reads the first visible one")
+        let (found, visible) = (excerpt(found, 80), ddb_model::shell_option("sheet", &visible.name));
+        format!("the first sheet, \"{found}\", is hidden: {visible} reads the first visible one")
     });
     let warning = hidden.into_iter().chain(formulas).reduce(|first, second| format!("{first}; {second}"));
     Ok(Sheet { rows: Box::new(rows), told, others, warning })

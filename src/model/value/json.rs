@@ -9,8 +9,20 @@ use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess,
 
 use crate::Value;
 
-/// Parses JSON text into a value. The error says what is wrong and where.
+/// Parses JSON text into a value. The error says what is wrong and where. Replicas use it, so its rules never change.
 pub(crate) fn parse(text: &str) -> Result<Value, String> {
+    parse_with(text, |token| number(token).map(drop))
+}
+
+/// As `parse`, but an array or object may have integers of any size, since it keeps their digits.
+pub(super) fn parse_input(text: &str) -> Result<Value, String> {
+    parse_with(text, |token| if token.contains(['.', 'e', 'E']) { number(token).map(drop) } else { Ok(()) })
+}
+
+/// Checks a number within an array or object.
+type CheckNumber = fn(&str) -> Result<(), String>;
+
+fn parse_with(text: &str, check_number: CheckNumber) -> Result<Value, String> {
     let text = text.trim_matches([' ', '\t', '\r', '\n']);
     let said = |error: serde_json::Error| error.to_string();
     Ok(match text.as_bytes().first() {
@@ -18,7 +30,7 @@ pub(crate) fn parse(text: &str) -> Result<Value, String> {
         Some(b'{' | b'[') => {
             let mut reader = serde_json::Deserializer::from_str(text);
             Strict.deserialize(&mut reader).and_then(|()| reader.end()).map_err(said)?;
-            Value::Json(compact(text)?)
+            Value::Json(compact(text, check_number)?)
         }
         Some(b'-' | b'0'..=b'9') => number(text)?,
         _ => match serde_json::from_str::<Option<bool>>(text).map_err(said)? {
@@ -57,8 +69,8 @@ fn short(text: &str) -> &str {
     text.get(..40).unwrap_or(text)
 }
 
-/// Removes white space between tokens and checks integers; `text` must be valid JSON.
-fn compact(text: &str) -> Result<String, String> {
+/// Removes white space between tokens and checks numbers; `text` must be valid JSON.
+fn compact(text: &str, check_number: CheckNumber) -> Result<String, String> {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(first) = rest.chars().next() {
@@ -70,7 +82,7 @@ fn compact(text: &str) -> Result<String, String> {
             '"' => string_length(rest),
             '-' | '0'..='9' => {
                 let end = rest.find([',', ']', '}', ' ', '\t', '\r', '\n']).unwrap_or(rest.len());
-                number(&rest[..end])?;
+                check_number(&rest[..end])?;
                 end
             }
             other => other.len_utf8(),
@@ -174,9 +186,10 @@ mod tests {
         for (text, float) in [("10000000000000000000", 1e19), (" -18000000000000000000 ", -1.8e19)] {
             assert_eq!(Value::parse_json(text), Ok(Value::Float(float)));
         }
-        for text in ["9223372036854775808", "10000000000000000001", "1e400", "inf", "[10000000000000000000]"] {
+        for text in ["9223372036854775808", "10000000000000000001", "1e400", "inf", "[1e-400]"] {
             assert!(Value::parse_json(text).is_err(), "{text}");
         }
+        assert_eq!(Value::parse_json("[ 18446744073709551615 ]"), Ok(Value::Json("[18446744073709551615]".into())));
         // Entries of the log have this text as a word for a json column, and it was refused.
         assert!(parse("10000000000000000000").is_err());
     }

@@ -119,6 +119,15 @@ impl Cell {
             Cell::Default(default) => fit_exact(default.value, kind),
         }
     }
+
+    /// The cell for the text of a `json` column. A document is parsed here, as replicas refuse its integers beyond 64
+    /// bits in a text.
+    pub fn of_json_text(text: String) -> Cell {
+        match Value::parse_json(&text) {
+            Ok(document @ Value::Json(_)) => Cell::Exact(document),
+            _ => Cell::Text(text),
+        }
+    }
 }
 
 fn fit_exact(value: Value, kind: ColumnType) -> Result<Value, Misfit> {
@@ -280,11 +289,12 @@ impl Value {
 }
 
 impl Value {
-    /// Parses JSON text into a value. An integer beyond 64 bits becomes a float if that keeps all digits.
+    /// Parses JSON text into a value. An integer beyond 64 bits becomes a float if that keeps all digits. Within an
+    /// array or object it stays as it is written.
     ///
     /// # Errors
     /// What is wrong and where, including repeated keys and numbers that no column type can represent exactly.
     pub fn parse_json(text: &str) -> Result<Value, String> {
-        json::parse(text).or_else(|why| json::large(text).ok_or(why))
+        json::parse_input(text).or_else(|why| json::large(text).ok_or(why))
     }
 }

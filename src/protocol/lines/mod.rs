@@ -5,10 +5,12 @@
 
 mod ends;
 mod excel;
+mod fields;
 mod read;
 mod write;
 
 pub use ends::{LineFormat, RecordEnds};
 pub use excel::{EXCEL_MARK, excel_text, write_excel_head, write_excel_row};
-pub use read::{APPEND_HINT, MAX_FIELDS, RowReader, check_field_count, check_object, is_line_number, missing_row_id};
+pub use fields::{Dialect, Field, MAX_FIELDS, Scan, count_lines, line_length};
+pub use read::{APPEND_HINT, RowReader, check_field_count, check_object, is_line_number, missing_row_id};
 pub use write::{write_csv_field, write_csv_head, write_csv_text, write_line};

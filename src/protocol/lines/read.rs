@@ -3,12 +3,9 @@
 use std::collections::HashMap;
 
 use super::super::json::read_line;
-use super::LineFormat;
-use crate::rows::{Columns, Exact};
+use super::{Dialect, Field, LineFormat, MAX_FIELDS, Scan};
+use crate::rows::{Columns, FileValue};
 use ddb_model::{Cell, Code, ColumnType, Failure, Ids, PutRow, Table, Value, check_row_id};
-
-/// The most fields of a CSV record, as in a spreadsheet. A field of one byte takes up to 300 in memory.
-pub const MAX_FIELDS: usize = 16_384;
 
 /// The meaning of a name in a line.
 #[derive(Clone, Copy, Debug)]
@@ -37,6 +34,8 @@ pub struct RowReader {
     merges: bool,
     /// The columns of a CSV file, once its header has been read.
     header: Option<Vec<Slot>>,
+    /// The positions of the fields in the last record, kept for their memory.
+    positions: Vec<Field>,
 }
 
 impl RowReader {
@@ -60,8 +59,8 @@ impl RowReader {
             // An import may use this name for a row id that is not `id`.
             slots.insert("row_id".into(), Slot { id: true, column: None });
         }
-        let (generate, numbered_lines, appends, merges, header) = Default::default();
-        RowReader { format, table, id, slots, generate, numbered_lines, appends, merges, header }
+        let (generate, numbered_lines, appends, merges, header, positions) = Default::default();
+        RowReader { format, table, id, slots, generate, numbered_lines, appends, merges, header, positions }
     }
 
     /// Accepts rows without an id, and leaves it empty.
@@ -126,11 +125,15 @@ impl RowReader {
     }
 
     fn object(&mut self, line: u64, record: &[u8]) -> Result<PutRow, Failure> {
-        let Columns::<Exact>(given) = read_line(record)?;
+        let Columns::<FileValue<'_>>(given) = read_line(record)?;
         let mut row_id = None;
         let mut cells = Vec::with_capacity(given.len());
-        for (name, Exact(value)) in given {
+        for (name, value) in given {
             let slot = self.slot(&name)?;
+            let value = match value {
+                FileValue::Integer(digits) => self.integer(digits, &name, slot)?,
+                FileValue::Other(value) => value,
+            };
             if slot.id {
                 row_id = self.id_text(&value)?.or(row_id);
             }
@@ -141,13 +144,31 @@ impl RowReader {
         self.row(line, row_id, cells)
     }
 
+    /// The value of a JSON integer. Hashes lie on both sides of the limit of 64 bits, so a text column takes them all.
+    fn integer(&self, digits: &str, name: &str, slot: Slot) -> Result<Value, Failure> {
+        let kind = match slot.column {
+            Some(column) => self.table.columns[column as usize].kind.for_commands(),
+            None if self.table.id_type() == Some(ColumnType::Int) => ColumnType::Int,
+            None => ColumnType::Text,
+        };
+        match (digits.parse(), kind) {
+            (Ok(number), _) if kind != ColumnType::Text => Ok(Value::Int(number)),
+            (_, ColumnType::Text | ColumnType::Decimal(_)) => Ok(Value::Text(digits.into())),
+            _ => match Value::parse_json(digits) {
+                Ok(float) => Ok(float),
+                Err(_) if kind == ColumnType::Any => Ok(Value::Text(digits.into())),
+                Err(why) => Err(bad(format!("column \"{name}\": {why}")).hint("a text column keeps all its digits")),
+            },
+        }
+    }
+
     fn fields(&mut self, line: u64, record: &[u8]) -> Result<Option<PutRow>, Failure> {
         let record = std::str::from_utf8(record).map_err(|_| bad("it is not UTF-8"))?;
         let Some(header) = &self.header else {
             self.header = Some(self.read_header(record)?);
             return Ok(None);
         };
-        let mut fields = split(record)?;
+        let mut fields = split(record, &mut self.positions)?;
         // An empty line is no row, so this is how a row is written whose only value is null.
         if record == "," && header.len() == 1 {
             fields.pop();
@@ -170,7 +191,8 @@ impl RowReader {
                 row_id = Some(field.clone());
             }
             if let Some(column) = slot.column {
-                cells.push((column, Cell::Text(field)));
+                let is_json = self.table.columns[column as usize].kind == ColumnType::Json;
+                cells.push((column, if is_json { Cell::of_json_text(field) } else { Cell::Text(field) }));
             }
         }
         self.row(line, row_id, cells).map(Some)
@@ -179,7 +201,7 @@ impl RowReader {
     fn read_header(&self, record: &str) -> Result<Vec<Slot>, Failure> {
         let mut names: Vec<String> = Vec::new();
         let mut slots = Vec::new();
-        for name in split(record.trim_start_matches('\u{feff}'))? {
+        for name in split(record.trim_start_matches('\u{feff}'), &mut Vec::new())? {
             let name = name.ok_or_else(|| bad("the header has a column without a name"))?;
             slots.push(self.slot(&name)?);
             if names.contains(&name) {
@@ -248,7 +270,7 @@ pub fn missing_row_id(column: &str) -> Failure {
 /// # Errors
 /// It is not an object, or no column could have one of its values.
 pub fn check_object(record: &[u8]) -> Result<(), Failure> {
-    read_line::<Columns<Exact>>(record).map(drop)
+    read_line::<Columns<FileValue<'_>>>(record).map(drop)
 }
 
 /// The generated id of a row.
@@ -275,44 +297,17 @@ pub fn check_field_count(count: usize) -> Result<(), Failure> {
 }
 
 /// Splits a CSV record into fields; an empty field without quotes is null.
-fn split(record: &str) -> Result<Vec<Option<String>>, Failure> {
-    let mut fields = Vec::new();
-    let mut rest = record;
-    loop {
-        let after = if let Some(quoted) = rest.strip_prefix('"') {
-            let (field, after) = unquote(quoted)?;
-            fields.push(Some(field));
-            after
-        } else {
-            let end = rest.find(',').unwrap_or(rest.len());
-            let (field, after) = rest.split_at(end);
-            fields.push((!field.is_empty()).then(|| field.to_string()));
-            after
-        };
-        check_field_count(fields.len())?;
-        match after.strip_prefix(',') {
-            Some(next) => rest = next,
-            None if after.is_empty() => return Ok(fields),
-            None => return Err(bad(format!("text follows the closing quote of field {}", fields.len()))),
+fn split(record: &str, fields: &mut Vec<Field>) -> Result<Vec<Option<String>>, Failure> {
+    match Dialect::STRICT.scan(record.as_bytes(), true, fields) {
+        Scan::Record { .. } => check_field_count(fields.len())?,
+        Scan::Lost { closes: Some(_), .. } => {
+            return Err(bad(format!("text follows the closing quote of field {}", fields.len())));
         }
+        Scan::Lost { .. } | Scan::Open => return Err(bad("a quote is not closed")),
     }
-}
-
-/// The text before the closing quote, and the rest after it.
-fn unquote(text: &str) -> Result<(String, &str), Failure> {
-    let mut field = String::new();
-    let mut rest = text;
-    loop {
-        let Some((before, after)) = rest.split_once('"') else { return Err(bad("a quote is not closed")) };
-        field.push_str(before);
-        match after.strip_prefix('"') {
-            Some(next) => {
-                field.push('"');
-                rest = next;
-            }
-            None => return Ok((field, after)),
-        }
-    }
+    let text =
+        |field: &Field| (field.quoted || field.start < field.end).then(|| Dialect::STRICT.text(record, field).into());
+    Ok(fields.iter().map(text).collect())
 }
 
 #[cfg(test)]
@@ -408,6 +403,26 @@ mod tests {
         ] {
             let failure = csv(head, line).unwrap_err();
             assert!(failure.message.contains(said), "{head} {line}: {failure:?}");
+        }
+    }
+
+    #[test]
+    fn an_integer_beyond_64_bits_keeps_its_digits_or_is_refused() {
+        let (long, text) = ("18446744073709551615", |text: &str| Some(Value::Text(text.into())));
+        for (column, given, wanted) in [
+            ("n:text", long, text(long)),
+            ("n:text", "-7", text("-7")),
+            ("n", long, text(long)),
+            ("n", "7", Some(Value::Int(7))),
+            ("n:json", &format!("[{long}]"), Some(Value::Json(format!("[{long}]")))),
+            ("n:float", "10000000000000000000", Some(Value::Float(1e19))),
+            ("n:float", long, None),
+            ("n:int", long, None),
+        ] {
+            let line = format!("{{\"row_id\":{long},\"n\":{given}}}");
+            let row = RowReader::new(LineFormat::Jsonl, table(&[column]), None).object(1, line.as_bytes()).ok();
+            let wanted = wanted.map(|value| (long.to_string(), vec![(0, Cell::Exact(value))]));
+            assert_eq!(row.map(|row| (row.row_id, row.cells)), wanted, "{column} {given}");
         }
     }
 

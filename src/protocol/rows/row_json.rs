@@ -26,6 +26,23 @@ impl<'de> Deserialize<'de> for Exact {
     }
 }
 
+/// A value in an imported file.
+pub(crate) enum FileValue<'a> {
+    /// An integer of any size, whose column decides how it is kept.
+    Integer(&'a str),
+    Other(Value),
+}
+
+impl<'de> Deserialize<'de> for FileValue<'de> {
+    fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {
+        let text = <&RawValue>::deserialize(reader)?.get();
+        if text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-') {
+            return Ok(FileValue::Integer(text));
+        }
+        Value::parse_json(text).map(FileValue::Other).map_err(|said| D::Error::custom(without_place(&said)))
+    }
+}
+
 /// A value in an answer. A number keeps its places, as that of a decimal column has them: `12.50`.
 pub(crate) struct Answered(pub(crate) Value);
 

@@ -29,7 +29,7 @@ import { undoOf } from './undo.js';
 /** How many bytes of a file are shown for a table that exists. The types of a new one depend on all rows. */
 const BEGINNING = 262_144;
 
-/** The options that hints name, each with an example. Those of `REPEATED` take several values, between commas. */
+/** The options that hints name, each with an example. Those of `REPEATED` take several values, between commas; `''` is the empty one. */
 const OPTIONS = {
   null: 'NA', encoding: 'windows-1252', decimal: ',', dates: '%d/%m/%Y', delimiter: 'tab', quote: 'none', escape: '\\', skip_lines: '2',
   columns: 'a,b,c', map: 'Umsatz=revenue', from: 'data.items', ignore_extra: 'true', pad: 'true',
@@ -94,7 +94,7 @@ export function Import({ table, close }) {
     take(chosen);
     if (!table) call(nameOf(chosen.name.replace(/\.\w+$/, '')));
   };
-  const given = Object.entries(options).flatMap(([option, text]) => (REPEATED.includes(option) ? text.split(',') : [text]).filter(Boolean).map((value) => [option, value]));
+  const given = Object.entries(options).flatMap(([option, text]) => (REPEATED.includes(option) ? text.split(',') : [text]).filter(Boolean).map((value) => [option, value === "''" ? '' : value]));
   useEffect(() => {
     if (!file) return undefined;
     const ended = new AbortController();

@@ -14,13 +14,15 @@ const SPECIAL_FORMS: [(&str, &str); 9] = [
     ("--id COLUMN", "id=COLUMN"),
     ("--generate-ids", "generate_ids=PREFIX"),
     ("--max-errors N", "max_errors=N"),
-    ("--null=", "null="),
+    ("--format csv", "format=csv"),
     ("--type ", "the type "),
 ];
 
 /// Advice of the reader, with parameters in place of options.
 pub(super) fn for_http(advice: &mut String) {
-    let plain = FILE_PARAMS.iter().map(|name| (format!("--{} ", name.replace('_', "-")), format!("{name}=")));
+    let plain = FILE_PARAMS
+        .iter()
+        .flat_map(|name| [' ', '='].map(|mark| (format!("--{}{mark}", name.replace('_', "-")), format!("{name}="))));
     let special = SPECIAL_FORMS.iter().map(|(option, parameter)| (option.to_string(), parameter.to_string()));
     for (option, parameter) in special.chain(plain) {
         *advice = advice.replace(&option, &parameter);

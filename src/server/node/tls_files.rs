@@ -12,7 +12,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::ServeError;
 use ddb_config::Config;
-use ddb_model::{AuthMode, without_scheme};
+use ddb_model::{AuthMode, file_text, shell_word, without_scheme};
 use ddb_replication::{AlarmCode, AlarmReport, Group};
 use ddb_tls::{Acceptor, CertificateIssuer, ClusterKeys, Expiry, KeyedNetwork, OwnCertificate, ResolvesServerCert};
 use ddb_world::{Network, Tcp, World, spawn_blocking};
@@ -55,23 +55,29 @@ fn unusable(why: impl ToString) -> ServeError {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, ServeError> {
-    fs::read(path).map_err(|error| refused(path, error))
+    decode(path, &fs::read(path).map_err(|error| refused(path, error))?)
+}
+
+/// The text of a PEM file as UTF-8.
+fn decode(path: &Path, bytes: &[u8]) -> Result<Vec<u8>, ServeError> {
+    file_text(bytes).map(String::into_bytes).map_err(|why| refused(path, why))
 }
 
 /// Reads a secret file; refuses one that everyone can read, unless the environment allows it.
 fn read_secret(path: &Path) -> Result<Vec<u8>, ServeError> {
-    let shown = path.display();
+    let shown = shell_word(&path.to_string_lossy());
     let mode = fs::metadata(path).map_err(|error| refused(path, error))?.permissions().mode();
     if mode & 0o007 != 0 && !std::env::var("DDB_ALLOW_READABLE_KEY").is_ok_and(|value| value == "1") {
         let hint = format!("run: chmod o= {shown} (for a secret in a container, set DDB_ALLOW_READABLE_KEY=1)");
         return Err(refused(path, format!("everyone can read this key; {hint}")));
     }
-    fs::read(path).map_err(|error| match error.kind() {
+    let bytes = fs::read(path).map_err(|error| match error.kind() {
         ErrorKind::PermissionDenied => {
             refused(path, format!("the node's user cannot read this key; run: chgrp ddb {shown}; chmod 640 {shown}"))
         }
         _ => refused(path, error),
-    })
+    })?;
+    decode(path, &bytes)
 }
 
 impl Files {

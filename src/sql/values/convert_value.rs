@@ -66,7 +66,7 @@ pub(crate) fn constant(kind: ColumnType, value: Value) -> Cell {
             value.write_json(&mut text);
             exact(Value::Text(text))
         }
-        (ColumnType::Json, Value::Text(text)) => Cell::Text(text),
+        (ColumnType::Json, Value::Text(text)) => Cell::of_json_text(text),
         (ColumnType::Bytes, Value::Text(text)) => exact(Value::Bytes(text.into())),
         (ColumnType::Decimal(precision), value) => {
             let number = match &value {

@@ -141,11 +141,13 @@ usual_bounds_are_accepted() {
     exits 8 'cannot compare' ddb delete t --where day.le=2026-31-01 --yes
 }
 
-file_of_one_column_warns_of_empty_lines() {
+file_of_one_column_stops_at_empty_lines() {
     app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, email TEXT); CREATE TABLE u (id INTEGER PRIMARY KEY, email TEXT);
         INSERT INTO t (email) VALUES ('a'), (NULL), (NULL), ('b')"
     ddb sql 'SELECT email FROM t' -o csv >file
-    exits 0 '^warning: skipped 2 empty lines' ddb import u file --append
+    exits 8 "hint: --null ''" ddb import u file --append
+    ok ddb import u file --append --null ''
+    rows 4,2 'SELECT count(*), count(email) FROM u'
     printf 'email\nc\n\n\n' >file && ok ddb import u file --append
     printf 'id,email\n8,d\n\n9,e\n' >file && ok ddb import u file
 }

@@ -43,6 +43,6 @@ async fn terminal_asks_before_an_import_stores_a_misfit() {
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn late_value_in_a_pipe_warns_of_the_guessed_type() {
-    run(&Cluster::start(1).await, "imports", "late_value_in_a_pipe_warns_of_the_guessed_type");
+async fn late_value_in_a_pipe_stops_the_import() {
+    run(&Cluster::start(1).await, "imports", "late_value_in_a_pipe_stops_the_import");
 }

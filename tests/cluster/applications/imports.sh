@@ -41,8 +41,9 @@ export_with_stray_spellings_comes_back() {
     done
     app_sql "UPDATE t SET n = 'many'"
     ddb export t >file
-    exits 8 'ddb dump' ddb import t file --on-conflict replace
+    exits 8 'does not fit' ddb import t file --on-conflict replace
     lacks CSV
+    lacks 'ddb dump'
 }
 
 late_misfit_gets_one_warning_with_a_hint() {
@@ -83,9 +84,10 @@ rowid_of_another_table_is_no_identity() {
     for way in skip replace; do exits 0 '^warning.*by position' ddb import k file --on-conflict $way; done
 }
 
-late_value_in_a_pipe_warns_of_the_guessed_type() {
+late_value_in_a_pipe_stops_the_import() {
     { echo zip,n && seq -f %g,1 10000 60000 && echo 007,01; } >file
-    exits 0 '^warning.*007.*--type zip:text' ddb import t - --create --type n:int <file
+    exits 8 'line 50003.*007' ddb import t - --create --type n:int <file
+    has 'hint.*--type zip:text'
     lacks n:text
 }
 

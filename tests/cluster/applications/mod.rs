@@ -60,7 +60,7 @@ shell_tests!("as_typed":
     conversion_of_a_time_is_told,
     text_is_compared_as_text,
     usual_bounds_are_accepted,
-    file_of_one_column_warns_of_empty_lines,
+    file_of_one_column_stops_at_empty_lines,
     json_takes_whole_numbers_and_dates,
     shell_warns_of_arguments_in_a_comment
 );

@@ -48,6 +48,11 @@ async fn all_pages_and_all_rows_are_imported_without_a_warning() {
             "1|true|true|+1.5551234560 2|false|true|+4930123456",
         ),
         ("id\tn\n1\t1.000\n2\t2.5\n", "", "", "1|1.0 2|2.5"),
+        ("id,land,python\n1,NO,3.1\n2,NO,3.10\n", "", "", "1|NO|3.1 2|NO|3.10"),
+        ("id;stock\n1;1.250\n", "", "--decimal ,", "1|1250"),
+        ("word\na\n\nb\n\n", "", "--null ''", "2|a 3| 4|b"),
+        ("word\na\nword\n", "", "--skip-lines 1 --columns word", "2|a 3|word"),
+        ("[Date],[Amount]\nx,5\n", "", "--format csv", "2|x|5"),
         ("id,2019,2020\n1,5,6\n", "", "", "1|5|6"),
         ("id,2024-01-31,2024-02-29\n1,5,6\n", "", "", "1|5|6"),
         ("id,n\n1,1e23\n", "id n:float", "", "1|1e+23"),
@@ -60,11 +65,6 @@ async fn all_pages_and_all_rows_are_imported_without_a_warning() {
 async fn what_may_be_misread_gets_a_warning() {
     let cluster = Cluster::start(1).await;
     for (file, columns, warning, rows) in [
-        ("id,country\n1,NO\n2,NO\n", "", "--type country:text", "1|false 2|false"),
-        ("id,python\n1,3.1\n2,3.10\n", "", "--type python:text", "1|3.1 2|3.1"),
-        ("id\tstock\n1\t12.000\n2\t950\n", "id stock:int", "column stock: --decimal ,", "1|12 2|950"),
-        ("id;price;stock\n1;2,50;1.200\n", "", "column stock: --decimal ,", "1|2.5|1.2"),
-        ("id;stock\n1;1,200\n", "", "column stock: --decimal .", "1|1.2"),
         ("id\tt\n1\t\"a\n2\tb\"\n3\tc\n", "", "the quote in line 2", "1|a 2|b 3|c"),
         ("rent,\"1,200.00\"\npay,\"2,500.00\"\n", "", "line 1 was read as the header", "2|pay|2,500.00"),
         ("id;amount\n1;+50,75\n2;-3,20\n", "", "--type amount:float", "1|+50,75 2|-3,20"),
@@ -97,6 +97,12 @@ async fn what_would_be_misread_is_refused() {
         ("id,from,to\n1,Leeds,York\nid,to,from\n2,Hull,Bath\n", "", "", "line 3: it repeats the header"),
         ("{\"message\":\"rate limit exceeded\"}", "item", replace, "no column of the file matches"),
         ("message\nrate limit exceeded\n", "item", replace, "no column of the file matches"),
+        ("id\tstock\n1\t12.000\n2\t950\n", "id stock:int", "", "--decimal , reads it as 12000"),
+        ("id;price;stock\n1;2,50;1.200\n", "", "", "\"1.200\" in column \"stock\" is ambiguous"),
+        ("id;stock\n1;1,200\n", "", "", "--decimal . reads it as 1200"),
+        ("word\na\n\nb\n", "", "", "hint: --null ''"),
+        ("word\na\nword\n", "", "", "hint: --skip-lines 1 --columns word"),
+        ("[Date],[Amount]\nx,5\n", "", "", "--format csv"),
         ("id,n\n1,NA\n", "id n:int", replace, "hint: --null NA"),
     ] {
         let (said, rows) = import(&cluster, file, columns, options, 8);

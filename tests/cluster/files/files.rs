@@ -28,7 +28,12 @@ const REFUSED: [Case; 22] = [
     ("id name", b"%PDF-1.4\n", "", &["PDF"]),
     ("id n:float", b"{\"id\":\"1\",\"n\":9007199254740993}\n", "", &["which is float", "COLUMN:any"]),
     ("id name", b"Sales,\n,\nid,name\n1,Ann\n", "", &["line 3 has the names of its columns: --skip-lines 2"]),
-    ("id name", b"id,name\n1,Ann\n2,Jos\xe9\n", "", &["line 3: it is not UTF-8: byte 0xe9", "--encoding windows-1252"]),
+    (
+        "id name",
+        b"id,name\n1,Ann\n2,Jos\xe9\n",
+        "",
+        &["line 3: the character at column 6 is not UTF-8", "--encoding windows-1252"],
+    ),
     ("id name", b"id,name\n1,\"5\\\" pipe\"\n", "", &["line 2: text follows the closing quote", "--escape"]),
     (
         "id name",
@@ -40,7 +45,12 @@ const REFUSED: [Case; 22] = [
     ("id n:int", b"id;n\n1;250\n2;1.000\n", "", &["line 3", "is it 1000 or 1.000? use --decimal , or --decimal ."]),
     ("id n:int", b"id,n\n1,NULL\n", "", &["--null NULL reads it as null"]),
     ("id n:float", b"id;n\n1;1 200,50\n", "", &["--decimal , reads it as 1200.50"]),
-    ("id name", b"id,name,Ann\xe9e\n1,Ann,2001\n", "", &["line 1: it is not UTF-8", "--encoding windows-1252"]),
+    (
+        "id name",
+        b"id,name,Ann\xe9e\n1,Ann,2001\n",
+        "",
+        &["line 1: the character at column 12", "--encoding windows-1252"],
+    ),
     (
         "id name",
         b"{\"pages\":[{\"n\":1}],\"data\":[{\"id\":\"1\",\"name\":\"Ann\"}]}",
@@ -306,7 +316,7 @@ const SCRIPTS: [Script; 8] = [
     (b"insert t 1 \\\r\n a=x\r\n", 0, "", "x"),
     (b"insert t 1\xc2\xa0a='x\xc2\xa0y'\n", 0, "", "x\u{a0}y"),
     ("insert t 1 a=“x”\n".as_bytes(), 0, "line 1: curly quotes are kept as part of the text", "“x”"),
-    (b"insert t 1 a=x\ninsert t 2 a=Jos\xe9\n", 2, "line 2, column 17: byte 0xe9 is not UTF-8", ""),
+    (b"insert t 1 a=x\ninsert t 2 a=Jos\xe9\n", 2, "line 2, column 17: it is not UTF-8", ""),
     (b"select\xc2\xa0*\xc2\xa0from t;\ninsert t 1 a=x", 0, "", "x"),
 ];
 
@@ -340,7 +350,10 @@ async fn other_files_have_their_marks_and_line_ends() {
     write("query", "\u{feff}SELECT\u{a0}a FROM t -- all\rWHERE a > ''\r".as_bytes());
     cluster.pipe("sql -f query -o json", "").success().stdout("[\n  {\"a\":\"a\\r\\n\"}\n]\n");
     write("text", b"Jos\xe9");
-    cluster.pipe("update t 1 a@=text", "").code(2).stderr(predicate::str::contains("line 1, column 4: byte 0xe9"));
+    cluster
+        .pipe("update t 1 a@=text", "")
+        .code(2)
+        .stderr(predicate::str::contains("line 1, column 4: it is not UTF-8"));
 }
 
 const TYPES: &str = "id:int text:text n:int x:float ok:bool j:json at:timestamp born:date";

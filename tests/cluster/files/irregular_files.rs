@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use crate::harness::{Cluster, eventually};
-use crate::scripts::{at_home, stderr_of};
+use crate::scripts::at_home;
 
 /// Imports a text with these arguments, and returns the output.
 #[track_caller]
@@ -114,22 +114,15 @@ async fn follow_sends_whole_records_while_the_pipe_is_open() {
 }
 
 #[tokio::test]
-async fn merging_by_line_numbers_gets_a_warning() {
+async fn lines_without_ids_are_merged_by_number_only_on_request() {
     let cluster = Cluster::start(1).await;
-    let merge = |text: &str, options: &str| {
-        let script = format!("printf '{text}' | ddb -q import t - --create --on-conflict skip {options}");
-        stderr_of(&cluster, &script, 0)
-    };
-    assert_eq!(merge("name,n\nnut,5\n", ""), "");
-    assert!(merge("name,n\nbolt,6\n", "").contains("matched 1 row by line number"));
-    assert_eq!(merge("name,n\nbolt,6\n", "--generate-ids"), "");
-}
-
-#[tokio::test]
-async fn lines_without_ids_are_matched_by_number_even_if_they_have_moved() {
-    let cluster = Cluster::start(1).await;
-    import(&cluster, "name,n\nx,1\ny,2\n", "t --create", 0);
-    let said = import(&cluster, "name,n\nq,0\nx,1\ny,2\n", "t --create --on-conflict skip", 0);
-    assert!(said.contains("matched 2 rows by line number"), "{said}");
-    assert_eq!(cluster.csv("t"), "id,name,n\n2,x,1\n3,y,2\n4,y,2\n");
+    import(&cluster, "name\njan\n", "t --create --on-conflict update", 0);
+    for options in ["--on-conflict update", "--on-conflict skip", "--on-conflict replace file"] {
+        let said = import(&cluster, "name\nfeb\n", &format!("t --create {options}"), 8);
+        assert!(said.contains("it has no row id") && said.contains("--generate-ids"), "{said}");
+    }
+    import(&cluster, "name\njan\nfeb\n", "t --create --resume", 0);
+    assert_eq!(cluster.csv("t"), "id,name\n2,jan\n3,feb\n");
+    import(&cluster, "name\nmar\n", "t --create --on-conflict update --generate-ids", 0);
+    assert_eq!(cluster.csv("t"), "id,name\n2,mar\n3,feb\n");
 }

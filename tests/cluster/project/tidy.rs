@@ -62,7 +62,7 @@ const LIBRARIES: [(&str, &[&str]); 25] = [
     ("object_store", &["archive"]),
     ("fail", &["disk"]),
     ("calamine", &["ingest"]),
-    ("encoding_rs", &["ingest"]),
+    ("encoding_rs", &["model"]),
     ("warp", &["server"]),
     ("hyper", &["shards", "server", "replication", "client", "bench"]),
     ("http", &["shards", "server", "replication", "client", "bench"]),

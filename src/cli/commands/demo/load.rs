@@ -169,7 +169,7 @@ impl Loader<'_> {
     fn read_sql(&mut self, path: &Path) -> Result<String, CliError> {
         let (file, mut bytes) = (path.to_string_lossy(), Vec::new());
         decompressed(&file)?.read_to_end(&mut bytes).map_err(|error| unreadable(&file, &error))?;
-        let whole = file_text(bytes).map(with_line_ends).map_err(|why| TextError::NotText(why).error_for(&file))?;
+        let whole = file_text(&bytes).map(with_line_ends).map_err(|why| TextError::NotText(why).error_for(&file))?;
         let Forward { text, warning, doubtful_line } = Forward::of(&file, &whole);
         if let Some(line) = doubtful_line {
             return Err(unmarked_rollback(&file, line));

@@ -24,6 +24,9 @@ pub(super) async fn run(
     let (table, mut surveyor) = (sender.import.table.clone(), Surveyor::extending(target));
     read_all(&mut surveyor, inputs, &table, args, !sender.key.is_empty())?;
     let mut survey = surveyor.finish(&args.types)?;
+    if let Some(failure) = survey.ambiguity.take() {
+        return Err(failure.with_consequence("nothing was imported").into());
+    }
     let is_id = |name: &String| sender.import.id.as_ref() == Some(name);
     survey.columns.retain(|new| !is_id(&new.name) && columns.iter().all(|old| old.name != new.name));
     if survey.columns.is_empty() {

@@ -27,8 +27,8 @@ fires no triggers, so a table that has some needs --no-triggers.
 
 The row id is the column id, or row_id if the table declares no id; --id names
 another column. Rows without an id get a new one with --append, and their line
-number with --generate-ids, --create and --replace-table. Several files are one
-command for ddb undo.
+number with --generate-ids, --create and --replace-table. Only --generate-ids
+lets --on-conflict match by it. Several files are one command for ddb undo.
 
 Rows are written in order, in batches that are all or nothing. At a bad line the
 import stops, and the error names the first line that was not imported.
@@ -229,6 +229,11 @@ impl Args {
     /// Whether a file without ids gets them without an option for that.
     pub(super) fn numbers_rows(&self) -> bool {
         (self.create || self.replace_table) && self.id.is_none() && !self.append
+    }
+
+    /// Whether a line may change an existing row, or give way to it.
+    pub(super) fn merges(&self) -> bool {
+        !matches!(self.on_conflict, OnConflict::Error | OnConflict::Same)
     }
 
     /// Whether the import goes on after a row id that the file repeats.

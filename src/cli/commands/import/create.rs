@@ -9,7 +9,7 @@ use crate::error::{CliError, unreadable};
 use crate::print::{Layout, View, text};
 use ddb_client::Client;
 use ddb_ingest::{Options, ShownRow, Survey, Surveyor};
-use ddb_model::{Code, ColumnSpec, Failure, Value, excerpt};
+use ddb_model::{Code, ColumnSpec, Failure, Value, excerpt, shell_option};
 use ddb_protocol::APPEND_HINT;
 
 /// How many rows, or bytes, of a pipe are read to detect the columns.
@@ -94,8 +94,12 @@ fn check(survey: Survey, args: &Args, has_other_sheets: bool) -> Result<Survey, 
     if has_other_sheets && survey.first.is_empty() {
         return Err(Failure::new(Code::BadLine, "the sheet has no rows below its first"));
     }
+    if let Some(failure) = survey.ambiguity {
+        return Err(failure.with_consequence("nothing was imported"));
+    }
     let column = args.id.as_deref().unwrap_or("id");
-    let rename = format!("--map '{column}=NAME' gives column \"{column}\" another name, and rows are numbered");
+    let option = shell_option("map", &format!("{column}=NAME"));
+    let rename = format!("{option} gives column \"{column}\" another name, and rows are numbered");
     if let Some(id) = &survey.repeated_id
         && !args.accepts_repeated_ids()
     {

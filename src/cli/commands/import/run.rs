@@ -15,7 +15,7 @@ use ddb_protocol::{APPEND_HINT, Imported, TableInfo};
 pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
     let (table, files) = (args.table.take().unwrap_or_default(), std::mem::take(&mut args.files));
     if !args.reading.all {
-        return import(&args, &table, &files, context).await;
+        return import(&mut args, &table, &files, context).await;
     }
     if table.is_empty() || !files.is_empty() {
         return Err(usage("--all takes a file and no table", "write: ddb import --all FILE"));
@@ -58,18 +58,19 @@ fn request(args: &Args, table: &str) -> Import {
 }
 
 /// Imports files into one table.
-async fn import(args: &Args, table: &str, files: &[String], context: &Context) -> Result<(), CliError> {
+async fn import(args: &mut Args, table: &str, files: &[String], context: &Context) -> Result<(), CliError> {
     let mut inputs = inputs(args, table, files)?;
     let client = context.client_for(PIECE_TIME)?;
-    let mut sender = Sender::new(client.clone(), request(args, table), args, context);
     let has_pipe = files.iter().any(|file| file == "-" || matches!(check_file(file), Ok(None)));
-    let converts_dates = formats::converts_dates(args, &inputs);
+    let described = client.table_with_formats(table, formats::converts_dates(args, &inputs)).await;
+    // In a table that exists, the line numbers of `--create` would match the rows of another file.
+    args.create &= !args.merges() || described.as_ref().is_err_and(|error| error.has_code(Code::TableNotFound));
+    let args = &*args;
+    let mut sender = Sender::new(client.clone(), request(args, table), args, context);
     let mut old_rows = 0;
-    let mut is_exact = false;
-    let target = match client.table_with_formats(table, converts_dates).await {
+    let target = match described {
         Ok((info, formats)) => {
             replace::confirm(args, &info, files, context)?;
-            is_exact = info.exact;
             let target = existing_target(&info, &formats, &mut inputs, &mut sender, args, context).await?;
             if args.replace_table {
                 old_rows = info.rows;
@@ -102,7 +103,6 @@ async fn import(args: &Args, table: &str, files: &[String], context: &Context) -
     let target = if has_pipe { target.with_guessed(std::mem::take(&mut sender.guessed)) } else { target };
     let replacement = sender.import.replacement.clone();
     let sent = sender.send(&mut inputs, &target).await;
-    let sent = sent.map_err(|error| if is_exact { error.map_failure(add_dump_hint) } else { error });
     let imported = match &replacement {
         Some(name) => replace::end(sent, (table, name), &client, args.dry_run).await?,
         None => sent?,
@@ -148,14 +148,6 @@ async fn existing_target(
     }
     let earlier = formats::of_earlier_run(&sender.next_client(), info, &target, inputs, args).await?;
     Ok(target.with_formats(&earlier))
-}
-
-/// SQL can store any value in any column of an exact table, and only SQL brings it back.
-fn add_dump_hint(failure: &mut Failure) {
-    if failure.code == Code::TypeMismatch {
-        let dump = "if the file is an export of a table that has such values, use ddb dump and ddb import --all";
-        failure.hint = Some(failure.hint.take().map_or(dump.into(), |hint| format!("{hint}; {dump}")));
-    }
 }
 
 /// Shows the result, which is a failure if too few lines were good.

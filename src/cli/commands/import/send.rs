@@ -13,7 +13,7 @@ use crate::print::{escape, plural};
 use crate::terminal::Progress;
 use ddb_client::{Client, ClientError, Import, Piece, PieceError, Pieces};
 use ddb_ingest::{Reader, Survey, Target, find_misfits, first_rows};
-use ddb_model::{Code, Counts, Failure, OnConflict, WriteOutcome};
+use ddb_model::{Code, Counts, Failure, WriteOutcome, shell_word};
 use ddb_protocol::{BadLine, Imported};
 
 /// The timeout of each piece, if none was given for the whole.
@@ -122,33 +122,8 @@ impl<'a> Sender<'a> {
             let table = &self.import.table;
             self.context.warn(&format!("--dates has no effect: table \"{table}\" has no date or timestamp column"));
         }
-        self.deferred.extend(self.numbering_warning());
         self.deferred.iter().for_each(|warning| self.context.warn(warning));
         Ok(Imported::new(&self.import.table, self.counts, self.rejected, self.revision))
-    }
-
-    /// Whether `--on-conflict` has only the ids that `--create` gives to lines without one.
-    fn merges_without_ids(&self) -> bool {
-        let merges = !matches!(self.import.on_conflict, OnConflict::Error | OnConflict::Same);
-        merges && self.args.numbers_rows() && !self.args.replace_table && self.args.generate_ids.is_none()
-    }
-
-    /// The warning for a merge without ids.
-    fn numbering_warning(&self) -> Option<String> {
-        if !self.merges_without_ids() {
-            return None;
-        }
-        if self.import.append {
-            return Some("rows without ids are added even if the table has them; --id COLUMN names the ids".into());
-        }
-        let matched = self.counts.replaced + self.counts.skipped;
-        (matched > 0 && self.import.generate_ids.is_some()).then(|| {
-            format!(
-                "the file has no ids, so --on-conflict matched {} by line number, which is wrong if lines have moved; \
-                 --append adds all lines, and --replace-table replaces all rows",
-                plural(matched, "row")
-            )
-        })
     }
 
     async fn send_file(
@@ -334,7 +309,7 @@ impl<'a> Sender<'a> {
                 return;
             }
             if self.import.append {
-                let table = &self.import.table;
+                let table = shell_word(&self.import.table);
                 let undo = format!(
                     "appending the same rows again adds them twice: ddb history {table} shows what to undo first"
                 );

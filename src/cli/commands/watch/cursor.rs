@@ -7,7 +7,8 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use crate::error::{CliError, exit, usage};
+use crate::arguments::text_file;
+use crate::error::{CliError, exit, unreadable, usage};
 use ddb_model::io_message;
 
 /// How often it is written if no command depends on it.
@@ -28,7 +29,7 @@ pub(super) struct Cursor {
 impl Cursor {
     /// Reads the file, if it exists.
     pub(super) fn open(path: &str) -> Result<Cursor, CliError> {
-        let kept = match std::fs::read_to_string(path) {
+        let kept = match text_file::read_to_string(path) {
             Ok(text) => match text.trim().parse() {
                 Ok(revision) => Some(revision),
                 Err(_) => {
@@ -36,6 +37,7 @@ impl Cursor {
                 }
             },
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
+            Err(error) if error.kind() == std::io::ErrorKind::InvalidData => return Err(unreadable(path, &error)),
             Err(error) => return Err(unwritable(Path::new(path), &error)),
         };
         let mut cursor = Cursor { path: path.into(), kept, reached: kept, identity: None, written: None };

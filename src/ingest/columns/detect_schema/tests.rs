@@ -18,7 +18,7 @@ fn columns(text: &str) -> String {
 fn a_column_is_what_all_its_values_are() {
     for (text, wanted) in [
         (
-            "id,n,price,ok,at\n1,7,9.50,yes,2024-03-05 09:30\n2,,3,n,2024-03-06\n",
+            "id,n,price,ok,at\n1,7,9.50,yes,2024-03-05 09:30\n2,,3,no,2024-03-06\n",
             "id:int n:int price:float ok:bool at:timestamp",
         ),
         (
@@ -26,6 +26,12 @@ fn a_column_is_what_all_its_values_are() {
             "id:int zip:text phone:text flag:int born:date",
         ),
         ("Id;First Name;price\na;\"1\";12,50\n", "id:text First_Name:int price:float"),
+        ("id,a,b,c,d\n1,F,N,3.1,y\n2,F,F,3.10,N\n", "id:int a:text b:text c:text d:bool"),
+        ("{\"id\":1.0,\"x\":1e19}\n{\"id\":2,\"x\":10000000000000000000}", "id:int x:float"),
+        (
+            "{\"id\":1,\"h\":7,\"x\":0.5}\n{\"id\":18446744073709551615,\"h\":-9223372036854775809,\"x\":9223372036854775809}",
+            "id:text h:text x",
+        ),
         ("row_id,name\n1,Ann\n", "name:text"),
         ("id,n\n1,7\n2\n3,x\n", "id:int n:text"),
         ("id,x\n1.0,1.0\n2.0,2.0\n", "id:int x:float"),
@@ -68,14 +74,13 @@ fn a_column_with_another_word_for_null_is_text_until_somebody_says_so() {
     let wanted = [
         "column age has NA besides other values, which makes a column text: --null NA reads",
         "column ok has -",
-        "--null='-'",
+        "--null=-",
     ];
     assert!(wanted.iter().all(|wanted| said.contains(wanted)) && !said.contains("city"), "{said}");
     for (text, said) in [
         ("id,start\n1,09:30:00\n", ""),
         ("id,x\n1,0.12345678901234567890\n", ""),
         ("id,n\n1,\"1 200,50\"\n2,7\n", "column n has numbers with commas, which stay text: --decimal , reads them"),
-        ("id;n\n1;336.465\n", "points were read as decimal points in column n: --decimal ,"),
     ] {
         let found = survey(text, &[]);
         let told = found.remarks.into_iter().chain(found.warnings).find(|told| !told.starts_with("read as"));
@@ -104,7 +109,7 @@ fn no_table_is_made_for_rows_that_would_not_go_into_it() {
 fn an_object_that_nodes_refuse_is_found_before_there_is_a_table() {
     for (text, said) in [
         ("[{\"id\":1,\"n\":9223372036854775807},{\"id\":2,\"n\":10000000000000000000}]", None),
-        ("[{\"id\":1},{\"id\":2,\"n\":9223372036854775808}]", Some("object 2: ")),
+        ("[{\"id\":1},{\"id\":2,\"n\":1e400}]", Some("object 2: ")),
         ("{\"id\":1}\n\n{\"id\":2,\"n\":\"a\"\n", Some("line 3: it is not the expected JSON")),
     ] {
         let mut surveyor = Surveyor::new("t", None, &Options::default());

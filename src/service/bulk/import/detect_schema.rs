@@ -45,6 +45,10 @@ impl Session {
             // The login may have been revoked during the upload.
             self.service.auth.check(&self.requester, None).await?;
         }
-        surveyor.finish(&[])
+        let mut survey = surveyor.finish(&[])?;
+        // Only the import can refuse it, as the user may still choose another type.
+        let ambiguity = survey.ambiguity.take();
+        survey.warnings.extend(ambiguity.map(|own| format!("{}: {}", own.message, own.hint.unwrap_or_default())));
+        Ok(survey)
     }
 }

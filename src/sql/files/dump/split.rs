@@ -3,7 +3,7 @@
 use std::io::Read;
 
 use crate::text::{Boundary, lex};
-use ddb_model::{Code, Failure};
+use ddb_model::{Code, Failure, TextDecoder};
 
 /// The least that is read at a time.
 const READ_BYTES: usize = 256 << 10;
@@ -13,18 +13,17 @@ const MAX_STATEMENT_BYTES: usize = 16 << 20;
 /// The statements of a source.
 pub(super) struct Splitter<'r> {
     source: &'r mut dyn Read,
-    /// The text that was read, and the beginning of a character after it.
+    decoder: TextDecoder,
+    /// The text that was read.
     text: String,
-    partial: Vec<u8>,
     /// The position and the line of the text that is not returned yet.
     at: usize,
     line: u64,
-    has_ended: bool,
 }
 
 impl<'r> Splitter<'r> {
     pub(super) fn new(source: &'r mut dyn Read) -> Splitter<'r> {
-        Splitter { source, text: String::new(), partial: Vec::new(), at: 0, line: 1, has_ended: false }
+        Splitter { source, decoder: TextDecoder::default(), text: String::new(), at: 0, line: 1 }
     }
 
     /// The beginning of the source. It is asked for before the first statement.
@@ -37,8 +36,8 @@ impl<'r> Splitter<'r> {
         let (start, end) = loop {
             match find_statement(&self.text[self.at..]) {
                 (Some(start), Some(end)) => break (start, end),
-                (Some(start), None) if self.has_ended => break (start, self.text.len() - self.at),
-                (None, _) if self.has_ended => return Ok(None),
+                (Some(start), None) if self.decoder.has_ended() => break (start, self.text.len() - self.at),
+                (None, _) if self.decoder.has_ended() => return Ok(None),
                 _ => self.read_more()?,
             }
         };
@@ -57,22 +56,16 @@ impl<'r> Splitter<'r> {
             return Err(bad("a statement is longer than 16 MiB, or a quote is not closed".into()));
         }
         let wanted = self.text.len().max(READ_BYTES) as u64;
-        let read = self
-            .source
+        let mut bytes = Vec::new();
+        self.source
             .take(wanted)
-            .read_to_end(&mut self.partial)
+            .read_to_end(&mut bytes)
             .map_err(|error| bad(format!("the rest cannot be read: {error}")))?;
-        self.has_ended = read == 0;
-        let valid = self.partial.utf8_chunks().next().map_or("", |chunk| chunk.valid());
-        self.text.push_str(valid);
-        self.partial.drain(..valid.len());
-        if self.partial.len() > if self.has_ended { 0 } else { 3 } {
-            let line = self.line + self.text.matches('\n').count() as u64;
-            return Err(Failure::new(Code::BadLine, "it is not UTF-8")
-                .at_line(line)
-                .hint("convert it first, as with iconv -t UTF-8"));
-        }
-        Ok(())
+        self.decoder.decode(&mut bytes.as_slice(), bytes.is_empty(), &mut self.text).map_err(|why| {
+            Failure::new(Code::BadLine, format!("it is not {}", why.encoding))
+                .at_line(self.line + why.line as u64 - 1)
+                .hint("convert it first, as with iconv -t UTF-8")
+        })
     }
 }
 

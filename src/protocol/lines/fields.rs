@@ -1,40 +1,45 @@
 //! Splitting of CSV records into fields, for any separator.
+//!
+//! The crate `csv` cannot do this: there an unclosed quote takes the rest of the file, and null looks like `""`.
+
+use std::borrow::Cow;
 
 use memchr::{memchr, memchr_iter, memchr2, memchr3};
 
-use ddb_protocol::MAX_FIELDS;
+/// The most fields of a CSV record, as in a spreadsheet. A field of one byte takes up to 300 in memory.
+pub const MAX_FIELDS: usize = 16_384;
 
 /// The syntax of a CSV file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Dialect {
+pub struct Dialect {
     /// The separator between fields.
-    pub(crate) separator: u8,
-    /// The line end: LF, also after CR, or CR alone. With CR, a LF outside quotes ends a line as well.
-    pub(crate) newline: u8,
+    pub separator: u8,
+    /// Whether CR alone ends a line too, and spaces may stand around quotes. Otherwise both are text.
+    pub lenient: bool,
     /// The escape character before a quote inside quotes, and before letters that mean a line break or a tab.
-    pub(crate) escape: Option<u8>,
+    pub escape: Option<u8>,
     /// Whether spaces around unquoted fields are left out, because the header has one after every separator.
-    pub(crate) padded: bool,
+    pub padded: bool,
     /// Whether quotes are ordinary characters.
-    pub(crate) unquoted: bool,
+    pub unquoted: bool,
 }
 
 /// A field, as positions in the record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Field {
+pub struct Field {
     /// The start, after an opening quote.
-    pub(crate) start: usize,
+    pub start: usize,
     /// The end, before a closing quote.
-    pub(crate) end: usize,
+    pub end: usize,
     /// Whether it is quoted.
-    pub(crate) quoted: bool,
+    pub quoted: bool,
     /// Whether it contains escape sequences.
-    pub(crate) escaped: bool,
+    pub escaped: bool,
 }
 
 /// The result of searching for a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scan {
+pub enum Scan {
     /// The record is incomplete.
     Open,
     /// A complete record.
@@ -65,15 +70,17 @@ enum Next {
 
 impl Dialect {
     /// The CSV that nodes write.
-    pub(crate) const PLAIN: Dialect =
-        Dialect { separator: b',', newline: b'\n', escape: None, padded: false, unquoted: false };
+    pub const PLAIN: Dialect = Dialect { separator: b',', lenient: true, escape: None, padded: false, unquoted: false };
+
+    /// The same as nodes read it, from a record without its line end.
+    pub(super) const STRICT: Dialect = Dialect { lenient: false, ..Dialect::PLAIN };
 
     /// Searches for the record at the start of `text`, which is incomplete unless it has `ended`, and stores its
     /// fields, up to one more than `MAX_FIELDS`.
-    pub(crate) fn scan(&self, text: &[u8], ended: bool, fields: &mut Vec<Field>) -> Scan {
+    pub fn scan(&self, text: &[u8], ended: bool, fields: &mut Vec<Field>) -> Scan {
         fields.clear();
-        let (mut at, mut lines) = (0, 1);
-        let mut strict = self.separator == b',' && self.newline == b'\n' && !self.padded && !self.unquoted;
+        let (mut at, mut has_quotes) = (0, false);
+        let mut strict = self.separator == b',' && !self.padded && !self.unquoted;
         loop {
             fields.truncate(MAX_FIELDS);
             let opens = at + self.spaces(&text[at..]);
@@ -81,7 +88,7 @@ impl Dialect {
                 let Some((field, closes)) = self.quoted(text, opens, ended) else {
                     return if ended { Scan::Lost { opens, closes: None } } else { Scan::Open };
                 };
-                lines += memchr_iter(self.newline, &text[field.start..field.end]).count() as u64;
+                has_quotes = true;
                 strict &= opens == at && !(field.escaped && self.escape.is_some());
                 fields.push(field);
                 let behind = closes + self.spaces(&text[closes..]);
@@ -91,15 +98,13 @@ impl Dialect {
                     next => next,
                 }
             } else {
-                let end = match self.newline {
-                    b'\n' => memchr2(self.separator, b'\n', &text[at..]),
-                    _ => memchr3(self.separator, b'\r', b'\n', &text[at..]),
+                let end = match self.lenient {
+                    true => memchr3(self.separator, b'\r', b'\n', &text[at..]),
+                    false => memchr(self.separator, &text[at..]),
                 };
                 let end = end.map_or(text.len(), |length| at + length);
                 let next = self.behind(text, end, ended);
-                let ends = matches!(next, Next::End(_));
-                let returns = text[at..end].iter().rev().take_while(|byte| ends && **byte == b'\r').count();
-                let (start, end) = self.unpadded(text, at, end - returns);
+                let (start, end) = self.unpadded(text, at, end);
                 // `\N` is null, not an escaped N.
                 let escaped = |escape| memchr(escape, &text[start..end]).is_some() && text[start..end] != *b"\\N";
                 let escaped = self.escape.is_some_and(escaped);
@@ -110,9 +115,10 @@ impl Dialect {
             match next {
                 Next::Field(start) => at = start,
                 Next::End(length) => {
-                    // Nodes take one CR before LF, and some programs on Windows write two.
-                    let line = text[..length].strip_suffix(b"\n").unwrap_or(&text[..length]);
-                    return Scan::Record { length, lines, strict: strict && !line.ends_with(b"\r\r") };
+                    let record = &text[..length];
+                    let lines = if has_quotes { count_lines(record) } else { 1 };
+                    strict &= !record.ends_with(b"\r") && !record.ends_with(b"\r\r\n");
+                    return Scan::Record { length, lines, strict };
                 }
                 Next::Open | Next::Text => return Scan::Open,
             }
@@ -121,22 +127,17 @@ impl Dialect {
 
     /// How many spaces at the start of `text` may stand before or after a quote.
     fn spaces(&self, text: &[u8]) -> usize {
-        if self.separator == b' ' { 0 } else { text.iter().take_while(|byte| **byte == b' ').count() }
+        if self.lenient && self.separator != b' ' { text.iter().take_while(|byte| **byte == b' ').count() } else { 0 }
     }
 
     /// What is at `at`, after the end of a field.
     fn behind(&self, text: &[u8], at: usize, ended: bool) -> Next {
         match text.get(at) {
             Some(byte) if *byte == self.separator => Next::Field(at + 1),
-            Some(byte) if *byte == self.newline || *byte == b'\n' => Next::End(at + 1),
-            Some(b'\r') => {
-                let after = at + text[at..].iter().take_while(|byte| **byte == b'\r').count();
-                match text.get(after) {
-                    Some(b'\n') => Next::End(after + 1),
-                    None if ended => Next::End(after),
-                    None => Next::Open,
-                    Some(_) => Next::Text,
-                }
+            Some(b'\r' | b'\n') if self.lenient => {
+                let after = at + line_end_length(&text[at..]);
+                // A LF may still follow.
+                if after == text.len() && text.ends_with(b"\r") && !ended { Next::Open } else { Next::End(after) }
             }
             None if ended => Next::End(at),
             None => Next::Open,
@@ -176,13 +177,19 @@ impl Dialect {
 
     /// Whether a field may contain escaped line breaks or tabs although no escape character was given. ddb, MySQL and
     /// PostgreSQL write them in tab-separated files.
-    pub(super) fn may_hide_breaks(&self, text: &str) -> bool {
+    pub fn may_hide_breaks(&self, text: &str) -> bool {
         let hidden = |pair: &[u8]| matches!(pair, [b'\\', b'n' | b't' | b'r' | b'\\']);
         self.separator == b'\t' && self.escape.is_none() && text.as_bytes().windows(2).any(hidden)
     }
 
+    /// The text of a field of `record`.
+    pub fn text<'a>(&self, record: &'a str, field: &Field) -> Cow<'a, str> {
+        let raw = &record[field.start..field.end];
+        if field.escaped { self.unescaped(raw, field.quoted).into() } else { raw.into() }
+    }
+
     /// Resolves the escape sequences of a field, including longer ones such as `\u{1b}`.
-    pub(crate) fn unescaped(&self, text: &str, quoted: bool) -> String {
+    pub fn unescaped(&self, text: &str, quoted: bool) -> String {
         let mut out = String::with_capacity(text.len());
         let mut chars = text.chars();
         while let Some(c) = chars.next() {
@@ -207,6 +214,26 @@ impl Dialect {
     }
 }
 
+/// The length of the line end at the start of `text`: LF, CR or both. Some programs on Windows write CR twice.
+fn line_end_length(text: &[u8]) -> usize {
+    match text {
+        [b'\r', b'\r', b'\n', ..] => 3,
+        [b'\r', b'\n', ..] | [b'\r', b'\r'] => 2,
+        _ => 1,
+    }
+}
+
+/// The length of the first line of `text`, including its end.
+pub fn line_length(text: &[u8]) -> usize {
+    memchr2(b'\r', b'\n', text).map_or(text.len(), |at| at + line_end_length(&text[at..]))
+}
+
+/// The number of lines in a record. Within quotes, only line ends like its own count.
+pub fn count_lines(record: &[u8]) -> u64 {
+    let end = if record.ends_with(b"\r") { b'\r' } else { b'\n' };
+    memchr_iter(end, record).count() as u64 + u64::from(record.last() != Some(&end))
+}
+
 /// The character whose code in braces is at the start of `text`, and the rest.
 fn code(text: &str) -> Option<(char, &str)> {
     let (digits, rest) = text.strip_prefix('{')?.split_once('}')?;
@@ -223,11 +250,7 @@ mod tests {
             let Scan::Record { length, .. } = dialect.scan(rest.as_bytes(), true, &mut fields) else {
                 panic!("no record: {rest:?}")
             };
-            let text = |field: &Field| {
-                let raw = &rest[field.start..field.end];
-                if field.escaped { dialect.unescaped(raw, field.quoted) } else { raw.into() }
-            };
-            records.push(fields.iter().map(text).collect());
+            records.push(fields.iter().map(|field| dialect.text(rest, field).into()).collect());
             rest = &rest[length..];
         }
         records
@@ -237,7 +260,6 @@ mod tests {
     fn records_are_cut_whatever_stands_between_and_around_fields() {
         let plain = Dialect::PLAIN;
         let semicolon = Dialect { separator: b';', ..plain };
-        let mac = Dialect { newline: b'\r', ..plain };
         let backslash = Dialect { escape: Some(b'\\'), ..plain };
         let padded = Dialect { padded: true, ..plain };
         let spaced = Dialect { separator: b' ', ..plain };
@@ -248,8 +270,9 @@ mod tests {
             (plain, "a,b\r\r\n1,\"x\"\r\r\n\r\r\n2,y\r", &[&["a", "b"], &["1", "x"], &[""], &["2", "y"]]),
             (padded, "1, a b ,c\r\n2, \" x\" ,  \n", &[&["1", "a b", "c"], &["2", " x", ""]]),
             (semicolon, "a;b,c\n\"x;y\";z", &[&["a", "b,c"], &["x;y", "z"]]),
-            (mac, "a,b\r1,\"x\ry\"\r", &[&["a", "b"], &["1", "x\ry"]]),
-            (mac, "1,\"x\ny\"\r\n2,\n", &[&["1", "x\ny"], &[""], &["2", ""]]),
+            (plain, "a,b\r1,\"x\ry\"\r", &[&["a", "b"], &["1", "x\ry"]]),
+            (plain, "1\r2\n3\r\n\r4", &[&["1"], &["2"], &["3"], &[""], &["4"]]),
+            (Dialect::STRICT, "a\rb, \"c\" ,\"d\"", &[&["a\rb", " \"c\" ", "d"]]),
             (spaced, "\"a b\" c\n1 \"d\"\n", &[&["a b", "c"], &["1", "d"]]),
             (backslash, "a\\nb,5\" \\u{e9}\\\\,\\N\n", &[&["a\nb", "5\" é\\", "\\N"]]),
             (backslash, "1,\"5\\\" pipe\",\"a\\\\\"\n", &[&["1", "5\" pipe", "a\\"]]),
