@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use ddb_client::{Client, Search};
 use ddb_model::spelling::timestamp;
-use ddb_model::{ColumnProfile, Failure, Filter, Meaning, Naming, NumericIdBound, Op};
+use ddb_model::{ColumnProfile, Failure, Filter, Meaning, Naming, NumericIdBound, Op, shell_word};
 
 /// An export has no timeout once it has begun, so the count before it gets a long one.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(600);
@@ -62,11 +62,13 @@ pub(crate) async fn warn_of_misfits(client: &Client, table: &str, filters: &[Fil
 /// The remark for a filter that is probably a mistake.
 fn doubt(Filter { column, op, text }: &Filter) -> Option<String> {
     match op {
-        Op::Eq if text.starts_with('=') => {
-            Some(format!("{column}={text} asks for the text \"{text}\"; equal is one =, {column}{text}"))
-        }
+        Op::Eq if text.starts_with('=') => Some(format!(
+            "{column}={text} asks for the text \"{text}\"; equal is one =, {}",
+            shell_word(&format!("{column}{text}"))
+        )),
         Op::In if text.contains(", ") => Some(format!(
-            "{column}.in= asks for a value that begins with a blank; one value with a comma is '{column}={text}'"
+            "{column}.in= asks for a value that begins with a blank; one value with a comma is {}",
+            shell_word(&format!("{column}={text}"))
         )),
         _ => None,
     }
@@ -81,7 +83,7 @@ fn parse(words: &[String]) -> Result<Vec<Filter>, CliError> {
 
 fn refused(failure: Failure, word: &str) -> CliError {
     match meant(word) {
-        Some(ours) => failure.hint(format!("did you mean '{ours}'? see: ddb help filters")).into(),
+        Some(ours) => failure.hint(format!("did you mean {}? see: ddb help filters", shell_word(&ours))).into(),
         None => failure.into(),
     }
 }

@@ -11,7 +11,7 @@ use super::args::grammar;
 use crate::complete::CursorContext;
 use crate::error::{CliError, usage};
 use crate::print::escape;
-use ddb_model::{nearest, suggestion};
+use ddb_model::{nearest, shell_word, suggestion};
 
 /// The names of commands in other tools, and their equivalents.
 const ELSEWHERE: [(&[&str], &str); 15] = [
@@ -104,7 +104,7 @@ impl Refused<'_> {
             option.is_some_and(clap::Arg::is_require_equals_set)
         };
         let before = self.words.windows(2).find(|pair| pair[1] == word).map(|pair| &pair[0]).filter(optional);
-        let hint = before.map_or_else(|| self.form(), |option| format!("write {option}={shown}"));
+        let hint = before.map_or_else(|| self.form(), |option| format!("write {option}={}", shell_word(&word)));
         usage(format!("unexpected argument \"{shown}\" for {name}"), hint)
     }
 

@@ -11,7 +11,7 @@ use crate::print::escape;
 use ddb_client::{Client, Import, Piece};
 use ddb_model::{
     Cell, Code, ColumnSpec, ColumnType, Failure, Naming, OnConflict, Value, check_name, column_name, encode_base64,
-    io_message, normalize_name,
+    io_message, normalize_name, shell_word,
 };
 use ddb_protocol::LineFormat;
 
@@ -47,7 +47,7 @@ pub(crate) fn check_unambiguous(word: &str) -> Result<(), CliError> {
     }
     Err(usage(
         format!("the value of \"{}\" begins with @, which names no file", short(without_signs(left))),
-        format!("to read a file write {}@=FILE; to keep the value as it is add --literal", short(left)),
+        format!("to read a file write {}@=FILE; to keep the value as it is add --literal", shell_word(left)),
     ))
 }
 
@@ -128,7 +128,7 @@ pub(crate) fn parameters(words: &[String], context: &Context) -> Result<Vec<(Str
 fn without_increments(cells: Vec<(String, Cell)>) -> Result<Vec<(String, Cell)>, CliError> {
     match cells.iter().find(|(_, cell)| matches!(cell, Cell::Increment(_))) {
         Some((name, _)) => {
-            Err(usage(format!("only ddb update can increment \"{name}\""), format!("write {name}=VALUE")))
+            Err(usage(format!("only ddb update can increment \"{name}\""), format!("write {}=VALUE", shell_word(name))))
         }
         None => Ok(cells),
     }
@@ -220,7 +220,7 @@ fn cell(word: &str, columns: &[ColumnSpec], read: &mut Read<'_>) -> Result<(Stri
         Ok(value) => Ok((name.into(), Cell::Exact(value))),
         Err(why) => Err(usage(
             format!("column \"{name}\": \"{}\" is not valid: {}", short(&text), escape(&why)),
-            format!("for text write {name}=… or {name}:='\"…\"'"),
+            format!("for text write {0}=… or {0}:='\"…\"'", shell_word(name)),
         )),
     }
 }
@@ -233,7 +233,10 @@ fn read_source(column: &str, source: &str, read: &mut Read<'_>) -> Result<String
         return Err(usage(cannot_read("--literal reads no file"), "leave out --literal, and unset DDB_LITERAL"));
     };
     read(source).map_err(|error| {
-        usage(cannot_read(&io_message(&error.to_string())), format!("for the text itself write {column}=TEXT"))
+        usage(
+            cannot_read(&io_message(&error.to_string())),
+            format!("for the text itself write {}=TEXT", shell_word(column)),
+        )
     })
 }
 

@@ -20,7 +20,7 @@ use crate::terminal::output;
 use ddb_bench as bench;
 use ddb_bench::{Access, Nodes, Outcome, Plan, Process, Progress, Spread, Stop, Via, Workload};
 use ddb_client::{Client, Endpoint};
-use ddb_model::{ClusterStatus, Code, ColumnSpec, IndexSpec, NodeStatus, Value};
+use ddb_model::{ClusterStatus, Code, ColumnSpec, IndexSpec, NodeStatus, Value, shell_word};
 use ddb_protocol::ReadLevel;
 use ddb_tls::{Connector, client_config};
 
@@ -261,7 +261,7 @@ async fn make_table(client: &Client, args: &Args) -> Result<(), CliError> {
     match client.create_table_in(&args.table, &columns, None, (&args.shards, None)).await {
         Err(error) if error.failure().is_some_and(|failure| failure.code == Code::TableExists) => Err(usage(
             format!("table \"{}\" already exists; nothing was done", args.table),
-            format!("name another with --table, or: ddb table drop {} --yes", args.table),
+            format!("name another with --table, or: ddb table drop {} --yes", shell_word(&args.table)),
         )),
         other => {
             other?;

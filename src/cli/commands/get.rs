@@ -8,7 +8,7 @@ use super::rows::written::meant_by;
 use crate::context::Context;
 use crate::error::CliError;
 use ddb_client::Client;
-use ddb_model::{Code, Failure, Operation};
+use ddb_model::{Code, Failure, Operation, shell_word};
 use ddb_protocol::RowObject;
 
 const EXAMPLES: &str = "\
@@ -48,8 +48,9 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
         Some(key) => key.row(&client, &args.row_id).await,
         None => suggest_key(&client, &args.table, &args.row_id, client.row(&args.table, &args.row_id).await).await,
     };
-    let row =
-        row.map_err(|error| meant_by(&args.row_id, error, |filter| format!("ddb search {} {filter}", args.table)))?;
+    let row = row.map_err(|error| {
+        meant_by(&args.row_id, error, |filter| format!("ddb search {} {filter}", shell_word(&args.table)))
+    })?;
     let revision = row.revision;
     let columns: Vec<&str> = row.data.iter().map(|(name, _)| name.as_str()).collect();
     check_columns(&args.table, &args.columns, &columns)?;

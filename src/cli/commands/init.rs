@@ -13,7 +13,7 @@ use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::{View, number, text};
 use ddb_config::Config;
-use ddb_model::{MAX_SHARD, NODES_PER_SHARD, ShardId, is_loopback, parse_address, without_scheme};
+use ddb_model::{MAX_SHARD, NODES_PER_SHARD, ShardId, is_loopback, parse_address, shell_option, without_scheme};
 use ddb_server::inspect;
 
 const EXAMPLES: &str = "\
@@ -83,8 +83,11 @@ pub(crate) fn run(args: &Args, global: &Global, context: &Context) -> Result<(),
 /// What was written, and the command that starts the nodes.
 fn next_step(path: &Path, addresses: &[String], keyed: bool) -> String {
     let file = path.display();
-    let serve =
-        if path == Path::new("config.json") { "ddb serve".into() } else { format!("ddb serve --config {file}") };
+    let serve = if path == Path::new("config.json") {
+        "ddb serve".into()
+    } else {
+        format!("ddb serve {}", shell_option("config", &path.to_string_lossy()))
+    };
     let hosts: BTreeSet<&str> = addresses.iter().map(|address| host(address)).collect();
     if keyed {
         // Where a machine has several nodes, the address does not tell which one to run.

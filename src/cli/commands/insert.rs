@@ -186,7 +186,7 @@ fn check_meant(table: &TableInfo, column: &str, word: &str, values: &[String]) -
     }
     let form = |words: &[&str], rest: &[String]| {
         let words = words.iter().copied().chain(rest.iter().map(String::as_str));
-        words.fold(format!("ddb insert {}", table.name), |line, word| format!("{line} {}", escape(word)))
+        words.fold(format!("ddb insert {}", escape(&table.name)), |line, word| format!("{line} {}", escape(word)))
     };
     let value = word.split_once('=').map_or("", |(_, value)| value);
     let hint = match column {

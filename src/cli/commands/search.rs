@@ -11,7 +11,7 @@ use crate::print::{Format, Highlighter, Layout, Printer, View, number, text};
 use crate::rows::{JsonColumns, REVISION, ROW_ID, Shape};
 use crate::terminal::Pages;
 use ddb_client::{Client, Search};
-use ddb_model::{ColumnType, Value};
+use ddb_model::{ColumnType, Value, shell_word};
 use ddb_protocol::Explain;
 
 const AFTER: &str = "\
@@ -184,7 +184,10 @@ fn check_order(order: &str) -> Result<(), CliError> {
         return Ok(());
     }
     let meant: Vec<String> = ddb_model::column_name::split_list(order).into_iter().map(ours).collect();
-    Err(usage(format!("\"{order}\" is not a list of columns"), format!("write --order {}", meant.join(","))))
+    Err(usage(
+        format!("\"{order}\" is not a list of columns"),
+        format!("write --order {}", meant.iter().map(|name| shell_word(name)).collect::<Vec<_>>().join(",")),
+    ))
 }
 
 async fn count(client: &Client, search: &Search, is_limited: bool, context: &Context) -> Result<u64, CliError> {

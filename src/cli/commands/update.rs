@@ -122,7 +122,7 @@ async fn update_row(
     let put = client.put(table, row_id, cells, PutMode::Update, condition.when()).await;
     let put = suggest_key(client, table, row_id, put).await;
     let words: Vec<String> = values.iter().map(|word| escape(word)).collect();
-    let many = |filter| format!("ddb update {table} --where {filter} {}", words.join(" "));
+    let many = |filter| format!("ddb update {} --where {filter} {}", escape(table), words.join(" "));
     let written = put.map_err(|error| unmet(meant_by(row_id, error, many), context))?.written;
     context.done(&written::row("updated", "in", &written, context))
 }
@@ -139,6 +139,7 @@ async fn hint_at_operators(table: &str, cells: &[(String, Cell)], context: &Cont
         let Ok(client) = context.client() else { return };
         let Ok(info) = client.schema(table).await else { return };
         let kind = info.columns.iter().find(|column| column.name == *name).map(|column| column.kind);
+        let name = escape(name);
         match (word.strip_prefix('+'), kind) {
             (None, Some(ColumnType::Text | ColumnType::Any | ColumnType::Variant)) => {
                 context.note(&format!("hint: {name}=null writes the text \"null\"; for no value write {name}:=null"));

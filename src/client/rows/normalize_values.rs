@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use crate::Client;
 use crate::error::ClientError;
 use ddb_ingest::plain_word;
-use ddb_model::{Cell, Code, ColumnType, Failure, WriteOutcome, excerpt};
+use ddb_model::{Cell, Code, ColumnType, Failure, WriteOutcome, excerpt, shell_word};
 
 impl Client {
     /// Refuses integers that a column of floats would round. Nodes take them.
@@ -77,7 +77,7 @@ impl Client {
                     *cell = Cell::Text(plain);
                 }
                 Err(_) if word.eq_ignore_ascii_case("null") => {
-                    failure.hint = Some(format!("for no value write {name}:=null"));
+                    failure.hint = Some(format!("for no value write {}:=null", shell_word(name)));
                     return Err(refusal);
                 }
                 Err(why) => {

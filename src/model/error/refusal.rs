@@ -8,7 +8,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::value::Misfit;
-use crate::{Code, ColumnType};
+use crate::{Code, ColumnType, column_name, shell_word};
 
 mod constraint_reasons;
 mod names;
@@ -152,7 +152,7 @@ with_constraint_reasons! {
     NoDefault { column: String, rows: u64 }
         BadRequest "column \"{column}\" cannot be null, and the table has {rows} rows without a value for it"
         was "column \"{column}\" cannot be null, and the {rows} rows that are there have no value" nothing changed
-        hint "give it a default: {column}:default=VALUE";
+        hint "give it a default: {column}:default=VALUE", column = shell_word(column);
     /// A new column is unique, and existing rows would all have its default.
     SameDefault { column: String, rows: u64 }
         BadRequest "column \"{column}\" is unique, and {rows} rows would have the same default" nothing changed
@@ -163,7 +163,7 @@ with_constraint_reasons! {
     /// There is no such index, and none with a similar name.
     IndexNotFound { table: String, index: String }
         IndexNotFound "table \"{table}\" has no index \"{index}\""
-        hint "list them with: ddb table index {table} list";
+        hint "list them with: ddb table index {table} list", table = shell_word(table);
     /// There is no such index, but one with a similar name.
     IndexNotFoundNear { table: String, index: String, near: String }
         IndexNotFound "table \"{table}\" has no index \"{index}\""
@@ -270,15 +270,15 @@ with_constraint_reasons! {
     /// The same, for a word that often means null.
     WordMeansNull { table: String, column: String, kind: ColumnType, word: String }
         TypeMismatch "\"{word}\" cannot be compared with column \"{column}\" of table \"{table}\", which is {kind}"
-        hint "rows without a value are found by {column}.null=true";
+        hint "rows without a value are found by {column}.null=true", column = shell_word(column);
     /// `.prefix` and `.contains` only work on text.
     NotText { table: String, column: String, kind: ColumnType, operator: String }
         BadFilter "\"{operator}\" compares text, and column \"{column}\" of table \"{table}\" is {kind}"
-        hint "bounds are {column}.ge= and {column}.lt=";
+        hint "bounds are {column}.ge= and {column}.lt=", column = shell_word(column);
     /// The value of `.null` must be true or false.
     NotTruth { column: String, word: String }
         BadFilter "\".null\" is true or false, not \"{word}\""
-        hint "write {column}.null=true or {column}.null=false";
+        hint "write {column}.null=true or {column}.null=false", column = shell_word(column);
     /// `.in` has too many values.
     TooManyWords { column: String, words: u64, most: u64 }
         BadFilter "the filter on \"{column}\" has {words} words; it may have {most}";
@@ -336,7 +336,7 @@ with_constraint_reasons! {
     /// An earlier change of column types is still checking rows.
     TypesChanging { table: String }
         BadRequest "column types of table \"{table}\" are still being changed" nothing changed
-        hint "ddb table show {table} shows the progress";
+        hint "ddb table show {table} shows the progress", table = shell_word(table);
     /// A step of a type change arrives after the change has ended.
     TypesNotChanging { table: String }
         BadRequest "no column of table \"{table}\" is changing its type" nothing changed;
@@ -369,11 +369,11 @@ with_constraint_reasons! {
     /// A user does not have the required right.
     UserLacks { user: String, right: String }
         Forbidden "user \"{user}\" lacks {right}"
-        hint "an admin can run: ddb user grant {user} {right}";
+        hint "an admin can run: ddb user grant {user} {right}", right = shell_word(right);
     /// A token does not have the required right.
     TokenLacks { token: String, right: String }
         Forbidden "token \"{token}\" lacks {right}"
-        hint "its user can create another one: ddb token create NAME {right}";
+        hint "its user can create another one: ddb token create NAME {right}", right = shell_word(right);
     /// There is no such user.
     UserNotFound { user: String }
         UserNotFound "there is no user \"{user}\""
@@ -421,7 +421,7 @@ with_constraint_reasons! {
     /// There is no higher integer for the id of a new row.
     OutOfRowIds { table: String }
         TooLarge "table \"{table}\" has the highest row id that there is" nothing written
-        hint "give the row an id of its own, or delete the highest and run: ddb table alter {table} reset-ids";
+        hint "give the row an id of its own, or delete the highest and run: ddb table alter {table} reset-ids", table = shell_word(table);
 
     // Users and tokens, from edition 3 on.
 

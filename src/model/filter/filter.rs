@@ -174,6 +174,7 @@ impl Filter {
             Some(value) => Filter::new(column, Op::Eq, value),
             None => {
                 let message = format!("a value after \"{}.in=\" has a comma", excerpt(column, 80));
+                let column = if crate::shell_word(column) == column { column } else { "COLUMN" };
                 let hint = format!("write: ddb sql \"SELECT * FROM TABLE WHERE {column} IN ('a, b', 'c')\"");
                 Err(Failure::new(Code::BadFilter, message).hint(hint))
             }

@@ -4,7 +4,7 @@ use tokio::time::Instant;
 
 use super::blocking::{blocking, read_error};
 use crate::session::Session;
-use ddb_model::{AlterContext, Alteration, Failure, Level, Naming, RowMigration};
+use ddb_model::{AlterContext, Alteration, Failure, Level, Naming, RowMigration, shell_word};
 use ddb_replication::ReadWant;
 
 /// The most that a change of one row adds to the history: the largest row, before and after.
@@ -79,7 +79,8 @@ pub(crate) async fn expires_at_once(
                 break;
             }
         }
-        let remedy = format!("to get them back: ddb table alter {} no-ttl, then ddb undo each expiry", table.name);
+        let remedy =
+            format!("to get them back: ddb table alter {} no-ttl, then ddb undo each expiry", shell_word(&table.name));
         let is_part = view.distribution(&table.name).is_hashed();
         if is_part && expired == 0 {
             return Ok(Some(format!("other shards may have expired rows, which are deleted at once; {remedy}")));

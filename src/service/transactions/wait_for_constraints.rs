@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use crate::session::Session;
-use ddb_model::{Code, Failure};
+use ddb_model::{Code, Failure, shell_word};
 
 /// The pause between two looks at a table whose rows are being checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -32,5 +32,7 @@ pub(super) async fn wait_for_constraints(
         sleep(POLL_INTERVAL).await;
     }
     let message = format!("the rows of table \"{name}\" are still being checked, and can still fail");
-    Err(Failure::new(Code::Timeout, message).unknown().hint(format!("ddb table show {name} tells when that is done")))
+    Err(Failure::new(Code::Timeout, message)
+        .unknown()
+        .hint(format!("ddb table show {} tells when that is done", shell_word(name))))
 }

@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::request::{RequestOptions, Route};
 use crate::session::Session;
-use ddb_model::{Actor, Code, Failure, Index, IndexState, Table, Write};
+use ddb_model::{Actor, Code, Failure, Index, IndexState, Table, Write, shell_word};
 use ddb_protocol::IndexInfo;
 use ddb_sql::RemoteSchemas;
 
@@ -88,5 +88,7 @@ pub(super) async fn wait_for_index(
         return Ok(());
     }
     let message = format!("index \"{name}\" is still being built, and can still fail");
-    Err(Failure::new(Code::Timeout, message).unknown().hint(format!("ddb table show {table} tells when it is ready")))
+    Err(Failure::new(Code::Timeout, message)
+        .unknown()
+        .hint(format!("ddb table show {} tells when it is ready", shell_word(table))))
 }

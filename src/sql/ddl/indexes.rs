@@ -120,7 +120,7 @@ impl Executor<'_> {
             if !self.is_single_statement && self.altered(&table.name)?.indexes.iter().any(is_building) {
                 self.notes.warn(format!(
                     "index \"{name}\" is built afterwards; ddb table show {} tells when it is ready",
-                    table.name
+                    ddb_model::shell_word(&table.name)
                 ));
             }
             return Ok(());

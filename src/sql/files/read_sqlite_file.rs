@@ -10,7 +10,7 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags};
 
 use super::vector_shadows::vector_shadows;
-use ddb_model::{Code, ColumnType, Failure, excerpt, nearest};
+use ddb_model::{Code, ColumnType, Failure, excerpt, nearest, shell_option};
 
 /// The size of the pieces, and how many of them are produced in advance.
 const PIECE_BYTES: usize = 64 << 10;
@@ -72,8 +72,8 @@ impl SqliteFile {
         let found = tables.iter().find(|name| name.eq_ignore_ascii_case(table));
         found.cloned().ok_or_else(|| {
             let message = format!("\"{}\" has no table \"{}\"", self.path.display(), excerpt(table, 80));
-            let near =
-                nearest(table, tables.iter().map(String::as_str)).map(|near| format!("did you mean --from {near}?"));
+            let near = nearest(table, tables.iter().map(String::as_str))
+                .map(|near| format!("did you mean {}?", shell_option("from", near)));
             let all = || format!("its tables are: {}; choose one with --from", tables.join(", "));
             Failure::new(Code::BadLine, message).hint(near.unwrap_or_else(all))
         })

@@ -248,7 +248,9 @@ fn bind(statement: &mut Query<'_>, params: &SqlParams) -> Result<(), SqlError> {
                 let failure =
                     invalid(SqlErrorKind::ParameterMismatch, &format!("no value was given for its parameter {shown}"));
                 let name = if name.is_empty() { "name" } else { name };
-                return Err(failure.hint(format!("write :{name} in the query, and --param {name}=VALUE")).into());
+                return Err(failure
+                    .hint(format!("write :{name} in the query, and --param {}=VALUE", ddb_model::shell_word(name)))
+                    .into());
             }
             statement.bind(|_, name| values.get(name).copied().map(value::given))
         }

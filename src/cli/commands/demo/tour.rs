@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::error::{CliError, exit};
 use crate::terminal::output;
 use ddb_client::Client;
-use ddb_model::ClusterStatus;
+use ddb_model::{ClusterStatus, shell_word};
 
 /// The timeout of each step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -73,7 +73,10 @@ impl Tour<'_> {
 
     async fn bring_it_back(&mut self) -> Result<(), CliError> {
         self.say("The master is started again, catches up, and takes leadership back.")?;
-        output::result(&format!("$ ddb serve --id 1 --config {} &\n", self.cluster.config().display()))?;
+        output::result(&format!(
+            "$ ddb serve --id 1 --config {} &\n",
+            shell_word(&self.cluster.config().to_string_lossy())
+        ))?;
         let began = Instant::now();
         self.cluster.restart(1).await.map_err(failed)?;
         self.until("all is well again", |status| status.healthy).await?;

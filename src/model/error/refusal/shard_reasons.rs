@@ -8,13 +8,13 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     WrongShard { table: String } TableMoved "table \"{table}\" is moving to another shard" hint "send the request again";
     /// The schema of a table cannot change while it moves.
     TableMoving { table: String } ChangeInProgress "table \"{table}\" is being moved or restored" nothing changed
-        hint "wait for that; an abandoned restore ends within two minutes, a move by: ddb table move {table} --cancel";
+        hint "wait for that; an abandoned restore ends within two minutes, a move by: ddb table move {table} --cancel", table = shell_word(table);
     /// There is a move of tables already.
     MoveInProgress {} ChangeInProgress "tables are being moved" nothing changed hint "ddb shard list shows the progress";
     /// A foreign key would link two shards.
     KeyAcrossShards { table: String, parent: String } CrossShard
         "table \"{table}\" has a foreign key to \"{parent}\", so both must be in one shard" nothing changed
-        hint "move them together: ddb table move '{table}' '{parent}' --shards 0";
+        hint "move them together: ddb table move {table} {parent} --shards 0", table = shell_word(table), parent = shell_word(parent);
     /// A step was meant for another state of the catalog, or of a copy.
     CatalogChanged {} Conflict "the shards have changed meanwhile" nothing changed;
     /// There is no such shard.
@@ -29,12 +29,12 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
         hint "restore it from a backup, or drop it; if it was hashed, first save its other rows: ddb export TABLE --shard N";
     /// A hashed table cannot have or do this.
     NotForHashed { table: String, what: String } CrossShard "the hashed table \"{table}\" does not support {what}" nothing changed
-        hint "they need a table in one shard: ddb table move '{table}' --shards 0";
+        hint "they need a table in one shard: ddb table move {table} --shards 0", table = shell_word(table);
     /// A transaction needs rows of a hashed table with different shard keys.
     SeveralShardKeys { table: String } CrossShard
         "a transaction in the hashed table \"{table}\" must keep to rows with one shard key" nothing changed
         hint "name rows by their ids, one key for each transaction; use ddb update or ddb delete with --where; \
-            or first run: ddb table move '{table}' --shards 0";
+            or first run: ddb table move {table} --shards 0", table = shell_word(table);
     /// The rows of SQL are in another shard, which gets the request. It is never stored as an answer.
     OtherShard { shard: u64 } TableMoved "the rows are in shard {shard}" hint "send the request again";
 
@@ -63,7 +63,8 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// A trigger would link two shards, or use a hashed table.
     TriggerAcrossShards { trigger: String, table: String } CrossShard
         "trigger \"{trigger}\" uses \"{table}\", which must be in the shard of its other tables" nothing changed
-        hint "keep them in one shard, or first run: ddb sql --write 'DROP TRIGGER \"{trigger}\"'";
+        hint "keep them in one shard, or first run: ddb sql --write {statement}",
+        statement = shell_word(&format!("DROP TRIGGER {}", column_name::quote(trigger)));
     /// An expression has no value for a row.
     ExpressionFailed { table: String, name: String, cause: String } CheckViolation
         "{cause} in the expression of \"{name}\" of table \"{table}\"" nothing written;
@@ -122,7 +123,7 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// An FTS5 table and its external content would be in different shards.
     ContentAcrossShards { table: String, content: String } CrossShard
         "FTS5 table \"{table}\" has its content in \"{content}\", so both must be in one shard" nothing changed
-        hint "move them together: ddb table move '{table}' '{content}' --shards 0";
+        hint "move them together: ddb table move {table} {content} --shards 0", table = shell_word(table), content = shell_word(content);
     /// A command uses `row_id` in a table with such a column. Since edition 6.
     AmbiguousRowId { table: String } BadRequest
         "\"row_id\" is ambiguous: it is both a column of table \"{table}\" and the name of a row"

@@ -1,10 +1,11 @@
 //! The macro that makes the type `Reason` and its texts from a table.
 
-/// Each entry: the reason with its facts; the code and the message; the action that did not happen; the hint.
+/// Each entry: the reason with its facts; the code and the message; the action that did not happen; the hint, and
+/// the arguments of a command in it.
 macro_rules! reasons {
     ($($(#[$doc:meta])* $name:ident { $($fact:ident: $kind:ty),* }
         $code:ident $says:literal $(was $said:literal)? $(nothing $undone:ident)?
-        $(hint $hint:literal $(was $hinted:literal)?)?;)*) => {
+        $(hint $hint:literal $(was $hinted:literal)? $(, $word:ident = $value:expr)*)?;)*) => {
         /// Why a write is refused, with the facts for the message.
         #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[expect(missing_docs, reason = "the message of a reason shows what its facts are")]
@@ -31,7 +32,7 @@ macro_rules! reasons {
                         $(let message = if is_first { format!($said) } else { message };)?
                         let undone: &[&str] = &[$(stringify!($undone))?];
                         let hint: Option<String> = None;
-                        $(let hint = hint.or(Some(format!($hint)));
+                        $(let hint = hint.or(Some(format!($hint $(, $word = $value)*)));
                         $(let hint = if is_first { Some(format!($hinted)) } else { hint };)?)?
                         Words { code: Code::$code, message, undone: undone.first().copied(), hint }
                     })*

@@ -13,7 +13,7 @@ use super::passwords::Passwords;
 use super::tally::Tally;
 use ddb_model::{
     AccessControl, AccessStep, Actor, AuthMode, Code, Failure, MAIN, Reason, Refusal, Requester, Right, Token,
-    TokenDigest, Write, WriteOutcome, utc,
+    TokenDigest, Write, WriteOutcome, shell_word, utc,
 };
 use ddb_replication::{Group, ReadWant};
 use ddb_secrets::{digest_of, is_mistyped};
@@ -173,7 +173,7 @@ fn check_expiry(token: &Token, now_ms: u64) -> Result<(), Failure> {
         Failure::new(Code::Unauthenticated, format!("the login of \"{}\" expired on {day}", token.user))
             .hint(format!("ddb login {}", token.user))
     } else {
-        let rights = Right::words(&token.rights).join(" ");
+        let rights = Right::words(&token.rights).iter().map(|right| shell_word(right)).collect::<Vec<_>>().join(" ");
         Failure::new(Code::Unauthenticated, format!("token \"{}\" expired on {day}", token.name))
             .hint(format!("ddb token create {} {rights}", token.name))
     })

@@ -18,7 +18,7 @@ use crate::request::{RequestOptions, already_expired, blocking, store_failure};
 use crate::session::Session;
 use ddb_model::{
     Applied, Code, Effect, Failure, LARGE_TIMEOUT, Reason, Refusal, Script, ScriptHeader, ShardId, Table, Write,
-    quote_if_needed, utc_ms,
+    quote_if_needed, shell_word, utc_ms,
 };
 use ddb_protocol::{
     MigrationOptions, Undo, UndoAnswer, UndoPreview, UndoProgress, UndoReport, UndoRequest, Undone, idempotency_key,
@@ -73,7 +73,7 @@ pub(super) struct Findings {
 impl Findings {
     fn warnings(self) -> Vec<String> {
         let warning = |(rows, table): (u64, String)| {
-            already_expired(rows, &format!("to keep them, undo after: ddb table alter {table} no-ttl"))
+            already_expired(rows, &format!("to keep them, undo after: ddb table alter {} no-ttl", shell_word(&table)))
         };
         let skipped = match self.conflicts {
             0 => None,

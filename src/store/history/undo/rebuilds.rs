@@ -205,7 +205,7 @@ impl Rebuilds {
                 warnings.extend(lost.map(|name| {
                     format!(
                         "column \"{name}\" is gone since revision {named_at}; ddb search {} --at {} shows its values",
-                        then.name,
+                        ddb_model::shell_word(&then.name),
                         after - 1
                     )
                 }));

@@ -65,7 +65,7 @@ impl Selector {
     /// Refuses a selection that begins before a table's last move, as no shard has the changes from both sides of it.
     fn check_not_moved(&self, view: &View, table: &str) -> Result<(), Failure> {
         view.check_not_moved(table, self.revisions.start).map_err(|failure| {
-            let first = view.moved_at(table) + 1;
+            let (first, table) = (view.moved_at(table) + 1, ddb_model::shell_word(table));
             failure.with_consequence("nothing was written").hint(format!(
                 "only later changes can be reverted: ddb undo {first}..LAST --table {table}; a backup may have the rest"
             ))

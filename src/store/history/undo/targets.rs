@@ -75,8 +75,10 @@ impl<'a> Targets<'a> {
                 fate.warning = view.may_see(&old.name).then(|| {
                     format!(
                         "table \"{}\" was renamed to \"{1}\", and the rows are reverted in the table that took its \
-                         name; --table {1} chooses the renamed one",
-                        then.name, old.name
+                         name; --table {2} chooses the renamed one",
+                        then.name,
+                        old.name,
+                        ddb_model::shell_word(&old.name)
                     )
                 });
             }
@@ -101,7 +103,9 @@ impl<'a> Targets<'a> {
         view.readable_past()?.check(name, revision)?;
         if only.is_some_and(|only| only != now.name) {
             let message = format!("table \"{name}\" was renamed after revision {revision}; nothing was written");
-            return Err(Failure::new(Code::TableNotFound, message).hint(format!("write --table {}", now.name)).into());
+            return Err(Failure::new(Code::TableNotFound, message)
+                .hint(format!("write --table {}", ddb_model::shell_word(&now.name)))
+                .into());
         }
         let rebuilds = Rebuilds::infer(view, then, &fate.rebuilds, &now, revision)?;
         if rebuilds.is_none() && now.id != then.id {
@@ -110,7 +114,8 @@ impl<'a> Targets<'a> {
             let message = format!(
                 "table \"{name}\" was rebuilt, and no primary key tells which rows are the same; nothing was written"
             );
-            let hint = format!("ddb export {name} --at {} has the rows as they were", revision - 1);
+            let hint =
+                format!("ddb export {} --at {} has the rows as they were", ddb_model::shell_word(name), revision - 1);
             return Err(Failure::new(Code::TableNotFound, message).hint(hint).into());
         }
         let warning = fate.warning.clone();

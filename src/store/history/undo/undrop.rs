@@ -126,7 +126,10 @@ impl View {
             return Err(hashed_refusal(revision));
         } else if !is_whole && scope.table.is_none() {
             let why = format!("revision {revision} did more than drop tables, and cannot be reverted as a whole");
-            let hint = format!("ddb undo {revision} --table {} brings back that table alone", first.name);
+            let hint = format!(
+                "ddb undo {revision} --table {} brings back that table alone",
+                ddb_model::shell_word(&first.name)
+            );
             return Err(refused(Code::BadRequest, why, hint));
         }
         let (mut tables, mut rows, mut warnings) = (Vec::new(), 0, Vec::new());
@@ -263,6 +266,7 @@ impl View {
                 return Err(UndropPlan::name_in_use(name).into());
             } else if self.has_writes(current, revision, memory)? {
                 let why = format!("table \"{name}\" has changed since it was replaced");
+                let name = ddb_model::shell_word(name);
                 let hint = format!(
                     "ddb export {name} --at {} has its old rows; to bring it back, undo the later commands in ddb history \
                      {name}, or keep both tables: ddb table rename {name} NEW, and undo again",
@@ -308,6 +312,6 @@ impl UndropPlan {
     /// The error if another table or a view has the name.
     pub fn name_in_use(name: &str) -> Failure {
         Failure::new(Code::TableExists, format!("the name \"{name}\" is in use again; nothing was changed"))
-            .hint(format!("free it first: ddb table rename {name} NEW"))
+            .hint(format!("free it first: ddb table rename {} NEW", ddb_model::shell_word(name)))
     }
 }
