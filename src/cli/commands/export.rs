@@ -21,7 +21,7 @@ const EXAMPLES: &str = "\
 Formats:
   -o jsonl  an object per line with exact values; the default
   -o csv    a header, then a line per row; null is an empty field, \"\" empty text
-  -o excel  CSV that opens correctly in a spreadsheet by a double click
+  -o excel  CSV for a spreadsheet, which takes no text for a formula
 Rows are in the order of their ids. import reads all formats except -o excel
 without changes; in CSV, values of columns without a type come back as text.
 

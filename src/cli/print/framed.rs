@@ -30,7 +30,7 @@ pub(super) fn table(columns: &[String], rows: &[Vec<Value>], null: &str, whole: 
         Some(width) => table.set_width(width).set_content_arrangement(ContentArrangement::Dynamic),
         None => table.set_content_arrangement(ContentArrangement::Disabled),
     };
-    table.set_header(columns.iter().map(|column| Cell::new(column).add_attribute(Attribute::Bold)));
+    table.set_header(columns.iter().map(|column| Cell::new(escape(column)).add_attribute(Attribute::Bold)));
     for row in rows {
         let mut row = Row::from(row.iter().map(|value| cell(value, null)));
         if !whole && style.width.is_some() {

@@ -31,6 +31,9 @@ fn a_table_has_a_frame_and_escapes_what_moves_a_cursor() {
 └────────┴────────────────────────┴─────────────────────┴────────────────┘
 ";
     assert_eq!(shown(Format::Table), wanted);
+    assert!(
+        View::list(&["a\u{1b}"], vec![vec![number(1)]]).render(Format::Table, Style::default()).contains("a\\u{1b}")
+    );
 }
 
 #[test]

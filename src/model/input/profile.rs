@@ -307,11 +307,11 @@ impl ColumnProfile {
         let value = self.stored(cell)?;
         let word = || excerpt(&shown(&value), 60);
         if !self.is_readable((&value).into()) || self.exceeds_precision(&value) {
-            let class = if matches!(value, Value::Text(_)) { "text" } else { "written" };
+            let typed = cell.as_text().map_or_else(word, |text| excerpt(text, 60));
+            let stored = if matches!(value, Value::Text(_)) { "text".into() } else { word() };
             return Some(format!(
-                "\"{}\" does not fit column \"{name}\", which is declared as {declared}; it is stored as {class}, \
+                "\"{typed}\" does not fit column \"{name}\", which is declared as {declared}; it is stored as {stored}, \
                  although the column is meant for {}",
-                word(),
                 self.expected()
             ));
         }
