@@ -10,7 +10,7 @@ pub fn shell_word(text: &str) -> String {
         };
         return format!("\"$(printf %b {})\"", shell_word(&text.bytes().map(escaped).collect::<String>()));
     }
-    let is_plain = !text.is_empty() && text.chars().all(|c| c.is_alphanumeric() || "_-+./:".contains(c));
+    let is_plain = !text.is_empty() && text.chars().all(|c| c.is_alphanumeric() || "_-+./:,".contains(c));
     if is_plain { text.into() } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 

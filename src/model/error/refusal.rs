@@ -421,7 +421,8 @@ with_constraint_reasons! {
     /// There is no higher integer for the id of a new row.
     OutOfRowIds { table: String }
         TooLarge "table \"{table}\" has the highest row id that there is" nothing written
-        hint "give the row an id of its own, or delete the highest and run: ddb table alter {table} reset-ids", table = shell_word(table);
+        hint "give the row an id of its own, or delete the highest and run: ddb table alter {table} reset-ids",
+        table = shell_word(table);
 
     // Users and tokens, from edition 3 on.
 

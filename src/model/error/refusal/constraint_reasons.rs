@@ -33,7 +33,8 @@ macro_rules! with_constraint_reasons { ($($earlier:tt)*) => { with_shard_reasons
         "table \"{table}\" already has a constraint \"{constraint}\"" nothing changed;
     /// There is no such constraint.
     ConstraintNotFound { table: String, constraint: String } IndexNotFound
-        "table \"{table}\" has no constraint \"{constraint}\"" nothing changed hint "ddb table show {table} lists them", table = shell_word(table);
+        "table \"{table}\" has no constraint \"{constraint}\"" nothing changed hint "ddb table show {table} lists them",
+        table = shell_word(table);
     /// The table has the maximum number of options.
     TooManyConstraints { table: String, most: u64 } BadRequest "table \"{table}\" can have {most} constraints" nothing changed;
     /// Rows are still being checked for an earlier change.

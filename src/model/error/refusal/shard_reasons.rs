@@ -8,13 +8,15 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     WrongShard { table: String } TableMoved "table \"{table}\" is moving to another shard" hint "send the request again";
     /// The schema of a table cannot change while it moves.
     TableMoving { table: String } ChangeInProgress "table \"{table}\" is being moved or restored" nothing changed
-        hint "wait for that; an abandoned restore ends within two minutes, a move by: ddb table move {table} --cancel", table = shell_word(table);
+        hint "wait for that; an abandoned restore ends within two minutes, a move by: ddb table move {table} --cancel",
+        table = shell_word(table);
     /// There is a move of tables already.
     MoveInProgress {} ChangeInProgress "tables are being moved" nothing changed hint "ddb shard list shows the progress";
     /// A foreign key would link two shards.
     KeyAcrossShards { table: String, parent: String } CrossShard
         "table \"{table}\" has a foreign key to \"{parent}\", so both must be in one shard" nothing changed
-        hint "move them together: ddb table move {table} {parent} --shards 0", table = shell_word(table), parent = shell_word(parent);
+        hint "move them together: ddb table move {table} {parent} --shards 0",
+        table = shell_word(table), parent = shell_word(parent);
     /// A step was meant for another state of the catalog, or of a copy.
     CatalogChanged {} Conflict "the shards have changed meanwhile" nothing changed;
     /// There is no such shard.
@@ -123,7 +125,8 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     /// An FTS5 table and its external content would be in different shards.
     ContentAcrossShards { table: String, content: String } CrossShard
         "FTS5 table \"{table}\" has its content in \"{content}\", so both must be in one shard" nothing changed
-        hint "move them together: ddb table move {table} {content} --shards 0", table = shell_word(table), content = shell_word(content);
+        hint "move them together: ddb table move {table} {content} --shards 0",
+        table = shell_word(table), content = shell_word(content);
     /// A command uses `row_id` in a table with such a column. Since edition 6.
     AmbiguousRowId { table: String } BadRequest
         "\"row_id\" is ambiguous: it is both a column of table \"{table}\" and the name of a row"
