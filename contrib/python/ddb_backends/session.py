@@ -14,6 +14,7 @@ from .pool import Pool
 Values = tuple[Any, ...]
 
 _BEGIN = '{"sql":"BEGIN"}'
+_KEYS_OFF = '{"sql":"PRAGMA foreign_keys = OFF"}'
 # A cursor cannot ask for the state of the transaction, but whether this empty step runs tells it.
 _PROBE = '{"stmt":{"sql":""},"condition":{"type":"is_autocommit"}}'
 
@@ -75,13 +76,15 @@ def _decode_cursor(body: bytes) -> tuple[str, dict[int, Result | ServerError]]:
 
 
 class PooledSession(Session):
-    def __init__(self, pool: Pool, auth_token: str | None) -> None:
+    def __init__(self, pool: Pool, auth_token: str | None, foreign_keys: bool) -> None:
         super().__init__("", auth_token)
         self.pool = pool
         # A request got no usable answer, so the state of the stream is unknown.
         self.is_broken = False
         # A deferred `BEGIN` does nothing by itself, so it is sent with the next statement.
         self.is_begin_pending = False
+        # So is the PRAGMA that turns foreign keys off, since every stream begins with them on.
+        self._is_keys_off_pending = not foreign_keys
 
     @property
     def autocommit(self) -> bool:
@@ -102,8 +105,8 @@ class PooledSession(Session):
 
     def execute_batch(self, statements: list[str], may_control_transaction: bool) -> Iterator[Result]:
         """Runs statements, given as JSON, in one request. Yields their results up to the first error."""
-        if self.is_begin_pending:
-            statements = [_BEGIN, *statements]
+        pending = self._pending_statements()
+        statements = [*pending, *statements]
         steps = [f'{{"stmt":{statements[0]}}}']
         for previous, statement in enumerate(statements[1:]):
             steps.append(f'{{"stmt":{statement},"condition":{{"type":"ok","step":{previous}}}}}')
@@ -117,21 +120,27 @@ class PooledSession(Session):
             self._baton, outcomes = _decode_cursor(body)
         except (ValueError, LookupError, TypeError) as error:
             raise ProtocolError(f"invalid response: {error}") from None
-        has_begun = self.is_begin_pending and isinstance(outcomes.get(0), Result)
-        if has_begun:
+        done = [statement for index, statement in enumerate(pending) if isinstance(outcomes.get(index), Result)]
+        if _KEYS_OFF in done:
+            self._is_keys_off_pending = False
+        if _BEGIN in done:
             self.is_begin_pending = self._autocommit = False
         if may_control_transaction:
             self._autocommit = len(statements) in outcomes
-        for index in range(int(has_begun), len(statements)):
+        for index in range(len(done), len(statements)):
             outcome = outcomes.get(index) or ProtocolError("invalid response: a result is missing")
             if not isinstance(outcome, Result):
                 raise outcome
             yield outcome
 
     def execute_script(self, sql: str) -> None:
-        (result,) = self.execute_pipeline([{"type": "sequence", "sql": sql}])
-        if result.get("type") == "error":
-            raise _server_error(result.get("error"))
+        requests: list[dict[str, Any]] = [{"type": "sequence", "sql": sql}]
+        if self._pending_statements() == [_KEYS_OFF]:
+            self._is_keys_off_pending = False
+            requests.insert(0, {"type": "execute", "stmt": json.loads(_KEYS_OFF)})
+        for result in self.execute_pipeline(requests):
+            if result.get("type") == "error":
+                raise _server_error(result.get("error"))
 
     def close(self) -> None:
         self.is_begin_pending = False
@@ -140,9 +149,14 @@ class PooledSession(Session):
             super().close()
         self._reset_stream()
 
+    def _pending_statements(self) -> list[str]:
+        """Those that precede the next statement, in its request."""
+        statements = (_KEYS_OFF, self._is_keys_off_pending), (_BEGIN, self.is_begin_pending)
+        return [statement for statement, is_pending in statements if is_pending]
+
     def _post(self, path: str, body: dict[str, Any]) -> bytes:
         """Sends the requests of the base class."""
-        if self.is_begin_pending:
+        if self._pending_statements():
             list(self.execute_batch([], may_control_transaction=False))
         return self._send(path, json.dumps({**body, "baton": self._baton}, allow_nan=False))
 

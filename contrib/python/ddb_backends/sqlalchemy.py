@@ -92,7 +92,7 @@ class DdbDialect(SQLiteDialect_pysqlite):
         database = options.pop("database", named)
         if (database is not None and not re.fullmatch(r"[\w-]+", database)) or named not in (None, database):
             raise ArgumentError('the URL option "database" must be a name, and agree with the path')
-        arguments: dict[str, Any] = {"auth_token": url.password}
+        arguments: dict[str, Any] = {"auth_token": url.password, "foreign_keys": True}
         try:
             scheme = "https" if asbool(options.pop("secure", False)) else "http"
             for name, convert in _URL_OPTIONS.items():

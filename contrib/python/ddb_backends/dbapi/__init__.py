@@ -82,6 +82,7 @@ def connect(
     timeout: float | None = None,
     node_timeout: float = 6,
     defer_function_errors: bool = False,
+    foreign_keys: bool = False,
     isolation_level: str | None = "DEFERRED",
     autocommit: bool | int = LEGACY_TRANSACTION_CONTROL,
     detect_types: int = 0,
@@ -96,14 +97,15 @@ def connect(
 
     `ca_file` has the certificates to trust in place of the system's. `timeout` is the wait for the write lock, and
     `node_timeout` the wait for a silent node, in seconds. With `defer_function_errors`, `create_function` succeeds, and
-    only statements that call the function fail. The other parameters are those of `sqlite3.connect`, of which
-    `check_same_thread`, `cached_statements` and `uri` have no effect.
+    only statements that call the function fail. `foreign_keys` is the first value of that PRAGMA, which is off as in
+    `sqlite3`. The other parameters are those of `sqlite3.connect`, of which `check_same_thread`, `cached_statements`
+    and `uri` have no effect.
     """
     if auth_token:
         check_private(url)
     pool = shared_pool(url, os.path.abspath(ca_file) if ca_file else None, node_timeout)
     return factory(
-        PooledSession(pool, auth_token),
+        PooledSession(pool, auth_token, foreign_keys),
         isolation_level=isolation_level,
         autocommit=autocommit,
         timeout=timeout,

@@ -47,7 +47,7 @@ class DatabaseWrapper(base.DatabaseWrapper):
     @async_unsafe
     def get_new_connection(self, conn_params: dict[str, Any]) -> dbapi.Connection:
         try:
-            connection = dbapi.connect(**conn_params, isolation_level=None)
+            connection = dbapi.connect(**conn_params, isolation_level=None, foreign_keys=True)
         except ValueError as error:
             raise ImproperlyConfigured(f'database "{self.alias}": {error}') from None
         for command in filter(str.strip, self.init_commands):

@@ -45,11 +45,16 @@ def test_invalid_url_is_refused(rest):
     assert "secret" not in str(error.value)
 
 
+def test_foreign_keys_are_on(engine):
+    with engine.connect() as connection:
+        assert connection.exec_driver_sql("PRAGMA foreign_keys").scalar() == 1
+
+
 def test_url_with_ipv6_address():
     url = sa.make_url("sqlite+ddb://:secret@[::1]:8080?secure=true&timeout=2")
     assert url.get_dialect()().create_connect_args(url) == (
         ["https://[::1]:8080"],
-        {"auth_token": "secret", "timeout": 2},
+        {"auth_token": "secret", "foreign_keys": True, "timeout": 2},
     )
 
 
@@ -69,7 +74,7 @@ def test_url_with_several_addresses():
     url = sa.make_url("sqlite+ddb://db1:1?host=db2:2&host=[::1]:3&secure=true&ca_file=/a.crt&node_timeout=9")
     assert url.get_dialect()().create_connect_args(url) == (
         ["https://db1:1,https://db2:2,https://[::1]:3"],
-        {"auth_token": None, "ca_file": "/a.crt", "node_timeout": 9},
+        {"auth_token": None, "foreign_keys": True, "ca_file": "/a.crt", "node_timeout": 9},
     )
 
 

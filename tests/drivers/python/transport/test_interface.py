@@ -114,11 +114,11 @@ def test_threads_share_a_transaction(connect, stored):
     assert stored() == list(range(80))
 
 
-def test_begin_shares_the_request_of_the_first_statement(db, first):
+def test_pragma_and_begin_share_the_request_of_the_first_statement(db, first):
     db.execute("BEGIN")
     db.execute("SELECT 1")
     db.execute("SELECT 2")
-    assert [post.count(b'"stmt"') for post in first.posts] == [2, 1]
+    assert [post.count(b'"stmt"') for post in first.posts] == [3, 1]
 
 
 def test_empty_transaction_sends_nothing(db, first):
