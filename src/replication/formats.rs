@@ -151,6 +151,7 @@ async fn writes_the_log_of_this_release() {
         ("typed filters", declared_types::filter_writes()),
         ("filters as typed", declared_types::as_typed_filter_writes()),
         ("vector indexes", writes::vector_writes()),
+        ("old orphans", writes::orphan_writes()),
         ("grants and whole restores", grants::grant_and_restore_writes()),
         ("shards", writes::shard_writes()),
     ];

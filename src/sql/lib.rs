@@ -39,7 +39,6 @@ mod vector;
 mod vtab;
 
 pub use catalog::{ClusterCatalog, LinkedTables, RemoteSchemas, ShardUsage};
-pub use ddl::resuming_statements;
 pub use dml::{NewIds, ReservedIds, add_defaults};
 pub use errors::{SqlError, in_sqlite_words, late, only_reading};
 pub use files::{Dump, Skip, SqliteFile, SqliteTable, StagedDump};

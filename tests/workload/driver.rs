@@ -13,6 +13,7 @@ use super::create_table::create_table;
 use super::generator::{GENERATED_IDS, Generator, KINDS, Kind, Operation, RENAME_TABLE, Scope};
 use super::history::Command;
 use super::open_transaction::OPEN_TRANSACTION;
+use super::orphans::OLD_ORPHANS;
 use super::table::{EXPIRED, TableState};
 use super::undo_migration::UNDO_OF_MIGRATION;
 use super::undrop::Removal;
@@ -175,6 +176,10 @@ impl<T: Transport> Workload<T> {
         !self.options.is_hashed
     }
 
+    fn can_keep_orphans(&self) -> bool {
+        self.options.release == Release::Current && !self.options.is_hashed
+    }
+
     fn kinds(&self) -> impl Iterator<Item = Kind> + use<T> {
         let Options { release, is_named, .. } = self.options;
         KINDS
@@ -190,6 +195,7 @@ impl<T: Transport> Workload<T> {
         names.extend(Removal::ALL.into_iter().filter(|way| way.suits(self.options)).map(Removal::name));
         names.push(OPEN_TRANSACTION);
         names.extend(self.can_undo_migrations().then_some(UNDO_OF_MIGRATION));
+        names.extend(self.can_keep_orphans().then_some(OLD_ORPHANS));
         if self.options.is_exclusive {
             names.extend(["full restore", "trimmed history"]);
         }
@@ -213,6 +219,7 @@ impl<T: Transport> Workload<T> {
         let is_due = |kind| is_exclusive && self.steps > 60 && !self.counts.contains_key(kind);
         match choice {
             _ if self.can_undo_migrations() && self.steps % 40 == 25 => self.undo_migration().await,
+            _ if self.can_keep_orphans() && self.steps % 40 == 10 => self.write_beside_orphans().await,
             0..8 => self.write_concurrently(&before).await,
             8..13 => self.repeat(&before).await,
             13..17 => {

@@ -25,6 +25,7 @@ pub(crate) mod hrana;
 pub(crate) mod ledger;
 mod open_transaction;
 mod oracle;
+mod orphans;
 pub(crate) mod serializability;
 mod spellings;
 mod sqlite_types;

@@ -67,7 +67,10 @@ impl Write {
             Write::Step(ScriptStep::MoveRow { table, .. }) => check(of(TableRight::Write, table)),
             Write::Step(ScriptStep::ClaimNumber { table, .. }) => check(of(TableRight::Insert, table)),
             Write::Step(
-                ScriptStep::SetKeyMode(_) | ScriptStep::SetTriggersHandled(_) | ScriptStep::NoteUndo { .. },
+                ScriptStep::SetKeyMode(_)
+                | ScriptStep::AllowMissingParents
+                | ScriptStep::SetTriggersHandled(_)
+                | ScriptStep::NoteUndo { .. },
             ) => Ok(()),
             Write::Step(ScriptStep::Header(header)) => header.rights.needs().try_for_each(check),
             Write::Step(ScriptStep::Staged(staged)) => staged.tables.needs().try_for_each(check),

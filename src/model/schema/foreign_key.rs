@@ -2,7 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::constraint_names::ConstraintNames;
 use crate::{Expression, Index, IndexExpression, IndexState, IndexTerm, Node, Refusal, Table, TableOption};
+
+/// What release 0.7 added to the name of a key that it suspended, which tells it from one that a user has turned off.
+const SUSPENDED_SUFFIX: &str = "_awaits_parent";
 
 /// What happens to the children of a row that is deleted, or whose key changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,6 +79,11 @@ impl<Column: Clone> ForeignKey<Column> {
 }
 
 impl ForeignKey {
+    /// Whether release 0.7 has turned it off because of orphans. Edition 8 enforces it again.
+    pub fn is_suspended(&self) -> bool {
+        !self.is_enforced && self.name.ends_with(SUSPENDED_SUFFIX)
+    }
+
     /// The name of the index that ddb adds if no other one serves the key.
     pub fn index_name(&self) -> String {
         format!("{}_auto", &self.name[..self.name.floor_char_boundary(120)])
@@ -82,6 +91,20 @@ impl ForeignKey {
 }
 
 impl Table {
+    /// The same schema, in which suspended keys have their names back, and are enforced or else turned off for good.
+    /// Replicas apply this rule, so it never changes.
+    #[must_use]
+    pub fn without_suspended_keys(&self, is_enforced: bool) -> Table {
+        let mut names = ConstraintNames::of(self);
+        self.with_keys(|key| {
+            if let Some(declared) = key.name.strip_suffix(SUSPENDED_SUFFIX).filter(|_| !key.is_enforced) {
+                // Another constraint may have taken the name meanwhile.
+                key.name = names.claim_numbered(declared);
+                key.is_enforced = is_enforced;
+            }
+        })
+    }
+
     /// The first columns of an index, each with whether it ignores case, if they are those of a key in any order.
     pub(super) fn key_prefix(&self, index: &Index, key: &ForeignKey) -> Option<Vec<(u32, bool)>> {
         if index.columns.first().is_some_and(|first| key.columns.len() == 1 && key.columns[0] != *first) {

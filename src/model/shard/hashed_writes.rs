@@ -99,7 +99,9 @@ impl Write {
                 changes.iter().find_map(obstacle)
             }
             Write::CreateIndex { index, .. } => index.unique.then_some("unique columns and indexes"),
-            Write::DropIndex { .. } | Write::DropTable { .. } | Write::Step(ScriptStep::SetKeyMode(_)) => None,
+            Write::DropIndex { .. }
+            | Write::DropTable { .. }
+            | Write::Step(ScriptStep::SetKeyMode(_) | ScriptStep::AllowMissingParents) => None,
             Write::Define(
                 Definition::RenameTable { .. } | Definition::RenameTableOnly { .. } | Definition::SetSource { .. },
             )

@@ -5,7 +5,7 @@
 //! applied (`frozen_rules`). A cluster uses one edition, which `Write::RaiseEdition` raises; docs/developing.md describes
 //! how to add a rule.
 
-use crate::{MapChange, RestoreStep, ShardStep, Table, TableOption, Write};
+use crate::{MapChange, RestoreStep, ScriptStep, ShardStep, Table, TableOption, Write};
 
 /// The edition of release 0.8.
 pub const EIGHTH_EDITION: u32 = 8;
@@ -22,6 +22,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
     match edition {
         EIGHTH_EDITION => &[
             "a user sees the past of a table only from the moment of the grant",
+            "foreign keys that were suspended check new writes and run their actions, whatever orphans exist",
             "a purge ends the rights in its database",
             "a restore can drop what the backup lacks: ddb restore --replace --drop-others",
             "a write is refused unless a majority has the disk space for the pages that it changes",
@@ -56,6 +57,7 @@ impl Write {
             Write::Restore(RestoreStep::TableWithOptions(_, options)) => {
                 options.iter().map(TableOption::needs).fold(OLDEST_EDITION, u32::max)
             }
+            Write::Step(ScriptStep::AllowMissingParents) => EIGHTH_EDITION,
             Write::Restore(RestoreStep::ShowAlone { .. })
             | Write::Shard(ShardStep::Change(MapChange::CommitRestore { .. })) => EIGHTH_EDITION,
             #[cfg(feature = "next-edition")]

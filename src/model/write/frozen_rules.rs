@@ -64,6 +64,12 @@ impl Edition {
         self.0 >= 3
     }
 
+    /// An enforced key may have orphans, and a write is refused only for those that it adds. Before, a key with orphans was
+    /// suspended, and the removal of a parent table was refused for any orphan.
+    pub fn tolerates_old_orphans(self) -> bool {
+        self.0 >= EIGHTH_EDITION
+    }
+
     /// An import that replaces large rows takes only the first ones. Before, it took all, and could end the history.
     pub fn cuts_large_imports(self) -> bool {
         self.0 >= 3

@@ -142,7 +142,8 @@ impl RestoreStep {
     #[must_use]
     pub fn without_enforcement(self) -> RestoreStep {
         let RestoreStep::TableWithOptions(table, options) = self else { return self };
-        let mut table = table.with_options(options).with_keys(|key| key.is_enforced = false);
+        let mut table =
+            table.with_options(options).without_suspended_keys(false).with_keys(|key| key.is_enforced = false);
         // It only drops indexes, which cannot fail.
         let _ = table.update_key_indexes(true);
         RestoreStep::add_table(table)

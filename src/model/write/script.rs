@@ -120,6 +120,8 @@ pub enum ScriptStep {
     /// Notes in the history that the script reverts the migration after `start` and up to `end`. Since edition 7.
     #[expect(missing_docs, reason = "the comment of the variant explains its fields")]
     NoteUndo { start: u64, end: u64 },
+    /// Lets the following steps leave children without their parent table, while `KeyMode::is_off`. Since edition 8.
+    AllowMissingParents,
 }
 
 impl ScriptStep {
@@ -132,6 +134,7 @@ impl ScriptStep {
             | ScriptStep::Header(_)
             | ScriptStep::Staged(_)
             | ScriptStep::NoteUndo { .. }
+            | ScriptStep::AllowMissingParents
             | ScriptStep::SetTriggersHandled(_) => None,
         }
     }

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use ddb_model::{
     Alteration, Cell, Check, ColumnSpec, ComputedDefault, Constraint, DefineAction, Definition, Distribution, Effect,
-    Filter, Guard, IdempotencyKey, IndexSpec, KeyRange, MAIN, MapChange, Metric, MoveKind, MoveStep, NEWEST_EDITION,
-    OnConflict, Op, Operation, Piece, Precondition, Proposal, PutMode, PutRow, RangeRead, RestoreStep, RowKey,
-    SchemaUpdate, SchemaVersion, Script, ShardCatalog, ShardNodes, ShardStep, SqlParams, SqlQuery, SyncPoint,
-    USER_VERSION, Undrop, UndropTable, Value, VectorIndex, Write,
+    Filter, Guard, IdempotencyKey, IndexSpec, KeyMode, KeyRange, MAIN, MapChange, Metric, MoveKind, MoveStep,
+    NEWEST_EDITION, OnConflict, Op, Operation, Piece, Precondition, Proposal, PutMode, PutRow, RangeRead, RestoreStep,
+    RowKey, SchemaUpdate, SchemaVersion, Script, ScriptStep, ShardCatalog, ShardNodes, ShardStep, SqlParams, SqlQuery,
+    SyncPoint, USER_VERSION, Undrop, UndropTable, Value, VectorIndex, Write,
 };
 use ddb_sql::{ExecutionContext, LargeLimits, NewIds, QueryCancellation, ScriptOutput, Statements, Transaction};
 use ddb_store::{RaftMetadata, Store, View};
@@ -149,6 +149,24 @@ pub(super) fn constraint_writes() -> Vec<Vec<Proposal>> {
         when: Precondition::Always,
     }));
     writes.push(Write::DropTable { name: "parents".into() });
+    writes.into_iter().map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).collect()
+}
+
+/// Drops a parent with and without permission, and writes beside its orphans. The second and the last write are refused.
+pub(super) fn orphan_writes() -> Vec<Vec<Proposal>> {
+    let mut writes = script_writes(
+        "CREATE TABLE lost (id INT); CREATE TABLE orphans (id INT, p INT REFERENCES lost ON DELETE CASCADE);
+        INSERT INTO lost VALUES (1), (2); INSERT INTO orphans VALUES (1, 1), (2, 2)",
+    );
+    let drop = || Write::DropTable { name: "lost".into() };
+    let keys_off = Write::Step(ScriptStep::SetKeyMode(KeyMode { is_off: true, is_deferred: false }));
+    let allow = Write::Step(ScriptStep::AllowMissingParents);
+    for steps in [vec![keys_off.clone(), drop()], vec![keys_off, allow, drop()]] {
+        writes.push(Script::of_steps(u64::MAX, steps).into_write(Vec::new()));
+    }
+    writes.extend(script_writes("CREATE TABLE lost (id INT); INSERT INTO lost VALUES (1); DELETE FROM lost"));
+    let cells = vec![("p".into(), Cell::Exact(Value::Int(2)))];
+    writes.push(Write::InsertNew { table: "orphans".into(), row_id: String::new(), cells });
     writes.into_iter().map(|write| vec![Proposal { write, key: None, at_ms: 9_000 }]).collect()
 }
 

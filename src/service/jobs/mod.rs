@@ -8,7 +8,6 @@ mod indexer;
 mod job;
 mod leader_jobs;
 mod purge_tables;
-mod resume_keys;
 mod scheduler;
 mod trim_history;
 

@@ -10,7 +10,6 @@ use tokio::time::{MissedTickBehavior, interval};
 use super::indexer::Indexer;
 use super::job::Job;
 use super::leader_jobs::LeaderJobs;
-use super::resume_keys::KeyResumer;
 use crate::state::Service;
 
 const TURN_INTERVAL: Duration = Duration::from_millis(100);
@@ -22,7 +21,6 @@ const IDLE_TURNS: u32 = 10;
 struct Jobs {
     service: Weak<Service>,
     leader: Arc<Mutex<LeaderJobs>>,
-    keys: Arc<Mutex<KeyResumer>>,
     indexer: Arc<Mutex<Indexer>>,
     /// The alarm about rows that should have expired, if there are any.
     overdue_rows: watch::Receiver<Option<String>>,
@@ -38,7 +36,6 @@ impl Jobs {
         Jobs {
             service: Arc::downgrade(service),
             leader,
-            keys: Arc::default(),
             indexer: Arc::default(),
             overdue_rows,
             revision: 0,
@@ -74,7 +71,6 @@ impl Service {
                 let mut jobs = known.map_or_else(|| Jobs::new(&service), |at| earlier.remove(at));
                 if jobs.are_due(&service) {
                     begin_turn(&jobs.leader, &service);
-                    begin_turn(&jobs.keys, &service);
                     begin_turn(&jobs.indexer, &service);
                 }
                 all_jobs.push(jobs);

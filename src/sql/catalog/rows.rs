@@ -95,8 +95,8 @@ impl Reader {
                 self.describe(relation, name.unwrap_or_default())?.into_iter().try_for_each(|row| rows.push(row))?
             }
             Kind::KeyCheck => {
-                let (check, is_draft) = (KeyCheck { table: name.map(String::from) }, self.scope.view.is_speculative());
-                check.run(&self.scope, is_draft, &self.request.gate, |row| rows.push(row))?;
+                let check = KeyCheck { table: name.map(String::from) };
+                check.run(&self.scope, &self.request.notes, &self.request.gate, |row| rows.push(row))?;
             }
             Kind::Integrity => {
                 let lines = crate::query::check_integrity(

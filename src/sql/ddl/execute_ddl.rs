@@ -92,7 +92,6 @@ impl Executor<'_> {
 
     fn drop_table(&mut self, name: &str) -> Result<(), SqlError> {
         let table = self.altered(name)?;
-        self.note_removed_parent(&table)?;
         let Table { name, ttl, .. } = &*table;
         if ttl.is_some() && self.statements.rename_a_table() {
             self.notes.warn(format!("the expiry of table \"{name}\" went with it; set it again with ddb table alter"));
@@ -182,9 +181,6 @@ impl Executor<'_> {
         self.warn_of_other_kind(&table, &to);
         self.raise_limits(&table, check_name("table", &to).is_err())?;
         self.allow_sql_names(&table, begins_with_digit(&to))?;
-        if !self.keys_follow_renames() {
-            self.note_removed_parent(&table)?;
-        }
         let rename = match (table.name.clone(), to.clone()) {
             (name, to) if self.keys_follow_renames() => Definition::RenameTable { name, to },
             (name, to) => Definition::RenameTableOnly { name, to },

@@ -100,8 +100,6 @@ impl Executor<'_> {
             ));
         }
         let is_plain = index.as_columns().is_some() && !matches!(&terms[..], [only] if table.is_id_column(only));
-        // A suspended key has to hold again when the statement returns.
-        self.is_single_statement &= !(unique && self.is_awaited(&table));
         let builds_at_once = !is_plain || !self.is_single_statement;
         // Nothing would tell the transaction if an unfinished index enforces nothing, so it is built anew.
         let is_unreliable = |own: &Index| own.is_failed() || own.unique && own.state != IndexState::Ready;

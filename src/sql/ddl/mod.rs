@@ -2,7 +2,7 @@
 //!
 //! `translate_ddl` translates a declaration with `translate_columns`, `type_names` and `compile_expression`.
 //! `execute_ddl`, `add_constraints` and `indexes` write it to the draft. `source_text` keeps what `sqlite_master`
-//! shows, and `suspended_keys` lets children outlive their parent table.
+//! shows.
 
 mod add_constraints;
 mod compile_expression;
@@ -16,11 +16,11 @@ mod indexes;
 mod redefine_column;
 mod rename_in_views;
 mod source_text;
-mod suspended_keys;
 mod temporary;
 mod translate_columns;
 pub(crate) mod translate_ddl;
 mod type_names;
+mod unenforced_keys;
 mod user_version;
 mod vector_index;
 
@@ -35,7 +35,6 @@ pub(crate) use create_table_as::parse;
 pub(crate) use execute_ddl::alike;
 pub(crate) use generated_columns::check_settable;
 pub(crate) use indexes::IndexOwners;
-pub use suspended_keys::resuming_statements;
 pub(crate) use temporary::names_temp_schema;
 pub(crate) use translate_columns::{Constraints, column_default};
 pub(crate) use type_names::exact_type;

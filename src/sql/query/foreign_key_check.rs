@@ -1,9 +1,10 @@
-//! `PRAGMA foreign_key_check`: lists the rows that have no parent. An enforced key has them only in a transaction.
+//! `PRAGMA foreign_key_check`: lists the rows that have no parent, whether their key is enforced or not.
 
 use std::ops::ControlFlow;
 
 use sqlite3_parser::dialect::TokenType::{TK_EOF, TK_EQ, TK_LP, TK_PRAGMA, TK_RP, TK_SEMI};
 
+use super::Notes;
 use crate::catalog::Scope;
 use crate::errors::{SqlError, ended};
 use crate::limits::QueryCancellation;
@@ -49,7 +50,7 @@ impl KeyCheck {
     pub(crate) fn run(
         &self,
         scope: &Scope,
-        has_deferred_checks: bool,
+        notes: &Notes,
         cancellation: &QueryCancellation,
         mut each: impl FnMut(Vec<Value>) -> Result<(), SqlError>,
     ) -> Result<(), SqlError> {
@@ -65,19 +66,14 @@ impl KeyCheck {
             }
         };
         for table in tables {
-            let is_local = scope.is_local(&table);
-            if !is_local && table.foreign_keys().any(|key| !key.is_enforced) {
-                let failure =
-                    Failure::new(ddb_model::Code::CrossShard, "the request concerns the tables of several shards");
-                let pragma = format!("PRAGMA foreign_key_check({})", ddb_model::quote_if_needed(&table.name));
-                let hint = format!("check one table at a time: ddb sql {}", ddb_model::shell_word(&pragma));
-                return Err(failure.hint(hint).into());
+            if !scope.is_local(&table) {
+                skip_remote(&table, notes)?;
+                continue;
             }
-
             // SQLite numbers the keys from the last one.
             for (number, key) in (0..)
                 .zip(table.foreign_keys().collect::<Vec<_>>().into_iter().rev())
-                .filter(|(_, key)| !key.is_enforced || has_deferred_checks && is_local && view.may_see(&key.table))
+                .filter(|(_, key)| !key.is_enforced || view.may_see(&key.table))
             {
                 let link = view.link(&table, key);
                 view.check(Need::Table(
@@ -85,7 +81,7 @@ impl KeyCheck {
                     link.parent.as_ref().map_or(&key.table, |parent| &parent.name),
                 ))?;
                 if link.parent.is_some() && link.parents.is_none() {
-                    if key.is_enforced {
+                    if key.is_enforced && view.rows(&table)? == 0 {
                         continue;
                     }
                     return Err(Failure::from(link.mismatch()).into());
@@ -110,6 +106,19 @@ impl KeyCheck {
         }
         Ok(())
     }
+}
+
+/// Leaves out a table of another shard. That is refused if it has a key that is not enforced, and so is likely to have orphans.
+fn skip_remote(table: &ddb_model::Table, notes: &Notes) -> Result<(), Failure> {
+    let pragma = format!("PRAGMA foreign_key_check({})", ddb_model::quote_if_needed(&table.name));
+    let hint = format!("check one table at a time: ddb sql {}", ddb_model::shell_word(&pragma));
+    if table.foreign_keys().any(|key| !key.is_enforced) {
+        let message = "the request concerns the tables of several shards";
+        return Err(Failure::new(ddb_model::Code::CrossShard, message).hint(hint));
+    } else if table.foreign_keys().next().is_some() {
+        notes.warn(format!("table \"{}\" is in another shard, and was not checked; {hint}", table.name));
+    }
+    Ok(())
 }
 
 /// What names a row in the result: for an application its integer key, otherwise its id.

@@ -118,7 +118,7 @@ pub(crate) fn run_with(
             remote: remote.cloned().map(Remote::new),
             ..Notes::default()
         };
-        return list_orphans(&Scope::new(view.clone(), &notes), check, gate, sink);
+        return list_orphans(view, &notes, check, gate, sink);
     }
     let is_driver = sink.drops_warnings() || sink.driver_context().is_some();
     let notes = Arc::new(Notes {
@@ -143,17 +143,18 @@ pub(crate) fn run_with(
 
 /// Answers `PRAGMA foreign_key_check`.
 fn list_orphans(
-    scope: &Scope,
+    view: &View,
+    notes: &Notes,
     check: &KeyCheck,
     gate: &QueryCancellation,
     sink: &mut dyn Sink,
 ) -> Result<Answered, SqlError> {
     let (mut rows, is_wanted) = (0, sink.columns(KeyCheck::columns()));
-    check.run(scope, false, gate, |row| {
+    check.run(&Scope::new(view.clone(), notes), notes, gate, |row| {
         rows += 1;
         if is_wanted && sink.row(&row) { Ok(()) } else { Err(ended(gate).into()) }
     })?;
-    Ok(Answered { rows, warnings: Vec::new() })
+    Ok(Answered { rows, warnings: notes.take_warnings() })
 }
 
 fn answer(

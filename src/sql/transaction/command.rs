@@ -48,7 +48,7 @@ impl Executor<'_> {
         add_defaults(&view, &mut write, self.cancellation, now_ms)?;
         self.use_settings(self.statements.context)?;
         let effect = self.run_command(&write)?;
-        check_keys(self.draft, false)?;
+        check_keys(self.draft)?;
         warnings.into_vec().into_iter().for_each(|warning| self.notes.warn(warning));
         let effect = postcard::to_extend(&effect, Vec::new()).map_err(|error| Failure::internal(error.to_string()))?;
         Ok(SqlResult {

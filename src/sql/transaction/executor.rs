@@ -22,8 +22,8 @@ use crate::plan::VtabColumn;
 use crate::query::{KeyCheck, Notes, PastTables, PoolKey, Query, Session, SqlConnection};
 use crate::values::{ROWID_NAMES, row_value, value};
 use ddb_model::{
-    ColumnType, Effect, Failure, Part, Reason, Refusal, RowKey, ScriptStep, SqlContext, SqlResult, Table, TableKind,
-    TableRight, Value, Write,
+    Code, ColumnType, EIGHTH_EDITION, Effect, Failure, Part, Reason, Refusal, RowKey, ScriptStep, SqlContext,
+    SqlResult, Table, TableKind, TableRight, Value, Write,
 };
 use ddb_store::{Draft, StoreError, View};
 
@@ -66,6 +66,26 @@ impl Workspace {
             draft_memory: budget.empty(),
             budget: budget.clone(),
             now_ms,
+        })
+    }
+
+    /// Checks the deferred foreign keys, at the end of the transaction. They stay due if it can go on after a refusal.
+    pub(super) fn check_deferred_keys(&mut self, can_go_on: bool) -> Result<(), SqlError> {
+        let checked = if can_go_on { self.draft.check_deferred_keys() } else { self.draft.check_keys(true) };
+        let Err(refusal) = checked? else { return Ok(()) };
+        Err(match refusal.reason() {
+            Reason::NoParent { parent, .. } | Reason::StillReferenced { parent, .. }
+                if self.write_set.wants_missing_parents
+                    && self.draft.view().privileged().tables_ignoring_case(parent).is_empty() =>
+            {
+                // Drivers show no hint.
+                let message = format!(
+                    "rows cannot be left without their parent table \"{parent}\" until \"ddb upgrade finish\" has begun \
+                     edition {EIGHTH_EDITION}; nothing was written"
+                );
+                Failure::new(Code::NeedsUpgrade, message).hint("or replace that table within one transaction").into()
+            }
+            _ => key_violation(&refusal),
         })
     }
 }
@@ -179,6 +199,14 @@ impl<'a> Executor<'a> {
         if key_mode != self.draft.key_mode() {
             self.step("", Write::Step(ScriptStep::SetKeyMode(key_mode)))?;
         }
+        // A driver may send a migration statement by statement, so that it drops a parent long before it replaces it.
+        if settings.is_driver && key_mode.is_off && !self.draft.allows_missing_parents() {
+            if self.draft.before().edition() >= EIGHTH_EDITION {
+                self.step("", Write::Step(ScriptStep::AllowMissingParents))?;
+            } else {
+                self.steps.wants_missing_parents = true;
+            }
+        }
         Ok(())
     }
 
@@ -186,7 +214,6 @@ impl<'a> Executor<'a> {
         self.use_settings(settings)?;
         *self.notes.settings() = settings;
         self.notes.set_exact(settings.is_exact_driver());
-        let may_resume_keys = matches!(statement, Statement::Declare(..)) || self.resume_keys(statement)?;
         self.begin_statement(statement)?;
         let result = match statement {
             Statement::Read(text) => {
@@ -218,10 +245,7 @@ impl<'a> Executor<'a> {
         if self.statements.is_undo {
             self.apply_deferred_writes()?;
         }
-        check_keys(self.draft, false)?;
-        if may_resume_keys {
-            self.resume_keys(statement)?;
-        }
+        check_keys(self.draft)?;
         result.changed.iter().for_each(|rows| self.last.changed(*rows));
         let columns = result.columns.iter().map(|column| RESULT_BYTES + 2 * column.name.len());
         self.answers.grow(RESULT_BYTES + columns.sum::<usize>())?;
@@ -231,7 +255,7 @@ impl<'a> Executor<'a> {
     /// The result of `PRAGMA foreign_key_check`.
     fn list_orphans(&mut self, check: &KeyCheck) -> Result<SqlResult, SqlError> {
         let (mut rows, view) = (Vec::new(), self.draft.view());
-        check.run(&Scope::new(view, &self.notes), self.draft.has_key_work(), self.cancellation, |row| {
+        check.run(&Scope::new(view, &self.notes), &self.notes, self.cancellation, |row| {
             self.answers.grow(row.iter().map(|value| size_of::<Value>() + value.size()).sum())?;
             rows.push(row);
             Ok(())
@@ -365,10 +389,14 @@ fn is_about_text(failure: &Failure) -> bool {
     matches!(failure.code, BadSql | TableNotFound | UnknownColumn)
 }
 
-/// Checks the foreign keys that are due at the end of a statement, or all at the end of the transaction.
-pub(super) fn check_keys(draft: &mut Draft, is_end: bool) -> Result<(), SqlError> {
+/// Checks the foreign keys that are due at the end of a statement.
+pub(super) fn check_keys(draft: &mut Draft) -> Result<(), SqlError> {
+    draft.check_keys(false)?.map_err(|refusal| key_violation(&refusal))
+}
+
+fn key_violation(refusal: &Refusal) -> SqlError {
     // Statements have no operations that a message could name.
-    Ok(draft.check_keys(is_end)?.map_err(|refusal| Failure::from(Refusal::from(refusal.reason().clone())))?)
+    Failure::from(Refusal::from(refusal.reason().clone())).into()
 }
 
 pub(crate) fn open(

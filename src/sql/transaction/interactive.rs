@@ -13,7 +13,7 @@ use crate::dml::NewIds;
 use crate::errors::SqlError;
 use crate::limits::QueryCancellation;
 use crate::parse::Statements;
-use ddb_model::{Code, Failure, Need, Reason, Refusal, Script, SqlContext, SqlParams, SqlQuery, SqlResult, TableRight};
+use ddb_model::{Code, Failure, Need, Reason, Refusal, Script, SqlResult, TableRight};
 use ddb_mutants::{Mutant, on};
 use ddb_store::{Draft, DraftMark, StoreError, View, try_nonblocking};
 
@@ -230,30 +230,9 @@ impl InteractiveTransaction {
         self.inner.workspace.draft.has_key_work()
     }
 
-    /// Whether `suspend_keys` has to precede `check_keys`.
-    pub fn lacks_parent(&self) -> bool {
-        self.inner.lacks_parent()
-    }
-
-    /// Stops enforcing the keys whose parent it has dropped, until that is replaced. After a refusal it can go on.
-    pub fn suspend_keys(&mut self, context: SqlContext, cancellation: &Arc<QueryCancellation>) -> Result<(), SqlError> {
-        let mut statements =
-            Statements::parse(&SqlQuery { text: "-- commit".into(), params: SqlParams::Listed(Vec::new()) })?;
-        statements.context = context;
-        self.savepoint();
-        self.is_in_statement = true;
-        let result = self.inner.with_executor(&statements, cancellation, Executor::suspend_keys);
-        if result.is_err() {
-            self.undo_statement()?;
-        }
-        self.keep_statement();
-        result
-    }
-
     /// Checks the deferred foreign keys. The transaction can go on if one does not hold.
     pub fn check_keys(&mut self) -> Result<(), SqlError> {
-        let checked = self.inner.workspace.draft.check_deferred_keys()?;
-        Ok(checked.map_err(|refusal| Failure::from(Refusal::from(refusal.reason().clone())))?)
+        self.inner.workspace.check_deferred_keys(true)
     }
 
     /// Whether `finish` is quick, and finds all that it reads in memory.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::executor::{Executor, Workspace, check_keys};
+use super::executor::{Executor, Workspace};
 use crate::dml::UNGUARDED_ID;
 use crate::dml::{NewIds, Taken};
 use crate::errors::SqlError;
@@ -151,11 +151,8 @@ impl Transaction {
         } else {
             self.run_batch(statements, cancellation)?
         };
-        if self.lacks_parent() {
-            self.with_executor(statements, cancellation, Executor::suspend_keys)?;
-        }
         if !statements.rolls_back {
-            check_keys(&mut self.workspace.draft, true)?;
+            self.workspace.check_deferred_keys(false)?;
         }
         if self.is_dry_run {
             self.warn_of_side_effects(statements, &results);
@@ -165,12 +162,6 @@ impl Transaction {
             (output.script.steps, output.pieces) = (Vec::new(), None);
         }
         Ok((output, ids))
-    }
-
-    /// Whether no table has taken the name of a parent that was missing while foreign keys were off.
-    pub(super) fn lacks_parent(&self) -> bool {
-        let Workspace { draft, write_set, .. } = &self.workspace;
-        write_set.missing_parents.iter().any(|name| draft.view().tables_ignoring_case(name).is_empty())
     }
 
     fn run_batch(
@@ -214,7 +205,7 @@ impl Transaction {
     /// # Errors
     /// A deferred foreign key does not hold, or the store cannot be read.
     pub fn finish(mut self) -> Result<ScriptOutput, SqlError> {
-        check_keys(&mut self.workspace.draft, true)?;
+        self.workspace.check_deferred_keys(false)?;
         self.into_output(Vec::new(), Taken::default()).map(|(output, _)| output)
     }
 

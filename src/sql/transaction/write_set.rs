@@ -41,8 +41,8 @@ pub(crate) struct WriteSet {
     pub(super) rights: RightSet,
     /// Whether anything was read or written that needs no rights.
     pub(crate) is_privileged: bool,
-    /// The parent tables that a driver has removed, or found missing, while foreign keys were off. Names are in lower case.
-    pub(crate) missing_parents: BTreeSet<String>,
+    /// Whether it would have `ScriptStep::AllowMissingParents`, if edition 8 had begun.
+    pub(super) wants_missing_parents: bool,
 }
 
 /// The size of a write set between two statements.
@@ -75,7 +75,7 @@ impl WriteSet {
             effects: 0,
             rights,
             is_privileged: false,
-            missing_parents: BTreeSet::new(),
+            wants_missing_parents: false,
         }
     }
 

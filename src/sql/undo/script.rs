@@ -170,7 +170,7 @@ impl Migration {
                 own.columns.iter().map(|id| old_place(present, *id)).eq(key.columns.iter().map(|id| old.place_of(*id)))
             };
             let today = present.and_then(|present| present.foreign_keys().find(|own| is_same(present, own)));
-            if !(key.is_enforced && today.is_none_or(|today| today.is_enforced)) {
+            if !((key.is_enforced || key.is_suspended()) && today.is_none_or(|today| today.is_enforced)) {
                 statements.push(format!("SELECT ddb_no_enforce({name}, {})", position + 1));
             }
         }

@@ -288,6 +288,11 @@ impl Draft {
         self.catalog.key_work.mode
     }
 
+    /// Whether it has had `ScriptStep::AllowMissingParents`.
+    pub fn allows_missing_parents(&self) -> bool {
+        self.catalog.key_work.allows_missing_parents
+    }
+
     /// Whether foreign keys have run actions, or have checks to make.
     pub fn has_key_work(&self) -> bool {
         self.catalog.key_work.rows > 0 || !self.catalog.key_work.checks.is_empty()

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::view::View;
 use crate::StoreError;
 use crate::tables::{Batch, ExistingKeyCache, Links, decode, keys, row_of};
-use ddb_model::{Entry, ForeignKey, Index, Link, RowKey, Table};
+use ddb_model::{Entry, ForeignKey, Index, Link, RowKey, Table, Value};
 
 impl View {
     /// A key of `child`, bound to its parent even if the reader may not read that.
@@ -58,6 +58,14 @@ impl View {
         batch.for_each_child(link, |key, values| {
             batch.is_orphan(link, &key, values).map(|is_orphan| each(key, is_orphan))
         })
+    }
+
+    /// Whether a row of the child, with these values, is without its parent.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn is_orphan(&self, link: &Link, key: &RowKey, values: &[Value]) -> Result<bool, StoreError> {
+        Batch::new(self.snapshot(), &mut ExistingKeyCache::default(), 0).is_orphan(link, key, values)
     }
 
     /// The enforced keys that refer to a table.

@@ -189,12 +189,6 @@ impl View {
         shown.filter(|table| table.view().is_none() && self.may_see(&table.name))
     }
 
-    /// Those of them with a foreign key that is not enforced.
-    pub fn tables_with_unenforced_keys(&self) -> impl Iterator<Item = &Arc<Table>> {
-        let names = self.snapshot.summary.unenforced.iter().filter(|name| self.may_see(name));
-        names.filter_map(|name| self.snapshot.schemas.get(name))
-    }
-
     /// The restores in progress.
     ///
     /// # Errors

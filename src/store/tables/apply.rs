@@ -195,6 +195,7 @@ pub(super) fn raise_edition(catalog: &mut Catalog, batch: &mut Batch<'_>, to: Ed
         if !catalog.edition.records_views() && to.records_views() {
             batch.put(keys::views_recorded(), encode(batch.file(), &catalog.counters.revision)?);
         }
+        let resumes_keys = !catalog.edition.tolerates_old_orphans() && to.tolerates_old_orphans();
         catalog.edition = to;
         Arc::make_mut(&mut catalog.access).edition = to;
         batch.put(keys::edition(), encode(batch.file(), &to.0)?);
@@ -205,6 +206,10 @@ pub(super) fn raise_edition(catalog: &mut Catalog, batch: &mut Batch<'_>, to: Ed
             catalog.checksum.get_or_insert(0);
         }
         history::begin_timeline(catalog, batch)?;
+        if resumes_keys {
+            let revision = catalog.counters.revision;
+            WriteExecutor { catalog, batch, revision }.resume_all_keys()?;
+        }
     }
     Ok(())
 }

@@ -20,23 +20,17 @@ pub(crate) struct CatalogSummary {
     opened_at: u64,
     /// The names of the tables that have triggers.
     pub(crate) triggered: RedBlackTreeSetSync<String>,
-    /// The names of the tables with a foreign key that is not enforced.
-    pub(crate) unenforced: RedBlackTreeSetSync<String>,
 }
 
 impl CatalogSummary {
     pub(crate) fn new(schemas: &Schemas, revision: u64) -> CatalogSummary {
         let fingerprint = schemas.values().fold(0, |all, table| all ^ fingerprint(table));
-        let names = |test: fn(&Table) -> bool| {
-            schemas.values().filter(|table| test(table)).map(|table| table.name.clone()).collect()
-        };
         CatalogSummary {
             fingerprint,
             highest_ids: Default::default(),
             last_changes: Default::default(),
             opened_at: revision,
-            triggered: names(is_triggered),
-            unenforced: names(has_unenforced_key),
+            triggered: schemas.values().filter(|table| is_triggered(table)).map(|table| table.name.clone()).collect(),
         }
     }
 
@@ -49,13 +43,9 @@ impl CatalogSummary {
     pub(crate) fn replace(&mut self, old: Option<&Table>, new: Option<&Table>) {
         if let Some(old) = old {
             self.triggered.remove_mut(&old.name);
-            self.unenforced.remove_mut(&old.name);
         }
         if let Some(new) = new.filter(|new| is_triggered(new)) {
             self.triggered.insert_mut(new.name.clone());
-        }
-        if let Some(new) = new.filter(|new| has_unenforced_key(new)) {
-            self.unenforced.insert_mut(new.name.clone());
         }
         for table in old.into_iter().chain(new) {
             self.fingerprint ^= fingerprint(table);
@@ -66,10 +56,6 @@ impl CatalogSummary {
 
 fn is_triggered(table: &Table) -> bool {
     table.has_triggers() && !is_hidden(&table.name)
-}
-
-fn has_unenforced_key(table: &Table) -> bool {
-    table.foreign_keys().any(|key| !key.is_enforced) && !is_hidden(&table.name)
 }
 
 fn fingerprint(table: &Table) -> u64 {

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::hrana::{Stream, execute, series};
 use super::hrana_oracle::on_sqlite;
-use crate::harness::{Cluster, eventually};
+use crate::harness::Cluster;
 
 const FAMILY: &str = "CREATE TABLE users (id INTEGER PRIMARY KEY, mail TEXT UNIQUE);
     CREATE TABLE topics (id INTEGER PRIMARY KEY);
@@ -187,58 +187,12 @@ async fn single_statements_rebuild_a_parent() {
 }
 
 #[tokio::test]
-async fn key_is_enforced_again_once_no_child_is_an_orphan() {
-    let (cluster, mut stream) = start(FAMILY).await;
-    cluster.ok(&["table", "alter", "mails", "no-enforce"]);
-    let orphan = "INSERT INTO posts (id, author) VALUES (9, 9)";
-    let without_parent = [
-        ("DROP TABLE users", "SQLITE_CONSTRAINT"),
-        ("PRAGMA foreign_keys = OFF", "ok"),
-        ("DROP TABLE users", "ok"),
-        ("PRAGMA foreign_key_check(posts)", "posts"),
-        // The other keys of the child still hold.
-        ("INSERT INTO posts (topic) VALUES (9)", "SQLITE_CONSTRAINT"),
-    ];
-    stream.expect(&cluster, &without_parent).await;
-    let on_another_connection = [
-        ("CREATE TABLE users (id INTEGER PRIMARY KEY, mail TEXT UNIQUE)", "ok"),
-        ("INSERT INTO users VALUES (1, 'a')", "ok"),
-        (orphan, "ok"),
-        ("DELETE FROM posts WHERE author > 1", "ok"),
-        (orphan, "SQLITE_CONSTRAINT"),
-        ("DELETE FROM users", "ok"),
-        ("SELECT count(*) FROM posts", "0"),
-        // A key that a user has turned off stays so.
-        ("INSERT INTO mails VALUES ('z')", "ok"),
-        ("ALTER TABLE posts DROP CONSTRAINT by_user", "ok"),
-    ];
-    Stream::default().expect(&cluster, &on_another_connection).await;
-}
-
-fn has_suspended_key(cluster: &Cluster, table: &str) -> bool {
-    cluster.ok(&["table", "show", table]).contains("_awaits_parent")
-}
-
-#[tokio::test]
-async fn last_unique_index_of_a_rebuild_resumes_its_key() {
+async fn last_unique_index_of_a_rebuild_serves_its_key_at_once() {
     let (cluster, mut stream) = start(FAMILY).await;
     let sql = format!("PRAGMA foreign_keys = OFF; {}", PARENT_CHANGES[1]);
     assert!(send(&cluster, &mut stream, Form::Statements, &sql).await);
+    cluster.ok(&["insert", "mails", "8", "address=b"]);
     cluster.ddb(&["insert", "mails", "9", "address=z"]).assert().failure();
-    assert!(!has_suspended_key(&cluster, "mails"));
-}
-
-#[tokio::test]
-async fn leader_resumes_keys_after_an_undo_of_the_drop() {
-    let (cluster, mut stream) = start(FAMILY).await;
-    stream.expect(&cluster, &[("PRAGMA foreign_keys = OFF", "ok"), ("DROP TABLE users", "ok")]).await;
-    assert!(has_suspended_key(&cluster, "posts"));
-    let revision = cluster.get(1, "/v1/tables/posts/rows/1").await.header("ddb-revision").unwrap().to_string();
-    cluster.ok(&["undo", &revision, "--table", "users", "--yes"]);
-    let is_resumed = || !has_suspended_key(&cluster, "posts") && !has_suspended_key(&cluster, "mails");
-    eventually("enforced keys", async || is_resumed().then_some(())).await;
-    cluster.ok(&["delete", "users", "2"]);
-    stream.expect(&cluster, &[("SELECT count(*) FROM posts", "1")]).await;
 }
 
 #[tokio::test]

@@ -3,10 +3,11 @@
 mod defaults;
 mod executemany;
 mod go_driver;
-mod hrana;
+pub(crate) mod hrana;
 mod hrana_catalog;
 mod hrana_oracle;
 mod migrations;
+mod orphans;
 mod production;
 
 pub(crate) use hrana::Stream;

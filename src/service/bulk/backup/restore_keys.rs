@@ -12,7 +12,7 @@ use super::restore_options::RestoreOptions;
 use crate::request::store_failure;
 use ddb_backup::Held;
 use ddb_memory::Priority;
-use ddb_model::{Failure, Link, RowKey, Table, Value};
+use ddb_model::{Edition, Failure, Link, RowKey, Table, Value};
 use ddb_store::View;
 
 /// Where the rows of a table are.
@@ -28,6 +28,8 @@ pub(super) struct CrossingKey {
     link: Link,
     child: Source,
     parent: Option<Source>,
+    /// For a child that stays, its link in the cluster. The orphans that it has there are no obstacle.
+    former: Option<Link>,
 }
 
 /// The keys that the commit has to check, if these `schemas` are restored into `view`, which loses the `dropped` tables.
@@ -36,6 +38,7 @@ pub(super) fn crossing_keys(
     schemas: &[Arc<Table>],
     options: &RestoreOptions,
     dropped: &[String],
+    is_whole: bool,
 ) -> Vec<CrossingKey> {
     let mut tables = BTreeMap::new();
     for table in view.shown().filter(|table| !dropped.contains(&table.name)) {
@@ -48,6 +51,7 @@ pub(super) fn crossing_keys(
         tables.insert(name, (Arc::new(renamed), Source::Backup(table.name.clone())));
     }
     let is_restored = |source: &Source| matches!(source, Source::Backup(_));
+    let tolerates_old_orphans = Edition(view.edition()).tolerates_old_orphans();
     let mut keys = Vec::new();
     for (child, source) in tables.values() {
         // The keys of a copy under another name are not enforced.
@@ -57,9 +61,11 @@ pub(super) fn crossing_keys(
         for key in child.foreign_keys().filter(|key| key.is_enforced) {
             let in_any_case = || tables.values().find(|(table, _)| table.name.eq_ignore_ascii_case(&key.table));
             let (schema, parent) = tables.get(key.table.as_str()).or_else(in_any_case).cloned().unzip();
-            if is_restored(source) != parent.as_ref().is_some_and(is_restored) {
+            let was_missing = is_whole && tolerates_old_orphans && parent.is_none();
+            if is_restored(source) != parent.as_ref().is_some_and(is_restored) && !was_missing {
                 let link = Link::new(child.clone(), key, schema.filter(|table| table.view().is_none()));
-                keys.push(CrossingKey { link, child: source.clone(), parent });
+                let former = (tolerates_old_orphans && !is_restored(source)).then(|| view.link(child, key));
+                keys.push(CrossingKey { link, child: source.clone(), parent, former });
             }
         }
     }
@@ -120,6 +126,11 @@ impl CrossingKey {
             let values = link.child_values(key, row);
             let exists = |parent: Vec<u8>| parents.binary_search(&xxh3_64(&parent)).is_ok();
             if values.contains(&Value::Null) || link.key_of_parent(&values).is_some_and(exists) {
+                return Ok(());
+            }
+            if let Some(former) = &self.former
+                && view.is_orphan(former, key, row).map_err(store_failure)?
+            {
                 return Ok(());
             }
             let is_parent_removed = matches!(self.child, Source::Cluster(_));

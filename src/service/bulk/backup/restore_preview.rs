@@ -87,7 +87,7 @@ impl Session {
                 return Err(Refusal::from(Reason::RestoredExists { table: name.into() }).into());
             }
         }
-        let keys = crossing_keys(&view, schemas, options, &plan.dropped);
+        let keys = crossing_keys(&view, schemas, options, &plan.dropped, is_whole);
         match blocking(move || keys.iter().try_for_each(|key| key.check(&view, &mut file))).await {
             Err(failure) if failure.code == Code::Overloaded => {
                 Ok(Some(format!("{KEYS_NOT_CHECKED}: {}", failure.message)))

@@ -18,9 +18,6 @@ impl Turn<'_> {
         if writes {
             self.synchronize(BTreeSet::new(), true, false).await?;
         }
-        if self.open.draft.as_ref().is_some_and(|draft| draft.lacks_parent()) {
-            self.suspend_keys().await?;
-        }
         if self.open.draft.as_ref().is_some_and(|draft| draft.has_key_work()) {
             self.on_thread(0, |draft, _| draft.check_keys())
                 .await?
@@ -51,24 +48,6 @@ impl Turn<'_> {
                 (sql_details(std::mem::take(&mut self.open.actions)), self.open.changes_schema);
         }
         Ok(Reply::Committed(report))
-    }
-
-    /// Lets the children of a dropped parent keep their rows. If they are many, the transaction becomes large.
-    #[crate::boxed]
-    async fn suspend_keys(&mut self) -> Result<(), Failure> {
-        let result = self.try_suspend_keys().await;
-        if !result.as_ref().is_err_and(|failure| self.session.may_become_large(failure)) {
-            return result;
-        }
-        self.deadline = self.session.large_deadline(self.deadline)?;
-        self.make_large().await?;
-        self.try_suspend_keys().await
-    }
-
-    async fn try_suspend_keys(&mut self) -> Result<(), Failure> {
-        let context = self.context;
-        let result = self.on_thread(0, move |draft, cancellation| draft.suspend_keys(context, cancellation)).await?;
-        result.map_err(|error| sql_failure(error, self.session.group()))
     }
 
     /// Returns the revision of its writes, or else that of its snapshot.

@@ -9,7 +9,7 @@ use crate::tables::batch::Batch;
 use crate::tables::indexes::{STEP_BYTES, row_of};
 use crate::tables::keys;
 use crate::tables::records::decode_row;
-use ddb_model::{Link, Lookup, RowKey, Value};
+use ddb_model::{ForeignKey, Link, Lookup, RowKey, Value};
 
 /// The most rows or entries that are read at a time.
 const PAGE_ROWS: usize = 256;
@@ -51,6 +51,13 @@ pub(super) fn refers_to(link: &Link, key: &RowKey, values: &[Value], parent_key:
     }
 }
 
+/// The key of `link`, bound to the parent that it had in `former`. The child's schema may have changed since.
+fn with_former_parent(link: &Link, former: &Link) -> Link {
+    debug_assert_eq!(link.child.id, former.child.id);
+    let key = ForeignKey { references: former.key.references.clone(), ..link.key.clone() };
+    Link::new(link.child.clone(), &key, former.parent.clone())
+}
+
 impl Batch<'_> {
     /// The first `most` children of a parent with these values.
     pub(crate) fn children(&self, link: &Link, parent: &[Value], most: usize) -> Result<Children, StoreError> {
@@ -76,6 +83,39 @@ impl Batch<'_> {
             }
         }
         Ok(found)
+    }
+
+    /// Whether this row of the child exists, and has no parent.
+    pub(super) fn is_stored_orphan(&self, link: &Link, key: &RowKey) -> Result<bool, StoreError> {
+        self.row_values(&link.child, key)?.map_or(Ok(false), |values| self.is_orphan(link, key, &values))
+    }
+
+    /// The first orphan among the children of the row that had these values in the `former` parent.
+    pub(super) fn first_orphan_of(
+        &self,
+        link: &Link,
+        former: &Link,
+        parent: &[Value],
+    ) -> Result<Option<RowKey>, StoreError> {
+        for (key, _) in self.children(&with_former_parent(link, former), parent, usize::MAX)?.iter() {
+            if self.is_stored_orphan(link, &key)? {
+                return Ok(Some(key));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The first orphan that had a parent in the `former` table.
+    pub(super) fn first_new_orphan(&self, link: &Link, former: &Link) -> Result<Option<RowKey>, StoreError> {
+        // Most keys have no orphan at all, which their index shows quickly.
+        if former.parents.is_none() || self.first_orphan(link)?.is_none() {
+            return Ok(None);
+        }
+        let former = with_former_parent(link, former);
+        self.for_each_child(link, |key, values| {
+            let is_new = self.is_orphan(link, &key, values)? && !self.is_orphan(&former, &key, values)?;
+            Ok(if is_new { ControlFlow::Break(key) } else { ControlFlow::Continue(()) })
+        })
     }
 
     /// The first row of the child that has no parent.

@@ -2,6 +2,10 @@
 //!
 //! A row without its parent is only noted, as a later operation may add the parent or remove the row. Actions that cause
 //! others wait in a queue, so there is no recursion.
+//!
+//! A key holds for every write, but need not be true of all rows: a driver may drop a parent table, and its children stay
+//! as orphans. So a check refuses only the orphans that its write adds. When a parent table goes or is replaced, those are
+//! the children that had a parent in it. Its rows can still be read, because garbage collection removes them later.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -27,6 +31,8 @@ pub(super) type RowState<'r> = (&'r RowKey, &'r [Value]);
 #[derive(Default)]
 pub(crate) struct KeyWork {
     pub(crate) mode: KeyMode,
+    /// Whether the script has had `ScriptStep::AllowMissingParents`.
+    pub(crate) allows_missing_parents: bool,
     /// Whether the writes are those of a draft, which asks for the checks itself.
     pub(crate) is_draft: bool,
     /// Whether the write is a script or an undo, whose rows have their stored ids and values.
@@ -61,14 +67,18 @@ pub(crate) struct KeyCheck {
     key: String,
     scope: Scope,
     is_deferred: bool,
+    /// Whether it passes if the parent table is missing.
+    allows_missing_parent: bool,
     part: Option<Part>,
 }
 
 #[derive(Clone)]
 enum Scope {
     Child(RowKey),
-    /// The children of the row that had these values in the table with this id.
-    Parent(u32, Vec<Value>),
+    /// The children of the row that had these values in the parent of this link.
+    Parent(Arc<Link>, Vec<Value>),
+    /// The children of all rows in the parent of this link.
+    FormerParent(Arc<Link>),
     All {
         is_parent_removed: bool,
     },
@@ -130,6 +140,7 @@ impl ParentChange {
 #[derive(Clone, Copy)]
 pub(crate) struct KeyWorkMark {
     mode: KeyMode,
+    allows_missing_parents: bool,
     checks: usize,
     handles_triggers: bool,
     rows: usize,
@@ -138,16 +149,26 @@ pub(crate) struct KeyWorkMark {
 
 impl KeyWork {
     pub(crate) fn mark(&self) -> KeyWorkMark {
-        let KeyWork { mode, rows, bytes, handles_triggers, .. } = *self;
-        KeyWorkMark { mode, checks: self.checks.len(), rows, bytes, handles_triggers }
+        let KeyWork { mode, allows_missing_parents, rows, bytes, handles_triggers, .. } = *self;
+        KeyWorkMark { mode, allows_missing_parents, checks: self.checks.len(), rows, bytes, handles_triggers }
     }
 
     /// The work as it was at the mark.
     pub(crate) fn rolled_back(self, mark: KeyWorkMark) -> KeyWork {
         let KeyWork { mut checks, is_draft, max_bytes, .. } = self;
-        let KeyWorkMark { mode, rows, bytes, handles_triggers, .. } = mark;
+        let KeyWorkMark { mode, allows_missing_parents, rows, bytes, handles_triggers, .. } = mark;
         checks.truncate(mark.checks);
-        KeyWork { mode, is_draft, checks, rows, bytes, max_bytes, handles_triggers, ..KeyWork::default() }
+        KeyWork {
+            mode,
+            allows_missing_parents,
+            is_draft,
+            checks,
+            rows,
+            bytes,
+            max_bytes,
+            handles_triggers,
+            ..KeyWork::default()
+        }
     }
 
     /// Forgets the previous write.
@@ -156,18 +177,26 @@ impl KeyWork {
             (self.mode, self.rows, self.bytes) = (KeyMode::default(), 0, 0);
             (self.max_bytes, self.handles_triggers, self.checks) = (None, false, Vec::new());
             (self.part, self.has_stored_rows) = (None, false);
+            self.allows_missing_parents = false;
         }
     }
 
     fn check_later(&mut self, link: &Link, scope: Scope) {
-        let is_deferred = link.key.is_deferred || self.mode != KeyMode::default() || matches!(scope, Scope::All { .. });
+        let is_of_table = matches!(scope, Scope::All { .. } | Scope::FormerParent(_));
+        let is_deferred = link.key.is_deferred || self.mode != KeyMode::default() || is_of_table;
+        let allows_missing_parent = self.allows_missing_parents && self.mode.is_off;
         let (child, key) = (link.child.name.clone(), link.key.name.clone());
-        self.checks.push(KeyCheck { child, key, scope, is_deferred, part: self.part });
+        self.checks.push(KeyCheck { child, key, scope, is_deferred, allows_missing_parent, part: self.part });
     }
 
     /// Checks all children of a key at the end of the transaction.
     pub(crate) fn check_all_later(&mut self, link: &Link, is_parent_removed: bool) {
         self.check_later(link, Scope::All { is_parent_removed });
+    }
+
+    /// Checks at the end of the transaction that the children which have a parent by this link still have one.
+    pub(crate) fn check_children_later(&mut self, link: &Arc<Link>) {
+        self.check_later(link, Scope::FormerParent(link.clone()));
     }
 }
 
@@ -202,6 +231,8 @@ impl WriteExecutor<'_, '_> {
                 (link.parent_values(key, values), after.map(|(key, values)| link.parent_values(key, values)));
             if link.parent_key(&old).is_some_and(|old| Some(old) != new.as_ref().and_then(|new| link.parent_key(new))) {
                 self.catalog.key_work.actions.push_back(ParentChange { link: link.clone(), old, new });
+            } else if link.parents.is_none() && new != Some(old) && self.needs_parent_key(link) {
+                self.catalog.key_work.check_children_later(link);
             }
         }
         if self.catalog.key_work.is_running_actions || self.catalog.key_work.actions.is_empty() {
@@ -221,6 +252,13 @@ impl WriteExecutor<'_, '_> {
         result
     }
 
+    /// Whether a parent must not lose a row while it lacks the unique columns of a key, since no action would run.
+    fn needs_parent_key(&self, link: &Link) -> bool {
+        self.catalog.edition.tolerates_old_orphans()
+            && !self.catalog.key_work.mode.is_off
+            && self.row_count(&link.child.name) > 0
+    }
+
     fn run_action(&mut self, change: &ParentChange) -> Result<(), ApplyError> {
         let (work, ParentChange { link, old, .. }) = (&self.catalog.key_work, change);
         let action = if work.handles_triggers { Action::NoAction } else { change.action(work.mode) };
@@ -237,8 +275,7 @@ impl WriteExecutor<'_, '_> {
         }
         // The default may be the key that is gone.
         if matches!(action, Action::NoAction | Action::SetDefault) && !on(Mutant::ChildrenNotChecked) {
-            let parent = link.parent.as_ref().map_or(0, |parent| parent.id);
-            self.catalog.key_work.check_later(link, Scope::Parent(parent, old.clone()));
+            self.catalog.key_work.check_later(link, Scope::Parent(link.clone(), old.clone()));
         }
         if !changes_rows {
             return Ok(());
@@ -377,19 +414,25 @@ impl WriteExecutor<'_, '_> {
         if link.child.has_sqlite_types() && self.row_count(&check.child) == 0 {
             return Ok(());
         }
+        if check.allows_missing_parent && link.parent.is_none() {
+            return Ok(());
+        }
         check_parent_key(link)?;
+        let parent_id = |link: &Link| link.parent.as_ref().map(|parent| parent.id);
+        let tolerates_old_orphans = self.catalog.edition.tolerates_old_orphans();
         let (orphan, is_parent_removed) = match &check.scope {
-            Scope::Child(key) => {
-                let values = self.batch.row_values(&link.child, key)?;
-                let is_orphan = values.map_or(Ok(false), |values| self.batch.is_orphan(link, key, &values))?;
-                (is_orphan.then(|| key.clone()), false)
-            }
-            Scope::Parent(id, values) if link.parent.as_ref().is_some_and(|parent| parent.id == *id) => {
+            Scope::Child(key) => (self.batch.is_stored_orphan(link, key)?.then(|| key.clone()), false),
+            Scope::Parent(former, values) if parent_id(former) == parent_id(link) => {
                 let is_back = link.parent_key(values).map_or(Ok(false), |key| self.batch.has_parent_key(link, key))?;
                 (if is_back { None } else { self.children(link, values, 1)?.first() }, true)
             }
             // Dropping that table has noted all children.
-            Scope::Parent(..) => return Ok(()),
+            Scope::Parent(..) if !tolerates_old_orphans => return Ok(()),
+            Scope::FormerParent(_) if !tolerates_old_orphans => (self.batch.first_orphan(link)?, true),
+            // The table that has taken the child's name has checks of its own.
+            Scope::Parent(former, _) | Scope::FormerParent(former) if former.child.id != link.child.id => return Ok(()),
+            Scope::Parent(former, values) => (self.batch.first_orphan_of(link, former, values)?, true),
+            Scope::FormerParent(former) => (self.batch.first_new_orphan(link, former)?, true),
             Scope::All { is_parent_removed } => (self.batch.first_orphan(link)?, *is_parent_removed),
         };
         orphan.map_or(Ok(()), |key| Err(self.violation(link, &key, is_parent_removed)))

@@ -155,7 +155,7 @@ impl WriteExecutor<'_, '_> {
     /// Makes the keys that refer to a table follow its new column names, and refuses to take their columns away.
     pub(crate) fn follow_parent(&mut self, before: &Arc<Table>, after: Table) -> Result<Table, ApplyError> {
         let mut after = Arc::new(after);
-        for link in self.references_to(before)? {
+        for link in self.references_to(before)?.into_iter().map(Arc::new) {
             let is_own = link.child.id == before.id;
             if is_own && after.foreign_keys().all(|key| key.name != link.key.name) {
                 continue;
@@ -174,7 +174,7 @@ impl WriteExecutor<'_, '_> {
                 return Err(Reason::ColumnInUse { table, column, constraint: key.name }.into());
             }
             if key.is_enforced && link.parents.is_some() && next.parents.is_none() {
-                self.catalog.key_work.check_all_later(&link, true);
+                self.catalog.key_work.check_children_later(&link);
             }
             if key == link.key {
                 continue;
@@ -212,7 +212,7 @@ impl WriteExecutor<'_, '_> {
         for link in self.references_to(&before)? {
             if !keys_follow {
                 if link.key.is_enforced {
-                    self.catalog.key_work.check_all_later(&link, true);
+                    self.catalog.key_work.check_children_later(&Arc::new(link));
                 }
                 continue;
             }

@@ -81,11 +81,24 @@ impl WriteExecutor<'_, '_> {
 
     pub(crate) fn drop_table(&mut self, name: &str) -> Result<Effect, ApplyError> {
         let table = self.table(name)?;
-        for link in self.links(&table)?.iter().flat_map(|links| &links.children) {
-            self.catalog.key_work.check_all_later(link, true);
-        }
+        self.check_children_of(&table)?;
         self.remove_table(&table)?;
         Ok(Effect::Dropped)
+    }
+
+    fn check_children_of(&mut self, parent: &Arc<Table>) -> Result<(), StoreError> {
+        for link in self.links(parent)?.iter().flat_map(|links| &links.children) {
+            self.catalog.key_work.check_children_later(link);
+        }
+        Ok(())
+    }
+
+    /// Removes a table whose name another one takes, for which `check_links_later` has to follow.
+    pub(super) fn remove_replaced(&mut self, table: &Arc<Table>) -> Result<(), StoreError> {
+        if self.catalog.edition.tolerates_old_orphans() {
+            self.check_children_of(table)?;
+        }
+        self.remove_table(table)
     }
 
     pub(crate) fn remove_table(&mut self, table: &Table) -> Result<(), StoreError> {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ddb_model::{
-    Applied, Effect, Ids, IndexState, Reason, RestoreStep, RowKey, STORED_SETTINGS, Table, Value, extra_objects,
+    Applied, Effect, Ids, IndexState, Link, Reason, RestoreStep, RowKey, STORED_SETTINGS, Table, Value, extra_objects,
     hidden_name, hidden_parts, is_hidden,
 };
 
@@ -37,6 +37,16 @@ impl Existing {
     fn new(replace: bool) -> Existing {
         if replace { Existing::Replace } else { Existing::Keep }
     }
+}
+
+/// Where the rows of hidden tables come from, which tells which of their foreign keys need a check.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Import,
+    /// They are of one revision, so any orphans among them are old.
+    Backup,
+    /// Likewise, and a parent table that they lack was missing at that revision.
+    WholeBackup,
 }
 
 /// Applies a step. Those between the first and the last change nothing visible, and take no revision.
@@ -170,33 +180,43 @@ impl WriteExecutor<'_, '_> {
         if old.revision > copy.revision {
             return Err(Reason::SchemaChanged { table: name.into() }.into());
         }
-        self.name_all(&[(copy, name.into())], false)
+        self.name_all(&[(copy, name.into())], Origin::Import)
     }
 
-    /// Gives hidden tables their real names, if no row is left without its parent then. `is_consistent` says that they
-    /// are of one revision, so that the keys among them hold.
-    fn name_all(&mut self, tables: &[(Arc<Table>, String)], is_consistent: bool) -> Result<(), ApplyError> {
+    /// Gives hidden tables their real names, unless that adds an orphan.
+    fn name_all(&mut self, tables: &[(Arc<Table>, String)], origin: Origin) -> Result<(), ApplyError> {
         let ids: BTreeSet<u32> = tables.iter().map(|(table, _)| table.id).collect();
+        let has_parent_among = |link: &Link| link.parent.as_ref().is_some_and(|parent| ids.contains(&parent.id));
+        let may_lack_parent = origin == Origin::WholeBackup && self.catalog.edition.tolerates_old_orphans();
+        let is_settled = |link: &Link| {
+            origin != Origin::Import && has_parent_among(link) || may_lack_parent && link.parent.is_none()
+        };
         self.all_or_nothing(|step| {
             tables.iter().try_for_each(|(table, name)| step.name_hidden(table, name))?;
-            Ok(tables.iter().try_for_each(|(_, name)| step.check_links_later(name, &ids, is_consistent))?)
+            tables
+                .iter()
+                .try_for_each(|(_, name)| step.check_links_later(name, &ids, |_, link| Ok(is_settled(link))))?;
+            Ok(tables.iter().try_for_each(|(_, name)| step.resume_keys(name))?)
         })
     }
 
-    /// Checks the keys from and to a table at the end of the write, which adds the tables with these `ids`.
+    /// Checks the keys from and to a table at the end of the write, which adds the tables with these `ids`. `is_settled`
+    /// tells whether a key of one of these can only have old orphans.
     pub(super) fn check_links_later(
         &mut self,
         name: &str,
         ids: &BTreeSet<u32>,
-        is_consistent: bool,
+        is_settled: impl Fn(&Self, &Link) -> Result<bool, StoreError>,
     ) -> Result<(), StoreError> {
         let Some(links) = self.load(name)?.map(|table| self.links(&table)).transpose()?.flatten() else {
             return Ok(());
         };
         for link in links.parents.iter().chain(&links.children) {
             let has_new_child = ids.contains(&link.child.id);
-            if !(is_consistent && has_new_child && link.parent.as_ref().is_some_and(|parent| ids.contains(&parent.id)))
-            {
+            // For a child that stays, `remove_replaced` has noted the rows that had a parent.
+            let is_noted = self.catalog.edition.tolerates_old_orphans() && link.parents.is_some();
+            let needs_check = if has_new_child { !is_settled(self, link)? } else { !is_noted };
+            if needs_check {
                 self.catalog.key_work.check_all_later(link, !has_new_child);
             }
         }
@@ -211,7 +231,7 @@ impl WriteExecutor<'_, '_> {
             if table.view().is_some() && old.view().is_none() {
                 self.drop_table(name).map(drop)?
             } else {
-                self.remove_table(&old)?
+                self.remove_replaced(&old)?
             }
         }
         let mut named = table.clone();
@@ -296,7 +316,7 @@ impl WriteExecutor<'_, '_> {
         }
         self.all_or_nothing(|step| {
             others.iter().try_for_each(|name| step.drop_table_or_view(name))?;
-            step.name_all(&hidden, true)
+            step.name_all(&hidden, if whole { Origin::WholeBackup } else { Origin::Backup })
         })?;
         // A backup without such a view has that setting's default.
         for view in settings.iter().filter(|view| whole && hidden.iter().all(|(_, name)| *name != view.name)) {

@@ -6,7 +6,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ddb_model::{Effect, KeyRange, Need, RangeRead, Reason, SHARED_TABLE_IDS, Table, TableRight, Undrop, UndropTable};
+use ddb_model::{
+    Effect, KeyRange, Link, Need, RangeRead, Reason, SHARED_TABLE_IDS, Table, TableRight, Undrop, UndropTable,
+};
 
 use crate::error::StoreError;
 use crate::tables::apply::{ApplyError, WriteExecutor};
@@ -14,6 +16,10 @@ use crate::tables::change_log::TableChange;
 use crate::tables::keys;
 use crate::tables::limits::MAX_TABLES;
 use crate::tables::records::{decode, decode_table, encode, encode_table};
+
+fn whole_table(name: &str) -> RangeRead {
+    RangeRead { table: name.into(), index: None, ranges: vec![KeyRange::default()], filters: Vec::new() }
+}
 
 impl WriteExecutor<'_, '_> {
     /// Whether a table whose drop has just been logged can be brought back. No write could do that for all parts of a
@@ -100,9 +106,22 @@ impl WriteExecutor<'_, '_> {
         let ids: BTreeSet<u32> = undrop.tables.iter().map(|table| table.id).collect();
         for UndropTable { name, .. } in &undrop.tables {
             self.check_parent_rights(name)?;
-            self.check_links_later(name, &ids, false)?;
+            self.check_links_later(name, &ids, |step, link| step.has_same_parents(link, undrop.dropped_at))?;
         }
+        undrop.tables.iter().try_for_each(|table| self.resume_keys(&table.name))?;
         Ok(Effect::Undropped { tables: undrop.tables.iter().map(|table| table.name.clone()).collect(), rows })
+    }
+
+    /// Whether the history shows that the parent table of a key is as it was before a revision. Any orphans are then older.
+    fn has_same_parents(&self, link: &Link, revision: u64) -> Result<bool, StoreError> {
+        let Some(parent) = link.parent.as_ref().filter(|_| self.catalog.edition.tolerates_old_orphans()) else {
+            return Ok(false);
+        };
+        match self.check_range_reads(&[whole_table(&parent.name)], revision.saturating_sub(1)) {
+            Ok(()) => Ok(true),
+            Err(ApplyError::Rejected(_)) => Ok(false),
+            Err(ApplyError::Fatal(error)) => Err(error),
+        }
     }
 
     /// Checks that each name is still free, or has the same replacement as in the plan.
@@ -112,8 +131,7 @@ impl WriteExecutor<'_, '_> {
             if self.load(name)?.map(|table| table.id) != *replacement {
                 return Err(Reason::ReadChanged {}.into());
             } else if replacement.is_some() {
-                let ranges = vec![KeyRange::default()];
-                reads.push(RangeRead { table: name.clone(), index: None, ranges, filters: Vec::new() });
+                reads.push(whole_table(name));
             }
         }
         if reads.is_empty() { Ok(()) } else { self.check_range_reads(&reads, undrop.planned_at) }
@@ -125,7 +143,7 @@ impl WriteExecutor<'_, '_> {
             // The ids of the replacement's rows are not used again.
             self.begin_ids_after(&table, self.deleted_id(&table)?.unwrap_or(0))?;
             self.continue_ids(&replacement, &table)?;
-            self.remove_table(&replacement)?;
+            self.remove_replaced(&replacement)?;
         }
         table.has_triggers().then(|| self.check_all_schemas()).transpose()?;
         self.catalog.check_parents(&table)?;

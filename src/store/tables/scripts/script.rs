@@ -102,6 +102,7 @@ impl WriteExecutor<'_, '_> {
                 self.catalog.log.table(0, TableChange::Undo, &encode(self.batch.file(), &(start, end))?);
             }
             ScriptStep::SetKeyMode(mode) => self.catalog.key_work.mode = *mode,
+            ScriptStep::AllowMissingParents => self.catalog.key_work.allows_missing_parents = true,
             ScriptStep::SetTriggersHandled(is_handled) => self.catalog.key_work.handles_triggers = *is_handled,
             ScriptStep::Header(header) => {
                 self.catalog.key_work.max_bytes = header.action_bytes.map(|bytes| bytes as usize)

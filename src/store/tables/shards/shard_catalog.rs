@@ -225,6 +225,7 @@ impl WriteExecutor<'_, '_> {
                     if is_moved { self.give_up(&old)? } else { self.remove_table(&old)? }
                 }
                 let shown = self.rename_hidden(table, name)?;
+                self.resume_keys(name)?;
                 // Copied rows are no changes, but the history has to know since when they are here.
                 match is_moved {
                     true => self.log_table(Some(&shown), &shown, TableChange::Kept),
