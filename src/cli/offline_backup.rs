@@ -137,7 +137,9 @@ pub(crate) fn export(
     for row in view.scan(&table, None) {
         let (_, row) = row.map_err(|error| broken(&error))?;
         filters.check_relative_times(&row).map_err(Failure::from)?;
-        if filters.passes(&row) {
+        let passes = filters.passes(&row);
+        filters.failure().map_or(Ok(()), Err)?;
+        if passes {
             write_line(&mut out, format, &table, &row);
             has_blobs |= table
                 .columns

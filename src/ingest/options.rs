@@ -237,9 +237,7 @@ impl Target {
     pub fn takes_dates(&self) -> bool {
         self.open
             || self.columns.iter().any(|(_, kind)| matches!(kind, ColumnType::Date | ColumnType::Timestamp))
-            || self.profiles.iter().any(|profile| {
-                profile.meaning.is_time() || profile.meaning == Meaning::Integer && profile.format.is_some()
-            })
+            || self.profiles.iter().any(|profile| profile.meaning.is_time())
     }
 
     /// The table with the formats of these columns.

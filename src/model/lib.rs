@@ -51,7 +51,7 @@ pub use filter::{
 pub use history::{Changed, History, HistoryLimits, RevisionChanges, RowChange, SchemaChange};
 pub use input::{
     ColumnProfile, InputNotice, InputSource, InputWarnings, Meaning, SAMPLE_VALUES, StoredFormat, TimeFormat,
-    TimePrecision, abstains, uuid_for,
+    TimePrecision, uuid_for,
 };
 pub use schema::{
     Action, AlterContext, Alteration, Awaited, CheckConstraint, Column, ColumnDefault, ColumnOptions, ColumnSpec,
@@ -74,10 +74,9 @@ pub use sql::{SqlColumn, SqlContext, SqlParams, SqlQuery, StatementDescription, 
 pub use value::spelling;
 pub use value::value_from_text;
 pub use value::{
-    Cell, DIMENSION_BYTES, Decimal, ExactType, Ids, MAX_DIMENSIONS, MAX_ROW_ID, Misfit, Precision, Row, RowKey,
-    TimeScale, Value, ValueRef, VectorError, check_row_id, compare_numbers, decode_base64, encode_base64, instant,
-    is_date, is_relative_time, parse_vector, relative_time, span_ms, stored_instant, utc, utc_ms, uuid_spellings,
-    vector_blob,
+    Cell, DIMENSION_BYTES, Decimal, ExactType, Ids, MAX_DIMENSIONS, MAX_ROW_ID, Misfit, Precision, Row, RowKey, Value,
+    ValueRef, VectorError, check_row_id, compare_numbers, decode_base64, encode_base64, instant, is_date,
+    is_relative_time, parse_vector, relative_time, span_ms, stored_instant, utc, utc_ms, uuid_spellings, vector_blob,
 };
 pub use write::{
     Answer, Applied, Change, Check, Choice, ComputedDefault, Counts, Definition, EIGHTH_EDITION, Edition, Effect,

@@ -78,6 +78,7 @@ impl Rows {
         while let Some(table) = self.tables.front().cloned() {
             let bound = selection.bind(&table)?;
             let is_whole = self.table(&bound, &mut out, &mut rows, until).map_err(unreadable)?;
+            bound.check()?;
             if !is_whole {
                 break;
             }

@@ -94,7 +94,7 @@ impl Selection {
         Ok(())
     }
 
-    /// Rewrites the filters that depend on a sample, such as times in an `INTEGER`, so that later rows do not change them.
+    /// Rewrites the filters that depend on a sample, such as a bound for UUIDs, so that later rows do not change them.
     pub(super) fn sample_formats(&mut self, view: &View, table: &Arc<Table>) -> Result<(), StoreError> {
         for filter in &mut self.filters {
             let sampled = filter.normalized(table, view.filter_format(table, filter)?);
@@ -128,9 +128,12 @@ impl Selection {
 
     /// Applies the selection to any version of a table. Columns are followed by identity.
     fn bind_version(&self, view: &View, table: &Arc<Table>) -> Result<Bound, Failure> {
-        let Some(anchor) = self.anchor.as_ref().filter(|anchor| anchor.columns != table.columns) else {
-            return self.bind(table);
-        };
+        let Some(anchor) = &self.anchor else { return self.bind(table) };
+        if anchor.columns == table.columns {
+            // In the history, the first schema of a table lacks the declared types.
+            let declared = if table.id == anchor.id && table.revision <= anchor.revision { anchor } else { table };
+            return Ok(Bound { table: table.clone(), ..self.bind(declared)? });
+        }
         if table.id != anchor.id {
             return if table.id < anchor.id { Ok(self.bind_existing(table)) } else { self.bind(table) };
         }
@@ -182,6 +185,11 @@ impl Bound {
             values[place] = value;
         }
         Condition::all_pass(conditions, &Row { id: row.id.clone(), values, revision: row.revision })
+    }
+
+    /// Fails once a filter has had to compare a time with a number.
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        self.conditions.as_deref().and_then(Condition::failure_of).map_or(Ok(()), Err)
     }
 
     /// The change as reported by the feed; `None` if the selection excludes it.
@@ -271,10 +279,14 @@ impl<'s> Writer<'s> {
                     schemas.insert(table.id, table);
                     write_changed_table(out, table, *change);
                 }
-                Changed::Row(row) => match self.bound(view, &row.table).map_err(Stop::Failed)?.reported(row) {
-                    Some(told) => write_changed_row(out, &told),
-                    None => out.truncate(at),
-                },
+                Changed::Row(row) => {
+                    let bound = self.bound(view, &row.table).map_err(Stop::Failed)?;
+                    match bound.reported(row) {
+                        Some(told) => write_changed_row(out, &told),
+                        None => out.truncate(at),
+                    }
+                    bound.check().map_err(Stop::Failed)?;
+                }
             }
         }
         if out.len() == opened {

@@ -145,15 +145,15 @@ test('a cell asks before it stores a misfit, but not about what the node convert
 });
 
 test('typed text takes the format of the other rows', async () => {
-  await write(`PRAGMA sqlite_types = EXACT; CREATE TABLE visits (id INTEGER PRIMARY KEY, at INTEGER, token char(32), paid BOOLEAN);
-    INSERT INTO visits VALUES (1, 1700000000, '${'a'.repeat(32)}', 'f')`);
+  await write(`PRAGMA sqlite_types = EXACT; CREATE TABLE visits (id INTEGER PRIMARY KEY, at DATETIME, token char(32), paid BOOLEAN);
+    INSERT INTO visits VALUES (1, '2023-11-14T22:13:20Z', '${'a'.repeat(32)}', 'f')`);
   await visit('tables/visits/1');
-  await page.getByLabel('integer or time, as seconds').fill('2024-01-01T00:00:00Z');
+  await page.getByLabel('time, as YYYY-MM-DDTHH:MM:SSZ').fill('now');
   await page.locator('#field-token').fill('bbbbbbbb-bbbb-bbbb-bbbb-bbbbbbbbbbbb');
   await page.locator('#field-paid').fill('true');
   await button('Save').click();
   await page.getByText(/^Changed at/).waitFor();
-  assert.deepEqual(await select('SELECT at, token, paid FROM visits'), [1704067200, 'b'.repeat(32), 't']);
+  assert.deepEqual(await select('SELECT substr(at, 20), token, paid FROM visits'), ['Z', 'b'.repeat(32), 't']);
 });
 
 test('the forms ask too, and write nothing if the dry run gets no answer', async () => {

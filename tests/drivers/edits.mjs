@@ -18,12 +18,15 @@ export const EXPECTED = {
 /**
  * @param {import('./project.mjs').Project} project
  * @param {string} more Further values for the first account.
+ * @param {number} [unitMs] The unit of times in milliseconds, if the ORM stores them as numbers.
  */
-export async function editAccounts(project, more = '') {
-  project.write('accounts.csv', `id,name,created\n${IDS[1]},imported,31.01.2021\n`);
+export async function editAccounts(project, more = '', unitMs = 0) {
+  /** @type {(word: string, ms: number) => string | number} */
+  const time = (word, ms) => (unitMs ? Math.floor(ms / unitMs) : word);
+  project.write('accounts.csv', `id,name,created\n${IDS[1]},imported,${time('31.01.2021', Date.UTC(2021, 0, 31))}\n`);
   const output = await project.sh(`
-    ddb update account ${IDS[0]} name=edited created=now paid=true balance+=0.2 ${more}
-    ddb import account accounts.csv --on-conflict update --dates %d.%m.%Y
-    ddb insert account ${IDS[2]} name=inserted created=-10m paid=false balance=5`);
+    ddb update account ${IDS[0]} name=edited created=${time('now', Date.now())} paid=true balance+=0.2 ${more}
+    ddb import account accounts.csv --on-conflict update ${unitMs ? '' : '--dates %d.%m.%Y'}
+    ddb insert account ${IDS[2]} name=inserted created=${time('-10m', Date.now() - 600_000)} paid=false balance=5`);
   assert.doesNotMatch(output, /^warning/m);
 }

@@ -32,7 +32,7 @@ for (const [unit, time] of Object.entries({ seconds: integer({ mode: 'timestamp'
     const db = drizzle(cluster.urls[0]);
     await db.run('CREATE TABLE account (id text PRIMARY KEY NOT NULL, name text, created integer NOT NULL, paid integer, balance numeric)');
     await db.insert(account).values(IDS.slice(0, 2).map((id) => ({ id, name: 'old', created: new Date('2020-05-06T07:08:09Z'), paid: false, balance: '0.1' })));
-    await editAccounts(new Project(cluster));
+    await editAccounts(new Project(cluster), '', unit === 'seconds' ? 1000 : 1);
 
     /** @param {import('drizzle-orm').SQL} filter */
     const find = async (filter) => (await db.select().from(account).where(filter)).map(({ name }) => name).sort();

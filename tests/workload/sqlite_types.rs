@@ -79,8 +79,8 @@ impl Generator<'_> {
         let mut fill = sql(format!(
             "PRAGMA sqlite_types = EXACT; \
              CREATE TABLE IF NOT EXISTS {table} (id INTEGER PRIMARY KEY, keep BOOLEAN, dep TIME, until DATETIME, n INT, hits INT); \
-             REPLACE INTO {table} VALUES ({id}, 'true', '24:30:00', 9223372036854775807, 'true', 0), \
-             (4, 0, '10:00:00', 1500000000, 0, 0)"
+             REPLACE INTO {table} VALUES ({id}, 'true', '24:30:00', '9999-12-31', 'true', 0), \
+             (4, 0, '10:00:00', '2017-07-14 02:40:00', 0, 0)"
         ));
         let filter = self.one_of(["keep=true", "keep!=true", "dep.ge=24:00", "until.gt=now", "n=true"]);
         let change = Request::new("PATCH", format!("/v1/tables/{table}/rows?filter={filter}"));

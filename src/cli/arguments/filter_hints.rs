@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use ddb_client::{Client, Search};
 use ddb_model::spelling::timestamp;
-use ddb_model::{ColumnProfile, Failure, Filter, Meaning, Naming, NumericIdBound, Op, shell_word};
+use ddb_model::{Code, ColumnProfile, Failure, Filter, Meaning, Naming, NumericIdBound, Op, shell_word};
 
 /// An export has no timeout once it has begun, so the count before it gets a long one.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(600);
@@ -34,12 +34,18 @@ pub(crate) fn filters(words: &[String], context: &Context) -> Result<Vec<Filter>
 }
 
 /// Prints the node's warning about filters that may not fit their columns. An export and a feed have no place for it, so
-/// a count of the same rows fetches it, up to `limit`. Errors are left to the command's own request.
-pub(crate) async fn warn_of_misfits(client: &Client, table: &str, filters: &[Filter], limit: Option<u64>) {
+/// a count of the same rows fetches it, up to `limit`. It also finds a row at which a filter fails. Other errors are left to
+/// the command's own request.
+pub(crate) async fn warn_of_misfits(
+    client: &Client,
+    table: &str,
+    filters: &[Filter],
+    limit: Option<u64>,
+) -> Result<(), CliError> {
     if filters.is_empty() {
-        return;
+        return Ok(());
     }
-    let Ok(schema) = client.schema_then(table).await else { return };
+    let Ok(schema) = client.schema_then(table).await else { return Ok(()) };
     let columns = schema.input_columns();
     let may_misfit = |filter: &Filter| {
         let Filter { column, op, text } = filter;
@@ -48,14 +54,18 @@ pub(crate) async fn warn_of_misfits(client: &Client, table: &str, filters: &[Fil
         let spec = columns.iter().find(|spec| spec.name.eq_ignore_ascii_case(column));
         match spec.map_or(Meaning::Plain, |spec| ColumnProfile::of(spec).meaning) {
             Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay => *op != Op::Null,
-            Meaning::Integer => !is_number && *op != Op::Null,
+            Meaning::Integer => false,
             Meaning::Number | Meaning::Boolean => is_order,
             _ => NumericIdBound::new(filter).is_some() || is_order && !is_number && timestamp(text).is_none(),
         }
     };
-    if filters.iter().any(may_misfit) {
-        let count = Search { table: table.into(), filters: filters.into(), limit, count: true, ..Search::default() };
-        drop(client.until(client.timeout().max(COUNT_TIMEOUT)).search(&count).next().await);
+    if !filters.iter().any(may_misfit) {
+        return Ok(());
+    }
+    let count = Search { table: table.into(), filters: filters.into(), limit, count: true, ..Search::default() };
+    match client.until(client.timeout().max(COUNT_TIMEOUT)).search(&count).next().await {
+        Err(error) if error.has_code(Code::TypeMismatch) => Err(error.into()),
+        _ => Ok(()),
     }
 }
 

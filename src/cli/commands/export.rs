@@ -92,7 +92,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         return lines.end();
     }
     let client = as_of(context.client()?.in_shard(args.shard), args.at.as_deref(), context).await?;
-    warn_of_misfits(&client, &args.table, &filters, None).await;
+    warn_of_misfits(&client, &args.table, &filters, None).await?;
     let client = client.until(client.timeout());
     let mut export = match client.export(&args.table, &words(&filters), format).await {
         Ok(export) => export,
@@ -265,7 +265,7 @@ impl Source {
     async fn rows(&self, filters: &[Filter], context: &Context) -> Result<Rows, CliError> {
         Ok(match self {
             Source::Table(table) => {
-                warn_of_misfits(&context.client()?, &table.name, filters, None).await;
+                warn_of_misfits(&context.client()?, &table.name, filters, None).await?;
                 let export = context.client()?.export(&table.name, &words(filters), LineFormat::Jsonl).await?;
                 Rows::Table(Box::new(TableRows { export, columns: columns(table), held: Vec::new() }))
             }

@@ -55,7 +55,6 @@ impl JsonValues {
         let text = serde_json::from_str::<String>(value).ok();
         let Some(text) = text.filter(|text| takes_times && form.read(text.trim()).is_some()) else { return Ok(None) };
         match spelled_as_declared(&text, true, kind, profile, &mut Decimal::Point, &self.options) {
-            Ok(Word::Made(number)) if number.parse::<i64>().is_ok() => Ok(Some(number.into_owned())),
             Ok(Word::Made(time)) => Ok(Some(serde_json::Value::from(time).to_string())),
             Ok(Word::Same | Word::Null) => Ok(None),
             Err(hint) => {

@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 
-use super::date_form::DateForm;
 use super::decimal::{Decimal, check_whole, has_thousands, number};
 use super::timestamps::{day, moment};
 use crate::options::Options;
@@ -119,16 +118,12 @@ pub(crate) fn spelled_as_declared<'a>(
     let Some(profile) = profile else { return spelled(word, quoted, kind, decimal, options) };
     match spelled(word, quoted, kind, decimal, options) {
         Ok(Word::Same) => {}
-        // The node turns a time into a number if the column has such numbers, and otherwise refuses it.
         Err(hint) if profile.meaning == Meaning::Integer => {
-            let time = spelled(word, quoted, ColumnType::Timestamp, decimal, options);
-            return match time {
-                Err(time_hint) => Err(if DateForm::of(word.trim()).is_empty() { hint } else { time_hint }),
-                // With a format of dates the user expects times, so the node need not warn of them.
-                Ok(Word::Made(time)) if options.dates.is_some() => in_column_format(time.into(), profile),
-                Ok(Word::Same) if options.dates.is_some() => in_column_format(word.into(), profile),
-                time => time,
+            let time = match spelled(word, quoted, ColumnType::Timestamp, decimal, options) {
+                Ok(Word::Made(time)) => time,
+                _ => word.into(),
             };
+            return Err(profile.refuse_for_integer(&time, None).map_or(hint, |refusal| refusal.hint));
         }
         other => return other,
     }
@@ -160,15 +155,16 @@ pub(crate) fn spelled_as_declared<'a>(
         Meaning::Date => day(word, options.dates.as_ref()).ok().flatten(),
         _ => None,
     };
-    converted.map_or(Ok(Word::Same), |made| in_column_format(made, profile))
+    converted.map_or(Ok(Word::Same), |made| in_column_format(made, profile, options))
 }
 
 /// A converted value; if it is a time, in the format of its column.
-fn in_column_format(made: String, profile: &ColumnProfile) -> Result<Word<'static>, Option<String>> {
-    if profile.format == Some(StoredFormat::UnknownUnit) {
-        return Err(Some(
-            "the column's numbers can be seconds as well as milliseconds; write its times as numbers".into(),
-        ));
+fn in_column_format(made: String, profile: &ColumnProfile, options: &Options) -> Result<Word<'static>, Option<String>> {
+    // Without `--dates` this is a date cell of a workbook, which stays text in a column without a format.
+    let needs_format =
+        profile.meaning.is_time() && options.dates.is_some() || profile.format == Some(StoredFormat::Numbers);
+    if let Some(refusal) = needs_format.then(|| profile.refuse_without_format(&made, None)).flatten() {
+        return Err(Some(format!("{}; {}", refusal.message, refusal.hint.unwrap_or_default())));
     }
     Ok(Word::Made(profile.time_format().and_then(|format| format.convert(&made)).unwrap_or(made).into()))
 }

@@ -1,21 +1,16 @@
 //! The filters of a command: normalized, bound, and with the checks that tell whether a row passes by accident.
 //!
-//! A write is refused if it would take such a row. Any other row that a filter examines and cannot judge causes a
-//! warning. Apply has to go on comparing as it always has, since such filters are in the logs of earlier releases. So
-//! they are checked before.
+//! A write is refused if it would take such a row, and any command fails if it has to compare a time with a number. Any
+//! other row that a filter examines and cannot judge causes a warning. Apply has to go on comparing as it always has,
+//! since such filters are in the logs of earlier releases. So they are checked before.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use super::condition::Predicate;
-use super::filter_check::{FilterCheck, Rule, as_seconds, describe};
-use super::normalize::time_word;
-use crate::input::{OrderedAs, unknown_unit, whole_number};
-use crate::value::{Literal, Number, TimeScale, shown};
-use crate::{
-    Condition, Failure, Filter, Meaning, Refusal, Row, StoredFormat, Table, TimeFormat, Value, ValueRef, excerpt,
-    is_date, stored_instant,
-};
+use super::filter_check::{FilterCheck, Rule};
+use crate::input::OrderedAs;
+use crate::value::Literal;
+use crate::{Condition, Failure, Filter, Refusal, Row, StoredFormat, Table, Value, is_date};
 
 /// Binds a filter in which `now` means this time; without one, relative times are refused.
 fn bind_at(filter: &Filter, table: &Table, now_ms: Option<u64>) -> Result<Condition, Refusal> {
@@ -32,41 +27,16 @@ pub struct CheckedFilters {
     pub filters: Vec<Filter>,
     /// The same, bound to the table. They and their clones report the values that they test to `warning`.
     pub conditions: Vec<Condition>,
-    /// In which unit each time is compared with numbers.
-    pub remarks: Vec<String>,
-    /// The checks of times in columns without a format, which may hold no times at all.
-    unconfirmed: Vec<Arc<FilterCheck>>,
     /// The filters that order a text column by a word such as `now`, each with its refusal and its column's position.
     relative_bounds: Vec<(Refusal, usize)>,
 }
 
-/// The rule about the unit of numbers for a normalized filter, unless its column has milliseconds.
-fn unit_rule(filter: &Filter, table: &Table, format: Option<StoredFormat>, now_ms: Option<u64>) -> Option<Rule> {
-    match format.and_then(StoredFormat::time) {
-        Some(TimeFormat::Millis) => None,
-        Some(TimeFormat::Seconds) => filter
-            .op
-            .is_on_times()
-            .then(|| Rule::MixedUnits { has_millis: AtomicBool::new(false), never: Default::default() }),
-        _ => {
-            let as_seconds = bind_at(&Filter { op: as_seconds(filter.op)?, ..filter.clone() }, table, now_ms).ok()?;
-            Some(Rule::UnknownUnit { as_seconds, now_ms: now_ms.unwrap_or_default() })
-        }
+impl Condition {
+    /// The error of a command, once one of its conditions has had to compare a time with a number. What they have said of
+    /// that row counts for nothing.
+    pub fn failure_of(conditions: &[Condition]) -> Option<Failure> {
+        conditions.iter().flat_map(|condition| &condition.checks).find_map(|check| check.fatal_failure())
     }
-}
-
-/// Says which number a typed filter's time is, in a column that has numbers.
-fn unit_remark(typed: &Filter, format: Option<StoredFormat>, now_ms: Option<u64>) -> Option<String> {
-    let unit = format?.time().filter(|unit| matches!(unit, TimeFormat::Millis | TimeFormat::Seconds))?;
-    let word = typed.values().next()?;
-    let time = now_ms.and_then(|now_ms| crate::relative_time(word, now_ms)).or_else(|| time_word(word))?;
-    let number = unit.write_truncated(stored_instant(ValueRef::Text(&time))?)?;
-    let column = &typed.column;
-    Some(format!(
-        "in column \"{column}\", {} is compared as {}, in {unit} since 1970",
-        excerpt(word, 60),
-        shown(&number)
-    ))
 }
 
 impl CheckedFilters {
@@ -97,32 +67,19 @@ impl CheckedFilters {
     ) -> Result<(), Failure> {
         table.check_unambiguous(&typed.column)?;
         let filter = typed.normalized(table, format);
-        let sampled = typed.sampled_column(table);
-        let mut condition = match (bind_at(&filter, table, now_ms), now_ms) {
-            (Err(_), Some(now_ms))
-                if format.is_none() && sampled.is_some_and(|at| table.meaning(at) == Meaning::Integer) =>
-            {
-                return Err(unknown_unit(&filter.column, typed.values().next().unwrap_or_default(), None, now_ms));
-            }
-            (condition, _) => condition?,
-        };
+        let mut condition = bind_at(&filter, table, now_ms)
+            .map_err(|refusal| typed.refuse_time_for_integer(table, now_ms).unwrap_or_else(|| refusal.into()))?;
         if let Some(place) = filter.place(table).filter(|_| !condition.needs_whole_row()) {
-            let rules = [unit_rule(&filter, table, format, now_ms), Rule::of(&filter, table, place)];
+            let rules = [Rule::of_numbers(&filter, table, place, now_ms), Rule::of(&filter, table, place)];
             for rule in rules.into_iter().flatten() {
                 let check =
                     Arc::new(FilterCheck::new(Filter { column: filter.column.clone(), ..typed.clone() }, place, rule));
-                match check.rule {
-                    Rule::Times(_) if format.is_none() && filter.op.is_order() => self.unconfirmed.push(check.clone()),
-                    Rule::Order(_, OrderedAs::Text) if filter.has_relative_bound() => {
-                        self.relative_bounds
-                            .push((filter.not_timestamp(table.columns[place].kind.for_commands()), place));
-                    }
-                    _ => {}
+                if matches!(check.rule, Rule::Order(_, OrderedAs::Text)) && filter.has_relative_bound() {
+                    self.relative_bounds.push((filter.not_timestamp(table.columns[place].kind.for_commands()), place));
                 }
                 condition.checks.push(check);
             }
         }
-        self.remarks.extend(unit_remark(typed, format, now_ms).filter(|_| filter.op.is_on_times()));
         self.filters.push(filter);
         self.conditions.push(condition);
         Ok(())
@@ -144,16 +101,14 @@ impl CheckedFilters {
 
     /// The refusal of a write, if this row passes its filters by accident.
     pub fn refusal(&self, row: &Row) -> Option<Failure> {
-        if !self.passes(row) {
-            return self.unit_refusal();
-        }
-        let failure = self.checks().find_map(|check| check.refusal(row.values.get(check.place)?.into()))?;
-        Some(failure.with_consequence("nothing was written"))
+        let refusal = |check: &FilterCheck| check.refusal(row.values.get(check.place)?.into());
+        let failure = if self.passes(row) { self.checks().find_map(refusal) } else { self.failure() };
+        Some(failure?.with_consequence("nothing was written"))
     }
 
-    /// The refusal of a write, if a value so far has passed or failed only by the guess of its unit.
-    pub fn unit_refusal(&self) -> Option<Failure> {
-        Some(self.checks().find_map(FilterCheck::unit_refusal)?.with_consequence("nothing was written"))
+    /// As `Condition::failure_of`.
+    pub fn failure(&self) -> Option<Failure> {
+        Condition::failure_of(&self.conditions)
     }
 
     /// The warning if a filter could not judge one of the values so far.
@@ -170,13 +125,11 @@ impl CheckedFilters {
                 let others = self.conditions.iter().filter(|other| other.column() != checked.column()).cloned();
                 (position, others.chain(tests.into_iter().map(|test| checked.with_test(test))).collect())
             };
-            let number = |number: &i64| Literal::Variant(Box::new(Literal::Number(Number::Int(*number))));
             probes.push(probe(vec![Predicate::Null(false)]));
-            for class in checked.checks.iter().flat_map(|check| check.number_classes()) {
-                probes.push(probe(vec![
-                    Predicate::Greater(number(class.start()), true),
-                    Predicate::Less(number(class.end()), true),
-                ]));
+            if checked.checks.iter().any(|check| check.is_fatal()) {
+                // Only numbers sort before the empty text.
+                let empty = Literal::Variant(Box::new(Literal::Text(String::new())));
+                probes.push(probe(vec![Predicate::Less(empty, false)]));
             }
         }
         probes
@@ -198,30 +151,5 @@ impl CheckedFilters {
             .iter()
             .find(|(_, place)| has_date(*place))
             .map_or(Ok(()), |(refusal, _)| Err(refusal.clone()))
-    }
-
-    /// The positions of the columns whose values `check_has_times` reads.
-    pub fn unconfirmed_columns(&self) -> impl Iterator<Item = usize> {
-        self.unconfirmed.iter().map(|check| check.place)
-    }
-
-    /// Refuses a time as the bound of a column in which these rows only have numbers that are no times.
-    pub fn check_has_times(&self, rows: &[Row]) -> Result<(), Failure> {
-        for check in &self.unconfirmed {
-            let is_no_time = |value: ValueRef<'_>| {
-                let is_time_of_day = matches!(check.rule, Rule::Times(TimeScale::TimeOfDay | TimeScale::Elapsed));
-                whole_number(value).is_some() && (is_time_of_day || TimeScale::Millis.read(value).is_none())
-            };
-            let mut values = rows
-                .iter()
-                .map(|row| ValueRef::from(&row.values[check.place]))
-                .filter(|value| *value != ValueRef::Null);
-            if values.clone().all(is_no_time)
-                && let Some(first) = values.next()
-            {
-                return Err(check.failure(&describe(first)));
-            }
-        }
-        Ok(())
     }
 }

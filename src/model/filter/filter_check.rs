@@ -3,28 +3,17 @@
 //! An application's column can hold anything, so a row may pass or fail a filter only by how it is written. A check hangs
 //! on the filter's `Condition`, and so sees each value that any scan, index or view feeds to it, without a pass of its
 //! own. It keeps the first doubtful one. Which checks a filter gets depends on its words and on the declaration of its
-//! column; only the unit of numeric times comes from a sample.
+//! column, and never on its rows.
 
 use std::cmp::Ordering;
-use std::ops::RangeInclusive;
 use std::sync::OnceLock;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
 
 use super::filter_type::FilterType;
-use crate::input::{MIN_SECONDS, OrderedAs, is_malformed_time, is_misordered, unknown_unit, whole_number};
-use crate::value::{LAST_MS, MAX_NEVER_SECONDS, MAX_SECONDS, MIN_MILLIS, TimeScale, with_affinity};
+use crate::input::{OrderedAs, is_malformed_time, is_misordered, is_number, is_time};
+use crate::value::{TimeScale, with_affinity};
 use crate::{
-    Cell, Code, ColumnProfile, ColumnType, Condition, Failure, Filter, Meaning, Op, StoredFormat, Table, TimeFormat,
-    Value, ValueRef, excerpt, sql_literal,
+    Cell, Code, ColumnProfile, ColumnType, Failure, Filter, Meaning, Op, Table, Value, ValueRef, excerpt, sql_literal,
 };
-
-/// The ranges of numbers that are alike as times: of either unit, seconds, of either unit again, and milliseconds.
-const TIME_CLASSES: [RangeInclusive<i64>; 4] =
-    [-MAX_SECONDS..=-1_000, 1..=MIN_MILLIS - 1, MIN_MILLIS..=MAX_NEVER_SECONDS, MAX_NEVER_SECONDS + 1..=LAST_MS as i64];
-
-/// The first second of the year 9999. Programs differ in the moment of that year that they store for "never".
-const LAST_YEAR: i64 = 253_370_764_800;
 
 /// How much of a value a message shows.
 const SHOWN_CHARS: usize = 60;
@@ -38,28 +27,29 @@ pub(super) enum Rule {
     BooleanOrder,
     /// Those that are no times. None of them is before, after or equal to a time.
     Times(TimeScale),
-    /// Those that are no times, and numbers in another unit than these milliseconds.
-    Millis(Value),
+    /// Numbers beside a time, since only the application knows what they mean. The first one fails the command, whether
+    /// it reads or writes.
+    NumbersBesideTime { profile: ColumnProfile, now_ms: Option<u64> },
     /// Those that fit the column, because a word of the filter only resembles such a value.
     Misfit(ColumnProfile),
-    /// Numbers that are read as milliseconds for lack of a sample, and that this condition for seconds judges otherwise.
-    UnknownUnit { as_seconds: Condition, now_ms: u64 },
-    /// Numbers of either unit that are read as seconds, once the column turns out to have milliseconds too. So it does if
-    /// such numbers differ, because an application has only one for "never". `never` is the first of them.
-    MixedUnits { has_millis: AtomicBool, never: OnceLock<i64> },
 }
 
 impl Rule {
+    /// The rule about numbers for a normalized filter, if it would have to read them as times.
+    pub(super) fn of_numbers(filter: &Filter, table: &Table, place: usize, now_ms: Option<u64>) -> Option<Rule> {
+        let orders_times_of_day = matches!(filter.op, Op::Typed(FilterType::Elapsed, _)) && filter.op.is_order();
+        (filter.op.is_on_times() || orders_times_of_day)
+            .then(|| Rule::NumbersBesideTime { profile: table.profile(place), now_ms })
+    }
+
     /// The rule for the values that a normalized filter cannot be compared with.
     pub(super) fn of(filter: &Filter, table: &Table, place: usize) -> Option<Rule> {
         let kind = table.columns[place].kind;
         let meaning = table.meaning(place);
         let text = Value::Text(filter.text.clone());
         let bound = with_affinity(text.clone()).ok();
-        let is_number = matches!(bound, Some(Value::Int(_) | Value::Float(_)));
+        let has_number = bound.as_ref().is_some_and(|bound| is_number(bound.into()));
         Some(match (filter.op, kind.for_commands()) {
-            (Op::Time(_), _) if is_number => Rule::Millis(bound?),
-            (Op::Time(_), _) => Rule::Times(TimeScale::Millis),
             (Op::Typed(filter_type, _), _) if let Some(scale) = filter_type.scale() => Rule::Times(scale),
             (Op::Eq | Op::Ne | Op::In, ColumnType::Variant) if meaning != Meaning::Json => {
                 let profile = table.profile(place);
@@ -70,7 +60,7 @@ impl Rule {
                 };
                 match filter.values().any(is_near_miss) {
                     true => Rule::Misfit(profile),
-                    false if meaning.is_time() && is_number => Rule::Order(bound?, OrderedAs::Time),
+                    false if meaning.is_time() && has_number => Rule::Order(bound?, OrderedAs::Time),
                     false => return None,
                 }
             }
@@ -91,7 +81,7 @@ impl Rule {
 #[derive(Debug)]
 pub(super) struct FilterCheck {
     /// The filter as it was typed.
-    pub(super) filter: Filter,
+    filter: Filter,
     pub(super) place: usize,
     pub(super) rule: Rule,
     /// The first doubtful value, as a message shows it.
@@ -105,14 +95,6 @@ impl FilterCheck {
 
     /// Notes a value that the filter has tested. `outcome` is `None` if the value has no order beside its bound.
     pub(super) fn observe(&self, value: ValueRef<'_>, outcome: Option<bool>) {
-        if let Rule::MixedUnits { has_millis, never } = &self.rule
-            && let Some(number) = whole_number(value).filter(|number| !(-MIN_SECONDS..MIN_MILLIS).contains(number))
-        {
-            let is_another_never = (MIN_MILLIS..LAST_YEAR).contains(&number) && *never.get_or_init(|| number) != number;
-            if is_another_never || TimeFormat::of_instant(value) == [TimeFormat::Millis] {
-                has_millis.store(true, Relaxed);
-            }
-        }
         if self.doubtful.get().is_none() && self.is_doubtful(value, outcome) {
             self.doubtful.get_or_init(|| describe(value));
         }
@@ -120,38 +102,23 @@ impl FilterCheck {
 
     fn is_doubtful(&self, value: ValueRef<'_>, outcome: Option<bool>) -> bool {
         let tie = if matches!(self.filter.op, Op::Lt | Op::Ge) { Ordering::Greater } else { Ordering::Less };
-        let passes = outcome == Some(true);
         match (&self.rule, value) {
             (_, ValueRef::Null) => false,
             (Rule::Order(bound, ordered_as), _) => is_misordered(value, bound, *ordered_as, tie),
             (Rule::BooleanOrder, _) => matches!(value, ValueRef::Bytes(_) | ValueRef::Text(_)) && !is_letter(value),
+            (Rule::NumbersBesideTime { .. }, _) => is_number(value),
             (Rule::Times(_), _) if self.filter.op.is_order() => outcome.is_none(),
             (Rule::Times(scale), _) => may_be_time(value) && scale.read(value).is_none(),
-            (Rule::Millis(bound), ValueRef::Int(_) | ValueRef::Float(_)) => {
-                is_misordered(value, bound, OrderedAs::Time, tie)
-            }
-            (Rule::Millis(_), _) => TimeScale::Millis.read(value).is_none(),
             (Rule::Misfit(profile), _) => profile.is_readable(value),
-            (Rule::UnknownUnit { as_seconds, .. }, _) => has_two_readings(value) && as_seconds.holds(value) != passes,
-            (Rule::MixedUnits { .. }, _) => has_two_readings(value),
-        }
-    }
-
-    /// The numbers of which an index has to show some, besides its smallest and its largest value.
-    pub(super) fn number_classes(&self) -> &'static [RangeInclusive<i64>] {
-        match self.rule {
-            Rule::Times(TimeScale::TimeOfDay | TimeScale::Elapsed) => &[],
-            Rule::Times(_) | Rule::Millis(_) => &TIME_CLASSES,
-            _ => &[],
         }
     }
 
     /// Whether a write that would take a doubtful row is refused. `=` and `!=` mean what was typed.
     pub(super) fn guards_writes(&self) -> bool {
         match self.rule {
-            Rule::UnknownUnit { .. } => true,
-            Rule::Order(..) | Rule::BooleanOrder | Rule::Millis(_) => self.filter.op.is_order(),
-            Rule::Times(_) | Rule::Misfit(_) | Rule::MixedUnits { .. } => false,
+            Rule::NumbersBesideTime { .. } => true,
+            Rule::Order(..) | Rule::BooleanOrder => self.filter.op.is_order(),
+            Rule::Times(_) | Rule::Misfit(_) => false,
         }
     }
 
@@ -160,16 +127,22 @@ impl FilterCheck {
         (self.guards_writes() && self.is_doubtful(value, Some(true))).then(|| self.failure(&describe(value)))
     }
 
-    /// The refusal of any write, once a value has shown that the unit matters. It need not have passed.
-    pub(super) fn unit_refusal(&self) -> Option<Failure> {
-        self.doubtful.get().filter(|_| matches!(self.rule, Rule::UnknownUnit { .. })).map(|value| self.failure(value))
+    /// Whether a doubtful value fails the command, also if its row has not passed.
+    pub(super) fn is_fatal(&self) -> bool {
+        matches!(self.rule, Rule::NumbersBesideTime { .. })
+    }
+
+    /// The error of the command, once there has been such a value.
+    pub(super) fn fatal_failure(&self) -> Option<Failure> {
+        self.doubtful.get().filter(|_| self.is_fatal()).map(|value| self.failure(value))
     }
 
     /// The error about a value that cannot be compared with the filter.
-    pub(super) fn failure(&self, value: &str) -> Failure {
+    fn failure(&self, value: &str) -> Failure {
         let Filter { column, text, .. } = &self.filter;
-        if let Rule::UnknownUnit { now_ms, .. } = self.rule {
-            return unknown_unit(column, text, Some(StoredFormat::UnknownUnit), now_ms);
+        if let Rule::NumbersBesideTime { profile, now_ms } = &self.rule {
+            let time = self.filter.values().find(|word| is_time(word)).unwrap_or(text);
+            return profile.refuse_time(time, &format!("it holds the number {value}"), *now_ms);
         }
         let message = format!("cannot compare {value} in column \"{column}\" with \"{}\"", excerpt(text, SHOWN_CHARS));
         Failure::new(Code::TypeMismatch, message).hint("write the value as the column stores its own")
@@ -177,29 +150,12 @@ impl FilterCheck {
 
     /// The warning about the first doubtful value so far.
     pub(super) fn warning(&self) -> Option<String> {
-        let value = self.doubtful.get()?;
-        let Failure { message, hint, .. } = self.failure(value);
+        let message = self.failure(self.doubtful.get().filter(|_| !self.is_fatal())?).message;
         Some(match &self.rule {
-            Rule::MixedUnits { has_millis, .. } => has_millis.load(Relaxed).then(|| {
-                let column = &self.filter.column;
-                format!("column \"{column}\" seems to have both seconds and milliseconds; {value} can be either, and counts as seconds")
-            })?,
-            Rule::UnknownUnit { .. } => {
-                format!("{message}; {value} counts as milliseconds{}", hint.map_or(String::new(), |hint| format!(": {hint}")))
-            }
             _ if !self.filter.op.is_order() => format!("{message}; such rows count as unequal"),
-            Rule::Times(_)  => format!("{message}; such rows are left out"),
+            Rule::Times(_) => format!("{message}; such rows are left out"),
             _ => format!("{message}; such rows are in SQLite's order"),
         })
-    }
-}
-
-/// The type that reads as seconds the numbers that this one reads as milliseconds.
-pub(super) fn as_seconds(op: Op) -> Option<Op> {
-    match op {
-        Op::Typed(FilterType::Millis, op) => Some(Op::Typed(FilterType::Seconds, op)),
-        Op::Typed(FilterType::UnboundedMillis, op) => Some(Op::Typed(FilterType::UnboundedSeconds, op)),
-        _ => None,
     }
 }
 
@@ -207,22 +163,13 @@ fn is_letter(value: ValueRef<'_>) -> bool {
     matches!(value, ValueRef::Text("t" | "f"))
 }
 
-/// Whether a value may be a time in a form that cannot be read. Words and small numbers are plainly unequal to any time.
+/// Whether a value may be a time in a form that cannot be read. Words are plainly unequal to any time.
 fn may_be_time(value: ValueRef<'_>) -> bool {
-    match value {
-        ValueRef::Text(text) => text.starts_with(|c: char| c.is_ascii_digit()),
-        _ => whole_number(value).is_some_and(|number| (MIN_SECONDS..MIN_MILLIS).contains(&number)),
-    }
-}
-
-/// Whether a number is one time in seconds, and another in milliseconds.
-fn has_two_readings(value: ValueRef<'_>) -> bool {
-    let readings = || TimeScale::Millis.read(value).zip(TimeScale::Seconds.read(value));
-    whole_number(value).is_some() && readings().is_some_and(|(as_millis, as_seconds)| as_millis != as_seconds)
+    matches!(value, ValueRef::Text(text) if text.starts_with(|c: char| c.is_ascii_digit()))
 }
 
 /// The beginning of a value, as SQL writes it.
-pub(super) fn describe(value: ValueRef<'_>) -> String {
+fn describe(value: ValueRef<'_>) -> String {
     let value = match value {
         ValueRef::Text(text) | ValueRef::Json(text) => Value::Text(text.chars().take(SHOWN_CHARS).collect()),
         ValueRef::Bytes(bytes) => Value::Bytes(bytes[..bytes.len().min(SHOWN_CHARS / 2)].into()),

@@ -5,18 +5,14 @@ use super::filter_type::FilterType;
 use crate::input::{respell_uuid, with_separator};
 use crate::value::{is_relative_time, stored_elapsed_time, uuid_spellings};
 use crate::{
-    ColumnType, Filter, Meaning, Op, StoredFormat, Table, TimeFormat, Value, ValueRef, decode_base64, spelling,
+    ColumnType, Failure, Filter, Meaning, Op, StoredFormat, Table, TimeFormat, ValueRef, decode_base64, spelling,
     stored_instant,
 };
 
 /// A date or a timestamp, in a spelling that apply reads.
-pub(super) fn time_word(word: &str) -> Option<String> {
+fn time_word(word: &str) -> Option<String> {
     let is_normal = is_relative_time(word) || stored_instant(ValueRef::Text(word)).is_some();
     if is_normal { Some(word.into()) } else { spelling::timestamp(word.trim()) }
-}
-
-fn time_or_millis(word: &str) -> Option<String> {
-    time_word(word).or_else(|| spelling::from_millis_text(word).map(|_| word.into()))
 }
 
 fn elapsed_word(word: &str) -> Option<String> {
@@ -79,23 +75,18 @@ impl Filter {
     pub fn sampled_column(&self, table: &Table) -> Option<usize> {
         let place = self.place(table).filter(|_| table.has_sqlite_types() && self.op.time_op().is_some())?;
         let needs_format = match table.meaning(place) {
-            Meaning::Timestamp | Meaning::Date => {
-                self.values().any(|word| time_word(word).is_some()) || self.has_hour_as_bound()
-            }
-            Meaning::Integer => self.values().all(|word| time_word(word).is_some()),
+            Meaning::Timestamp | Meaning::Date => self.has_hour_as_bound(),
             Meaning::Uuid => self.op.is_order() && self.names_uuid(),
             _ => false,
         };
         needs_format.then_some(place)
     }
 
-    /// The format that it needs to know, from a sample of its `sampled_column`. A time in text is read in any format,
-    /// so among declared times only the numbers count, if there are any.
-    pub fn format_of_sample(&self, meaning: Meaning, values: &[Value]) -> Option<StoredFormat> {
-        let is_number = |value: &&Value| matches!(value, Value::Int(_) | Value::Float(_));
-        let unit = || StoredFormat::of_sample(meaning, &Vec::from_iter(values.iter().filter(is_number).cloned()));
-        let unit = (meaning.is_time() && !self.has_hour_as_bound()).then(unit).flatten();
-        unit.or_else(|| StoredFormat::of_sample(meaning, values))
+    /// Its refusal, if it compares an application's `INTEGER` with a time.
+    pub fn refuse_time_for_integer(&self, table: &Table, now_ms: Option<u64>) -> Option<Failure> {
+        let place = self.place(table).filter(|place| table.meaning(*place) == Meaning::Integer)?;
+        let profile = self.op.time_op().map(|_| table.profile(place))?;
+        self.values().find_map(|word| profile.refuse_for_integer(word, now_ms))
     }
 
     /// The filter in the spelling that `bind` requires. `format` is that of its `sampled_column`.
@@ -115,7 +106,6 @@ impl Filter {
     /// The filter that compares what the values of an application's column stand for, if its words are understood.
     fn typed(&self, table: &Table, place: usize, format: Option<StoredFormat>) -> Option<Filter> {
         let op = self.op.time_op()?;
-        let millis = || self.converted_or_as_typed(FilterType::UnboundedMillis, time_word);
         let meaning = table.meaning(place);
         let kind = table.columns[place].kind;
         let normal_word = |word: &str| table.normal_word(place, word);
@@ -125,12 +115,9 @@ impl Filter {
             (_, Some(TimeFormat::Text { separator, .. })) if self.has_hour_as_bound() => {
                 self.converted(self.op, |word| with_separator(word, separator))
             }
-            (_, Some(TimeFormat::Seconds)) => self.converted_or_as_typed(FilterType::UnboundedSeconds, time_word),
-            (Meaning::Integer, _) if format.is_some() => millis(),
+            // This type would read numbers as well, but `Rule::NumbersBesideTime` lets no command get that far.
             (Meaning::Timestamp | Meaning::Date, _) => {
-                let with_numbers = self.converted(Op::Time(op), time_or_millis);
-                let has_number = with_numbers.is_some() && self.values().any(|word| time_word(word).is_none());
-                millis().filter(|_| !has_number).or(with_numbers)
+                self.converted_or_as_typed(FilterType::UnboundedMillis, time_word)
             }
             (Meaning::Uuid, _) if self.op.is_order() => {
                 let Some(StoredFormat::Uuid { has_dashes }) = format else { return None };

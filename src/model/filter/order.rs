@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
 use crate::schema::NULL;
-use crate::value::{SortKey, TextOrder, TimeScale};
-use crate::{Code, ColumnType, Failure, Row, RowKey, Table, Value};
+use crate::value::{SortKey, TextOrder};
+use crate::{Code, ColumnType, Failure, Row, RowKey, Table, Value, stored_instant};
 
 /// The most columns to order by.
 const MAX_COLUMNS: usize = 8;
@@ -27,8 +27,8 @@ struct By {
     kind: ColumnType,
     texts: TextOrder,
     falling: bool,
-    /// How its values are read, if they sort as instants.
-    scale: Option<TimeScale>,
+    /// Whether its texts that are times sort as instants.
+    has_instants: bool,
 }
 
 /// The position of a row in an order; smaller ones come first.
@@ -67,7 +67,7 @@ impl By {
         let is_indexed =
             |place: usize| table.indexes.iter().any(|index| index.columns.contains(&table.columns[place].id));
         let texts = column.map(|place| TextOrder { nocase: table.is_nocase(place), is_indexed: is_indexed(place) });
-        By { column, kind, texts: texts.unwrap_or_default(), falling, scale: None }
+        By { column, kind, texts: texts.unwrap_or_default(), falling, has_instants: false }
     }
 }
 
@@ -113,12 +113,12 @@ impl Order {
         self.by.iter().filter_map(|by| by.column).filter(|place| table.meaning(*place).is_time()).collect()
     }
 
-    /// The same order, with those columns sorted as instants and before their other values. No index has that order.
-    pub fn by_instants(&self, table: &Table, scale: TimeScale) -> Order {
+    /// The same order, with the times in those columns sorted as instants, and before numbers and other values. No index has that order.
+    pub fn by_instants(&self, table: &Table) -> Order {
         let times = self.time_columns(table);
-        let mut order = Order { text: format!("{}@{}t", self.text, scale as u8), by: self.by.clone() };
+        let mut order = Order { text: format!("{}@0t", self.text), by: self.by.clone() };
         for by in order.by.iter_mut().filter(|by| by.column.is_some_and(|place| times.contains(&place))) {
-            by.scale = Some(scale);
+            by.has_instants = true;
         }
         order
     }
@@ -135,7 +135,7 @@ impl Order {
         let ids_fall = self.by.get(columns.len()).is_some_and(|id| id.falling);
         let falls = columns.first().map_or(ids_fall, |first| first.falling);
         let walk = match (falls, ids_fall) {
-            _ if columns.iter().any(|by| by.falling != falls || by.scale.is_some()) => return None,
+            _ if columns.iter().any(|by| by.falling != falls || by.has_instants) => return None,
             (false, false) => Walk::Forward,
             (true, true) => Walk::Backward,
             (true, false) => Walk::BackwardByValues,
@@ -153,7 +153,8 @@ impl Order {
     pub fn standing(&self, key: &RowKey, row: &Row) -> SortPosition {
         let term = |by: &By| {
             let value = by.column.map_or(&row.id, |index| row.values.get(index).unwrap_or(&Value::Null));
-            let instant = by.scale.and_then(|scale| scale.read(value.into())).map(SortKey::Instant);
+            let is_read = by.has_instants && matches!(value, Value::Text(_));
+            let instant = is_read.then(|| stored_instant(value.into())).flatten().map(SortKey::Instant);
             match instant.or_else(|| SortKey::new(by.kind, value, by.texts)) {
                 None => Term::Null,
                 Some(key) if by.falling => Term::Falling(Reverse(key)),

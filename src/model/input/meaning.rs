@@ -19,7 +19,7 @@ pub enum Meaning {
     Boolean,
     /// `UUID`, or `char(32)`, which may also hold other texts.
     Uuid,
-    /// Integers, which may stand for times or booleans.
+    /// Integers, which may stand for booleans.
     Integer,
     /// Texts, which may be times.
     Text,
@@ -54,7 +54,7 @@ impl Meaning {
 
     /// Whether applications store such values in different ways, so that a sample can find a format.
     pub fn has_formats(self) -> bool {
-        !matches!(self, Meaning::Number | Meaning::Json | Meaning::Plain)
+        !matches!(self, Meaning::Integer | Meaning::Number | Meaning::Json | Meaning::Plain)
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::cmp::Ordering;
 
-use super::time_format::whole_number;
-use crate::value::{MAX_NEVER_SECONDS, MIN_MILLIS, is_never, is_relative_word, stored_elapsed_time};
+use super::time_format::is_number;
+use crate::value::{is_relative_word, stored_elapsed_time};
 use crate::{Value, ValueRef, is_date, span_ms, spelling, stored_instant};
 
 /// The digits and separators of a time in ISO 8601.
@@ -34,23 +34,7 @@ pub(crate) fn is_misordered(stored: ValueRef<'_>, bound: &Value, column: Ordered
             (is_time(text) || stored_elapsed_time(stored).is_some()) && is_malformed_time(bound)
         }
         _ if column == OrderedAs::Text => false,
-        _ => match whole_number(stored).zip(whole_number(bound.into())) {
-            Some(_) if column != OrderedAs::Time || is_never(stored) || is_never(bound.into()) => false,
-            Some((stored, bound)) => differ_in_unit(stored, bound),
-            None => true,
-        },
-    }
-}
-
-/// Whether a stored time is in seconds or milliseconds, and a bound is not in the same unit.
-fn differ_in_unit(stored: i64, bound: i64) -> bool {
-    // Between these ranges, a number can be in either unit.
-    let seconds = 100_000_000..MIN_MILLIS;
-    let bound = bound.saturating_abs();
-    if seconds.contains(&stored) {
-        bound > MAX_NEVER_SECONDS || (2..seconds.start).contains(&bound)
-    } else {
-        stored.saturating_abs() > MAX_NEVER_SECONDS && (2..seconds.end).contains(&bound)
+        _ => !(is_number(stored) && is_number(bound.into())),
     }
 }
 

@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use super::meaning::{Meaning, is_char_32};
 use super::ordering::resembles_relative_time;
 use super::stored_format::{StoredFormat, is_capital_hex};
-use super::time_format::{TimeFormat, whole_number};
-use crate::value::{is_relative_time, shown, stored_elapsed_time, stored_time_of_day, uuid_spellings, with_affinity};
+use super::time_format::{TimeFormat, is_number};
+use crate::value::{
+    NANOS_PER_MS, NANOS_PER_SECOND, is_relative_time, shown, stored_elapsed_time, stored_time_of_day, uuid_spellings,
+    with_affinity,
+};
 use crate::{
     Cell, Code, ColumnSpec, ColumnType, Failure, Table, Value, ValueRef, excerpt, instant, relative_time, spelling,
     stored_instant,
 };
-
-/// The Julian days from the year 763 to 3501, which SQLite's functions also take for times.
-const JULIAN_DAYS: std::ops::Range<i64> = 2_000_000..3_000_000;
 
 /// 2030-01-31T12:00:00Z.
 const EXAMPLE_NANOS: i128 = 1_896_091_200_000_000_000;
@@ -45,10 +45,10 @@ pub enum InputSource {
 pub enum InputNotice {
     /// It stays as it is, but the application may fail to read it. This is a warning.
     Misfit(String),
-    /// A time has become a number, or a text in a format that no other value confirms. This is a remark.
+    /// A time was respelled in a format that no other value confirms. This is a remark.
     Converted(String),
-    /// A time would have to become a number of an unknown unit. This refuses the write.
-    UnknownUnit(Failure),
+    /// A time would have to become a number, or the column does not show whether it would. This refuses the write.
+    Refused(Failure),
 }
 
 /// The warnings about the input of a write.
@@ -88,6 +88,11 @@ impl Cell {
 /// The instant of a time that is written out.
 fn written_instant(text: &str) -> Option<i128> {
     stored_instant(ValueRef::Text(text)).or_else(|| instant(&spelling::timestamp(text.trim())?))
+}
+
+/// Whether a text is a time, written out or relative to now.
+pub(crate) fn is_time(text: &str) -> bool {
+    is_relative_time(text) || written_instant(text).is_some()
 }
 
 impl Table {
@@ -134,7 +139,7 @@ impl ColumnProfile {
         self.format.and_then(StoredFormat::time)
     }
 
-    /// What commands take the column for, such as "time, as milliseconds"; `None` if its type says it all.
+    /// What commands take the column for, such as "date, as YYYY-MM-DD"; `None` if its type says it all.
     pub fn description(&self) -> Option<String> {
         let meaning = match self.meaning {
             Meaning::Timestamp => "time",
@@ -144,7 +149,6 @@ impl ColumnProfile {
             Meaning::Json => "JSON",
             Meaning::Boolean => "boolean",
             Meaning::Uuid if self.format.is_some() || !is_char_32(Some(&self.declared)) => "UUID",
-            Meaning::Integer if self.format.is_some() => "integer or time",
             Meaning::Text if self.format.is_some() => "text with a time",
             Meaning::Uuid | Meaning::Integer | Meaning::Text | Meaning::Plain => return None,
         };
@@ -159,16 +163,16 @@ impl ColumnProfile {
             Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay => true,
             Meaning::Boolean => self.kind.is_dynamic(),
             Meaning::Uuid => text.and_then(uuid_spellings).is_some(),
-            Meaning::Integer => text.is_some_and(|text| is_relative_time(text) || written_instant(text).is_some()),
             Meaning::Text => text.is_some_and(resembles_relative_time),
-            Meaning::Number | Meaning::Json | Meaning::Plain => false,
+            Meaning::Integer | Meaning::Number | Meaning::Json | Meaning::Plain => false,
         }
     }
 
-    /// Whether `convert` may respell a cell, or find that it misfits. This is fast, and false for most cells.
+    /// Whether `convert` may respell or refuse a cell, or find that it misfits. This is fast, and false for most cells.
     pub fn applies_to(&self, cell: &Cell) -> bool {
         match (self.meaning, cell) {
             (Meaning::Integer, Cell::Text(word)) if word.parse::<i64>().is_ok() => false,
+            (Meaning::Integer, _) => cell.as_text().is_some_and(is_time),
             (Meaning::Number | Meaning::Json, _) => true,
             _ => self.needs_format(cell),
         }
@@ -204,7 +208,13 @@ impl ColumnProfile {
         let converted = match (self.meaning, source) {
             (Meaning::Boolean, _) => self.convert_boolean(cell),
             (Meaning::Uuid, _) => self.convert_uuid(cell, source),
-            (Meaning::Integer, _) | (Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay, InputSource::Command) => {
+            (Meaning::Integer, _) => {
+                return cell
+                    .as_text()
+                    .and_then(|text| self.refuse_for_integer(text, Some(now_ms)))
+                    .map(InputNotice::Refused);
+            }
+            (Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay, InputSource::Command) => {
                 return self.convert_time(cell, now_ms);
             }
             _ => None,
@@ -244,44 +254,70 @@ impl ColumnProfile {
         respell_uuid(text, self.has_dashes()?).map(Value::Text)
     }
 
-    /// Writes a time in the column's format. In a declared time, one that SQLite can read stays as it is written.
-    fn convert_time(&self, cell: &mut Cell, now_ms: u64) -> Option<InputNotice> {
-        let is_integer = self.meaning == Meaning::Integer;
-        let format = self.time_format().unwrap_or(match self.meaning {
+    /// The format of SQLite's functions for what the column is declared as.
+    fn default_time_format(&self) -> TimeFormat {
+        match self.meaning {
             Meaning::Date => TimeFormat::Date,
             Meaning::TimeOfDay => TimeFormat::DEFAULT_TIME_OF_DAY,
             _ => TimeFormat::DEFAULT,
-        });
-        let text = cell.as_text().filter(|text| is_integer || !self.is_readable(ValueRef::Text(text)));
+        }
+    }
+
+    /// Writes a time in the column's format. One that SQLite can read stays as it is written.
+    fn convert_time(&self, cell: &mut Cell, now_ms: u64) -> Option<InputNotice> {
+        let format = self.time_format().unwrap_or(self.default_time_format());
+        let text = cell.as_text().filter(|text| !self.is_readable(ValueRef::Text(text)));
         let Some((text, value)) = text.and_then(|text| Some((text, write_time(format, text, now_ms)?))) else {
             return self.misfit(cell).map(InputNotice::Misfit);
         };
-        let stored_as = || format!("in column \"{}\", {} is stored as {}", self.name, excerpt(text, 60), shown(&value));
-        let remark = match (self.format, format) {
-            (Some(StoredFormat::UnknownUnit), _) | (None, _) if is_integer || self.format.is_some() => {
-                return Some(InputNotice::UnknownUnit(unknown_unit(&self.name, text, self.format, now_ms)));
-            }
-            (None, _) => {
-                Some(format!("{}, a text, because the column has no value to follow in a known format", stored_as()))
-            }
-            (_, TimeFormat::Millis | TimeFormat::Seconds) => Some(format!("{}, in {format} since 1970", stored_as())),
-            _ => None,
-        };
+        if (self.format.is_some() || is_relative_time(text))
+            && let Some(refusal) = self.refuse_without_format(text, Some(now_ms))
+        {
+            return Some(InputNotice::Refused(refusal));
+        }
+        let remark = self.format.is_none().then(|| {
+            let (name, text, value) = (&self.name, excerpt(text, 60), shown(&value));
+            format!("in column \"{name}\", {text} is stored as {value}, because the column has no format to follow")
+        });
         *cell = Cell::Exact(value);
         remark.map(InputNotice::Converted)
+    }
+
+    /// The refusal of a word for an `INTEGER`, if it is a time.
+    pub fn refuse_for_integer(&self, word: &str, now_ms: Option<u64>) -> Option<Failure> {
+        (self.meaning == Meaning::Integer && is_time(word))
+            .then(|| self.refuse_time(word, "it is declared as an integer", now_ms))
+    }
+
+    /// The refusal of a time that has to take the column's format, unless that is one of texts.
+    pub fn refuse_without_format(&self, time: &str, now_ms: Option<u64>) -> Option<Failure> {
+        let reason = match self.format {
+            Some(StoredFormat::Time(_)) => return None,
+            Some(_) => "it holds numbers",
+            None => "no stored time shows its format",
+        };
+        Some(self.refuse_time(time, reason, now_ms))
+    }
+
+    /// The refusal of a time for this column, with the values that the user can type in its place.
+    pub(crate) fn refuse_time(&self, time: &str, reason: &str, now_ms: Option<u64>) -> Failure {
+        let message = format!("cannot convert time \"{}\" for column \"{}\": {reason}", excerpt(time, 60), self.name);
+        let relative = now_ms.and_then(|now_ms| relative_time(time, now_ms));
+        let choices = written_instant(relative.as_deref().unwrap_or(time)).and_then(|nanos| {
+            let text = self.default_time_format().write_truncated(nanos)?;
+            let (seconds, millis) = (nanos.div_euclid(NANOS_PER_SECOND), nanos.div_euclid(NANOS_PER_MS));
+            Some(format!(": '{}' as text, {seconds} in seconds, or {millis} in milliseconds", shown(&text)))
+        });
+        let hint = format!("write it as the application stores it{}", choices.unwrap_or_default());
+        Failure::new(Code::TypeMismatch, message).hint(hint)
     }
 
     /// Whether a stored value is what the column is meant to hold, in any format.
     pub(crate) fn is_readable(&self, value: ValueRef<'_>) -> bool {
         match (self.meaning, value) {
-            (Meaning::Timestamp | Meaning::Date, _) => {
-                stored_instant(value).is_some()
-                    || TimeFormat::Seconds.fits(value)
-                    || TimeFormat::Millis.fits(value)
-                    || whole_number(value).is_some_and(|day| JULIAN_DAYS.contains(&day))
-            }
+            (Meaning::Timestamp | Meaning::Date, _) => is_number(value) || stored_instant(value).is_some(),
             (Meaning::TimeOfDay, _) => stored_elapsed_time(value).is_some(),
-            (Meaning::Number, _) => whole_number(value).is_some(),
+            (Meaning::Number, _) => is_number(value),
             (Meaning::Json, ValueRef::Text(text)) => serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(),
             // Apply refuses what does not fit the other types.
             _ => true,
@@ -337,14 +373,14 @@ impl ColumnProfile {
 
     /// What fits the column, for messages.
     pub fn expected(&self) -> String {
-        let example = |default| {
-            let example = self.time_format().unwrap_or(default).write_truncated(EXAMPLE_NANOS);
+        let example = || {
+            let example = self.time_format().unwrap_or(self.default_time_format()).write_truncated(EXAMPLE_NANOS);
             shown(&example.unwrap_or(Value::Null)).into_owned()
         };
         match self.meaning {
-            Meaning::Timestamp => format!("times such as {}", example(TimeFormat::DEFAULT)),
-            Meaning::Date => format!("dates such as {}", example(TimeFormat::Date)),
-            Meaning::TimeOfDay => format!("times such as {}", example(TimeFormat::DEFAULT_TIME_OF_DAY)),
+            _ if self.format == Some(StoredFormat::Numbers) => "times as numbers".into(),
+            Meaning::Timestamp | Meaning::TimeOfDay => format!("times such as {}", example()),
+            Meaning::Date => format!("dates such as {}", example()),
             Meaning::Number => "numbers such as 1234.5".into(),
             Meaning::Json => "JSON".into(),
             _ => self.kind.for_commands().about().into(),
@@ -359,9 +395,7 @@ impl ColumnProfile {
                 let example = || format.write_truncated(EXAMPLE_NANOS).map(|time| shown(&time).into_owned());
                 Some(("times", self.respell_time(&shown(value)).or_else(example)?))
             }
-            Some(StoredFormat::UnknownUnit) if matches!(value, Value::Text(_)) => {
-                Some(("times", "seconds or milliseconds since 1970".into()))
-            }
+            Some(StoredFormat::Numbers) if matches!(value, Value::Text(_)) => Some(("times", "numbers".into())),
             Some(StoredFormat::Boolean { as_letters: true }) => Some(("booleans", "t or f".into())),
             Some(StoredFormat::Uuid { has_dashes: false }) if is_capital_hex(&shown(value)) => {
                 Some(("UUIDs", shown(value).to_ascii_lowercase()))
@@ -399,22 +433,6 @@ fn write_time(format: TimeFormat, text: &str, now_ms: u64) -> Option<Value> {
         format.write(stored_time_of_day(ValueRef::Text(&spelling::time_of_day(text.trim())?))?)
     } else {
         format.write(written_instant(text)?)
-    }
-}
-
-/// The refusal of a time that a column would need as a number, if its `format` does not tell the unit.
-pub(crate) fn unknown_unit(column: &str, time: &str, format: Option<StoredFormat>, now_ms: u64) -> Failure {
-    let reason = match format {
-        Some(_) => "its numbers can be seconds as well as milliseconds",
-        None => "it has no value to follow that looks like a time",
-    };
-    let message = format!("cannot tell which number \"{}\" is in column \"{column}\": {reason}", excerpt(time, 60));
-    let failure = Failure::new(Code::TypeMismatch, message);
-    match [TimeFormat::Seconds, TimeFormat::Millis].map(|unit| write_time(unit, time, now_ms)) {
-        [Some(Value::Int(seconds)), Some(Value::Int(millis))] => {
-            failure.hint(format!("write {seconds} for seconds, or {millis} for milliseconds"))
-        }
-        _ => failure,
     }
 }
 

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::meaning::Meaning;
-use super::time_format::{TimeFormat, split_timestamp, whole_number};
-use crate::spelling::from_millis_text;
-use crate::value::{MAX_NEVER_SECONDS, MIN_MILLIS, TimeScale, is_never, uuid_spellings};
-use crate::{Value, ValueRef, is_date};
+use super::time_format::{TimeFormat, is_number, split_timestamp};
+use crate::Value;
+use crate::value::uuid_spellings;
 
 /// How many values a sample has.
 pub const SAMPLE_VALUES: usize = 15;
+
+/// The texts by which release 0.7 knows a column of numbers. With the first, it converts no time either.
+const NUMBERS_IN_LAST_RELEASE: [&str; 3] = ["seconds or milliseconds", "seconds", "milliseconds"];
 
 /// How the rows of a column spell their values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,56 +29,47 @@ pub enum StoredFormat {
         /// Whether they have 36 characters instead of 32.
         has_dashes: bool,
     },
-    /// Times as numbers, all of which can be seconds as well as milliseconds.
-    UnknownUnit,
+    /// Numbers in a column that is declared as a time. No time is written in this format.
+    Numbers,
 }
 
 impl StoredFormat {
     /// The format of a column, from its newest values that are not null, newest first. The most frequent one wins, so
-    /// that a stray row does not decide. Nor does a value that `abstains`.
+    /// that a stray row does not decide.
     pub fn of_sample(meaning: Meaning, values: &[Value]) -> Option<StoredFormat> {
-        let is_ambiguous = |value: &Value| formats_of(meaning, value).len() > 1 && abstains(value.into());
-        let has_ambiguous = values.iter().any(is_ambiguous);
         // Zero often stands for no time.
         let values = values.iter().filter(|value| meaning == Meaning::Boolean || **value != Value::Int(0));
-        let values = values.filter(|value| !abstains((*value).into()));
         let formats: Vec<StoredFormat> = values.clone().flat_map(|value| formats_of(meaning, value)).collect();
         let count = |format: &StoredFormat| formats.iter().filter(|other| *other == format).count();
-        let Some(usual) = formats.iter().copied().rev().max_by_key(count) else {
-            return has_ambiguous.then_some(StoredFormat::UnknownUnit);
-        };
+        let usual = formats.iter().copied().rev().max_by_key(count)?;
         let is_typical = match meaning {
-            // Nothing in their declaration speaks of times.
-            Meaning::Integer | Meaning::Text => 2 * count(&usual) > values.count(),
+            // Nothing in its declaration speaks of times.
+            Meaning::Text => 2 * count(&usual) > values.count(),
             Meaning::Uuid => count(&usual) == formats.len(),
             _ => true,
         };
         is_typical.then_some(usual)
     }
 
-    /// How to read a sample of times as instants, if they would not sort as they are stored: some are numbers and others
-    /// texts, or the texts differ in their separators or zones.
-    pub fn scale_of_mixed(values: &[Value]) -> Option<TimeScale> {
+    /// Whether the times in a sample would not sort as they are stored, because they differ in their separators or zones.
+    pub fn are_mixed(values: &[Value]) -> bool {
         let texts = values.iter().filter_map(|value| if let Value::Text(text) = value { Some(text) } else { None });
-        let shapes: BTreeSet<_> = texts
-            .clone()
-            .filter_map(|text| split_timestamp(text))
-            .map(|(separator, _, zone)| (separator, zone))
-            .collect();
-        let numbers: Vec<Value> = values.iter().filter(|value| !matches!(value, Value::Text(_))).cloned().collect();
-        let unit = StoredFormat::of_sample(Meaning::Timestamp, &numbers);
-        let has_texts = !shapes.is_empty() || texts.clone().any(|text| is_date(text));
-        let scale =
-            if unit == Some(StoredFormat::Time(TimeFormat::Seconds)) { TimeScale::Seconds } else { TimeScale::Millis };
-        (shapes.len() > 1 || has_texts && unit.is_some()).then_some(scale)
+        let shapes = texts.filter_map(|text| split_timestamp(text)).map(|(separator, _, zone)| (separator, zone));
+        shapes.collect::<BTreeSet<_>>().len() > 1
     }
 
     /// The format that is displayed as this text.
     pub fn parse(text: &str) -> Option<StoredFormat> {
-        StoredFormat::all().chain([StoredFormat::UnknownUnit]).find(|format| format.to_string() == text)
+        let found = StoredFormat::all().chain([StoredFormat::Numbers]).find(|format| format.to_string() == text);
+        found.or(NUMBERS_IN_LAST_RELEASE.contains(&text).then_some(StoredFormat::Numbers))
     }
 
-    /// Those of release 0.6, which say how to write a value.
+    /// Its text for a reader that may be of release 0.7, and would write texts among numbers that it does not recognize.
+    pub fn to_portable_text(self) -> String {
+        if self == StoredFormat::Numbers { NUMBERS_IN_LAST_RELEASE[0].into() } else { self.to_string() }
+    }
+
+    /// Those that say how to write a value.
     fn all() -> impl Iterator<Item = StoredFormat> {
         let booleans = [false, true].map(|as_letters| StoredFormat::Boolean { as_letters });
         let uuids = [false, true].map(|has_dashes| StoredFormat::Uuid { has_dashes });
@@ -87,12 +80,6 @@ impl StoredFormat {
     pub fn time(self) -> Option<TimeFormat> {
         if let StoredFormat::Time(format) = self { Some(format) } else { None }
     }
-}
-
-/// Whether a number says nothing about the unit of its column: it is a time in either unit, or in neither. Most of these
-/// stand for "never", such as the last second of the year 9999.
-pub fn abstains(value: ValueRef<'_>) -> bool {
-    is_never(value) || whole_number(value).is_some_and(|number| (MIN_MILLIS..=MAX_NEVER_SECONDS).contains(&number))
 }
 
 /// Whether a text has 32 hex digits with capitals among them. The format of UUIDs without dashes is in lower case.
@@ -112,16 +99,11 @@ fn formats_of(meaning: Meaning, value: &Value) -> Vec<StoredFormat> {
         (Meaning::Uuid, Value::Text(text)) if uuid_spellings(text).is_some() && !is_capital_hex(text) => {
             return vec![StoredFormat::Uuid { has_dashes: text.contains('-') }];
         }
-        // Such as 20260301120000.
-        (Meaning::Integer, Value::Int(number @ 100_000_000_000..))
-            if from_millis_text(&number.to_string()).is_none() =>
-        {
-            Vec::new()
+        (Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay, _) if is_number(value.into()) => {
+            return vec![StoredFormat::Numbers];
         }
         (Meaning::TimeOfDay, _) => TimeFormat::of_time_of_day(value.into()),
-        (Meaning::Timestamp | Meaning::Date | Meaning::Text, _) | (Meaning::Integer, Value::Int(_)) => {
-            TimeFormat::of_instant(value.into())
-        }
+        (Meaning::Timestamp | Meaning::Date | Meaning::Text, _) => TimeFormat::of_instant(value.into()),
         _ => Vec::new(),
     };
     times.retain(|format| meaning != Meaning::Timestamp || *format != TimeFormat::Date);
@@ -138,7 +120,7 @@ impl fmt::Display for StoredFormat {
             StoredFormat::Boolean { as_letters: true } => f.write_str("t or f"),
             StoredFormat::Uuid { has_dashes: false } => f.write_str("hex without dashes"),
             StoredFormat::Uuid { has_dashes: true } => f.write_str("hex with dashes"),
-            StoredFormat::UnknownUnit => f.write_str("seconds or milliseconds"),
+            StoredFormat::Numbers => f.write_str("numbers"),
         }
     }
 }
@@ -150,8 +132,10 @@ mod tests {
     #[test]
     fn formats_keep_their_texts() {
         let pinned = include_str!("../../../tests/data/formats/0.6/column-formats.txt");
-        assert_eq!(pinned.lines().count(), StoredFormat::all().count());
-        for (text, format) in pinned.lines().zip(StoredFormat::all()) {
+        let (numbers, others): (Vec<&str>, Vec<&str>) = pinned.lines().partition(|text| text.ends_with("seconds"));
+        assert_eq!(Vec::from_iter(numbers.into_iter().map(StoredFormat::parse)), [Some(StoredFormat::Numbers); 2]);
+        assert_eq!(others.len(), StoredFormat::all().count());
+        for (text, format) in others.into_iter().zip(StoredFormat::all()) {
             assert_eq!(StoredFormat::parse(text), Some(format), "{text}");
         }
     }

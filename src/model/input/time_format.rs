@@ -1,12 +1,9 @@
-//! The formats in which applications store times: recognizes them, and writes a time in them.
+//! The formats in which applications store times as text: recognizes them, and writes a time in them.
 
 use std::fmt;
 
-use crate::value::{DUMMY_DATE, MAX_NEVER_SECONDS, MIN_MILLIS, NANOS_PER_MS, NANOS_PER_SECOND, stored_elapsed_time};
+use crate::value::{DUMMY_DATE, NANOS_PER_SECOND, stored_elapsed_time};
 use crate::{Value, ValueRef, is_date, stored_instant, utc};
-
-/// Smaller numbers would be times before March 1973, and are more likely years or the days of a spreadsheet.
-pub(crate) const MIN_SECONDS: i64 = 100_000_000;
 
 /// The ways to end a time. `+HH:MM` stands for any offset.
 const ZONES: [&str; 10] = ["", "Z", "+00:00", " +00:00", "+00", "+0000", " UTC", " +0000 UTC", "+HH:MM", " +HH:MM"];
@@ -14,10 +11,6 @@ const ZONES: [&str; 10] = ["", "Z", "+00:00", " +00:00", "+00", "+0000", " UTC",
 /// How a column stores its times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimeFormat {
-    /// Milliseconds since 1970.
-    Millis,
-    /// Seconds since 1970.
-    Seconds,
     /// `2001-02-03`.
     Date,
     /// A date and a time of day.
@@ -123,13 +116,8 @@ fn zone_fits(pattern: &str, zone: &str) -> bool {
     pattern == zone || pattern.contains('H') && pattern.starts_with(' ') == zone.starts_with(' ') && zone.len() > 1
 }
 
-/// The whole part of a number.
-pub(crate) fn whole_number(value: ValueRef<'_>) -> Option<i64> {
-    match value {
-        ValueRef::Int(number) => Some(number),
-        ValueRef::Float(number) => Some(number as i64),
-        _ => None,
-    }
+pub(crate) fn is_number(value: ValueRef<'_>) -> bool {
+    matches!(value, ValueRef::Int(_) | ValueRef::Float(_))
 }
 
 impl TimeFormat {
@@ -146,18 +134,14 @@ impl TimeFormat {
             let times = [false, true].map(|has_dummy_date| TimeFormat::TimeOfDay { precision, has_dummy_date });
             texts.into_iter().flatten().chain(times)
         };
-        let simple = [TimeFormat::Millis, TimeFormat::Seconds, TimeFormat::Date];
-        simple.into_iter().chain(TimePrecision::all().flat_map(with_precision))
+        [TimeFormat::Date].into_iter().chain(TimePrecision::all().flat_map(with_precision))
     }
 
     /// The formats of dates and timestamps that a stored value has, the most likely first.
     pub(crate) fn of_instant(value: ValueRef<'_>) -> Vec<TimeFormat> {
-        match (value, whole_number(value)) {
-            (_, Some(MIN_SECONDS..MIN_MILLIS)) => vec![TimeFormat::Seconds],
-            (_, Some(MIN_MILLIS..=MAX_NEVER_SECONDS)) => vec![TimeFormat::Millis, TimeFormat::Seconds],
-            (_, Some(number)) if number != 0 && stored_instant(value).is_some() => vec![TimeFormat::Millis],
-            (ValueRef::Text(text), _) if is_date(text) => vec![TimeFormat::Date],
-            (ValueRef::Text(text), _) if let Some((separator @ (' ' | 'T'), time, zone)) = split_timestamp(text) => {
+        match value {
+            ValueRef::Text(text) if is_date(text) => vec![TimeFormat::Date],
+            ValueRef::Text(text) if let Some((separator @ (' ' | 'T'), time, zone)) = split_timestamp(text) => {
                 let zones = ZONES.into_iter().filter(|pattern| zone_fits(pattern, zone));
                 let precisions = TimePrecision::all().filter(|precision| precision.fits(time));
                 let with_zone =
@@ -181,10 +165,8 @@ impl TimeFormat {
 
     /// Whether an application that writes this format could have written a value.
     pub(super) fn fits(self, value: ValueRef<'_>) -> bool {
-        let formats = match (self, whole_number(value)) {
-            (TimeFormat::Millis | TimeFormat::Seconds, Some(0)) => return true,
-            (_, Some(number)) => TimeFormat::of_instant(ValueRef::Int(number.saturating_abs())),
-            (TimeFormat::TimeOfDay { .. }, _) => TimeFormat::of_time_of_day(value),
+        let formats = match self {
+            TimeFormat::TimeOfDay { .. } => TimeFormat::of_time_of_day(value),
             _ => TimeFormat::of_instant(value),
         };
         // Whole seconds may be all that a sample has seen of Django's times.
@@ -200,8 +182,6 @@ impl TimeFormat {
     /// The smallest step, in nanoseconds.
     fn resolution(self) -> i128 {
         match self {
-            TimeFormat::Millis => NANOS_PER_MS,
-            TimeFormat::Seconds => NANOS_PER_SECOND,
             TimeFormat::Date => 86_400 * NANOS_PER_SECOND,
             TimeFormat::Text { precision, .. } | TimeFormat::TimeOfDay { precision, .. } => precision.resolution(),
         }
@@ -212,15 +192,14 @@ impl TimeFormat {
         self.write(nanos - nanos.rem_euclid(self.resolution()))
     }
 
-    /// Nanoseconds since 1970, or since midnight, in this format. Numbers are rounded down, and texts get the digits
-    /// that they need. `None` if a date would lose a time of day.
+    /// Nanoseconds since 1970, or since midnight, in this format, with the digits that it needs. `None` if a date would
+    /// lose a time of day.
     pub fn write(self, nanos: i128) -> Option<Value> {
         let fraction = nanos.rem_euclid(NANOS_PER_SECOND);
         let whole = utc(nanos - fraction)?;
         let date = whole.get(..10)?;
         let time = whole.get(11..19)?;
         Some(match self {
-            TimeFormat::Millis | TimeFormat::Seconds => Value::Int(nanos.div_euclid(self.resolution()) as i64),
             TimeFormat::Date if nanos % self.resolution() != 0 => return None,
             TimeFormat::Date => Value::Text(date.into()),
             TimeFormat::Text { separator, precision, zone } => {
@@ -244,8 +223,6 @@ impl TimeFormat {
 impl fmt::Display for TimeFormat {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            TimeFormat::Millis => f.write_str("milliseconds"),
-            TimeFormat::Seconds => f.write_str("seconds"),
             TimeFormat::Date => f.write_str("YYYY-MM-DD"),
             TimeFormat::Text { separator, precision, zone } => write!(f, "YYYY-MM-DD{separator}{precision}{zone}"),
             TimeFormat::TimeOfDay { precision, has_dummy_date: true } => write!(f, "{DUMMY_DATE}{precision}"),

@@ -21,7 +21,7 @@ pub use compare::compare_numbers;
 pub use decimal::{Decimal, Precision};
 pub use exact_type::ExactType;
 pub use row_id::{Ids, MAX_ROW_ID, Row, RowKey, check_row_id};
-pub use stored_time::{TimeScale, stored_instant};
+pub use stored_time::stored_instant;
 pub use time::{instant, is_date, is_relative_time, relative_time, span_ms, utc, utc_ms};
 pub use uuid::uuid_spellings;
 pub use value::{Cell, Misfit, Value, ValueRef};
@@ -29,9 +29,9 @@ pub use vector::{DIMENSION_BYTES, MAX_DIMENSIONS, VectorError, parse_vector, vec
 
 pub(crate) use compare::{Literal, Number, SortKey, TextOrder, shown};
 pub(crate) use stored_time::{
-    DUMMY_DATE, MAX_NEVER_SECONDS, MAX_SECONDS, MIN_MILLIS, NANOS_PER_HOUR, NANOS_PER_MS, NANOS_PER_SECOND, is_never,
+    DUMMY_DATE, MAX_NEVER_SECONDS, MAX_SECONDS, NANOS_PER_HOUR, NANOS_PER_MS, NANOS_PER_SECOND, TimeScale,
     stored_elapsed_time, stored_time_of_day,
 };
-pub(crate) use time::{LAST_MS, is_relative_word};
+pub(crate) use time::is_relative_word;
 pub(crate) use value::exact_float;
 pub(crate) use variant::with_affinity;

@@ -1,12 +1,12 @@
 //! Times as applications store them in SQLite: as ISO text, or as a number. Replicas apply these rules, so they never
-//! change.
+//! change. Only the filters in the logs of releases up to 0.7 read numbers as times; a node now refuses such a command.
 
 use super::time::{LAST_MS, instant};
 use super::value::ValueRef;
 use super::value_from_text;
 
 /// Smaller numbers are more likely seconds before the year 2286 than milliseconds before May 1970.
-pub(crate) const MIN_MILLIS: i64 = 10_000_000_000;
+const MIN_MILLIS: i64 = 10_000_000_000;
 /// The same limit in `stored_instant`.
 const MIN_CERTAIN_MILLIS: u64 = 100_000_000_000;
 /// The last second of the year 9999.
@@ -39,7 +39,7 @@ pub fn stored_instant(value: ValueRef<'_>) -> Option<i128> {
 
 /// How a filter reads stored times. Since edition 6.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TimeScale {
+pub(crate) enum TimeScale {
     /// Texts and milliseconds.
     Millis,
     /// Texts, seconds, and milliseconds that are too large for seconds.
@@ -56,7 +56,7 @@ pub enum TimeScale {
 
 impl TimeScale {
     /// The nanoseconds of a value since 1970, or since midnight.
-    pub fn read(self, value: ValueRef<'_>) -> Option<i128> {
+    pub(crate) fn read(self, value: ValueRef<'_>) -> Option<i128> {
         match (self, value) {
             (TimeScale::TimeOfDay, _) => stored_time_of_day(value),
             (TimeScale::Elapsed, _) => stored_elapsed_time(value),
@@ -111,7 +111,7 @@ pub(crate) fn stored_elapsed_time(value: ValueRef<'_>) -> Option<i128> {
 }
 
 /// Whether a number is beyond the year 9999 even as milliseconds. Applications store such numbers for "never".
-pub(crate) fn is_never(value: ValueRef<'_>) -> bool {
+fn is_never(value: ValueRef<'_>) -> bool {
     match value {
         ValueRef::Int(number) => number > LAST_MS as i64,
         ValueRef::Float(number) => number.floor() > LAST_MS as f64,

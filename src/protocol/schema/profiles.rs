@@ -10,7 +10,7 @@ use ddb_model::{ColumnProfile, Failure};
 pub struct ProfileInfo {
     /// The column's name.
     pub column: String,
-    /// For people: "time, as milliseconds".
+    /// For people: "date, as YYYY-MM-DD".
     pub description: String,
     /// The text of its `StoredFormat`, if the sample has found one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

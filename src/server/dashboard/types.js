@@ -50,7 +50,7 @@
  * @property {string} name
  * @property {string} type
  * @property {string} [declared_type] as SQL declared it, in a table with SQLite's types
- * @property {string} [description] what the node takes it for, such as "time, as milliseconds"
+ * @property {string} [description] what the node takes it for, such as "date, as YYYY-MM-DD"
  * @property {boolean} [not_null]
  * @property {boolean} [unique]
  * @property {boolean} [auto]

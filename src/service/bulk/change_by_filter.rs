@@ -193,11 +193,7 @@ impl BulkChange {
         guard.check_table(&session.service, deadline).await?;
         guard.probe_index(&session.service, &self.path).await?;
         let rows = || self.path.rows(session.group(), view, table, None, conditions);
-        guard.refusal(&session.service, rows, deadline).await?.map_or(Ok(()), Err)?;
-        if self.dry_run {
-            session.trace.remarks().extend_from_slice(&guard.checked.remarks);
-        }
-        Ok(())
+        guard.refusal(&session.service, rows, deadline).await?.map_or(Ok(()), Err)
     }
 
     /// Counts what a batch would do through foreign keys and triggers.
@@ -278,6 +274,8 @@ impl BulkChange {
         let rows = MatchingRows::new(self.without_later_rows(rows), self.conditions.clone());
         let (mut found, examined) = rows.first_ids(&session.service, &self.table, size + 1, deadline).await?;
         session.trace.add_rows(examined, 0);
+        // Later batches may read a newer view than the first check has.
+        Condition::failure_of(&self.conditions).map_or(Ok(()), Err)?;
         let is_last = found.len() <= size;
         found.truncate(size);
         Ok((found, is_last))

@@ -32,11 +32,15 @@ impl Session {
         if view.shares_formats(&table) && self.consistency.level != Level::Stale {
             let remote = self.remote_formats(&view, name, whole, deadline).await?;
             for profile in &mut profiles {
-                let own = profile.format.filter(|format| *format != StoredFormat::UnknownUnit);
-                profile.format = own.or(remote.get(&profile.name).copied()).or(profile.format);
+                profile.format = profile.format.or(remote.get(&profile.name).copied());
             }
         }
-        Ok(profiles.iter().filter_map(ProfileInfo::new).collect())
+        let describe = |profile: &ColumnProfile| {
+            // Only an import of dates asks for the whole table.
+            let portable = profile.format.filter(|_| whole).map(StoredFormat::to_portable_text);
+            ProfileInfo::new(profile).map(|info| ProfileInfo { format: portable.or(info.format), ..info })
+        };
+        Ok(profiles.iter().filter_map(describe).collect())
     }
 
     async fn local_profiles(
@@ -63,7 +67,10 @@ impl Session {
         // A writer needs no right to read the table.
         let view = self.on_behalf_of(Actor::Trusted).read_latest(deadline).await?;
         let profiles = self.local_profiles(view, &call.table, call.whole, deadline).await?;
-        Ok(profiles.into_iter().filter_map(|profile| Some((profile.name, profile.format?.to_string()))).collect())
+        Ok(profiles
+            .into_iter()
+            .filter_map(|profile| Some((profile.name, profile.format?.to_portable_text())))
+            .collect())
     }
 
     /// The formats in the other shards of a table, by column. Of several, that of the highest shard wins.
@@ -82,10 +89,6 @@ impl Session {
         let replies =
             try_join_all(calls).await.map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure })?;
         let formats = replies.into_iter().flatten();
-        let mut formats: Vec<_> =
-            formats.filter_map(|(column, text)| Some((column, StoredFormat::parse(&text)?))).collect();
-        // Any shard that knows the unit wins over those that do not.
-        formats.sort_by_key(|(_, format)| *format != StoredFormat::UnknownUnit);
-        Ok(formats.into_iter().collect())
+        Ok(formats.filter_map(|(column, text)| Some((column, StoredFormat::parse(&text)?))).collect())
     }
 }

@@ -99,6 +99,7 @@ impl PartRows {
                 break;
             }
         }
+        self.checked.failure().map_or(Ok(()), Err)?;
         chunk.examined = std::mem::take(&mut self.rows.examined);
         chunk.warning = Trailing(self.checked.warning());
         self.chunk_rows = self.chunk_rows.saturating_mul(2);

@@ -7,7 +7,7 @@ use tokio::time::timeout_at;
 
 use super::part_rows::{Found, PartSearch, SearchRows, Source};
 use crate::request::{RequestOptions, store_failure, timed_out};
-use crate::search::{IdBounds, MergedRows, Plan, Search, TimeSamples, mixed_scale, with_instants};
+use crate::search::{IdBounds, MergedRows, Plan, Search, TimeSamples, has_mixed_times, with_instants};
 use crate::session::Session;
 use ddb_model::{Failure, Order};
 use ddb_shards::{ChunkReader, Trailing};
@@ -24,7 +24,7 @@ fn mixed_times(replies: &[(usize, Found)]) -> Option<TimeSamples> {
             values.extend_from_slice(more);
         }
     }
-    mixed_scale(&all).is_some().then_some(all)
+    has_mixed_times(&all).then_some(all)
 }
 
 impl Session {

@@ -9,7 +9,7 @@ use super::matching_rows::Rows;
 use super::numeric_ids::{IdBounds, find_first};
 use crate::request::{read_error, run_slice};
 use crate::state::Service;
-use ddb_model::{CheckedFilters, Failure, Filter, Table};
+use ddb_model::{CheckedFilters, Failure, Filter, FilterType, Op, Table};
 use ddb_sql::index_ends;
 use ddb_store::{StoreError, View, try_nonblocking};
 
@@ -68,11 +68,7 @@ impl FilterGuard {
                 return Err(refusal.into());
             }
         }
-        if self.checked.unconfirmed_columns().next().is_none() {
-            return Ok(());
-        }
-        let FilterGuard { view, table, checked, .. } = self.clone();
-        read_sample(service, move || view.check_has_times(&table, &checked)).await?
+        Ok(())
     }
 
     /// As `check_table`, and returns the warning about untyped ids.
@@ -119,8 +115,16 @@ impl FilterGuard {
         }
         let checked = self.checked.clone();
         let refusals = rows().map(move |examined| Ok(examined?.found.and_then(|(_, row)| checked.refusal(&row))));
-        Ok(Box::pin(find_first(service, refusals, deadline)).await?.or_else(|| self.checked.unit_refusal()))
+        let refusal = Box::pin(find_first(service, refusals, deadline)).await?;
+        Ok(refusal.or_else(|| Some(self.checked.failure()?.with_consequence("nothing was written"))))
     }
+}
+
+/// Whether one of these filters may compare a time with a number, which fails its command.
+pub(super) fn may_fail_at_a_row(filters: &[Filter], table: &Table) -> bool {
+    filters.iter().any(|filter| {
+        matches!(filter.normalized(table, None).op, Op::Typed(FilterType::UnboundedMillis | FilterType::Elapsed, _))
+    })
 }
 
 /// Adds a hint if the refused filter would be valid with `+` for its blanks.

@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::access_path::{AccessPath, index_rows, rows_by_key};
 use super::export::ExportFormat;
-use super::filter_guard::FilterGuard;
+use super::filter_guard::{FilterGuard, may_fail_at_a_row};
 use super::matching_rows::MatchingRows;
 use super::scan::{Encoding, Plan, RowSource, Scan};
 use super::sort::Sort;
@@ -58,12 +58,29 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<Revisioned<Payload>, Failure> {
         let (scan, first) = self.start_scan(&search, Encoding::Page(search.shape.clone()), options).await?;
-        let revision = scan.plan.revision;
+        let (revision, table) = (scan.plan.revision, scan.plan.table.clone());
         let value = run_scan((scan, first), &self.service.node.answers, options.deadline, &self.trace).await?;
+        if matches!(value, Payload::Stream(_)) && may_fail_at_a_row(&search.filters, &table) {
+            self.count_before_streaming(search, options).await?;
+        }
         // Lets waiting tasks run first: answers that are sent together wake their client once, and similar work in a row
         // makes better use of the caches.
         yield_now().await;
         Ok(Revisioned { value, revision })
+    }
+
+    /// Shows the filters all rows of a long answer before that begins. Afterwards it could only break off, without a reason.
+    #[crate::boxed]
+    async fn count_before_streaming(&self, search: Search<'_>, options: &RequestOptions<'_>) -> Result<(), Failure> {
+        let now = Instant::now();
+        let deadline = now + options.deadline.saturating_duration_since(now) / 2;
+        let (search, options) = (Search { count: true, ..search }, RequestOptions { deadline, ..*options });
+        let count = async {
+            let started = self.start_scan(&search, Encoding::Page(RowShape::Page), &options).await?;
+            run_scan(started, &self.service.node.answers, deadline, &self.trace).await
+        };
+        // A stream has no timeout, so it may succeed where the count has not.
+        count.await.err().filter(|failure| failure.code == Code::TypeMismatch).map_or(Ok(()), Err)
     }
 
     /// The rows of a table at one revision, as a stream of lines.

@@ -24,4 +24,4 @@ pub(crate) use matching_rows::{MatchingRows, Rows};
 pub(crate) use merged_rows::{MergedRows, RowChunk, SentRow};
 pub(crate) use numeric_ids::IdBounds;
 pub(crate) use scan::Plan;
-pub(crate) use time_order::{TimeSamples, mixed_scale, sample_times, with_instants};
+pub(crate) use time_order::{TimeSamples, has_mixed_times, sample_times, with_instants};

@@ -118,7 +118,7 @@ impl Scan {
                 next => self.close(&mut out, next.is_some()),
             }
         }
-        Ok(out)
+        self.plan.checked.failure().map_or(Ok(out), Err)
     }
 
     fn add(&mut self, out: &mut Vec<u8>, (key, row, position): Placed) {

@@ -65,9 +65,6 @@ impl Session {
             }
         }
         self.trace.warnings().extend(guard.checked.warning());
-        if options.dry_run {
-            self.trace.remarks().extend_from_slice(&guard.checked.remarks);
-        }
         Ok((found, guard.checked.filters.clone(), warning))
     }
 

@@ -1,11 +1,11 @@
-//! The order of a search by a column whose times are spelled in several ways. SQLite and indexes put all numbers first
+//! The order of a search by a column whose times are spelled in several ways. SQLite and indexes compare texts
 //! and ignore zones, so such a column is sorted by its instants instead.
 
 use std::sync::Arc;
 
 use crate::request::{run_slice, store_failure};
 use crate::state::Service;
-use ddb_model::{Failure, Order, StoredFormat, Table, TimeScale, Value};
+use ddb_model::{Failure, Order, StoredFormat, Table, Value};
 use ddb_protocol::decode_ordered_cursor;
 use ddb_store::View;
 
@@ -30,20 +30,19 @@ pub(crate) async fn sample_times(
     Box::pin(run_slice(&service.node.answers.scan_permits, sample)).await
 }
 
-/// How to read times as instants, if the samples have mixed spellings.
-pub(crate) fn mixed_scale(samples: &[Vec<Value>]) -> Option<TimeScale> {
-    samples.iter().find_map(|values| StoredFormat::scale_of_mixed(values))
+/// Whether one of the samples has mixed spellings.
+pub(crate) fn has_mixed_times(samples: &[Vec<Value>]) -> bool {
+    samples.iter().any(|values| StoredFormat::are_mixed(values))
 }
 
 /// The order by instants, if the samples need it. A later page keeps the order of the first, which its cursor tells.
 pub(crate) fn with_instants(order: Order, table: &Table, samples: &[Vec<Value>], cursor: Option<(u32, &str)>) -> Order {
-    let scale = match cursor {
-        Some((id, cursor)) => [TimeScale::Millis, TimeScale::Seconds]
-            .into_iter()
-            .find(|scale| decode_ordered_cursor(id, &order.by_instants(table, *scale), cursor).is_ok()),
-        None => mixed_scale(samples),
+    let by_instants = order.by_instants(table);
+    let is_needed = match cursor {
+        Some((id, cursor)) => decode_ordered_cursor(id, &by_instants, cursor).is_ok(),
+        None => has_mixed_times(samples),
     };
-    scale.map(|scale| order.by_instants(table, scale)).unwrap_or(order)
+    if is_needed { by_instants } else { order }
 }
 
 /// Parses the order of a search. Shards whose rows are merged have to agree on it, and so get the same `samples`.

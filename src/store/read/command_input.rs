@@ -89,7 +89,7 @@ impl Converter<'_> {
         match notice {
             Some(InputNotice::Misfit(warning)) => drop(self.misfits.insert(column, warning)),
             Some(InputNotice::Converted(remark)) => drop(self.remarks.insert(column, remark)),
-            Some(InputNotice::UnknownUnit(refusal)) => self.refusal = self.refusal.take().or(Some(refusal)),
+            Some(InputNotice::Refused(refusal)) => self.refusal = self.refusal.take().or(Some(refusal)),
             None => {}
         }
     }
@@ -105,14 +105,13 @@ impl Converter<'_> {
         if profile.needs_format(cell) {
             profile.format = match self.formats.get(&(table.id, place)) {
                 Some(format) => *format,
-                None => self.view.stored_format(table, place, SampleDepth::for_command(table, place))?,
+                None => self.view.stored_format(table, place, SampleDepth::Ends)?,
             };
             self.formats.insert((table.id, place), profile.format);
             // The format of a `TEXT` column changes no value.
-            let is_unknown = matches!(profile.format, None | Some(StoredFormat::UnknownUnit));
-            if is_unknown && profile.meaning != Meaning::Text && self.view.shares_formats(table) {
+            if profile.format.is_none() && profile.meaning != Meaning::Text && self.view.shares_formats(table) {
                 if let Some(formats) = self.remote.get(&table.name) {
-                    profile.format = formats.get(&profile.name).copied().or(profile.format);
+                    profile.format = formats.get(&profile.name).copied();
                 } else {
                     is_guessed = true;
                     self.unsampled_tables.insert(table.name.clone());
@@ -145,7 +144,9 @@ impl Converter<'_> {
                     self.view.profile(table, place, SampleDepth::Ends)?.misfit(&cell).map(InputNotice::Misfit)
                 }
                 // A retry has to name the same row.
-                _ if is_relative_time(word) => table.profile(place).misfit(&cell).map(InputNotice::Misfit),
+                meaning if meaning != Meaning::Integer && is_relative_time(word) => {
+                    table.profile(place).misfit(&cell).map(InputNotice::Misfit)
+                }
                 _ => self.convert_cell(table, place, &mut cell)?,
             };
             self.record((table.id, place), notice.filter(|_| may_insert));
@@ -350,6 +351,11 @@ impl View {
     /// Normalizes a condition. Returns a refusal if its row passes by accident.
     fn prepare_check(&self, check: &mut Check, key_kind: KeyKind, now_ms: u64) -> Result<Option<Failure>, StoreError> {
         let Ok(table) = self.table(&check.table) else { return Ok(None) };
+        if let Some(refusal) =
+            check.filters.iter().find_map(|filter| filter.refuse_time_for_integer(&table, Some(now_ms)))
+        {
+            return Ok(Some(refusal));
+        }
         let formats = check.filters.iter().map(|filter| self.filter_format(&table, filter));
         let formats = formats.collect::<Result<Vec<_>, _>>()?;
         let checked = CheckedFilters::new(&check.filters, &table, &formats, Some(now_ms));

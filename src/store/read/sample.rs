@@ -7,7 +7,7 @@ use super::view::View;
 use crate::StoreError;
 use ddb_model::{
     ColumnProfile, Filter, IndexPlan, KeyRange, Meaning, Op, SAMPLE_VALUES, StoredFormat, Table, TimeFormat, Value,
-    ValueRef, abstains,
+    ValueRef,
 };
 
 /// After so many rows, a sample makes do with the values that it has.
@@ -27,18 +27,13 @@ pub enum SampleDepth {
 }
 
 impl SampleDepth {
-    /// The depth for a filter or an edit. Without a format, an `INTEGER` would refuse its time.
-    pub(super) fn for_command(table: &Table, place: usize) -> SampleDepth {
-        if table.meaning(place) == Meaning::Integer { SampleDepth::Whole } else { SampleDepth::Ends }
-    }
-
     fn is_reached(self, rows: usize, bytes: usize) -> bool {
         self == SampleDepth::Ends && (rows >= 10_000 || bytes >= 8 << 20)
     }
 }
 
 /// As much of a value as it takes to tell its format.
-pub(super) fn shortened(value: ValueRef<'_>) -> Value {
+fn shortened(value: ValueRef<'_>) -> Value {
     match value {
         ValueRef::Null => Value::Null,
         ValueRef::Bool(truth) => Value::Bool(truth),
@@ -53,26 +48,7 @@ pub(super) fn shortened(value: ValueRef<'_>) -> Value {
 }
 
 /// The first values of a column that are neither null nor zero, which often stands for no time.
-#[derive(Clone, Default)]
-struct Sample {
-    /// Those that have a say in its format.
-    votes: Vec<Value>,
-    /// Some of the others.
-    abstentions: Vec<Value>,
-}
-
-impl Sample {
-    fn add(&mut self, value: ValueRef<'_>) {
-        let values = if abstains(value) { &mut self.abstentions } else { &mut self.votes };
-        if !matches!(value, ValueRef::Null | ValueRef::Int(0)) && values.len() < SAMPLE_VALUES {
-            values.push(shortened(value));
-        }
-    }
-
-    fn into_values(self) -> Vec<Value> {
-        [self.votes, self.abstentions].concat()
-    }
-}
+type Sample = Vec<Value>;
 
 /// Adds the first values of the columns at `places` to their samples, in one pass.
 fn add_first_values(
@@ -84,13 +60,16 @@ fn add_first_values(
     let mut bytes = 0;
     for count in 0.. {
         let wanted = if count < NEARBY_ROWS { SAMPLE_VALUES } else { 1 };
-        places.retain(|place| samples[*place].votes.len() < wanted);
+        places.retain(|place| samples[*place].len() < wanted);
         if places.is_empty() || depth.is_reached(count, bytes) || !rows.advance()? {
             break;
         }
         bytes += rows.record()?.len() + places.len() * VALUE_COST_BYTES;
         for place in &places {
-            samples[*place].add(rows.value(*place)?);
+            let value = rows.value(*place)?;
+            if !matches!(value, ValueRef::Null | ValueRef::Int(0)) {
+                samples[*place].push(shortened(value));
+            }
         }
     }
     Ok(())
@@ -100,15 +79,15 @@ fn add_first_values(
 fn first_values(rows: &mut RowCursor, place: usize) -> Result<Vec<Value>, StoreError> {
     let mut samples = vec![Sample::default(); place + 1];
     add_first_values(&mut samples, rows, vec![place], SampleDepth::Ends)?;
-    Ok(samples.swap_remove(place).into_values())
+    Ok(samples.swap_remove(place))
 }
 
 /// The format for a declared time without values, from the samples of the columns with the same meaning.
 fn borrowed_format(table: &Table, meaning: Meaning, samples: &[Vec<Value>]) -> Option<StoredFormat> {
     let alike = samples.iter().enumerate().filter(|(place, _)| table.meaning(*place) == meaning);
-    let formats = alike.filter_map(|(_, values)| StoredFormat::of_sample(meaning, values)?.time());
+    let formats = alike.filter_map(|(_, values)| StoredFormat::of_sample(meaning, values));
     // `DEFAULT CURRENT_TIMESTAMP` writes the default format, whatever the application does.
-    formats.min_by_key(|format| *format == TimeFormat::DEFAULT).map(StoredFormat::Time)
+    formats.min_by_key(|format| (*format != StoredFormat::Numbers, format.time() == Some(TimeFormat::DEFAULT)))
 }
 
 /// The entries of an index that have the values of a column, without its nulls.
@@ -137,17 +116,6 @@ impl View {
         place: usize,
         depth: SampleDepth,
     ) -> Result<Option<StoredFormat>, StoreError> {
-        self.judge_sample(table, place, depth, StoredFormat::of_sample)
-    }
-
-    /// As `stored_format`, with another rule for the column's own sample.
-    pub(super) fn judge_sample(
-        &self,
-        table: &Arc<Table>,
-        place: usize,
-        depth: SampleDepth,
-        format_of: impl Fn(Meaning, &[Value]) -> Option<StoredFormat>,
-    ) -> Result<Option<StoredFormat>, StoreError> {
         let meaning = table.meaning(place);
         if !meaning.has_formats() {
             return Ok(None);
@@ -157,12 +125,7 @@ impl View {
             let is_alike = |other: usize| other != place && table.meaning(other) == meaning;
             return Ok(borrowed_format(table, meaning, &self.samples(table, is_alike, SampleDepth::Ends)?));
         }
-        let only_abstains = !values.is_empty() && values.iter().all(|value| abstains(value.into()));
-        if only_abstains && depth == SampleDepth::Ends && meaning.is_time() {
-            // A write is refused only if no value at all tells the unit.
-            return self.judge_sample(table, place, SampleDepth::Whole, format_of);
-        }
-        Ok(format_of(meaning, &values))
+        Ok(StoredFormat::of_sample(meaning, &values))
     }
 
     /// The profiles of all columns. `depth` applies only to declared times.
@@ -200,8 +163,8 @@ impl View {
         Ok(values)
     }
 
-    /// The samples of the wanted columns, by position: their values in the last rows; if none of those has a say, from an
-    /// index or from other rows.
+    /// The samples of the wanted columns, by position: their values in the last rows; if those have none, from an index or
+    /// from other rows.
     fn samples(
         &self,
         table: &Arc<Table>,
@@ -214,7 +177,7 @@ impl View {
         let mut rows = self.cursor(table);
         rows.scan_back(&KeyRange::default())?;
         add_first_values(&mut samples, &mut rows, places.clone(), SampleDepth::Ends)?;
-        places.retain(|place| samples[*place].votes.is_empty());
+        places.retain(|place| samples[*place].is_empty());
         let mut unindexed = Vec::new();
         for place in places {
             let Some(IndexPlan { index, ranges, .. }) = index_of_values(table, place) else {
@@ -223,8 +186,8 @@ impl View {
             };
             rows.look_up_back(&table.indexes[index], &ranges, false);
             add_first_values(&mut samples, &mut rows, vec![place], SampleDepth::Ends)?;
-            // Many rows may have the same large number for "never".
-            if samples[place].votes.is_empty() {
+            // Many rows may have a zero.
+            if samples[place].is_empty() && depth == SampleDepth::Whole {
                 rows.look_up_entries(self.index_scan(table, &table.indexes[index], &ranges));
                 add_first_values(&mut samples, &mut rows, vec![place], depth)?;
             }
@@ -233,6 +196,6 @@ impl View {
             rows.scan(&KeyRange::default())?;
             add_first_values(&mut samples, &mut rows, unindexed, depth)?;
         }
-        Ok(samples.into_iter().map(Sample::into_values).collect())
+        Ok(samples)
     }
 }

@@ -20,14 +20,14 @@ time_of_day_may_exceed_24_hours() {
 
 unreadable_row_warns_wherever_it_is() {
     app_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME); CREATE VIEW v AS SELECT * FROM t'
-    fill t 1 400 "'2020-01-01 10:00:00'" && fill t 401 401 1500000000 && fill t 402 500 "'2020-01-02 10:00:00'"
+    fill t 1 400 "'2020-01-01 10:00:00'" && fill t 401 401 "'1500 BC'" && fill t 402 500 "'2020-01-02 10:00:00'"
     for step in 'CREATE INDEX by_at ON t (at)' 'SELECT 1'; do
         for command in 'search t' 'search t --count' 'search v' 'export t' 'export t -o excel' 'watch t --initial --no-follow' \
             'delete t --dry-run --where'; do
-            exits 0 '^warning: cannot compare 1500000000.*left out' ddb $command at.gt=2010-01-01
+            exits 0 '^warning: cannot compare .1500 BC.*left out' ddb $command at.gt=2010-01-01
             [ "$(grep -c ^warning err)" = 1 ] || fail "$command warns once"
         done
-        exits 4 '^warning.*1500000000' ddb update t --where at.gt=2030-01-01 --limit 1 at=now
+        exits 4 '^warning.*1500 BC' ddb update t --where at.gt=2030-01-01 --limit 1 at=now
         app_sql "$step"
     done
     app_sql "UPDATE t SET at = '2020-02-18 05:20:54 +0100 CET' WHERE id = 401"
@@ -42,19 +42,20 @@ unreadable_row_warns_in_any_shard() {
     for command in 'search t' 'search t --count' 'export t' 'delete t --dry-run --where'; do
         exits 0 '^warning.*soon' ddb $command at.lt=now
     done
-    app_sql 'CREATE TABLE s (id INTEGER PRIMARY KEY, due INTEGER); INSERT INTO s VALUES (1, 1500000000), (4, 253402300799)'
-    ok ddb table move s --shards 1,2 --yes
-    for id in 1 4; do exits 0 'stored as 1772323200, in seconds' ddb update s $id due=2026-03-01; done
-    exits 0 'stored as 1772323200, in seconds' ddb update s --all due=2026-03-01 --yes
+    fill t 902 902 1500000000
+    for command in 'search t' 'search t --count' 'export t' 'delete t --dry-run --where'; do
+        exits 8 'holds the number 1500000000' ddb $command at.lt=now
+    done
 }
 
 printed_value_finds_and_spares_its_cell() {
     for case in "BOOLEAN 'true'" "BOOLEAN 'True'" "BOOLEAN 'Y'" "BOOLEAN 't'" 'BOOLEAN 1' "INTEGER 'true'" "BLOB 'abcd'" \
         "UUID '0190A1B2-C3D4-7E5F-8A9B-0C1D2E3F4A5B'" "DATETIME 'never'" "DATETIME '2026-03-01 9:00'" 'DATETIME 1500000000' \
         "TIME '9:00'" "TIME '24:30:00'" "DECIMAL ''" "DECIMAL '4,50'"; do
-        CASE=$case
+        CASE=$case other=0
+        [ "${case%% *}" != DATETIME ] || other="'2000-01-01'"
         app_sql "DROP TABLE IF EXISTS t; CREATE TABLE t (id INTEGER PRIMARY KEY, v ${case%% *}, w ${case%% *} UNIQUE);
-            INSERT INTO t VALUES (1, ${case#* }, ${case#* }), (2, 0, 0)"
+            INSERT INTO t VALUES (1, ${case#* }, ${case#* }), (2, $other, $other)"
         printed=$(ddb get t 1 --columns v -o raw)
         prints 1 csv search t "v=$printed" "w=$printed" --columns id
         exits 0 'deleted 1 row ' ddb delete t --where "v!=$printed" --yes
@@ -62,55 +63,6 @@ printed_value_finds_and_spares_its_cell() {
     done
     app_sql 'CREATE TABLE strict (id INTEGER PRIMARY KEY, keep BOOLEAN, n INTEGER)'
     for filter in keep!=ture n!=; do exits 8 . ddb delete strict --where $filter --yes; done
-}
-
-number_of_either_unit_never_decides() {
-    for type in INTEGER DATETIME; do
-        CASE=$type
-        app_sql "DROP TABLE IF EXISTS plans; CREATE TABLE plans (id INTEGER PRIMARY KEY, valid_to $type)"
-        fill plans 2 10 253402300799
-        fill plans 11 20 253402318799
-        both='write [0-9]{10} for seconds, or [0-9]{13} for milliseconds'
-        for write in 'delete plans --where valid_to.lt=now --yes' 'delete plans --where valid_to.gt=now --yes' \
-            'delete plans --where valid_to.lt=now --limit 1' 'delete plans 2 --if valid_to.lt=now' \
-            'update plans 2 valid_to=+1h' 'txn -- ddb insert plans 30 valid_to=+1h'; do
-            exits 8 "$both" ddb $write
-        done
-        exits 0 '^warning.*seconds as well as milliseconds' ddb search plans valid_to.lt=now
-        [ $type = INTEGER ] || exits 0 '^warning: other times' ddb insert plans 40 'valid_to=2026-03-01 10:00:00'
-        app_sql 'DELETE FROM plans WHERE id = 40'
-        fill plans 1 1 1500000000
-        prints 19 ddb search plans valid_to.gt=now --count && lacks ^warning
-        exits 0 'compared as [0-9]{10}, in seconds' ddb delete plans --where valid_to.lt=now --dry-run
-        ok ddb delete plans --where valid_to.lt=now --yes
-        rows 19,2 'SELECT count(*), min(id) FROM plans'
-    done
-    app_sql 'CREATE TABLE people (id INTEGER PRIMARY KEY, born DATE);
-        INSERT INTO people VALUES (1, 2678400000), (2, 63072000000), (3, 126230400000)'
-    exits 0 '^warning.*both seconds and milliseconds' ddb search people born.gt=now
-    app_sql 'CREATE TABLE days (id INTEGER PRIMARY KEY, j DATETIME, made DATETIME);
-        INSERT INTO days VALUES (1, julianday(), unixepoch())'
-    exits 8 '"j"' ddb delete days --where j.lt=-30d --yes
-}
-
-conversion_of_a_time_is_told() {
-    app_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, size INTEGER); INSERT INTO t VALUES (1, 3600000000), (2, 4200000000)'
-    told='^in column "size", 2026-03-01 is stored as 1772323200, in seconds'
-    for write in 'update t 1' 'insert t 3' 'insert t --generate-id' 'update t --yes --where id=1' 'txn -- ddb update t 1'; do
-        exits 0 "$told" ddb $write size=2026-03-01
-    done
-    ok ddb update t 1 size=2026-03-01 -q && lacks .
-    ok ddb search t size.lt=10737418240000
-    printf '%s\n' id,size 7,2026-03-01 8,2026-03-02 >file
-    exits 0 '^warning.*"size".*1772323200, in seconds' ddb import t file -q && lacks 2026-03-02
-    ok ddb import t file --on-conflict update --dates %Y-%m-%d
-    rows '1772323200 1772409600' 'SELECT size FROM t WHERE id > 6'
-
-    app_sql 'CREATE TABLE q (id INTEGER PRIMARY KEY, due DATETIME, n INTEGER)'
-    exits 0 '^in column "due", -10m is stored as 20[0-9 :-]*, a text, .* no value to follow' ddb insert q 1 due=-10m
-    ok ddb insert q 2 due=-10m && lacks 'is stored'
-    exits 8 'no value to follow' ddb insert q 3 n=2026-03-01
-    has '1772323200 for seconds, or 1772323200000 for milliseconds'
 }
 
 text_is_compared_as_text() {
@@ -133,7 +85,7 @@ usual_bounds_are_accepted() {
             (2, '2026-05-01', 9223372036854775807, '2031-09-09 05:00:00', '2031-09-09T05:00:00Z', '2030-01-01 00:00:00', 0)"
     takes() { id=$1 && shift && ok ddb update t "$@" n+=1 --yes && rows "$id" 'SELECT id FROM t WHERE n' && ddb update t --all n=0 --yes -q; }
     takes 1 --where day.ge=2026-04-01 --where day.le=2026-04-31
-    takes 2 --where exp.gt=now
+    takes 2 --where exp.gt=1800000000
     takes 2 --where expires!=never
     for column in ts t; do
         for separator in T ' '; do takes 2 --where "$column.le=2031-09-09${separator}06"; done
@@ -155,18 +107,14 @@ file_of_one_column_stops_at_empty_lines() {
 json_takes_whole_numbers_and_dates() {
     printf '%s\n' '{"id":1,"n":2,"d":null}' '{"id":2.0,"n":3.0,"d":"31/01/2026"}' '{"id":3,"n":1.5e3,"d":"2026-02-01"}' >file
     for sql in 'ddb sql --write --yes -q' app_sql; do
-        $sql 'DROP TABLE IF EXISTS t; CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER, d DATE)'
-        ok ddb import t file --dates %d/%m/%Y
+        $sql "DROP TABLE IF EXISTS t; CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER, d DATE);
+            INSERT INTO t VALUES (3, 0, '2020-01-01')"
+        ok ddb import t file --dates %d/%m/%Y --on-conflict replace
         rows '1,2, 2,3,2026-01-31 3,1500,2026-02-01' 'SELECT * FROM t'
         echo '{"id":4,"n":3.5}' | exits 8 3.5 ddb import t -
     done
     echo '{"id":1,"d":"31/01/2026"}' >file
     ok ddb import made file --create --dates %d/%m/%Y && has d:date
-    app_sql 'CREATE TABLE ms (id INTEGER PRIMARY KEY, d DATETIME); INSERT INTO ms VALUES (2, 1500000000000)'
-    ok ddb import ms file --dates %d/%m/%Y
-    rows 1769817600000 'SELECT d FROM ms WHERE id = 1'
-    app_sql 'UPDATE ms SET d = 253402300799'
-    exits 8 'seconds as well as milliseconds' ddb import ms file --dates %d/%m/%Y --on-conflict update
 }
 
 shell_warns_of_arguments_in_a_comment() {

@@ -15,7 +15,7 @@ prisma() {
     PAST="'2020-03-17T18:00:00.000+00:00'" FUTURE="'2090-03-17T18:00:00.000+00:00'"
 }
 prisma_millis() { prisma && PAST=1584468000000 FUTURE=3793456800000; }
-# Drizzle declares a time as an integer, so commands must refuse other spellings.
+# Drizzle declares a time as an integer.
 drizzle() { prisma_millis && COLUMNS='`name` text, `at` integer, `price` numeric, `done` integer, `meta` text'; }
 
 # The key's declaration, its columns, and what precedes a row's number in its key.
@@ -51,6 +51,15 @@ check_keys() {
     has '^E$'
     names 'a b E'
     ok ddb delete "$T" "${PREFIX}5" --key
+}
+
+# ddb converts no time into a number.
+check_numbers() {
+    exits 8 'in milliseconds' ddb search "$T" at.lt=2024-01-01
+    exits 8 'in milliseconds' ddb update "$T" "${PREFIX}1" --key at=-2h
+    exits 8 'in milliseconds' ddb update "$T" "${PREFIX}2" --key name=early --if at.lt=now
+    exits 0 "${T}_at" ddb search "$T" at.lt=$FUTURE --explain
+    finds a at.lt=$FUTURE
 }
 
 check_times() {
@@ -104,9 +113,12 @@ check_table() {
     ${3:-true}
     check_keys
     check_values
-    check_times
+    case $PAST in
+        \'*) check_times && old=at.lt=-30m ;;
+        *) check_numbers && old=at.lt=$FUTURE ;;
+    esac
     # Only shard 0 takes a rebuild in one request.
-    [ "${3:-}" = move_table ] || check_undo_after_rebuild at.lt=-30m
+    [ "${3:-}" = move_table ] || check_undo_after_rebuild $old
 }
 
 add_trigger() {

@@ -80,6 +80,7 @@ misfits_and_rowids_survive() {
         rows "$stored" "$all"
     done
     ok ddb table alter t add at:timestamp
+    ok ddb update t z 'at=2020-01-01 10:00:00'
     ok ddb update t z at=now
     rows 1 "SELECT count(*) FROM t WHERE at > datetime('now', '-1 day')"
 }
@@ -144,8 +145,9 @@ bytes_beside_text_are_refused_in_other_tables() {
 
 keys_and_views_are_read_by_their_declared_types() {
     app_sql "CREATE TABLE t (who TEXT, day DATE, at DATETIME, PRIMARY KEY (who, day)); CREATE VIEW v AS SELECT * FROM t"
-    ok ddb insert t 'who=Doe, J' day=now at=1700000000000
-    exits 0 'warning.*"day"' ddb insert t ada,now at=4102444800000
+    ok ddb insert t bob,2020-01-01
+    ok ddb insert t 'who=Doe, J' day=now 'at=2023-11-14 22:13:20'
+    exits 0 'warning.*"day"' ddb insert t ada,now 'at=2100-01-01 00:00:00'
     rows 1 "SELECT count(*) FROM t WHERE who = 'Doe, J' AND day LIKE '2%'"
     for bound in 2025-01-01 -30d; do prints ada csv search v "at.gt=$bound" --columns who; done
 }
@@ -204,6 +206,7 @@ time_in_another_format_gets_a_warning() {
 date_cells_take_the_format_of_their_column() {
     app_sql "CREATE TABLE texts (id INTEGER PRIMARY KEY, day DATETIME); INSERT INTO texts VALUES (9, '2020-01-02 03:04:05');
         CREATE TABLE numbers (id INTEGER PRIMARY KEY, day DATETIME); INSERT INTO numbers VALUES (9, 1600000000000)"
-    for table in texts numbers; do ddb import $table "$1" --sheet Hours --ignore-extra; done
-    rows '2024-03-05 00:00:00,1709596800000' 'SELECT texts.day, numbers.day FROM texts JOIN numbers USING (id) WHERE id = 1'
+    ddb import texts "$1" --sheet Hours --ignore-extra
+    rows '2024-03-05 00:00:00' 'SELECT day FROM texts WHERE id = 1'
+    exits 8 '1709596800000 in milliseconds' ddb import numbers "$1" --sheet Hours --ignore-extra
 }

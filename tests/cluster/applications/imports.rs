@@ -12,8 +12,8 @@ fn execute(cluster: &Cluster, sql: &str) {
 #[tokio::test]
 async fn retry_of_an_import_does_not_depend_on_the_sample() {
     let cluster = Cluster::start(1).await;
-    execute(&cluster, "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, seen INTEGER)");
-    execute(&cluster, "INSERT INTO t VALUES (1, 1700000000000, 1700000000)");
+    execute(&cluster, "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, seen DATE)");
+    execute(&cluster, "INSERT INTO t VALUES (1, '2023-11-14T22:13:20Z', '2023-11-14')");
     let url = cluster.url(1, "/v1/tables/t/import?format=auto&dates=%25d.%25m.%25Y");
     let send = format!(
         "printf 'id,at,seen\\n2,31.01.2026,31.01.2026\\n' | curl -s -H 'idempotency-key: k' -H 'content-type: text/csv' \
@@ -21,7 +21,7 @@ async fn retry_of_an_import_does_not_depend_on_the_sample() {
     );
     let answer = stdout_of(&cluster, &send);
     let row = stdout_of(&cluster, "ddb get t 2 -o csv --no-header");
-    assert_eq!(row, "2,1769817600000,1769817600\n", "{answer}");
+    assert_eq!(row, "2,2026-01-31T00:00:00Z,2026-01-31\n", "{answer}");
     execute(&cluster, "UPDATE t SET at = '2020-01-01 10:00:00', seen = 1");
     assert_eq!(stdout_of(&cluster, &send), answer);
 }

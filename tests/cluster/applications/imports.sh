@@ -18,14 +18,13 @@ imported_uuid_finds_its_row() {
 }
 
 import_writes_like_the_other_rows() {
-    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at INTEGER, ok BOOLEAN, owner char(32), n INTEGER);
-        INSERT INTO t VALUES (1, 1700000000, 't', '$(plain 1)', 1)"
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, ok BOOLEAN, owner char(32), n INTEGER);
+        INSERT INTO t VALUES (1, '2023-11-14T22:13:20Z', 't', '$(plain 1)', 1)"
     lines id,at,ok,owner "2,31.01.2026,no,$(dashed 1)"
-    exits 8 "dates '%d.%m.%Y'" ddb import t file
     ok ddb import t file --dates %d.%m.%Y --replace-table --yes
     lines '{"id":3,"at":"2026-01-31T00:00:01Z","ok":true}'
-    exits 0 '^warning.*1769817601, in seconds' ddb import t file
-    rows '1769817600,f,32 1769817601,t,' 'SELECT at, ok, length(owner) FROM t'
+    ok ddb import t file
+    rows '2026-01-31T00:00:00Z,f,32 2026-01-31T00:00:01Z,t,' 'SELECT at, ok, length(owner) FROM t'
     lines id,n 4,2026-01-31
     exits 8 '"n"' ddb import t file
 }
@@ -48,10 +47,10 @@ export_with_stray_spellings_comes_back() {
 
 late_misfit_gets_one_warning_with_a_hint() {
     app_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, price DECIMAL, day DATE)'
-    lines id,at,price,day $(seq -f %g,,, 1001) '2000,31.01.2026,"4,50",46053' 2001,30.01.2026,,
+    lines id,at,price,day $(seq -f %g,,, 1001) '2000,31.01.2026,"4,50",Jan-26' 2001,30.01.2026,,
     exits 0 "^warning.*--dates '%d.%m.%Y'" ddb import t file
     has 'warning.*--decimal ,'
-    has 'warning.*46053'
+    has 'warning.*Jan-26'
     lacks 30.01.2026
 }
 
@@ -63,13 +62,13 @@ word_among_times_in_text_warns() {
 }
 
 resumed_import_keeps_its_spelling() {
-    app_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME); INSERT INTO t VALUES (1, 1700000000000)'
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME); INSERT INTO t VALUES (1, '2023-11-14T22:13:20Z')"
     lines id,at 2,31.01.2026
     ok ddb import t file --dates %d.%m.%Y
     app_sql "INSERT INTO t SELECT value, '2020-01-01 10:00:00' FROM json_each('[7, 8, 9]')"
     echo 3,31.01.2026 >>file
     ok ddb import t file --dates %d.%m.%Y --resume
-    rows '1769817600000 1769817600000' 'SELECT at FROM t WHERE id IN (2, 3)'
+    rows '2026-01-31T00:00:00Z 2026-01-31T00:00:00Z' 'SELECT at FROM t WHERE id IN (2, 3)'
 }
 
 rowid_of_another_table_is_no_identity() {

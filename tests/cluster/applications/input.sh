@@ -8,7 +8,7 @@ mistyped_filter_changes_no_row() {
     app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, made TEXT, slot time, ms DATETIME, price DECIMAL, n INT);
         INSERT INTO t VALUES (1, '2026-03-01 10:00:00', '2030-01-01 00:00:00', '10:30:00', 1500000000000, 4.5, 1500000000000);
         CREATE VIEW v AS SELECT * FROM t"
-    for filter in at.lt=2026-1-5 at.lt=2026-31-01 made.lt=30d slot.lt=9h ms.gt=1800000000; do
+    for filter in at.lt=2026-1-5 at.lt=2026-31-01 made.lt=30d slot.lt=9h at.gt=1800000000; do
         exits 8 'cannot compare' ddb delete t --where $filter --yes
     done
     exits 8 'cannot compare' ddb delete t --where at.lt=2026-1-5 --limit 1
@@ -29,8 +29,8 @@ mistyped_filter_changes_no_row() {
 
 filters_judge_each_row_of_a_mixed_column() {
     app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, ok boolean, owner char(32), at DATETIME);
-        INSERT INTO t VALUES (1, 't', '$plain', 1900000000000), (2, 1, '$dashed', '2020-01-01 00:00:00'),
-            (3, 'f', 'other', 50000000000), (4, NULL, NULL, '2040-01-01T00:00:00Z');
+        INSERT INTO t VALUES (1, 't', '$plain', '2030-03-17 17:46:40'), (2, 1, '$dashed', '2020-01-01 00:00:00'),
+            (3, 'f', 'other', '1971-08-02 16:53:20+02:00'), (4, NULL, NULL, '2040-01-01T00:00:00Z');
         CREATE VIEW v AS SELECT * FROM t"
     finds '1 2' v ok=yes owner=$dashed
     finds '3 2 1 4' v --order at
@@ -56,30 +56,14 @@ boolean_filter_finds_the_same_rows_with_any_index() {
     finds '3 9' t done=false n=-3
 }
 
-times_are_converted_for_numbers_that_look_like_them() {
-    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, s integer, ms integer, at DATETIME, n integer);
-        INSERT INTO t VALUES (1, 1500000000, 1500000000000, 1500000000, 7), (2, 3900000000, 3900000000000, 3900000000, 7);
-        CREATE INDEX by_s ON t (s); CREATE VIEW v AS SELECT * FROM t"
-    for filter in s.lt=-30d ms.lt=2024-01-01 at.lt=now; do finds 1 t $filter && finds 1 v $filter; done
-    exits 0 'index by_s' ddb search t s.lt=-30d --explain
-    exits 0 1500000000 ddb watch t s.lt=2024-01-01 --initial --no-follow && lacks 3900000000
-    exits 8 '"n"' ddb delete t --where n.lt=now --yes
-    exits 8 '"n"' ddb update t 1 n=now
-    ok ddb update t 1 s=2024-01-01 ms=now --if s.lt=now
-    rows 1704067200,1 'SELECT s, abs(ms / 1000 - unixepoch()) < 3600 FROM t WHERE id = 1'
-    ok ddb delete t --where s.lt=2100-01-01 --yes
-    rows 0 'SELECT count(*) FROM t'
-    ok ddb delete t --where s.lt=-30d --yes
-}
-
 edit_is_written_as_the_rows_spell_it() {
     app_sql "CREATE TABLE t (id char(32) PRIMARY KEY, made DATETIME, seen DATETIME, ok boolean, owner char(32), text TEXT,
             day DATE, slot TIME, balance decimal, ref varchar(32));
-        INSERT INTO t VALUES ('$plain', 1500000000000, NULL, 'f', NULL, '2030-01-01 00:00:00', NULL, '10:30:00.000000', 0.1, '')"
+        INSERT INTO t VALUES ('$plain', '2017-07-14T02:40:00Z', NULL, 'f', NULL, '2030-01-01 00:00:00', '2030-01-01', '10:30:00.000000', 0.1, '')"
     ok ddb update t $dashed seen=+1h ok=yes owner=$dashed slot=9:00 balance+=0.2 ref=$dashed
     rows $dashed 'SELECT ref FROM t'
-    rows "integer,t,$plain,09:00:00.000000,1" "SELECT typeof(seen), ok || '', owner, slot, balance = 0.3 FROM t"
-    exits 0 '^warning.*look like 1780308000000' ddb update t $plain 'made=2026-06-01 10:00'
+    rows "Z,t,$plain,09:00:00.000000,1" "SELECT substr(seen, 20), ok || '', owner, slot, balance = 0.3 FROM t"
+    exits 0 '^warning.*look like 2026-06-01T10:00:00Z' ddb update t $plain 'made=2026-06-01 10:00'
     for cell in text=now day=46053 "owner:=\"$dashed\""; do exits 0 ^warning ddb update t $plain "$cell"; done
     rows "2026-06-01 10:00,now,46053,$dashed" 'SELECT made, text, day, owner FROM t'
     prints $plain csv get t $dashed --columns id

@@ -26,7 +26,7 @@ fn terminal(cluster: &Cluster, script: &str) -> Terminal {
 
 fn assert_profiles(cluster: &Cluster) {
     let table: Value = serde_json::from_str(&stdout_of(cluster, "ddb table show orders -o json")).expect("JSON");
-    let time = |name: &str| json!({"column": name, "description": "time, as milliseconds", "format": "milliseconds"});
+    let time = |name: &str| json!({"column": name, "description": "time, as numbers", "format": "numbers"});
     assert_eq!(table["profiles"], json!([time("at"), {"column": "total", "description": "number"}, time("paid_at")]));
 }
 
@@ -63,9 +63,9 @@ async fn table_show_says_what_columns_hold() {
     create_orders(&cluster, "EXACT");
     assert_profiles(&cluster);
     let mut shown = terminal(&cluster, "ddb table show orders");
-    shown.wait_for("time, as milliseconds");
+    shown.wait_for("time, as numbers");
     shown.wait_for_end();
-    assert!(!stdout_of(&cluster, "ddb table show orders; ddb table show orders -o csv").contains("milliseconds"));
+    assert!(!stdout_of(&cluster, "ddb table show orders; ddb table show orders -o csv").contains("as numbers"));
     assert!(cluster.get(1, "/v1/tables/orders").await.json["profiles"].is_null());
 }
 
@@ -116,7 +116,7 @@ async fn stored_answer_precedes_a_refusal_of_input() {
 #[tokio::test]
 async fn stored_answer_precedes_a_refusal_of_a_filter() {
     let cluster = Cluster::start(1).await;
-    let sql = "CREATE TABLE t (id INTEGER PRIMARY KEY, at INTEGER); INSERT INTO t VALUES (1, 1500000000)";
+    let sql = "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME); INSERT INTO t VALUES (1, '2017-07-14')";
     cluster.ddb(&["sql", "--write", sql]).assert().success();
     let send = async |key: &str| {
         cluster

@@ -51,18 +51,21 @@ shell_tests!("input":
     mistyped_filter_changes_no_row,
     filters_judge_each_row_of_a_mixed_column,
     boolean_filter_finds_the_same_rows_with_any_index,
-    times_are_converted_for_numbers_that_look_like_them,
     edit_is_written_as_the_rows_spell_it
 );
 shell_tests!("as_typed":
     time_of_day_may_exceed_24_hours,
-    number_of_either_unit_never_decides,
-    conversion_of_a_time_is_told,
     text_is_compared_as_text,
     usual_bounds_are_accepted,
     file_of_one_column_stops_at_empty_lines,
     json_takes_whole_numbers_and_dates,
     shell_warns_of_arguments_in_a_comment
+);
+shell_tests!("times":
+    time_is_compared_with_no_number,
+    integer_takes_no_time,
+    relative_time_and_dates_need_a_format_of_texts,
+    number_is_compared_with_no_time
 );
 shell_tests!("exact":
     rows_are_named_by_their_key,
@@ -154,6 +157,12 @@ async fn unreadable_row_warns_wherever_it_is() {
 #[ignore = "slow"]
 async fn unreadable_row_warns_in_any_shard() {
     run(&three_shards().await[0], "as_typed", "unreadable_row_warns_in_any_shard");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn every_command_fails_at_a_number_beside_a_time() {
+    run(&Cluster::start(1).await, "times", "every_command_fails_at_a_number_beside_a_time");
 }
 
 /// The second sentence of law L10.

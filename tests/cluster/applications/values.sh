@@ -13,7 +13,7 @@ write_that_orders_unlike_values_is_refused() {
     exits 8 price ddb update t 1 s=x --if price.lt=
     exits 8 orders ddb sql --write "UPDATE t SET s = CASE WHEN at < datetime('now') THEN 'expired' END WHERE id = 1"
     ok ddb sql --write 'UPDATE t SET j = random() WHERE at < 4000000000000'
-    exits 8 2091 ddb delete t --where id=1 --where at.gt=2091 --yes
+    exits 8 2091 ddb delete t --where id=2 --where at.gt=2091 --yes
     exits 8 price ddb delete t --where price.lt= --limit 1
     exits 8 '"at"' ddb delete t --where at.lt=yesterday --yes
     exits 0 ^warning ddb search t price.lt=
@@ -24,15 +24,12 @@ write_that_orders_unlike_values_is_refused() {
     exits 8 orders ddb sql --write "DELETE FROM t WHERE id < '2020-01-01'"
     exits 0 refused ddb sql --write "DELETE FROM t WHERE at < date('now')" --dry-run
     exits 8 '"s"' ddb delete t --where s.lt=31/12/2020 --yes
-    app_sql 'UPDATE t SET at = 3793456800'
-    exits 0 'deleted 0 rows' ddb delete t --where at.lt=now --yes
-    ok ddb update t 1 at=now
-    rows 1 'SELECT id FROM t WHERE abs(at - unixepoch()) < 3600'
 }
 
 input_follows_the_declared_type() {
     create_table
-    ok ddb insert t 1 at=now
+    ok ddb insert t 1 'at=2020-01-01 10:00:00'
+    ok ddb update t 1 at=now
     rows 1 'SELECT at = datetime(at) FROM t'
     printf '%s\n' 'id;at;price' '2;31.01.2026;1.200' '3;2026-01-31T10:00:00Z;4,5' >german.csv
     exits 0 '^warning.*10:00:00Z is stored as written' ddb import t german.csv --decimal , --dates %d.%m.%Y

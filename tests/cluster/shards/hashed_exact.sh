@@ -169,7 +169,7 @@ backups_with_a_failed_index_are_restored() {
 
 searches_sort_the_mixed_times_of_all_shards() {
     write "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME);
-        INSERT INTO t VALUES (1, '2026-01-01 10:00:00'), (2, '2020-01-01 10:00:00'), (4, 1867225600000), (6, 1667225600000)"
+        INSERT INTO t VALUES (1, '2026-01-01 10:00:00'), (2, '2020-01-01 10:00:00'), (4, '2026-01-01T08:00:00-05:00'), (6, '2026-01-01T12:00:00+05:00')"
     ok ddb table move t --shards 1,2 --yes
     prints '2 6 1 4' ddb search t --order at --keys-only
     url="${nodes%% *}/v1/tables/t/rows?order=-at&limit=1"
@@ -197,10 +197,12 @@ hashed_table_takes_an_id_as_written() {
 }
 
 tables_with_sqlite_types_share_their_formats() {
-    legacy_sql 'CREATE TABLE t (id INTEGER PRIMARY KEY, at INTEGER); INSERT INTO t VALUES (1, 1767225600000), (4, NULL)'
+    legacy_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME); INSERT INTO t VALUES (1, '2026-01-01T10:00:00Z'), (4, NULL)"
     ok ddb table move t --shards 1,2 --yes
-    ok ddb update t --all at=2026-02-01T00:00:00Z --yes
-    rows 1769904000000 'SELECT DISTINCT at FROM t'
+    ok ddb update t --all at=now --yes
+    rows Z 'SELECT DISTINCT substr(at, 20) FROM t'
+    legacy_sql 'UPDATE t SET at = NULL WHERE id = 4' && legacy_sql 'UPDATE t SET at = 1767225600000 WHERE id = 1'
+    exits 8 'holds numbers' ddb update t 4 at=now
 }
 
 expiry_warns_of_the_rows_in_other_shards() {
@@ -214,13 +216,13 @@ keep_only_examples() {
     same muted write 'DELETE FROM t WHERE id = 2'
     same muted write 'DELETE FROM t WHERE id = 6'
 }
-same_spellings() { same csv sql "SELECT id, typeof(at), b || '', u FROM t ORDER BY id"; }
+same_spellings() { same csv sql "SELECT id, substr(at, 20), b || '', u FROM t ORDER BY id"; }
 post_rows() { curl -sf "${DDB_ENDPOINTS%%,*}/v1/tables/t/import" -H 'content-type: text/csv' --data-binary "@$1"; }
 
 shards_share_the_spellings_of_columns() {
     uuid=0190a1b2-0000-7000-8000-000000000001
     same write "CREATE TABLE t (id INTEGER PRIMARY KEY, at DATETIME, b BOOLEAN, u UUID);
-        INSERT INTO t VALUES (1, 1767225600000, NULL, NULL), (4, NULL, 't', replace('$uuid', '-', ''))"
+        INSERT INTO t VALUES (1, '2026-01-01T10:00:00Z', NULL, NULL), (4, NULL, 't', replace('$uuid', '-', ''))"
     ok ddb table move t --shards 1,2 --yes
     prints 4 ddb search t --shard 2 --keys-only
     for id in 2 6; do

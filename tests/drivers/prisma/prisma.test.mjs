@@ -102,7 +102,8 @@ for (const timestampFormat of ['iso8601', 'unixepoch-ms']) {
     t.after(async () => await db.$executeRaw`DROP TABLE account`);
     const data = IDS.slice(0, 2).map((id) => ({ id, name: 'old', created: new Date('2020-05-06T07:08:09Z'), paid: false, balance: '0.1' }));
     await db.account.createMany({ data });
-    await editAccounts(project, 'seen=+1h');
+    const hasNumbers = timestampFormat === 'unixepoch-ms';
+    await editAccounts(project, `seen=${hasNumbers ? Date.now() + 3_600_000 : '+1h'}`, Number(hasNumbers));
 
     const find = async (where) => (await db.account.findMany({ where })).map(({ name }) => name).sort();
     const accounts = await db.account.findMany({ orderBy: { id: 'asc' } });

@@ -46,8 +46,7 @@ pub(super) async fn of_earlier_run(
     for profile in target.profiles() {
         let is_converted = |word: &String| match profile.meaning {
             Meaning::Timestamp | Meaning::Date => converts_dates,
-            Meaning::Integer if args.reading.dates.is_some() => true,
-            Meaning::Integer | Meaning::Uuid => profile.applies_to(&Cell::Text(word.clone())),
+            Meaning::Uuid => profile.applies_to(&Cell::Text(word.clone())),
             meaning => meaning == Meaning::Boolean,
         };
         let first = rows.iter().find_map(|row| Some((row, word_in(row, &profile.name).filter(is_converted)?)));

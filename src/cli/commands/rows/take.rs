@@ -10,7 +10,7 @@ use crate::commands::watch::wait_for_change;
 use crate::context::Context;
 use crate::error::{CliError, exit};
 use ddb_client::{ChangeRows, Client, Search};
-use ddb_model::{Filter, Op, TimeScale, instant, relative_time};
+use ddb_model::{Filter, Op, Value, instant, relative_time, stored_instant};
 use ddb_protocol::RowObject;
 
 /// The pause after a request that found no leader, and the least one before a row that seems due is tried again.
@@ -88,12 +88,8 @@ async fn wait_for_candidate(
             };
             let mut values = page.into_iter().flat_map(|page| page.rows).flat_map(|row| row.data);
             let Some((_, earliest)) = values.find(|(name, _)| *name == filter.column) else { continue };
-            longest = longest.max(
-                TimeScale::Seconds
-                    .read((&earliest).into())
-                    .zip(bound(filter))
-                    .map(|(earliest, bound)| earliest - bound),
-            );
+            let earliest = matches!(earliest, Value::Text(_)).then(|| stored_instant((&earliest).into())).flatten();
+            longest = longest.max(earliest.zip(bound(filter)).map(|(earliest, bound)| earliest - bound));
         }
         match longest {
             Some(nanos) => sleep(Duration::from_nanos(nanos.clamp(0, u64::MAX.into()) as u64).max(PAUSE)).await,

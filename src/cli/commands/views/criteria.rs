@@ -6,8 +6,8 @@ use crate::error::CliError;
 use ddb_client::Search;
 use ddb_model::{
     CheckedFilters, ColumnSpec, ColumnType, ExactType, Failure, Filter, Op, Order, Row, RowKey, SAMPLE_VALUES,
-    SortPosition, StoredFormat, Table, TableFlags, TableOption, TableSource, TimeFormat, Value, abstains, column_name,
-    decode_base64, is_relative_time, uuid_spellings,
+    SortPosition, StoredFormat, Table, TableFlags, TableOption, TableSource, Value, column_name, decode_base64,
+    is_relative_time, uuid_spellings,
 };
 
 /// How many rows decide whether times are sorted as instants.
@@ -83,33 +83,24 @@ impl Criteria {
         let Some(table) = &self.table else { return Ok(()) };
         let format = |(filter, sample): (&Filter, &mut Vec<Value>)| {
             let place = filter.sampled_column(table)?;
-            let says_nothing = |value: &Value| *value == Value::Int(0) || abstains(value.into());
-            if sample.iter().all(says_nothing) {
-                *sample = rows
-                    .iter()
-                    .rev()
-                    .map(|row| row.values[place].clone())
-                    .filter(|value| *value != Value::Null)
-                    .collect();
-                sample.sort_by_key(|value| (says_nothing(value), *value == Value::Int(0)));
-                sample.truncate(SAMPLE_VALUES);
+            if sample.is_empty() {
+                let values = rows.iter().rev().map(|row| &row.values[place]).filter(|value| **value != Value::Null);
+                sample.extend(values.take(SAMPLE_VALUES).cloned());
             }
-            // Nulls pass in no unit.
-            let any_unit = sample.is_empty().then_some(StoredFormat::Time(TimeFormat::Seconds));
-            any_unit.or_else(|| filter.format_of_sample(table.meaning(place), sample))
+            StoredFormat::of_sample(table.meaning(place), sample)
         };
         let formats: Vec<_> = self.filters.iter().zip(&mut self.samples).map(format).collect();
         self.checked = CheckedFilters::new(&self.filters, table, &formats, Some(self.now_ms))?;
         if !self.has_rows
             && let Some(order) = &mut self.order
         {
-            let scale_of = |place: usize| {
+            let is_mixed = |place: usize| {
                 let values: Vec<Value> =
                     rows.iter().take(ORDER_SAMPLE_ROWS).map(|row| row.values[place].clone()).collect();
-                StoredFormat::scale_of_mixed(&values)
+                StoredFormat::are_mixed(&values)
             };
-            if let Some(scale) = order.time_columns(table).into_iter().find_map(scale_of) {
-                *order = order.by_instants(table, scale);
+            if order.time_columns(table).into_iter().any(is_mixed) {
+                *order = order.by_instants(table);
             }
         }
         self.has_rows |= !rows.is_empty();
@@ -117,14 +108,16 @@ impl Criteria {
         Ok(())
     }
 
-    /// Warns once if the filters could not judge a row that they have tested.
-    pub(super) fn warn_of_misfits(&mut self) {
+    /// Fails, or else warns once, if the filters could not judge a row that they have tested.
+    pub(super) fn report_misfits(&mut self) -> Result<(), Failure> {
+        self.checked.failure().map_or(Ok(()), Err)?;
         if !self.has_warned
             && let Some(warning) = self.checked.warning()
         {
             warn(&warning);
             self.has_warned = true;
         }
+        Ok(())
     }
 
     async fn add_operand(&mut self, view: &SqlView, column: &str) -> Result<&Operand, CliError> {

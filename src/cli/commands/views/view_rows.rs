@@ -76,7 +76,7 @@ impl ViewRows {
             self.criteria.observe(&operands)?;
             let passing = operands.iter().zip(shown).filter(|(operands, _)| self.criteria.passes(operands));
             found.extend(passing.map(|(operands, shown)| (self.criteria.sort_position(operands), shown)));
-            self.criteria.warn_of_misfits();
+            self.criteria.report_misfits()?;
             if matches!(found.first(), Some((None, _))) {
                 break;
             }

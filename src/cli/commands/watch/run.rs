@@ -84,7 +84,7 @@ impl Args {
     async fn watch(&self, kept: Option<String>, context: &Context) -> Result<Watch, CliError> {
         let filters = filters(&self.filters, context)?;
         if let Some(table) = &self.table {
-            warn_of_misfits(&context.client()?, table, &filters, (!self.initial).then_some(1)).await;
+            warn_of_misfits(&context.client()?, table, &filters, (!self.initial).then_some(1)).await?;
         }
         Ok(Watch {
             table: self.table.clone(),

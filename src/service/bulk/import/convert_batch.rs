@@ -11,7 +11,7 @@ use crate::request::{blocking, store_failure};
 use ddb_ingest::with_misfit_hint;
 use ddb_model::{
     Cell, Code, ColumnProfile, Failure, Ids, InputNotice, InputSource, Meaning, OnConflict, PutRow, Row, StoredFormat,
-    Table, Value, VectorError, Write,
+    Table, Value, Write,
 };
 use ddb_protocol::LineFormat;
 use ddb_store::{KeyKind, SampleDepth, StoreError, View};
@@ -28,15 +28,14 @@ pub(super) struct BatchConverter {
     /// The position of a column of UUIDs that is the row id.
     uuid_id: Option<usize>,
     on_conflict: OnConflict,
-    /// Whether the user has given a format of dates.
-    expects_dates: bool,
     positions: Option<RowPositions>,
     now_ms: u64,
     format: LineFormat,
     /// The first warning about each column, by its position.
     warnings: BTreeMap<usize, String>,
-    /// Why the lists in the current batch are no vectors, by their lines. Apply refuses them only as misfits.
-    invalid_lists: BTreeMap<u64, VectorError>,
+    /// The hints for the lines of the current batch that apply refuses only as misfits: those with a list that is no
+    /// vector, or with a time for an `INTEGER`.
+    hints: BTreeMap<u64, String>,
 }
 
 /// Whether a table has the columns of an earlier schema at the same positions.
@@ -81,12 +80,11 @@ impl BatchConverter {
             key: uuid_id.map_or_else(|| table.name_columns().chain(table.key_columns()).collect(), |id| vec![id]),
             uuid_id,
             on_conflict: import.on_conflict,
-            expects_dates: import.has_date_format(),
             positions: RowPositions::new(import, table),
             now_ms: 0,
             format: LineFormat::Csv,
             warnings: BTreeMap::new(),
-            invalid_lists: BTreeMap::new(),
+            hints: BTreeMap::new(),
         }
     }
 
@@ -117,7 +115,7 @@ impl BatchConverter {
     }
 
     fn convert_vector_lists(&mut self, rows: &mut [PutRow]) {
-        self.invalid_lists.clear();
+        self.hints.clear();
         for row in rows {
             for (place, cell) in &mut row.cells {
                 match self.table.convert_vector_list(*place as usize, cell) {
@@ -126,17 +124,17 @@ impl BatchConverter {
                         self.warnings.entry(*place as usize).or_insert(misfit);
                     }
                     Err(error) => {
-                        self.invalid_lists.entry(row.line).or_insert(error);
+                        self.hints.entry(row.line).or_insert_with(|| error.to_string());
                     }
                 }
             }
         }
     }
 
-    /// Adds to the refusal of a line what is wrong with its list.
+    /// Adds to the refusal of a line what is wrong with its value.
     pub(super) fn explain(&self, failure: Failure) -> Failure {
-        match failure.line().and_then(|(line, _)| self.invalid_lists.get(&line)) {
-            Some(error) if failure.code == Code::TypeMismatch => failure.hint(error.to_string()),
+        match failure.line().and_then(|(line, _)| self.hints.get(&line)) {
+            Some(hint) if failure.code == Code::TypeMismatch => failure.hint(hint),
             _ => failure,
         }
     }
@@ -217,7 +215,7 @@ impl BatchConverter {
                 }
             }
             for (place, cell) in &mut row.cells {
-                self.convert_cell(*place as usize, cell, stored.as_ref());
+                self.convert_cell(row.line, *place as usize, cell, stored.as_ref());
             }
             if id.is_some()
                 && let Some((_, Cell::Text(id) | Cell::Exact(Value::Text(id)))) = row.cells.pop()
@@ -266,7 +264,7 @@ impl BatchConverter {
     }
 
     /// Converts a cell, unless its `stored` row has it as it is written.
-    fn convert_cell(&mut self, place: usize, cell: &mut Cell, stored: Option<&Row>) {
+    fn convert_cell(&mut self, line: u64, place: usize, cell: &mut Cell, stored: Option<&Row>) {
         let profile = &self.profiles[place];
         let is_settled = match profile.meaning {
             _ if stored.is_some() && self.key.contains(&place) => true,
@@ -283,13 +281,8 @@ impl BatchConverter {
             Some(InputNotice::Misfit(warning)) => {
                 self.warnings.entry(place).or_insert_with(|| with_misfit_hint(warning, profile, cell, self.format));
             }
-            Some(InputNotice::Converted(remark)) if !self.expects_dates => {
-                self.warnings
-                    .entry(place)
-                    .or_insert_with(|| format!("{remark}; --dates confirms that times are meant"));
-            }
-            // Apply refuses the line of a time that has not become a number.
-            Some(InputNotice::Converted(_) | InputNotice::UnknownUnit(_)) | None => {}
+            Some(InputNotice::Refused(refusal)) => self.hints.extend(refusal.hint.map(|hint| (line, hint))),
+            Some(InputNotice::Converted(_)) | None => {}
         }
         if let Some(written) = written {
             *cell = written;

@@ -24,15 +24,16 @@ pub(super) struct Trial<'a> {
 type Rule = fn(&Trial<'_>) -> Option<bool>;
 
 /// The first rule that applies takes the place of the comparison with the twin.
-const RELEASED_FORMS: [(&str, Rule); 10] = [
+const RELEASED_FORMS: [(&str, Rule); 11] = [
     ("prefix and contains read the stored text", text_operator),
+    ("no time becomes a number", time_among_numbers),
+    ("no number becomes a time", number_among_times),
     ("a beginning such as 2026-03 orders times", beginning),
     ("plain text for a TEXT column is never reinterpreted", plain_text),
     ("a number among numbers is never reinterpreted", plain_number),
     ("an INTEGER need not take other booleans than true and false", boolean_word),
     ("a day or an hour beyond its range sorts among times", field_beyond_its_range),
     ("= and != take a word that does not fit as it is typed", misfit_in_equality),
-    ("a file's time for an INTEGER is converted with a warning", time_in_file_for_integer),
     ("a relative time in a file may stay a word, with a warning", relative_time_in_file),
     ("a written-out time stays as written, and warns unless the rows spell it so", written_out_time),
 ];
@@ -155,6 +156,25 @@ fn text_operator(trial: &Trial<'_>) -> Option<bool> {
         .then(|| trial.is_literal() || (is_number && trial.exact.selected.is_empty()))
 }
 
+/// Only the application knows what its numbers mean. A time is refused, or else stored as it is written, with a warning.
+fn time_among_numbers(trial: &Trial<'_>) -> Option<bool> {
+    let case = trial.case;
+    let has_time = case.values().iter().any(|text| !text.trim().is_empty() && text.trim().parse::<f64>().is_err());
+    let is_stored = !case.is_filter() && trial.exact.has_warning && trial.is_stored_as_written();
+    // A condition on a row without a value has met no number.
+    (trial.spelling.is_epoch() && has_time && !trial.twin.is_refused).then(|| {
+        trial.exact.selected.is_empty() && (trial.exact.is_refused || case.action == Action::UpdateIf) || is_stored
+    })
+}
+
+/// The twin reads a large number as milliseconds.
+fn number_among_times(trial: &Trial<'_>) -> Option<bool> {
+    let case = trial.case;
+    let has_number = case.values().iter().any(|text| text.trim().parse::<f64>().is_ok());
+    let applies = case.is_time() && has_number && !trial.spelling.is_epoch() && !trial.is_declared("text");
+    (applies && !trial.twin.is_refused).then(|| trial.objects() || trial.exact.selected.is_empty())
+}
+
 /// Text that ends after a whole field sorts correctly among times. `2026-1` does not, and is no beginning.
 fn beginning(trial: &Trial<'_>) -> Option<bool> {
     let text = &trial.case.text;
@@ -190,13 +210,10 @@ fn plain_text(trial: &Trial<'_>) -> Option<bool> {
     })
 }
 
-/// Scripts compute the number that a column stores. In a `DATETIME` it must be too large for seconds.
+/// Scripts compute the number that a column stores.
 fn plain_number(trial: &Trial<'_>) -> Option<bool> {
-    let is_stored_form = |text: &&str| {
-        text.trim().parse::<f64>().is_ok_and(|number| {
-            trial.is_declared("integer") || (trial.spelling.is_epoch() && trial.twin.is_refused && number.abs() >= 1e10)
-        })
-    };
+    let holds_numbers = trial.is_declared("integer") || trial.spelling.is_epoch();
+    let is_stored_form = |text: &&str| holds_numbers && text.trim().parse::<f64>().is_ok();
     let values = trial.case.values();
     let must_work = trial.is_declared("integer") && trial.case.text.parse::<i64>().is_ok() && !trial.case.is_ordering();
     match values.iter().copied().filter(is_stored_form).count() {
@@ -240,14 +257,6 @@ fn misfit_in_equality(trial: &Trial<'_>) -> Option<bool> {
     let takes_any_word = case.kind() != Kind::Boolean && !trial.is_declared("integer");
     (is_equality && takes_any_word && trial.twin.is_refused && !trial.exact.is_refused)
         .then(|| case.values().len() > 1 || trial.is_literal() || trial.is_guarded() || case.kind() == Kind::Clock)
-}
-
-/// The column may hold other numbers, so only `--dates` spares the warning.
-fn time_in_file_for_integer(trial: &Trial<'_>) -> Option<bool> {
-    let case = trial.case;
-    let is_converted = case.is_time() && trial.is_declared("integer") && !case.text.trim().is_empty();
-    (case.action == Action::Import && is_converted && !trial.twin.is_refused && !trial.exact.is_refused)
-        .then(|| trial.exact.has_warning && trial.exact.selected == trial.twin.selected && trial.has_same_values())
 }
 
 /// An export that has the word must come back unchanged, and a resumed import must not depend on the clock.

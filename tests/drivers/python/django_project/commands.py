@@ -34,7 +34,7 @@ sheet = f"id;published;price\n{new.id};31.01.2026;1.200,50\n"
 ddb("import library_book - --on-conflict update --decimal , --dates %d.%m.%Y", sheet)
 assert Book.objects.get(published=datetime(2026, 1, 31, tzinfo=timezone.utc)).price == Decimal("1200.50")
 
-loan = ddb(f"insert library_loan --generate-id book_id={new.id} day=now time=10:00:00 period=0")
+loan = ddb(f"insert library_loan --generate-id book_id={new.id} day={now.date()} time=10:00:00 period=0")
 Loan.objects.get(id=loan, day__gte=now.date()).save()
 assert Loan.objects.count() == 1
 
