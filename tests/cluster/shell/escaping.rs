@@ -68,7 +68,8 @@ async fn stored_names_and_schemas_are_escaped_on_a_terminal_and_unchanged_in_a_p
         let shown = terminal.output();
         assert!(shown.contains("[7mz") && !shown.contains('\u{1b}'), "{line}: {shown:?}");
     }
-    for format in &formats[..4] {
+    assert!(stdout_of(&cluster, &format!("{query} table")).contains("│ a\\u{1b}[7mz │\n╞"));
+    for format in &formats[1..4] {
         assert!(stdout_of(&cluster, &format!("{query} {format}")).contains(text), "{format}");
     }
 }
