@@ -12,7 +12,7 @@ use super::restore_options::RestoreOptions;
 use crate::request::store_failure;
 use ddb_backup::Held;
 use ddb_memory::Priority;
-use ddb_model::{Edition, Failure, Link, RowKey, Table, Value};
+use ddb_model::{EIGHTH_EDITION, Failure, Link, RowKey, Table, Value};
 use ddb_store::View;
 
 /// Where the rows of a table are.
@@ -51,7 +51,7 @@ pub(super) fn crossing_keys(
         tables.insert(name, (Arc::new(renamed), Source::Backup(table.name.clone())));
     }
     let is_restored = |source: &Source| matches!(source, Source::Backup(_));
-    let tolerates_old_orphans = Edition(view.edition()).tolerates_old_orphans();
+    let tolerates_old_orphans = view.edition() >= EIGHTH_EDITION;
     let mut keys = Vec::new();
     for (child, source) in tables.values() {
         // The keys of a copy under another name are not enforced.
