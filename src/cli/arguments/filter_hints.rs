@@ -134,7 +134,7 @@ mod tests {
     #[test]
     fn a_filter_that_finds_something_else_than_it_seems_to_is_told_of() {
         let told = |word: &str| doubt(&Filter::parse(word).unwrap()).unwrap_or_default();
-        assert!(told("name==Ana").ends_with("equal is one =, name=Ana"));
+        assert!(told("name==Ana").ends_with("equal is one =, 'name=Ana'"));
         assert!(told("name.in=Smith, Ann").ends_with("one value with a comma is 'name=Smith, Ann'"));
         assert_eq!(told("name=a==b") + &told("name.in=a,b") + &told("name.in=\"Smith, Ann\""), "");
     }
