@@ -45,8 +45,8 @@ pub use expression::{
 };
 pub use file_text::{Encoding, NotText, TextDecoder, file_text, with_line_ends};
 pub use filter::{
-    CheckedFilters, Condition, Filter, FilterType, IndexPlan, IndexSpan, KeyRange, MAX_FILTER_BYTES, MAX_FILTERS,
-    NumericIdBound, Op, Order, RowIdPlan, SortPosition, TimeOp, Walk, equality_range, is_integer_id,
+    CheckedFilters, Condition, Filter, FilterType, IdBound, IndexPlan, IndexSpan, KeyRange, MAX_FILTER_BYTES,
+    MAX_FILTERS, Op, Order, RowIdPlan, SortPosition, TimeOp, Walk, equality_range, is_integer_id,
 };
 pub use history::{Changed, History, HistoryLimits, RevisionChanges, RowChange, SchemaChange};
 pub use input::{
@@ -74,9 +74,10 @@ pub use sql::{SqlColumn, SqlContext, SqlParams, SqlQuery, StatementDescription, 
 pub use value::spelling;
 pub use value::value_from_text;
 pub use value::{
-    Cell, DIMENSION_BYTES, Decimal, ExactType, Ids, MAX_DIMENSIONS, MAX_ROW_ID, Misfit, Precision, Row, RowKey, Value,
-    ValueRef, VectorError, check_row_id, compare_numbers, decode_base64, encode_base64, instant, is_date,
-    is_relative_time, parse_vector, relative_time, span_ms, stored_instant, utc, utc_ms, uuid_spellings, vector_blob,
+    Cell, DIMENSION_BYTES, Decimal, ExactType, Ids, MAX_DIMENSIONS, MAX_ROW_ID, Misfit, NumericId, Precision, Row,
+    RowKey, Value, ValueRef, VectorError, check_row_id, compare_numbers, compare_untyped, decode_base64, encode_base64,
+    instant, integer_id, is_date, is_relative_time, parse_vector, relative_time, span_ms, stored_instant,
+    untyped_number, utc, utc_ms, uuid_spellings, vector_blob,
 };
 pub use write::{
     Answer, Applied, Change, Check, Choice, ComputedDefault, Counts, Definition, EIGHTH_EDITION, Edition, Effect,

@@ -175,8 +175,9 @@ pub(crate) fn chosen_seeds() -> Vec<u64> {
 fn run_all(seeds: &[u64]) {
     let kinds: BTreeSet<&str> = in_parallel(seeds, run).into_iter().flatten().collect();
     // `shards` replays the steps of shards, and `dropped_tables` those of a full disk. Each restore from
-    // an archive replays its confirmations. `databases` has nodes replay the steps of those after crashes.
-    let mut elsewhere = vec!["Database", "Shard", "PurgeRetained", "Archive"];
+    // an archive replays its confirmations. `databases` has nodes replay the steps of those after crashes. Only
+    // edition 7 proposes `CreateKeyless`, which the pinned logs have.
+    let mut elsewhere = vec!["Database", "Shard", "PurgeRetained", "Archive", "CreateKeyless"];
     elsewhere.extend(seeds.iter().all(|seed| thresholds(*seed).script_rows == usize::MAX).then_some("StagePiece"));
     let missing: Vec<_> =
         replay::KINDS.iter().filter(|kind| !kinds.contains(*kind) && !elsewhere.contains(kind)).collect();

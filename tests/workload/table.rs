@@ -84,6 +84,7 @@ impl TableState {
         let revision = |row: &Value| (text(&row["row_id"]), row["revision"].as_u64().unwrap());
         let (rows, row_revisions) = (rows_of(&page.json), list(&page.json["rows"]).iter().map(revision).collect());
         let state = TableState { name: name.into(), revision: page.revision(), schema, rows, row_revisions };
+        state.check_order(&page.json)?;
         state.check_constraints()?;
         state.check_generated()?;
         Ok(Some(state))
@@ -172,6 +173,22 @@ impl TableState {
         let is_compared = |name: &str| name != self.id_column() && !is_generated(name);
         let columns = || self.columns().iter().filter(|column| is_compared(&text(&column["name"])));
         rows.iter().map(|(id, cells)| (id.clone(), columns().map(|column| cell(cells, column)).collect())).collect()
+    }
+
+    /// Requires that a listing has its integer ids first and by their values, unless the ids are texts. Untyped ones are
+    /// such texts in a table from before edition 8.
+    fn check_order(&self, page: &Value) -> Checked {
+        let ids: Vec<String> = list(&page["rows"]).iter().map(|row| text(&row["row_id"])).collect();
+        let has_integers_first =
+            ids.is_sorted_by_key(|id| id.parse::<i64>().ok().filter(|number| number.to_string() == *id).ok_or(id));
+        let is_sorted = match () {
+            // Its rows come by their rowids, which are not their names.
+            () if self.is_exact() => true,
+            () if self.has_integer_ids() => has_integers_first,
+            () if self.has_text_ids() => ids.is_sorted(),
+            () => has_integers_first || ids.is_sorted(),
+        };
+        if is_sorted { Ok(()) } else { Err(format!("L7: table {} lists its rows as {ids:?}", self.name)) }
     }
 
     fn check_constraints(&self) -> Checked {

@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use ddb_client::{Client, Search};
 use ddb_model::spelling::timestamp;
-use ddb_model::{Code, ColumnProfile, Failure, Filter, Meaning, Naming, NumericIdBound, Op, shell_word};
+use ddb_model::{Code, ColumnProfile, Failure, Filter, IdBound, Meaning, Naming, Op, shell_word};
 
 /// An export has no timeout once it has begun, so the count before it gets a long one.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(600);
@@ -56,7 +56,10 @@ pub(crate) async fn warn_of_misfits(
             Meaning::Timestamp | Meaning::Date | Meaning::TimeOfDay => *op != Op::Null,
             Meaning::Integer => false,
             Meaning::Number | Meaning::Boolean => is_order,
-            _ => NumericIdBound::new(filter).is_some() || is_order && !is_number && timestamp(text).is_none(),
+            _ => {
+                IdBound::new(filter).is_some_and(|bound| bound.is_number())
+                    || is_order && !is_number && timestamp(text).is_none()
+            }
         }
     };
     if !filters.iter().any(may_misfit) {

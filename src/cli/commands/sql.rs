@@ -38,8 +38,8 @@ ddb table create and of --sqlite-types=off have these types:
   date        text, as in 2001-02-03, which SQL's date functions take
   json        numbers, 1 or 0, else JSON text for json_extract: a text has its
               quotes, so write doc ->> '$' = 'Ahmed'
-  any         what the value is: a number and its text differ, and name=VALUE
-              and CSV make texts, so write CAST(age AS NUMERIC) > 20
+  any         what the value is; name=VALUE and CSV make texts. One that spells
+              a number compares and sorts as that, except beside quoted text
 
 A table without a column id has row_id; _revision is that of a row's last
 change. Text stands in 'single quotes', names of columns in \"double\" ones.

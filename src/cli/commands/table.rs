@@ -34,8 +34,8 @@ Examples:
   ddb table drop students --yes";
 
 const COLUMNS: &str = "\
-A column is name[:type][:CONSTRAINT]... A column named id is the row id; with
-id:int, ids are integers and sort as integers. Constraints:
+A column is name[:type][:CONSTRAINT]... A column named id is the row id. With
+id:int, ids are integers; without a type, integers sort first. Constraints:
   not-null, unique
   auto               an int column that numbers new rows
   nocase             filters, orders and indexes ignore the case of A to Z

@@ -16,8 +16,7 @@ pub(super) const MAX_WORDS: usize = 1_000;
 
 /// A filter bound to a table.
 ///
-/// Null passes only `.null=true`. The row id compares as text, the way it sorts, or as an integer if the table has
-/// `id:int`.
+/// Null passes only `.null=true`. The row id compares the way it sorts.
 #[derive(Clone, Debug)]
 pub struct Condition {
     place: Operand,
@@ -121,6 +120,9 @@ impl Filter {
         let nocase = matches!(place, Operand::Column(index) if table.is_nocase(index));
         let folded = |text: &str| if nocase { text.to_ascii_lowercase() } else { text.to_string() };
         let word = |text: &str| {
+            if place == Operand::RowId && self.op.is_order() && table.has_numeric_ids() {
+                return Ok(Literal::NumericId(text.into()));
+            }
             // A table may have been rebuilt with another type since the filter was made.
             let is_time = self.op.is_on_times() && kind.for_commands() == ColumnType::Variant;
             let literal = if is_time { Literal::stored_time(text) } else { Literal::read(kind, &folded(text)) };
@@ -270,7 +272,9 @@ impl Condition {
             Literal::Number(Number::Float(number)) => Some(Value::Float(*number)),
             Literal::Bool(truth) => Some(Value::Bool(*truth)),
             Literal::Instant(nanos) => utc(*nanos).map(Value::Text),
-            Literal::Text(text) | Literal::Untyped { text, .. } => Some(Value::Text(text.clone())),
+            Literal::Text(text) | Literal::NumericId(text) | Literal::Untyped { text, .. } => {
+                Some(Value::Text(text.clone()))
+            }
             Literal::Bytes(bytes) => Some(Value::Bytes(bytes.as_slice().into())),
         };
         (op, value)

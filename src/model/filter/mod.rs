@@ -17,7 +17,7 @@ pub use condition::Condition;
 pub use filter::{Filter, MAX_FILTER_BYTES, MAX_FILTERS, Op, TimeOp};
 pub use filter_type::FilterType;
 pub use index_span::IndexSpan;
-pub use numeric_ids::{NumericIdBound, is_integer_id};
+pub use numeric_ids::{IdBound, is_integer_id};
 pub use order::{Order, SortPosition, Walk};
 pub use row_id_plan::{KeyRange, RowIdPlan};
 pub use search_index_plan::{IndexPlan, equality_range};

@@ -1,14 +1,8 @@
-//! Row ids without a declared type are texts, so `id.lt=3` passes row 10. This finds the rows for which that matters.
+//! Bounds on untyped row ids. They follow the order of the rows, so that paging skips none. So they may pass a row that
+//! they would not pass in another untyped column: `id.lt=3` passes 10 where ids sort as texts, and `id.ge=2025` passes
+//! `2024-01-05` where integers come first.
 
-use crate::value::value_from_text;
-use crate::{ColumnType, Filter, Op, Table, Value, ValueRef, compare_numbers};
-
-impl Table {
-    /// Whether its row ids are texts only because no type was declared for them.
-    pub fn has_untyped_ids(&self) -> bool {
-        matches!(self.id_type(), None | Some(ColumnType::Any))
-    }
-}
+use crate::{Filter, Op, Table, ValueRef, compare_untyped, untyped_number};
 
 /// Whether a row id is a text that spells an integer.
 pub fn is_integer_id(id: ValueRef<'_>) -> bool {
@@ -17,44 +11,41 @@ pub fn is_integer_id(id: ValueRef<'_>) -> bool {
 
 /// A filter such as `id.lt=3`.
 #[derive(Clone)]
-pub struct NumericIdBound {
+pub struct IdBound {
     /// The filter as it was written.
     pub filter: Filter,
-    number: Value,
 }
 
-impl NumericIdBound {
+impl IdBound {
     /// The bound, if the filter is one in a table with untyped ids.
-    pub fn new(filter: &Filter) -> Option<NumericIdBound> {
-        if !matches!((filter.column.as_str(), filter.op), ("id" | "row_id", Op::Lt | Op::Le | Op::Gt | Op::Ge)) {
-            return None;
-        }
-        let float = || value_from_text::number(&filter.text).map(Value::Float);
-        Some(NumericIdBound {
-            number: filter.text.parse().ok().map(Value::Int).or_else(float)?,
-            filter: filter.clone(),
-        })
+    pub fn new(filter: &Filter) -> Option<IdBound> {
+        matches!((filter.column.as_str(), filter.op), ("id" | "row_id", Op::Lt | Op::Le | Op::Gt | Op::Ge))
+            .then(|| IdBound { filter: filter.clone() })
     }
 
-    /// The bounds among the filters for a table.
-    pub fn all(filters: &[Filter], table: &Table) -> Vec<NumericIdBound> {
+    /// The bounds among the filters for a table that may pass other rows than in another untyped column.
+    pub fn all(filters: &[Filter], table: &Table) -> Vec<IdBound> {
         filters
             .iter()
             .filter(|filter| filter.column != "id" || table.is_id_column("id"))
-            .filter_map(NumericIdBound::new)
-            .filter(|_| table.has_untyped_ids())
+            .filter_map(IdBound::new)
+            .filter(|bound| table.has_numeric_ids() || table.has_untyped_ids() && bound.is_number())
             .collect()
     }
 
-    /// Whether an id passes as a text but not as a number, or the reverse.
-    pub fn misjudges(&self, id: &str) -> bool {
-        let passes = |order: std::cmp::Ordering| match self.filter.op {
-            Op::Lt => order.is_lt(),
-            Op::Le => order.is_le(),
-            Op::Gt => order.is_gt(),
-            _ => order.is_ge(),
-        };
-        let as_number = id.parse().ok().and_then(|id| compare_numbers(ValueRef::Int(id), (&self.number).into()));
-        as_number.is_some_and(|order| passes(order) != passes(id.cmp(&self.filter.text)))
+    /// Whether it is a number.
+    pub fn is_number(&self) -> bool {
+        untyped_number(&self.filter.text).is_some()
+    }
+
+    /// Whether the filter would not pass this id in another untyped column.
+    pub fn excludes(&self, id: &str) -> bool {
+        let order = compare_untyped(ValueRef::Text(id), ValueRef::Text(&self.filter.text));
+        match self.filter.op {
+            Op::Lt => order.is_ge(),
+            Op::Le => order.is_gt(),
+            Op::Gt => order.is_le(),
+            _ => order.is_lt(),
+        }
     }
 }

@@ -27,6 +27,8 @@ struct By {
     kind: ColumnType,
     texts: TextOrder,
     falling: bool,
+    /// Whether it is a numeric id, which sorts as its key.
+    is_numeric_id: bool,
     /// Whether its texts that are times sort as instants.
     has_instants: bool,
 }
@@ -67,7 +69,8 @@ impl By {
         let is_indexed =
             |place: usize| table.indexes.iter().any(|index| index.columns.contains(&table.columns[place].id));
         let texts = column.map(|place| TextOrder { nocase: table.is_nocase(place), is_indexed: is_indexed(place) });
-        By { column, kind, texts: texts.unwrap_or_default(), falling, has_instants: false }
+        let is_numeric_id = column.is_none() && table.has_numeric_ids();
+        By { column, kind, texts: texts.unwrap_or_default(), falling, is_numeric_id, has_instants: false }
     }
 }
 
@@ -155,7 +158,8 @@ impl Order {
             let value = by.column.map_or(&row.id, |index| row.values.get(index).unwrap_or(&Value::Null));
             let is_read = by.has_instants && matches!(value, Value::Text(_));
             let instant = is_read.then(|| stored_instant(value.into())).flatten().map(SortKey::Instant);
-            match instant.or_else(|| SortKey::new(by.kind, value, by.texts)) {
+            let id = by.is_numeric_id.then(|| SortKey::Text(key.0.clone()));
+            match id.or(instant).or_else(|| SortKey::new(by.kind, value, by.texts)) {
                 None => Term::Null,
                 Some(key) if by.falling => Term::Falling(Reverse(key)),
                 Some(key) => Term::Rising(key),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::condition::Predicate;
 use crate::value::Literal;
-use crate::{ColumnType, Condition, RowKey, Table};
+use crate::{ColumnType, Condition, NumericId, RowKey, Table};
 
 /// The part of a table that a search has to read.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -55,6 +55,27 @@ impl KeyRange {
         self
     }
 
+    /// The parts of the range in which rows may pass the conditions, in order. Numeric ids with the same prefix lie
+    /// apart, as 1, 10 and `1a` do.
+    pub fn parts(self, table: &Table, conditions: &[Condition]) -> Vec<KeyRange> {
+        let prefix = conditions.iter().filter_map(Condition::on_row_id).find_map(|test| match test {
+            Predicate::Prefix(prefix) if begins_integers(table, prefix) => Some(prefix),
+            _ => None,
+        });
+        let Some(prefix) = prefix else { return vec![self] };
+        let mut parts = NumericId::integers_with_prefix(prefix);
+        parts.push(KeyRange { from: prefix.as_bytes().to_vec(), to: None });
+        parts.into_iter().map(|part| part.intersection(self.clone())).filter(|part| !part.is_empty()).collect()
+    }
+
+    /// The keys that are in both ranges.
+    #[must_use]
+    pub fn intersection(mut self, other: KeyRange) -> KeyRange {
+        self.starts_at(other.from);
+        other.to.into_iter().for_each(|to| self.ends_before(to));
+        self
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.to.as_ref().is_some_and(|to| *to <= self.from)
     }
@@ -72,13 +93,13 @@ impl RowIdPlan {
         let mut points: Option<Vec<RowKey>> = None;
         for test in conditions.iter().filter_map(Condition::on_row_id) {
             let keys: Vec<RowKey> = match test {
-                Predicate::Equal(word) => key(word).into_iter().collect(),
-                Predicate::In(words) => words.iter().filter_map(key).collect(),
+                Predicate::Equal(word) => key(table, word).into_iter().collect(),
+                Predicate::In(words) => words.iter().filter_map(|word| key(table, word)).collect(),
                 _ => {
                     if ints {
                         int_bound(&mut range, test)
                     } else {
-                        text_bound(&mut range, test)
+                        text_bound(table, &mut range, test)
                     }
                     continue;
                 }
@@ -117,9 +138,9 @@ fn next(mut key: Vec<u8>) -> Vec<u8> {
 }
 
 /// The key of the row with this id; `None` if no row can have it.
-fn key(word: &Literal) -> Option<RowKey> {
+fn key(table: &Table, word: &Literal) -> Option<RowKey> {
     match word {
-        Literal::Text(text) => Some(RowKey(text.as_bytes().to_vec())),
+        Literal::Text(text) => Some(RowKey::of_text(table, text)),
         word => {
             let number = word.number()?;
             let id = i64::try_from(number.floor()).ok()?;
@@ -128,17 +149,24 @@ fn key(word: &Literal) -> Option<RowKey> {
     }
 }
 
-fn text_bound(range: &mut KeyRange, test: &Predicate) {
-    let bytes = |text: &String| text.as_bytes().to_vec();
+/// Whether ids with this prefix may have the keys of integers.
+fn begins_integers(table: &Table, prefix: &str) -> bool {
+    table.has_numeric_ids() && (prefix == "-" || crate::integer_id(prefix).is_some())
+}
+
+fn text_bound(table: &Table, range: &mut KeyRange, test: &Predicate) {
+    let bytes = |text: &String| RowKey::of_text(table, text).0;
     match test {
-        Predicate::Less(Literal::Text(text), equal) => {
+        Predicate::Less(Literal::Text(text) | Literal::NumericId(text), equal) => {
             range.ends_before(if *equal { next(bytes(text)) } else { bytes(text) })
         }
-        Predicate::Greater(Literal::Text(text), equal) => {
+        Predicate::Greater(Literal::Text(text) | Literal::NumericId(text), equal) => {
             range.starts_at(if *equal { bytes(text) } else { next(bytes(text)) })
         }
         Predicate::Prefix(text) => {
-            range.starts_at(bytes(text));
+            if !begins_integers(table, text) {
+                range.starts_at(bytes(text));
+            }
             // No byte of UTF-8 is 255, so the last one can be incremented.
             if let [head @ .., last] = text.as_bytes() {
                 range.ends_before([head, &[last + 1]].concat());
@@ -237,6 +265,29 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn no_numeric_id_that_passes_is_left_unread(
+            ids in prop::collection::vec("-?[019]{1,3}[.a]?|-?922337203685477580[78]", 1..8),
+            filters in prop::collection::vec(("=|\\.(gt|ge|lt|le|in|prefix|prefix)=", "-?[019]{0,2}a?|-?92"), 0..3),
+        ) {
+            let table = table("id").with_numeric_ids();
+            let filters: Vec<String> = filters.iter().map(|(sign, word)| format!("id{sign}{word}")).collect();
+            let conditions = bind(&table, &filters.iter().map(String::as_str).collect::<Vec<_>>());
+            for id in ids {
+                let key = RowKey::new(&table, &id).unwrap();
+                prop_assert_eq!(key.text(&table), &*id);
+                let reads = match RowIdPlan::of(&table, &conditions) {
+                    RowIdPlan::Point(keys) => usize::from(keys.contains(&key)),
+                    RowIdPlan::Range(range) => {
+                        range.parts(&table, &conditions).iter().filter(|part| part.holds(&key)).count()
+                    }
+                    RowIdPlan::Scan => 1,
+                };
+                let row = Row { id: key.id(&table), values: vec![key.id(&table), Value::Null], revision: 1 };
+                prop_assert!(reads == 1 || !Condition::all_pass(&conditions, &row), "{:?} {:?}", filters, id);
+            }
+        }
+
         #[test]
         fn no_row_that_passes_is_left_unread(
             ids in prop::collection::vec(prop_oneof![-4..5_i64, Just(i64::MAX), Just(i64::MIN)], 1..8),

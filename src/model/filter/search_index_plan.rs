@@ -237,7 +237,11 @@ fn point(word: &Literal) -> Option<Vec<u8>> {
         Literal::Bool(truth) => SortKey::Bool(*truth).encode(&mut bytes),
         Literal::Instant(instant) => SortKey::Instant(*instant).encode(&mut bytes),
         // Arrays and objects are equal regardless of the order of their keys.
-        Literal::Untyped { json: Some(_), .. } | Literal::StoredTime(..) | Literal::Time(..) | Literal::Truth(_) => {
+        Literal::Untyped { json: Some(_), .. }
+        | Literal::StoredTime(..)
+        | Literal::Time(..)
+        | Literal::Truth(_)
+        | Literal::NumericId(_) => {
             return None;
         }
         Literal::Text(text) | Literal::Untyped { text, .. } => text_key(text.as_bytes(), &mut bytes),
@@ -387,7 +391,8 @@ fn long_start(word: &Literal) -> Option<Vec<u8>> {
         | Literal::Instant(_)
         | Literal::StoredTime(..)
         | Literal::Time(..)
-        | Literal::Truth(_) => {
+        | Literal::Truth(_)
+        | Literal::NumericId(_) => {
             return None;
         }
     };

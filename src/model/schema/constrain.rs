@@ -75,6 +75,8 @@ pub enum Constraint {
         /// Its column, length and metric.
         definition: super::VectorIndex,
     },
+    /// Gives a new table numeric ids; an existing one ignores it. Since edition 8.
+    NumericIds,
 }
 
 impl Table {
@@ -133,7 +135,7 @@ impl Table {
             Constraint::AddVectorIndex { name, definition } => {
                 unchecked.push(self.add_vector_index(name, *definition)?)
             }
-            Constraint::SetFlags(_) | Constraint::SetExact(_) => {}
+            Constraint::SetFlags(_) | Constraint::SetExact(_) | Constraint::NumericIds => {}
             Constraint::Generate(generated) => self.set_generated(generated)?,
             Constraint::AllowOrdinaryId => self.allow_ordinary_id(),
             Constraint::OnConflict(index, resolution) => {

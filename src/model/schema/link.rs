@@ -246,7 +246,8 @@ impl Link {
 
     /// The row key or index entry of the parent with these values; `None` if one is null.
     pub fn parent_key(&self, values: &[Value]) -> Option<Vec<u8>> {
-        lookup_key(self.parents.as_ref()?, &self.parent_columns, values).filter(|_| !values.contains(&Value::Null))
+        lookup_key(self.parent.as_ref()?, self.parents.as_ref()?, &self.parent_columns, values)
+            .filter(|_| !values.contains(&Value::Null))
     }
 
     /// The same for the parent of a child with these values; `None` if it cannot have one.
@@ -286,7 +287,7 @@ impl Link {
 
     /// The row key, or the beginning of the index entries, of the children with these values.
     pub fn child_key(&self, values: &[Value]) -> Option<Vec<u8>> {
-        lookup_key(self.children.as_ref()?, &self.child_columns, values)
+        lookup_key(&self.child, self.children.as_ref()?, &self.child_columns, values)
     }
 
     /// The positions of the child's columns; `None` for its row id.
@@ -342,10 +343,10 @@ fn is_found_by_affinity(child: ColumnType, parent: ColumnType) -> bool {
     }
 }
 
-fn lookup_key(lookup: &Lookup, columns: &[KeyColumn], values: &[Value]) -> Option<Vec<u8>> {
+fn lookup_key(table: &Table, lookup: &Lookup, columns: &[KeyColumn], values: &[Value]) -> Option<Vec<u8>> {
     match (lookup, values) {
         (Lookup::RowId, [Value::Int(id)]) => Some(RowKey::int(*id).0),
-        (Lookup::RowId, [Value::Text(id)]) => Some(id.as_bytes().into()),
+        (Lookup::RowId, [Value::Text(id)]) => Some(RowKey::of_text(table, id).0),
         (Lookup::RowId, _) => None,
         (Lookup::Index(_, order), _) => {
             let mut bytes = Vec::with_capacity(32);

@@ -16,6 +16,7 @@ mod indexes;
 mod link;
 mod name;
 mod not_null_and_defaults;
+mod numeric_ids;
 mod options;
 mod primary_key;
 mod retype;

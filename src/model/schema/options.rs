@@ -50,6 +50,8 @@ pub enum TableOption {
     SqlNames,
     /// The index with this id is a vector index. Since edition 7.
     VectorIndex(u32, super::VectorIndex),
+    /// Its untyped row ids sort as `NumericId` does. Since edition 8.
+    NumericIds,
 }
 
 /// The `ON CONFLICT` of a key.
@@ -253,6 +255,7 @@ impl Table {
             TableOption::FullText(_) => self.full_text().is_some() && self.has_rowid() && self.prints_row_id(),
             TableOption::Exact(exact) => self.exact_options_are_sound(exact),
             TableOption::SqlNames => self.is_exact(),
+            TableOption::NumericIds => self.has_numeric_ids() && self.has_untyped_ids(),
             TableOption::VectorIndex(_, definition) => definition.is_sound(self),
             TableOption::Temporary
             | TableOption::RaisedLimits

@@ -79,9 +79,9 @@ impl Table {
         self.options.iter().filter(|option| !matches!(option, TableOption::Source(_)))
     }
 
-    /// Whether it has an option that is a rule.
+    /// Whether it has an option that is a rule for its values.
     pub fn has_rules(&self) -> bool {
-        self.rules().next().is_some()
+        self.rules().any(|option| !matches!(option, TableOption::NumericIds))
     }
 
     /// The same table with another source.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::json::vanishes;
 use super::stored_time::{TimeScale, stored_instant};
 use super::time::{instant, is_date};
-use crate::{ColumnType, Value, ValueRef, decode_base64, encode_base64};
+use crate::{ColumnType, NumericId, Value, ValueRef, decode_base64, encode_base64};
 
 /// A number, integer or float; the two compare exactly, without rounding.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -115,6 +115,8 @@ pub(crate) enum Literal {
     Instant(i128),
     Text(String),
     Bytes(Vec<u8>),
+    /// A bound for the row ids of a table with numeric ids.
+    NumericId(String),
     /// For a `variant` or exact column: a number, a text or bytes, which also compares with values of the other classes.
     Variant(Box<Literal>),
     /// For a column that is declared as a time: an instant, and the number if it was written as one.
@@ -223,6 +225,7 @@ impl Literal {
             (ValueRef::Bytes(own), Literal::Bytes(bytes)) => Some(own.cmp(bytes)),
             (ValueRef::Bool(own), Literal::Bool(word)) => Some(own.cmp(word)),
             (ValueRef::Text(own), Literal::Instant(word)) => Some(instant(own)?.cmp(word)),
+            (ValueRef::Text(own), Literal::NumericId(word)) => Some(NumericId::new(own).cmp(&NumericId::new(word))),
             (ValueRef::Text(own), Literal::Text(word)) => Some(own.cmp(word.as_str())),
             _ => None,
         }
@@ -241,6 +244,22 @@ impl Literal {
 pub fn compare_numbers(one: ValueRef<'_>, other: ValueRef<'_>) -> Option<Ordering> {
     let number = |value| if matches!(value, ValueRef::Text(_)) { None } else { Number::of_value(value) };
     Some(number(one)?.cmp(&number(other)?))
+}
+
+/// The number that a text counts as in a column of type `any`.
+pub fn untyped_number(text: &str) -> Option<Value> {
+    Number::of_text(text).map(|number| match number {
+        Number::Int(number) => Value::Int(number),
+        Number::Float(number) => Value::Float(number),
+    })
+}
+
+/// Compares two values as a filter on a column of type `any` does: as numbers if both are or spell one, else as texts.
+pub fn compare_untyped(one: ValueRef<'_>, other: ValueRef<'_>) -> Ordering {
+    match Number::of_value(other).and_then(|other| Some((Number::of_value(one)?, other))) {
+        Some((one, other)) => one.cmp(&other),
+        None => shown(one).cmp(&shown(other)),
+    }
 }
 
 /// The text of a value, as displayed.

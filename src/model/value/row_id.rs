@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ColumnType, Reason, Refusal, Table, Value, excerpt};
+use crate::{ColumnType, NumericId, Reason, Refusal, Table, Value, excerpt, integer_id};
 
 /// The longest row id, in bytes of UTF-8.
 pub const MAX_ROW_ID: usize = 512;
@@ -19,7 +19,7 @@ pub struct Row {
 }
 
 /// A row id encoded as bytes that sort as ids do: text as UTF-8, integers as eight big-endian bytes with the sign bit
-/// flipped.
+/// flipped. `NumericId` has the keys of a table with numeric ids.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RowKey(pub Vec<u8>);
 
@@ -31,17 +31,21 @@ impl RowKey {
     /// integers and this is not one.
     pub fn new(table: &Table, text: &str) -> Result<RowKey, Refusal> {
         if table.id_type() != Some(ColumnType::Int) {
-            return check_row_id(text).map(|()| RowKey(text.as_bytes().to_vec()));
+            return check_row_id(text).map(|()| RowKey::of_text(table, text));
         }
         // Only the canonical spelling: otherwise "+7" and "007" would be other names of row 7.
-        let is_canonical = !matches!(text.as_bytes(), [b'+', ..] | [b'0', _, ..] | [b'-', b'0', ..]);
-        match text.parse::<i64>() {
-            Ok(n) if is_canonical => Ok(RowKey::int(n)),
-            _ => {
+        match integer_id(text) {
+            Some(n) => Ok(RowKey::int(n)),
+            None => {
                 check_row_id(text)?;
                 Err(Reason::RowIdNotInteger { table: table.name.clone(), row_id: text.into() }.into())
             }
         }
+    }
+
+    /// The position of any text among the keys of a table whose ids are texts.
+    pub fn of_text(table: &Table, text: &str) -> RowKey {
+        if table.has_numeric_ids() { NumericId::new(text).key() } else { RowKey(text.as_bytes().to_vec()) }
     }
 
     /// The key of the integer id `n`.
@@ -63,6 +67,13 @@ impl RowKey {
     pub fn text(&self, table: &Table) -> String {
         match self.id(table) {
             Value::Int(n) => n.to_string(),
+            _ => self.text_id(table),
+        }
+    }
+
+    fn text_id(&self, table: &Table) -> String {
+        match NumericId::integer_of(&self.0) {
+            Some(number) if table.has_numeric_ids() => number.to_string(),
             _ => String::from_utf8_lossy(&self.0).into_owned(),
         }
     }
@@ -71,7 +82,7 @@ impl RowKey {
     pub fn id(&self, table: &Table) -> Value {
         match <[u8; 8]>::try_from(self.0.as_slice()) {
             Ok(bytes) if table.id_type() == Some(ColumnType::Int) => Value::Int(RowKey::number(bytes)),
-            _ => Value::Text(String::from_utf8_lossy(&self.0).into_owned()),
+            _ => Value::Text(self.text_id(table)),
         }
     }
 }

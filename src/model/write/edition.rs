@@ -5,7 +5,9 @@
 //! applied (`frozen_rules`). A cluster uses one edition, which `Write::RaiseEdition` raises; docs/developing.md describes
 //! how to add a rule.
 
-use crate::{MapChange, RestoreStep, ScriptStep, ShardStep, Table, TableOption, Write};
+use crate::{
+    Alteration, Constraint, Definition, MapChange, RestoreStep, ScriptStep, ShardStep, Table, TableOption, Write,
+};
 
 /// The edition of release 0.8.
 pub const EIGHTH_EDITION: u32 = 8;
@@ -23,6 +25,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
         EIGHTH_EDITION => &[
             "a user sees the past of a table only from the moment of the grant",
             "foreign keys that were suspended check new writes and run their actions, whatever orphans exist",
+            "in new tables, untyped ids that are integers sort as numbers",
             "a purge ends the rights in its database",
             "a restore can drop what the backup lacks: ddb restore --replace --drop-others",
             "a write is refused unless a majority has the disk space for the pages that it changes",
@@ -34,7 +37,10 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
 impl TableOption {
     /// The edition in which it may be stored. Only what is newer than the oldest edition is listed.
     fn needs(&self) -> u32 {
-        OLDEST_EDITION
+        match self {
+            TableOption::NumericIds => EIGHTH_EDITION,
+            _ => OLDEST_EDITION,
+        }
     }
 }
 
@@ -54,6 +60,11 @@ impl Write {
                 script.writes().map(Write::needs).fold(OLDEST_EDITION, u32::max)
             }
             Write::Continue { write, .. } => write.needs(),
+            Write::Define(Definition::CreateTable { changes, .. })
+                if changes.contains(&Alteration::Constrain(Constraint::NumericIds)) =>
+            {
+                EIGHTH_EDITION
+            }
             Write::Restore(RestoreStep::TableWithOptions(_, options)) => {
                 options.iter().map(TableOption::needs).fold(OLDEST_EDITION, u32::max)
             }

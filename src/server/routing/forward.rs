@@ -15,7 +15,7 @@ use warp::reply::Response;
 
 use crate::request::{DDB_COMMAND, DDB_FORMATS, IDEMPOTENCY_KEY, PREFER, RequestContext};
 use crate::response::reply;
-use ddb_model::{Code, Distribution, Failure, Level, NumericIdBound, ShardId, WriteOutcome};
+use ddb_model::{Code, Distribution, Failure, IdBound, Level, ShardId, WriteOutcome};
 use ddb_protocol::{Changed, Notices, ProfileInfo, decode_failure, decode_profiles, decode_warnings, table_path};
 use ddb_service::{Body, BulkError, Exchange, Head, MAX_HOPS, Session, Upload};
 
@@ -105,7 +105,7 @@ pub(super) async fn to_each(
     let mut notices = Notices::default();
     // A shard that would refuse a bound on untyped ids goes first, so that nothing is written.
     if request.params.get("dry_run").is_none()
-        && request.params.filters()?.iter().any(|filter| NumericIdBound::new(filter).is_some())
+        && request.params.filters()?.iter().any(|filter| IdBound::new(filter).is_some())
     {
         for position in 1..order.len() {
             let (head, body) = (head_for(order[position], "&dry_run=true"), Body::Whole(request.body.clone()));

@@ -208,21 +208,19 @@ impl BulkChange {
         Ok(())
     }
 
-    /// Refuses a change that would take a row only because its id is a text. Otherwise there may be a warning.
+    /// Refuses a change that would take a row only because of the order of the ids. Otherwise there may be a warning.
     #[crate::boxed]
     async fn check_ids(&self, bounds: &IdBounds, options: &RequestOptions<'_>) -> Result<Option<String>, Failure> {
         let (session, deadline) = (&self.writer.session, self.writer.deadline());
         let rows = self.path.rows(session.group(), &self.view, &self.table, None, &self.conditions);
-        if let Some(id) = bounds.first_misjudged(&session.service, (rows, self.conditions.clone()), deadline).await?
-            && let Some(refusal) = bounds.refusal(&session.service, &self.view, &id, deadline).await?
-        {
+        if let Some(id) = bounds.first_misjudged(&session.service, (rows, self.conditions.clone()), deadline).await? {
             if self.dry_run {
-                return Ok(Some(bounds.warning()));
+                return Ok(Some(bounds.dry_run_warning(&id)));
             }
-            return Err(self.refuse(refusal, options).await);
+            return Err(self.refuse(bounds.refusal(&id), options).await);
         }
         // In a part of a hashed table, the warning of a dry run says that this part would refuse.
-        if self.writer.part.is_some() { Ok(None) } else { bounds.sampled_warning(&session.service, &self.view).await }
+        Ok(bounds.warning().filter(|_| self.writer.part.is_none()))
     }
 
     /// The error before the first batch here. Other parts of a hashed table may have had theirs.

@@ -140,6 +140,8 @@ impl Session {
     #[crate::boxed]
     pub async fn write(&self, write: Write, options: &RequestOptions<'_>) -> Answer {
         let key = options.key_for(&write)?;
+        let write =
+            if write.creates_untyped_ids() { self.order_new_ids(write, options.deadline).await? } else { write };
         let changes_rows = matches!(
             write,
             Write::Put { .. } | Write::Delete { .. } | Write::Transaction { .. } | Write::KeyedTransaction { .. }

@@ -84,7 +84,7 @@ impl Session {
             is_sorted: first.is_sorted,
             key_bytes: 0,
             count,
-            warning: warning.or_else(|| id_bounds.map(|bounds| bounds.warning())),
+            warning: warning.or_else(|| id_bounds?.warning()),
             checked: Arc::default(),
             revision: snapshot.revision,
         };

@@ -109,7 +109,7 @@ impl AccessPath {
     ) -> Rows {
         let read_range = |range: &KeyRange| {
             let range = after.map_or(range.clone(), |after| range.clone().before(after));
-            report_errors(group, view.filtered(table, &range, true, conditions))
+            rows_within(group, view, table, range, true, conditions)
         };
         let keys: Arc<[RowKey]> = match self {
             AccessPath::Rows(RowIdPlan::Point(keys)) => keys.as_slice().into(),
@@ -133,7 +133,7 @@ impl AccessPath {
     ) -> Rows {
         let read_range = |range: &KeyRange| {
             let range = after.map_or(range.clone(), |after| range.clone().after(after));
-            report_errors(group, view.filtered(table, &range, false, conditions))
+            rows_within(group, view, table, range, false, conditions)
         };
         match self {
             AccessPath::Rows(RowIdPlan::Point(keys)) => rows_after(group, view, table, keys.as_slice().into(), after),
@@ -167,6 +167,28 @@ fn index_keys(view: &View, table: &Arc<Table>, index: &IndexPlan) -> Result<Opti
     }
     keys.sort_unstable();
     Ok(Some(keys))
+}
+
+/// The candidate rows for `conditions` in a range of keys.
+fn rows_within(
+    group: &Group,
+    view: &View,
+    table: &Arc<Table>,
+    range: KeyRange,
+    is_backwards: bool,
+    conditions: &[Condition],
+) -> Rows {
+    let mut parts = range.parts(table, conditions);
+    if let [range] = &parts[..] {
+        return report_errors(group, view.filtered(table, range, is_backwards, conditions));
+    } else if is_backwards {
+        parts.reverse();
+    }
+    let (view, table, conditions) = (view.clone(), table.clone(), conditions.to_vec());
+    report_errors(
+        group,
+        parts.into_iter().flat_map(move |part| view.filtered(&table, &part, is_backwards, &conditions)),
+    )
 }
 
 /// The rows that an index yields, in its order.

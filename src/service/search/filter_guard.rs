@@ -19,7 +19,7 @@ pub(crate) struct FilterGuard {
     view: View,
     table: Arc<Table>,
     pub(crate) checked: Arc<CheckedFilters>,
-    /// The filters that compare untyped ids with numbers.
+    /// The bounds on untyped ids.
     pub(crate) id_bounds: Option<IdBounds>,
 }
 
@@ -74,8 +74,7 @@ impl FilterGuard {
     /// As `check_table`, and returns the warning about untyped ids.
     pub(crate) async fn id_warning(&self, service: &Service, deadline: Instant) -> Result<Option<String>, Failure> {
         self.check_table(service, deadline).await?;
-        let Some(bounds) = &self.id_bounds else { return Ok(None) };
-        Box::pin(bounds.sampled_warning(service, &self.view)).await
+        Ok(self.id_bounds.as_ref().and_then(IdBounds::warning))
     }
 
     /// Shows the filters the extreme values of the index that a path reads, as its ranges may leave out what they cannot

@@ -1,5 +1,5 @@
-//! Filters such as `id.lt=3` on ids that are integers, but have no type and so compare as texts. A search gets a
-//! warning. A write is refused if it would take a row that the numbers leave out.
+//! Bounds on untyped ids, such as `id.lt=3`. A write is refused if it would take a row only because of the order of the
+//! ids. Where they all sort as texts, a number as a bound also gets a warning.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -9,59 +9,50 @@ use tokio::time::Instant;
 use super::matching_rows::Rows;
 use crate::request::{TimeSlice, check_deadline, run_slice, store_failure};
 use crate::state::Service;
-use ddb_model::{Code, Condition, Failure, Filter, KeyRange, NumericIdBound, Table, ValueRef, is_integer_id};
-use ddb_store::{StoreError, View};
+use ddb_model::{Code, Condition, Failure, Filter, IdBound, Table};
+use ddb_store::StoreError;
 
-/// How many ids a warning is based on, so that paging by `id.gt=` stays cheap.
-const SAMPLE_SIZE: usize = 256;
-
-/// The numeric bounds of a request on the untyped ids of its table.
+/// The bounds of a request on the untyped ids of its table.
 #[derive(Clone)]
 pub(crate) struct IdBounds {
     table: Arc<Table>,
-    bounds: Vec<NumericIdBound>,
+    bounds: Vec<IdBound>,
 }
 
 impl IdBounds {
     /// `None` if there are none.
     pub(crate) fn new(filters: &[Filter], table: &Arc<Table>) -> Option<IdBounds> {
-        let bounds = NumericIdBound::all(filters, table);
+        let bounds = IdBound::all(filters, table);
         (!bounds.is_empty()).then(|| IdBounds { table: table.clone(), bounds })
     }
 
+    /// Whether a row that has passed them would not have in another untyped column.
     pub(crate) fn misjudge(&self, id: &str) -> bool {
-        self.bounds.iter().any(|bound| bound.misjudges(id))
+        self.bounds.iter().any(|bound| bound.excludes(id))
     }
 
     fn advice(&self) -> String {
-        format!("create the table with id:int, or use SQL with CAST({} AS INTEGER)", self.bounds[0].filter.column)
+        let column = &self.bounds[0].filter.column;
+        if self.table.has_numeric_ids() {
+            format!(
+                "create the table with id:int or id:text, or use SQL with {column} COLLATE BINARY for the order of texts"
+            )
+        } else {
+            format!("create the table with id:int, or use SQL with CAST({column} AS INTEGER)")
+        }
     }
 
-    pub(crate) fn warning(&self) -> String {
-        let (table, advice) = (&self.table.name, self.advice());
-        format!("the ids of table \"{table}\" have no type and are compared as text, so 10 comes before 3; {advice}")
+    /// The warning for a table whose ids all sort as texts.
+    pub(crate) fn warning(&self) -> Option<String> {
+        (!self.table.has_numeric_ids()).then(|| {
+            let (table, advice) = (&self.table.name, self.advice());
+            format!(
+                "the ids of table \"{table}\" have no type and are compared as text, so 10 comes before 3; {advice}"
+            )
+        })
     }
 
-    /// The warning, unless the first ids show that it is not needed.
-    pub(crate) async fn sampled_warning(&self, service: &Service, view: &View) -> Result<Option<String>, Failure> {
-        let (bounds, view) = (self.clone(), view.clone());
-        let is_needed = move || -> Result<bool, StoreError> {
-            let (mut rows, mut is_misjudged) = (view.cursor(&bounds.table), false);
-            rows.scan(&KeyRange::default())?;
-            for _ in 0..SAMPLE_SIZE {
-                match rows.advance()?.then(|| rows.id()).transpose()? {
-                    Some(id @ ValueRef::Text(text)) if is_integer_id(id) => is_misjudged |= bounds.misjudge(text),
-                    other => return Ok(other.is_none() && is_misjudged),
-                }
-            }
-            Ok(true)
-        };
-        let is_needed =
-            run_slice(&service.node.answers.scan_permits, move || is_needed().map_err(store_failure)).await?;
-        Ok(is_needed.then(|| self.warning()))
-    }
-
-    /// The first of these rows that passes the conditions only because its id is a text.
+    /// The first of these rows that passes the conditions only because of the order of the ids.
     pub(crate) async fn first_misjudged(
         &self,
         service: &Service,
@@ -76,22 +67,23 @@ impl IdBounds {
         find_first(service, ids, deadline).await
     }
 
-    /// The error of a write that would take this misjudged row; `None` if not all ids are integers.
-    pub(crate) async fn refusal(
-        &self,
-        service: &Service,
-        view: &View,
-        id: &str,
-        deadline: Instant,
-    ) -> Result<Option<Failure>, Failure> {
-        let others =
-            view.scan(&self.table, None).map(|found| Ok((!is_integer_id((&found?.1.id).into())).then_some(())));
-        let message = format!(
-            "row {id} of table \"{}\" matches only because its id is compared as text; nothing was written",
-            self.table.name
-        );
-        let has_others = find_first(service, others, deadline).await?.is_some();
-        Ok((!has_others).then(|| Failure::new(Code::TypeMismatch, message).hint(self.advice())))
+    fn describe(&self, id: &str) -> String {
+        let cause = if self.table.has_numeric_ids() {
+            "ids that are integers come before all others"
+        } else {
+            "its id is compared as text"
+        };
+        format!("row {id} of table \"{}\" matches only because {cause}", self.table.name)
+    }
+
+    /// The error of a write that would take this misjudged row.
+    pub(crate) fn refusal(&self, id: &str) -> Failure {
+        Failure::new(Code::TypeMismatch, format!("{}; nothing was written", self.describe(id))).hint(self.advice())
+    }
+
+    /// What a dry run says in its place.
+    pub(crate) fn dry_run_warning(&self, id: &str) -> String {
+        format!("{}, so the write would be refused; {}", self.describe(id), self.advice())
     }
 }
 

@@ -43,7 +43,7 @@ impl Session {
             (&self.service, view.table(take.table)?, take.limit as usize, options.deadline);
         let order = search_order(service, view, &table, take.order, None, None).await?;
         let guard = FilterGuard::new(service, view, &table, &take.filters).await?;
-        let warning = guard.id_warning(service, deadline).await?;
+        let mut warning = guard.id_warning(service, deadline).await?;
         let mut found = first_rows(service, view, &table, &guard, order, limit + SPARE_ROWS, deadline).await?;
         let refusal = |ids: &[String]| {
             let keys: Vec<RowKey> = ids.iter().filter_map(|id| RowKey::new(&table, id).ok()).collect();
@@ -56,12 +56,14 @@ impl Session {
             refusal(&found).await?.map_or(Ok(()), Err)?;
         }
         if let Some(bounds) = &guard.id_bounds
-            && let Some(position) = found.iter().position(|id| bounds.misjudge(id)).filter(|_| !options.dry_run)
+            && let Some(position) = found.iter().position(|id| bounds.misjudge(id))
         {
             if position >= limit {
                 found.truncate(position);
-            } else if let Some(refusal) = bounds.refusal(service, view, &found[position], deadline).await? {
-                return Err(refusal);
+            } else if options.dry_run {
+                warning = Some(bounds.dry_run_warning(&found[position]));
+            } else {
+                return Err(bounds.refusal(&found[position]));
             }
         }
         self.trace.warnings().extend(guard.checked.warning());

@@ -107,6 +107,15 @@ impl Session {
         Ok((CreatedTable { type_change, shards, ..CreatedTable::new(&table, revision) }, warnings))
     }
 
+    /// Gives a new table numeric ids if the cluster's edition has them. The digest of a key covers the write without.
+    #[crate::boxed]
+    pub(crate) async fn order_new_ids(&self, write: Write, deadline: Instant) -> Result<Write, Failure> {
+        let has_begun = |view: &View| view.edition() >= ddb_model::EIGHTH_EDITION;
+        // This node may not have applied the edition yet.
+        let has_begun = has_begun(&self.group().local()) || has_begun(&self.read_latest(deadline).await?);
+        Ok(if has_begun { write.with_numeric_ids() } else { write })
+    }
+
     /// Creates a hashed table, in main.
     #[crate::boxed]
     pub async fn create_hashed(
@@ -117,6 +126,7 @@ impl Session {
     ) -> Result<CreatedTable, Failure> {
         self.check_right(Need::Admin).await?;
         let (name, key) = (write.created_table().unwrap_or_default().to_string(), options.key_for(&write)?);
+        let write = self.order_new_ids(write, options.deadline).await?;
         let defined =
             self.service.shards.define(&self.requester.actor, (&name, Some(target)), write, key, options.deadline);
         let Applied { revision, effect } = defined.await.map_err(|failure| match failure.code {

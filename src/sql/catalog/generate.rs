@@ -19,11 +19,30 @@ pub(crate) struct Layout {
     pub(crate) shows_row_id: bool,
     /// Whether its types and `AUTOINCREMENT` are those of its declaration.
     pub(crate) is_as_declared: bool,
+    /// Whether numeric ids have no type, which a table that is created from the text needs for their order.
+    pub(crate) keeps_id_order: bool,
+}
+
+impl Layout {
+    /// The type of row ids that are texts, with a space after it.
+    fn id_type(self, table: &Table) -> &'static str {
+        if self.keeps_id_order && table.has_numeric_ids() { "" } else { "TEXT " }
+    }
 }
 
 /// The text of a table or view in the catalog.
 pub(crate) fn table_sql(table: &Table) -> String {
-    let layout = Layout { shows_row_id: table.id_column().is_none() && !table.hides_ids(), is_as_declared: true };
+    declaration(table, false)
+}
+
+/// The same text, to create the table again.
+pub(crate) fn recreating_sql(table: &Table) -> String {
+    declaration(table, true)
+}
+
+fn declaration(table: &Table, keeps_id_order: bool) -> String {
+    let shows_row_id = table.id_column().is_none() && !table.hides_ids();
+    let layout = Layout { shows_row_id, is_as_declared: true, keeps_id_order };
     match (table.source_sql(), table.view()) {
         (Some(sql), _) => sql.into(),
         (None, Some(view)) => create_view(&table.name, view, &view.select),
@@ -83,9 +102,9 @@ pub(crate) fn create_table(table: &Table, layout: Layout, is_kept: impl Fn(&Fore
     if let Some(declaration) = table.full_text() {
         return crate::full_text::create_statement(&table.name, declaration);
     }
-    let row_id = if table.primary_key().is_some() { "row_id TEXT NOT NULL UNIQUE" } else { "row_id TEXT PRIMARY KEY" };
-    let mut parts: Vec<String> =
-        layout.shows_row_id.then(|| row_id.to_string() + on_conflict(table, None)).into_iter().collect();
+    let row_id = if table.primary_key().is_some() { "NOT NULL UNIQUE" } else { "PRIMARY KEY" };
+    let row_id = format!("row_id {}{row_id}{}", layout.id_type(table), on_conflict(table, None));
+    let mut parts: Vec<String> = layout.shows_row_id.then_some(row_id).into_iter().collect();
     parts.extend((0..table.columns.len()).map(|place| column(table, place, layout)));
     let key = table.primary_key();
     let constraint = |kind: &str, index: &Index| match is_inline(table, index) {
@@ -136,8 +155,8 @@ fn column_type(table: &Table, place: usize, layout: Layout) -> String {
         }
         ColumnType::Int if is_id => format!("INTEGER UNIQUE{clause}"),
         _ if is_id => format!(
-            "{} {}{clause}",
-            source.unwrap_or("TEXT"),
+            "{}{}{clause}",
+            source.map_or_else(|| layout.id_type(table).into(), |source| format!("{source} ")),
             if table.primary_key().is_some() { "UNIQUE" } else { "PRIMARY KEY" }
         ),
         _ if table.auto_column() == Some(place) => "SERIAL".into(),

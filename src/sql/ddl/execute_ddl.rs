@@ -141,6 +141,9 @@ impl Executor<'_> {
             changes.extend(table.full_text.clone().map(Constraint::SetFullText).map(Alteration::Constrain));
             changes.extend(needs_sql_names(table).then_some(Alteration::Constrain(Constraint::AllowSqlNames)));
         }
+        if self.draft.view().edition() >= ddb_model::EIGHTH_EDITION && !table.has_text_row_id {
+            write = write.with_numeric_ids();
+        }
         if table.is_temporary { self.create_temporary(&name, write) } else { self.step(&name, write) }?;
         table.full_text.iter().try_for_each(|_| self.follow_view(&name))?;
         self.add_generated(&name, &table.constraints)?;
@@ -153,6 +156,7 @@ impl Executor<'_> {
             ));
         }
         if table.flags.is_none()
+            && !crate::Dump::begins(&self.statements.text)
             && table.columns.iter().any(|column| column.name == "id" && column.kind == ColumnType::Any)
         {
             let warning = "has no type, so it keeps numbers as text, which no number in another such column equals";

@@ -14,7 +14,7 @@ use super::translate_columns::Constraints;
 use super::translate_ddl::Declared;
 use super::vector_index::check_keeps_type;
 use crate::ClusterCatalog;
-use crate::catalog::generate::{index_sql, separate_indexes, table_sql};
+use crate::catalog::generate::{index_sql, recreating_sql, separate_indexes};
 use crate::dml::{put, row_id};
 use crate::errors::{SqlError, bad};
 use crate::parse::{ColumnText, Original, refused};
@@ -35,7 +35,7 @@ fn default_of(spec: &ColumnSpec) -> ColumnDefault {
 impl Executor<'_> {
     pub(super) fn redefine_column(&mut self, table: &str, column: &str, definition: &str) -> Result<(), SqlError> {
         let table = self.altered(table)?;
-        let (place, old_sql) = (column_of(&table, column)?, table_sql(&table));
+        let (place, old_sql) = (column_of(&table, column)?, recreating_sql(&table));
         let tokens = Tokens::new(&old_sql, &self.notes.budget)?;
         let range =
             ColumnText::all(&tokens).into_iter().find(|text| alike(&text.name(), column)).map(|text| text.range);
@@ -139,7 +139,7 @@ impl Executor<'_> {
         if table.is_exact() || Some(column_of(&table, from)?) != table.id_column() {
             return Ok(());
         }
-        let sql = table_sql(&table);
+        let sql = recreating_sql(&table);
         let tokens = Tokens::new(&sql, &self.notes.budget)?;
         let Some(column) = ColumnText::all(&tokens).into_iter().find(|text| alike(&text.name(), from)) else {
             return Ok(());

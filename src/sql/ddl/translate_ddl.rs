@@ -86,6 +86,8 @@ pub(crate) struct NewTable {
     pub(super) has_implicit_key: bool,
     /// Whether its row ids are left out of `SELECT *`: it declares neither `id` nor `row_id`.
     pub(super) hides_ids: bool,
+    /// Whether it declares `row_id TEXT`, whose values all sort as texts.
+    pub(super) has_text_row_id: bool,
     /// The position of its `INTEGER PRIMARY KEY`, which is numbered.
     pub(super) integer_key: Option<usize>,
     pub(super) flags: Option<TableFlags>,
@@ -239,7 +241,8 @@ fn with_row_id(
             if is_alone
                 && column.not_null
                 && column.name == "row_id"
-                && column.kind == ColumnType::Text
+                && (column.kind == ColumnType::Text
+                    || column.kind == ColumnType::Any && constraints.kind == TableKind::Ddb)
                 && (place == 0 || constraints.kind == TableKind::Ddb)
             {
                 row_id = Some(place);
@@ -269,6 +272,7 @@ fn with_row_id(
         constraints,
         has_implicit_key,
         hides_ids,
+        has_text_row_id: row_id.is_some_and(|column| column.kind == ColumnType::Text),
         integer_key,
         flags: flags_of_table,
         ..NewTable::default()

@@ -121,6 +121,7 @@ impl Executor<'_> {
             budget: self.notes.budget.clone(),
             last: self.last.clone(),
             computed: self.notes.computed.clone(),
+            is_driver: self.notes.is_driver,
             is_trigger: self.notes.is_trigger,
             has_own_row: self.notes.has_own_row,
             is_exact: self.notes.is_exact().into(),

@@ -40,7 +40,7 @@ pub fn script(bytes: &[u8]) {
     let columns = ["id:int", "a:date", "b:text", "at:timestamp"].map(|column| ColumnSpec::parse(column).unwrap());
     let (tokens, tables) =
         (Tokens::new(&text, &budget).unwrap(), [Table::declare(1, "t", &columns, 1).unwrap().into()]);
-    let parameters = ParameterFlags { has_ambiguous_number: true, ..ParameterFlags::default() };
+    let parameters = ParameterFlags { has_ambiguous_number: true, has_number: true, ..ParameterFlags::default() };
     let notes = Notes { audit: Some(Audit::default()), parameters, ..Notes::default() };
     let cancellation = QueryCancellation::new(Duration::from_secs(1));
     let mut analysis = Context::new((&tables, &[]), &notes, &cancellation);

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use super::choose_index::{Asked, Sign, VtabColumn};
 use crate::values::value;
 use crate::vtab::compare;
-use ddb_model::{ColumnType, ExactType, Table, Value, ValueRef, Walk, equality_range};
+use ddb_model::{ColumnType, ExactType, RowKey, Table, Value, ValueRef, Walk, equality_range};
 use ddb_store::{StoreError, View};
 
 /// A term of `ORDER BY`, or of the `tie_order`.
@@ -38,6 +38,9 @@ impl SortTerm {
 
     /// What `compare_rows` needs of a stored value.
     pub(crate) fn sort_key(self, table: &Table, stored: ValueRef<'_>) -> Value {
+        if let (VtabColumn::RowId, ValueRef::Text(id)) = (self.column, stored) {
+            return Value::Bytes(RowKey::of_text(table, id).0.as_slice().into());
+        }
         let read = || value::as_read(self.column.kind(table), stored);
         let Some(position) = self.column.position().filter(|_| self.is_tie) else { return read() };
         let is_numeric = matches!(self.column.kind(table), ColumnType::Exact(ExactType::Integer | ExactType::Real));

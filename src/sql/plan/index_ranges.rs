@@ -8,7 +8,6 @@ use super::choose_index::{Sign, VtabColumn};
 use super::index_order::{index_columns, unfixed};
 use super::read_plan::{Comparison, ReadPlan};
 use super::rows_to_read::{MOST_CHOICES, Sought, apart, filter};
-use crate::values::parse_number;
 use ddb_model::{ColumnType, ExactType, IndexSpan, KeyRange, Table, Value, Walk};
 
 /// The encoded values of one column that may pass a comparison.
@@ -40,11 +39,6 @@ impl Passing {
                     .try_for_each(|value| passing.add_exact(exact, column.is_nocase(table), sign, value?))?;
             }
             (_, kind) => {
-                // A list with a numeric text has no numeric affinity, so its numbers compare as literals do.
-                let is_numeric_text =
-                    |value: Option<&Value>| matches!(value, Some(Value::Text(text)) if parse_number(text).is_some());
-                let is_literal = kind == ColumnType::Any && sought.values().any(is_numeric_text);
-                let sign = if is_literal { Sign::Literal } else { sign };
                 let position = column.position()?;
                 for value in sought.values() {
                     let condition = filter(table, column.name(table), sign, value?, now_ms)?.bind(table).ok()?;

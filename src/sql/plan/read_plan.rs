@@ -32,6 +32,8 @@ pub(crate) struct ReadPlan {
     pub(crate) bounds: Vec<Comparison>,
     /// The positions of the bounds that SQLite does not test again (`exact_bounds`).
     pub(crate) exact: Vec<usize>,
+    /// For each bound, whether it orders numeric ids by their bytes.
+    pub(crate) by_text: Vec<bool>,
     /// The comparisons to test on each row.
     pub(crate) tests: Vec<Comparison>,
     /// The columns to group by, and the other ones that are needed.

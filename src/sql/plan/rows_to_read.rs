@@ -7,7 +7,8 @@ use super::choose_index::Sign;
 use super::read_plan::{Comparison, ReadPlan};
 use crate::values::moment;
 use ddb_model::{
-    ColumnType, Filter, KeyRange, Op, RowIdPlan, RowKey, Table, Value, Walk, encode_base64, equality_range,
+    ColumnType, Filter, KeyRange, NumericId, Op, RowIdPlan, RowKey, Table, Value, Walk, encode_base64, equality_range,
+    untyped_number,
 };
 use ddb_store::{RowCursor, StoreError, View};
 
@@ -85,7 +86,7 @@ pub(crate) fn reach(table: &Table, plan: &ReadPlan, values: &[Sought], now_ms: u
     }
     match plan.index {
         Some(place) => by_index(table, place, &plan.bounds, values, now_ms),
-        None => RowsToRead::Rows(by_row_id(table, plan.bounds.iter().map(|(_, sign)| sign), values)),
+        None => RowsToRead::Rows(by_row_id(table, plan.bounds.iter().map(|(_, sign)| sign), &plan.by_text, values)),
     }
 }
 
@@ -126,7 +127,13 @@ pub(crate) fn apart(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
 pub(crate) fn filter(table: &Table, column: &str, sign: Sign, value: &Value, now_ms: u64) -> Option<Filter> {
     let kind = table.columns.iter().find(|own| own.name == column)?.kind.for_commands();
     let filter = |op, text| Some(Filter { column: column.into(), op, text });
-    let text = match (kind, value) {
+    // The text of a number finds that number, and so a boolean too.
+    let number = if let (ColumnType::Any, Sign::Literal, Value::Text(text)) = (kind, sign, value) {
+        untyped_number(text)
+    } else {
+        None
+    };
+    let text = match (kind, number.as_ref().unwrap_or(value)) {
         (ColumnType::Text | ColumnType::Variant | ColumnType::Any, Value::Text(text)) => text.clone(),
         (ColumnType::Timestamp, Value::Text(text)) => moment::bound(text, now_ms)?,
         (ColumnType::Date, Value::Text(text)) => moment::day(text)?,
@@ -138,7 +145,7 @@ pub(crate) fn filter(table: &Table, column: &str, sign: Sign, value: &Value, now
         (ColumnType::Any, Value::Int(1) | Value::Float(1.0)) if sign == Sign::Literal => {
             return filter(Op::In, "1,true".into());
         }
-        (ColumnType::Any, Value::Int(_) | Value::Float(_)) if sign == Sign::Literal => shown(value),
+        (ColumnType::Any, number @ (Value::Int(_) | Value::Float(_))) if sign == Sign::Literal => shown(number),
         (
             ColumnType::Int | ColumnType::Float | ColumnType::Variant | ColumnType::Decimal(_),
             Value::Int(_) | Value::Float(_),
@@ -183,18 +190,30 @@ fn shown(value: &Value) -> String {
 }
 
 /// The part of `table` to read for all rows whose ids pass these conditions. A value without an equivalent in ddb
-/// restricts nothing.
-fn by_row_id<'s>(table: &Table, signs: impl IntoIterator<Item = &'s Sign>, values: &[Sought]) -> RowIdPlan {
-    let mut range = KeyRange::default();
-    for (sign, sought) in signs.into_iter().zip(values) {
+/// restricts nothing. `are_by_text` is `ReadPlan::by_text`.
+fn by_row_id<'s>(
+    table: &Table,
+    signs: impl IntoIterator<Item = &'s Sign>,
+    are_by_text: &[bool],
+    values: &[Sought],
+) -> RowIdPlan {
+    let (mut of_keys, mut of_texts) = (KeyRange::default(), KeyRange::default());
+    for (position, (sign, sought)) in signs.into_iter().zip(values).enumerate() {
+        let is_by_text = are_by_text.get(position) == Some(&true);
+        let range = if is_by_text { &mut of_texts } else { &mut of_keys };
         let mut keys = Vec::new();
         let mut known = true;
         for value in sought.values() {
-            match value.map_or(Narrowed::Not, |value| by_value(table, *sign, value)) {
+            let narrowed = value.map_or(Narrowed::Not, |value| match table.id_type() {
+                Some(ColumnType::Int) => by_number(*sign, value),
+                _ if is_by_text => by_text(*sign, value, |text| text.as_bytes().to_vec()),
+                _ => by_text(*sign, value, |text| RowKey::of_text(table, text).0),
+            });
+            match narrowed {
                 Narrowed::Not => known = false,
                 Narrowed::To(key) => keys.extend(key),
-                Narrowed::From(from) => range.from = range.from.max(from),
-                Narrowed::Before(to) => range.to = Some(range.to.map_or(to.clone(), |own| own.min(to))),
+                Narrowed::From(from) => range.from = std::mem::take(&mut range.from).max(from),
+                Narrowed::Before(to) => range.to = Some(range.to.take().map_or(to.clone(), |own| own.min(to))),
             }
         }
         if known && sign.is_equal() {
@@ -204,6 +223,7 @@ fn by_row_id<'s>(table: &Table, signs: impl IntoIterator<Item = &'s Sign>, value
             return RowIdPlan::Point(keys);
         }
     }
+    let range = of_keys.intersection(NumericId::keys_of_texts(of_texts));
     if range == KeyRange::default() { RowIdPlan::Scan } else { RowIdPlan::Range(range) }
 }
 
@@ -215,22 +235,18 @@ enum Narrowed {
     Before(Vec<u8>),
 }
 
-fn by_value(table: &Table, sign: Sign, value: &Value) -> Narrowed {
-    if table.id_type() == Some(ColumnType::Int) { by_number(sign, value) } else { by_text(sign, value) }
-}
-
 /// The next possible key after `key`.
 fn next(mut key: Vec<u8>) -> Vec<u8> {
     key.push(0);
     key
 }
 
-/// Text ids compare byte by byte, as their keys do.
-fn by_text(sign: Sign, value: &Value) -> Narrowed {
+/// Text ids compare as their keys do.
+fn by_text(sign: Sign, value: &Value, key_of: impl Fn(&str) -> Vec<u8>) -> Narrowed {
     let key = match (sign, value) {
-        (_, Value::Text(text)) => text.as_bytes().to_vec(),
+        (_, Value::Text(text)) => key_of(text),
         // A literal number is compared as text. Another one may be compared as a number, and then "07" equals 7, too.
-        (Sign::Literal, Value::Int(number)) => number.to_string().into_bytes(),
+        (Sign::Literal, Value::Int(number)) => key_of(&number.to_string()),
         _ => return Narrowed::Not,
     };
     match sign {
@@ -278,7 +294,7 @@ mod tests {
     fn conditions_on_the_row_id_say_what_to_read() {
         let table = |id: &str| Table::declare(1, "t", &[ColumnSpec::parse(id).unwrap()], 1).unwrap();
         let (text, int) = (table("id"), table("id:int"));
-        let one = |table: &Table, sign, value| by_row_id(table, &[sign], &[Sought::One(Some(value))]);
+        let one = |table: &Table, sign, value| by_row_id(table, &[sign], &[], &[Sought::One(Some(value))]);
         let words = |word: &str| Value::Text(word.into());
         let key = |n: i64| RowKey::new(&int, &n.to_string()).unwrap();
         let range = |from: &[u8], to: Option<&[u8]>| {
@@ -313,14 +329,14 @@ mod tests {
         }
         let both = [Some(Value::Int(3)), Some(Value::Int(3)), None].map(Sought::One);
         assert_eq!(
-            by_row_id(&int, &[Sign::AtLeast, Sign::AtMost, Sign::Less], &both),
+            by_row_id(&int, &[Sign::AtLeast, Sign::AtMost, Sign::Less], &[], &both),
             range(&three, Some(&after_three))
         );
         let any = |values: &[Value]| [Sought::AnyOf(values.iter().cloned().map(Some).collect())];
         let list = any(&[Value::Int(7), Value::Null, Value::Float(3.0), words("3"), Value::Float(0.5)]);
-        assert_eq!(by_row_id(&int, &[Sign::AnyOf], &list), RowIdPlan::Point(vec![key(3), key(7)]));
+        assert_eq!(by_row_id(&int, &[Sign::AnyOf], &[], &list), RowIdPlan::Point(vec![key(3), key(7)]));
         // "05" equals 5 as well, if both are compared as numbers.
-        assert_eq!(by_row_id(&text, &[Sign::AnyOf], &any(&[words("a"), Value::Int(5)])), RowIdPlan::Scan);
+        assert_eq!(by_row_id(&text, &[Sign::AnyOf], &[], &any(&[words("a"), Value::Int(5)])), RowIdPlan::Scan);
     }
 
     #[test]

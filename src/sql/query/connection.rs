@@ -117,6 +117,8 @@ pub(crate) struct Prepared {
     pub(crate) findings: Findings,
     /// The `Notes::is_exact` under which it was analyzed.
     pub(super) is_exact: bool,
+    /// And the `Notes::is_driver`.
+    pub(super) is_driver: bool,
     /// Its text as it was written, if a write has to audit it.
     pub(crate) audited_text: Option<String>,
     /// With views: the length of all texts, by which its stack is sized.
@@ -163,6 +165,7 @@ impl SqlConnection {
         // Otherwise SQLite prepares a statement with `LIMIT ?` again for each request.
         sqlite.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         moment::add(&sqlite, shared.clone())?;
+        crate::values::untyped::register_id_collation(&sqlite)?;
         let denied = authorizer::close_in(&mut sqlite, shared.clone())?;
         let functions = RefCell::new(Functions::new(request.gate.clone(), request.notes.parameters.has_slow_pattern));
         let (is_for_scripts, names, schemas, registered, validated, prepared) = Default::default();

@@ -25,7 +25,7 @@ const MAX_WARNINGS: usize = 100;
 pub(crate) struct Notes {
     /// Its words as written.
     pub(crate) spelled: Arc<HashSet<String>>,
-    /// The sorted or compared columns that have no type and contain numeric texts.
+    /// The compared row ids that have no type and sort as texts, but spell numbers.
     pub(crate) texts: Mutex<BTreeSet<String>>,
     /// Whether the running statement has returned no row yet.
     pub(crate) may_restart: AtomicBool,
@@ -54,6 +54,8 @@ pub(crate) struct Notes {
     pub(crate) mismatch: Mutex<Option<Failure>>,
     /// Whether the client gets no warnings, so that a time that is compared with a number of unknown unit is an error.
     pub(crate) is_strict: bool,
+    /// Whether the client is a driver, whose parameters keep their types on exact tables.
+    pub(crate) is_driver: bool,
     /// The settings of the connection, for the running statement.
     pub(crate) settings: Mutex<ddb_model::SqlContext>,
     /// Whether an unknown name in double quotes is a text, as in SQLite.

@@ -125,6 +125,7 @@ pub(crate) fn run_with(
         spelled: analysis.spelled.clone(),
         cluster_catalog: sink.cluster_catalog(),
         is_strict: sink.drops_warnings(),
+        is_driver,
         is_exact: sink.driver_context().is_some_and(|context| context.is_exact_driver()).into(),
         past: PastTables::of(&query.text, view, false).filter(|_| !is_driver),
         now_ms,

@@ -157,7 +157,8 @@ impl Session {
     /// As `prepare`; `is_query` says that it is a whole statement of the user, and no part of a write.
     pub(crate) fn prepare_as(&self, text: &str, is_query: bool) -> Result<Query<'_>, SqlError> {
         let known = self.connection.prepared.borrow().get(text).filter(|_| self.keeps_statements()).cloned();
-        let (statement, prepared) = match known.filter(|known| known.is_exact == self.notes.is_exact()) {
+        let rules = (self.notes.is_exact(), self.notes.is_driver);
+        let (statement, prepared) = match known.filter(|known| (known.is_exact, known.is_driver) == rules) {
             Some(prepared) => {
                 self.notes.set_hints(&prepared.hints);
                 let compile = || self.compile(&prepared.text).map_err(|error| self.map_error(&error));
@@ -318,6 +319,7 @@ impl Session {
             columns,
             findings,
             is_exact: self.notes.is_exact(),
+            is_driver: self.notes.is_driver,
             audited_text,
             expanded_bytes,
             bytes,

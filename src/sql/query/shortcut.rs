@@ -103,8 +103,9 @@ fn path_to_end(table: &Arc<Table>, name: &str, greatest: bool) -> Option<(Option
     let sign = if greatest { "-" } else { "" };
     if matches!(crate::transaction::place(table, name), Ok(None)) {
         let walk = if greatest { Walk::Backward } else { Walk::Forward };
-        // Without a type they may be numeric texts, for which a scan gives a warning.
-        return (table.id_type() != Some(ColumnType::Any)).then_some((None, RowsToRead::Rows(RowIdPlan::Scan), walk));
+        // Untyped ids that sort as texts may spell numbers, for which a scan gives a warning.
+        let may_warn = table.id_type() == Some(ColumnType::Any) && !table.has_numeric_ids();
+        return (!may_warn).then_some((None, RowsToRead::Rows(RowIdPlan::Scan), walk));
     }
     let mut alike = (0..table.columns.len()).filter(|place| table.columns[*place].name.eq_ignore_ascii_case(name));
     let (Some(place), None) = (alike.next(), alike.next()) else { return None };

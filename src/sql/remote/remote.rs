@@ -13,7 +13,7 @@ use crate::limits::{Budget, Reservation};
 use crate::plan::{ReadPlan, RowsToRead};
 use crate::query::Notes;
 use crate::vtab::Test;
-use ddb_model::{Failure, Filter, Ids, KeyRange, Op, Row, RowIdPlan, RowKey, SqlQuery, Table, Value, Walk};
+use ddb_model::{Failure, Filter, Ids, KeyRange, NumericId, Op, Row, RowIdPlan, RowKey, SqlQuery, Table, Value, Walk};
 use ddb_store::{Examined, RowCursor, StoreError, View};
 
 /// A table is fetched whole once it was asked for this often, and once more for each this many of its rows.
@@ -116,7 +116,12 @@ impl OrderedSearch {
             let bound = |op, key: &[u8]| {
                 let text = match table.ids() {
                     Ids::Int => RowKey::number(*key.first_chunk()?).to_string(),
-                    Ids::Text => String::from_utf8(key.into()).ok()?,
+                    Ids::Text if let Some(number) = NumericId::integer_of(key) => number.to_string(),
+                    Ids::Text => {
+                        // The bytes of `70` may end a range of texts, and are not the key of that id.
+                        let text = str::from_utf8(key).ok()?;
+                        if RowKey::of_text(table, text).0 == key { text.into() } else { format!("{text}\0") }
+                    }
                 };
                 Some(Filter { column: "row_id".into(), op, text })
             };

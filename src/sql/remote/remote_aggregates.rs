@@ -130,8 +130,11 @@ pub fn run_remote(
         drop(run_with((view, Some(remote)), query, gate, now_ms, &mut probe));
         probe.columns
     };
+    // A shard takes a partial query for that of a command, whose parameters it may convert.
+    let is_driver = sink.drops_warnings() || sink.driver_context().is_some();
     if let Some(columns) = columns_of(view, query)
         && let Some(Split { partial, merge, table }) = split(view, query)
+        && !(is_driver && table.is_exact() && crate::values::has_ambiguous_number(&partial.params))
         && let merged = view.with_remote_tables(vec![(table.clone(), 0)])?
         && columns_of(&merged, &merge).is_some()
         && let Some(Groups { rows, mut warnings, bytes }) = remote.aggregate(&table.name, &partial, now_ms)?

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::plan::RowsToRead;
-use ddb_model::{Code, Distribution, Failure, KeyRange, Reason, Refusal, RowIdPlan, RowKey, Table};
+use ddb_model::{Code, Distribution, Failure, KeyRange, NumericId, Reason, Refusal, RowIdPlan, RowKey, Table};
 use ddb_store::LocalShard;
 
 #[derive(Default)]
@@ -26,6 +26,9 @@ pub(crate) struct ShardKeys {
 
 /// The shard key of all ids in a range, if they have the same.
 fn key_of_range(distribution: Distribution, KeyRange { from, to }: &KeyRange) -> Option<String> {
+    if NumericId::integer_of(from).is_some() {
+        return None;
+    }
     let key = distribution.key_of_prefix(&String::from_utf8_lossy(from))?.to_string();
     let end = [key.as_bytes(), &[distribution.separator()? as u8 + 1]].concat();
     to.as_ref().is_some_and(|to| *to <= end).then_some(key)

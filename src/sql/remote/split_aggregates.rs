@@ -8,7 +8,7 @@ use sqlite3_parser::dialect::TokenType::*;
 
 use crate::functions::PARTIAL_SUM;
 use crate::text::{ParameterTable, SimpleSelect, Tokens};
-use ddb_model::{Column, ColumnType, ExactType, SqlParams, SqlQuery, Table, Value};
+use ddb_model::{Column, ColumnType, ExactType, Ids, SqlParams, SqlQuery, Table, Value};
 
 /// The beginning of the names of partial aggregates.
 pub(super) const PARTIAL: &str = "_partial";
@@ -206,8 +206,14 @@ impl Splitter<'_> {
         let decimal =
             self.table.columns.iter().map(|column| column.kind).find(|kind| matches!(kind, ColumnType::Decimal(_)));
         let is_row_id = argument.len() == 1 && tokens.is_any(argument.start, &["row_id"]);
+        let is_id =
+            is_row_id || self.column(argument.clone()).is_some_and(|column| self.table.is_id_column(&column.name));
         let kind = match function {
-            "min" | "max" if is_row_id && !self.table.is_exact() => ColumnType::Text,
+            // No other column has their order.
+            "min" | "max" if is_id && self.table.has_numeric_ids() => return None,
+            "min" | "max" if is_id && self.table.ids() == Ids::Text || is_row_id && !self.table.is_exact() => {
+                ColumnType::Text
+            }
             "min" | "max" => self.column(argument.clone())?.kind,
             // A table with decimals has exact sums. Any other type would convert the values.
             _ => decimal.unwrap_or(ColumnType::Any),

@@ -30,14 +30,18 @@ pub(crate) struct ParameterFlags {
     pub(crate) has_relative_time: bool,
     /// Whether one is a number that may have to be converted to or from a text.
     pub(crate) has_ambiguous_number: bool,
+    /// Whether one is any number, or spells one.
+    pub(crate) has_number: bool,
 }
 
 impl ParameterFlags {
     pub(crate) fn of(params: &SqlParams) -> ParameterFlags {
+        let has_ambiguous_number = has_ambiguous_number(params);
         ParameterFlags {
             has_slow_pattern: has_slow_pattern(params),
             has_relative_time: any_text(params, is_relative),
-            has_ambiguous_number: has_ambiguous_number(params),
+            has_ambiguous_number,
+            has_number: has_ambiguous_number || params.values().any(|value| matches!(value, Value::Int(_))),
         }
     }
 }

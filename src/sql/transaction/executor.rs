@@ -138,6 +138,7 @@ impl<'a> Executor<'a> {
             last: workspace.last.clone(),
             cluster_catalog: statements.cluster_catalog.clone(),
             is_strict: statements.context.is_driver,
+            is_driver: statements.context.is_driver,
             allows_quoted_text: statements.is_migration || statements.context.is_exact_driver(),
             ..Notes::default()
         });

@@ -74,28 +74,6 @@ fn timestamps_are_instants_whatever_their_offset() {
 }
 
 #[test]
-fn who_compares_numbers_in_a_column_without_a_type_is_warned() {
-    let (view, _) = events(false);
-    for (query, warned) in [
-        ("SELECT max(age) FROM events", true),
-        ("SELECT id FROM events WHERE age > 200", true),
-        ("SELECT age FROM events ORDER BY age", true),
-        ("SELECT id FROM events WHERE age = 29", true),
-        ("SELECT sum(age) FROM events", false),
-        ("SELECT age FROM events WHERE age = '29'", false),
-        ("SELECT max(CAST(age AS NUMERIC)) FROM events", false),
-        ("SELECT id FROM events WHERE commit > 'a'", false),
-        ("SELECT id FROM events WHERE id = 5 ORDER BY age", false),
-    ] {
-        let query = query.replace("commit", "\"commit\"");
-        let warnings = ask(&view, &query).unwrap().warnings;
-        assert_eq!(warnings.len(), usize::from(warned), "{query}: {warnings:?}");
-        assert!(warnings.iter().all(|text| text.contains("column \"age\" has no type")), "{warnings:?}");
-    }
-    assert_eq!(line(&view, "SELECT max(CAST(\"age\" AS NUMERIC)) FROM events"), "100");
-}
-
-#[test]
 fn who_bounds_row_ids_that_are_numbers_without_a_type_is_warned() {
     let (view, _) = tables_of(&[("t", &["id", "n:int"], &[r#"["9",1]"#, r#"["10",2]"#])], &[]);
     for (query, warned) in [

@@ -2,13 +2,14 @@
 //!
 //! `value` converts what is read, `convert_value` what is written, and `moment` timestamps and dates. `type_probe`
 //! finds the types that a copy would lose. `coercion` converts what is compared with a column as if it were written to
-//! it.
+//! it. `untyped` has the order of values without a type.
 
 pub(crate) mod coercion;
 pub(crate) mod convert_value;
 pub(crate) mod moment;
 pub(crate) mod row_value;
 mod type_probe;
+pub(crate) mod untyped;
 pub(crate) mod value;
 
 #[cfg(test)]

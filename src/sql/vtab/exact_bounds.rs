@@ -5,10 +5,10 @@
 
 use std::cmp::Ordering;
 
-use crate::plan::{Comparison, ReadPlan, Sign, Sought};
+use crate::plan::{Comparison, ReadPlan, Sign, Sought, VtabColumn};
 use crate::values::{moment, parse_number, value};
 use ddb_model::{
-    ColumnType, KeyRange, MAX_INDEXED_BYTES, Table, Value, compare_numbers, equality_range, sql_literal, utc,
+    ColumnType, KeyRange, MAX_INDEXED_BYTES, NumericId, Table, Value, compare_numbers, equality_range, sql_literal, utc,
 };
 use ddb_store::{RowCursor, StoreError};
 
@@ -17,6 +17,7 @@ pub(super) struct ExactBound {
     comparison: Comparison,
     kind: ColumnType,
     is_nocase: bool,
+    is_numeric_id: bool,
     values: Vec<Value>,
 }
 
@@ -29,15 +30,25 @@ impl ExactBound {
             Sought::AnyOf(values) => values,
         };
         slots.iter_mut().for_each(|slot| *slot = slot.take().map(|value| with_affinity(kind, value)));
-        Some(ExactBound { comparison, kind, is_nocase, values: slots.iter().cloned().collect::<Option<_>>()? })
+        let is_numeric_id = comparison.0 == VtabColumn::RowId && table.has_numeric_ids();
+        Some(ExactBound {
+            comparison,
+            kind,
+            is_nocase,
+            is_numeric_id,
+            values: slots.iter().cloned().collect::<Option<_>>()?,
+        })
     }
 
     /// Whether the cursor's current row passes.
     pub(super) fn holds(&self, row: &RowCursor, now_ms: u64) -> Result<bool, StoreError> {
         let (column, sign) = self.comparison;
         let stored = value::as_read(self.kind, value::of(row, column)?);
-        Ok(self.values.iter().any(|value| {
-            compare((self.kind, self.is_nocase), &stored, value, now_ms).is_some_and(|order| sign.holds(order))
+        Ok(self.values.iter().any(|value| match (&stored, value) {
+            (Value::Text(id), Value::Text(bound)) if self.is_numeric_id => {
+                sign.holds(NumericId::new(id).cmp(&NumericId::new(bound)))
+            }
+            _ => compare((self.kind, self.is_nocase), &stored, value, now_ms).is_some_and(|order| sign.holds(order)),
         }))
     }
 }

@@ -23,6 +23,7 @@ use crate::plan::{IndexDirections, ReadPlan, VtabColumn};
 use crate::query::{Notes, PastSource, Request, Shared};
 use crate::text::distinct_names;
 use crate::transaction::ReadSet;
+use crate::values::untyped::ID_COLLATION;
 use ddb_model::{ColumnType, ExactType, Table};
 use ddb_store::View;
 
@@ -132,6 +133,9 @@ fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
         // SQLite deletes this word in place, and then takes the type's last six letters for the name of the collation.
         let kind = &mut kinds[usize::from(own.is_some()) + place];
         *kind = format!("hidden {kind}{}", if table.is_nocase(place) { " NOCASE" } else { "" }).into();
+    }
+    if table.has_numeric_ids() {
+        kinds[table.id_column().unwrap_or(0)].to_mut().extend([" collate ", ID_COLLATION]);
     }
     for place in (0..table.columns.len()).filter(|place| table.is_nocase(*place)) {
         kinds[usize::from(own.is_some()) + place] += " collate NOCASE";

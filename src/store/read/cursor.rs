@@ -3,7 +3,7 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::sync::Arc;
 
-use ddb_model::{Condition, Ids, Index, KeyRange, Row, RowKey, Table, Value, ValueRef};
+use ddb_model::{Condition, Ids, Index, KeyRange, NumericId, Row, RowKey, Table, Value, ValueRef};
 
 use super::reader::Lookup;
 use super::view::{bounds, decode_row};
@@ -17,6 +17,8 @@ pub struct RowCursor {
     table: Arc<Table>,
     ids: Ids,
     id_column: Option<usize>,
+    /// The current row's id, once it has been printed, if that is a numeric id and an integer.
+    digits: OnceCell<String>,
     rows: Rows,
     lookup: RefCell<Lookup>,
     /// The record under the current key, once it has been fetched.
@@ -64,6 +66,7 @@ impl RowCursor {
         RowCursor {
             ids: table.ids(),
             id_column: table.id_column(),
+            digits: OnceCell::new(),
             altered: !table.is_stored_in_order(),
             lookup: RefCell::new(Lookup::new(snapshot.clone())),
             fetched: OnceCell::new(),
@@ -152,6 +155,7 @@ impl RowCursor {
 
     /// Stands on a row that another shard has sent.
     pub fn stand_on(&mut self, row: Arc<(RowKey, Row)>) {
+        self.digits.take();
         (self.rows, self.whole) = (Rows::None, Some(row));
     }
 
@@ -165,6 +169,7 @@ impl RowCursor {
     /// The store's file cannot be read, or is damaged.
     pub fn advance(&mut self) -> Result<bool, StoreError> {
         self.place.set(CellPosition::default());
+        self.digits.take();
         let there = match &mut self.rows {
             Rows::None => false,
             Rows::Covered(entries) => {
@@ -257,6 +262,9 @@ impl RowCursor {
         let key = self.key_bytes();
         match key.try_into() {
             Ok(bytes) if self.ids == Ids::Int => Ok(ValueRef::Int(RowKey::number(bytes))),
+            _ if let Some(number) = NumericId::integer_of(key) => {
+                Ok(ValueRef::Text(self.digits.get_or_init(|| number.to_string())))
+            }
             _ => std::str::from_utf8(key).map(ValueRef::Text).map_err(|_| self.damaged()),
         }
     }

@@ -1,6 +1,7 @@
 //! Rows and search.
 
 mod guarantees;
+mod numeric_ids;
 mod other_rows;
 mod row_ids;
 mod search;

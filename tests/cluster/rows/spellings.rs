@@ -97,41 +97,17 @@ async fn every_use_of_a_filter_takes_the_spellings_of_writes() {
     assert_eq!(stdout_of(&cluster, script), "3\nid\n2\n");
 }
 
-fn refuses_ids_as_text(cluster: &Cluster, options: &str) {
-    stdout_of(
-        cluster,
-        &format!("ddb table create s id age {options}; for i in 1 2 3 100; do ddb insert s $i age=$i; done"),
-    );
-    for command in ["delete s --where id.lt=3 --yes", "update s --where id.le=2 --yes age=0"] {
-        let error = stderr_of(cluster, &format!("ddb {command}"), 8);
-        assert!(error.contains("row 100 ") && error.contains("id:int"), "{error}");
-    }
-    for command in ["search s id.lt=3", "search s id.gt=3", "export s id.lt=3", "delete s --where id.lt=3 --dry-run"] {
-        let warning = stderr_of(cluster, &format!("ddb -q {command}"), 0);
-        assert_eq!(warning.matches("compared as text").count(), 1, "{command}: {warning}");
-    }
-    assert_eq!(stdout_of(cluster, "ddb search s id.gt=0 --columns age -o raw"), "1\n100\n2\n3\n");
-}
-
-#[tokio::test]
-async fn a_write_that_compares_numbers_as_text_is_refused() {
-    let cluster = Cluster::start(1).await;
-    refuses_ids_as_text(&cluster, "");
-    stderr_of(&cluster, "ddb delete s --where id.lt=3 --limit 2", 8);
-    assert!(stderr_of(&cluster, "ddb sql --write 'DELETE FROM s WHERE age > 20'", 8).contains("CAST(age AS NUMERIC)"));
-    assert!(stderr_of(&cluster, "ddb -q sql --write --dry-run 'DELETE FROM s WHERE id < 3'", 0).contains("id:int"));
-    assert_eq!(stdout_of(&cluster, "ddb delete s --where id.lt=3 --limit 1 --keys-only"), "1\n");
-    // With one id that is no integer, they are texts.
-    assert_eq!(stderr_of(&cluster, "ddb -q insert s x; ddb -q delete s --where id.lt=3 --yes", 0), "");
-    assert_eq!(stdout_of(&cluster, "ddb search s --keys-only"), "3\nx\n");
-}
-
 #[tokio::test]
 #[ignore = "slow"]
-async fn a_hashed_table_refuses_it_before_any_shard_has_written() {
+async fn a_hashed_table_refuses_a_bound_on_ids_before_any_shard_has_written() {
     let shards = three_shards().await;
+    let cluster = &shards[0];
     for chosen in ["0,1,2", "0,1", "1,2"] {
-        refuses_ids_as_text(&shards[0], &format!("--shards {chosen}"));
-        stdout_of(&shards[0], "ddb table drop s --yes");
+        let insert = "for id in 3000 3001 3002 3003 2024-01-05; do ddb insert s $id; done";
+        stdout_of(cluster, &format!("ddb table create s id age --shards {chosen}; {insert}"));
+        for command in ["delete s --where id.ge=2025 --yes", "update s --where id.gt=2025 --yes age=0"] {
+            assert!(stderr_of(cluster, &format!("ddb {command}"), 8).contains("row 2024-01-05 "), "{command}");
+        }
+        assert_eq!(stdout_of(cluster, "ddb search s age.null=true --count; ddb -q table drop s --yes"), "5\n");
     }
 }

@@ -225,19 +225,20 @@ async fn a_slow_query_is_run_by_one_node_alone() {
 }
 
 #[tokio::test]
-async fn numbers_that_are_compared_as_texts_are_told_beside_the_answer() {
+async fn numbers_from_the_shell_compare_as_numbers() {
     let cluster = Cluster::start(1).await;
     cluster.ddb(&["table", "create", "people", "id", "age"]).assert().success();
-    for (id, age) in [("1", "age=9"), ("2", "age=100")] {
+    for (id, age) in [("10", "age=9"), ("2", "age=100")] {
         cluster.ddb(&["insert", "people", id, age]).assert().success();
     }
-    let answer = cluster.sql(1, "SELECT max(age) FROM people").await.expect(200);
-    assert!(answer.json["warnings"][0].as_str().is_some_and(|text| text.contains("\"age\"")), "{}", answer.text);
-    let output = cluster.ddb(&["sql", "SELECT max(age) FROM people", "-o", "csv"]).output().expect("ddb runs");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(said.starts_with("warning: column \"age\" has no type"), "{said}");
-    let answer = cluster.sql(1, "SELECT max(CAST(age AS NUMERIC)) FROM people").await.expect(200);
-    assert_eq!((&answer.json["rows"], &answer.json["warnings"]), (&json!([[100]]), &Value::Null));
+    let answer = cluster.sql(1, "SELECT max(age), max(id) FROM people").await.expect(200);
+    assert_eq!((&answer.json["rows"], &answer.json["warnings"]), (&json!([["100", "10"]]), &Value::Null));
+    cluster.commit(1, "CREATE TABLE o (price INT, qty INT); INSERT INTO o VALUES (5, 3), (50, 3)").await;
+    let delete =
+        |param, code| cluster.run(&["sql", "--write", "DELETE FROM o WHERE price * qty < :n", "--param", param], code);
+    delete("n=20", 0);
+    assert!(delete("n=x", 8).1.contains("only because"));
+    assert_eq!(cluster.rows(1, "SELECT price FROM o").await, json!([[50]]));
 }
 
 #[tokio::test]

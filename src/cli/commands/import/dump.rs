@@ -35,6 +35,10 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
         return Err(Failure::new(Code::TableExists, message).hint("drop or rename it first").into());
     }
     staged.enforces_keys = !args.no_enforce_keys;
+    // A cluster whose upgrade is not finished takes only the tables of its edition.
+    if let Ok(upgrade) = context.client()?.upgrade().await {
+        staged.edition = upgrade.edition.clamp(ddb_model::OLDEST_EDITION, ddb_model::NEWEST_EDITION);
+    }
     let view = load(&mut staged, context)?;
     warn_of_other_version(view.user_version(), context).await?;
     staged.skipped().for_each(|what| context.warn(&format!("left out {what}")));

@@ -16,9 +16,8 @@ use crate::transaction::column_of;
 use crate::values::convert_value;
 use crate::{Dump, ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
 use ddb_model::{
-    Alteration, Code, ColumnType, Constraint, Definition, Failure, ForeignKey, HistoryLimits, NEWEST_EDITION,
-    OnConflict, Proposal, PutRow, Script, SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name,
-    sql_literal,
+    Alteration, Code, ColumnType, Constraint, Definition, Failure, ForeignKey, HistoryLimits, OnConflict, Proposal,
+    PutRow, Script, SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
 };
 use ddb_store::{Build, RaftMetadata, Store};
 
@@ -129,7 +128,7 @@ impl StagedDump {
                 table.sql = format!("{}\nPRAGMA sqlite_types = {kind}; {sql}", Dump::START);
             }
         }
-        loader.apply(Write::RaiseEdition { to: NEWEST_EDITION })?;
+        loader.apply(Write::RaiseEdition { to: self.edition })?;
         loader.apply(Write::LimitHistory(HistoryLimits { max_bytes: 0, ..HistoryLimits::default() }))?;
         for object in objects.iter().filter(|object| object.kind != TRIGGER) {
             loader.create(object).map_err(|error| refused(error, object.kind, &object.name))?;

@@ -53,6 +53,8 @@ pub struct StagedDump {
     kinds: HashMap<String, TableKind>,
     /// Whether foreign keys are checked and enforced.
     pub enforces_keys: bool,
+    /// The edition whose tables it makes.
+    pub edition: u32,
 }
 
 /// An object or statement that is left out.
@@ -82,6 +84,7 @@ impl StagedDump {
             connection,
             is_file: false,
             enforces_keys: true,
+            edition: ddb_model::NEWEST_EDITION,
             skip,
             skipped: Vec::new(),
             written: Arc::default(),

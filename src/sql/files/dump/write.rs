@@ -214,8 +214,13 @@ fn create_table(table: &Table, references: &References) -> String {
         .filter(|key| !is_kept(key))
         .map(|key| format!("-- not enforced: {}\n", foreign_key(table, key)))
         .collect();
-    let generated =
-        || generate::create_table(table, Layout { shows_row_id, is_as_declared: table.has_sqlite_types() }, is_kept);
+    let generated = || {
+        generate::create_table(
+            table,
+            Layout { shows_row_id, is_as_declared: table.has_sqlite_types(), keeps_id_order: true },
+            is_kept,
+        )
+    };
     if !table.has_sqlite_types() {
         return format!("{};\n{others}", escape(&generated()));
     }

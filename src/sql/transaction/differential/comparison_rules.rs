@@ -33,17 +33,17 @@ fn triggers_on_exact_tables_compare_as_sqlite_does() {
 fn a_trigger_on_an_own_table_names_its_row_in_messages() {
     let tables = Tables::with(
         "CREATE TABLE t (id INTEGER PRIMARY KEY, age); CREATE TABLE log (n);
-         CREATE TRIGGER adult AFTER INSERT ON t WHEN new.age > 20 BEGIN INSERT INTO log VALUES (1); END",
+         CREATE TRIGGER adult AFTER INSERT ON t WHEN trim(new.age) > 20 BEGIN INSERT INTO log VALUES (1); END",
     );
     let failure = tables.run("INSERT INTO t (age) VALUES ('9')").unwrap_err();
-    assert!(failure.message.contains("the numbers in NEW.age are"), "{}", failure.message);
-    assert!(failure.hint.unwrap().contains("CAST(NEW.age AS"));
+    assert!(failure.message.contains("the numbers in trim(NEW.age"), "{}", failure.message);
+    assert!(failure.hint.unwrap().contains("CAST(trim(NEW.age"));
     let warnings = tables.run("BEGIN; INSERT INTO t (age) VALUES ('9'); ROLLBACK").unwrap().warnings.concat();
     assert!(warnings.contains("NEW.age") && !warnings.contains("_ddb_"), "{warnings}");
 }
 
 #[test]
-fn an_insert_into_an_exact_table_keeps_its_parameters() {
+fn the_insert_of_a_driver_into_an_exact_table_keeps_its_parameters() {
     let schema = "CREATE TABLE t (a, b)";
     let tables = Tables::with(&format!("PRAGMA sqlite_types = EXACT; {schema}"));
     let sqlite = oracle();
@@ -56,20 +56,23 @@ fn an_insert_into_an_exact_table_keeps_its_parameters() {
     ] {
         let query = with_text(&format!("{insert} RETURNING quote(a), quote(b)"), parameter);
         let expected = run_on_sqlite(&sqlite, &query.text, &[("p".into(), Value::Text(parameter.into()))]).unwrap();
-        for context in [driver_context(), SqlContext::default()] {
-            let mut transaction = InteractiveTransaction::begin(tables.store.view()).unwrap();
-            assert_eq!(run_in_transaction(&mut transaction, &query, context).unwrap(), expected.rows, "{insert}");
-        }
+        let mut transaction = InteractiveTransaction::begin(tables.store.view()).unwrap();
+        assert_eq!(run_in_transaction(&mut transaction, &query, driver_context()).unwrap(), expected.rows, "{insert}");
     }
 }
 
 #[test]
-fn each_insert_of_a_script_follows_its_own_table() {
+fn only_the_insert_of_a_driver_follows_its_own_table() {
     let tables = Tables::with("CREATE TABLE own (b TEXT); PRAGMA sqlite_types = EXACT; CREATE TABLE t (b TEXT)");
     let insert = |table: &str| format!("INSERT INTO {table} (b) VALUES (iif(:p = 0, 'zero', 'text')) RETURNING b;");
     let script = with_text(&["own", "t", "own"].map(insert).concat(), "0");
     let results = tables.run_with(&script.text, script.params).unwrap().results;
-    assert_eq!(results.iter().map(|result| shown(&result.rows)).collect::<Vec<_>>(), ["zero", "text", "zero"]);
+    assert_eq!(results.iter().map(|result| shown(&result.rows)).collect::<Vec<_>>(), ["zero"; 3]);
+    let mut transaction = InteractiveTransaction::begin(tables.store.view()).unwrap();
+    for (table, expected) in [("own", "zero"), ("t", "text"), ("own", "zero")] {
+        let rows = run_in_transaction(&mut transaction, &with_text(&insert(table), "0"), driver_context());
+        assert_eq!(shown(&rows.unwrap()), expected);
+    }
 }
 
 #[test]

@@ -98,10 +98,12 @@ impl Generator {
         let source = self.scope[position].clone();
         let names: Vec<&str> = source.columns.iter().filter(|column| column.1 == kind).map(|column| column.0).collect();
         let Some(column) = names.choose(&mut self.random) else { return self.literal(kind) };
+        // Without it, the numbers in an untyped column compare as in a filter, and not as in SQLite.
+        let collation = if kind == Any { " COLLATE BINARY" } else { "" };
         if position == innermost && self.is_unambiguous && self.percent(50) {
-            return self.name(column);
+            return self.name(column) + collation;
         }
-        format!("{}.{}", self.name(&source.name), self.name(column))
+        format!("{}.{}{collation}", self.name(&source.name), self.name(column))
     }
 
     /// Fills a template: `#i` is an integer, `#t` a text, `#c` a condition, `#v` a value of this type; `#I`, `#T`, `#A`

@@ -78,8 +78,7 @@ fn is_listed_refusal(text: &str, failure: &Failure, parameters: &[(String, Value
         .strip_prefix("a row matches only because of how SQLite orders ")
         .and_then(|values| values.split_once(" and "))
         .is_some_and(|(left, right)| left.starts_with('\'') != right.starts_with('\''));
-    let has_numbers_as_text = message.starts_with("a row matches only because the numbers in ")
-        || message.starts_with("a row is chosen only because numbers without a type are sorted as text");
+    let has_numbers_as_text = message.starts_with("a row matches only because the numbers in ");
     let has_word_as_bound = parameters.iter().any(|(name, value)| {
         let Value::Text(word) = value else { return false };
         parse_number(word).is_none()

@@ -23,7 +23,7 @@ use ddb_model::{TableKind, Value};
 const QUERIES_PER_SEED: usize = 500;
 
 /// The columns whose values only exact tables compare as SQLite does.
-const CONVERTED_COLUMNS: [&str; 6] = ["ok", "at", "day", "price", "doc", "raw"];
+const CONVERTED_COLUMNS: [&str; 7] = ["u", "ok", "at", "day", "price", "doc", "raw"];
 
 /// In ddb's own tables, a driver's query fails as soon as it compares the time or date of a row with a number.
 const TIME_MISMATCH: &str = "is compared with a number";

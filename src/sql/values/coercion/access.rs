@@ -118,7 +118,8 @@ impl Analyzer<'_, '_> {
 
     /// Notes a value that is compared with one of the type `other`.
     pub(super) fn note_affinity(&mut self, ty: Type, other: Type, is_order: bool) {
-        if other.is_numeric_column {
+        let is_cast = ty.kind == Kind::Stored(ColumnType::Any) && other.has_affinity && other.kind.is_number();
+        if other.is_numeric_column || is_cast {
             let columns = self.context.columns(ty.reference);
             self.context.compared.with_numeric_bounds.extend(columns.iter().filter(|_| is_order));
             self.context.compared.with_numeric_columns.extend(columns);
@@ -136,13 +137,6 @@ impl Analyzer<'_, '_> {
             if column.collation.is_instant() && !columns[0].collation.is_instant() {
                 self.warn(COMPARED_AS_TEXT);
             }
-        }
-    }
-
-    /// Notes a value that is sorted or bounded. A write has its audit instead.
-    pub(super) fn note_order(&mut self, ty: Type) {
-        if ty.kind == Kind::Stored(ColumnType::Any) && ty.has_affinity && self.context.notes.reads.is_none() {
-            self.context.compared.with_numbers.extend(ty.origin);
         }
     }
 

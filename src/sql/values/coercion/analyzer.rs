@@ -38,10 +38,10 @@ pub(crate) const NOT_CONVERTED: &str =
 /// What plans and cursors have to know about the columns that a query compares.
 #[derive(Debug, Default)]
 pub(crate) struct ComparedColumns {
-    /// Untyped columns in which a numeric text deserves a warning.
+    /// Untyped ids that sort as texts, among which a number deserves a warning.
     pub(crate) with_numbers: BTreeSet<ColumnRef>,
-    /// Untyped columns that are looked up by a parameter both as a text and as a number.
-    pub(crate) with_both_forms: BTreeSet<ColumnRef>,
+    /// Untyped columns whose equalities need only the rows that a filter would find.
+    pub(crate) with_lookups: BTreeSet<ColumnRef>,
     /// Columns that are compared with a value that depends on other columns, as in a join.
     pub(crate) with_columns: BTreeSet<ColumnRef>,
     /// Those that are compared with a numeric column, and so count as numbers where they spell one.
@@ -112,8 +112,10 @@ pub(crate) struct Context<'a> {
     pub(crate) row_id_aliases: RowIdAliases,
     /// How often the hidden column was read by that name so far.
     pub(super) hidden_row_id_uses: usize,
-    /// Whether it follows SQLite's rules, so that no comparison is converted. It then reads none of ddb's own tables.
+    /// Whether it follows SQLite's rules, so that no literal is converted. It then reads none of ddb's own tables.
     pub(super) is_exact: bool,
+    /// Whether it is no driver's or trigger's, so that a parameter may be a number in a text, also beside an exact table.
+    pub(super) is_command: bool,
     /// Whether expressions may be replaced by hidden columns.
     pub(super) has_hidden_terms: bool,
     depth: usize,
@@ -145,6 +147,7 @@ impl<'a> Context<'a> {
             is_exact: (!tables.is_empty() || notes.is_exact())
                 && !notes.has_own_row
                 && tables.iter().all(|table| table.is_exact()),
+            is_command: !notes.is_driver && !notes.is_trigger,
             has_hidden_terms: notes.audit.is_none()
                 && notes.remote.is_none()
                 && tables.iter().any(|table| !crate::plan::hidden_terms(table).is_empty()),
@@ -154,13 +157,18 @@ impl<'a> Context<'a> {
         }
     }
 
+    /// Whether a parameter may have to become a number.
+    pub(super) fn converts_parameters(&self) -> bool {
+        self.notes.parameters.has_ambiguous_number && (self.is_command || !self.is_exact)
+    }
+
     /// The query with its conversions and collations; `None` if it needs neither.
     ///
     /// # Errors
     /// The request has no time or memory left, or the query is nested too deeply.
     pub(crate) fn rewrite(&mut self, tokens: &Tokens<'_>) -> Result<Option<String>, Failure> {
         let has_columns = !self.by_name.is_empty() || self.notes.is_trigger;
-        if !has_columns && (self.is_exact || !self.notes.parameters.has_ambiguous_number) {
+        if !has_columns && !self.converts_parameters() {
             return Ok(None);
         }
         let (text, columns) = self.analyze(tokens, Usage::Statement)?;

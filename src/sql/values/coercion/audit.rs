@@ -3,7 +3,6 @@
 //! Each comparison that may meet such a text is evaluated both ways. The query goes on with the numeric result, and
 //! records the first comparison whose results differ.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -14,12 +13,12 @@ use rusqlite::{Connection, Error, Result, ffi};
 
 use super::analyzer::{Analyzer, Step};
 use super::comparison::{Group, Operator};
-use super::convert::{converted_or_argument, parse_number, spelled_number};
+use super::convert::{converted_or_argument, spelled_number};
 use super::types::{Kind, Operand, Type};
 use crate::errors::{SqlError, stopped};
 use crate::functions::PURE;
 use crate::query::{Request, Shared};
-use ddb_model::{Code, ColumnType, Failure, KeyRange, Value, compare_numbers, sql_literal};
+use ddb_model::{Code, ColumnType, Failure, KeyRange, Value, sql_literal};
 
 /// `f(as_written, numeric, operand, table)` is the numeric result. With a table, only if all its ids are integers.
 const AUDIT: &str = "_ddb_audit";
@@ -27,8 +26,8 @@ const AUDIT: &str = "_ddb_audit";
 const ALL_NUMBERS: &str = "_ddb_all_numbers";
 /// `f(x)` is `x` as a number if it is the usual spelling of one, so that `'007'` and `'7'` stay different.
 const CANONICAL: &str = "_ddb_canonical";
-/// The collation in which texts that spell numbers come first, by their values.
-const NUMERIC_ORDER: &str = "_ddb_numeric";
+/// `f(as_written, as_untyped)` is what a bound on numeric ids gives in another untyped column.
+const AUDIT_IDS: &str = "_ddb_audit_ids";
 
 const DIGITS_AND_NUMBER: &str =
     "a computed number is compared with a text, which is greater than any number; write CAST(… AS NUMERIC)";
@@ -65,9 +64,8 @@ fn may_be_number_as_text(text: Type, other: Type, is_equality: bool) -> bool {
         (Kind::Text | Kind::Dynamic, _) => {
             is_number && !(text.kind == Kind::Text && (text.has_affinity || text.may_be_literal))
         }
-        (Kind::Stored(ColumnType::Any), kind) => {
-            is_number || kind.is_untyped() || matches!(kind, Kind::Parameter | Kind::Dynamic)
-        }
+        // `untyped_comparison` has mended the others.
+        (Kind::Stored(ColumnType::Any), kind) => is_equality && (kind.is_untyped() || kind == Kind::Dynamic),
         // The affinity of an id makes a text of the number, which is equal to the same ids.
         (Kind::UntypedId, _) if is_equality && text.has_affinity => false,
         // As in `id < (SELECT max(id) …)`. Between two columns, any order of the ids will do.
@@ -104,18 +102,6 @@ impl Analyzer<'_, '_> {
         Ok(())
     }
 
-    /// Notes a value by which rows are sorted and chosen. The order of row ids is never a mistake.
-    pub(super) fn audit_order(&mut self, term: &Operand) -> Step {
-        if term.ty.kind == Kind::Stored(ColumnType::Any) && !term.ty.is_nocase {
-            self.context.compared.with_numbers.extend(term.ty.origin);
-            self.context.findings.needs_audit = true;
-            if self.is_audit {
-                self.edits.wrap(&term.range, "", &format!(" COLLATE {NUMERIC_ORDER}"))?;
-            }
-        }
-        Ok(())
-    }
-
     /// Notes a comparison that may compare numbers as texts; in an audit, returns its numeric form.
     pub(super) fn numeric_comparison(
         &mut self,
@@ -136,7 +122,10 @@ impl Analyzer<'_, '_> {
             if matches!(operand.ty.kind, Kind::Digits | Kind::Text) && other.kind.is_number() {
                 self.warn(DIGITS_AND_NUMBER);
             } else if !is_equality || other.kind.is_number() {
-                self.context.compared.with_numbers.extend(operand.ty.origin.filter(|_| operand.ty.kind.is_untyped()));
+                self.context
+                    .compared
+                    .with_numbers
+                    .extend(operand.ty.origin.filter(|_| operand.ty.kind == Kind::UntypedId));
             }
             // An equality that fails only selects rows under a NOT. That of a join would lose its index.
             if !is_equality || is_negated || self.is_negated && other.origin.is_none() {
@@ -166,6 +155,11 @@ impl Analyzer<'_, '_> {
         let table = sql_literal(&table.map_or(Value::Null, |table| Value::Text(table.name.clone())));
         let operand = sql_literal(&Value::Text(self.quote(suspect.range.clone())));
         Ok(Some(NumericComparison { range: range.clone(), arguments: format!("{numeric}, {operand}, {table}") }))
+    }
+
+    /// Makes a comparison of numeric ids give the result of its other form.
+    pub(super) fn audit_id_order(&mut self, range: &Range<usize>, as_untyped: &str) -> Step {
+        Ok(self.edits.wrap(range, &format!("{AUDIT_IDS}("), &format!(", {as_untyped})"))?)
     }
 
     pub(super) fn audit_comparison(&mut self, NumericComparison { range, arguments }: &NumericComparison) -> Step {
@@ -242,31 +236,26 @@ fn choose_result(call: &Context<'_>, shared: &Shared) -> Result<usize> {
     }
 }
 
-fn numeric_order(left: &str, right: &str, shared: &Shared) -> Ordering {
-    let (left_number, right_number, as_text) = (parse_number(left), parse_number(right), left.cmp(right));
-    let Some((left_number, right_number)) = left_number.as_ref().zip(right_number.as_ref()) else {
-        return right_number.is_some().cmp(&left_number.is_some()).then(as_text);
-    };
-    let order = compare_numbers(left_number.into(), right_number.into()).unwrap_or(as_text).then(as_text);
-    if order != as_text
-        && let Ok(request) = shared.request()
-        && let Some(audit) = &request.notes.audit
-    {
-        audit.difference.get_or_init(|| {
-            Failure::new(Code::TypeMismatch, "a row is chosen only because numbers without a type are sorted as text")
-                .hint("sort by CAST(… AS NUMERIC), or store numbers as numbers, with := or a column type")
-        });
-    }
-    order
-}
-
 pub(super) fn register_functions(connection: &Connection, shared: &Arc<Shared>) -> Result<()> {
     super::unlike::register_function(connection, shared.clone())?;
-    let (for_function, for_collation) = (shared.clone(), shared.clone());
+    let (for_function, for_ids) = (shared.clone(), shared.clone());
     connection.create_scalar_function(AUDIT, 4, PURE, move |call| {
         Ok(converted_or_argument(None, call, choose_result(call, &for_function)?))
     })?;
-    connection.create_collation(NUMERIC_ORDER, move |left, right| numeric_order(left, right, &for_collation))?;
+    connection.create_scalar_function(AUDIT_IDS, 2, PURE, move |call| {
+        if call.get_raw(0) != call.get_raw(1)
+            && let Some(audit) = &for_ids.request()?.notes.audit
+        {
+            audit.difference.get_or_init(|| {
+                Failure::new(
+                    Code::TypeMismatch,
+                    "a row matches only because ids that are integers come before all others",
+                )
+                .hint("create the table with id:int or id:text; for the order of texts, write id COLLATE BINARY")
+            });
+        }
+        Ok(converted_or_argument(None, call, 1))
+    })?;
     connection.create_scalar_function(CANONICAL, 1, PURE, |call| {
         let is_canonical = |number: &Value| call.get_raw(0).as_str().is_ok_and(|text| text == sql_literal(number));
         Ok(converted_or_argument(spelled_number(call.get_raw(0)).filter(is_canonical), call, 0))

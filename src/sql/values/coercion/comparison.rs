@@ -6,8 +6,9 @@ use sqlite3_parser::dialect::TokenType::{TK_FLOAT, TK_INTEGER, TK_STRING, TK_VAR
 
 use super::analyzer::{Analyzer, NOT_CONVERTED, Step};
 use super::convert::{CONVERT, NUMBER_IF, PLAIN_NUMBER, comparand, is_converted, parse_number};
-use super::types::{Kind, Operand, Type};
-use ddb_model::{ColumnType, Value, sql_literal};
+use super::types::{Collation, Kind, Operand, Type};
+use crate::values::untyped::Rule;
+use ddb_model::{ColumnType, ExactType, Value, sql_literal};
 
 /// How operands are compared. A range is that of the whole comparison.
 pub(super) enum Operator {
@@ -36,9 +37,13 @@ pub(super) struct Group<'o> {
 }
 
 impl<'o> Group<'o> {
-    fn new(left: &'o Operand, right: Vec<&'o Operand>) -> Option<Group<'o>> {
+    pub(super) fn new(left: &'o Operand, right: Vec<&'o Operand>) -> Option<Group<'o>> {
         let right_type = right.iter().map(|operand| operand.ty).reduce(Type::union)?;
         Some(Group { left, right, right_type })
+    }
+
+    pub(super) fn operands(&self) -> impl Iterator<Item = &'o Operand> {
+        [self.left].into_iter().chain(self.right.iter().copied())
     }
 
     /// Each operand, with the type of the other side.
@@ -58,17 +63,19 @@ impl Analyzer<'_, '_> {
         let is_list = matches!(operator, Operator::Equality { is_list: true, .. });
         groups.iter().try_for_each(|group| self.collate_comparison(group, is_list))?;
         let converts = !self.context.is_exact;
-        for (operand, other) in groups.iter().flat_map(Group::sides) {
-            // The items of `IN (…)` and the arguments of functions lose their affinity.
-            let gets_affinity =
-                other.has_affinity && !matches!(operator, Operator::Implicit) && operand.range != left.range;
-            match self.target_type(operand, other, gets_affinity).filter(|_| converts) {
-                // A column of `*` has no tokens to edit.
-                Some(_) if operand.range.is_empty() && !matches!(operator, Operator::Implicit) => {
-                    self.warn(NOT_CONVERTED)
+        let has_rule = |group: &Group<'_>| operator.range().and_then(|_| self.untyped_rule(group, is_order));
+        let rules: Vec<Option<Rule>> = groups.iter().map(has_rule).collect();
+        let sides = groups.iter().zip(&rules).flat_map(|(group, rule)| group.sides().map(move |side| (side, rule)));
+        for ((operand, other), rule) in sides {
+            if rule.is_none() {
+                // The items of `IN (…)` and the arguments of functions lose their affinity.
+                let gets_affinity = other.has_affinity && operator.range().is_some() && operand.range != left.range;
+                match self.target_type(operand, other, gets_affinity) {
+                    // A column of `*` has no tokens to edit.
+                    Some(_) if operand.range.is_empty() && operator.range().is_some() => self.warn(NOT_CONVERTED),
+                    Some(kind) => self.convert(operand, kind)?,
+                    None => {}
                 }
-                Some(kind) => self.convert(operand, kind)?,
-                None => {}
             }
             self.audit_bytes(operand, other)?;
             self.check_time_arithmetic(operand, &groups);
@@ -81,7 +88,6 @@ impl Analyzer<'_, '_> {
             self.context.compared.with_columns.extend(operand.ty.origin.filter(|_| other.varies_by_row));
             self.note_affinity(operand.ty, other, is_order);
             if is_order {
-                self.note_order(operand.ty);
                 self.check_relative_bound(operand, other);
             }
             if let Some(column) = operand.ty.origin.filter(|_| other.is_volatile) {
@@ -91,9 +97,16 @@ impl Analyzer<'_, '_> {
         groups.iter().try_for_each(|group| self.collate_row_parameters(group.left, &group.right))?;
         let implied = groups.iter().map(|group| self.convert_midnights(&operator, group)).collect::<Step<String>>()?;
         let checks = self.order_checks(&operator, &groups)?;
-        let numeric = if converts { self.numeric_comparison(&operator, &groups)? } else { None };
-        if converts && self.context.notes.parameters.has_ambiguous_number {
-            groups.iter().try_for_each(|group| self.convert_by_row(&operator, group, groups.len() == 1))?;
+        let (is_scalar, mut others) = (left.elements.is_empty(), Vec::new());
+        for (group, rule) in groups.into_iter().zip(rules) {
+            match rule {
+                Some(rule) => self.compare_by_rule(&operator, &group, rule, is_scalar)?,
+                None => others.push(group),
+            }
+        }
+        let numeric = if converts { self.numeric_comparison(&operator, &others)? } else { None };
+        if self.context.converts_parameters() {
+            others.iter().try_for_each(|group| self.convert_by_row(&operator, group, is_scalar))?;
         }
         numeric.map_or(Ok(()), |numeric| self.audit_comparison(&numeric))?;
         self.add_order_checks(&checks)?;
@@ -106,10 +119,13 @@ impl Analyzer<'_, '_> {
     /// The type to which an operand is converted beside a value of the type `other`.
     fn target_type(&self, operand: &Operand, other: Type, gets_affinity: bool) -> Option<ColumnType> {
         use ColumnType::{Any, Decimal, Float, Int, Text, Timestamp};
-        let is_ambiguous = operand.ty.may_be_parameter && self.context.notes.parameters.has_ambiguous_number;
+        let is_ambiguous = operand.ty.may_be_parameter && self.context.converts_parameters();
         let is_float = operand.range.len() <= 2 && self.tokens.previous(operand.range.end) == TK_FLOAT;
         match (operand.ty.kind, other.kind) {
-            (Kind::Null | Kind::Opaque, _) | (_, Kind::Null | Kind::Opaque) => None,
+            (kind, _) if self.context.is_exact || kind == Kind::Opaque => {
+                Some(Float).filter(|_| is_ambiguous && self.context.is_command && other.kind.is_number())
+            }
+            (Kind::Null, _) | (_, Kind::Null | Kind::Opaque) => None,
             (Kind::Stored(kind), _) if is_converted(kind) => Some(kind).filter(|_| operand.ty.is_mixed),
             // These are left to `collation` and `midnight`.
             (Kind::TimeText | Kind::Text, kind)
@@ -118,12 +134,12 @@ impl Analyzer<'_, '_> {
                 None
             }
             // SQLite gives the values of `json_each` no affinity of another column.
-            (Kind::Dynamic, Kind::UntypedId) if operand.ty.has_affinity => Some(Text),
+            (Kind::Dynamic, Kind::UntypedId | Kind::NumericId) if operand.ty.has_affinity => Some(Text),
             (Kind::Stored(Any | Int | Float), Kind::Stored(Timestamp)) => Some(Timestamp),
             (Kind::Number, Kind::Stored(ColumnType::Bool | ColumnType::Json)) if !is_ambiguous => None,
-            (Kind::Stored(_) | Kind::UntypedId, _) if !is_ambiguous => None,
+            (Kind::Stored(_) | Kind::UntypedId | Kind::NumericId, _) if !is_ambiguous => None,
             (_, Kind::Stored(kind)) if is_converted(kind) => Some(kind).filter(|_| other.origin.is_some()),
-            (_, Kind::Stored(Text) | Kind::UntypedId) => {
+            (_, Kind::Stored(Text) | Kind::UntypedId | Kind::NumericId) => {
                 Some(Text).filter(|_| other.has_affinity && (is_ambiguous || is_float))
             }
             (_, Kind::Stored(Int | Decimal(_))) if gets_affinity => None,
@@ -131,7 +147,7 @@ impl Analyzer<'_, '_> {
         }
     }
 
-    fn convert(&mut self, operand: &Operand, kind: ColumnType) -> Step {
+    pub(super) fn convert(&mut self, operand: &Operand, kind: ColumnType) -> Step {
         match self.literal(operand).map(|value| comparand(kind, &value)) {
             Some(Ok(Some(value))) => self.edits.replace(operand.range.start, sql_literal(&value))?,
             Some(Ok(None)) => {}
@@ -150,20 +166,39 @@ impl Analyzer<'_, '_> {
         }
     }
 
+    /// Whether it is a column of SQLite's types that makes a number or a text of what it is compared with.
+    fn has_declared_affinity(&self, ty: Type) -> bool {
+        let is_text = ty.origin.is_some_and(|(id, column)| {
+            let table = self.context.tables.iter().find(|table| table.id == id);
+            table.is_some_and(|table| column.kind(table) == ColumnType::Exact(ExactType::Text))
+        });
+        ty.has_affinity && (ty.is_numeric_column || is_text)
+    }
+
     /// Makes a parameter such as `'7'` count as a number in the rows in which the other side is one.
     fn convert_by_row(&mut self, operator: &Operator, group: &Group<'_>, is_scalar: bool) -> Step {
-        let may_be_number =
-            |kind: Kind| kind.is_dynamic() || kind == Kind::Parameter && matches!(operator, Operator::Order(..));
-        let sides = group.sides().filter(|(operand, other)| operand.ty.may_be_parameter && may_be_number(other.kind));
+        let is_order = matches!(operator, Operator::Order(..));
+        let may_be_number = |operand: &Operand, other: Type| match other.kind {
+            Kind::Parameter => is_order,
+            Kind::Opaque => {
+                let is_listed =
+                    matches!(operator, Operator::Equality { is_list: true, .. }) && operand.range == group.left.range;
+                let gets_affinity = self.has_declared_affinity(other) && operator.range().is_some() && !is_listed;
+                let is_known = is_order || other.origin.is_some();
+                self.context.is_command && is_known && !gets_affinity && other.collation != Collation::Chosen
+            }
+            kind => kind.is_dynamic(),
+        };
+        let sides =
+            group.sides().filter(|(operand, other)| operand.ty.may_be_parameter && may_be_number(operand, *other));
         let parameters: Vec<(&Operand, Type)> = sides.collect();
         match operator {
             _ if parameters.is_empty() => {}
             // Two comparisons with constants, so that an index still serves.
             Operator::Equality { range, is_negated, .. } if is_scalar => {
                 let as_text = self.edits.copy(range)?;
-                for (parameter, other) in parameters {
+                for (parameter, _) in parameters {
                     self.edits.wrap(&parameter.range, &format!("{PLAIN_NUMBER}("), ")")?;
-                    self.context.compared.with_both_forms.extend(other.origin);
                 }
                 self.edits.wrap(range, &format!("({as_text} {} ", if *is_negated { "AND" } else { "OR" }), ")")?;
             }

@@ -160,5 +160,6 @@ pub(crate) fn register_functions(connection: &Connection, shared: &Arc<Shared>, 
         Ok(converted_or_argument(None, call, 0))
     })?;
     midnight::register(connection)?;
+    crate::values::untyped::register(connection)?;
     if is_audit { audit::register_functions(connection, shared) } else { Ok(()) }
 }

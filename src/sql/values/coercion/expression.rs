@@ -229,7 +229,9 @@ impl Analyzer<'_, '_> {
             return Ok(vec![Operand::new(0..0, Type { collation: ty.collation.outside(Collation::Declared), ..ty })]);
         }
         let mut items = if self.is_select(self.at) { self.select(Usage::Operand, None)?.rows } else { Vec::new() };
-        let converts_literals = self.is_audit || matches!(left.ty.kind, Kind::Stored(kind) if is_converted(kind));
+        let converts_literals = self.is_audit
+            || matches!(left.ty.kind, Kind::Stored(kind) if is_converted(kind) || kind == ColumnType::Any)
+            || left.ty.kind == Kind::NumericId && !left.ty.has_affinity;
         while !self.accept(TK_RP) {
             let (is_literal, item) = (matches!(self.peek(), TK_INTEGER | TK_STRING), self.expression()?);
             // In a long list of literals, one stands for its like.
@@ -357,6 +359,7 @@ impl Analyzer<'_, '_> {
         let collation = self.collate_choices(&mut branches)?;
         let mut result = Type { collation, ..Type::one_of(&branches) };
         base.iter().try_for_each(|base| self.compare(Operator::Implicit, base, &tests))?;
+        base.iter().try_for_each(|base| self.compare_cases(base, &tests))?;
         result.is_volatile |= tests.iter().chain(&base).any(|test| test.ty.is_volatile);
         Ok(result)
     }
@@ -377,9 +380,10 @@ impl Analyzer<'_, '_> {
 
     /// A call of the function with this name in lower case, after its `(`.
     fn call(&mut self, name: &str) -> Step<Type> {
+        let start = self.at - 2;
         let _ = self.accept(TK_DISTINCT) || self.accept(TK_ALL) || self.accept(TK_STAR);
         let mut arguments = if matches!(self.peek(), TK_RP | TK_ORDER) { Vec::new() } else { self.expressions()? };
-        self.order_by(false, false)?;
+        self.inner_order_by()?;
         self.expect(TK_RP)?;
         if self.peek() == TK_FILTER && self.tokens.kind(self.at + 1) == TK_LP {
             self.at += 3;
@@ -405,12 +409,18 @@ impl Analyzer<'_, '_> {
         if SELECTORS.split(' ').any(|selector| selector == name) {
             inherited.collation = self.collate_choices(&mut arguments)?;
         }
+        let result = self.result_type(name, &arguments)?;
+        match name {
+            "min" | "max" => self.choose_extreme(start..self.at, &arguments)?,
+            "nullif" => self.compare_in_nullif(start, &arguments)?,
+            _ => {}
+        }
         Ok(Type {
             reference: inherited.reference,
             collation: inherited.collation,
             is_variable: true,
             is_volatile: inherited.is_volatile || name.starts_with("random"),
-            ..self.result_type(name, &arguments)?
+            ..result
         })
     }
 
@@ -422,8 +432,7 @@ impl Analyzer<'_, '_> {
                 let unmixed =
                     |operand: &Operand| Operand::new(operand.range.clone(), Type { is_mixed: false, ..operand.ty });
                 self.compare(Operator::Implicit, &unmixed(first), &others.iter().map(unmixed).collect::<Vec<_>>())?;
-                self.context.compared.with_numbers.extend(first.ty.origin.filter(|_| first.ty.kind.is_untyped()));
-                self.audit_order(first)?;
+                self.context.compared.with_numbers.extend(first.ty.origin.filter(|_| first.ty.kind == Kind::UntypedId));
                 Type::one_of(arguments)
             }
             "nullif" => {

@@ -6,8 +6,9 @@
 //! is replaced, and anything else is passed through a function of `convert`. `mismatch` and `misfit` find what cannot
 //! be converted.
 //!
-//! Numbers that are stored as texts still compare as texts. For a write, `audit` makes a second query in which they
-//! compare as numbers, so that the write can be refused if it depends on the difference. `unlike` adds to it.
+//! `untyped_comparison` and `untyped_order` make the numbers in untyped columns compare as numbers. Other texts that spell
+//! numbers still compare as texts. For a write, `audit` makes a second query in which they do not, so that the write can
+//! be refused if it depends on the difference. `unlike` adds to it.
 //!
 //! The same pass adds the `collation` of timestamps, and records in `access` what plans and full-text indexes need.
 //!
@@ -34,11 +35,15 @@ mod select;
 mod trigger_row;
 mod types;
 mod unlike;
+mod untyped_comparison;
+mod untyped_order;
 
 #[cfg(test)]
 mod access_tests;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod untyped_tests;
 
 pub(crate) use analyzer::{ComparedColumns, Context, Findings, NOT_CONVERTED};
 pub(crate) use audit::Audit;

@@ -1,6 +1,6 @@
 //! Resolves the names of columns, and SQLite's names for an integer primary key.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::rc::Rc;
 
 use ddb_model::{Failure, Table};
@@ -46,6 +46,8 @@ pub(super) struct RowIdAlias {
 pub(super) struct Scope<'c> {
     pub(super) relations: Vec<Relation<'c>>,
     pub(super) results: Vec<Column>,
+    /// By position, a copy of each result that `ORDER BY` may have to pass through a function.
+    pub(super) sortable: BTreeMap<usize, String>,
     pub(super) row_id_alias: Option<RowIdAlias>,
     /// While a result is being analyzed: the first token of each of its columns so far.
     pub(super) column_tokens: Option<Vec<usize>>,

@@ -8,7 +8,7 @@ use sqlite3_parser::dialect::TokenType::{self, *};
 
 use super::analyzer::{Analyzer, Step, Stop};
 use super::row_id::{DELETED_ID, RowIdAliases};
-use super::scope::{Column, Columns, ROWID_NAMES, Relation, RowIdAlias, Scope, Source, find};
+use super::scope::{Column, Columns, ROWID_NAMES, Relation, RowIdAlias, Scope, Source};
 use super::types::{Collation, Operand, Type};
 use crate::files::quoted;
 
@@ -72,6 +72,7 @@ impl<'c> Analyzer<'_, 'c> {
             if this.accept(TK_WITH) {
                 this.with()?;
             }
+            let (start, mut is_compound) = (this.at, false);
             loop {
                 this.scopes.push(Scope::default());
                 this.negated(is_subtracted, |this| this.select_core(usage, &mut output))?;
@@ -87,9 +88,16 @@ impl<'c> Analyzer<'_, 'c> {
                     break;
                 }
                 this.accept(TK_ALL);
+                is_compound = true;
             }
             this.scopes.extend(first_scope);
-            this.order_and_limit(usage)?;
+            // A recursive query has to stay a compound, and the results of an operand may still be edited.
+            let selects = Some(start..this.at).filter(|_| defined.is_none() && usage != Usage::Operand);
+            match this.order_by(true)? {
+                terms if is_compound => this.sort_compound(&terms, &output.columns, selects)?,
+                terms => this.sort_select(&terms, &output.columns)?,
+            }
+            this.limit()?;
             this.scopes.pop();
             this.common_tables.truncate(outer);
             this.edits.memory.grow(2 * size_of_val(&output.columns[..]))?;
@@ -153,7 +161,7 @@ impl<'c> Analyzer<'_, 'c> {
             self.joins()?;
         }
         let after_from = std::mem::replace(&mut self.at, results);
-        let (names, row): (Vec<_>, Vec<_>) = self.results(usage)?.into_iter().unzip();
+        let (names, row): (Vec<_>, Vec<_>) = self.results(usage, clause(TK_ORDER).is_some())?.into_iter().unzip();
         self.scope()?.results = names.iter().cloned().zip(row.iter().map(|operand| operand.ty)).collect();
         self.add_row(output, usage, names.into_iter(), row)?;
         if self.peek() == TK_FROM {
@@ -194,13 +202,7 @@ impl<'c> Analyzer<'_, 'c> {
         Ok(())
     }
 
-    fn order_and_limit(&mut self, usage: Usage) -> Step {
-        let tokens = self.tokens;
-        let next = tokens
-            .top_level(self.at..tokens.len())
-            .map(|at| tokens.kind(at))
-            .find(|kind| matches!(kind, TK_LIMIT | TK_RP));
-        self.order_by(true, next == Some(TK_LIMIT) || usage == Usage::Operand)?;
+    fn limit(&mut self) -> Step {
         if self.accept(TK_LIMIT) {
             let mut terms = self.expressions()?;
             if self.accept(TK_OFFSET) {
@@ -247,7 +249,7 @@ impl<'c> Analyzer<'_, 'c> {
         Ok(())
     }
 
-    fn results(&mut self, usage: Usage) -> Step<Vec<(Rc<str>, Operand)>> {
+    fn results(&mut self, usage: Usage, is_ordered: bool) -> Step<Vec<(Rc<str>, Operand)>> {
         let tokens = self.tokens;
         let mut results: Vec<(Rc<str>, Operand)> = Vec::new();
         let mut row_id_alias = None;
@@ -256,14 +258,7 @@ impl<'c> Analyzer<'_, 'c> {
             if tokens.kind(last) == TK_STAR {
                 self.context.access.has_star = true;
                 let qualifier = (last > self.at).then(|| tokens.name(last - 2));
-                for relation in &self.scope()?.relations {
-                    let columns = relation.columns().into_iter().filter(|(name, _)| match &qualifier {
-                        Some(qualifier) => relation.name.eq_ignore_ascii_case(qualifier),
-                        None => relation.joined.is_empty() || !relation.joined.contains(&name.to_ascii_lowercase()),
-                    });
-                    let as_column = |ty: Type| Type { collation: ty.collation.outside(Collation::Declared), ..ty };
-                    results.extend(columns.map(|(name, ty)| (name, Operand::new(0..0, as_column(ty)))));
-                }
+                self.expand_star(qualifier.as_deref(), is_ordered, &mut results)?;
                 self.at = last + 1;
             } else {
                 let earlier_uses = self.context.hidden_row_id_uses;
@@ -274,6 +269,10 @@ impl<'c> Analyzer<'_, 'c> {
                 let reads_hidden_row_id = operand.ty.is_hidden_row_id || self.context.hidden_row_id_uses > earlier_uses;
                 if usage != Usage::Operand {
                     self.collate_if_nocase(&operand)?;
+                }
+                if is_ordered && operand.ty.sorting_rule().is_some() && !operand.ty.is_volatile {
+                    let copy = self.edits.copy(&operand.range)?;
+                    self.scope()?.sortable.insert(results.len(), copy);
                 }
                 let name = self.result_name(&operand.range, usage)?;
                 if self.at > operand.range.end && name.eq_ignore_ascii_case("row_id") && !reads_hidden_row_id {
@@ -290,6 +289,34 @@ impl<'c> Analyzer<'_, 'c> {
                 return Ok(results);
             }
         }
+    }
+
+    /// Adds the results of a `*`.
+    fn expand_star(
+        &mut self,
+        qualifier: Option<&str>,
+        is_ordered: bool,
+        results: &mut Vec<(Rc<str>, Operand)>,
+    ) -> Step {
+        let Scope { relations, sortable, .. } = self.scope()?;
+        for relation in relations.iter() {
+            let columns = relation.columns().into_iter().filter(|(name, _)| match qualifier {
+                Some(qualifier) => relation.name.eq_ignore_ascii_case(qualifier),
+                None => relation.joined.is_empty() || !relation.joined.contains(&name.to_ascii_lowercase()),
+            });
+            for (name, ty) in columns {
+                if is_ordered && ty.sorting_rule().is_some() && !name.is_empty() {
+                    let is_joined = relations.iter().any(|other| other.joined.contains(&name.to_ascii_lowercase()));
+                    let is_unique =
+                        relations.len() == 1 || relation.name.is_empty() || is_joined && qualifier.is_none();
+                    let table = if is_unique { String::new() } else { quoted(&relation.name) + "." };
+                    sortable.insert(results.len(), table + &quoted(&name));
+                }
+                let ty = Type { collation: ty.collation.outside(Collation::Declared), ..ty };
+                results.push((name, Operand::new(0..0, ty)));
+            }
+        }
+        Ok(())
     }
 
     /// The name of the result column with these tokens. Without an alias SQLite takes its text, so an edited one gets an
@@ -339,36 +366,33 @@ impl<'c> Analyzer<'_, 'c> {
         if self.accept(TK_PARTITION) && self.accept(TK_BY) {
             self.expressions()?;
         }
-        self.order_by(false, true)?;
+        self.inner_order_by()?;
         self.at = inside.end + 1;
         Ok(())
     }
 
-    /// An `ORDER BY`, if one follows.
-    pub(super) fn order_by(&mut self, is_of_select: bool, decides_rows: bool) -> Step {
-        let mut has_term = self.accept(TK_ORDER) && self.accept(TK_BY);
+    /// The `ORDER BY` of a window or an aggregate, if one follows.
+    pub(super) fn inner_order_by(&mut self) -> Step {
+        self.order_by(false)?.iter().try_for_each(|term| self.sort_by_expression(term))
+    }
+
+    /// The terms of an `ORDER BY`, if one follows.
+    fn order_by(&mut self, is_of_select: bool) -> Step<Vec<Operand>> {
+        let (mut terms, mut has_term) = (Vec::new(), self.accept(TK_ORDER) && self.accept(TK_BY));
         self.context.access.hints.has_order_by |= has_term;
-        while has_term {
-            let mut term = self.expression()?;
+        while has_term && terms.len() <= MAX_COLUMNS {
+            let term = self.expression()?;
             if is_of_select && self.is_row_id_result(&term.range) {
                 self.edits.clear(term.range.clone());
             }
-            if term.range.len() == 1 {
-                let (name, results) = (self.tokens.name(term.range.start), &self.scope()?.results);
-                let numbered = name.parse().ok().and_then(|number: usize| results.get(number.checked_sub(1)?));
-                term.ty = numbered.map(|(_, ty)| *ty).or_else(|| find(results, &name)).unwrap_or(term.ty);
-            }
-            self.note_order(term.ty);
             if is_of_select {
                 self.order_by_index(&term)?;
             }
-            if decides_rows {
-                self.audit_order(&term)?;
-            }
+            terms.push(term);
             let _ = self.accept(TK_ASC) || self.accept(TK_DESC);
             self.at += if self.peek() == TK_NULLS { 2 } else { 0 };
             has_term = self.accept(TK_COMMA);
         }
-        Ok(())
+        Ok(terms)
     }
 }

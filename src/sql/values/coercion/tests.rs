@@ -22,21 +22,20 @@ const SESSIONS: &str = r#"
 const UNTYPED: &str = "
     CREATE TABLE t (id, age, least, name TEXT);
     INSERT INTO t VALUES ('1', '9', '10', '9'), ('2', '30', '4', '30'), ('10', '100', '100', 'x');
-    CREATE TABLE copy (id INTEGER PRIMARY KEY, age);
-    CREATE VIEW adults AS SELECT id FROM t WHERE age > 20";
+    CREATE TABLE copy (id INTEGER PRIMARY KEY, age)";
 
-fn named(text: &str) -> SqlParams {
+pub(super) fn named(text: &str) -> SqlParams {
     SqlParams::Named(vec![("p".into(), Value::Text(text.into()))])
 }
 
 /// The rows of a query, and its warnings.
-fn query(tables: &Tables, text: &str, params: SqlParams) -> (String, String) {
+pub(super) fn query(tables: &Tables, text: &str, params: SqlParams) -> (String, String) {
     let answer = ask_within(&tables.store.view(), text, params, QueryCancellation::new(LONG));
     let answer = answer.unwrap_or_else(|failure| panic!("{text}: {failure}"));
     (shown(&answer.rows), answer.warnings.join("\n"))
 }
 
-fn no_params() -> SqlParams {
+pub(super) fn no_params() -> SqlParams {
     SqlParams::Listed(Vec::new())
 }
 
@@ -371,33 +370,27 @@ fn numeric_text_parameters_count_as_numbers_beside_numbers() {
     tables.apply(output.script.into_checked_write(output.filters, output.reads, output.guards), None).unwrap();
 }
 
+/// `UNTYPED` as release 0.7 has made it, with ids that sort as texts.
+fn with_text_order() -> Tables {
+    let tables = Tables::new();
+    tables.write(UNTYPED).unwrap();
+    tables
+}
+
 #[test]
 fn writes_that_depend_on_numbers_as_text_are_refused() {
-    let tables = Tables::with(UNTYPED);
+    let tables = with_text_order();
     for text in [
         "DELETE FROM t WHERE id < 3",
         "DELETE FROM t WHERE id BETWEEN 1 AND 2",
         "DELETE FROM t WHERE id < :p",
-        "DELETE FROM t WHERE age > 20",
-        "DELETE FROM t WHERE age >= :p",
-        "DELETE FROM t WHERE age < least",
-        "DELETE FROM t WHERE age <> 9",
-        "DELETE FROM t WHERE NOT age = 9",
-        "DELETE FROM t WHERE (age = 9) IS NOT TRUE",
         "DELETE FROM t WHERE trim(age) > 20",
         "DELETE FROM t WHERE id < (SELECT max(id) FROM t)",
-        "DELETE FROM t WHERE age NOT IN (9, 30)",
         "DELETE FROM t WHERE length(name) < '2'",
-        "DELETE FROM t WHERE id IN (SELECT id FROM adults)",
-        "DELETE FROM t WHERE age = (SELECT max(age) FROM t)",
-        "DELETE FROM t WHERE id NOT IN (SELECT id FROM t ORDER BY age DESC LIMIT 2)",
-        "DELETE FROM t WHERE id = (SELECT id FROM t WHERE age > 20 LIMIT 1)",
-        "UPDATE t SET name = 'adult' WHERE coalesce(age, 0) > 20",
-        "INSERT INTO copy (age) SELECT age FROM t WHERE age > 20",
-        "INSERT INTO t (id, age) VALUES ('2', '4') ON CONFLICT DO UPDATE SET age = excluded.age WHERE excluded.age > age",
+        "DELETE FROM t WHERE age <> json_extract('[9]', '$[0]')",
+        "INSERT INTO copy (age) SELECT age FROM t WHERE id < 3",
     ] {
-        let params =
-            || if text.contains(":p") { named(if text.contains("age") { "20" } else { "3" }) } else { no_params() };
+        let params = || if text.contains(":p") { named("3") } else { no_params() };
         let failure = tables.run_with(text, params()).expect_err(text);
         assert!(failure.code == Code::TypeMismatch && failure.hint.unwrap().contains("CAST"), "{text}");
         let tried = tables.run_with(&format!("BEGIN; {text}; ROLLBACK"), params()).unwrap();
@@ -407,7 +400,7 @@ fn writes_that_depend_on_numbers_as_text_are_refused() {
 
 #[test]
 fn writes_that_take_the_right_rows_are_not_refused() {
-    let tables = Tables::with(UNTYPED);
+    let tables = with_text_order();
     let changed = |text: &str| tables.run(text).expect(text).results[0].changed.unwrap();
     for (text, expected) in [
         ("DELETE FROM t WHERE id = 10 OR id IN (1, 5)", 2),
@@ -425,7 +418,7 @@ fn writes_that_take_the_right_rows_are_not_refused() {
     ] {
         assert_eq!(changed(text), expected, "{text}");
     }
-    assert!(tables.run("DELETE FROM t WHERE age < 20").unwrap().warnings[0].contains("\"age\" has no type"));
+    assert!(tables.run("DELETE FROM t WHERE id < 1").unwrap().warnings[0].contains("\"id\" has no type"));
     tables.write("INSERT INTO t (id) VALUES ('abc')").unwrap();
     assert_eq!(changed("DELETE FROM t WHERE id < 3"), 3);
 }

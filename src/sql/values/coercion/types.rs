@@ -26,6 +26,8 @@ pub(super) enum Kind {
     Dynamic,
     /// A row id without a declared type, which is always a text.
     UntypedId,
+    /// The same in a table with numeric ids.
+    NumericId,
     /// A value of a column.
     Stored(ColumnType),
 }
@@ -41,7 +43,7 @@ impl Kind {
     }
 
     pub(super) fn is_untyped(self) -> bool {
-        matches!(self, Kind::UntypedId | Kind::Stored(ColumnType::Any))
+        matches!(self, Kind::UntypedId | Kind::NumericId | Kind::Stored(ColumnType::Any))
     }
 
     pub(super) fn is_time(self) -> bool {
@@ -50,8 +52,8 @@ impl Kind {
 
     /// The kind of a value that is of either kind.
     fn union(self, other: Kind) -> Kind {
-        use Kind::{Dynamic, Null, Number, Opaque, Parameter, Stored, Text, TimeArithmetic, UntypedId};
-        let is_column = |kind: Kind| matches!(kind, Stored(_) | UntypedId);
+        use Kind::{Dynamic, Null, Number, NumericId, Opaque, Parameter, Stored, Text, TimeArithmetic, UntypedId};
+        let is_column = |kind: Kind| matches!(kind, Stored(_) | UntypedId | NumericId);
         match (self, other) {
             _ if self == other => self,
             (Null, kind) | (kind, Null) => kind,
@@ -63,7 +65,7 @@ impl Kind {
                 Stored(stored)
             }
             (Stored(ColumnType::Any), _) | (_, Stored(ColumnType::Any)) => Stored(ColumnType::Any),
-            (UntypedId, kind) | (kind, UntypedId) if !is_column(kind) => UntypedId,
+            (id @ (UntypedId | NumericId), kind) | (kind, id @ (UntypedId | NumericId)) if !is_column(kind) => id,
             (Stored(stored), Number) | (Number, Stored(stored)) if Stored(stored).is_number() => Stored(stored),
             _ if self.is_number() && other.is_number() => Number,
             _ if [self, other].iter().any(|kind| kind.is_number() || kind.is_dynamic()) => Dynamic,
@@ -165,6 +167,7 @@ impl Type {
             _ if table.is_exact() => Kind::Opaque,
             VtabColumn::Column(position) if table.columns[position].kind == ColumnType::Variant => Kind::Opaque,
             VtabColumn::Column(position) => Kind::Stored(table.columns[position].kind),
+            VtabColumn::RowId if table.has_numeric_ids() => Kind::NumericId,
             VtabColumn::RowId if table.has_untyped_ids() => Kind::UntypedId,
             VtabColumn::RowId => Kind::Stored(table.id_type().unwrap_or(ColumnType::Text)),
             VtabColumn::Revision => Kind::Stored(ColumnType::Int),

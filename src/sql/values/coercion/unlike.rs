@@ -12,6 +12,7 @@ use rusqlite::{Connection, Result};
 
 use super::analyzer::{Analyzer, Step};
 use super::comparison::{Group, Operator};
+use super::convert::parse_number;
 use super::types::{Kind, Operand, Type};
 use crate::functions::PURE;
 use crate::query::Shared;
@@ -29,18 +30,23 @@ enum Operands {
     Untyped,
     /// Both are computed, so it never does.
     Computed,
+    /// The first is a parameter, and only a word in its place counts.
+    Parameter,
 }
 
 impl Operands {
-    const ALL: [Operands; 3] = [Operands::Numeric, Operands::Untyped, Operands::Computed];
+    const ALL: [Operands; 4] = [Operands::Numeric, Operands::Untyped, Operands::Computed, Operands::Parameter];
 
     /// Whether exactly one of two values is a text, and the other a number or a blob.
     fn are_unlike(self, left: &Value, right: &Value) -> bool {
+        if let Operands::Parameter = self {
+            return matches!((left, right), (Value::Text(word), Value::Int(_) | Value::Float(_)) if parse_number(word).is_none());
+        }
         let is_text = |value: &Value, other: &Value| {
             let may_be_number = match self {
                 Operands::Numeric => true,
                 Operands::Untyped => matches!(other, Value::Int(_) | Value::Float(_)),
-                Operands::Computed => false,
+                Operands::Computed | Operands::Parameter => false,
             };
             matches!(value, Value::Text(_))
                 && (!may_be_number || matches!(ExactType::Numeric.store(value.clone()), Ok(Value::Text(_))))
@@ -63,7 +69,18 @@ impl Analyzer<'_, '_> {
             if is_unsuitable(left) || is_unsuitable(right) {
                 continue;
             }
-            let Some(operands) = self.unlike_operands(left.ty, right.ty) else { continue };
+            // In ddb's own tables, `misfit` checks such a parameter.
+            let bounds_number = |parameter: &Operand, other: &Operand| {
+                self.context.is_exact
+                    && parameter.ty.may_be_parameter
+                    && matches!(other.ty.kind, Kind::Number | Kind::Dynamic)
+            };
+            let (operands, left, right) = match self.unlike_operands(left.ty, right.ty) {
+                Some(operands) => (operands, left, right),
+                None if bounds_number(left, right) => (Operands::Parameter, left, right),
+                None if bounds_number(right, left) => (Operands::Parameter, right, left),
+                None => continue,
+            };
             self.context.findings.may_misorder = true;
             if self.is_audit {
                 let left = self.edits.copy(&left.range)?;

@@ -198,6 +198,11 @@ impl Tab {
             hashed: positions.filter(|(own, _)| is_hashed(own)).map(|(own, at)| (own.place, at)).collect(),
             bounds: comparisons(&way.taken),
             exact: (0..way.taken.len()).filter(|at| is_volatile(&way.taken[*at])).collect(),
+            by_text: way
+                .taken
+                .iter()
+                .map(|own| self.orders_ids_as_texts(info, (own.at, own.place, own.sign)))
+                .collect(),
             tests: comparisons(&tested),
             grouping,
             columns: used(request.notes.remote.is_some()).filter_map(VtabColumn::position).collect(),

@@ -9,6 +9,7 @@ use rusqlite::vtab::{IndexConstraintOp, IndexInfo};
 use super::Tab;
 use crate::plan::{Asked, PlanHints, Sign, VtabColumn, serves, term_position};
 use crate::query::Request;
+use crate::values::untyped::ID_COLLATION;
 use crate::values::{moment, value};
 use ddb_model::{ColumnType, Expression, IndexTerm, Node, Value};
 
@@ -29,7 +30,7 @@ impl Tab {
             let collated = if sign.is_null_test() {
                 Some(place)
             } else {
-                self.with_collation(place, info.collation(at).unwrap_or_default())
+                self.with_collation(place, sign, info.collation(at).unwrap_or_default())
             };
             let Some(collated) =
                 collated.filter(|collated| *collated == place || hints.compared.with_volatile.is_empty())
@@ -38,27 +39,18 @@ impl Tab {
             };
             let matches_null =
                 constraint.operator() == IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_IS && place != VtabColumn::RowId;
-            if matches_null && !hints.compared.with_volatile.is_empty() {
+            if (matches_null || self.orders_ids_as_texts(info, (at, place, sign)))
+                && !hints.compared.with_volatile.is_empty()
+            {
                 continue;
             }
             if sign == Sign::Equal {
-                let is_number = place.kind(table).has_numeric_affinity();
-                match info.rhs_value(at).ok().flatten() {
-                    _ if info.is_in_constraint(at)? => sign = Sign::AnyOf,
-                    Some(ValueRef::Integer(_) | ValueRef::Real(_)) if is_number || !hints.casts_constants => {
-                        sign = Sign::Literal;
-                    }
-                    None if (!is_number || hints.has_distinct)
-                        && hints.row_value_columns.contains(&(table.id, place)) =>
-                    {
-                        continue;
-                    }
-                    _ => {}
-                }
+                let Some(equality) = self.equality(info, (at, place), hints)? else { continue };
+                sign = equality;
             }
             // A value in a list may be a number, and an index on an untyped column does not find all that equals one.
             let is_untyped = matches!(place, VtabColumn::Column(at) if table.columns[at].kind == ColumnType::Any);
-            if sign == Sign::AnyOf && is_untyped && !hints.compared.with_both_forms.contains(&(table.id, place)) {
+            if sign == Sign::AnyOf && is_untyped {
                 continue;
             }
             let has_texts = place.kind(table) != ColumnType::Int;
@@ -71,6 +63,11 @@ impl Tab {
                 && sign != Sign::AnyOf
                 && !hints.has_one_table
                 && hints.compared.with_columns.contains(&(table.id, place));
+            let is_lookup = hints.compared.with_lookups.contains(&(table.id, place))
+                && !hints.compared.with_numeric_columns.contains(&(table.id, place));
+            if is_lookup && sign == Sign::Equal && !is_join {
+                sign = Sign::Literal;
+            }
             // A numeric bound orders texts otherwise than their keys do.
             let is_text_range = place.kind(table) == ColumnType::Text && !sign.is_equal() && literal.is_none();
             if is_text_range && hints.compared.with_numeric_bounds.contains(&(table.id, place)) {
@@ -85,6 +82,20 @@ impl Tab {
             }
         }
         Ok(asked)
+    }
+
+    /// The kind of the equality at this position; `None` if no plan may use it.
+    fn equality(&self, info: &IndexInfo, (at, place): (usize, VtabColumn), hints: &PlanHints) -> Result<Option<Sign>> {
+        let table = &self.source.table;
+        let is_number = place.kind(table).has_numeric_affinity();
+        Ok(match info.rhs_value(at).ok().flatten() {
+            _ if info.is_in_constraint(at)? => Some(Sign::AnyOf),
+            Some(ValueRef::Integer(_) | ValueRef::Real(_)) if is_number || !hints.casts_constants => {
+                Some(Sign::Literal)
+            }
+            None if (!is_number || hints.has_distinct) && hints.row_value_columns.contains(&(table.id, place)) => None,
+            _ => Some(Sign::Equal),
+        })
     }
 
     /// The equalities of a text and a date, which only a hash index can use.
@@ -129,8 +140,10 @@ impl Tab {
     }
 
     /// The plain or hidden column that has the values of a column in this collation. Without one, a condition is useless.
-    fn with_collation(&self, place: VtabColumn, collation: &str) -> Option<VtabColumn> {
+    fn with_collation(&self, place: VtabColumn, sign: Sign, collation: &str) -> Option<VtabColumn> {
         let table = &self.source.table;
+        let suits_ids = sign.is_equal() || place == VtabColumn::RowId && table.has_numeric_ids();
+        let collation = if suits_ids && collation == ID_COLLATION { "BINARY" } else { collation };
         if collation.eq_ignore_ascii_case(self.collation(place)) {
             return Some(place);
         }
@@ -140,6 +153,14 @@ impl Tab {
         term_position(table, &term)
             .map(VtabColumn::Column)
             .filter(|hidden| self.is_hidden_term(*hidden) && *hidden != place)
+    }
+
+    /// Whether the condition at this position bounds numeric ids by their bytes, as those for `GLOB 'a*'` do.
+    pub(super) fn orders_ids_as_texts(&self, info: &IndexInfo, (at, place, sign): (usize, VtabColumn, Sign)) -> bool {
+        place == VtabColumn::RowId
+            && !sign.is_equal()
+            && self.source.table.has_numeric_ids()
+            && info.collation(at).unwrap_or_default() != ID_COLLATION
     }
 
     pub(super) fn is_hidden_term(&self, place: VtabColumn) -> bool {

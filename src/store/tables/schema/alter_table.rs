@@ -34,6 +34,8 @@ impl WriteExecutor<'_, '_> {
                 } else {
                     self.with_index_room(&table, |table| table.alter_in(changes, self.context(0, Naming::Wide)))?
                 };
+                let has_numeric_ids = changes.contains(&Alteration::Constrain(Constraint::NumericIds));
+                let table = if has_numeric_ids { table.with_numeric_ids() } else { table };
                 let table = self.bind_new_keys(None, table)?;
                 self.add_table(&table)?;
                 Ok(described(table))
