@@ -251,7 +251,7 @@ sql-plans: ## QUERIES=50000 with and without indexes, transactions and pages
 	SEED=$(SEED) SEEDS=$$((($(or $(QUERIES),50000) + 499) / 500)) $(TEST) -p ddb-sql differential::plans -- --ignored --nocapture
 
 # SEED=7 SEEDS=1 repeats one.
-undo-law: ## SEEDS=1000 random migrations are undone, and compared with a model
+undo-law: ## SEEDS=1000 random migrations are undone, and judged by a twin on SQLite
 	SEED=$(SEED) SEEDS=$(or $(SEEDS),1000) $(TEST) -p ddb-sql undo::law -- --ignored --nocapture
 
 FUZZ_ROUNDS ?= 1000000

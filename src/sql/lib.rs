@@ -42,7 +42,7 @@ pub use catalog::{ClusterCatalog, LinkedTables, RemoteSchemas, ShardUsage};
 pub use dml::{NewIds, ReservedIds, add_defaults};
 pub use errors::{SqlError, in_sqlite_words, late, only_reading};
 pub use files::{Dump, Skip, SqliteFile, SqliteTable, StagedDump};
-pub use full_text::{SearchIndexes, find_words};
+pub use full_text::{DocumentMapping, SearchIndexes, content_tables, find_words};
 pub use limits::{QueryCancellation, Reservation, is_expected_panic, thread_cpu_time, transaction_too_large};
 #[cfg(any(test, feature = "fuzzing"))]
 pub use parse::fuzz;
@@ -56,6 +56,6 @@ pub use transaction::{
     ExecutionContext, InteractiveTransaction, LargeLimits, Overrides, ScriptOutput, Setting, Transaction,
     command_effect, command_footprint, command_remarks,
 };
-pub use trigger::{CommandOutput, run_with_triggers, stale_views};
+pub use trigger::{CommandOutput, has_raise, run_with_triggers, stale_views};
 pub use undo::{Migration, RevertedRows, UndoCounts, UndoOptions, UndoScript, explain_undo_failure};
 pub use vector::{FoundIndex, find_vector_indexes};

@@ -37,9 +37,10 @@ pub use drafts::{Draft, DraftMark, Pipeline, RowState, SideEffects, Ticket};
 pub use error::StoreError;
 pub use handle::{BatchMemory, Store};
 pub use history::{
-    ChangeSummary, ChangedObject, Changes, FeedPage, FeedPosition, LogSize, OversizedRevision, PastScope, PastTable,
-    PlanMemory, ReadablePast, Rename, Reverts, RowChanges, RowHistory, RowImages, SelectedCommand, UndoError, UndoPlan,
-    UndoSample, UndoScope, UndropPlan, Version, VersionCursor, VersionQuery, Versions,
+    Ancestry, ChangeSummary, ChangedObject, Changes, DerivedTable, FeedPage, FeedPosition, LogSize, OversizedRevision,
+    PastScope, PastTable, PlanMemory, ReadablePast, Rename, Replacement, Reverts, RowChanges, RowHistory, RowImages,
+    RowTrace, SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan, Version, VersionCursor,
+    VersionQuery, Versions,
 };
 pub use read::{
     AllSchemas, Build, Digest, Examined, FilteredScan, KeyKind, RemoteFormats, RowCursor, RowReader, SampleDepth, Scan,

@@ -4,6 +4,7 @@
 mod backup;
 mod batch_writer;
 mod change_by_filter;
+mod documents;
 mod earlier_attempt;
 mod import;
 mod undo;

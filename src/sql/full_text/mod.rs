@@ -3,13 +3,15 @@
 //! An FTS5 table is an exact table with a `declaration`. `commands` turns FTS5's commands into ordinary writes. The `registry`
 //! has an `index` file for each table, whose `layout` says what it contains. A statement whose `usage` needs an index gets it as
 //! an `attachment`, and then runs in a `search`, which makes the index equal to its view. FTS5 reads texts from the `content`.
-//! `kept_changes` carries a search's work over to the next statement. `words` searches any table.
+//! `kept_changes` carries a search's work over to the next statement. `words` searches any table. `documents`
+//! has what an undo or a restore needs to keep an FTS5 table in step with its content.
 
 mod attachment;
 mod checksum_vfs;
 mod commands;
 mod content;
 mod declaration;
+mod documents;
 mod index;
 pub(crate) mod kept_changes;
 mod layout;
@@ -26,6 +28,7 @@ mod tests;
 #[cfg(test)]
 mod write_tests;
 
+pub use documents::{DocumentMapping, content_tables};
 pub use registry::SearchIndexes;
 pub use words::find_words;
 

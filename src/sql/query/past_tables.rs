@@ -4,7 +4,7 @@
 //! because the analysis of a statement tells tables apart by their ids. Its reads are not recorded, as the past does not
 //! change. Only the connections of a sender's own statements have such tables, and none of them is used again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -14,7 +14,7 @@ use super::session::Session;
 use crate::errors::{SqlError, ended};
 use crate::limits::QueryCancellation;
 use crate::plan::with_term_columns;
-use crate::text::{Moment, Tokens, past_names, split_past_name};
+use crate::text::{Moment, Tokens, lex, past_names, split_past_name, unquote};
 use crate::vtab::vtab::{self, Registration};
 use ddb_model::{Code, Failure, Table, TableOption};
 use ddb_store::{PastTable, View, check_may_block};
@@ -36,14 +36,50 @@ pub(crate) struct PastTables {
     pub(crate) snapshot: View,
     /// In the script of an undo, `"users@snapshot"` names a table of that snapshot.
     pub(crate) is_for_undo: bool,
+    /// Set when that script has checked its migration.
+    pub(crate) traces: Mutex<crate::undo::Traces>,
     /// By their names in lower case.
     sources: Mutex<BTreeMap<String, Arc<PastSource>>>,
+    /// By revision, the tables that the script of an undo names. They are read together, when the first one is needed.
+    unread: Mutex<BTreeMap<u64, BTreeSet<String>>>,
+}
+
+/// The names of tables at revisions that stand anywhere in a text.
+fn names_by_revision(text: &str) -> BTreeMap<u64, BTreeSet<String>> {
+    let mut names = BTreeMap::<u64, BTreeSet<String>>::new();
+    for word in lex(text).map(|(range, _)| &text[range]).filter(|word| word.starts_with('"') && word.contains('@')) {
+        if let Some((table, Moment::Revision(revision))) = split_past_name(&unquote(word)) {
+            names.entry(revision).or_default().insert(table.into());
+        }
+    }
+    names
+}
+
+fn add_source(
+    sources: &mut BTreeMap<String, Arc<PastSource>>,
+    name: &str,
+    PastTable { view, table: stored }: PastTable,
+) -> Arc<PastSource> {
+    // The index of an FTS5 table has the documents of today.
+    let options = stored.options().iter().filter(|option| !matches!(option, TableOption::FullText(_))).cloned();
+    let mut alias = Table::clone(&stored).with_options(options.collect());
+    alias.name = name.into();
+    alias.id = u32::MAX - sources.len() as u32;
+    let source = PastSource { view, scanned: with_term_columns(&stored), stored, alias: Arc::new(alias) };
+    sources.entry(name.to_ascii_lowercase()).or_insert(Arc::new(source)).clone()
 }
 
 impl PastTables {
     /// `None` if the text can name none.
     pub(crate) fn of(text: &str, snapshot: &View, is_for_undo: bool) -> Option<Arc<PastTables>> {
-        let new = || PastTables { snapshot: snapshot.clone(), is_for_undo, sources: Mutex::default() };
+        let unread = Mutex::new(if is_for_undo { names_by_revision(text) } else { BTreeMap::new() });
+        let new = || PastTables {
+            snapshot: snapshot.clone(),
+            is_for_undo,
+            traces: Mutex::default(),
+            sources: Mutex::default(),
+            unread,
+        };
         (is_for_undo || text.contains('@')).then(|| Arc::new(new()))
     }
 
@@ -55,36 +91,40 @@ impl PastTables {
         cancellation: &QueryCancellation,
     ) -> Result<Option<Arc<PastSource>>, SqlError> {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, Moment::Revision(revision))) = split_past_name(name)
+            && let Some(tables) = self.unread.lock().unwrap_or_else(PoisonError::into_inner).remove(&revision)
+        {
+            let tables: Vec<&str> = tables.iter().map(String::as_str).collect();
+            // If one of them fails, each is read alone, and so gets its own error.
+            for (table, past) in
+                tables.iter().zip(self.read(&tables, revision, notes, cancellation).unwrap_or_default())
+            {
+                add_source(&mut sources, &Moment::Revision(revision).name_of(table), past);
+            }
+        }
         if let Some(source) = sources.get(&name.to_ascii_lowercase()) {
             return Ok(Some(source.clone()));
         }
-        let PastTable { view, table: stored } = match split_past_name(name) {
-            Some((table, Moment::Revision(revision))) => self.read(table, revision, notes, cancellation)?,
+        let past = match split_past_name(name) {
+            Some((table, Moment::Revision(revision))) => self.read(&[table], revision, notes, cancellation)?.pop(),
             Some((table, Moment::Snapshot)) if self.is_for_undo => {
                 let table = self.snapshot.table(table)?;
                 notes.reads.iter().for_each(|reads| reads.add_whole(&table));
-                PastTable { view: self.snapshot.clone(), table }
+                Some(PastTable { view: self.snapshot.clone(), table })
             }
-            _ => return Ok(None),
+            _ => None,
         };
-        // The index of an FTS5 table has the documents of today.
-        let options = stored.options().iter().filter(|option| !matches!(option, TableOption::FullText(_))).cloned();
-        let mut alias = Table::clone(&stored).with_options(options.collect());
-        alias.name = name.into();
-        alias.id = u32::MAX - sources.len() as u32;
-        let source = Arc::new(PastSource { view, scanned: with_term_columns(&stored), stored, alias: Arc::new(alias) });
-        sources.insert(name.to_ascii_lowercase(), source.clone());
-        Ok(Some(source))
+        Ok(past.map(|past| add_source(&mut sources, name, past)))
     }
 
     fn read(
         &self,
-        table: &str,
+        tables: &[&str],
         revision: u64,
         notes: &Notes,
         cancellation: &QueryCancellation,
-    ) -> Result<PastTable, SqlError> {
-        if notes.remote.is_some() {
+    ) -> Result<Vec<PastTable>, SqlError> {
+        if let Some(table) = tables.first().filter(|_| notes.remote.is_some()) {
             let message = format!("the past of table \"{table}\" can only be read beside tables of its own shard");
             return Err(Failure::new(Code::CrossShard, message).hint("read all tables with --at and a time").into());
         }
@@ -93,7 +133,7 @@ impl PastTables {
         let reserve = move |bytes: usize| {
             memory.lock().unwrap_or_else(PoisonError::into_inner).grow_to(bytes.next_multiple_of(4_096))
         };
-        Ok(self.snapshot.table_at(table, revision, reserve)??)
+        Ok(self.snapshot.past_tables(tables, revision, reserve)??)
     }
 }
 

@@ -189,6 +189,8 @@ impl<'a> Executor<'a> {
         }
         if statements.context.is_driver && statements.is_insert() {
             results.push(self.last.to_result());
+        } else if statements.is_undo && !self.is_dry_run {
+            results = crate::undo::fit_answer(results);
         }
         Ok(results)
     }

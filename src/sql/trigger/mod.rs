@@ -19,6 +19,7 @@ mod tests;
 
 pub use commands::{CommandOutput, run_with_triggers};
 pub use declare::stale_views;
+pub use privileges::has_raise;
 
 pub(crate) use declare::{outline, used_tables};
 pub(crate) use fire::Firing;

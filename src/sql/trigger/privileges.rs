@@ -1,14 +1,21 @@
 //! Keeps the sender of a write from using the rights of its triggers.
 
+use sqlite3_parser::dialect::TokenType::TK_RAISE;
+
 use super::program::Program;
 use crate::catalog::Relation;
 use crate::errors::bad;
 use crate::limits::Budget;
-use crate::text::{TABLE_FUNCTIONS, Tokens};
+use crate::text::{TABLE_FUNCTIONS, Tokens, lex};
 use crate::transaction::Executor;
 use crate::vector::{TOP_K, is_complete_search};
 use ddb_model::{Failure, Reason, Refusal, TableRight, Trigger};
 use ddb_store::View;
+
+/// Whether a trigger can refuse or skip a write.
+pub fn has_raise(trigger: &Trigger) -> bool {
+    lex(&trigger.sql).any(|(_, kind)| matches!(kind, Ok(TK_RAISE)))
+}
 
 /// Refuses a trigger that would read a table or view instead of a built-in one, since anyone may have created that.
 fn check_builtins(view: &View, trigger: &Trigger) -> Result<(), Failure> {

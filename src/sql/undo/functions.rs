@@ -14,6 +14,7 @@ use crate::query::{PastTables, Request, Shared};
 use crate::transaction::Executor;
 use crate::values::value;
 use ddb_model::{Code, ColumnType, ExactType, Failure, ScriptStep, Value, Write, excerpt, sql_literal};
+use ddb_store::{Replacement, RowTrace};
 
 /// Why a row prevents an undo.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -21,18 +22,22 @@ pub(super) enum Cause {
     Overwritten,
     Deleted,
     Reused,
+    Replaced,
     NewTable,
+    DeletedFromNew,
     NewColumn,
     Unmatched,
     Converted,
     Null,
 }
 
-const CAUSES: [(Cause, &str); 8] = [
+const CAUSES: [(Cause, &str); 10] = [
     (Cause::Overwritten, "overwritten"),
     (Cause::Deleted, "deleted"),
     (Cause::Reused, "reused key"),
+    (Cause::Replaced, "replaced"),
     (Cause::NewTable, "new table"),
+    (Cause::DeletedFromNew, "deleted from new table"),
     (Cause::NewColumn, "new column"),
     (Cause::Unmatched, "no key"),
     (Cause::Converted, "converted"),
@@ -46,6 +51,7 @@ impl Cause {
         CAUSES[self as usize].1
     }
 
+    /// For `Replaced`, `column` is what `ddb_replacement` returns.
     fn refusal(self, table: &str, column: &str, row: &str) -> Failure {
         const SKIP: &str = "--on-conflict skip keeps the later change, and reverts the rest";
         const DISCARD: &str =
@@ -56,6 +62,11 @@ impl Cause {
             Cause::Deleted => (format!("{row}, which the migration inserted, has been deleted since"), SKIP),
             Cause::Reused => (format!("the migration deleted {row}, and a later row has its key"), SKIP),
             Cause::NewTable => (format!("{row} was written since the migration created that table"), DISCARD),
+            Cause::DeletedFromNew => (format!("{row} was deleted since the migration created that table"), DISCARD),
+            Cause::Replaced => (
+                format!("{row} is gone, and {column}, which may be the same row"),
+                "--on-conflict skip takes it as a new row, which gets none of the earlier values",
+            ),
             Cause::NewColumn => (format!("the new column \"{column}\" has a later value in {row}"), DISCARD),
             Cause::Unmatched => (
                 format!("{row} has changed since the migration, and no primary key tells which row it was before"),
@@ -156,17 +167,20 @@ fn refuse(_: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
         other => excerpt(&sql_literal(&other), 100),
     };
     let key: Vec<String> = (3..call.len()).map(part).collect();
-    Err(cause.refusal(text(call, 1), &excerpt(text(call, 2), 255), &format!("\"{}\"", key.join(","))).into())
+    let column = if *cause == Cause::Replaced { text(call, 2).into() } else { excerpt(text(call, 2), 255) };
+    Err(cause.refusal(text(call, 1), &column, &format!("\"{}\"", key.join(","))).into())
 }
 
 /// `ddb_check_migration(first, last, fingerprint)`: 1 if the schemas and the sender's rights allow the undo; otherwise it fails.
-/// The history then notes what the script reverts.
+/// The history then notes what the script reverts, and its rows are traced.
 fn check_migration(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
     let view = &past_of(request)?.snapshot;
     request.notes.reads.iter().for_each(|reads| reads.note_catalog(Kind::Master));
     match Migration::read(view, integer(call, 0), integer(call, 1))? {
         Some(migration) if migration.fingerprint(view) == text(call, 2) => {
             migration.check(view)?;
+            let traces = migration.trace_rows(view, &request.notes.budget)?;
+            *past_of(request)?.traces.lock().unwrap_or_else(PoisonError::into_inner) = traces;
             let note = ScriptStep::NoteUndo { start: migration.start, end: migration.end };
             request.notes.deferred_writes.lock().push(DeferredWrite::Step(note));
             Ok(1.into())
@@ -177,6 +191,35 @@ fn check_migration(request: &Request, call: &Context<'_>) -> Result<SqliteValue,
             Err(refusal(Code::Compacted, why, hint).into())
         }
     }
+}
+
+/// Asks the trace that begins in the state of the first argument about the rowid in the second. Null gives null.
+fn ask_trace<T: Into<SqliteValue>>(
+    request: &Request,
+    call: &Context<'_>,
+    ask: impl Fn(&RowTrace, i64) -> Option<T>,
+) -> Result<SqliteValue, SqlError> {
+    let (traces, state) = (past_of(request)?.traces.lock().unwrap_or_else(PoisonError::into_inner), text(call, 0));
+    let untraced = || bad(&format!("no ddb_check_migration() has traced the rows of \"{}\"", excerpt(state, 255)));
+    let trace = traces.get(state).ok_or_else(untraced)?;
+    Ok(call.get_raw(1).as_i64().ok().and_then(|rowid| ask(trace, rowid)).into())
+}
+
+/// `ddb_earlier(state, rowid)`: the rowid in that state of a row of the next one.
+fn earlier(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
+    ask_trace(request, call, RowTrace::earlier)
+}
+
+/// `ddb_later(state, rowid)`: the rowid in the next state of a row of that one.
+fn later(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
+    ask_trace(request, call, RowTrace::later)
+}
+
+/// `ddb_replacement(state, rowid)`: for a row that the next state lacks, the words for one that may be the same.
+fn replacement(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
+    let describe =
+        |own: &Replacement| format!("revision {} put row \"{}\" in its place", own.revision, excerpt(&own.row, 100));
+    ask_trace(request, call, |trace, rowid| trace.replacement(rowid).map(describe))
 }
 
 /// `ddb_last_id(table…)`: the highest rowid that any of these tables of the past has used.
@@ -202,10 +245,13 @@ fn no_enforce(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlE
 type Function = fn(&Request, &Context<'_>) -> Result<SqliteValue, SqlError>;
 
 /// Each with the number of its arguments, or -1 for any.
-const FUNCTIONS: [(&str, i32, Function); 5] = [
+const FUNCTIONS: [(&str, i32, Function); 8] = [
     ("ddb_stored", 2, stored),
     ("ddb_refuse", -1, refuse),
     ("ddb_check_migration", 3, check_migration),
+    ("ddb_earlier", 2, earlier),
+    ("ddb_later", 2, later),
+    ("ddb_replacement", 2, replacement),
     ("ddb_last_id", -1, last_id),
     ("ddb_no_enforce", 2, no_enforce),
 ];

@@ -1,17 +1,19 @@
 //! What a migration has done, as pairs of a table or view before it and after it.
 //!
-//! Tables and columns with the same name are the same. A name that is gone is followed through the migration's renames.
-//! Anything else was dropped or added: nothing is guessed from values, or from names such as `new_users`.
+//! `names` says which tables and columns are the same. Anything else was dropped or added: nothing is guessed from values,
+//! or from names such as `new_users`.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::definition::is_same_definition;
+use super::names::{Named, match_names};
 use crate::ddl::alike;
 use crate::values::ROWID_NAMES;
 use ddb_model::{MIGRATIONS_TABLE, Table, USER_VERSION};
-use ddb_store::{ChangeSummary, ChangedObject, Rename, RowChanges, StoreError, View};
+use ddb_store::{Ancestry, ChangeSummary, ChangedObject, Rename, RowChanges, StoreError, View};
 
 /// A table or view before the migration and after it. At least one of the two exists.
 #[derive(Clone)]
@@ -32,7 +34,7 @@ pub(super) struct Pair {
 }
 
 impl Pair {
-    fn new(old: Option<&ChangedObject>, new: Option<&ChangedObject>, renames: &[Rename]) -> Pair {
+    fn new(old: Option<&ChangedObject>, new: Option<&ChangedObject>, renames: &[&Rename]) -> Pair {
         let (before, after) = (old.and_then(|old| old.before.clone()), new.and_then(|new| new.after.clone()));
         let mut pair = Pair {
             columns: before
@@ -48,7 +50,9 @@ impl Pair {
             was_changed_before_drop: old.is_some_and(|old| old.is_altered || old.rows != RowChanges::default()),
         };
         pair.is_redefined = pair.both().is_none_or(|(old, new)| {
-            old.view().is_none() && pair.is_rewritten() || old.name != new.name || !is_same_definition(old, new)
+            old.view().is_none() && (pair.is_rewritten() || pair.has_moved_columns())
+                || old.name != new.name
+                || !is_same_definition(old, new)
         });
         pair
     }
@@ -79,6 +83,25 @@ impl Pair {
         old.id != new.id || old.columns.iter().map(|column| column.id).zip(&self.columns).any(is_other)
     }
 
+    /// Whether the name of an old column has gone to another one.
+    pub(super) fn has_moved_columns(&self) -> bool {
+        let Some((old, new)) = self.both() else { return false };
+        old.columns.iter().zip(&self.columns).any(|(column, place)| {
+            let has_name = |place: usize| alike(&new.columns[place].name, &column.name);
+            !place.is_some_and(has_name) && (0..new.columns.len()).any(has_name)
+        })
+    }
+
+    /// Whether only the history tells which rows of `old` and `new` are the same, and neither rowids nor keys do.
+    pub(super) fn is_traced_across(&self) -> bool {
+        let RowChanges { has_inserts, has_deletes, has_replacements, .. } = self.rows;
+        self.both().is_some_and(|(old, new)| old.is_exact() && new.is_exact())
+            && match self.is_rebuilt() {
+                true => self.rows != RowChanges::default(),
+                false => has_replacements || has_inserts && has_deletes,
+            }
+    }
+
     /// Whether the migration may have changed what a query of the table returns.
     pub(super) fn has_other_content(&self) -> bool {
         self.both().is_none()
@@ -104,47 +127,58 @@ impl Pair {
     }
 }
 
-/// The last name that these renames have given.
-fn follow<'n>(name: &'n str, renames: impl Iterator<Item = &'n Rename>) -> &'n str {
-    renames.fold(name, |name, rename| if alike(&rename.from, name) { &rename.to } else { name })
+fn match_columns(old: &Table, new: &Table, renames: &[&Rename]) -> Vec<Option<usize>> {
+    fn columns(table: &Table, has_ids: bool) -> Vec<Named<'_>> {
+        table.columns.iter().map(|column| (has_ids.then_some(column.id), column.name.as_str())).collect()
+    }
+    match_names(&columns(old, old.id == new.id), &columns(new, old.id == new.id), renames)
 }
 
-/// For each old name, the position of the new name that stands for the same thing.
-fn match_names<'n>(
-    old: &[&'n str],
-    new: &[&str],
-    renames: impl Iterator<Item = &'n Rename> + Clone,
-) -> Vec<Option<usize>> {
-    let position = |name: &str| new.iter().position(|own| alike(own, name));
-    let mut matches: Vec<Option<usize>> = old.iter().map(|name| position(name)).collect();
-    for (place, name) in old.iter().enumerate() {
-        if matches[place].is_none() {
-            matches[place] = position(follow(name, renames.clone())).filter(|to| !matches.contains(&Some(*to)));
+/// The renames of columns, each after its position among all.
+#[derive(Default)]
+struct ColumnRenames<'s> {
+    by_table: BTreeMap<u32, Vec<(usize, &'s Rename)>>,
+    /// Those in tables that existed only within the migration, by their names in lower case.
+    by_name: BTreeMap<String, Vec<(usize, &'s Rename)>>,
+}
+
+impl<'s> ColumnRenames<'s> {
+    fn new(summary: &'s ChangeSummary) -> ColumnRenames<'s> {
+        let mut all = ColumnRenames::default();
+        for (position, rename) in summary.renames.iter().enumerate() {
+            let Some((id, name)) = &rename.table else { continue };
+            match summary.tables.get(id).is_some_and(|table| table.before.is_some() || table.after.is_some()) {
+                true => all.by_table.entry(*id).or_default().push((position, rename)),
+                false => all.by_name.entry(name.to_ascii_lowercase()).or_default().push((position, rename)),
+            }
         }
+        all
     }
-    matches
-}
 
-fn match_columns(old: &Table, new: &Table, renames: &[Rename]) -> Vec<Option<usize>> {
-    fn names(table: &Table) -> Vec<&str> {
-        table.columns.iter().map(|column| column.name.as_str()).collect()
+    /// Those on the way between these tables, in their order.
+    fn between<'t>(&self, tables: impl Iterator<Item = &'t Arc<Table>>) -> Vec<&'s Rename> {
+        let lists =
+            tables.flat_map(|own| [self.by_table.get(&own.id), self.by_name.get(&own.name.to_ascii_lowercase())]);
+        BTreeMap::from_iter(lists.flatten().flatten().copied()).into_values().collect()
     }
-    let is_own = |rename: &&Rename| {
-        let mut tables = [old, new].into_iter();
-        rename.table.as_ref().is_some_and(|(id, name)| tables.any(|table| table.id == *id || alike(&table.name, name)))
-    };
-    match_names(&names(old), &names(new), renames.iter().filter(is_own))
 }
 
 fn match_tables(summary: &ChangeSummary) -> Vec<Pair> {
+    let all = || summary.tables.iter();
     let (old, old_names): (Vec<_>, Vec<_>) =
-        summary.tables.values().filter_map(|own| Some((own, own.before.as_ref()?.name.as_str()))).unzip();
+        all().filter_map(|(id, own)| Some((own, (Some(*id), own.before.as_ref()?.name.as_str())))).unzip();
     let (new, new_names): (Vec<_>, Vec<_>) =
-        summary.tables.values().filter_map(|own| Some((own, own.after.as_ref()?.name.as_str()))).unzip();
-    let matches = match_names(&old_names, &new_names, summary.renames.iter().filter(|rename| rename.table.is_none()));
+        all().filter_map(|(id, own)| Some((own, (Some(*id), own.after.as_ref()?.name.as_str())))).unzip();
+    let renames: Vec<&Rename> = summary.renames.iter().filter(|rename| rename.table.is_none()).collect();
+    let matches = match_names(&old_names, &new_names, &renames);
+    let taken: BTreeSet<usize> = matches.iter().flatten().copied().collect();
     let kept = old.iter().zip(&matches).map(|(old, place)| (Some(*old), place.map(|place| new[place])));
-    let added = (0..new.len()).filter(|place| !matches.contains(&Some(*place))).map(|place| (None, Some(new[place])));
-    let pairs = kept.chain(added).map(|(old, new)| Pair::new(old, new, &summary.renames));
+    let added = (0..new.len()).filter(|place| !taken.contains(place)).map(|place| (None, Some(new[place])));
+    let of_columns = ColumnRenames::new(summary);
+    let pairs = kept.chain(added).map(|(old, new)| {
+        let tables = old.into_iter().flat_map(|old| &old.before).chain(new.into_iter().flat_map(|new| &new.after));
+        Pair::new(old, new, &of_columns.between(tables))
+    });
     pairs.filter(|pair| pair.is_redefined || pair.rows != RowChanges::default()).collect()
 }
 
@@ -160,6 +194,10 @@ pub struct Migration {
     pub(super) tables: Vec<Pair>,
     /// Also the view that stores `user_version`.
     pub(super) views: Vec<Pair>,
+    /// By each name in lower case, the positions among `pairs` of those that had it before or after.
+    positions: BTreeMap<String, Vec<usize>>,
+    /// A name through which tables can exchange theirs. If the migration used one, its user has the right to it.
+    pub(super) spare_name: String,
     unsupported: Option<&'static str>,
 }
 
@@ -181,11 +219,19 @@ impl Migration {
             tables: match_tables(&summary),
             views: views.map(|own| Pair::new(Some(own), Some(own), &[])).filter(|pair| pair.is_redefined).collect(),
             first_write: summary.first_write.unwrap_or_default(),
+            positions: BTreeMap::new(),
+            spare_name: "renamed".into(),
             unsupported: None,
         };
+        migration.index_names();
+        let mut renames = summary.renames.iter().filter(|rename| rename.table.is_none());
+        if let Some(rename) = renames.find(|rename| !migration.has_name(&rename.to)) {
+            migration.spare_name.clone_from(&rename.to);
+        }
+        let mut ancestry = Ancestry::new(view, start);
         for pair in &mut migration.tables {
             if let Some((old, new)) = pair.both() {
-                pair.reuses_rowids = view.rowids_kept_until(old.id, new)? < u64::MAX;
+                pair.reuses_rowids = ancestry.rowids_kept_until(old.id, new)? < u64::MAX;
             }
         }
         migration.unsupported = match () {
@@ -196,6 +242,14 @@ impl Migration {
         // It may have computed values with a table or column that it has dropped again.
         let has_scratch = !migration.tables.is_empty() && summary.tables.values().any(|own| own.redefined_at > 0);
         Ok((migration.changes_schema() || has_scratch).then_some(migration))
+    }
+
+    fn index_names(&mut self) {
+        for (position, pair) in self.tables.iter().chain(&self.views).enumerate() {
+            for name in BTreeSet::from_iter(pair.states().map(|table| table.name.to_ascii_lowercase())) {
+                self.positions.entry(name).or_default().push(position);
+            }
+        }
     }
 
     /// Whether a definition differs after it.
@@ -221,26 +275,41 @@ impl Migration {
 
     /// Whether it has rebuilt a table, whose predecessor has not been brought back.
     pub fn has_rebuild_in(&self, view: &View) -> bool {
-        self.tables.iter().any(|pair| pair.is_rebuilt() && pair.old.as_ref().is_some_and(|old| !view.is_live(old)))
+        let live = view.live_ids();
+        self.tables.iter().any(|pair| pair.is_rebuilt() && pair.old.as_ref().is_some_and(|old| !live.contains(&old.id)))
     }
 
     /// Whether all tables that it has dropped or rebuilt have been brought back.
     pub fn has_tables_back_in(&self, view: &View) -> bool {
-        self.tables.iter().flat_map(|pair| &pair.old).all(|old| view.is_live(old))
+        let live = view.live_ids();
+        self.tables.iter().flat_map(|pair| &pair.old).all(|old| live.contains(&old.id))
     }
 
     pub(super) fn pairs(&self) -> impl Iterator<Item = &Pair> {
         self.tables.iter().chain(&self.views)
     }
 
+    /// The positions among `pairs` of those that had this name before or after it.
+    pub(super) fn positions_of(&self, name: &str) -> &[usize] {
+        self.positions.get(&name.to_ascii_lowercase()).map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn tables_named(&self, name: &str) -> impl Iterator<Item = &Pair> + use<'_> {
+        self.positions_of(name).iter().filter_map(|position| self.tables.get(*position))
+    }
+
+    pub(super) fn has_view(&self, name: &str) -> bool {
+        self.positions_of(name).iter().any(|position| *position >= self.tables.len())
+    }
+
     /// Whether one of its tables or views had this name before or after it.
     pub(super) fn has_name(&self, name: &str) -> bool {
-        self.pairs().any(|pair| pair.has_name(name))
+        !self.positions_of(name).is_empty()
     }
 
     /// The same for those that it has redefined.
     pub(super) fn redefines(&self, name: &str) -> bool {
-        self.pairs().any(|pair| pair.is_redefined && pair.has_name(name))
+        self.has_view(name) || self.tables_named(name).any(|pair| pair.is_redefined)
     }
 
     /// The earlier `user_version`, if it has changed that.

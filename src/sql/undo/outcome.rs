@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::functions::CORRECT_OR_EDIT;
-use ddb_model::{Code, Failure, SqlResult, Value};
+use ddb_model::{Code, ColumnType, Failure, MAX_KEPT_ANSWER, SqlColumn, SqlResult, Value};
 
 /// What an undo does to the rows of a table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -62,6 +62,25 @@ impl UndoCounts {
         }
         counts
     }
+}
+
+/// Adds up the results of an undo's script if they are too large to be stored.
+pub(crate) fn fit_answer(results: Vec<SqlResult>) -> Vec<SqlResult> {
+    if results.iter().map(SqlResult::bytes).sum::<usize>() <= MAX_KEPT_ANSWER {
+        return results;
+    }
+    let counts = UndoCounts::of(&results);
+    let sum = |count: fn(&RevertedRows) -> u64| Value::Int(counts.tables.values().map(count).sum::<u64>() as i64);
+    let cells = [
+        ("schema_changes", Value::Int(counts.schema_changes as i64)),
+        ("table_name", Value::Text("all tables".into())),
+        ("changed", sum(|rows| rows.changed)),
+        ("deleted", sum(|rows| rows.deleted)),
+        ("restored", sum(|rows| rows.restored)),
+        ("defaulted", sum(|rows| rows.defaulted)),
+    ];
+    let (columns, row) = cells.into_iter().map(|(name, value)| (SqlColumn::new(name, ColumnType::Any), value)).unzip();
+    vec![SqlResult { columns, rows: vec![row], changed: None }]
 }
 
 /// The error of an undo's script, as the refusal of that undo.

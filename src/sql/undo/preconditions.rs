@@ -1,6 +1,7 @@
 //! Refuses the undo of a migration for missing rights, or for what has happened to schemas since. The plan checks this, and
 //! its script does so again whenever it runs.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::definition::{index_name, is_same_declaration, is_same_definition, is_same_text};
@@ -9,7 +10,7 @@ use crate::catalog::generate::separate_indexes;
 use crate::ddl::alike;
 use crate::{SqlError, TableReferences};
 use ddb_model::{Code, Failure, ForeignKey, Need, Table, TableRight, USER_VERSION};
-use ddb_store::{ChangeSummary, ChangedObject, View};
+use ddb_store::{Ancestry, ChangedObject, View};
 
 pub(super) fn refusal(code: Code, why: &str, hint: impl Into<String>) -> Failure {
     Failure::new(code, format!("{why}; nothing was changed")).hint(hint)
@@ -24,20 +25,34 @@ struct Preconditions<'a> {
     /// As the sender sees it, and with all tables.
     view: &'a View,
     whole: View,
-    /// What has happened since the migration.
-    later: ChangeSummary,
+    /// What has happened since the migration, by the names in lower case that each table or view has had.
+    later: BTreeMap<String, Vec<ChangedObject>>,
 }
 
 impl Migration {
     /// Checks the sender's rights, and then the schemas.
     pub(super) fn check(&self, view: &View) -> Result<(), SqlError> {
         self.check_rights(view)?;
-        let later = view.summarize(self.end, view.revision())?;
-        let checks = Preconditions { migration: self, view, whole: view.privileged(), later };
+        let checks = Preconditions::new(self, view)?;
         self.pairs().try_for_each(|pair| checks.check_definition(pair))?;
-        self.pairs().try_for_each(|pair| checks.check_old_names(pair))?;
-        checks.check_dependents()?;
-        self.tables.iter().try_for_each(|pair| checks.check_history(pair))
+        checks.check_old_names()?;
+        checks.check_dependents(|name| self.redefines(name))?;
+        checks.check_history()
+    }
+
+    /// Refuses to put these dropped tables back in the place of their copies, if something later names one of those. Unless
+    /// a script could revert the migration, only copies with further columns count.
+    ///
+    /// # Errors
+    /// That refusal, or the history is damaged.
+    pub fn check_undrop(&self, view: &View, tables: &[String], is_scripted: bool) -> Result<(), SqlError> {
+        let is_checked = |pair: &Pair| pair.is_rebuilt() && (is_scripted || pair.added_columns().next().is_some());
+        let copies = tables.iter().filter(|name| self.tables_named(name).any(is_checked));
+        let copies: BTreeSet<String> = copies.map(|name| name.to_ascii_lowercase()).collect();
+        if copies.is_empty() {
+            return Ok(());
+        }
+        Ok(Preconditions::new(self, view)?.check_dependents(|name| copies.contains(&name.to_ascii_lowercase()))?)
     }
 
     fn check_rights(&self, view: &View) -> Result<(), SqlError> {
@@ -68,15 +83,24 @@ impl Migration {
     }
 }
 
-impl Preconditions<'_> {
+impl<'a> Preconditions<'a> {
+    fn new(migration: &'a Migration, view: &'a View) -> Result<Preconditions<'a>, SqlError> {
+        let (summary, mut later) = (view.summarize(migration.end, view.revision())?, BTreeMap::<_, Vec<_>>::new());
+        for changed in summary.tables.values().chain(summary.views.values()) {
+            for table in changed.before.iter().chain(&changed.after) {
+                later.entry(table.name.to_ascii_lowercase()).or_default().push(changed.clone());
+            }
+        }
+        Ok(Preconditions { migration, view, whole: view.privileged(), later })
+    }
+
     fn present(&self, name: &str) -> Option<Arc<Table>> {
         self.whole.named_ignoring_case(name).into_iter().min_by_key(|table| table.name != name)
     }
 
     /// The later changes of the tables and views that have had this name.
     fn changes_of(&self, name: &str) -> impl Iterator<Item = &ChangedObject> {
-        let all = self.later.tables.values().chain(self.later.views.values());
-        all.filter(move |own| own.before.iter().chain(&own.after).any(|table| alike(&table.name, name)))
+        self.later.get(&name.to_ascii_lowercase()).into_iter().flatten()
     }
 
     /// What had the name of a present table or view when the migration ended.
@@ -123,38 +147,42 @@ impl Preconditions<'_> {
     }
 
     /// Refuses if something else has the name of a table, view, index or trigger that has to come back.
-    fn check_old_names(&self, pair: &Pair) -> Result<(), Failure> {
-        let Some(old) = &pair.old else { return Ok(()) };
-        let is_own =
-            |table: &Table| self.migration.pairs().flat_map(|pair| &pair.new).any(|new| new.name == table.name);
+    fn check_old_names(&self) -> Result<(), Failure> {
+        let own: BTreeSet<&String> = self.migration.pairs().flat_map(|pair| &pair.new).map(|new| &new.name).collect();
+        let is_other = |table: &Table| !own.contains(&table.name);
         let in_use = |name: &str, user: String| {
             let why = format!("the name \"{name}\" is in use again, by {user}");
             Err(refusal(Code::TableExists, &why, format!("drop or rename {user} first")))
         };
-        if let Some(present) = self.present(&old.name).filter(|present| !is_own(present)) {
-            return in_use(&old.name, self.shown(&present));
+        let (mut indexes, mut triggers) = (BTreeSet::new(), BTreeSet::new());
+        for pair in self.migration.pairs() {
+            let Some(old) = &pair.old else { continue };
+            if let Some(present) = self.present(&old.name).filter(|present| is_other(present)) {
+                return in_use(&old.name, self.shown(&present));
+            }
+            let returning = separate_indexes(old).filter(|_| pair.is_redefined);
+            indexes.extend(returning.map(|index| index_name(old, index).to_ascii_lowercase()));
+            triggers.extend(old.triggers().map(|trigger| trigger.name.to_ascii_lowercase()));
         }
-        for other in self.whole.shown().filter(|table| pair.is_redefined && table.has_sqlite_types() && !is_own(table))
-        {
+        for other in self.whole.shown().filter(|table| table.has_sqlite_types() && is_other(table)) {
             let mut declared = other.indexes.iter().filter_map(|index| other.declared_index_name(index));
-            let is_needed = |name: &&str| separate_indexes(old).any(|index| alike(index_name(old, index), name));
-            if let Some(name) = declared.find(is_needed) {
+            if let Some(name) = declared.find(|name| indexes.contains(&name.to_ascii_lowercase())) {
                 return in_use(name, format!("index \"{name}\" of {}", self.shown(other)));
             }
         }
-        for (other, trigger) in self.whole.triggers().filter(|(table, _)| !is_own(table)) {
-            if old.triggers().any(|own| alike(&own.name, &trigger.name)) {
+        for (other, trigger) in self.whole.triggers().filter(|(table, _)| is_other(table)) {
+            if triggers.contains(&trigger.name.to_ascii_lowercase()) {
                 return in_use(&trigger.name, format!("trigger \"{}\" of {}", trigger.name, self.shown(other)));
             }
         }
         Ok(())
     }
 
-    /// Refuses if a later foreign key, trigger or view names what the migration has redefined.
-    fn check_dependents(&self) -> Result<(), Failure> {
+    /// Refuses if a later foreign key, trigger or view names what the undo `redefines`.
+    fn check_dependents(&self, redefines: impl Fn(&str) -> bool) -> Result<(), Failure> {
         let migration = self.migration;
         let redefined_in = |sql: &str| -> Result<Option<String>, Failure> {
-            Ok(TableReferences::of(sql)?.tables.iter().find(|name| migration.redefines(name)).cloned())
+            Ok(TableReferences::of(sql)?.tables.iter().find(|name| redefines(name)).cloned())
         };
         let depends = |object: String, name: &str| {
             let why =
@@ -170,7 +198,7 @@ impl Preconditions<'_> {
                 return depends(self.shown(present), &name);
             }
             let is_later = |key: &&ForeignKey| then.as_ref().is_none_or(|then| !has_key(then, present, key));
-            if let Some(key) = present.foreign_keys().filter(|key| migration.redefines(&key.table)).find(is_later) {
+            if let Some(key) = present.foreign_keys().filter(|key| redefines(&key.table)).find(is_later) {
                 return depends(format!("the foreign key of {}", self.shown(present)), &key.table);
             }
             for trigger in present.triggers() {
@@ -184,22 +212,32 @@ impl Preconditions<'_> {
         Ok(())
     }
 
-    fn check_history(&self, pair: &Pair) -> Result<(), SqlError> {
-        let reads_rows = pair.has_other_content() || pair.added_columns().next().is_some();
-        for table in pair.states() {
-            self.view.check_not_moved(&table.name, self.migration.start)?;
-            if reads_rows && !self.view.has_rows_of(table)? {
-                let why =
-                    format!("the rows that table \"{}\" had at {} were purged", table.name, self.migration.label());
-                return Err(refusal(Code::Compacted, &why, "a backup may have them: ddb restore --table").into());
+    /// Refuses if the rows that the script reads are gone, or cannot be followed.
+    fn check_history(&self) -> Result<(), SqlError> {
+        let (migration, mut readable) = (self.migration, self.view.retained_ids()?);
+        readable.append(&mut self.view.live_ids());
+        let mut ancestry = Ancestry::new(&self.whole, migration.end);
+        for pair in &migration.tables {
+            let reads_rows = pair.has_other_content() || pair.added_columns().next().is_some();
+            for table in pair.states() {
+                self.view.check_not_moved(&table.name, migration.start)?;
+                if reads_rows && !readable.contains(&table.id) {
+                    let why =
+                        format!("the rows that table \"{}\" had at {} were purged", table.name, migration.label());
+                    return Err(refusal(Code::Compacted, &why, "a backup may have them: ddb restore --table").into());
+                }
             }
-        }
-        let by_rowid = pair.new.as_deref().filter(|new| reads_rows && new.has_rowid() && new.id_column().is_none());
-        if let Some(new) = by_rowid
-            && let Some(present) = self.present(&new.name)
-            && self.whole.rowids_kept_until(new.id, &present)? < self.migration.end
-        {
-            let why = format!("{} was rebuilt since, which may have changed its rowids", self.shown(new));
+            let new = pair.new.as_deref().filter(|new| reads_rows && new.is_exact());
+            let Some((new, present)) = new.and_then(|new| Some((new, self.present(&new.name)?))) else { continue };
+            let has_hidden_rowid = new.has_rowid() && new.id_column().is_none();
+            let what = if has_hidden_rowid && ancestry.rowids_kept_until(new.id, &present)? < migration.end {
+                "was rebuilt since, which may have changed its rowids"
+            } else if !ancestry.descends_from(new.id, &present)? {
+                "has since been replaced by another of that name"
+            } else {
+                continue;
+            };
+            let why = format!("{} {what}", self.shown(new));
             return Err(refusal(Code::ConditionFailed, &why, self.undo_first(&new.name)).into());
         }
         Ok(())

@@ -1,12 +1,14 @@
 //! Says in SQL which rows of a table's three states are the same.
 //!
-//! Across the migration, rows are the same if they have the same primary key, or else the same rowid. After it, a row
-//! stays the same only while both do. Values are equal only if their types and bytes are, so `=` merely finds a row through
-//! its index, and `ddb_same` decides.
+//! A row is the same while the history shows only updates of its rowid, which a table `WITHOUT ROWID` has too, as a hidden
+//! column. `ddb_earlier` and `ddb_later` tell that. Only a rebuild needs the primary key. Values are equal only if their
+//! types and bytes are, so `=` merely finds a row through its index, and `ddb_same` decides.
 
 use super::migration::{Migration, Pair};
+use super::rows::text;
 use crate::files::quoted;
 use crate::text::Moment;
+use crate::transaction::id_of;
 use ddb_model::{Table, quote_if_needed};
 
 /// SQLite limits the depth of an expression, and the arguments of a function.
@@ -86,29 +88,38 @@ impl<'p> State<'p> {
         format!("{}.{}", self.alias, quote_if_needed(&self.table.columns[place].name))
     }
 
-    pub(super) fn rowid_name(self) -> &'static str {
-        self.rowid_name
+    pub(super) fn with_alias(self, alias: &'static str) -> State<'p> {
+        State { alias, ..self }
+    }
+
+    pub(super) fn rowid_name(self) -> String {
+        if self.table.has_rowid() { self.rowid_name.into() } else { id_of(self.table) }
     }
 
     pub(super) fn rowid(self) -> String {
-        format!("{}.{}", self.alias, self.rowid_name)
-    }
-
-    /// The values that tell its rows apart, and are never null.
-    pub(super) fn identity(self) -> Vec<String> {
-        match self.table.id_column() {
-            None if self.table.has_rowid() => vec![self.rowid()],
-            _ => key_of(self.table).into_iter().map(|place| self.column(place)).collect(),
-        }
+        format!("{}.{}", self.alias, self.rowid_name())
     }
 
     /// Whether a join has found its row.
     pub(super) fn exists(self) -> String {
-        format!("{} IS NOT NULL", self.identity()[0])
+        format!("{} IS NOT NULL", self.rowid())
     }
 
     pub(super) fn is_missing(self) -> String {
-        format!("{} IS NULL", self.identity()[0])
+        format!("{} IS NULL", self.rowid())
+    }
+
+    /// Asks the trace that begins in this state about a row.
+    pub(super) fn trace(self, function: &str, row: State<'_>) -> String {
+        format!("{function}({}, {})", text(&self.name()), row.rowid())
+    }
+
+    /// The condition that its row is not in the `present` state. Only the records of migrations have no trace.
+    pub(super) fn is_gone_from(self, present: State<'_>) -> String {
+        match self.table.is_exact() {
+            true => format!("{} IS NULL", self.trace("ddb_later", self)),
+            false => format!("NOT EXISTS (SELECT 1 FROM {} WHERE {})", present.source(), present.has_rowid_of(self)),
+        }
     }
 
     /// The values that name its row in a message.
@@ -130,21 +141,30 @@ impl<'p> State<'p> {
         Some(any(nullable.into_iter().map(|place| format!("{} IS NULL", self.column(place)))))
     }
 
-    /// Joins its row to the same one in another state after the migration.
-    pub(super) fn join_later(self, outer: State<'_>) -> String {
-        let key: Vec<(usize, usize)> = key_of(self.table).into_iter().map(|place| (place, place)).collect();
-        self.join(&if self.table.has_rowid() { self.has_rowid_of(outer, &key) } else { self.has_key_of(outer, &key) })
+    /// Joins its row to the same one in the next state.
+    pub(super) fn join_earlier(self, outer: State<'_>) -> String {
+        match self.table.is_exact() {
+            true => self.join(&format!("{} = {}", self.rowid(), self.trace("ddb_earlier", outer))),
+            false => self.join_by_rowid(outer),
+        }
     }
 
-    /// Joins its row to the same one on the other side of the migration. `key` has its own positions first.
-    pub(super) fn join_across(self, outer: State<'_>, key: &[(usize, usize)], keeps_rowids: bool) -> String {
-        let has_rowids = self.table.has_rowid() && outer.table.has_rowid();
+    /// Joins its row to the same one in the state before.
+    pub(super) fn join_later(self, outer: State<'_>) -> String {
+        self.join(&format!("{} = {}", self.rowid(), outer.trace("ddb_later", outer)))
+    }
+
+    pub(super) fn join_by_rowid(self, outer: State<'_>) -> String {
+        self.join(&self.has_rowid_of(outer))
+    }
+
+    /// Joins its row to the same one on the other side of a rebuild. `key` has its own positions first.
+    pub(super) fn join_by_key(self, outer: State<'_>, key: &[(usize, usize)]) -> String {
         self.join(&match self.lacks_key().zip(outer.lacks_key()) {
-            _ if key.is_empty() || keeps_rowids && has_rowids => self.has_rowid_of(outer, &[]),
             None => self.has_key_of(outer, key),
             // With OR, no index would be used.
             Some((lacks_key, outer_lacks_key)) => {
-                let keyed = State { alias: "keyed", ..self };
+                let keyed = self.with_alias("keyed");
                 format!(
                     "{} = CASE WHEN {outer_lacks_key} THEN {}\n    ELSE (SELECT {} FROM {} WHERE {}) END\n    AND ({lacks_key}) = ({outer_lacks_key})",
                     self.rowid(),
@@ -161,13 +181,11 @@ impl<'p> State<'p> {
         format!("\n  LEFT JOIN {} ON {condition}", self.source())
     }
 
-    fn has_rowid_of(self, outer: State<'_>, key: &[(usize, usize)]) -> String {
-        let named = key.iter().filter(|_| self.table.id_column().is_none());
-        let same_key = named.map(|(own, other)| format!(" AND {}", same(&self.column(*own), &outer.column(*other))));
-        format!("{} = {}{}", self.rowid(), outer.rowid(), same_key.collect::<String>())
+    fn has_rowid_of(self, outer: State<'_>) -> String {
+        format!("{} = {}", self.rowid(), outer.rowid())
     }
 
-    fn has_key_of(self, outer: State<'_>, key: &[(usize, usize)]) -> String {
+    pub(super) fn has_key_of(self, outer: State<'_>, key: &[(usize, usize)]) -> String {
         let equal = |(own, other): &(usize, usize)| {
             // Without the affinity of the other column, its own index finds the value.
             let plus = if self.table.columns[*own].kind == outer.table.columns[*other].kind { "" } else { "+" };

@@ -3,7 +3,6 @@
 //! All checks come first. Triggers and views go next, so that none fires or is rewritten. Tables are renamed before they
 //! are dropped for their copy, so that the foreign keys of their children follow. Indexes, views and triggers come last.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::definition::{has_same_index, index_name, index_text, is_same_text};
@@ -14,11 +13,11 @@ use super::rows::{row_statements, text};
 use crate::SqlError;
 use crate::catalog::generate::{separate_indexes, table_sql};
 use crate::ddl::alike;
-use crate::full_text::rank_statement;
+use crate::full_text::{content_tables, rank_statement};
 use crate::limits::QueryCancellation;
 use crate::trigger::used_tables;
 use ddb_model::{Failure, ForeignKey, Index, Table, USER_VERSION, quote_if_needed, utc_ms};
-use ddb_store::{RowChanges, View};
+use ddb_store::{ChangedObject, RowChanges, View};
 
 /// What a user has allowed an undo to give up.
 #[derive(Clone, Copy, Debug, Default)]
@@ -75,11 +74,14 @@ impl Migration {
         let (mut schema_changes, mut copied_tables) = (Vec::new(), Vec::new());
         self.add_triggers(&whole, &mut steps);
         self.add_views(&whole, &mut steps)?;
-        for (pair, reshape) in self.tables.iter().zip(self.reshape(cancellation)?) {
+        let renames = self.renames(&whole);
+        for (number, pair) in self.tables.iter().enumerate() {
+            let reshape = self.reshape(number, &renames, cancellation)?;
             schema_changes.extend(describe_table(pair, &reshape));
             copied_tables.extend(pair.old.iter().filter(|_| reshape.is_copied).map(|old| old.name.clone()));
             self.add_table(&whole, pair, reshape, options, &mut steps);
         }
+        steps.rename = renames.statements;
         for table in self.refills(&whole)? {
             steps.refill.push(format!("INSERT INTO {0} ({0}) VALUES ('rebuild')", quote_if_needed(&table.name)));
         }
@@ -89,7 +91,7 @@ impl Migration {
 
     /// Sets aside all triggers of a table if one of them uses a table of the migration, because their order matters.
     fn add_triggers(&self, view: &View, steps: &mut Steps) {
-        let is_own = |table: &Table| self.tables.iter().any(|pair| pair.has_name(&table.name));
+        let is_own = |table: &Table| self.tables_named(&table.name).next().is_some();
         let is_concerned =
             |table: &&Arc<Table>| table.triggers().flat_map(|trigger| &trigger.tables).any(|name| self.has_name(name));
         for table in view.shown().filter(is_concerned) {
@@ -104,7 +106,8 @@ impl Migration {
         steps.create_triggers.extend(old_triggers.map(|trigger| trigger.sql.clone()));
     }
 
-    /// Also sets aside the views that are invalid for a while, as `ALTER TABLE` would refuse those.
+    /// Also sets aside the views that are invalid for a while, as `ALTER TABLE` would refuse those, and the ones that it
+    /// would rewrite although the migration has not.
     fn add_views(&self, view: &View, steps: &mut Steps) -> Result<(), Failure> {
         let mut replace = |new: Option<&Table>, old: Option<&Table>| {
             steps.drop_dependents.extend(new.map(|view| format!("DROP VIEW {}", quote_if_needed(&view.name))));
@@ -112,12 +115,16 @@ impl Migration {
         };
         let views = || self.views.iter().filter(|pair| !pair.has_name(USER_VERSION));
         views().for_each(|pair| replace(pair.new.as_deref(), pair.old.as_deref()));
-        let is_altered = |name: &String| self.tables.iter().any(|pair| pair.is_redefined && pair.has_name(name));
-        let goes = |name: &String| is_altered(name) || views().any(|pair| pair.has_name(name));
+        let is_altered = |name: &String| self.tables_named(name).any(|pair| pair.is_redefined);
+        let goes = |name: &String| self.redefines(name);
+        let has_moved =
+            |name: &String| self.positions_of(name).len() > 1 || self.tables_named(name).any(Pair::has_moved_columns);
         for other in view.views().filter(|other| !self.has_name(&other.name)) {
             let used =
                 other.view().map(|definition| used_tables(view, &definition.select)).transpose()?.unwrap_or_default();
-            if used.iter().any(is_altered) && used.iter().filter(|name| goes(name)).count() > 1 {
+            if used.iter().any(is_altered) && used.iter().filter(|name| goes(name)).count() > 1
+                || used.iter().any(has_moved)
+            {
                 replace(Some(other), Some(other));
             }
         }
@@ -131,7 +138,6 @@ impl Migration {
         let Some(old) = &pair.old else {
             return steps.drop_new_tables.extend(pair.new.iter().map(|new| drop_table(&new.name)));
         };
-        steps.rename.extend(reshape.renames);
         let mut statements = Vec::new();
         let stays = pair.new.as_deref().filter(|_| !reshape.is_copied);
         if let Some(new) = stays {
@@ -141,7 +147,7 @@ impl Migration {
                 .extend(indexes.map(|index| format!("DROP INDEX {}", quote_if_needed(index_name(new, index)))));
             steps.drop_columns.extend(reshape.drops);
         } else {
-            steps.drop_for_copy.extend(pair.new.iter().map(|_| drop_table(&reshape.name)));
+            steps.drop_for_copy.extend(pair.new.iter().map(|_| drop_table(&old.name)));
             statements.push(table_sql(old));
             statements.extend(self.settings(view, pair, old));
         }
@@ -179,33 +185,42 @@ impl Migration {
         statements
     }
 
-    /// Whether an FTS5 table has since followed the content that the migration left, so that the old content would not fit it.
+    /// Whether FTS5 tables or their content have changed since, so that bringing back the old tables would not make them fit.
     ///
     /// # Errors
     /// The content is a view that cannot be read, or the history is damaged.
     pub fn outdates_documents(&self, view: &View) -> Result<bool, SqlError> {
-        let whole = view.privileged();
-        let mut tables = self.refills(&whole)?;
-        tables.retain(|table| whole.is_live(table));
+        let (whole, live) = (view.privileged(), view.live_ids());
+        // Of each pair of documents and content, those that stay.
+        let mut tables = Vec::new();
+        for table in self.refills(&whole)? {
+            match live.contains(&table.id) {
+                true => tables.push(table),
+                false => {
+                    let sources = content_tables(&whole, &table)?;
+                    tables.extend(sources.iter().filter_map(|name| whole.schema_for_write(name)).cloned());
+                }
+            }
+        }
         // This is only a bound. After a restart it is the same for all tables.
         let end = tables.iter().map(|table| whole.last_change(table)).max();
         let Some(end) = end.filter(|end| *end > self.end) else { return Ok(false) };
         let later = whole.summarize(self.end, end)?.tables;
-        Ok(tables.iter().filter_map(|table| later.get(&table.id)).any(|changed| changed.rows != RowChanges::default()))
+        let has_changed = |own: &ChangedObject| own.rows != RowChanges::default() || own.before.is_none();
+        Ok(tables.iter().filter_map(|table| later.get(&table.id)).any(has_changed))
     }
 
     /// The FTS5 tables whose documents or external content the migration has changed.
     fn refills(&self, view: &View) -> Result<Vec<Arc<Table>>, Failure> {
         let mut refills = Vec::new();
-        let has_changed = |name: &str| {
-            self.tables.iter().any(|pair| pair.has_name(name) && pair.has_other_content())
-                || self.views.iter().any(|pair| pair.has_name(name))
-        };
+        let has_changed = |name: &str| self.tables_named(name).any(Pair::has_other_content) || self.has_view(name);
         let others = view.shown().filter(|table| !self.has_name(&table.name));
         for table in self.tables.iter().flat_map(|pair| &pair.old).chain(others) {
             let Some(content) = table.external_content() else { continue };
-            let sources: BTreeSet<String> = used_tables(view, &format!("SELECT 1 FROM {}", quote_if_needed(content)))?;
-            let is_lost = self.pairs().any(|pair| pair.old.is_none() && pair.has_name(content))
+            let sources = content_tables(view, table)?;
+            let mut namesakes = self.positions_of(content).iter().filter_map(|position| self.pairs().nth(*position));
+            let is_lost = self.has_name(content)
+                && !namesakes.any(|pair| pair.old.as_ref().is_some_and(|old| alike(&old.name, content)))
                 || view.named_ignoring_case(content).is_empty() && !self.has_name(content);
             if !is_lost && (has_changed(&table.name) || sources.iter().any(|name| has_changed(name))) {
                 refills.push(table.clone());
@@ -278,7 +293,8 @@ impl Migration {
 
 /// Whether an index of one state of a table is also in the other one, once names are changed back.
 fn keeps_index(pair: &Pair, table: &Table, index: &Index, other: &Table) -> bool {
-    has_same_index(table, index, other) || !pair.is_rewritten() && separate_indexes(other).any(|own| own.id == index.id)
+    has_same_index(table, index, other) && !pair.has_moved_columns()
+        || !pair.is_rewritten() && separate_indexes(other).any(|own| own.id == index.id)
 }
 
 fn describe_table(pair: &Pair, reshape: &Reshape) -> Vec<String> {

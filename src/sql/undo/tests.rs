@@ -7,6 +7,7 @@ use super::{Migration, UndoCounts, UndoOptions, explain_undo_failure};
 use crate::transaction::Tables;
 use crate::{QueryCancellation, SqlError};
 use ddb_model::{Alteration, Code, Constraint, Failure, Write};
+use ddb_store::{UndoError, UndoScope};
 
 pub(super) const EXACT: &str = "PRAGMA sqlite_types = EXACT; ";
 
@@ -38,18 +39,28 @@ impl Tables {
         revisions
     }
 
+    /// Reverts a write of rows.
+    pub(super) fn undo_rows(&self, revision: u64) -> Result<(), UndoError> {
+        let scope = UndoScope { from: revision, to: None, table: None, by: None, skips_conflicts: false, part: None };
+        let mut reverts = self.store.view().plan_undo(&scope, 0)?.reverts;
+        while let Some((write, _)) = reverts.next_write()? {
+            self.apply(write, None)?;
+        }
+        Ok(())
+    }
+
     /// Returns the revision.
-    fn migrate(&self, text: &str) -> u64 {
+    pub(super) fn migrate(&self, text: &str) -> u64 {
         self.write(&format!("{EXACT}{text}")).unwrap_or_else(|failure| panic!("{text}: {failure}"));
         self.store.view().revision()
     }
 
-    fn undo(&self, revision: u64) -> Result<UndoCounts, Failure> {
+    pub(super) fn undo(&self, revision: u64) -> Result<UndoCounts, Failure> {
         let results = self.write(&script(self, revision, UndoOptions::default())?);
         Ok(UndoCounts::of(&results.map_err(explain_undo_failure)?))
     }
 
-    fn catalog(&self) -> String {
+    pub(super) fn catalog(&self) -> String {
         self.line("SELECT sql FROM sqlite_master ORDER BY name").replace('"', "")
     }
 }

@@ -1,7 +1,7 @@
 //! Sums up what some revisions did to tables and views: their schemas before and after, and what happened to their names
 //! and rows. The undo of a migration is planned from this.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ddb_model::{IndexState, SHARED_TABLE_IDS, Table};
@@ -21,6 +21,8 @@ pub struct RowChanges {
     pub has_updates: bool,
     /// Whether any was deleted.
     pub has_deletes: bool,
+    /// Whether one revision deleted a row, and inserted one with its id. That also counts as an update.
+    pub has_replacements: bool,
 }
 
 /// A table or view that the revisions have changed.
@@ -71,14 +73,26 @@ struct Summarizer<'v> {
     view: &'v View,
     /// The revision before the first one.
     start: u64,
+    /// The tables of the view by their ids, once one is needed.
+    present: Option<BTreeMap<u32, &'v Arc<Table>>>,
     summary: ChangeSummary,
 }
 
 impl Summarizer<'_> {
+    /// The schema that a table had after a revision, with its texts; `None` if it is a hidden one.
+    fn schema_until(&mut self, id: u32, revision: u64) -> Result<Option<Arc<Table>>, StoreError> {
+        let snapshot = self.view.snapshot();
+        if let Some(table) = schemas_after(snapshot, id, revision)?.next().transpose()? {
+            return Ok(Some(Arc::new(table)));
+        }
+        let present = self.present.get_or_insert_with(|| snapshot.schemas.values().map(|own| (own.id, own)).collect());
+        Ok(present.get(&id).map(|table| Arc::clone(table)))
+    }
+
     /// The entry of a table that existed before its first change.
     fn existing(&mut self, id: u32) -> Result<&mut ChangedObject, StoreError> {
         if !self.summary.tables.contains_key(&id) {
-            let before = self.view.schema_until(id, self.start)?;
+            let before = self.schema_until(id, self.start)?;
             self.summary.tables.insert(id, ChangedObject { after: before.clone(), before, ..ChangedObject::default() });
         }
         Ok(self.summary.tables.entry(id).or_default())
@@ -89,7 +103,10 @@ impl Summarizer<'_> {
         match (row.before, row.after) {
             (None, None) => {}
             (None, Some(_)) => rows.has_inserts = true,
-            (Some(_), Some(_)) => rows.has_updates = true,
+            (Some(_), Some(_)) => {
+                rows.has_updates = true;
+                rows.has_replacements |= row.tombstone.is_some();
+            }
             (Some(_), None) => rows.has_deletes = true,
         }
         Ok(())
@@ -142,7 +159,7 @@ impl View {
     /// Sums up the revisions after `start` and up to `end`, whoever may read their tables. The history must have them.
     pub fn summarize(&self, start: u64, end: u64) -> Result<ChangeSummary, StoreError> {
         debug_assert!(start >= self.oldest());
-        let mut summarizer = Summarizer { view: self, start, summary: ChangeSummary::default() };
+        let mut summarizer = Summarizer { view: self, start, present: None, summary: ChangeSummary::default() };
         let (mut records, file) = (Records::new(self.snapshot(), start)?, self.snapshot().file());
         let mut dropped = None;
         while let Some(record) = records.next()?.filter(|record| record.head.revision <= end) {
@@ -170,19 +187,11 @@ impl View {
             })?;
         }
         // SQL stores the text of a declaration after its change is recorded.
-        let mut summary = summarizer.summary;
+        let mut summary = std::mem::take(&mut summarizer.summary);
         for (id, entry) in summary.tables.iter_mut().filter(|(_, entry)| entry.after.is_some()) {
-            entry.after = self.schema_until(*id, end)?;
+            entry.after = summarizer.schema_until(*id, end)?;
         }
         Ok(summary)
-    }
-
-    /// The schema that a table had after a revision, with its texts; `None` if it is a hidden one.
-    fn schema_until(&self, id: u32, revision: u64) -> Result<Option<Arc<Table>>, StoreError> {
-        Ok(match schemas_after(self.snapshot(), id, revision)?.next().transpose()? {
-            Some(table) => Some(Arc::new(table)),
-            None => self.snapshot().schemas.values().find(|table| table.id == id).cloned(),
-        })
     }
 
     /// Whether the history has the changes of views and of `user_version` in this revision and all later ones.
@@ -197,14 +206,14 @@ impl View {
         (self.oldest() + 1..=self.revision()).contains(&revision)
     }
 
-    /// Whether the rows of a table can still be read, although it may have been dropped.
-    pub fn has_rows_of(&self, table: &Table) -> Result<bool, StoreError> {
-        Ok(self.is_live(table) || retained_tables(self.snapshot())?.iter().any(|(_, retained)| retained.id == table.id))
+    /// The ids of the dropped tables whose rows can still be read.
+    pub fn retained_ids(&self) -> Result<BTreeSet<u32>, StoreError> {
+        Ok(retained_tables(self.snapshot())?.iter().map(|(_, table)| table.id).collect())
     }
 
-    /// Whether a table exists, under any name.
-    pub fn is_live(&self, table: &Table) -> bool {
-        self.snapshot().schemas.values().any(|live| live.id == table.id)
+    /// The ids of the tables that exist.
+    pub fn live_ids(&self) -> BTreeSet<u32> {
+        self.snapshot().schemas.values().map(|table| table.id).collect()
     }
 
     /// Whether a table is, or was, a part of a hashed one.

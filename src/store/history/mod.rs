@@ -25,12 +25,15 @@ mod retained_tests;
 
 pub use change_summary::{ChangeSummary, ChangedObject, Rename, RowChanges};
 pub use changes::{Changes, LogSize, OversizedRevision};
+pub use lineage::{Ancestry, Replacement, RowTrace};
 pub use past::PastScope;
 pub use past_table::PastTable;
 pub use readable_past::ReadablePast;
 pub use row_history::{RowHistory, VersionQuery};
 pub use table_feed::{FeedPage, FeedPosition, RowImages};
-pub use undo::{PlanMemory, Reverts, SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan};
+pub use undo::{
+    DerivedTable, PlanMemory, Reverts, SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, UndropPlan,
+};
 pub use versions::{Version, VersionCursor, Versions};
 
 pub(crate) use changes::Records;

@@ -26,6 +26,8 @@ pub enum PastScope {
     Row(String, RowKey),
     /// One table.
     Table(String),
+    /// The tables with these names.
+    Tables(BTreeSet<String>),
     /// The tables whose names are among these words, in lower case. The others are there with their schemas.
     Named(BTreeSet<String>),
 }
@@ -34,6 +36,7 @@ impl PastScope {
     fn has_schema(&self, table: &str) -> bool {
         match self {
             PastScope::Row(name, _) | PastScope::Table(name) => name == table,
+            PastScope::Tables(names) => names.contains(table),
             PastScope::Named(_) => true,
         }
     }
@@ -153,7 +156,7 @@ impl View {
     }
 
     /// Finds the tables of a scope that existed at a revision, and that the reader may see. `visit` gets each later
-    /// change of their rows, with its revision. A scope of one table is refused if that is withheld.
+    /// change of their rows, with its revision. A scope of given tables is refused if one is withheld.
     pub(super) fn tables_at(
         &self,
         revision: u64,

@@ -1,6 +1,6 @@
-//! One table as of an earlier revision, which a statement can read beside those of today.
+//! Single tables as of an earlier revision, which a statement can read beside those of today.
 //!
-//! Unlike other views of the past, it keeps the table's unique indexes, so that a join by a key looks each row up. Their
+//! Unlike other views of the past, each keeps its unique indexes, so that a join by a key looks each row up. Their
 //! entries of today are overlaid like the rows: a changed row gives up its current entry, and gets its earlier one back.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,41 +25,50 @@ pub struct PastTable {
     pub table: Arc<Table>,
 }
 
-/// The entries of unique indexes that differ from today's.
-#[derive(Default)]
-struct PastEntries {
-    /// By table id: its last schema, and the indexes that it has had unchanged since.
-    indexes: BTreeMap<u32, (Arc<Table>, Vec<Index>)>,
+/// What differs in a table from today: its rows, and the entries of its unique indexes.
+struct Overlay {
+    /// Its last schema, and the indexes that it has had unchanged since.
+    last: Arc<Table>,
+    indexes: Vec<Index>,
+    rows: PastRows,
     entries: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
+    /// The memory for the entries.
     bytes: usize,
 }
 
-impl PastEntries {
-    fn new(view: &View, candidates: &[Arc<Table>]) -> Result<PastEntries, StoreError> {
+impl Overlay {
+    /// One for each of these tables, by id.
+    fn of_all(view: &View, tables: &BTreeMap<u32, Arc<Table>>) -> Result<BTreeMap<u32, Overlay>, StoreError> {
         let retained = retained_tables(view.snapshot())?.into_iter().map(|(_, table)| Arc::new(table));
-        let mut indexes = BTreeMap::new();
+        let mut overlays = BTreeMap::new();
         for last in view.snapshot().schemas.values().cloned().chain(retained) {
-            let Some(then) = candidates.iter().find(|then| then.id == last.id) else { continue };
+            let Some(then) = tables.get(&last.id) else { continue };
             // The columns of other tables can change their types, and with them their entries.
             let has_same_types = then.is_exact() || then.revision == last.revision;
             let is_kept = |index: &&Index| {
                 has_same_types && index.unique && index.state == IndexState::Ready && last.indexes.contains(index)
             };
-            let kept = then.indexes.iter().filter(is_kept).cloned().collect();
-            indexes.insert(last.id, (last, kept));
+            let indexes = then.indexes.iter().filter(is_kept).cloned().collect();
+            let overlay = Overlay { last, indexes, rows: PastRows::new(view), entries: BTreeMap::new(), bytes: 0 };
+            overlays.insert(then.id, overlay);
         }
-        Ok(PastEntries { indexes, ..PastEntries::default() })
+        Ok(overlays)
     }
 
-    /// Takes the first change of a row.
+    fn memory(&self, revision: u64) -> Result<usize, Failure> {
+        Ok(self.rows.memory(revision)? + self.bytes)
+    }
+
+    /// Takes the next change of a row.
     fn add(&mut self, view: &View, then: &Table, row: LoggedRow<'_>) -> Result<(), StoreError> {
-        let Some((last, indexes)) = self.indexes.get(&row.table).filter(|(_, indexes)| !indexes.is_empty()) else {
+        let Overlay { last, indexes, .. } = self;
+        if !self.rows.add(row) || indexes.is_empty() {
             return Ok(());
-        };
+        }
         let key = RowKey(row.key.to_vec());
         let earlier = row.before.map(|record| RowRecord::read(view.snapshot().file(), then, record)).transpose()?;
         let current = view.row(last, &key)?;
-        for index in indexes {
+        for index in &*indexes {
             let earlier = earlier.as_ref().and_then(|row| index.entry(then, &key, &row.values).ok()?);
             let current = current.as_ref().and_then(|row| index.entry(last, &key, &row.values).ok()?);
             if earlier == current {
@@ -80,54 +89,79 @@ impl PastEntries {
         Ok(())
     }
 
-    fn write_to(&self, past: &MemTable) {
+    fn finish(self, view: &View) -> Result<MemTable, StoreError> {
+        let past = self.rows.finish(view)?;
         for (key, value) in &self.entries {
             past.insert(0, [Hashed { hash: past.hash(key), key, value: value.as_deref() }]);
         }
+        Ok(past)
     }
 }
 
+/// The names as these tables have them. One that a table has exactly stays.
+fn spelled(names: &[&str], tables: &BTreeMap<u32, Arc<Table>>) -> Vec<String> {
+    let exact: BTreeSet<&str> = tables.values().map(|table| table.name.as_str()).collect();
+    let in_other_case = |name: &str| tables.values().find(|table| table.name.eq_ignore_ascii_case(name));
+    let spell = |name: &&str| match exact.contains(name) {
+        true => name.to_string(),
+        false => in_other_case(name).map_or_else(|| name.to_string(), |table| table.name.clone()),
+    };
+    names.iter().map(spell).collect()
+}
+
 impl View {
-    /// The table that had this name, in any case, at a revision. `reserve` is as for `at`.
+    /// The tables that had these names, in any case, at a revision. The history is read once for all of them. `reserve` is
+    /// as for `at`.
     ///
     /// # Errors
     /// The store cannot be read. The inner failure: those of `at`; there was no such table or revision; `forbidden`.
-    pub fn table_at(
+    pub fn past_tables(
         &self,
-        name: &str,
+        names: &[&str],
         revision: u64,
         reserve: impl Fn(usize) -> Result<(), Failure> + Send + Sync + 'static,
-    ) -> Result<Result<PastTable, Failure>, StoreError> {
+    ) -> Result<Result<Vec<PastTable>, Failure>, StoreError> {
         if (self.snapshot().past.is_some() || self.is_speculative())
             && let Some(latest) = self.latest()
         {
-            return latest.read_like(self).table_at(name, revision, reserve);
+            return latest.read_like(self).past_tables(names, revision, reserve);
         }
-        let mut candidates =
-            Vec::from_iter(self.schemas_at(revision, &PastScope::Named(BTreeSet::new()))?.into_values());
-        candidates.retain(|table| table.name.eq_ignore_ascii_case(name) && self.may_see(&table.name));
-        let name = candidates.iter().map(|table| &*table.name).min_by_key(|own| *own != name).unwrap_or(name);
-        if let Err(failure) = self.check_past_table(name, revision)? {
-            return Ok(Err(failure));
-        }
-        let mut rows = PastRows::new(self);
-        let mut entries = PastEntries::new(self, &candidates)?;
-        let tables = self.tables_at(revision, &PastScope::Table(name.into()), |then, _, row| {
-            if rows.add(row) {
-                entries.add(self, then, row)?;
+        let wanted: BTreeSet<String> = names.iter().map(|name| name.to_ascii_lowercase()).collect();
+        let mut candidates = self.schemas_at(revision, &PastScope::Named(BTreeSet::new()))?;
+        candidates.retain(|_, table| wanted.contains(&table.name.to_ascii_lowercase()) && self.may_see(&table.name));
+        let names = spelled(names, &candidates);
+        for name in &names {
+            if let Err(failure) = self.check_past_table(name, revision)? {
+                return Ok(Err(failure));
             }
-            Ok(rows.memory(revision).and_then(|bytes| reserve(bytes + entries.bytes)))
-        })?;
-        let mut table = match tables.map(|tables| tables.readable.into_values().find(|table| table.view().is_none())) {
-            Ok(Some(table)) => table,
-            Ok(None) => return Ok(Err(self.missing_past_table(name, revision))),
+        }
+        let (mut overlays, mut bytes) = (Overlay::of_all(self, &candidates)?, 0);
+        let tables =
+            self.tables_at(revision, &PastScope::Tables(names.iter().cloned().collect()), |then, _, row| {
+                let Some(overlay) = overlays.get_mut(&then.id) else { return Ok(Ok(())) };
+                bytes -= overlay.memory(revision).unwrap_or(0);
+                overlay.add(self, then, row)?;
+                Ok(overlay.memory(revision).and_then(|own| {
+                    bytes += own;
+                    reserve(bytes)
+                }))
+            })?;
+        let stored = match tables {
+            Ok(tables) => tables.readable.into_values().rev().filter(|table| table.view().is_none()),
             Err(failure) => return Ok(Err(failure)),
         };
-        let past = rows.finish(self)?;
-        entries.write_to(&past);
-        Arc::make_mut(&mut table).indexes = entries.indexes.remove(&table.id).map_or(Vec::new(), |(_, kept)| kept);
-        let view = self.with(revision, [table.clone()].into_iter(), past, Arc::new(reserve));
-        Ok(Ok(PastTable { view, table }))
+        let mut by_name: BTreeMap<String, Arc<Table>> = stored.map(|table| (table.name.clone(), table)).collect();
+        let (reservation, mut found) = (Arc::new(reserve), Vec::new());
+        for name in &names {
+            let table = by_name.remove(name);
+            let Some((overlay, mut table)) = table.and_then(|table| Some((overlays.remove(&table.id)?, table))) else {
+                return Ok(Err(self.missing_past_table(name, revision)));
+            };
+            Arc::make_mut(&mut table).indexes.clone_from(&overlay.indexes);
+            let view = self.with(revision, [table.clone()].into_iter(), overlay.finish(self)?, reservation.clone());
+            found.push(PastTable { view, table });
+        }
+        Ok(Ok(found))
     }
 
     fn check_past_table(&self, name: &str, revision: u64) -> Result<Result<(), Failure>, StoreError> {

@@ -95,7 +95,7 @@ check_values() {
 check_undo_after_rebuild() {
     ok ddb delete "$T" --where "$1" --yes -o json
     deletion=$(sed -n 's/.*"revision": *\([0-9]*\).*/\1/p' out)
-    kind_sql $KIND "CREATE TABLE new_$T ($DECLARATION, $COLUMNS, $QUOTED INT, added INT NOT NULL $CONSTRAINT);
+    kind_sql $KIND "CREATE TABLE new_$T ($DECLARATION, $COLUMNS, $QUOTED INT, added INT NOT NULL DEFAULT 0 $CONSTRAINT);
         INSERT INTO new_$T SELECT *, 0 FROM $T; DROP TABLE $T; ALTER TABLE new_$T RENAME TO $T"
     names 'B f'
     prints a csv get "$T" "${PREFIX}1" --key --columns name --at $((deletion - 1))

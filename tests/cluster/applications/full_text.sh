@@ -52,7 +52,6 @@ searches_follow_undo_backups_and_dumps() {
     prints "$FOUND" csv sql --at "$before" "$SEARCH"
     prints "$FOUND" csv sql --backup saved "$SEARCH"
     interrupted_search_leaves_no_files saved
-    exits 0 "\"words\" is not reverted.*'rebuild'" ddb undo "$deleted" --table notes --dry-run
     ddb undo "$deleted" --yes
     rows "$FOUND" "$SEARCH"
     prints 1 ddb search words --match owl --count

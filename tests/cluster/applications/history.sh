@@ -7,7 +7,7 @@ create_tables() {
 }
 
 rebuild_users() {
-    app_sql "PRAGMA foreign_keys = OFF; CREATE TABLE new__users (staff bool NOT NULL, name TEXT, id INTEGER PRIMARY KEY);
+    app_sql "PRAGMA foreign_keys = OFF; CREATE TABLE new__users (staff bool NOT NULL DEFAULT 0, name TEXT, id INTEGER PRIMARY KEY);
         INSERT INTO new__users SELECT 0, ${1:-name}, id FROM users; DROP TABLE users; ALTER TABLE new__users RENAME TO users"
 }
 
@@ -22,7 +22,7 @@ history_follows_the_name_across_rebuilds() {
     prints '1,ann 2,bob' csv search users --at "$before"
     prints 'ann ann bob' csv sql --at "$before" 'SELECT name FROM users JOIN orders ON user_id = users.id ORDER BY 1'
     exits 5 changed ddb undo "$update" --yes
-    exits 0 '^warning.*staff' ddb undo "$deletion" --yes
+    ok ddb undo "$deletion" --yes
     rows 'ann ann robert' 'SELECT name FROM users JOIN orders ON user_id = users.id ORDER BY 1'
     cp cursor strict_cursor
     exits 5 . ddb watch users --cursor strict_cursor --no-follow
@@ -36,19 +36,15 @@ history_follows_the_name_across_rebuilds() {
     exits 4 'primary key' ddb undo "$deletion" --yes
 }
 
-undo_follows_renamed_columns_and_warns_of_computed_ones() {
-    app_sql "CREATE TABLE t (k TEXT PRIMARY KEY, ok bool, price INT); INSERT INTO t VALUES ('a', 1, 1), ('b', 0, 2), ('c', 0, 3)"
+undo_recognizes_no_column_by_its_values() {
+    app_sql "CREATE TABLE t (k TEXT PRIMARY KEY, ok bool); INSERT INTO t VALUES ('a', 1), ('b', 0), ('c', 0)"
     ddb delete t --key c && deletion=$(revision)
-    app_sql 'CREATE TABLE n (k TEXT PRIMARY KEY, active bool NOT NULL, price INT, slug TEXT, note TEXT);
-        INSERT INTO n SELECT k, ok, price * 100, upper(k), NULL FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t'
-    exits 0 '"ok".*"active"' ddb undo "$deletion" --yes
-    has 'computed.*"price"' && has 'computed.*"slug"' && lacks '"note"|"k"'
-    rows 'b c' 'SELECT k FROM t WHERE NOT active ORDER BY k'
+    app_sql 'CREATE TABLE n (k TEXT PRIMARY KEY, active bool); INSERT INTO n SELECT * FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t'
+    exits 5 'computed.*"active"' ddb undo "$deletion" --yes
 
     ddb delete t --key a && deletion=$(revision)
-    app_sql 'CREATE TABLE n (k TEXT PRIMARY KEY, admin bool NOT NULL); INSERT INTO n SELECT k, 0 FROM t;
-        DROP TABLE t; ALTER TABLE n RENAME TO t'
-    exits 8 admin ddb undo "$deletion" --yes
+    app_sql 'CREATE TABLE n (k TEXT PRIMARY KEY); INSERT INTO n SELECT k FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t'
+    exits 0 '^warning.*"active" is gone' ddb undo "$deletion" --yes
 }
 
 replaced_table_is_hidden_from_later_readers() {

@@ -88,13 +88,13 @@ undo_follows_a_column_that_is_renamed_after_the_rebuild() {
     rows '10 20' 'SELECT cost FROM t'
 }
 
-undo_names_both_tables_after_a_rotation() {
+undo_stays_with_its_table_after_a_rotation() {
     app_sql 'CREATE TABLE log (id INTEGER PRIMARY KEY); INSERT INTO log VALUES (1), (2)'
     ddb delete log 2 && deletion=$(revision)
     ddb table rename log old_log
     app_sql 'CREATE TABLE log (id INTEGER PRIMARY KEY); INSERT INTO log VALUES (1)'
     prints insert,1 versions log 1
-    exits 0 '^warning.*--table old_log' ddb undo "$deletion" --dry-run
+    exits 4 'table old_log' ddb undo "$deletion" --table log --dry-run
     ok ddb undo "$deletion" --table old_log --yes
     rows '1 2' 'SELECT id FROM old_log'
 }
@@ -119,7 +119,7 @@ undo_of_a_migration_removes_its_record() {
     exits 0 'applied 2_rebuild' ddb migrate migrations -o table
 }
 
-undo_that_renumbers_rows_names_the_rebuild() {
+documents_follow_a_row_that_an_undo_renumbers() {
     run=app_sql columns='k TEXT PRIMARY KEY, body TEXT'
     trigger="CREATE TRIGGER removed AFTER DELETE ON t BEGIN INSERT INTO f(f, rowid, body) VALUES ('delete', OLD.rowid, OLD.body); END;"
     refill="INSERT INTO f(f) VALUES ('rebuild')"
@@ -127,8 +127,8 @@ undo_that_renumbers_rows_names_the_rebuild() {
         CREATE VIRTUAL TABLE f USING fts5(body, content=t); $trigger $refill"
     ddb delete t c && deletion=$(revision)
     app_sql "$(rebuild t) $trigger $refill"
-    exits 0 '^warning.*new rowids' ddb undo "$deletion" --yes
-    app_sql "$(sed -n 's/.*; run: //p' err)"
+    ok ddb undo "$deletion" --yes
+    app_sql "INSERT INTO f(f, rank) VALUES ('integrity-check', 1)"
     rows c "SELECT k FROM t WHERE rowid IN (SELECT rowid FROM f('cat'))"
 }
 

@@ -130,7 +130,7 @@ shell_tests!("conveniences":
 );
 shell_tests!("history":
     history_follows_the_name_across_rebuilds,
-    undo_follows_renamed_columns_and_warns_of_computed_ones,
+    undo_recognizes_no_column_by_its_values,
     replaced_table_is_hidden_from_later_readers,
     undrop_names_keys_that_stay_with_the_successor,
     dry_run_accepts_a_restored_copy_with_orphans,
@@ -140,9 +140,9 @@ shell_tests!("migrations":
     limited_user_follows_a_rename_and_a_rebuild,
     versions_under_a_hidden_name_are_left_out,
     undo_follows_a_column_that_is_renamed_after_the_rebuild,
-    undo_names_both_tables_after_a_rotation,
+    undo_stays_with_its_table_after_a_rotation,
     undo_of_a_migration_removes_its_record,
-    undo_that_renumbers_rows_names_the_rebuild,
+    documents_follow_a_row_that_an_undo_renumbers,
     row_of_the_past_is_found_by_its_name,
     update_is_reverted_by_its_columns
 );

@@ -5,5 +5,6 @@ mod dropped_tables;
 mod history;
 mod past;
 mod undo;
+mod undo_identity;
 mod undo_migrations;
 mod undo_rowids;

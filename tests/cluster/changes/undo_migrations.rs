@@ -110,9 +110,9 @@ fn copy_of_an_undo_is_an_ordinary_rebuild_under_another_name() {
     let script = r#"
         ddb insert users 3 name=Omar city=Oslo
         deleted=$(rev delete users 2)
-        migrate 2_staging "CREATE TABLE n (id INTEGER PRIMARY KEY, full_name TEXT, city TEXT, state DEFAULT 'new')"
+        migrate 2_staging "CREATE TABLE n (id INTEGER PRIMARY KEY, name TEXT, city TEXT, state DEFAULT 'new')"
         ddb undo $(rev sql --write --yes 'ALTER TABLE n DROP state') --yes
-        migrate 3_swap 'INSERT INTO n (id, full_name, city) SELECT * FROM users; DROP TABLE users; ALTER TABLE n RENAME TO users'
+        migrate 3_swap 'INSERT INTO n (id, name, city) SELECT * FROM users; DROP TABLE users; ALTER TABLE n RENAME TO users'
         ddb undo $deleted --yes
         is '1,Ahmed,Cairo,new 2,Sara,Doha,new 3,Omar,Oslo,new' search users
     "#;
@@ -145,7 +145,7 @@ fn documents_that_followed_a_rebuild_are_filled_again() {
         dropped=$(rev sql --write --yes 'DROP TABLE words')
         ddb insert users 3 name=Sara
         ddb undo $dropped --yes
-        is 2 sql "SELECT rowid FROM words('Sara')"
+        is '2 3' sql "SELECT rowid FROM words('Sara')"
     "#;
     run("1", &[USERS, script].concat());
 }

@@ -25,9 +25,9 @@ fn row_with_a_text_key_keeps_its_identity_through_undos() {
         first=$(write 'ALTER TABLE t DROP city') second=$(write "$drop") third=$(write "$delete")
         undone=$(rev undo $second --yes)
         ddb undo $(rev undo $undone --yes) --yes
-        says 0 'column "name"' undo $third --yes
+        says 5 'computed the values of column "name"' undo $third --yes
         ddb undo $first --yes
-        is 'a,,Cairo b,Bob,Doha' sql 'SELECT * FROM t'
+        is 'b,Bob,Doha' sql 'SELECT * FROM t'
     "#;
     run("1", &[FUNCTIONS, script].concat());
 }

@@ -51,7 +51,8 @@ async fn changing_or_bypassing_a_trigger_needs_schema_on_all_tables() {
         ddb import t t.csv --replace-table --no-triggers --yes ~> 9 schema
         ddb table create other id; ddb table alter other add v
         mark ddb insert t 1 n=1; undo --table audit ~> 9 schema
-        undo
+        undo ~> 9 can refuse writes
+        as dba; sql 'DROP TRIGGER guard'; as owner; undo
         mark ddb insert t 1 n=1; ddb update t 1 note=a; undo --on-conflict skip ~> 9 schema
         as dba; undo --table audit; ddb import t t.csv --replace-table --no-triggers --yes; mark ddb table drop t --yes
         undo ~> 9 schema
@@ -77,4 +78,16 @@ async fn conflict_clause_of_the_sender_stops_at_tables_they_may_not_write() {
         as app; sql 'INSERT INTO t VALUES (4)'
         ddb sql 'SELECT n FROM vault' -o raw => 4";
     check(&cluster, &with_users(&cluster, &[("app", "write:t write:u")]), transcript);
+}
+
+#[tokio::test]
+async fn undo_needs_no_right_on_the_documents_that_triggers_keep() {
+    let cluster = closed(1).await;
+    let transcript = r#"sql "CREATE TABLE t (id INTEGER PRIMARY KEY, body); INSERT INTO t VALUES (1, 'fox')"
+        mark ddb update t 1 body=cat
+        sql "CREATE VIRTUAL TABLE f USING fts5(body, content=t); INSERT INTO f (f) VALUES ('rebuild')"
+        sql 'CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO f (rowid, body) VALUES (NEW.id, NEW.body); END'
+        as app; undo
+        rows "SELECT rowid FROM f('fox')" => 1"#;
+    check(&cluster, &with_users(&cluster, &[("app", "write:t")]), transcript);
 }

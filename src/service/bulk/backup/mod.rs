@@ -10,6 +10,7 @@ mod restore_plan;
 mod restore_preview;
 mod restore_space;
 mod restore_staging;
+mod restored_documents;
 mod restored_triggers;
 mod table_sizes;
 mod table_snapshot;

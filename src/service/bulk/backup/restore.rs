@@ -12,6 +12,7 @@ use super::restore_options::RestoreOptions;
 use super::restore_plan::Plan;
 use super::restore_preview::with_restore_hint;
 use super::restore_staging::Staging;
+use super::restored_documents::RestoredDocuments;
 use crate::bulk::upload::Upload;
 use crate::request::{RequestOptions, already_expired, read_error};
 use crate::session::Session;
@@ -103,7 +104,7 @@ impl Session {
         if is_whole && !is_repeated {
             plan.dropped = self.objects_to_drop(&schemas, options, request.step_deadline()).await?;
         }
-        let mut warnings = self.schema_warnings(&schemas, &plan, options, request.step_deadline()).await?;
+        let (mut warnings, documents) = self.compare_schemas(&schemas, &plan, options, request.step_deadline()).await?;
         if !is_repeated {
             if key.is_some() && header.partial {
                 // Apply only requires an empty cluster for a backup of all tables.
@@ -123,24 +124,27 @@ impl Session {
         if !plan.targets.is_empty() {
             Box::pin(self.claim_names(&plan)).await?;
         }
-        let loaded = self.load(file, (&plan, options, header), count, key).await;
-        Ok((loaded.map_err(with_restore_hint)?, warnings))
+        let loaded =
+            self.load(file, (&plan, options, header), &documents, count, key).await.map_err(with_restore_hint)?;
+        warnings.extend(self.refill(&documents.refills, request.timeout).await);
+        Ok((loaded, warnings))
     }
 
-    /// The warnings that follow from the schemas of a backup.
-    async fn schema_warnings(
+    /// The warnings that follow from the schemas of a backup, and the FTS5 tables that it outdates.
+    async fn compare_schemas(
         &self,
         schemas: &[Arc<Table>],
         plan: &Plan,
         options: &RestoreOptions,
         deadline: Instant,
-    ) -> Result<Vec<String>, Failure> {
-        let mut existing = self.tables_with_triggers(plan.shards(), deadline).await?;
+    ) -> Result<(Vec<String>, RestoredDocuments), Failure> {
+        let mut existing = self.dependent_tables(plan.shards(), deadline).await?;
         existing.retain(|table| !plan.dropped.contains(&table.name));
         let mut warnings = options.trigger_warnings(schemas, &existing);
         warnings.extend(schemas.iter().filter_map(|table| unbuilt_index_warning(table, options)));
         warnings.extend(schemas.iter().filter_map(|table| unenforced_key_warning(table, options)));
-        Ok(warnings)
+        let view = self.read_latest(deadline).await?;
+        Ok((warnings, RestoredDocuments::new(&view, &existing, schemas, (options, plan))))
     }
 
     /// Writes this many tables and views into their shards, and makes them visible.
@@ -148,6 +152,7 @@ impl Session {
         &self,
         file: BackupFile,
         (plan, options, header): (&Plan, &RestoreOptions, &BackupHeader),
+        documents: &RestoredDocuments,
         tables: u64,
         key: Option<IdempotencyKey>,
     ) -> Result<Loaded, Failure> {
@@ -173,6 +178,12 @@ impl Session {
                 let shards = plan.targets.get(&name).copied().unwrap_or_default();
                 expired += options.count_expired(&part, self.group().leaders_time_ms());
                 let revision = if shards.is_hashed() { highest } else { revisions[&shards.first()] };
+                for derived in documents.parts_for(&part) {
+                    let Some(table) = derived.table().cloned() else { continue };
+                    if let Some(step) = derived.step(&staging.restore, &table.name, revision) {
+                        staging.stage(shards.first(), step).await?;
+                    }
+                }
                 for (shard, part) in split(part, shards) {
                     if let Some(step) = options.step(part, (&staging.restore, &name), revision) {
                         staging.stage(shard, step).await?;
@@ -186,6 +197,7 @@ impl Session {
         if is_whole && plan.is_sharded {
             self.check_no_new_objects(plan, Instant::now() + STEP_TIMEOUT).await?;
         }
+        let tables = tables + documents.count();
         let show = match users.clone() {
             access if !plan.dropped.is_empty() => RestoreStep::ShowAlone { restore, tables, access },
             Some(access) => RestoreStep::ShowAll { restore, tables, replace, access },

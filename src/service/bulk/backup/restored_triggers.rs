@@ -69,22 +69,21 @@ impl RestoreOptions {
 }
 
 impl Session {
-    /// The tables with triggers in this shard and in those.
+    /// The tables with triggers or external content, in this shard and in those.
     #[crate::boxed]
-    pub(super) async fn tables_with_triggers(
+    pub(super) async fn dependent_tables(
         &self,
         shards: BTreeSet<ShardId>,
         deadline: Instant,
     ) -> Result<Vec<Arc<Table>>, Failure> {
+        let is_dependent = |table: &&Arc<Table>| table.has_triggers() || table.external_content().is_some();
         let view = self.read_latest(deadline).await?;
-        let mut tables = local_tables_with_triggers(&view);
+        let mut tables: Vec<Arc<Table>> = view.shown().filter(is_dependent).cloned().collect();
         for shard in shards {
             if shard != view.shard_id() {
                 let schemas =
                     self.service.schemas.fetch(&self.service.shards, shard, &self.requester.actor, deadline).await??;
-                tables.extend(
-                    schemas.tables.iter().map(|(table, _)| table).filter(|table| table.has_triggers()).cloned(),
-                );
+                tables.extend(schemas.tables.iter().map(|(table, _)| table).filter(is_dependent).cloned());
             }
         }
         Ok(tables)

@@ -4,6 +4,7 @@ mod large_revert;
 mod merge_batches;
 mod migration_record;
 mod schema_changes;
+mod triggers;
 mod undo;
 mod undo_in_shards;
 mod undo_migration;

@@ -12,18 +12,19 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::large_revert::{Revert, TOO_LARGE_HINT, next_revert};
 use super::schema_changes::{MigrationReport, SchemaChanges};
+use super::triggers::{DocumentPlan, check_guards};
 use crate::bulk::batch_writer::BatchWriter;
 use crate::history::{admit_undo, plan_memory};
 use crate::request::{RequestOptions, already_expired, blocking, store_failure};
 use crate::session::Session;
 use ddb_model::{
-    Applied, Code, Effect, Failure, LARGE_TIMEOUT, Reason, Refusal, Script, ScriptHeader, ShardId, Table, Write,
-    quote_if_needed, shell_word, utc_ms,
+    Applied, Code, Effect, Failure, LARGE_TIMEOUT, Reason, Refusal, Script, ScriptHeader, ShardId, Write, shell_word,
+    utc_ms,
 };
 use ddb_protocol::{
     MigrationOptions, Undo, UndoAnswer, UndoPreview, UndoProgress, UndoReport, UndoRequest, Undone, idempotency_key,
 };
-use ddb_store::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope, View};
+use ddb_store::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope, View};
 
 /// How often a request plans at most.
 const MAX_PLANS: u32 = 5;
@@ -99,6 +100,8 @@ pub(super) struct UndoTask {
     /// The tables that it has brought back, and the warnings about them.
     pub(super) tables: Vec<String>,
     pub(super) warnings: Vec<String>,
+    /// The tables that it writes in place of triggers, and so without a right.
+    pub(super) written_for_triggers: BTreeSet<String>,
     pub(super) preview: Option<UndoPreview>,
     pub(super) progress: watch::Sender<UndoProgress>,
 }
@@ -118,6 +121,7 @@ impl UndoTask {
             done,
             tables: Vec::new(),
             warnings: Vec::new(),
+            written_for_triggers: BTreeSet::new(),
             preview: None,
             progress,
         }
@@ -181,8 +185,7 @@ impl UndoTask {
         if !self.undo.dry_run && (self.recall(&view)? || self.recall_script(&view)?) {
             return Ok(Findings::default());
         }
-        let Undo { revision, from, to, table, by, dry_run, .. } = self.undo.clone();
-        let merges_columns = self.undo.merges_columns();
+        let Undo { revision, from, to, table, by, .. } = self.undo.clone();
         let skips_conflicts = self.undo.skips_conflicts();
         let part = self.part.clone();
         let scope = UndoScope { from: revision.or(from).unwrap_or(0), to, table, by, skips_conflicts, part };
@@ -195,21 +198,36 @@ impl UndoTask {
         } else if let SchemaChanges::Scripted(migration) = changes {
             return self.revert_migration(view, migration).await.map(|()| Findings::default());
         }
+        self.revert_rows(view, scope, admission, schema_warning).await
+    }
+
+    /// Plans the rows that are left, and writes them.
+    async fn revert_rows(
+        &mut self,
+        view: View,
+        scope: UndoScope,
+        admission: Arc<impl Send + Sync + 'static>,
+        schema_warning: Option<String>,
+    ) -> Result<Findings, Stop> {
+        let (merges_columns, dry_run) = (self.undo.merges_columns(), self.undo.dry_run);
         let now_ms = self.writer.session.group().leaders_time_ms();
         let planned_at = view.revision();
-        let indexed: Vec<_> = view.shown().filter(|table| table.full_text().is_some()).cloned().collect();
         // The planner goes on if the client leaves.
-        let planner = admission.clone();
+        let (planner, planned) = (admission.clone(), view.clone());
         let plan = blocking(move || {
             let _admission = planner;
-            Ok(view.plan_undo_within(&scope, merges_columns, now_ms, &mut plan_memory()))
+            Ok(planned.plan_undo_within(&scope, merges_columns, now_ms, &mut plan_memory()))
         })
         .await?;
-        let UndoPlan { rows, expired, conflicts, cut, refusal, shards, reverts, triggers, sample } = plan?;
+        let UndoPlan { rows, expired, conflicts, cut, refusal, shards, mut reverts, triggers, sample } = plan?;
+        check_guards(&view, &triggers)?;
         let tables = sample.tables.keys().map(|name| name.to_lowercase()).collect();
         self.warnings.clone_from(&sample.warnings);
         self.warnings.extend(schema_warning);
-        self.warnings.extend(indexed.iter().filter_map(|table| outdated_documents(table, &sample)));
+        let DocumentPlan { written_for_triggers, refills, warnings } = DocumentPlan::new(&view, &sample, &mut reverts);
+        self.written_for_triggers = written_for_triggers;
+        self.warnings.extend(warnings);
+        drop(view);
         self.preview = sample.first_write.filter(|_| dry_run).map(|(at_ms, by)| UndoPreview {
             time: utc_ms(at_ms),
             by: Some(by).filter(|by| !by.is_empty()),
@@ -228,12 +246,13 @@ impl UndoTask {
         self.done.revision = planned_at;
         self.progress.send_replace(UndoProgress { reverted: self.done.rows, total: Some(total) });
         if dry_run {
-            self.count_batches(reverts).await?;
+            return self.count_batches(reverts).await.map(|()| findings).map_err(Stop::from);
         } else if merges_columns {
             findings.conflicts += self.merge_batches(reverts, tables, total).await?;
         } else {
             self.write_batches(reverts, total).await?;
         }
+        self.warnings.extend(self.writer.session.refill(&refills, self.writer.timeout).await);
         Ok(findings)
     }
 
@@ -329,6 +348,10 @@ impl UndoTask {
     /// As `propose`, for a transaction of any size.
     async fn propose_revert(&mut self, revert: Revert, rows: u64, is_last: bool) -> Result<u64, Stop> {
         let mut pieces = match revert {
+            Revert::Small(write) if write.script().is_none() && !self.written_for_triggers.is_empty() => {
+                let script = self.script(vec![write], Effect::Changed { rows, through: None, last: true });
+                return self.propose(script, is_last).await;
+            }
             Revert::Small(write) => return self.propose(write, is_last).await,
             Revert::Large(pieces) => pieces,
         };
@@ -343,7 +366,13 @@ impl UndoTask {
     pub(super) fn script(&self, mut steps: Vec<Write>, effect: Effect) -> Write {
         let mut header =
             ScriptHeader { command: self.writer.command, answer: Some(Ok(effect)), ..ScriptHeader::default() };
-        steps.iter().for_each(|step| header.rights.add_write(step));
+        for step in &steps {
+            step.each_table(|right, table| {
+                if !self.written_for_triggers.contains(table) {
+                    header.rights.insert(right, table);
+                }
+            });
+        }
         steps.insert(0, header.into_step());
         Script::of_steps(self.writer.session.group().local().revision(), steps).into_write(Vec::new())
     }
@@ -372,23 +401,4 @@ impl From<UndoError> for Stop {
             UndoError::Store(error) => Stop::Failed(store_failure(error)),
         }
     }
-}
-
-/// The warning for an FTS5 table whose documents may not match their rows after the undo.
-fn outdated_documents(table: &Table, sample: &UndoSample) -> Option<String> {
-    let name = &table.name;
-    let is_reverted = sample.tables.contains_key(name);
-    let is_content = |own: &&String| table.external_content().is_some_and(|content| own.eq_ignore_ascii_case(content));
-    let repair = match table.external_content() {
-        Some(_) => format!("run: INSERT INTO {0}({0}) VALUES ('rebuild')", quote_if_needed(name)),
-        None => "fill it again if it uses their rowids".into(),
-    };
-    if let Some(content) = sample.renumbered.iter().find(|own| is_reverted || is_content(own)) {
-        return Some(format!(
-            "rows of the rebuilt table \"{content}\" have new rowids, so FTS5 table \"{name}\" may find the wrong \
-             rows; {repair}"
-        ));
-    }
-    let content = sample.tables.keys().find(is_content).filter(|_| !is_reverted)?;
-    Some(format!("FTS5 table \"{name}\" is not reverted with \"{content}\"; if texts change, {repair}"))
 }

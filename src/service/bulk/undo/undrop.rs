@@ -18,7 +18,7 @@ impl UndoTask {
         scope: &UndoScope,
         changes: &SchemaChanges,
     ) -> Result<bool, Stop> {
-        let SchemaChanges::Scripted(migration) = changes else { return self.undrop(view, scope).await };
+        let SchemaChanges::Scripted(migration) = changes else { return self.undrop(view, scope, changes).await };
         if self.options.sql || !migration.has_only_drops() {
             return Ok(false);
         }
@@ -27,7 +27,7 @@ impl UndoTask {
         if outdates_documents.map_err(|error| sql_failure(error, self.writer.session.group()))? {
             return Ok(false);
         }
-        match self.undrop(view, scope).await {
+        match self.undrop(view, scope, changes).await {
             // The table that took the name has changed since.
             Err(Stop::Failed(Failure { code: Code::ConditionFailed | Code::TableExists, .. }))
                 if migration.has_rebuild_in(view) =>
@@ -42,7 +42,7 @@ impl UndoTask {
 
     /// Brings back the tables that the selected revision has dropped; returns false if it has dropped none.
     #[crate::boxed]
-    async fn undrop(&mut self, view: &View, scope: &UndoScope) -> Result<bool, Stop> {
+    async fn undrop(&mut self, view: &View, scope: &UndoScope, changes: &SchemaChanges) -> Result<bool, Stop> {
         let (planned, selected) = (view.clone(), scope.clone());
         let Some(UndropPlan { undrop, record, rows, warnings, schemas }) =
             blocking(move || Ok(planned.plan_undrop(&selected, &mut plan_memory()))).await??
@@ -53,6 +53,12 @@ impl UndoTask {
         let warnings =
             warnings.into_iter().chain(trigger_warnings(&restored, &local_tables_with_triggers(view))).collect();
         let names: Vec<String> = undrop.tables.iter().map(|table| table.name.clone()).collect();
+        if let SchemaChanges::Scripted(migration) | SchemaChanges::Unscripted(migration, _) = changes {
+            let (migration, view, names) = (migration.clone(), view.clone(), names.clone());
+            let is_scripted = matches!(changes, SchemaChanges::Scripted(_));
+            let checked = blocking(move || Ok(migration.check_undrop(&view, &names, is_scripted))).await?;
+            checked.map_err(|error| sql_failure(error, self.writer.session.group()))?;
+        }
         let (service, here) = (self.writer.session.service.clone(), Distribution::whole(view.shard_id()));
         // A drop gives the name back to main.
         let elsewhere: Vec<String> = names.iter().filter(|name| view.distribution(name) != here).cloned().collect();

@@ -1,4 +1,7 @@
 //! Random schemas, migrations and writes. Few distinct values make conflicts likely.
+//!
+//! Tables and columns have numbers that no statement shows. Only the twin runs the text in `«»`, which keeps the identity
+//! of a row in the column `who`. Only ddb runs that in `‹›`.
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
@@ -23,52 +26,102 @@ const KEYS: [Key; 8] =
     [Key::Rowid, Key::Rowid, Key::Rowid, Key::Nullable, Key::NotNull, Key::Pair, Key::WithoutRowid, Key::None];
 
 #[derive(Clone)]
-struct TableSpec {
-    name: String,
+pub(super) struct ColumnSpec {
+    pub(super) id: u32,
+    pub(super) name: String,
+    /// The rest of its definition, in which `$self` is its name, and `$first` that of the first column.
+    rest: String,
+}
+
+impl ColumnSpec {
+    fn is_stored(&self) -> bool {
+        !self.rest.contains("$first")
+    }
+
+    fn definition(&self) -> String {
+        format!("{} {}", self.name, self.rest.replace("$self", &self.name))
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct TableSpec {
+    pub(super) id: u32,
+    pub(super) name: String,
     key: Key,
-    /// Their names, and the rest of their definitions. The key begins with the first.
-    columns: Vec<(String, String)>,
+    /// The key begins with the first.
+    pub(super) columns: Vec<ColumnSpec>,
+    /// Whether the migration has rebuilt it. The history does not show what the same transaction then does to its keys.
+    is_rebuilt: bool,
 }
 
 impl TableSpec {
-    fn create(&self, name: &str) -> String {
-        let define = |(place, (name, rest)): (usize, &(String, String))| match (place, self.key) {
-            (0, Key::Rowid) => format!("{name} INTEGER PRIMARY KEY"),
-            (0, Key::Nullable | Key::WithoutRowid) => format!("{name} TEXT PRIMARY KEY"),
-            (0, Key::NotNull) => format!("{name} INT NOT NULL PRIMARY KEY"),
-            _ => format!("{name} {rest}"),
+    /// The table that triggers write.
+    pub(super) fn log() -> TableSpec {
+        let columns = vec![ColumnSpec { id: 0, name: "what".into(), rest: String::new() }];
+        TableSpec { id: 0, name: "log".into(), key: Key::None, columns, is_rebuilt: false }
+    }
+
+    pub(super) fn create(&self, name: &str) -> String {
+        let define = |(place, column): (usize, &ColumnSpec)| match (place, self.key) {
+            (0, Key::Rowid) => format!("{} INTEGER PRIMARY KEY", column.name),
+            (0, Key::Nullable | Key::WithoutRowid) => format!("{} TEXT PRIMARY KEY", column.name),
+            (0, Key::NotNull) => format!("{} INT NOT NULL PRIMARY KEY", column.name),
+            _ => column.definition().replace("$first", &self.columns[0].name),
         };
         let columns = self.columns.iter().enumerate().map(define).collect::<Vec<_>>().join(", ");
+        let head = format!("CREATE TABLE {name} («who DEFAULT (random()), »{columns}");
         match (self.key, &self.columns[..]) {
-            (Key::Pair, [(first, _), (second, _), ..]) => {
-                format!("CREATE TABLE {name} ({columns}, PRIMARY KEY ({first}, {second}))")
-            }
-            (Key::WithoutRowid, _) => format!("CREATE TABLE {name} ({columns}) WITHOUT ROWID"),
-            _ => format!("CREATE TABLE {name} ({columns})"),
+            (Key::Pair, [first, second, ..]) => format!("{head}, PRIMARY KEY ({}, {}))", first.name, second.name),
+            (Key::WithoutRowid, _) => format!("{head}) WITHOUT ROWID"),
+            _ => format!("{head})"),
         }
     }
 
-    fn names(&self) -> String {
-        self.columns.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ")
+    fn key_length(&self) -> usize {
+        match self.key {
+            Key::None => 0,
+            Key::Pair => self.columns.len().min(2),
+            _ => 1,
+        }
+    }
+
+    /// The names of its stored columns.
+    fn names(&self) -> Vec<String> {
+        self.columns.iter().filter(|column| column.is_stored()).map(|column| column.name.clone()).collect()
+    }
+
+    /// Rebuilds it with these values for its stored columns.
+    fn copy(&self, values: &[String], condition: &str) -> String {
+        let (name, names, values) = (&self.name, self.names().join(", "), values.join(", "));
+        format!(
+            "{}; INSERT INTO copy («who, »{names}) SELECT «who, »{values} FROM {name}{condition}; DROP TABLE {name}; \
+             ALTER TABLE copy RENAME TO {name}",
+            self.create("copy")
+        )
+    }
+
+    /// Tells the judge that ddb may see a deletion and an insert in what happens to these rows.
+    fn note_saved(&self, condition: &str) -> String {
+        format!("«INSERT INTO saved SELECT who FROM {} WHERE {condition}; »", self.name)
     }
 }
 
 /// What statements have done so far. One that is refused leaves the earlier copy in use.
 #[derive(Clone, Default)]
 pub(super) struct Schema {
-    tables: Vec<TableSpec>,
-    /// The kinds and names of indexes, views and triggers.
-    objects: Vec<(&'static str, String)>,
-    /// Of tables and of columns, whose names are unique in the whole schema.
-    pub(super) renames: Vec<(String, String)>,
-    /// The tables that have been created, by their latest names.
-    pub(super) created: Vec<String>,
-    /// The table and the column that the migration has last changed in all rows.
-    backfilled: Option<(String, String)>,
+    pub(super) tables: Vec<TableSpec>,
+    /// The statements that drop its indexes, views and triggers.
+    objects: Vec<String>,
+    /// The numbers of the table and the column that the migration has last changed in all rows.
+    backfilled: Option<(u32, u32)>,
+    /// Whether a name has gone to another table or column. After a drop, that one would count as the same.
+    has_moved_names: bool,
+    /// Whether a rebuild has changed a key or its type, so that nothing tells which row became which.
+    pub(super) has_changed_key: bool,
 }
 
 pub(super) struct Generator {
-    pub(super) rng: StdRng,
+    rng: StdRng,
     serial: u32,
 }
 
@@ -90,105 +143,181 @@ impl Generator {
         format!("{prefix}{}", self.serial)
     }
 
-    fn definition(&mut self, schema: &Schema, name: &str) -> String {
+    fn definition(&mut self, schema: &Schema) -> String {
         let parent = schema.tables.iter().find(|table| table.key == Key::Rowid);
         match (self.below(12), parent) {
-            (0, Some(parent)) => format!("INT REFERENCES {} ON DELETE CASCADE", parent.name),
-            (1, _) => format!("INT CHECK ({name} IS NOT 5)"),
+            (0, Some(parent)) => format!("INT REFERENCES {} ON DELETE CASCADE ON UPDATE CASCADE", parent.name),
+            (1, _) => "INT CHECK ($self IS NOT 5)".into(),
             _ => format!("{} {}", self.one_of(&TYPES), self.one_of(&RULES)),
         }
     }
 
-    fn column(&mut self, schema: &Schema) -> (String, String) {
+    fn column(&mut self, schema: &Schema) -> ColumnSpec {
         let name = self.name("c");
-        (name.clone(), self.definition(schema, &name))
+        ColumnSpec { id: self.serial, name, rest: self.definition(schema) }
     }
 
     pub(super) fn create_table(&mut self, schema: &mut Schema) -> String {
         let columns = (0..2 + self.below(3)).map(|_| self.column(schema)).collect();
-        let table = TableSpec { name: self.name("t"), key: self.one_of(&KEYS), columns };
-        schema.created.push(table.name.clone());
+        let name = self.name("t");
+        let table = TableSpec { id: self.serial, name, key: self.one_of(&KEYS), columns, is_rebuilt: false };
         schema.tables.push(table.clone());
         table.create(&table.name)
     }
 
-    pub(super) fn insert(&mut self, schema: &Schema) -> String {
-        let Some(table) = schema.tables.choose(&mut self.rng) else { return "SELECT 1".into() };
-        let is_given = |place: &usize| *place == 0 || self.below(4) > 0;
-        let names: Vec<&str> =
-            (0..table.columns.len()).filter(is_given).map(|place| &*table.columns[place].0).collect();
-        let values: Vec<&str> = names.iter().map(|_| self.one_of(&VALUES)).collect();
+    pub(super) fn insert(&mut self, table: &TableSpec) -> String {
+        let first = &table.columns[0].name;
+        let names: Vec<String> = table.names().into_iter().filter(|name| name == first || self.below(4) > 0).collect();
+        let mut values: Vec<String> = names.iter().map(|_| self.one_of(&VALUES).into()).collect();
+        // Unlike ddb's own ids, this uses that of a deleted row again.
+        if table.key == Key::Rowid && (values[0] == "NULL" || self.below(4) == 0) {
+            values[0] = format!("(SELECT coalesce(max({first}), 0) + 1 FROM {})", table.name);
+        }
         format!("INSERT INTO {} ({}) VALUES ({})", table.name, names.join(", "), values.join(", "))
+    }
+
+    pub(super) fn table(&mut self, schema: &Schema) -> TableSpec {
+        schema.tables.choose(&mut self.rng).cloned().unwrap_or_else(TableSpec::log)
+    }
+
+    fn condition(&mut self, table: &TableSpec) -> String {
+        let first = &table.columns[0].name;
+        match self.below(4) {
+            0 => format!("{first} IS {}", self.one_of(&VALUES)),
+            1 => format!("{first} = (SELECT max({first}) FROM {})", table.name),
+            _ => format!("{first} % 3 = {}", self.below(3)),
+        }
+    }
+
+    pub(super) fn delete(&mut self, table: &TableSpec) -> String {
+        format!("DELETE FROM {} WHERE {}", table.name, self.condition(table))
     }
 
     /// A write after the migration. Many aim at what that has changed.
     pub(super) fn later_write(&mut self, schema: &Schema) -> String {
-        match &schema.backfilled {
-            Some((table, column)) if self.below(2) == 0 => {
+        let backfilled = schema.backfilled.and_then(|(table, column)| {
+            let table = schema.tables.iter().find(|own| own.id == table)?;
+            Some((&table.name, &table.columns.iter().find(|own| own.id == column)?.name))
+        });
+        let table = self.table(schema);
+        match (self.below(12), backfilled) {
+            (0..4, Some((table, column))) => {
                 let value = self.one_of(&VALUES);
                 format!("UPDATE {table} SET {column} = {value} WHERE {column} % 2 = {}", self.below(2))
             }
-            _ => self.write(schema),
+            (4, _) if table.key != Key::None => {
+                let (name, names) = (&table.name, table.names().join(", "));
+                let key = table.columns[..table.key_length()].iter().map(|own| format!(" AND {} NOT NULL", own.name));
+                let condition = self.condition(&table) + &key.collect::<String>();
+                let save = format!("REPLACE INTO {name} («who, »{names}) SELECT «who, »{names} FROM {name}");
+                format!("{}{save} WHERE {condition}", table.note_saved(&condition))
+            }
+            (5, _) => format!("{}; {}", self.delete(&table), self.insert(&table)),
+            _ => self.write(&table, true),
         }
     }
 
-    fn write(&mut self, schema: &Schema) -> String {
-        let Some(table) = schema.tables.choose(&mut self.rng) else { return "SELECT 1".into() };
-        let (name, first, (column, _)) = (&table.name, &table.columns[0].0, self.one_of(&table.columns));
-        let condition = match self.below(3) {
-            0 => format!("{first} IS {}", self.one_of(&VALUES)),
-            _ => format!("{first} % 3 = {}", self.below(3)),
+    fn write(&mut self, table: &TableSpec, is_later: bool) -> String {
+        let column = self.one_of(&table.names());
+        let (value, condition) = match self.below(9) {
+            0..3 => return self.insert(table),
+            3 | 4 => return self.delete(table),
+            5 => (format!("{column} + 10"), "1".into()),
+            6 => (format!("{column} - 1"), self.condition(table)),
+            _ => (self.one_of(&VALUES).to_string(), self.condition(table)),
         };
-        match self.below(8) {
-            0..3 => self.insert(schema),
-            3 | 4 => format!("DELETE FROM {name} WHERE {condition}"),
-            5 => format!("UPDATE {name} SET {column} = {column} + 10"),
-            _ => format!("UPDATE {name} SET {column} = {} WHERE {condition}", self.one_of(&VALUES)),
+        let set = format!("UPDATE {} SET {column} = {value}", table.name);
+        match table.key == Key::Rowid && column == table.columns[0].name {
+            true if is_later => format!("{}{set} WHERE {condition}", table.note_saved(&condition)),
+            true => format!("{set}«, who = iif({column} = {value}, who, random())» WHERE {condition}"),
+            false => format!("{set} WHERE {condition}"),
         }
     }
 
     /// Creates an index, a view or a trigger.
     pub(super) fn create_object(&mut self, schema: &mut Schema) -> String {
         let Some(table) = schema.tables.choose(&mut self.rng) else { return "SELECT 1".into() };
-        let (table, (column, _), name) = (&table.name, self.one_of(&table.columns), self.name("o"));
-        let (kind, text) = match self.below(6) {
-            0 | 1 => ("INDEX", format!("CREATE INDEX {name} ON {table} ({column})")),
-            2 => ("INDEX", format!("CREATE UNIQUE INDEX {name} ON {table} ({column})")),
-            3 => ("VIEW", format!("CREATE VIEW {name} AS SELECT {column} FROM {table}")),
+        let (table, column, name) = (&table.name, self.one_of(&table.columns).name, self.name("o"));
+        let (text, drop) = match self.below(6) {
+            0 | 1 => (format!("CREATE INDEX {name} ON {table} ({column})"), format!("DROP INDEX {name}")),
+            2 => (format!("CREATE UNIQUE INDEX {name} ON {table} ({column})"), format!("DROP INDEX {name}")),
+            3 => (format!("‹CREATE VIEW {name} AS SELECT {column} FROM {table}›"), format!("‹DROP VIEW {name}›")),
             _ => {
                 let event = self.one_of(&["INSERT", "DELETE", "UPDATE"]);
-                (
-                    "TRIGGER",
-                    format!(
-                        "CREATE TRIGGER {name} AFTER {event} ON {table} BEGIN INSERT INTO log VALUES ('{name}'); END"
-                    ),
-                )
+                let body = format!("INSERT INTO log (what) VALUES ('{name}')");
+                let text = format!("CREATE TRIGGER {name} AFTER {event} ON {table} BEGIN {body}; END");
+                (text, format!("DROP TRIGGER {name}"))
             }
         };
-        schema.objects.push((kind, name));
+        schema.objects.push(drop);
         text
     }
 
-    fn rebuild(&mut self, schema: &mut Schema, index: usize) -> String {
+    /// A second migration that only copies a table; `None` if that might lose an index or a trigger.
+    pub(super) fn plain_rebuild(&mut self, schema: &Schema) -> Option<String> {
+        let table = schema.tables.choose(&mut self.rng).filter(|_| schema.objects.is_empty())?;
+        Some(format!("‹PRAGMA foreign_keys = OFF; {}›", table.copy(&table.names(), " ORDER BY 1 DESC")))
+    }
+
+    fn rebuild(&mut self, schema: &mut Schema, index: usize, place: usize) -> String {
         let mut table = schema.tables[index].clone();
-        let place = self.below(table.columns.len());
-        let (column, mut condition) = (table.columns[place].0.clone(), String::new());
-        let mut values = None;
-        match self.below(7) {
-            0 => table.key = self.one_of(&KEYS),
-            1 if place > 0 => _ = table.columns.remove(place),
-            2 => values = Some(table.names().replacen(&column, &format!("coalesce({column}, 0) * 2"), 1)),
+        let (column, is_key) = (table.columns[place].name.clone(), place < table.key_length());
+        let (mut condition, mut is_doubled) = (String::new(), false);
+        match self.below(8) {
+            0 => {
+                table.key = self.one_of(&KEYS);
+                schema.has_changed_key = true;
+            }
+            1 if place > 0 && !is_key && !schema.has_moved_names => _ = table.columns.remove(place),
+            2 if !is_key => is_doubled = true,
             3 => condition = format!(" WHERE {column} IS NOT {}", self.one_of(&VALUES)),
-            _ => table.columns[place].1 = self.definition(schema, &column),
+            4 if place > 0 && !is_key => table.columns[place].rest = "INT AS ($first + 1)".into(),
+            _ => {
+                table.columns[place].rest = self.definition(schema);
+                schema.has_changed_key |= is_key && table.key == Key::Pair;
+            }
         }
-        let (name, names) = (table.name.clone(), table.names());
-        let values = values.unwrap_or(names.clone());
-        schema.created.push(name.clone());
-        schema.tables[index] = table.clone();
-        format!(
-            "{}; INSERT INTO copy ({names}) SELECT {values} FROM {name}{condition}; DROP TABLE {name}; ALTER TABLE copy RENAME TO {name}",
-            table.create("copy")
-        )
+        let value = |name: String| if is_doubled && name == column { format!("coalesce({name}, 0) * 2") } else { name };
+        let text = table.copy(&Vec::from_iter(table.names().into_iter().map(value)), &condition);
+        schema.tables[index] = TableSpec { is_rebuilt: true, ..table };
+        text
+    }
+
+    /// Gives a new name, exchanges two names, or gives a column the name of another, which gets a new one.
+    fn rename(&mut self, schema: &mut Schema, index: usize, place: usize) -> String {
+        let (table, spare) = (schema.tables[index].name.clone(), self.name("n"));
+        let (other_table, columns) = ((index + 1) % schema.tables.len(), &mut schema.tables[index].columns);
+        let other = (place + 1) % columns.len();
+        let (column, other_column) = (columns[place].name.clone(), columns[other].name.clone());
+        let of_column = |from: &str, to: &str| format!("ALTER TABLE {table} RENAME COLUMN {from} TO {to}");
+        let of_table = |from: &str, to: &str| format!("ALTER TABLE {from} RENAME TO {to}");
+        let statements = match self.below(5) {
+            0 if other != place => {
+                columns[place].name.clone_from(&other_column);
+                columns[other].name.clone_from(&column);
+                vec![of_column(&column, &spare), of_column(&other_column, &column), of_column(&spare, &other_column)]
+            }
+            1 if other != place => {
+                columns[place].name.clone_from(&spare);
+                columns[other].name.clone_from(&column);
+                vec![of_column(&column, &spare), of_column(&other_column, &column)]
+            }
+            2 => {
+                columns[place].name.clone_from(&spare);
+                vec![of_column(&column, &spare)]
+            }
+            3 if other_table != index => {
+                let other = std::mem::replace(&mut schema.tables[other_table].name, table.clone());
+                schema.tables[index].name.clone_from(&other);
+                vec![of_table(&table, &spare), of_table(&other, &table), of_table(&spare, &other)]
+            }
+            _ => {
+                schema.tables[index].name.clone_from(&spare);
+                vec![of_table(&table, &spare)]
+            }
+        };
+        schema.has_moved_names |= statements.len() > 1;
+        statements.join("; ")
     }
 
     pub(super) fn migration_step(&mut self, schema: &mut Schema) -> String {
@@ -196,44 +325,42 @@ impl Generator {
             return self.create_table(schema);
         }
         let index = self.below(schema.tables.len());
-        let place = self.below(schema.tables[index].columns.len());
-        let (table, column) = (schema.tables[index].name.clone(), schema.tables[index].columns[place].0.clone());
-        match self.below(24) {
+        let table = schema.tables[index].clone();
+        let place = self.below(table.columns.len());
+        let (name, column) = (&table.name, &table.columns[place]);
+        let may_drop = place > 0 && !schema.has_moved_names;
+        match self.below(26) {
             0 => self.create_table(schema),
-            1 => format!("DROP TABLE {}", schema.tables.remove(index).name),
+            1 if !schema.has_moved_names => format!("DROP TABLE {}", schema.tables.remove(index).name),
             2 | 3 => {
-                let (name, rest) = self.column(schema);
-                schema.tables[index].columns.push((name.clone(), rest.clone()));
-                format!("ALTER TABLE {table} ADD COLUMN {name} {rest}")
+                let added = self.column(schema);
+                schema.tables[index].columns.push(added.clone());
+                format!("ALTER TABLE {name} ADD COLUMN {}", added.definition())
             }
-            4 | 5 => format!("ALTER TABLE {table} DROP COLUMN {}", schema.tables[index].columns.remove(place).0),
-            6 => {
-                let (name, rest) = schema.tables[index].columns.remove(place);
-                schema.tables[index].columns.push((name.clone(), rest.clone()));
-                format!("ALTER TABLE {table} DROP COLUMN {name}; ALTER TABLE {table} ADD COLUMN {name} {rest}")
+            4..7 if may_drop => {
+                format!("ALTER TABLE {name} DROP COLUMN {}", schema.tables[index].columns.remove(place).name)
             }
-            7 => {
-                let (to, own) = (self.name("c"), &mut schema.tables[index].columns[place]);
-                *own = (to.clone(), own.1.replace(&format!("({column} "), &format!("({to} ")));
-                schema.renames.push((column.clone(), to.clone()));
-                format!("ALTER TABLE {table} RENAME COLUMN {column} TO {to}")
+            7 if may_drop && column.is_stored() => {
+                schema.tables[index].columns[place..].rotate_left(1);
+                let add = format!("ALTER TABLE {name} ADD COLUMN {}", column.definition());
+                format!("ALTER TABLE {name} DROP COLUMN {}; {add}", column.name)
             }
-            8 => {
-                let to = self.name("t");
-                schema.tables[index].name.clone_from(&to);
-                schema.created.iter_mut().filter(|name| **name == table).for_each(|name| name.clone_from(&to));
-                schema.renames.push((table.clone(), to.clone()));
-                format!("ALTER TABLE {table} RENAME TO {to}")
+            8..11 => self.rename(schema, index, place),
+            11 => self.create_object(schema),
+            12 if let Some(drop) = schema.objects.pop() => drop,
+            13 => format!("PRAGMA user_version = {}", self.below(3)),
+            14..18 => self.rebuild(schema, index, place),
+            18..23 if place >= table.key_length().max(1) => {
+                schema.backfilled = Some((table.id, column.id));
+                format!("UPDATE {name} SET {0} = coalesce({0}, 0) + 10", column.name)
             }
-            9 => self.create_object(schema),
-            10 if let Some((kind, name)) = schema.objects.pop() => format!("DROP {kind} {name}"),
-            11 => format!("PRAGMA user_version = {}", self.below(3)),
-            12..16 => self.rebuild(schema, index),
-            16..22 if place > 0 => {
-                schema.backfilled = Some((table.clone(), column.clone()));
-                format!("UPDATE {table} SET {column} = coalesce({column}, 0) + 10")
+            23 => {
+                let text = self.create_table(schema);
+                let added = &schema.tables[schema.tables.len() - 1];
+                format!("{text}; {}; {}", self.insert(added), self.insert(added))
             }
-            _ => self.write(schema),
+            _ if table.is_rebuilt => "SELECT 1".into(),
+            _ => self.write(&table, false),
         }
     }
 }

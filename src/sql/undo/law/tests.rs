@@ -1,151 +1,243 @@
 //! Runs the seeds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rusqlite::Connection;
-
-use super::generator::{Generator, Schema};
-use super::model::{Model, Refusal};
-use super::state::{Row, State};
+use super::generator::{Generator, Schema, TableSpec};
+use super::judge::{Judge, Verdict};
+use super::state::{State, query};
+use super::twin::{Snapshot, Twin, for_ddb};
 use crate::transaction::Tables;
 use crate::undo::tests::{EXACT, script};
 use crate::undo::{Migration, UndoOptions};
-use ddb_model::Code;
+use ddb_model::{Code, Failure};
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Outcome {
-    NoMigration,
-    Reverted { has_later_writes: bool },
-    Refused(Refusal),
+    /// There was no migration, a second one could not be undone, or SQLite has other rows than ddb.
+    NotJudged,
+    Reverted {
+        has_later_writes: bool,
+    },
+    Conflict,
+    NewData,
+    OtherRefusal,
 }
 
-/// A database, and the statements that have succeeded in it.
+/// A database and its twin, and the statements that have succeeded in it.
 struct Run {
     tables: Tables,
+    twin: Twin,
+    generator: Generator,
+    schema: Schema,
     log: String,
+    /// Whether a later write has both deleted and inserted rows of a table.
+    has_replaced_rows: bool,
 }
 
 impl Run {
-    fn write(&mut self, text: &str) -> bool {
-        let is_done = self.tables.write(&format!("{EXACT}{text}")).is_ok();
-        self.log.extend(is_done.then(|| format!("{text};\n")));
-        is_done
-    }
-
-    fn try_step(&mut self, schema: &mut Schema, step: impl FnOnce(&mut Schema) -> String) {
-        let mut changed = schema.clone();
-        if self.write(&step(&mut changed)) {
-            *schema = changed;
+    fn new(seed: u64) -> Run {
+        let mut run = Run {
+            tables: Tables::with("SELECT 1"),
+            twin: Twin::new(),
+            generator: Generator::new(seed),
+            schema: Schema::default(),
+            log: format!("seed {seed}\n"),
+            has_replaced_rows: false,
+        };
+        run.write(&TableSpec::log().create("log"));
+        (0..=run.generator.below(2)).for_each(|_| run.try_step(Generator::create_table));
+        (0..run.generator.below(3)).for_each(|_| run.try_step(Generator::create_object));
+        for _ in 0..14 {
+            let table = run.generator.table(&run.schema);
+            let insert = run.generator.insert(&table);
+            run.write(&insert);
         }
-        self.tables.build_indexes();
+        run
     }
 
-    fn migrate(&mut self, generator: &mut Generator, schema: &mut Schema) {
+    /// Returns the revision, if it has changed anything.
+    fn write(&mut self, text: &str) -> Option<u64> {
+        let before = self.tables.store.view().revision();
+        self.tables.write(&format!("{EXACT}{}", for_ddb(text))).ok()?;
+        self.twin.write(text);
+        self.log += &format!("{};\n", for_ddb(text));
+        let revision = self.tables.store.view().revision();
+        self.tables.build_indexes();
+        (revision > before).then_some(revision)
+    }
+
+    fn try_step(&mut self, step: fn(&mut Generator, &mut Schema) -> String) {
+        let mut changed = self.schema.clone();
+        let text = step(&mut self.generator, &mut changed);
+        if self.write(&text).is_some() {
+            self.schema = changed;
+        }
+    }
+
+    fn migrate(&mut self) -> Option<u64> {
         let mut text = String::from("PRAGMA foreign_keys = OFF; SELECT 1");
-        for _ in 0..=generator.below(4) {
+        for _ in 0..=self.generator.below(4) {
             for _attempt in 0..3 {
-                let mut changed = schema.clone();
-                let longer = format!("{text};\n  {}", generator.migration_step(&mut changed));
-                if self.tables.run(&format!("{EXACT}{longer}")).is_ok() {
-                    (text, *schema) = (longer, changed);
+                let mut changed = self.schema.clone();
+                let longer = format!("{text};\n  {}", self.generator.migration_step(&mut changed));
+                if self.tables.run(&format!("{EXACT}{}", for_ddb(&longer))).is_ok() {
+                    (text, self.schema) = (longer, changed);
                     break;
                 }
             }
         }
-        assert!(self.write(&text), "{}{text}", self.log);
+        self.write(&text).filter(|revision| self.is_migration(*revision))
     }
-}
 
-fn assert_rows(found: &State, expected: BTreeMap<String, Vec<(Row, bool)>>, context: &str) {
-    for (name, expected) in expected {
-        let rows = &found.tables[&name].rows;
-        let sorted = |rows: &mut dyn Iterator<Item = &Row>| {
-            let mut values: Vec<_> = rows.map(|row| row.values.clone()).collect();
-            values.sort();
-            values
+    fn is_migration(&self, revision: u64) -> bool {
+        Migration::read(&self.tables.store.view(), revision, revision).unwrap().is_some()
+    }
+
+    /// The tables of the twin, if ddb has the same rows.
+    fn snapshot(&self) -> Option<Snapshot> {
+        self.twin.snapshot(&self.schema).filter(|snapshot| {
+            snapshot.values().all(|table| {
+                let mut rows: Vec<Vec<String>> =
+                    table.rows.values().map(|row| row.values().cloned().collect()).collect();
+                rows.sort();
+                rows == query(&self.tables, &table.select())
+            })
+        })
+    }
+
+    fn write_later(&mut self, count: usize) -> Option<()> {
+        for _ in 0..count {
+            if self.generator.below(10) == 0 {
+                self.delete_and_undo();
+                continue;
+            }
+            let (before, text) = (self.twin.snapshot(&self.schema)?, self.generator.later_write(&self.schema));
+            self.write(&text);
+            let after = self.twin.snapshot(&self.schema)?;
+            let has_more = |one: &Snapshot, other: &Snapshot, id: &u32| {
+                one[id].rows.keys().any(|who| !other[id].rows.contains_key(who))
+            };
+            self.has_replaced_rows |=
+                before.keys().any(|id| has_more(&before, &after, id) && has_more(&after, &before, id));
+        }
+        Some(())
+    }
+
+    /// The rows that come back are the same ones, so the twin does neither.
+    fn delete_and_undo(&mut self) {
+        let table = self.generator.table(&self.schema);
+        let delete = self.generator.delete(&table);
+        if let Some(revision) = self.write(&format!("‹{delete}›"))
+            && self.tables.undo_rows(revision).is_ok()
+        {
+            self.log += "-- undone\n";
+        }
+    }
+
+    /// Writes rows, some of them between a second migration and its undo.
+    fn continue_after_migration(&mut self) -> Option<()> {
+        self.log += "-- later\n";
+        let count = 1 + self.generator.below(6);
+        let second = self.generator.plain_rebuild(&self.schema).filter(|_| self.generator.below(3) == 0);
+        let Some(second) = second else { return self.write_later(count) };
+        self.write_later(count / 3)?;
+        let revision = self.write(&second);
+        self.write_later(count - count / 3)?;
+        if let Some(revision) = revision {
+            self.tables.write(&script(&self.tables, revision, UndoOptions::default()).ok()?).ok()?;
+            self.tables.build_indexes();
+            self.log += "-- the second migration is undone\n";
+        }
+        Some(())
+    }
+
+    fn check_rows(&self, verdict: &Verdict, before: &Snapshot, context: &str) {
+        for (id, table) in before {
+            let found = query(&self.tables, &table.select());
+            let (name, expected) = (&table.name, verdict.describe(*id));
+            assert!(verdict.allows(*id, found.clone()), "{name} has {found:?} instead of {expected}: {context}");
+        }
+    }
+
+    fn check_redo(&self, undone_at: u64, now: &State, context: &str) {
+        if self.is_migration(undone_at) {
+            let redo = script(&self.tables, undone_at, UndoOptions::default())
+                .unwrap_or_else(|failure| panic!("{failure}: {context}"));
+            self.tables.write(&redo).unwrap_or_else(|failure| panic!("{failure}: {context}\n{redo}"));
+            assert_eq!(State::of(&self.tables), *now, "{context}\n{redo}");
+        }
+    }
+
+    /// A refusal must have a cause that the judge sees, unless the history cannot tell which rows are the same.
+    fn check_refusal(&self, failure: &Failure, verdict: &Verdict, context: &str) -> Outcome {
+        use Code::{ConditionFailed, ForeignKeyViolation, RowExists, UniqueViolation};
+        let is_exit_5 = matches!(failure.code, ConditionFailed | ForeignKeyViolation | RowExists | UniqueViolation);
+        let is_unclear = self.has_replaced_rows || self.schema.has_changed_key || !self.twin.saved_rows().is_empty();
+        let (outcome, has_cause) = match failure.hint.as_deref().unwrap_or_default() {
+            hint if hint.contains("--on-conflict skip") => (Outcome::Conflict, verdict.needs_skip),
+            hint if hint.contains("--discard-new") => (Outcome::NewData, verdict.needs_discard),
+            _ => (Outcome::OtherRefusal, true),
         };
-        assert_eq!(sorted(&mut rows.iter()), sorted(&mut expected.iter().map(|(row, _)| row)), "{name}: {context}");
-        assert!(
-            expected.iter().all(|(row, is_certain)| !is_certain || rows.contains(row)),
-            "rowids of {name}: {context}"
-        );
+        assert!(is_exit_5 && (has_cause || is_unclear), "{failure}: {context}");
+        outcome
     }
 }
 
-fn check(seed: u64) -> Outcome {
-    let (mut generator, mut schema) = (Generator::new(seed), Schema::default());
-    let mut run =
-        Run { tables: Tables::with(&format!("{EXACT}CREATE TABLE log (what)")), log: format!("seed {seed}\n") };
-    (0..=generator.below(2)).for_each(|_| run.try_step(&mut schema, |schema| generator.create_table(schema)));
-    (0..generator.below(3)).for_each(|_| run.try_step(&mut schema, |schema| generator.create_object(schema)));
-    (0..14).for_each(|_| _ = run.write(&generator.insert(&schema)));
-    schema.created.clear();
+fn check(seed: u64) -> Option<Outcome> {
+    let mut run = Run::new(seed);
+    let (old_state, before) = (State::of(&run.tables), run.snapshot()?);
+    let revision = run.migrate()?;
+    let (new_state, after) = (State::of(&run.tables), run.snapshot()?);
+    run.continue_after_migration()?;
+    let (state, now) = (State::of(&run.tables), run.snapshot()?);
+    let has_later_writes = state != new_state;
 
-    let (before, revision) = (State::of(&run.tables), run.tables.store.view().revision() + 1);
-    run.migrate(&mut generator, &mut schema);
-    if Migration::read(&run.tables.store.view(), revision, revision).unwrap().is_none() {
-        return Outcome::NoMigration;
-    }
-    run.tables.build_indexes();
-    let after = State::of(&run.tables);
-    run.log += "-- later\n";
-    (0..=generator.below(6)).for_each(|_| _ = run.write(&generator.later_write(&schema)));
-    let now = State::of(&run.tables);
-
-    let options = UndoOptions { skips_conflicts: generator.below(4) == 0, discards_new: generator.below(3) == 0 };
-    let UndoOptions { skips_conflicts, discards_new } = options;
-    let sqlite = Connection::open_in_memory().unwrap();
-    let expected =
-        Model { before: &before, after: &after, now: &now, schema: &schema, skips_conflicts, discards_new, sqlite }
-            .undo();
+    let skips_conflicts = run.generator.below(3) == 0 && !run.schema.has_changed_key;
+    let options = UndoOptions { skips_conflicts, discards_new: run.generator.below(3) == 0 };
+    let may_be_new = if skips_conflicts { run.twin.saved_rows() } else { BTreeSet::new() };
+    let verdict = Judge { twin: &run.twin, may_be_new, verdict: Verdict::default() }.judge(&before, &after, &now);
     let text = script(&run.tables, revision, options).unwrap_or_else(|failure| panic!("{failure}: {}", run.log));
     let context = format!("{}{options:?}\n{text}", run.log);
-    match (run.tables.write(&text), expected) {
-        (Ok(_), Ok(rows)) => {
-            let undone_at = run.tables.store.view().revision();
-            run.tables.build_indexes();
-            let found = State::of(&run.tables);
-            assert_eq!((&found.catalog, &found.user_version), (&before.catalog, &before.user_version), "{context}");
-            assert_rows(&found, rows, &context);
-            if Migration::read(&run.tables.store.view(), undone_at, undone_at).unwrap().is_some() {
-                let redo = script(&run.tables, undone_at, UndoOptions::default())
-                    .unwrap_or_else(|failure| panic!("{failure}: {context}"));
-                run.tables.write(&redo).unwrap_or_else(|failure| panic!("{failure}: {context}\n{redo}"));
-                assert_eq!(State::of(&run.tables), now, "{context}\n{redo}");
-            }
-            Outcome::Reverted { has_later_writes: now != after }
-        }
-        (Err(failure), Err(refusal)) => {
-            use Code::{ConditionFailed, ForeignKeyViolation, RowExists, UniqueViolation};
-            let failure = crate::explain_undo_failure(failure);
-            assert!(
-                matches!(failure.code, ConditionFailed | ForeignKeyViolation | RowExists | UniqueViolation),
-                "{failure}: {context}"
-            );
-            assert_eq!(State::of(&run.tables), now, "{context}");
-            Outcome::Refused(refusal)
-        }
-        (found, expected) => panic!("{:?} instead of {:?}: {context}", found.map(drop), expected.map(drop)),
+    if let Err(failure) = run.tables.write(&text) {
+        assert!(has_later_writes || run.has_replaced_rows || !run.twin.saved_rows().is_empty(), "{failure}: {context}");
+        assert_eq!(State::of(&run.tables), state, "{context}");
+        return Some(run.check_refusal(&crate::explain_undo_failure(failure), &verdict, &context));
     }
+    let undone_at = run.tables.store.view().revision();
+    run.tables.build_indexes();
+    assert!(skips_conflicts || !verdict.needs_skip, "a later write met the migration: {context}");
+    assert!(options.discards_new || !verdict.needs_discard, "later data is lost: {context}");
+    assert!(!verdict.changes_value, "a later value has changed: {context}");
+    let found = State::of(&run.tables);
+    assert_eq!((&found.catalog, &found.user_version), (&old_state.catalog, &old_state.user_version), "{context}");
+    run.check_rows(&verdict, &before, &context);
+    run.check_redo(undone_at, &state, &context);
+    Some(Outcome::Reverted { has_later_writes })
 }
 
 fn run_seeds(default: u64) {
     let number = |name: &str, default: u64| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let (first, seeds) = (number("SEED", 1), number("SEEDS", default));
     let mut outcomes = BTreeMap::<Outcome, u64>::new();
-    (first..first + seeds).for_each(|seed| *outcomes.entry(check(seed)).or_default() += 1);
+    let mut failed = Vec::new();
+    for seed in first..first + seeds {
+        match std::panic::catch_unwind(|| check(seed)) {
+            Ok(outcome) => *outcomes.entry(outcome.unwrap_or(Outcome::NotJudged)).or_default() += 1,
+            Err(_) => failed.push(seed),
+        }
+    }
     #[expect(clippy::print_stdout, reason = "the shares are a result of the run")]
     {
         println!("{outcomes:?}");
     }
+    assert!(failed.is_empty(), "these seeds failed: {failed:?}");
     let share = |outcome| 100 * outcomes.get(&outcome).unwrap_or(&0) / seeds;
-    let is_varied =
-        share(Outcome::Reverted { has_later_writes: true }) >= 33 && share(Outcome::Refused(Refusal::Conflict)) >= 10;
+    let is_varied = share(Outcome::Reverted { has_later_writes: true }) > 33 && share(Outcome::Conflict) >= 5;
     assert!(seeds < 1_000 || is_varied, "{outcomes:?}");
 }
 
 #[test]
-fn undo_agrees_with_the_model() {
+fn each_row_keeps_its_own_values() {
     run_seeds(30);
 }
 

@@ -64,8 +64,14 @@ impl View {
 
     /// The users who may read tables of that name, and could not when `revision` dropped this one.
     pub(crate) fn new_readers(&self, table: &Table, revision: u64) -> Result<Vec<String>, StoreError> {
-        let (access, readers, mut users) = (self.access(), self.readers(table.id, revision)?, Vec::new());
-        for user in access.users.keys().filter(|user| access.may_see(&Principal::User(user.to_string()), &table.name)) {
+        let (access, mut users) = (self.access(), Vec::new());
+        let is_limited_reader = |user: &&String| {
+            let who = Principal::User(user.to_string());
+            access.may_see(&who, &table.name) && !access.allows(&who, Need::Admin)
+        };
+        let present: Vec<&String> = access.users.keys().filter(is_limited_reader).collect();
+        let readers = if present.is_empty() { None } else { self.readers(table.id, revision)? };
+        for user in present {
             if !self.could_read(user, readers.as_deref(), revision)? {
                 users.push(user.clone());
             }

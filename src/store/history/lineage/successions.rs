@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use xxhash_rust::xxh3::xxh3_128;
+
 use super::tenures::Tenures;
 use crate::history::changes::Records;
 use crate::tables::{Logged, TableChange, decode, decode_table};
 use crate::{StoreError, View};
-use ddb_model::{SHARED_TABLE_IDS, Table};
+use ddb_model::{Ids, RowKey, SHARED_TABLE_IDS, Table, Value};
 
 /// The place of an event: its revision, and its number among the events of that revision.
 type EventId = (u64, usize);
@@ -32,7 +34,7 @@ pub(in crate::history) struct Succession {
     taken: EventId,
     /// Whether the old table lives on, and the new one was only created after it was renamed. A log that is rotated
     /// looks the same.
-    pub(in crate::history) may_be_rotation: bool,
+    may_be_rotation: bool,
     /// If the undo of a migration has made the new table: the revision whose columns and rowids that has.
     pub(in crate::history) restores: Option<u64>,
 }
@@ -82,6 +84,20 @@ pub(in crate::history) struct Lineage(Vec<Succession>);
 impl Lineage {
     /// Reads the lineage of the table `id` from the revisions after `after`.
     pub(in crate::history) fn read(view: &View, tenures: &Tenures, id: u32, after: u64) -> Result<Lineage, StoreError> {
+        Ok(Lineage::of_events(related_events(view, tenures, id, after)?, tenures, after))
+    }
+
+    /// The same for all tables.
+    pub(super) fn of_all(view: &View, after: u64) -> Result<Lineage, StoreError> {
+        let (tenures, mut events) = (Tenures::of_all(view, after)?, BTreeMap::new());
+        let revisions = tenures.iter().flat_map(|tenure| [tenure.since].into_iter().chain(tenure.until));
+        for revision in BTreeSet::from_iter(revisions.filter(|revision| *revision > after)) {
+            read_events(view, revision, &mut events)?;
+        }
+        Ok(Lineage::of_events(events, &tenures, after))
+    }
+
+    fn of_events(events: BTreeMap<EventId, Event>, tenures: &Tenures, after: u64) -> Lineage {
         let mut successions = Vec::<Succession>::new();
         // The tables without a name, and the last holder of each free name.
         let mut nameless = BTreeSet::new();
@@ -89,7 +105,7 @@ impl Lineage {
         let mut created = BTreeMap::new();
         // What the copies of undos restore under their names. Such a copy still does so if it is dropped, and brought back.
         let mut copies = BTreeMap::new();
-        for (event, Event { table, name, change, reverted }) in related_events(view, tenures, id, after)? {
+        for (event, Event { table, name, change, reverted }) in events {
             if change == TableChange::Dropped {
                 nameless.insert(table);
                 vacated.insert(name, (table, event));
@@ -124,12 +140,13 @@ impl Lineage {
                 });
             }
         }
-        Ok(Lineage(successions))
+        Lineage(successions)
     }
 
-    /// The rebuilds that a table has gone through after a revision, oldest first.
+    /// The rebuilds that a table has gone through after a revision, oldest first. A table that has handed on several
+    /// names goes on in the last of those successors, as it has outlived the others.
     pub(in crate::history) fn successors(&self, id: u32, after: u64) -> impl Iterator<Item = &Succession> {
-        let next = |id, after: EventId| self.0.iter().find(|own| own.old_id == id && own.vacated > after);
+        let next = |id, after: EventId| self.0.iter().rfind(|own| own.old_id == id && own.vacated > after);
         std::iter::successors(next(id, (after, usize::MAX)), move |last| next(last.new_id, last.taken))
     }
 
@@ -163,12 +180,16 @@ fn related_events(view: &View, tenures: &Tenures, id: u32, after: u64) -> Result
         let related = ids.iter().flat_map(|id| tenures.of(*id));
         for revision in related.flat_map(|tenure| [tenure.since].into_iter().chain(tenure.until)) {
             if revision > after && revisions.insert(revision) {
-                for_each_event(view, revision, |id, table, change, reverted| {
-                    events.insert(id, Event { table: table.id, name: table.name, change, reverted });
-                })?;
+                read_events(view, revision, &mut events)?;
             }
         }
     }
+}
+
+fn read_events(view: &View, revision: u64, events: &mut BTreeMap<EventId, Event>) -> Result<(), StoreError> {
+    for_each_event(view, revision, |id, table, change, reverted| {
+        events.insert(id, Event { table: table.id, name: table.name, change, reverted });
+    })
 }
 
 /// If a revision has named a table in the undo of a migration: the revision before that migration, and its last one.
@@ -242,4 +263,19 @@ pub(in crate::history) fn primary_key(table: &Table) -> Vec<usize> {
 /// The columns that name a row in every version of its table.
 pub(in crate::history) fn identity(table: &Table) -> Vec<usize> {
     Some(primary_key(table)).filter(|key| !key.is_empty()).unwrap_or_else(|| Vec::from_iter(table.id_column()))
+}
+
+/// The row of a table that has the primary key in these values, or else the id that such a row gets. `None` if
+/// they have no valid key.
+pub(in crate::history) fn locate(view: &View, table: &Table, values: &[Value]) -> Result<Option<RowKey>, StoreError> {
+    let id = table.id_column().and_then(|place| match &values[place] {
+        Value::Int(id) => RowKey::new(table, &id.to_string()).ok(),
+        Value::Text(id) => RowKey::new(table, id).ok(),
+        _ => None,
+    });
+    let Some(index) = table.primary_key().filter(|_| !primary_key(table).is_empty()) else { return Ok(id) };
+    let Some(entry) = table.key_entry(id.as_ref().unwrap_or(&RowKey::int(0)), values) else { return Ok(None) };
+    // An interrupted undo has to choose the same id again.
+    let derived = || (table.ids() == Ids::Text).then(|| RowKey(format!("{:032x}", xxh3_128(&entry.key)).into_bytes()));
+    Ok(view.holder(table, index, &entry)?.or(id).or_else(derived))
 }

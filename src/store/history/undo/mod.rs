@@ -5,12 +5,13 @@
 //! `walk`, newest first, and says for each row what it was; `merge_columns` does that for single columns.
 //!
 //! `precheck` checks all rows before anything is written: `key_conflicts` finds those that foreign keys hold, and
-//! `unique_order` puts rows after those whose unique values they take. `transactions` divides them into writes. The
-//! drop of a table is reverted by a single write, which `undrop` plans.
+//! `unique_order` puts rows after those whose unique values they take. `transactions` divides them into writes, with
+//! their `derived_rows`. The drop of a table is reverted by a single write, which `undrop` plans.
 //!
 //! A plan keeps hashes and positions of the rows that were changed several times, and of unique values and foreign keys
 //! that change. All of that is charged to its `plan_memory`.
 
+mod derived_rows;
 mod invert_changes;
 mod key_conflicts;
 mod merge_columns;
@@ -25,6 +26,7 @@ mod undrop;
 mod unique_order;
 mod walk;
 
+pub use derived_rows::DerivedTable;
 pub use plan_memory::PlanMemory;
 pub use precheck::{SelectedCommand, UndoError, UndoPlan, UndoSample, UndoScope};
 pub use transactions::Reverts;

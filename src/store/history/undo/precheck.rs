@@ -103,8 +103,7 @@ struct Tally {
 
 impl Tally {
     fn new(survey: &Survey, now_ms: u64) -> Tally {
-        let of_rebuilds = survey.rebuilds.values().flat_map(|rebuilds| &rebuilds.warnings);
-        let warnings = survey.warnings.iter().chain(of_rebuilds).cloned().collect();
+        let warnings = survey.rebuilds.values().flat_map(|rebuilds| &rebuilds.warnings).cloned().collect();
         Tally {
             now_ms,
             rows: 0,

@@ -1,5 +1,8 @@
 //! Follows rows through the rebuilds of migrations, which copy them into a new table and give that the old name.
-//! Rows are followed by their primary key, and columns by their names, or else by their values.
+//! Rows are followed by their primary key, and columns by their names.
+//!
+//! The history has no statements, so an undo cannot repeat what a rebuild has computed. It compares each copied row with
+//! its original, and is refused if they differ in more than the defaults of new columns.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,13 +10,10 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::history::changes::{Records, row_change};
-use crate::history::lineage::{Succession, identity, primary_key};
+use crate::history::lineage::{Ancestry, Succession, identity, locate};
 use crate::tables::Logged;
 use crate::{StoreError, View};
-use ddb_model::{Ids, RowKey, RowMigration, Table, Value};
-
-/// How many rows of a rebuilt table are compared with their originals.
-const COMPARED_ROWS: usize = 100_000;
+use ddb_model::{RowKey, RowMigration, Table, Value};
 
 /// The rebuilds of a table since some revision.
 pub(super) struct Rebuilds {
@@ -25,61 +25,81 @@ pub(super) struct Rebuilds {
     pub(super) revision: u64,
     /// The last revision at which its rows had today's rowids; 0 if none had.
     pub(super) rowids_kept_until: u64,
-    /// What may differ in a row that is brought back.
+    /// The warnings about columns that are gone.
     pub(super) warnings: Vec<String>,
+    /// The last rebuild that did more than copy rows, and what that was.
+    pub(super) obstacle: Option<(u64, String)>,
 }
 
-/// What the write that filled a new table has put into one of its columns.
-struct Filling {
-    /// The value of every row, if they all have the same.
-    common: Option<Value>,
-    /// The old columns that every row has the value of. Only its namesake counts, or else those that have none.
-    sources: Vec<usize>,
-    /// Whether any row was found in the old table.
-    is_compared: bool,
+/// The rows that a rebuild has copied: those of the last table that outlasted a transaction.
+struct Source {
+    table: Table,
+    /// From there to the latest table.
+    migration: RowMigration,
 }
 
-/// Compares the first rows of a new table with those of the old one. Empty if no rows were copied.
-fn fillings(view: &View, old: &Table, new: &Arc<Table>, after: u64) -> Result<Vec<Filling>, StoreError> {
-    let (forward, back) =
-        (RowMigration::by_name(old, new, |_| Value::Null), RowMigration::by_name(new, old, |_| Value::Null));
-    let lost: Vec<usize> = (0..old.columns.len()).filter(|place| back.source(*place).is_none()).collect();
-    let first = |(place, value): (usize, &Value)| Filling {
-        common: Some(value.clone()),
-        sources: forward.source(place).map_or(lost.clone(), |source| vec![source]),
-        is_compared: false,
-    };
-    let (mut records, file) = (Records::new(view.snapshot(), after)?, view.snapshot().file());
-    let (mut columns, mut filled_at, mut rows) = (None::<Vec<Filling>>, new.revision, 0);
-    // Later rows come from the application.
-    while let Some(record) = records.next()?.filter(|record| record.head.revision <= filled_at && rows < COMPARED_ROWS)
-    {
-        record.for_each(file, |change| {
-            let Logged::Row(logged) = change else { return Ok(()) };
-            if logged.table != new.id {
-                return Ok(());
-            }
-            let Some(row) = row_change(file, new.clone(), logged)?.after else { return Ok(()) };
-            (filled_at, rows) = (record.head.revision, rows + 1);
-            let key: Vec<Value> = (0..old.columns.len())
-                .map(|place| back.value(old, place, &row.values).unwrap_or(Value::Null))
-                .collect();
-            let original = locate(view, old, &key)?.map(|key| view.row(old, &key)).transpose()?.flatten();
-            let columns = columns.get_or_insert_with(|| row.values.iter().enumerate().map(first).collect());
-            for (place, (column, value)) in columns.iter_mut().zip(&row.values).enumerate() {
-                column.common.take_if(|common| common != value);
-                let Some(original) = &original else { continue };
-                column.is_compared = true;
-                column.sources.retain(|source| {
-                    original.values[*source] == *value
-                        || forward.converts(place)
-                            && forward.value(new, place, &original.values).is_ok_and(|own| own == *value)
-                });
-            }
-            Ok(())
-        })?;
+impl Source {
+    /// The first column in which a row of the new table has another value than its original would have got.
+    fn difference(&self, new: &Table, original: &[Value], values: &[Value]) -> Option<String> {
+        let differs = |place: &usize| {
+            let value = &values[*place];
+            new.generated(*place).is_none()
+                && self.migration.source(*place).is_none_or(|source| original[source] != *value)
+                && self.migration.value(new, *place, original).as_ref() != Ok(value)
+        };
+        let place = (0..values.len()).find(differs)?;
+        let verb = if self.migration.source(place).is_some() { "changed" } else { "computed" };
+        Some(format!("{verb} the values of column \"{}\"", new.columns[place].name))
     }
-    Ok(columns.unwrap_or_default())
+
+    /// Turns a row of the new table into one of the source.
+    fn way_back(&self, new: &Table) -> RowMigration {
+        let mut renamed = self.table.clone();
+        renamed.columns.iter_mut().for_each(|column| column.name.clear());
+        for (place, column) in new.columns.iter().enumerate() {
+            self.migration
+                .source(place)
+                .into_iter()
+                .for_each(|source| renamed.columns[source].name.clone_from(&column.name));
+        }
+        RowMigration::by_name(new, &renamed, |_| Value::Null)
+    }
+
+    /// What the filling of the new table after a revision has done besides copying, if anything.
+    fn compare(&self, view: &View, new: &Arc<Table>, after: u64, named_at: u64) -> Result<Option<String>, StoreError> {
+        let (old, back, key) = (&self.table, self.way_back(new), identity(&self.table));
+        if !view.retained_ids()?.contains(&old.id) {
+            return Ok(Some("may have changed its values, which were purged".into()));
+        }
+        let (mut records, file) = (Records::new(view.snapshot(), after)?, view.snapshot().file());
+        let (rows, dropped_at) = (view.rows(old)?, view.dropped_at(old.id)?.unwrap_or(named_at));
+        let (mut copied, mut has_others) = (0, false);
+        while let Some(record) = records.next()? {
+            let revision = record.head.revision;
+            // A table may get its name before its rows. Later rows come from the application.
+            if revision > named_at && (revision > dropped_at || copied >= rows) {
+                break;
+            }
+            for change in record.iter(file) {
+                let Logged::Row(logged) = change? else { continue };
+                let is_insert = logged.before.is_none();
+                if logged.table != new.id || revision > named_at && !is_insert {
+                    continue;
+                }
+                let Some(row) = row_change(file, new.clone(), logged)?.after else { continue };
+                let value = |place| back.value(old, place, &row.values).unwrap_or(Value::Null);
+                let values: Vec<Value> = (0..old.columns.len()).map(value).collect();
+                match locate(view, old, &values)?.map(|key| view.row(old, &key)).transpose()?.flatten() {
+                    Some(original) if let Some(what) = self.difference(new, &original.values, &row.values) => {
+                        return Ok(Some(what));
+                    }
+                    None if key.iter().all(|place| values[*place] != Value::Null) => has_others = true,
+                    _ => copied += u64::from(is_insert),
+                }
+            }
+        }
+        Ok((copied < rows && (has_others || copied == 0)).then(|| "did not copy its rows under their keys".into()))
+    }
 }
 
 /// The old table with the names that its columns have in `new`, if the migration has renamed them in the `copy`.
@@ -98,33 +118,10 @@ fn with_later_names(old: &Table, copy: &Table, new: &Table) -> Table {
     if names.len() == old.columns.len() { renamed } else { old.clone() }
 }
 
-/// How a row of the old table becomes one of the new. Adds a warning wherever that may differ from the migration.
-fn infer_migration(old: &Table, new: &Table, fillings: Vec<Filling>, warnings: &mut Vec<String>) -> RowMigration {
-    let (by_name, mut renamed, mut added) =
-        (RowMigration::by_name(old, new, |_| Value::Null), old.clone(), new.defaults());
-    for (place, Filling { common, sources, is_compared }) in fillings.into_iter().enumerate() {
-        let (column, is_new) = (&new.columns[place], by_name.source(place).is_none());
-        let (name, needs_value) = (&column.name, is_new && column.not_null && added[place] == Value::Null);
-        if new.generated(place).is_some()
-            || if is_new { common.as_ref() == Some(&added[place]) } else { !sources.is_empty() }
-        {
-            continue;
-        }
-        warnings.push(match (&sources[..], common) {
-            // Equal constants may be a coincidence.
-            (&[source], None) if is_compared && renamed.columns[source].name == old.columns[source].name => {
-                renamed.columns[source].name.clone_from(name);
-                format!("column \"{}\" is taken to be \"{name}\" now, which got its values", old.columns[source].name)
-            }
-            // Django keeps the default of a new field out of the schema.
-            ([], Some(value)) if needs_value => {
-                added[place] = value;
-                format!("in the new column \"{name}\", restored rows get the value that the migration gave all others")
-            }
-            _ => format!("a migration has computed the values of column \"{name}\"; repeat that for the restored rows"),
-        });
-    }
-    RowMigration::by_name(&renamed, new, |place| added[place].clone())
+/// The names of the columns that a step does not take into the new table.
+fn lost_columns<'t>(old: &'t Table, new: &Table, step: &RowMigration) -> impl Iterator<Item = &'t String> + use<'t> {
+    let kept: BTreeSet<usize> = (0..new.columns.len()).filter_map(|place| step.source(place)).collect();
+    (0..old.columns.len()).filter(move |place| !kept.contains(place)).map(|place| &old.columns[place].name)
 }
 
 /// The rowids for deleted rows that return to a rebuilt exact table, where their old ones may be taken.
@@ -170,14 +167,16 @@ impl Rebuilds {
     ) -> Result<Option<Rebuilds>, StoreError> {
         let schemas = steps.iter().map(|step| step.old_schema(view)).collect::<Result<Vec<_>, _>>()?;
         let Some(original) = schemas.first() else { return Ok(None) };
-        let (mut original, mut warnings) = (original.clone(), Vec::new());
+        let (mut original, mut warnings, mut obstacle) = (original.clone(), Vec::new(), None);
         let mut migration = RowMigration::through(&original, []);
+        let mut source = Source { table: original.clone(), migration: migration.clone() };
         let mut reached = Vec::<(Arc<Table>, Rebuilds)>::new();
         for (index, (succession, old)) in steps.iter().zip(&schemas).enumerate() {
-            if let Some(committed) = succession.committed_schema(view)?
-                && !view.may_read_past(&committed)?
-            {
-                return Ok(None);
+            if let Some(committed) = succession.committed_schema(view)? {
+                if !view.may_read_past(&committed)? {
+                    return Ok(None);
+                }
+                source = Source { table: old.clone(), migration: RowMigration::through(old, []) };
             }
             let named_at = succession.named_at();
             let later = schemas.get(index + 1).unwrap_or(now);
@@ -189,26 +188,25 @@ impl Rebuilds {
                 // The rows skip a migration that was undone, and so keep the columns that it dropped.
                 let earlier = reached.iter().rfind(|(_, rebuilds)| rebuilds.revision <= start);
                 let restored = view.schema_at(earlier.map_or(then.id, |(table, _)| table.id), start)?;
-                (original, migration, warnings) = match earlier {
-                    Some((table, Rebuilds { original, migration, warnings, .. })) => {
-                        (original.clone(), migration.then(view.migration(table, &restored)?), warnings.clone())
+                (original, migration, warnings, obstacle) = match earlier {
+                    Some((table, own)) => {
+                        let migration = own.migration.then(view.migration(table, &restored)?);
+                        (own.original.clone(), migration, own.warnings.clone(), own.obstacle.clone())
                     }
-                    None => (Table::clone(&restored), RowMigration::through(&restored, []), Vec::new()),
+                    None => (Table::clone(&restored), RowMigration::through(&restored, []), Vec::new(), None),
                 };
                 RowMigration::by_name(&restored, &new, |_| Value::Null)
             } else {
                 let old = &with_later_names(old, &succession.new_schema(view)?, &new);
-                let step = infer_migration(old, &new, fillings(view, old, &new, after)?, &mut warnings);
-                let kept: BTreeSet<usize> = (0..new.columns.len()).filter_map(|place| step.source(place)).collect();
-                let lost =
-                    (0..old.columns.len()).filter(|place| !kept.contains(place)).map(|place| &old.columns[place].name);
-                warnings.extend(lost.map(|name| {
-                    format!(
-                        "column \"{name}\" is gone since revision {named_at}; ddb search {} --at {} shows its values",
-                        ddb_model::shell_word(&then.name),
-                        after - 1
-                    )
+                let defaults = new.defaults();
+                let step = RowMigration::by_name(old, &new, |place| defaults[place].clone());
+                warnings.extend(lost_columns(old, &new, &step).map(|name| {
+                    let search = format!("ddb search {} --at {}", ddb_model::shell_word(&then.name), after - 1);
+                    format!("column \"{name}\" is gone since revision {named_at}; {search} shows its values")
                 }));
+                source.migration = source.migration.then(step.clone());
+                obstacle = source.compare(view, &new, after, named_at)?.map(|what| (named_at, what)).or(obstacle);
+                source.migration = source.migration.then(view.migration(&new, later)?);
                 step
             };
             let rebuilds = Rebuilds {
@@ -217,12 +215,14 @@ impl Rebuilds {
                 revision: named_at,
                 rowids_kept_until: 0,
                 warnings: warnings.clone(),
+                obstacle: obstacle.clone(),
             };
             migration = rebuilds.migration.then(view.migration(&new, later)?);
             reached.push((new, rebuilds));
         }
         let has_hidden_rowid = now.is_exact() && now.has_rowid() && now.id_column().is_none();
-        let rowids_kept_until = if has_hidden_rowid { view.rowids_kept_until(then.id, now)? } else { 0 };
+        let rowids_kept_until =
+            if has_hidden_rowid { Ancestry::new(view, after).rowids_kept_until(then.id, now)? } else { 0 };
         Ok(reached.pop().map(|(_, last)| Rebuilds { migration, rowids_kept_until, ..last }))
     }
 
@@ -232,19 +232,4 @@ impl Rebuilds {
             identity(now).into_iter().map(|place| self.migration.source(place)).collect();
         sources.is_some_and(|sources| !sources.is_empty() && sources == identity(&self.original).into_iter().collect())
     }
-}
-
-/// The row of today's table that has the primary key in these values, or else the id that such a row gets. `None` if
-/// they have no valid key.
-pub(super) fn locate(view: &View, table: &Table, values: &[Value]) -> Result<Option<RowKey>, StoreError> {
-    let id = table.id_column().and_then(|place| match &values[place] {
-        Value::Int(id) => RowKey::new(table, &id.to_string()).ok(),
-        Value::Text(id) => RowKey::new(table, id).ok(),
-        _ => None,
-    });
-    let Some(index) = table.primary_key().filter(|_| !primary_key(table).is_empty()) else { return Ok(id) };
-    let Some(entry) = table.key_entry(id.as_ref().unwrap_or(&RowKey::int(0)), values) else { return Ok(None) };
-    // An interrupted undo has to choose the same id again.
-    let derived = || (table.ids() == Ids::Text).then(|| RowKey(format!("{:032x}", xxh3_128(&entry.key)).into_bytes()));
-    Ok(view.holder(table, index, &entry)?.or(id).or_else(derived))
 }

@@ -121,8 +121,6 @@ pub(super) struct Survey {
     pub(super) has_changes: bool,
     /// The number of selected changes of rows.
     pub(super) changes: usize,
-    /// The warnings about renamed tables.
-    pub(super) warnings: Vec<String>,
 }
 
 impl Survey {
@@ -143,7 +141,6 @@ impl Survey {
             whole_range: None,
             has_changes: false,
             changes: 0,
-            warnings: Vec::new(),
         };
         let (mut records, mut schemas) = (Records::new(snapshot, revisions.start)?, Schemas::new(snapshot));
         let mut targets = Targets::new(view, scope.table.as_deref());
@@ -181,7 +178,6 @@ impl Survey {
         if !survey.has_changes && scope.table.is_none() {
             survey.selector.check_whole(view, scope, view.shown().map(|table| table.name.as_str()))?;
         }
-        survey.warnings = targets.warnings;
         Ok(survey)
     }
 

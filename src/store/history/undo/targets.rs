@@ -1,4 +1,5 @@
-//! Finds the current table in which the changes of an earlier one are reverted.
+//! Finds the current table in which the changes of an earlier one are reverted: the same table for as long as it exists,
+//! under whatever name, and otherwise the copy that a rebuild has put in its place.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,6 @@ struct Fate {
     /// `None` if it was dropped or replaced.
     now: Option<Arc<Table>>,
     rebuilds: Vec<Succession>,
-    warning: Option<String>,
 }
 
 /// Follows the tables of the selected changes.
@@ -27,12 +27,11 @@ pub(super) struct Targets<'a> {
     tenures: Option<Tenures>,
     /// By the id of a table, the revision of its schema, and its name.
     fates: BTreeMap<(u32, u64, String), Fate>,
-    pub(super) warnings: Vec<String>,
 }
 
 impl<'a> Targets<'a> {
     pub(super) fn new(view: &'a View, only: Option<&'a str>) -> Targets<'a> {
-        Targets { view, only, tenures: None, fates: BTreeMap::new(), warnings: Vec::new() }
+        Targets { view, only, tenures: None, fates: BTreeMap::new() }
     }
 
     /// Whether the undo concerns the table that `revision` changed.
@@ -64,26 +63,15 @@ impl<'a> Targets<'a> {
         };
         let current = |id| schemas.get(tenures.current_name(id)?).cloned();
         let mut fate = Fate { now: current(then.id), ..Fate::default() };
+        if fate.now.is_some() {
+            return Ok(fate);
+        }
         for succession in Lineage::read(view, tenures, then.id, revision)?.successors(then.id, revision) {
-            let successor = current(succession.new_id);
-            // The old table lives on under another name, so either could be meant.
-            if let Some(old) = &fate.now {
-                let is_empty = successor.as_ref().map_or(Ok(false), |new| view.rows(new).map(|rows| rows == 0))?;
-                if self.only == Some(&old.name) || succession.may_be_rotation && is_empty {
-                    break;
-                }
-                fate.warning = view.may_see(&old.name).then(|| {
-                    format!(
-                        "table \"{}\" was renamed to \"{1}\", and the rows are reverted in the table that took its \
-                         name; --table {2} chooses the renamed one",
-                        then.name,
-                        old.name,
-                        ddb_model::shell_word(&old.name)
-                    )
-                });
-            }
-            fate.now = successor;
+            fate.now = current(succession.new_id);
             fate.rebuilds.push(succession.clone());
+            if fate.now.is_some() {
+                break;
+            }
         }
         Ok(fate)
     }
@@ -117,9 +105,11 @@ impl<'a> Targets<'a> {
             let hint =
                 format!("ddb export {} --at {} has the rows as they were", ddb_model::shell_word(name), revision - 1);
             return Err(Failure::new(Code::TableNotFound, message).hint(hint).into());
+        } else if let Some((rebuilt_at, what)) = rebuilds.as_ref().and_then(|rebuilds| rebuilds.obstacle.as_ref()) {
+            let message = format!("revision {rebuilt_at} rebuilt table \"{name}\", and {what}; nothing was written");
+            let hint = format!("first run ddb undo {rebuilt_at}, or copy the rows from \"{name}@{}\"", revision - 1);
+            return Err(Failure::new(Code::ConditionFailed, message).hint(hint).into());
         }
-        let warning = fate.warning.clone();
-        self.warnings.extend(warning);
         Ok((view.table_to(TableRight::Write, &now.name)?, rebuilds))
     }
 }

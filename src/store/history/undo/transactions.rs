@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use super::derived_rows::{DerivedTable, DerivedWrites};
 use super::invert_changes::Judge;
 use super::revert::Revert;
 use super::select_changes::RowHash;
@@ -9,7 +10,7 @@ use super::unique_order::Waiter;
 use super::walk::{Walk, WalkMark};
 use crate::{StoreError, View};
 use ddb_model::{
-    Cell, Check, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation, PutMode, SchemaVersion, Thresholds, Write,
+    Cell, Check, MAX_OPERATIONS, MAX_TRANSACTION_BYTES, Operation, PutMode, SchemaVersion, Table, Thresholds, Write,
 };
 
 /// The transactions of an undo, which are read from the history one by one.
@@ -27,6 +28,7 @@ pub struct Reverts {
     skips_late_conflicts: bool,
     /// The view in which the rows of the current transaction are read again.
     latest: Option<View>,
+    derived: Vec<DerivedTable>,
     state: State,
     /// The state at the beginning of the current transaction.
     saved: Option<(WalkMark, State)>,
@@ -72,7 +74,23 @@ impl Reverts {
     ) -> Reverts {
         let walk = judge.walk();
         let state = State::default();
-        Reverts { judge, walk, skipped, last, has_constraints, skips_late_conflicts, latest: None, state, saved: None }
+        Reverts {
+            judge,
+            walk,
+            skipped,
+            last,
+            has_constraints,
+            skips_late_conflicts,
+            latest: None,
+            derived: Vec::new(),
+            state,
+            saved: None,
+        }
+    }
+
+    /// Makes each transaction keep a table in step with its rows.
+    pub fn maintain(&mut self, table: DerivedTable) {
+        self.derived.push(table);
     }
 
     /// Makes the next transaction read its rows again in this view, and merge the reverted columns into them.
@@ -154,7 +172,7 @@ impl Reverts {
     }
 
     fn read(&mut self, in_parts: bool) -> Result<Option<(Write, u64)>, StoreError> {
-        let (mut schemas, mut checks, mut operations) = (BTreeMap::new(), Vec::new(), Vec::new());
+        let mut write = RevertWrite::default();
         let (earlier_rows, mut old_bytes, mut new_bytes) = std::mem::take(&mut self.state.earlier);
         let (part_rows, part_end) =
             (KEYED_ROWS.min(Thresholds::current().script_rows), new_bytes + MAX_TRANSACTION_BYTES);
@@ -164,8 +182,10 @@ impl Reverts {
         let (mut index_bytes, mut cells) = (0, 0);
         while let Some(group) = self.peek()? {
             index_bytes += group.iter().map(Revert::index_bytes).sum::<usize>();
-            let (rows, so_far) =
-                (earlier_rows + checks.len() + group.len(), (earlier_rows + checks.len(), old_bytes, new_bytes));
+            let (rows, so_far) = (
+                earlier_rows + write.checks.len() + group.len(),
+                (earlier_rows + write.checks.len(), old_bytes, new_bytes),
+            );
             for (old, new) in group.iter().map(Revert::sizes) {
                 (old_bytes, new_bytes) = (old_bytes + old, new_bytes + new);
             }
@@ -190,29 +210,66 @@ impl Reverts {
             };
             if in_parts
                 && !is_full
-                && !checks.is_empty()
-                && (checks.len() >= part_rows || cells > MAX_CELLS || new_bytes > part_end)
+                && !write.checks.is_empty()
+                && (write.checks.len() >= part_rows || cells > MAX_CELLS || new_bytes > part_end)
             {
                 self.state.earlier = so_far;
                 break;
             }
-            let Some(group) = self.state.ready.pop_front_if(|_| checks.is_empty() || !is_full) else { break };
-            if group.len() > 1 {
-                // All rows of a cycle give up their unique values first. The history shows one change for each.
-                operations.extend(group.iter().filter(|revert| revert.current.is_some()).map(delete));
-            }
-            for revert in group {
-                let (table, row_id) = (&revert.table, revert.key.text(&revert.table));
-                let schema = || SchemaVersion { table: table.name.clone(), id: table.id, revision: table.revision };
-                schemas.entry(table.id).or_insert_with(schema);
-                let revision = revert.current.as_ref().map(|row| row.revision);
-                let exists = Some(revision.is_some());
-                checks.push(Check { table: table.name.clone(), row_id, exists, revision, filters: Vec::new() });
-                operations.push(operation(revert));
-            }
+            let Some(group) = self.state.ready.pop_front_if(|_| write.checks.is_empty() || !is_full) else { break };
+            new_bytes += write.add(group, &self.derived);
         }
+        Ok(write.finish())
+    }
+}
+
+/// The parts of a write.
+#[derive(Default)]
+struct RevertWrite {
+    schemas: BTreeMap<u32, SchemaVersion>,
+    /// One for each row.
+    checks: Vec<Check>,
+    operations: Vec<Operation>,
+    derived: DerivedWrites,
+}
+
+impl RevertWrite {
+    fn add_schema(&mut self, table: &Table) {
+        let schema = || SchemaVersion { table: table.name.clone(), id: table.id, revision: table.revision };
+        self.schemas.entry(table.id).or_insert_with(schema);
+    }
+
+    /// Returns the size of the derived rows.
+    fn add(&mut self, group: Vec<Revert>, derived: &[DerivedTable]) -> usize {
+        if group.len() > 1 {
+            // All rows of a cycle give up their unique values first. The history shows one change for each.
+            self.operations.extend(group.iter().filter(|revert| revert.current.is_some()).map(delete));
+        }
+        let mut bytes = 0;
+        for revert in group {
+            let (table, row_id) = (revert.table.name.clone(), revert.key.text(&revert.table));
+            self.add_schema(&revert.table);
+            if derived.iter().any(|own| own.table.id == revert.table.id) {
+                self.checks.push(Check { table, row_id, exists: None, revision: None, filters: Vec::new() });
+                continue;
+            }
+            for own in derived.iter().filter(|own| own.source == revert.table.id) {
+                self.add_schema(&own.table);
+                bytes += self.derived.add(own, &revert);
+            }
+            let revision = revert.current.as_ref().map(|row| row.revision);
+            self.checks.push(Check { table, row_id, exists: Some(revision.is_some()), revision, filters: Vec::new() });
+            self.operations.push(operation(revert));
+        }
+        bytes
+    }
+
+    /// The write and the number of its rows, if it has any.
+    fn finish(self) -> Option<(Write, u64)> {
+        let RevertWrite { schemas, checks, mut operations, derived } = self;
+        operations.extend(derived.into_operations());
         let (rows, schemas) = (checks.len() as u64, schemas.into_values().collect());
-        Ok((rows > 0).then_some((Write::Revert { schemas, checks, operations }, rows)))
+        (rows > 0).then_some((Write::Revert { schemas, checks, operations }, rows))
     }
 }
 

@@ -133,7 +133,7 @@ impl View {
             return Err(refused(Code::BadRequest, why, hint));
         }
         let (mut tables, mut rows, mut warnings) = (Vec::new(), 0, Vec::new());
-        let live: BTreeSet<u32> = self.snapshot().schemas.values().map(|table| table.id).collect();
+        let live = self.live_ids();
         for table in selected.iter().filter(|table| !live.contains(&table.id)) {
             let name = &table.name;
             tables.push(self.plan_table(table, revision, &changes, memory)?);

@@ -1,0 +1,97 @@
+//! An undo changes the table that the command changed, and is refused where it would leave wrong values or break something.
+
+use super::dropped_tables::run;
+
+const FUNCTIONS: &str = r#"
+    write() { rev sql --write --yes "$1"; }
+    rebuild() { write "CREATE TABLE n (id INTEGER PRIMARY KEY, $1); INSERT INTO n SELECT $2 FROM t; DROP TABLE t; ALTER TABLE n RENAME TO t"; }
+    write 'CREATE TABLE t (id INTEGER PRIMARY KEY, price); INSERT INTO t VALUES (1, 2.5), (2, 3.5)'
+"#;
+
+#[test]
+fn undo_stays_with_a_table_that_was_renamed() {
+    let script = r#"
+        inserted=$(write 'INSERT INTO t VALUES (3, 4.5)') deleted=$(write 'DELETE FROM t WHERE id = 1')
+        write 'ALTER TABLE t RENAME TO old; CREATE TABLE t (id INTEGER PRIMARY KEY, price)'
+        write 'INSERT INTO t VALUES (3, 4.5)'
+        ddb undo $inserted --yes
+        ddb undo $deleted --yes
+        is '1 2' sql 'SELECT id FROM old'
+        is 3 sql 'SELECT id FROM t'
+    "#;
+    run("1", &[FUNCTIONS, script].concat());
+}
+
+#[test]
+fn rebuild_that_did_more_than_copy_has_to_be_undone_first() {
+    let script = r#"
+        deleted=$(write 'DELETE FROM t WHERE id = 1')
+        refused() {
+            at=$(rebuild "$1" "$2")
+            says 5 "revision $at rebuilt table .t., and $3" undo $deleted --yes
+            grep "ddb undo $at" said
+            ddb undo $at --yes
+        }
+        refused price 'id, price * 100' 'changed the values of column "price"'
+        refused 'price, cents NOT NULL' '*, price * 100' 'computed the values of column "cents"'
+        refused price 'id + 100, price' 'did not copy'
+        rebuild 'price, stock DEFAULT 7' '*, 7'
+        ddb undo $deleted --yes
+        is '1,2.5,7 2,3.5,7' search t
+    "#;
+    run("1", &[FUNCTIONS, script].concat());
+}
+
+#[test]
+fn later_view_or_trigger_refuses_the_undo_of_an_unchanged_rebuild() {
+    let script = r#"
+        at=$(rebuild 'price, b' '*, 0')
+        write 'CREATE TABLE o (a); CREATE TRIGGER g AFTER INSERT ON o BEGIN UPDATE t SET b = 1; END'
+        says 5 'drop trigger "g"' undo $at --yes
+        says 5 'drop trigger "g"' undo $at --table t --yes
+        write 'DROP TRIGGER g; CREATE VIEW v AS SELECT b FROM t'
+        says 5 'drop view "v"' undo $at --yes
+        write 'DROP VIEW v'
+        says 0 'brought back table t' undo $at --yes
+    "#;
+    run("1", &[FUNCTIONS, script].concat());
+}
+
+const NOTES: &str = r#"
+    write "CREATE TABLE notes (id INTEGER PRIMARY KEY, body); INSERT INTO notes VALUES (1, 'fox'), (2, 'owl')"
+    ddb backup saved
+    changed=$(write "UPDATE notes SET body = 'cat' WHERE id = 1; DELETE FROM notes WHERE id = 2; INSERT INTO notes VALUES (3, 'dog')")
+    index() { write "CREATE VIRTUAL TABLE words USING fts5(body, content=$1, content_rowid=id); INSERT INTO words (words) VALUES ('rebuild')"; }
+    finds() { is "$1" sql "SELECT rowid FROM words('fox OR owl')"; is "$2" sql "SELECT rowid FROM words('cat OR dog')"; }
+"#;
+
+#[test]
+fn documents_follow_their_content_in_the_same_revision() {
+    let script = r#"
+        indexed=$(index notes)
+        test $(rev undo $changed --yes) = $((indexed + 1))
+        finds '1 2' ''
+        ddb undo $((indexed + 1)) --yes
+        finds '' '1 3'
+        restored=$(rev restore saved --table notes --replace --yes)
+        finds '1 2' ''
+        says 0 'brought back tables notes, words' undo $restored --yes
+        finds '' '1 3'
+        ddb verify
+    "#;
+    run("1", &[FUNCTIONS, NOTES, script].concat());
+}
+
+#[test]
+fn documents_of_a_view_are_filled_again() {
+    let script = r#"
+        write 'CREATE VIEW bodies AS SELECT id, body FROM notes'
+        index bodies
+        ddb undo $changed --yes
+        finds '1 2' ''
+        write "UPDATE notes SET body = 'cat'; INSERT INTO words (words) VALUES ('rebuild')"
+        ddb restore saved --table notes --replace --yes
+        finds '1 2' ''
+    "#;
+    run("1", &[FUNCTIONS, NOTES, script].concat());
+}
