@@ -4,7 +4,7 @@ import os
 
 import sqlalchemy as sa
 
-with sa.create_engine(os.environ["DATABASE_URL"].replace("http:", "sqlite+ddb:")).begin() as connection:
+with sa.create_engine(os.environ["DATABASE_URL"].replace("http:", "sqlite+ddb:")).connect() as connection:
     metadata = sa.MetaData()
     metadata.reflect(connection)
     author = metadata.tables["shop_writer" if "renamed table" in os.environ["CHANGES"] else "shop_author"]
@@ -14,4 +14,7 @@ with sa.create_engine(os.environ["DATABASE_URL"].replace("http:", "sqlite+ddb:")
     title = {name: "2666" for name in ("title", "heading") if name in book.c}
     connection.execute(book.insert().values(author_id=author_id, **title))
     connection.execute(book.update().where(book.c.id == 2).values(author_id=author_id))
+    connection.commit()
+    # In one revision with the insert, this could be a changed id, for which an undo is refused.
     connection.execute(book.delete().where(book.c.id == 3))
+    connection.commit()
