@@ -127,7 +127,7 @@ documents_follow_a_row_that_an_undo_renumbers() {
         CREATE VIRTUAL TABLE f USING fts5(body, content=t); $trigger $refill"
     ddb delete t c && deletion=$(revision)
     app_sql "$(rebuild t) $trigger $refill"
-    ok ddb undo "$deletion" --yes
+    exits 0 'does not fire triggers' ddb undo "$deletion" --yes
     app_sql "INSERT INTO f(f, rank) VALUES ('integrity-check', 1)"
     rows c "SELECT k FROM t WHERE rowid IN (SELECT rowid FROM f('cat'))"
 }

@@ -49,13 +49,14 @@ fn deleted_row_returns_although_a_later_one_has_its_rowid() {
 }
 
 #[test]
-fn row_that_has_left_its_rowid_is_a_conflict() {
+fn row_keeps_its_rowid_although_its_key_changed_in_a_rebuilt_table() {
     let script = r#"
         updated=$(write "UPDATE t SET k = 'z' WHERE k = 'a'")
         rebuilt=$(rebuild 'v, city')
         undo $updated $rebuilt
-        says 5 'has changed since' undo $inserted --yes
-        is 'a b' sql 'SELECT k FROM t ORDER BY k'
+        is '1,a 2,b' sql 'SELECT rowid, k FROM t'
+        undo $inserted
+        is 0 sql 'SELECT count(*) FROM t'
     "#;
     run("1", &[FUNCTIONS, TEXT_KEYS, script].concat());
 }
