@@ -7,7 +7,7 @@ use serde_json::json;
 use super::Checked;
 use super::driver::Workload;
 use super::generator::sql;
-use super::hrana::Stream;
+use super::hrana::{CONSTRAINT, Stream};
 use super::transport::Transport;
 
 pub(super) const OLD_ORPHANS: &str = "old orphans";
@@ -35,7 +35,7 @@ impl<T: Transport> Workload<T> {
         for statement in &statements {
             match stream.execute(statement).await {
                 Ok(_) => {}
-                Err(error) if error.is_transient() => return Ok(()),
+                Err(error) if error.code != CONSTRAINT => return Ok(()),
                 Err(_) => return Err(stream.report("L7: a migration without foreign keys was refused")),
             }
         }
