@@ -41,6 +41,11 @@ impl Kind {
     pub(crate) fn reads_store(self) -> bool {
         !matches!(self, Kind::Constant(_) | Kind::Setting(_) | Kind::Capability(_))
     }
+
+    /// Whether its rows describe stored tables, views, indexes or triggers.
+    pub(crate) fn shows_schemas(self) -> bool {
+        matches!(self, Kind::Master | Kind::TableList | Kind::Columns | Kind::OfTable | Kind::OfIndex)
+    }
 }
 
 #[derive(Debug)]

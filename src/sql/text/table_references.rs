@@ -60,6 +60,10 @@ pub struct TableReferences {
     pub reads_catalog: bool,
     /// Whether they are queries whose results depend on nothing but schemas and sequences.
     pub reads_only_schemas: bool,
+    /// Whether they read any schema from the catalog, perhaps beside other things.
+    pub reads_schemas: bool,
+    /// The same for `sqlite_sequence`.
+    pub reads_sequences: bool,
     /// Whether it reads a version or the size of the database.
     pub reads_usage: bool,
     /// Whether it reads the size of the database.
@@ -177,7 +181,11 @@ impl TableReferences {
                     found.reads_catalog = true;
                     found.integrity_checks.add(&name, None);
                 }
-                kind => found.reads_catalog |= kind.is_some_and(Kind::reads_store),
+                kind => {
+                    found.reads_catalog |= kind.is_some_and(Kind::reads_store);
+                    found.reads_schemas |= kind.is_some_and(Kind::shows_schemas);
+                    found.reads_sequences |= kind == Some(Kind::Sequence);
+                }
             }
         }
         let past = found.tables.extract_if(.., |name| split_past_name(name).is_some());

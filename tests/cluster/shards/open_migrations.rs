@@ -227,6 +227,18 @@ async fn second_instance_does_not_repeat_a_migration() {
 }
 
 #[tokio::test]
+async fn guard_with_the_time_fails_only_if_the_catalog_has_changed() {
+    let (shards, mut stream) = with_moved_table().await;
+    let guard = "BEGIN IMMEDIATE\nSELECT count(*), datetime('now'), random() FROM sqlite_master WHERE name = 'done'";
+    let mut second = Stream::default();
+    run(&mut second, &shards[2], &format!("{guard} => 0")).await;
+    run(&mut stream, &shards[0], &format!("{guard} => 0\nUPDATE item SET n = n * 100\nCREATE TABLE done (n)\nCOMMIT"))
+        .await;
+    run(&mut second, &shards[2], "UPDATE item SET n = n * 100 => SQLITE_BUSY\nROLLBACK\nSELECT n FROM item => 1000")
+        .await;
+}
+
+#[tokio::test]
 async fn read_of_the_catalog_is_validated_in_the_shard_where_the_transaction_restarts() {
     let (shards, mut stream) = with_moved_table().await;
     let script = "BEGIN IMMEDIATE
@@ -263,7 +275,6 @@ async fn unchanged_reads_of_the_catalog_stop_no_transaction() {
     run(&mut stream, &shards[0], script).await;
     shards[0].type_in("table create spread id:int --shards 1,2", 0);
     let reads = "SELECT 'ok', group_concat(rowid || name || sql) FROM sqlite_master WHERE name NOT LIKE 'other%'
-        SELECT 'ok', random() FROM sqlite_master
         SELECT 'ok', * FROM pragma_data_version
         SELECT count(*) FROM pragma_table_info('item') => 2";
     for (round, host) in shards.iter().enumerate() {

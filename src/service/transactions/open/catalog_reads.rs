@@ -26,6 +26,11 @@ impl CatalogReads {
         self.steps.values()
     }
 
+    /// Whether it has a query with this text.
+    pub(super) fn has(&self, text: &str) -> bool {
+        self.steps().any(|step| matches!(&step.request, Request::Execute(query) if query.text == text))
+    }
+
     pub(super) fn insert(&mut self, step: Step) -> Result<(), Failure> {
         debug_assert!(step.outcome.is_some() && matches!(step.request, Request::Execute(_)));
         let encoded = postcard::to_extend(&step, Vec::new()).map_err(|error| Failure::internal(error.to_string()))?;

@@ -106,9 +106,10 @@ impl Turn<'_> {
                     let result = self.run(query, &statements).await;
                     self.record_statement(request, &references, &route, &result);
                     match result {
-                        Ok(executed) if references.reads_only_schemas => {
-                            self.record_catalog_read(request, &statements, &executed).await.map(|()| executed)
-                        }
+                        Ok(executed) if references.reads_catalog => self
+                            .record_catalog_read(request, &references, &statements, &executed)
+                            .await
+                            .map(|()| executed),
                         result => result,
                     }
                 }

@@ -8,8 +8,8 @@
 //! writes. When the transaction takes a lock, the queries run again on the latest state, and a difference is a conflict. If
 //! the transaction restarts in another shard, they go there as the first steps of its journal.
 //!
-//! Left out are queries that may differ although no schema has changed: those of sizes and versions, checks of rows, and
-//! those that use chance or the time. So are statements that also name a table.
+//! A query that also uses a table, chance or the time cannot be compared that way. In its place, a query of all schemas or all
+//! sequences is recorded, so that any change of them is a conflict. Sizes, versions and checks of rows are left out.
 
 use std::sync::Arc;
 
@@ -19,9 +19,12 @@ use super::messages::{Executed, Outcome, Request, Step};
 use super::statement::Turn;
 use crate::sql::sql_failure;
 use crate::transactions::transaction::run_blocking;
-use ddb_model::{Code, Failure, TransactionMode, TypedResults};
+use ddb_model::{Code, Failure, SqlParams, SqlQuery, TransactionMode, TypedResults};
 use ddb_sql::{ClusterCatalog, InteractiveTransaction, SqlError, Statements, TableReferences};
 use ddb_store::View;
+
+const ALL_SCHEMAS: &str = "SELECT type, name, tbl_name, sql FROM sqlite_master ORDER BY 1, 2, 3";
+const ALL_SEQUENCES: &str = "SELECT name, seq FROM sqlite_sequence ORDER BY 1";
 
 fn catalog_changed() -> Failure {
     Failure::new(Code::Conflict, "database is locked")
@@ -35,24 +38,42 @@ impl Turn<'_> {
             && (self.open.lock.is_none() || self.session.is_sharded() && !self.open.journal.is_closed)
     }
 
-    /// Records a query that `reads_only_schemas`, and has given this result.
+    /// Records what a statement with this result has read of the catalog.
     #[crate::boxed]
     pub(super) async fn record_catalog_read(
         &mut self,
         request: &Request,
+        references: &TableReferences,
         statements: &Statements,
         executed: &Executed,
     ) -> Result<(), Failure> {
         let Some(draft) = self.open.draft.as_ref().filter(|_| self.may_take_lock()) else { return Ok(()) };
-        let mut step = Step { request: request.clone(), context: self.context, now_ms: None, outcome: None };
-        step.outcome = match &statements.cluster_catalog {
-            None if draft.is_empty() => digest_of(&executed.results).map(Ok),
-            catalog => {
-                let snapshot = draft.snapshot().clone();
-                self.outcome_on(snapshot, catalog.as_deref().map(|own| Arc::new(own.to_canonical())), &step).await?
+        let mut requests = Vec::new();
+        if references.reads_only_schemas {
+            requests.push(request.clone());
+        } else if statements.writes_nothing() {
+            let needed = [(references.reads_schemas, ALL_SCHEMAS), (references.reads_sequences, ALL_SEQUENCES)];
+            // The first result is the one that has to hold.
+            for (_, text) in needed.into_iter().filter(|(is_read, text)| *is_read && !self.open.catalog_reads.has(text))
+            {
+                requests.push(Request::Execute(Arc::new(SqlQuery {
+                    text: text.into(),
+                    params: SqlParams::Listed(Vec::new()),
+                })));
             }
-        };
-        self.open.catalog_reads.insert(step)?;
+        }
+        let has_outcome = references.reads_only_schemas && statements.cluster_catalog.is_none() && draft.is_empty();
+        let snapshot = draft.snapshot().clone();
+        for request in requests {
+            let mut step = Step { request, context: self.context, now_ms: None, outcome: None };
+            step.outcome = if has_outcome {
+                digest_of(&executed.results).map(Ok)
+            } else {
+                let catalog = statements.cluster_catalog.as_deref().map(|own| Arc::new(own.to_canonical()));
+                self.outcome_on(snapshot.clone(), catalog, &step).await?
+            };
+            self.open.catalog_reads.insert(step)?;
+        }
         self.account()
     }
 
