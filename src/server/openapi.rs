@@ -80,9 +80,6 @@ fn described(route: &Route, mut operation: Value) -> Result<Value, String> {
         if status == "403" || status == "200" && route.path == "/livez" {
             response["headers"]["ddb-cluster-id"] = json!({"$ref": "#/components/headers/ClusterId"});
         }
-        if status == "200" && route.reads_past_rows() {
-            response["headers"]["ddb-warning"] = json!({"$ref": "#/components/headers/Warning"});
-        }
         if status == "405" {
             response["headers"]["Allow"] = json!({"required": true, "schema": {"type": "string"}});
         }

@@ -132,8 +132,10 @@ impl<T: Transport> Workload<T> {
             return self.check_past_of_shards(node, &then).await;
         }
         let query = if reads_past { "rows?limit=1000&at" } else { "changes?follow=false&since" };
-        let path = format!("/v1/tables/{}/{query}={}", now.name, then.revision);
-        let (law, response) = (format!("L5, {path}"), self.transport.get(node, path).await?);
+        let path = format!("/v1/tables/{}/{query}", now.name);
+        let shard = now.schema["shards"][0].as_u64().unwrap_or(0);
+        let response = self.get_at(node, &path, then.revision, shard).await?;
+        let law = format!("L5, {path}={}", then.revision);
         if !response.is_ok() {
             let is_excused = self.is_unavailable(&response, then.revision).await?;
             return if is_excused { Ok(()) } else { Err(format!("{law}: {response}")) };
@@ -156,12 +158,25 @@ impl<T: Transport> Workload<T> {
         require_equal(&law, &now.project(&now.rows), &now.project(&follow(&then, &lines, now)?))
     }
 
+    /// Gets a path that ends in the parameter for a revision. A shard refuses the revisions of others, so this goes back to
+    /// its own numbers, at which it has the same rows until one is its write.
+    async fn get_at(&mut self, node: u64, path: &str, revision: u64, shard: u64) -> Checked<Response> {
+        let mut earlier = (0..revision).rev().filter(|number| number % (u64::from(ddb_model::MAX_SHARD) + 1) == shard);
+        let mut response = self.transport.get(node, format!("{path}={revision}")).await?;
+        while response.code() == "cross_shard"
+            && let Some(own) = earlier.next()
+        {
+            response = self.transport.get(node, format!("{path}={own}")).await?;
+        }
+        Ok(response)
+    }
+
     /// Reads a state of a hashed table again, shard by shard.
     async fn check_past_of_shards(&mut self, node: u64, then: &TableState) -> Checked {
         let mut rows = Rows::new();
         for shard in list(&then.schema["shards"]) {
-            let path = format!("/v1/tables/{}/rows?limit=1000&shard={shard}&at={}", then.name, then.revision);
-            let response = self.transport.get(node, path).await?;
+            let path = format!("/v1/tables/{}/rows?limit=1000&shard={shard}&at", then.name);
+            let response = self.get_at(node, &path, then.revision, shard.as_u64().unwrap_or(0)).await?;
             if !response.is_ok() {
                 return Err(format!("L5, shard {shard} at {}: {response}", then.revision));
             }

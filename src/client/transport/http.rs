@@ -88,7 +88,7 @@ pub(crate) struct Http {
     /// Whether the login may cross a network without TLS.
     pub(crate) insecure: bool,
     pub(crate) pinning: Arc<Pinning>,
-    /// Collects the `ddb-warning` headers of answers.
+    /// Collects the `ddb-warning` headers of answers, which only nodes of release 0.7 send.
     pub(crate) warnings: Option<Warnings>,
 }
 

@@ -343,7 +343,7 @@ pub(crate) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
 ];
 
 impl Route {
-    /// Whether its parameter `at` chooses the rows that it returns. Only then can it send the header `ddb-warning`.
+    /// Whether its parameter `at` chooses the rows that it returns.
     pub(crate) fn reads_past_rows(&self) -> bool {
         self.params.contains(&"at") && !matches!(self.endpoint, Endpoint::DescribeTable | Endpoint::History)
     }

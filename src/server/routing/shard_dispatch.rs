@@ -1,7 +1,6 @@
 //! Processing a request in a cluster with shards: the service routes it, and it is answered here or forwarded.
 
 use hyper::HeaderMap;
-use hyper::header::HeaderValue;
 use warp::reply::Response;
 
 use super::forward;
@@ -52,29 +51,18 @@ fn moment_of_rows<'r>(route: &Route, request: &'r RequestContext) -> Option<&'r 
     params.get("at").filter(|_| route.reads_past_rows() && params.get("cursor").is_none())
 }
 
-/// Adds a warning if the rows at `moment` are in doubt. It is a header, because rows and exports have no place for it.
-async fn with_order_warning(
+/// Refuses a read at a revision of another shard. That comes after its other errors, which may keep a table secret.
+async fn unless_foreign_revision(
     answer: Result<Response, Failure>,
     session: &Session,
     moment: &str,
     request: &RequestContext,
 ) -> Result<Response, Failure> {
-    match answer {
-        Ok(mut response) if response.status().is_success() => {
-            let warning = session.revision_order_warning(moment, request.deadline).await;
-            if let Some(value) = warning.and_then(|text| HeaderValue::try_from(text).ok()) {
-                response.headers_mut().insert("ddb-warning", value);
-            }
-            Ok(response)
-        }
-        Err(mut failure) if failure.code == Code::RowNotFound => {
-            if let Some(warning) = session.revision_order_warning(moment, request.deadline).await {
-                failure.hint = Some(warning);
-            }
-            Err(failure)
-        }
-        answer => answer,
+    let failure = answer.as_ref().map_or_else(Some, failure_of);
+    if failure.is_none_or(|failure| matches!(failure.code, Code::RowNotFound | Code::TableNotFound)) {
+        session.check_own_revision(moment, request.deadline).await?;
     }
+    answer
 }
 
 impl App {
@@ -103,7 +91,7 @@ impl App {
                 Destination::Local | Destination::Scattered => {
                     let answer = self.route(endpoint, &session, request.attempt()).await;
                     match moment_of_rows(route, request) {
-                        Some(moment) => Box::pin(with_order_warning(answer, &session, moment, request)).await,
+                        Some(moment) => Box::pin(unless_foreign_revision(answer, &session, moment, request)).await,
                         None => answer,
                     }
                 }

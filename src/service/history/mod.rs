@@ -2,17 +2,17 @@
 
 mod all_commands;
 mod change_feed;
+mod foreign_revisions;
 mod history;
 mod memory;
 mod past_placement;
-mod revision_order;
 mod time_travel;
 
 pub use history::PageRequest;
 
 pub(crate) use all_commands::ListAllCommands;
+pub(crate) use foreign_revisions::GetRevisionTime;
 pub(crate) use history::merge_commands;
 pub(crate) use memory::{admit_undo, plan_memory};
 pub(crate) use past_placement::FindFormerNames;
-pub(crate) use revision_order::GetRevisionTime;
 pub(crate) use time_travel::Scope;

@@ -79,23 +79,25 @@ fn a_read_at_a_time_sees_the_writes_of_the_tables_shard() {
 
 #[test]
 #[ignore = "slow"]
-fn a_read_before_a_revision_of_another_shard_is_right_or_warns() {
+fn a_read_at_a_revision_of_another_shard_is_refused() {
     run(r#"
-        before_last_write() { echo $(($(ddb history t 4 --limit 1 -o csv | tail -n 1 | cut -d, -f2) - 1)); }
+        last_write() { ddb history t $1 --limit 1 -o csv | tail -n 1 | cut -d, -f2; }
         # Row 1 is in shard 1, and row 4 in shard 2.
         ddb table create t id:int n:int --shards 1,2
         ddb insert t 1 n=0
         ddb insert t 4 n=0
         # A read of both shards aligns their revisions.
         ddb search t
-        { seq -f 'update t 1 n=%g' 12; echo 'update t 4 n=1'; } | ddb shell
-        ddb get t 1 --at "$(before_last_write)" -o csv >said 2>&1
-        grep -e '^1,12$' -e '^warning: .*out of order' said
-        ddb search t
-        ddb update t 4 n=2
-        ddb get t 1 --at "$(before_last_write)" -o csv >said 2>&1
-        grep '^1,12$' said
-        fails 1 grep 'numbered their writes' said
+        seq -f 'update t 4 n=%g' 12 | ddb shell
+        is 4,12 ddb get t 4 --at "$(last_write 4)"
+        is 4,11 ddb get t 4 --at "$(($(last_write 4) - 1))"
+        ddb update t 1 n=1
+        fails 8 ddb get t 1 --at "$(last_write 4)"
+        fails 8 ddb search t --shard 2 --at "$(($(last_write 1) - 1))"
+        # Shard 2 has written the next number, but earlier.
+        fails 8 ddb get t 4 --at "$(last_write 1)"
+        time=$(ddb get t 4 --at "$(last_write 1)" 2>&1 | sed -n 's/.*instead: --at //p' || true)
+        is 4,12 ddb get t 4 --at "$time"
     "#);
 }
 
