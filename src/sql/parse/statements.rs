@@ -14,7 +14,7 @@ use crate::ddl::translate_ddl::Declared;
 use crate::errors::{at_statement, ended};
 use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
 use crate::query::{PoolKey, Purpose};
-use crate::text::{Numbering, ParameterFlags, TextCache, Tokens, with_normalized_names, words};
+use crate::text::{ParameterFlags, TextCache, Tokens, with_normalized_names, words};
 use crate::transaction::{Overrides, Setting};
 use ddb_model::{Alteration, Failure, Part, SqlAction, SqlContext, SqlErrorKind, SqlParams, SqlQuery, Value};
 
@@ -40,8 +40,6 @@ pub struct Statements {
     /// The values of the parameters, by the names in the statements.
     pub(crate) given: HashMap<String, Value>,
     pub(crate) flags: ParameterFlags,
-    /// Set if a query would number the parameters differently. Several statements have only one numbering.
-    pub(crate) numbering_warning: Option<String>,
     /// Under which their connection is kept, if it is.
     pub(crate) pool_key: Option<PoolKey>,
     /// The request's budget, and the part of it that these statements take.
@@ -128,7 +126,6 @@ impl Statements {
         };
         let flags = ParameterFlags::of(&query.params);
         let pool_key = PoolKey::new(&text, Purpose::Script, flags).filter(|_| !syntax.declare());
-        let numbering_warning = if syntax.count() == 1 { Numbering::Postgres.warning(query) } else { None };
         Ok(Statements {
             syntax,
             context: SqlContext::default(),
@@ -138,7 +135,6 @@ impl Statements {
             repeats: Arc::default(),
             given,
             flags,
-            numbering_warning,
             pool_key,
             budget,
             _memory: memory,

@@ -13,7 +13,7 @@ use crate::catalog::{Scope, select_for};
 use crate::errors::{SqlError, ended, invalid};
 use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
 use crate::remote::{Remote, RemoteTables};
-use crate::text::{Numbering, ParameterFlags, TextCache, Tokens, with_normalized_names, words};
+use crate::text::{ParameterFlags, TextCache, Tokens, check_dollar_order, with_normalized_names, words};
 use crate::values::value;
 use ddb_model::{Failure, SqlColumn, SqlContext, SqlErrorKind, SqlParams, SqlQuery, Value, suggestion};
 use ddb_store::View;
@@ -134,7 +134,8 @@ pub(crate) fn run_with(
         remote: remote.cloned().map(Remote::new),
         ..Notes::default()
     });
-    warn_about_text(&analysis, query, &notes);
+    check_dollar_order(query)?;
+    warn_about_text(&analysis, &notes);
     supervise(query.text.len(), gate, &notes.budget, || {
         let key = PoolKey::new(&query.text, Purpose::Query, flags).filter(|_| remote.is_none());
         let session = Session::open(view.clone(), gate, &notes, key)?;
@@ -208,11 +209,8 @@ fn answer(
     Ok(Answered { rows: number, warnings: notes.take_warnings() })
 }
 
-/// Warns about parameters and functions that do not do what they seem to.
-fn warn_about_text(analysis: &Analysis, query: &SqlQuery, notes: &Notes) {
-    if let Some(warning) = Numbering::Sqlite.warning(query) {
-        notes.warn(warning);
-    }
+/// Warns about functions that do not do what they seem to.
+fn warn_about_text(analysis: &Analysis, notes: &Notes) {
     if analysis.asks_for_last_write {
         let alone = "a query knows of no INSERT before it, so last_insert_rowid() and changes() are 0; \
                      write INSERT … RETURNING id";

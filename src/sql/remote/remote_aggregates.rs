@@ -8,7 +8,7 @@ use super::split_aggregates::{PARTIAL, Split};
 use crate::errors::SqlError;
 use crate::limits::{Budget, QueryCancellation, Reservation};
 use crate::query::{Answered, Sink, run, run_with};
-use crate::text::{Numbering, SimpleSelect, Tokens, with_normalized_names};
+use crate::text::{SimpleSelect, Tokens, with_normalized_names};
 use ddb_model::{Code, ColumnType, Failure, Row, RowKey, SqlColumn, SqlQuery, Table, Value};
 use ddb_store::View;
 
@@ -144,7 +144,6 @@ pub fn run_remote(
         let mut sink = Renamed { columns: Some(columns), sink: Some(sink) };
         let answered = run_with((&merged, Some(&groups)), &merge, gate, now_ms, &mut sink)?;
         warnings.extend(answered.warnings.into_iter().filter(|warning| !warning.contains(PARTIAL)));
-        warnings.extend(Numbering::Sqlite.warning(query));
         warnings.sort();
         warnings.dedup();
         return Ok(Answered { warnings, ..answered });

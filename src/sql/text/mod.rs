@@ -22,7 +22,7 @@ pub use table_references::TableReferences;
 
 pub(crate) use ambiguous_names::{distinct_names, resolve};
 pub(crate) use lexer::{Boundary, Tokens, is_word, lex, unquote, with_normalized_names};
-pub(crate) use numbering::{Numbering, ParameterCounter, ParameterTable};
+pub(crate) use numbering::{Numbering, ParameterCounter, ParameterTable, check_dollar_order};
 pub(crate) use parameters::{ParameterFlags, Parameters, any_text};
 pub(crate) use past_name::{Moment, past_names, split_past_name};
 pub(crate) use schema_names::unknown_schema;

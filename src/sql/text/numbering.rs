@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use sqlite3_parser::dialect::TokenType::TK_VARIABLE;
 
 use super::lexer::{Tokens, lex};
-use ddb_model::{SqlParams, SqlQuery, Value};
+use crate::errors::invalid;
+use ddb_model::{Failure, SqlErrorKind, SqlParams, SqlQuery, Value};
 
 /// SQLite's limit on the number of parameters.
 pub(super) const MAX_PARAMETERS: usize = 32_766;
@@ -92,30 +93,24 @@ impl<'a> ParameterTable<'a> {
     }
 }
 
-impl Numbering {
-    /// The warning for a single statement that is numbered this way, if the other way gives a `$N` another value.
-    pub(crate) fn warning(self, SqlQuery { text, params }: &SqlQuery) -> Option<String> {
-        let starts_with_digit = |rest: &str| rest.starts_with(|first: char| first.is_ascii_digit());
-        if matches!(params, SqlParams::Named(_)) || !text.split('$').skip(1).any(starts_with_digit) {
-            return None;
-        }
-        let mut sqlite = ParameterCounter::new(Numbering::Sqlite);
-        let mut postgres = ParameterCounter::new(Numbering::Postgres);
-        for (range, _) in lex(text).filter(|(_, kind)| matches!(kind, Ok(TK_VARIABLE))) {
-            let token = &text[range];
-            let counted = sqlite.number(token).filter(|number| *number <= MAX_PARAMETERS)?;
-            if let Some(written) = postgres.number(token).filter(|number| token != "?" && *number != counted) {
-                let (here, there, place) = match self {
-                    Numbering::Sqlite => (counted, written, "a write or transaction"),
-                    Numbering::Postgres => (written, counted, "a single query"),
-                };
-                return Some(format!(
-                    "{token} takes value {here} here, but value {there} in {place}; write ?1, ?2, … instead of $1, $2, …"
-                ));
-            }
-        }
-        None
+/// Refuses a single query in which a `$N` does not take value N, as it would in a write.
+pub(crate) fn check_dollar_order(SqlQuery { text, params }: &SqlQuery) -> Result<(), Failure> {
+    let starts_with_digit = |rest: &str| rest.starts_with(|first: char| first.is_ascii_digit());
+    if matches!(params, SqlParams::Named(_)) || !text.split('$').skip(1).any(starts_with_digit) {
+        return Ok(());
     }
+    let mut counter = ParameterCounter::new(Numbering::Sqlite);
+    for (range, _) in lex(text).filter(|(_, kind)| matches!(kind, Ok(TK_VARIABLE))) {
+        let token = &text[range];
+        let written = token.strip_prefix('$').and_then(|digits| digits.parse::<usize>().ok());
+        if let (Some(counted), Some(written)) = (counter.number(token), written)
+            && counted != written
+        {
+            let reason = format!("parameter {token} is ambiguous: it is number {counted} by its position");
+            return Err(invalid(SqlErrorKind::ParameterMismatch, &reason).hint("write ?1, ?2, … instead of $1, $2, …"));
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -130,34 +125,30 @@ mod tests {
     }
 
     #[test]
-    fn queries_and_writes_warn_if_they_number_differently() {
+    fn a_query_is_refused_where_a_write_numbers_differently() {
         let tables = Tables::with(
             "CREATE TABLE p (id INTEGER PRIMARY KEY, a TEXT, b TEXT); INSERT INTO p VALUES (1, 'x', 'y'), (2, 'y', 'x')",
         );
         for (condition, selected, deleted) in [
-            ("b = $2 AND a = $1", "2", "1"),
-            ("a = $1 AND b = $2 AND a = $1", "1", "1"),
-            ("b = ?2 AND a = ?1 AND a <> '$2'", "1", "1"),
-            ("a = ? AND b = $2", "1", "1"),
+            ("b = $2 AND a = $1", None, "1"),
+            ("a = $1 AND b = $2 AND a = $1", Some("1"), "1"),
+            ("b = ?2 AND a = ?1 AND a <> '$2'", Some("1"), "1"),
+            ("a = ? AND b = $2", Some("1"), "1"),
         ] {
             let select = format!("SELECT id FROM p WHERE {condition}");
-            let read = ask_within(&tables.store.view(), &select, listed(), QueryCancellation::new(LONG)).unwrap();
+            let read = ask_within(&tables.store.view(), &select, listed(), QueryCancellation::new(LONG));
             let write = tables.run_with(&format!("DELETE FROM p WHERE {condition} RETURNING id"), listed()).unwrap();
-            assert_eq!([shown(&read.rows), shown(&write.results[0].rows)], [selected, deleted], "{condition}");
-            assert_eq!(
-                [read.warnings.len(), write.warnings.len()],
-                [usize::from(selected != deleted); 2],
-                "{condition}"
-            );
+            assert_eq!(read.ok().map(|read| shown(&read.rows)).as_deref(), selected, "{condition}");
+            assert_eq!(shown(&write.results[0].rows), deleted, "{condition}");
+            assert!(write.warnings.is_empty(), "{condition}");
         }
-        assert!(tables.run_with("SELECT $2; SELECT $1", listed()).unwrap().warnings.is_empty());
     }
 
     #[test]
     fn names_have_one_reading() {
         let named = SqlParams::Named(vec![("1".into(), Value::Null), ("2".into(), Value::Null)]);
         for (text, params) in [("SELECT $2, $1", named), ("SELECT :a, ?, '$1'", listed())] {
-            assert_eq!(Numbering::Sqlite.warning(&SqlQuery { text: text.into(), params }), None, "{text}");
+            assert_eq!(check_dollar_order(&SqlQuery { text: text.into(), params }), Ok(()), "{text}");
         }
     }
 

@@ -236,7 +236,6 @@ impl Transaction {
                     }
                     error => error,
                 })?;
-                warnings.extend(statements.numbering_warning.clone());
                 warnings.extend(executor.notes.take_warnings());
                 executor.finish();
                 Ok(result)

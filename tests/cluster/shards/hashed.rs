@@ -405,21 +405,24 @@ async fn join_of_hashed_tables_uses_the_more_selective_index() {
 }
 
 #[tokio::test]
-async fn both_numberings_of_parameters_reach_their_shard_and_warn() {
+async fn both_numberings_of_parameters_reach_their_shard_unless_they_differ() {
     let (main, other) = tokio::join!(Cluster::start(1), Cluster::start_with(1, json!({"shard": 1})));
     main.type_in(&format!("shard add 1 {}", other.endpoints()), 0);
     main.type_in("table create p id:int n:int --shards 0,1", 0);
     for id in 1..=4 {
-        for (query, params, taken) in [
-            ("INSERT INTO p (n, id) VALUES ($2, $1) RETURNING id", [id, 9], 2),
-            ("SELECT id FROM p WHERE n = $2 AND id = $1", [9, id], 1),
-            ("SELECT sum(id) FROM p WHERE n = $2 AND n > $1", [9, 0], 1),
-            ("DELETE FROM p WHERE n = $2 AND id = $1 RETURNING id", [id, 9], 2),
+        for (query, params, is_refused) in [
+            ("INSERT INTO p (n, id) VALUES ($2, $1) RETURNING id", [id, 9], false),
+            ("SELECT id FROM p WHERE n = $1 AND id = $2", [9, id], false),
+            ("SELECT id FROM p WHERE n = $2 AND id = $1", [id, 9], true),
+            ("SELECT sum(id) FROM p WHERE n = $2 AND n > $1", [0, 9], true),
+            ("DELETE FROM p WHERE n = $2 AND id = $1 RETURNING id", [id, 9], false),
         ] {
             let answer = main.post(1, "/v1/sql", json!({"query": query, "params": params, "write": true})).await.json;
-            assert_eq!(answer["rows"], json!([[id]]), "{query}: {answer}");
-            let warning = format!("$2 takes value {taken} here");
-            assert!(answer["warnings"].to_string().contains(&warning), "{query}: {answer}");
+            if is_refused {
+                assert!(answer.to_string().contains("$2 is ambiguous"), "{query}: {answer}");
+            } else {
+                assert_eq!(answer["rows"], json!([[id]]), "{query}: {answer}");
+            }
         }
     }
 }
