@@ -57,6 +57,7 @@ impl Executor<'_> {
             verdict => upserts.check_updates(self).and_then(|()| verdict.into_result())?,
         };
         upserts.check_relative_bounds(self)?;
+        upserts.check_aggregates(self)?;
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
         let (mut targets, (mut rows, memory)) = self.new_rows(&table, own, &upserts.subtyped)?;
         upserts.has_several_rows = rows.len() > 1;

@@ -322,3 +322,22 @@ fn computed_timestamps_compare_as_instants() {
         assert_eq!(tables.write(&upsert).unwrap()[0].changed, Some(changed), "{seconds}");
     }
 }
+
+#[test]
+fn an_aggregate_of_only_excluded_values_is_refused() {
+    for kind in ["EXACT", "OFF"] {
+        let tables = Tables::with(&format!(
+            "PRAGMA sqlite_types = {kind}; CREATE TABLE t (id INTEGER PRIMARY KEY, n INT); INSERT INTO t VALUES (1, 1), (2, 2), (3, 3)"
+        ));
+        let upsert = |id: u8, value: &str| {
+            tables.write(&format!(
+                "INSERT INTO t VALUES ({id}, 5) ON CONFLICT DO UPDATE SET n = (SELECT {value} FROM t AS o)"
+            ))
+        };
+        for id in [1, 9] {
+            assert!(upsert(id, "sum(excluded.n)").unwrap_err().message.contains("only values of excluded"));
+        }
+        upsert(1, "sum(excluded.n * o.n) + excluded.n * count(*)").unwrap();
+        assert_eq!(tables.line("SELECT n FROM t"), "45 2 3");
+    }
+}

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType::TK_FROM;
+use sqlite3_parser::dialect::TokenType::{TK_FROM, TK_SELECT};
 
 use super::excluded::{as_new_values, subtyped_columns};
 use super::new_values::{Layout, Targets, ValueQuery, places};
@@ -118,6 +118,26 @@ impl<'s> Upserts<'s> {
             {
                 run.check_relative_bound(&update.query)?;
             }
+        }
+        Ok(())
+    }
+
+    /// Refuses a subquery that aggregates only values of `excluded`, even if no row conflicts. For SQLite these are constants.
+    /// Here they are columns of the outermost query, to which such an aggregate then belongs.
+    pub(super) fn check_aggregates(&self, run: &Executor<'_>) -> Result<(), SqlError> {
+        let has_subquery = |text: &str| lex(text).any(|(_, kind)| matches!(kind, Ok(TK_SELECT)));
+        for (set, condition) in self.insert.upserts.iter().filter_map(|clause| clause.update.as_ref()) {
+            let condition = condition.as_deref();
+            if !has_subquery(&set.values) && !condition.is_some_and(has_subquery) {
+                continue;
+            }
+            // Only an aggregate query has a row then.
+            let text = self.update_text(run, set, condition)? + " WHERE 0";
+            let Some(mut query) = run.unless_refused(run.prepare(self.session, &text))? else { continue };
+            query.for_each(|_, _| {
+                let hint = "take it out of the aggregate, as in excluded.n * (SELECT count(*) FROM t)";
+                Err(refused("a subquery of DO UPDATE cannot aggregate only values of excluded", hint).into())
+            })?;
         }
         Ok(())
     }
@@ -272,16 +292,28 @@ impl<'s> Upserts<'s> {
         Ok(state)
     }
 
-    /// `excluded` is in an outer query, so a column without a table's name is that of the existing row.
     fn prepare_update(
         &self,
         run: &Executor<'_>,
         set: &Assignments,
         condition: Option<&str>,
     ) -> Result<ValueQuery<'s>, SqlError> {
-        let (table, dml, values, condition) = (self.table, &*self.dml, &set.values, condition.unwrap_or("1"));
+        let table = self.table;
         let targets =
             Targets::new(check_settable(table, "UPDATE", places(table, &set.columns)?)?.into_iter().enumerate());
+        let mut query = run.prepare(self.session, &self.update_text(run, set, condition)?)?;
+        // No id is bound yet, so only an aggregate has values.
+        query.for_each(|row, _| match row.get_ref(0) {
+            Ok(rusqlite::types::ValueRef::Null) => Ok(()),
+            _ => Err(misused_aggregate()),
+        })?;
+        Ok(ValueQuery { query, layout: Layout::Packed, widths: set.widths.clone(), targets })
+    }
+
+    /// The query for the new values. `excluded` is in an outer query, so a column without a table's name is that of the
+    /// existing row.
+    fn update_text(&self, run: &Executor<'_>, set: &Assignments, condition: Option<&str>) -> Result<String, SqlError> {
+        let (table, dml, values, condition) = (self.table, &*self.dml, &set.values, condition.unwrap_or("1"));
         let (from, filter) = (target(table, &dml.alias), by_id(table, &dml.alias));
         let head = format!("{} SELECT (SELECT {PACK}({values}) FROM {from}{filter} AND ({condition}))", dml.with);
         let head = if table.is_exact() {
@@ -314,13 +346,7 @@ impl<'s> Upserts<'s> {
             };
             excluded += &format!(", :{INPUT}{input}{collation} AS {}", quoted(&column.name));
         }
-        let mut query = run.prepare(self.session, &format!("{head} FROM (SELECT {excluded}) AS excluded"))?;
-        // No id is bound yet, so only an aggregate has values.
-        query.for_each(|row, _| match row.get_ref(0) {
-            Ok(rusqlite::types::ValueRef::Null) => Ok(()),
-            _ => Err(misused_aggregate()),
-        })?;
-        Ok(ValueQuery { query, layout: Layout::Packed, widths: set.widths.clone(), targets })
+        Ok(format!("{head} FROM (SELECT {excluded}) AS excluded"))
     }
 }
 
