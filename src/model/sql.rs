@@ -89,7 +89,7 @@ pub enum TransactionMode {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "EncodedContext", into = "EncodedContext")]
 pub struct SqlContext {
-    /// A driver gets SQLite's values and messages, and after the result of an INSERT one more with `last_insert_rowid()`.
+    /// A driver gets SQLite's values and messages, and after the result of a write perhaps one more with its counts.
     pub is_driver: bool,
     /// How foreign keys work.
     pub key_mode: KeyMode,

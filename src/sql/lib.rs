@@ -54,7 +54,7 @@ pub use remote::{Fetch, Groups, IdHint, OrderedSearch, RemoteRows, RemoteTables,
 pub use text::{DriverStatement, TableReferences, Unterminated, find_semicolon, possible_names, unquoted_tokens};
 pub use transaction::{
     ExecutionContext, InteractiveTransaction, LargeLimits, Overrides, ScriptOutput, Setting, Transaction,
-    command_effect, command_footprint, command_remarks,
+    command_effect, command_footprint, command_remarks, indirect_changes,
 };
 pub use trigger::{CommandOutput, has_raise, run_with_triggers, stale_views};
 pub use undo::{Migration, RevertedRows, UndoCounts, UndoOptions, UndoScript, explain_undo_failure};

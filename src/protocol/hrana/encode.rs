@@ -171,6 +171,8 @@ fn codes(failure: &Failure) -> (&'static str, Option<&'static str>) {
     let constraint = |extended| ("SQLITE_CONSTRAINT", Some(extended));
     let code = match (failure.code, failure.detail()) {
         _ if failure.fate == WriteOutcome::Unknown => "OUTCOME_UNKNOWN",
+        _ if failure.is_duplicate_rowid() => return constraint("SQLITE_CONSTRAINT_ROWID"),
+        _ if failure.is_datatype_mismatch() => "SQLITE_MISMATCH",
         (Code::RowExists, _) => return constraint("SQLITE_CONSTRAINT_PRIMARYKEY"),
         (Code::UniqueViolation, _) => return constraint("SQLITE_CONSTRAINT_UNIQUE"),
         (Code::NotNullViolation, _) => return constraint("SQLITE_CONSTRAINT_NOTNULL"),

@@ -21,7 +21,7 @@ impl<E: RowEncoder> RowEncoder for (Arc<DriverStatement>, SqlContext, E) {
     }
 
     fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64) {
-        if self.0.names.iter().all(Option::is_none) {
+        if self.0.names.iter().all(Option::is_none) && !self.0.counts_changes {
             return self.2.begin(out, columns, revision);
         }
         let mut columns = columns.to_vec();

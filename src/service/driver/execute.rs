@@ -15,7 +15,7 @@ use crate::transactions::{
 };
 use ddb_model::{Code, ColumnType, Failure, SqlColumn, SqlResult, TableKind, TransactionMode, Value, WriteOutcome};
 use ddb_mutants::{Mutant, on};
-use ddb_sql::{Control, DriverStatement, Setting, Statements, in_sqlite_words};
+use ddb_sql::{Control, DriverStatement, Setting, Statements, in_sqlite_words, indirect_changes};
 
 /// How long the queries of a request share one question to the quorum. A long request must notice revocations.
 const MAX_ROUND_AGE: Duration = Duration::from_millis(500);
@@ -140,6 +140,7 @@ impl Connection {
 
     /// Updates `changes()`, `total_changes()` and `last_insert_rowid()`, and returns the statement's own result.
     pub(super) fn record_write(&mut self, statements: &Statements, results: Vec<SqlResult>) -> SqlResult {
+        self.baton.total_changes = self.baton.total_changes.saturating_add(indirect_changes(&results));
         let (context, mut results) = (&mut self.baton.context, results.into_iter());
         let result = results.next().unwrap_or_default();
         if let Some(changed) = result.changed.filter(|_| !statements.declare()) {

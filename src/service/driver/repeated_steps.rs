@@ -53,9 +53,9 @@ impl Connection {
 
     /// Takes over the counts of a step that has run.
     fn record_step(&mut self, statements: &Statements, counts: &[Value]) -> Option<BatchResult> {
-        let [Value::Int(changed), rowid, Value::Int(read)] = counts else { return None };
+        let [Value::Int(changed), rowid, Value::Int(read), indirect] = counts else { return None };
         let own = SqlResult { changed: Some(changed.unsigned_abs()), ..SqlResult::default() };
-        let last_write = SqlResult { rows: vec![vec![rowid.clone()]], ..SqlResult::default() };
+        let last_write = SqlResult { rows: vec![vec![rowid.clone(), indirect.clone()]], ..SqlResult::default() };
         let result = self.record_write(statements, vec![own, last_write]);
         Some(BatchResult {
             result,

@@ -60,7 +60,8 @@ impl Executor<'_> {
         }
         let ids = self.with_ids(&table, given)?;
         self.write_new_rows(&table, &targets, &ids, (rows, memory))?;
-        let rows = ids.iter().map(|id| vec![Value::Int(1), table.ids().value(id), Value::Int(0)]).collect();
+        let rows =
+            ids.iter().map(|id| vec![Value::Int(1), table.ids().value(id), Value::Int(0), Value::Int(0)]).collect();
         Ok(SqlResult { rows, changed: Some(ids.len() as u64), ..SqlResult::default() })
     }
 

@@ -67,9 +67,11 @@ fn of_refusal(code: Code, reason: &Reason, view: Option<&View>) -> Option<(Code,
             let expression = readable.and_then(|table| unnamed_check(&table, constraint));
             format!("CHECK constraint failed: {}", expression.as_ref().unwrap_or(constraint))
         }
-        Reason::NotAVector { cause, .. } => cause.clone(),
+        // For libSQL, a vector index is no constraint.
+        Reason::NotAVector { cause, .. } => return Some((Code::BadRequest, cause.clone())),
         Reason::WrongDimensions { found, expected, .. } => {
-            format!("vector index(insert): dimensions are different: {found} != {expected}")
+            let message = format!("vector index(insert): dimensions are different: {found} != {expected}");
+            return Some((Code::BadRequest, message));
         }
         _ => return None,
     };

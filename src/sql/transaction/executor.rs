@@ -1,6 +1,9 @@
 //! Runs statements over a draft of the tables, in order.
 
 mod draft_writes;
+mod driver_results;
+
+pub use driver_results::indirect_changes;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -174,6 +177,7 @@ impl<'a> Executor<'a> {
         if let Some(write) = &statements.command {
             return Ok(vec![self.command(Write::clone(write))?]);
         }
+        let action_rows = self.draft.action_rows();
         for (index, (statement, place)) in statements.all.iter().zip(&statements.places).enumerate() {
             // What SQLite runs was put together anew, so its own positions mean nothing to users.
             self.session.position.set(Some(*place));
@@ -187,8 +191,10 @@ impl<'a> Executor<'a> {
             })?;
             results.extend(statement.has_result().then_some(result));
         }
-        if statements.context.is_driver && statements.is_insert() {
-            results.push(self.last.to_result());
+        if statements.context.is_driver
+            && let Some(counts) = self.connection_counts(action_rows)
+        {
+            results.push(counts);
         } else if statements.is_undo && !self.is_dry_run {
             results = crate::undo::fit_answer(results);
         }
@@ -232,11 +238,11 @@ impl<'a> Executor<'a> {
                 };
                 SqlResult { rows, columns: query.columns, changed: None }
             }
-            Statement::Insert(own) => self.insert(own)?,
+            Statement::Insert(own) => self.insert(own).map_err(|error| self.with_restrict_code(error))?,
             Statement::Update(own) if own.dml.is_numbering() => self.update_sequence(own)?,
-            Statement::Update(own) => self.update(own)?,
+            Statement::Update(own) => self.update(own).map_err(|error| self.with_restrict_code(error))?,
             Statement::Delete(own) if own.dml.is_numbering() => self.clear_sequence(own)?,
-            Statement::Delete(own) => self.delete(own)?,
+            Statement::Delete(own) => self.delete(own).map_err(|error| self.with_restrict_code(error))?,
             Statement::Declare(own, original) => self.declare_with_source(own, original)?,
             Statement::CheckKeys(check) => self.list_orphans(check)?,
             // They only enclose the others, and were checked before.

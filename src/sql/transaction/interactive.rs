@@ -124,9 +124,9 @@ impl InteractiveTransaction {
         inner.workspace.result_memory.shrink_to(0);
         inner.workspace.read_set.shard_keys.iter().for_each(|keys| keys.forget_stray());
         let warnings = std::mem::take(&mut inner.warnings);
-        use Code::{CheckViolation, ForeignKeyViolation, RowExists, UniqueViolation};
+        use Code::{CheckViolation, ForeignKeyViolation, RowExists, TriggerViolation, UniqueViolation};
         if let Err(SqlError::Refused(Failure { code, .. })) = &results
-            && matches!(code, RowExists | UniqueViolation | ForeignKeyViolation | CheckViolation)
+            && matches!(code, RowExists | UniqueViolation | ForeignKeyViolation | CheckViolation | TriggerViolation)
         {
             self.depend_on(statements.actions().into_iter().filter_map(|action| action.name).collect())?;
         }

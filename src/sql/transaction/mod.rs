@@ -31,6 +31,7 @@ mod prepared_commit_tests;
 mod tests;
 
 pub use command::{command_effect, command_footprint, command_remarks};
+pub use executor::indirect_changes;
 pub use interactive::InteractiveTransaction;
 pub use large::LargeLimits;
 pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};

@@ -180,7 +180,8 @@ impl Transaction {
             })?;
             let (mut counts, total) =
                 (last.to_result(), cancellation.scans().values().map(|scan| scan.rows as i64).sum::<i64>());
-            counts.rows[0].push(ddb_model::Value::Int(total - std::mem::replace(&mut rows_read, total)));
+            let own_rows_read = total - std::mem::replace(&mut rows_read, total);
+            counts.rows[0].extend([super::indirect_changes(&own), own_rows_read].map(ddb_model::Value::Int));
             results.extend([own.into_iter().next().unwrap_or_default(), counts]);
         }
         Ok(results)

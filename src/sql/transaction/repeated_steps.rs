@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::executor::Executor;
+use super::executor::{Executor, indirect_changes};
 use super::interactive::InteractiveTransaction;
 use crate::errors::SqlError;
 use crate::limits::QueryCancellation;
@@ -18,7 +18,7 @@ const MAX_TURN_ROWS: u64 = 10_000;
 
 impl InteractiveTransaction {
     /// Runs the first of `Statements::repeats`. The result has a row for each: the number of rows that it has changed,
-    /// `last_insert_rowid()` after it, and the number of rows that it has read.
+    /// `last_insert_rowid()` after it, the number of rows that it has read, and its `indirect_changes`.
     pub(super) fn run_repeats(
         &mut self,
         statements: &Statements,
@@ -43,7 +43,12 @@ impl InteractiveTransaction {
             context.changes = u32::try_from(changed).unwrap_or(u32::MAX);
             context.last_insert_rowid = self.inner.workspace.last.rowid();
             let rowid = context.last_insert_rowid.map_or(Value::Null, Value::Int);
-            counts.push(vec![Value::Int(changed.cast_signed()), rowid, Value::Int(read.cast_signed())]);
+            counts.push(vec![
+                Value::Int(changed.cast_signed()),
+                rowid,
+                Value::Int(read.cast_signed()),
+                Value::Int(indirect_changes(&results)),
+            ]);
             all_changed += changed;
             all_read += read;
             if all_changed + all_read >= MAX_TURN_ROWS {

@@ -47,6 +47,8 @@ pub(crate) struct Firing {
     /// The row whose AFTER triggers wait for RETURNING to read it.
     pub(super) pending: Option<Rc<RowEvent>>,
     pub(super) action_depth: usize,
+    /// The number of rows that triggers have changed, and the actions that had to run as steps.
+    pub(crate) changed_rows: u64,
     /// Whether the last error came from a trigger.
     pub(super) has_failed: bool,
     /// Whether a step has run in the connection of another, which then no longer suits its key in the pool.
@@ -277,6 +279,7 @@ impl Executor<'_> {
             }
         };
         result.changed.iter().for_each(|rows| self.last.changed(*rows));
+        self.firing.changed_rows += result.changed.unwrap_or(0);
         Ok(true)
     }
 }

@@ -176,7 +176,8 @@ impl Executor<'_> {
         children.sort_unstable();
         for row_id in children.into_iter().map(|(_, key)| key.text(table)) {
             let Some(values) = &values else {
-                self.delete_row(table, &row_id, delete(table, &row_id))?;
+                let is_deleted = self.delete_row(table, &row_id, delete(table, &row_id))?;
+                self.firing.changed_rows += u64::from(is_deleted);
                 continue;
             };
             let mut update = RowUpdate { row_id, new_id: None, cells: Vec::new() };
@@ -189,7 +190,8 @@ impl Executor<'_> {
                 }
             }
             if self.read_row(table, &update.row_id)?.is_some() {
-                self.update_row(table, update, Some(OnClash::Refuse))?;
+                let is_updated = self.update_row(table, update, Some(OnClash::Refuse))?.is_some();
+                self.firing.changed_rows += u64::from(is_updated);
                 self.fire_after()?;
             }
         }

@@ -293,6 +293,11 @@ impl Draft {
         self.catalog.key_work.allows_missing_parents
     }
 
+    /// The number of rows that its own actions of foreign keys have changed.
+    pub fn action_rows(&self) -> usize {
+        self.catalog.key_work.rows
+    }
+
     /// Whether foreign keys have run actions, or have checks to make.
     pub fn has_key_work(&self) -> bool {
         self.catalog.key_work.rows > 0 || !self.catalog.key_work.checks.is_empty()

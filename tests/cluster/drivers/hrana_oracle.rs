@@ -67,6 +67,31 @@ const STATEMENTS: &str = r#"INSERT INTO p (mail) VALUES ('b'), ('a')
     UPDATE p SET n = 0 WHERE total_changes() > ? RETURNING total_changes() > 0
     PRAGMA foreign_keys"#;
 
+/// What triggers and foreign keys add to `total_changes()`, and rarer codes.
+const INDIRECT: &str = "CREATE TABLE parent (id INTEGER PRIMARY KEY)
+    CREATE TABLE child (p REFERENCES parent ON DELETE CASCADE ON UPDATE CASCADE)
+    CREATE TABLE strict (p REFERENCES parent ON DELETE RESTRICT)
+    CREATE TABLE log (n)
+    INSERT INTO parent VALUES (1), (2), (3)
+    INSERT INTO child VALUES (1), (1), (2), (2)
+    INSERT INTO strict VALUES (3)
+    DELETE FROM parent WHERE id = 3
+    UPDATE parent SET id = 4 WHERE id = 3
+    INSERT INTO parent VALUES ('x')
+    INSERT INTO child (rowid) VALUES (1)
+    DELETE FROM parent WHERE id = 1
+    SELECT total_changes()
+    CREATE TRIGGER added AFTER INSERT ON parent BEGIN INSERT INTO log VALUES (1), (2); END
+    CREATE TRIGGER removed AFTER DELETE ON child BEGIN UPDATE log SET n = n + 1; END
+    INSERT INTO parent VALUES (5)
+    SELECT total_changes(), changes(), last_insert_rowid()
+    BEGIN
+    UPDATE parent SET id = 6 WHERE id = 2
+    DELETE FROM parent WHERE id = 3
+    DELETE FROM parent WHERE id = 6
+    SELECT total_changes(), changes(), last_insert_rowid()
+    COMMIT";
+
 const TRANSACTIONS: &str = "COMMIT
     SAVEPOINT a
     INSERT INTO p (mail) VALUES ('b')
@@ -127,6 +152,8 @@ pub(super) fn on_sqlite(sqlite: &Connection, sql: &str) -> Value {
             ffi::SQLITE_CONSTRAINT_NOTNULL => "NOTNULL",
             ffi::SQLITE_CONSTRAINT_CHECK => "CHECK",
             ffi::SQLITE_CONSTRAINT_FOREIGNKEY => "FOREIGNKEY",
+            ffi::SQLITE_CONSTRAINT_TRIGGER => "TRIGGER",
+            ffi::SQLITE_CONSTRAINT_ROWID => "ROWID",
             _ => return json!([message, null]),
         };
         json!([message, format!("SQLITE_CONSTRAINT_{kind}")])
@@ -172,4 +199,9 @@ async fn connection_answers_as_sqlite_does() {
 #[tokio::test]
 async fn one_node_answers_statements_like_sqlite() {
     compare_connection(1, &[SCHEMA, "BEGIN", STATEMENTS, "COMMIT"]).await;
+}
+
+#[tokio::test]
+async fn triggers_and_keys_count_and_fail_as_in_sqlite() {
+    compare_connection(1, &[INDIRECT]).await;
 }

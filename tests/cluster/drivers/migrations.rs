@@ -229,7 +229,9 @@ async fn temporary_table_lasts_to_the_end_of_its_script() {
 
 #[tokio::test]
 async fn total_changes_counts_the_rows_of_its_connection_in_every_form() {
-    let (cluster, _) = start("CREATE TABLE t (n); CREATE TABLE counts (n)").await;
+    let schema = "CREATE TABLE t (n); CREATE TABLE counts (n); CREATE TABLE log (n);
+        CREATE TRIGGER logged AFTER UPDATE ON t BEGIN INSERT INTO log VALUES (1); END";
+    let (cluster, _) = start(schema).await;
     let sql = "BEGIN; DELETE FROM counts WHERE 0; INSERT INTO t VALUES (1), (2); UPDATE t SET n = 3; COMMIT;
         BEGIN; DELETE FROM t; INSERT INTO counts VALUES (total_changes()); COMMIT";
     for form in [Form::Script, Form::Batch, Form::Statements] {
@@ -237,6 +239,6 @@ async fn total_changes_counts_the_rows_of_its_connection_in_every_form() {
         for transaction in sql.lines() {
             assert!(send(&cluster, &mut stream, form, transaction).await, "{form:?}");
         }
-        stream.expect(&cluster, &[("SELECT total_changes()", "7"), ("DELETE FROM counts RETURNING n", "6")]).await;
+        stream.expect(&cluster, &[("SELECT total_changes()", "9"), ("DELETE FROM counts RETURNING n", "8")]).await;
     }
 }

@@ -13,6 +13,7 @@ _RESULT_CODES = {
     "SQLITE_FULL": 13,
     "SQLITE_TOOBIG": 18,
     "SQLITE_CONSTRAINT": 19,
+    "SQLITE_MISMATCH": 20,
     "SQLITE_AUTH": 23,
     "SQLITE_CONSTRAINT_CHECK": 275,
     "SQLITE_CONSTRAINT_FOREIGNKEY": 787,
@@ -20,6 +21,7 @@ _RESULT_CODES = {
     "SQLITE_CONSTRAINT_PRIMARYKEY": 1555,
     "SQLITE_CONSTRAINT_TRIGGER": 1811,
     "SQLITE_CONSTRAINT_UNIQUE": 2067,
+    "SQLITE_CONSTRAINT_ROWID": 2579,
     "SQLITE_CONSTRAINT_DATATYPE": 3091,
     "TRANSACTION_LOST": 516,  # SQLITE_ABORT_ROLLBACK
     "OUTCOME_UNKNOWN": 10,  # SQLITE_IOERR
@@ -84,7 +86,7 @@ def undefined_function(message: str) -> Error:
 def convert_error(cause: ServerError) -> Error:
     name = cause.extended_code or cause.code or "SQLITE_ERROR"
     error: Error
-    if name.startswith("SQLITE_CONSTRAINT"):
+    if name.startswith("SQLITE_CONSTRAINT") or name == "SQLITE_MISMATCH":
         error = IntegrityError(str(cause))
     elif name == "SQLITE_TOOBIG":
         error = DataError(str(cause))

@@ -45,6 +45,16 @@ impl Failure {
         Failure { detail, position, ..Failure::new(code, message) }
     }
 
+    /// Whether it is SQLite's error for a duplicate hidden rowid. Only the message says so, which SQLite prescribes.
+    pub fn is_duplicate_rowid(&self) -> bool {
+        self.code == Code::RowExists && self.message.ends_with(".rowid")
+    }
+
+    /// The same for a rowid that is no integer.
+    pub fn is_datatype_mismatch(&self) -> bool {
+        self.message == "datatype mismatch"
+    }
+
     /// The refusal of a password after too many wrong ones.
     pub fn too_many_tries(seconds: u64) -> Failure {
         let message = format!("too many wrong passwords for this user from this address; wait {seconds} s");

@@ -36,6 +36,7 @@ def engine():
         "db1?timeout=x",
         "db1?ca_file=a",
         "db1?database=a/b",
+        "db1/db/shop/level/stale/",
         "db1/db/shop/?database=blog",
     ],
 )
@@ -90,6 +91,25 @@ def test_database_of_url_holds_for_each_host(slashes):
         "http://db4:4/db/shop/",
         "http://db5:5/db/shop/level/leader",
     ]
+
+
+@pytest.mark.parametrize("database", ["", "/db/shop"])
+def test_level_of_url_holds_for_each_host(database):
+    hosts = f"host=db2:2&host=db3:3{database}/&host=db4:4/level/leader/"
+    url = sa.make_url(f"sqlite+ddb://db1:1{database}/level/leader/?{hosts}")
+    (addresses,), _ = url.get_dialect()().create_connect_args(url)
+    assert addresses.split(",") == [f"http://db{n}:{n}{database}/level/leader/" for n in range(1, 5)]
+
+
+def test_query_at_the_level_leader():
+    with sa.create_engine(f"{URL.rstrip('/')}/level/leader/").connect() as connection:
+        assert connection.exec_driver_sql("SELECT 1").scalar() == 1
+
+
+def test_text_for_an_integer_key_is_a_mismatch(engine):
+    with engine.connect() as connection, pytest.raises(sa.exc.IntegrityError) as error:
+        connection.exec_driver_sql(f"INSERT INTO {items.name} (rowid) VALUES ('x')")
+    assert (error.value.orig.sqlite_errorname, error.value.orig.sqlite_errorcode) == ("SQLITE_MISMATCH", 20)
 
 
 @pytest.mark.parametrize("path", ["", "/db/shop/"])
