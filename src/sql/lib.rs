@@ -39,6 +39,7 @@ mod vector;
 mod vtab;
 
 pub use catalog::{ClusterCatalog, LinkedTables, RemoteSchemas, ShardUsage};
+pub use ddl::check_rename;
 pub use dml::{NewIds, ReservedIds, add_defaults};
 pub use errors::{SqlError, in_sqlite_words, late, only_reading};
 pub use files::{Dump, Skip, SqliteFile, SqliteTable, StagedDump};
@@ -56,6 +57,6 @@ pub use transaction::{
     ExecutionContext, InteractiveTransaction, LargeLimits, Overrides, ScriptOutput, Setting, Transaction,
     command_effect, command_footprint, command_remarks, indirect_changes,
 };
-pub use trigger::{CommandOutput, has_raise, run_with_triggers, stale_views};
+pub use trigger::{CommandOutput, has_raise, run_with_triggers};
 pub use undo::{Migration, RevertedRows, UndoCounts, UndoOptions, UndoScript, explain_undo_failure};
 pub use vector::{FoundIndex, find_vector_indexes};

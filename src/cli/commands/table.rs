@@ -131,7 +131,7 @@ pub(crate) enum Command {
     /// Add, drop and list the indexes of a table
     #[command(after_help = index::EXAMPLES)]
     Index(index::Args),
-    /// Rename a table; foreign keys follow, and views do not
+    /// Rename a table; foreign keys follow
     #[command(after_help = RENAME_EXAMPLES)]
     Rename {
         /// Its name

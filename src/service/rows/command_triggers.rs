@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::session::{Sender, Session};
 use crate::sql::sql_failure;
 use crate::transactions::{COMMIT_MARGIN, Runs, retries_exhausted, run_blocking};
-use ddb_model::{Answer, Distribution, Failure, IdempotencyKey, MAIN, Reason, Refusal, Write};
+use ddb_model::{Answer, Distribution, Failure, IdempotencyKey, MAIN, Need, Reason, Refusal, TableRight, Write};
 use ddb_replication::ReadWant;
 use ddb_sql::{CommandOutput, NewIds, run_with_triggers};
 use ddb_store::View;
@@ -35,13 +35,14 @@ impl Session {
         output.await?.map_err(|error| sql_failure(error, self.group()))
     }
 
-    /// Refuses a command that changes names which views use, if its table is exact and outside their shard.
+    /// Refuses a command that changes names which views use, unless these can follow.
     #[crate::boxed]
     pub(crate) async fn check_views(&self, write: &Write, key: Option<&str>, deadline: Instant) -> Result<(), Failure> {
-        let Some(name) = write.changed_names().filter(|_| self.is_sharded()) else { return Ok(()) };
+        let Some(name) = write.changed_names() else { return Ok(()) };
         let view = self.read_latest(deadline).await?;
-        let is_exact = view.schema_for_write(name).is_some_and(|table| table.is_exact());
-        if !is_exact || view.distribution(name) == Distribution::whole(MAIN) {
+        if !view.schema_for_write(name).is_some_and(|table| table.is_exact()) {
+            return self.check_rename(view, write.clone(), deadline).await;
+        } else if !self.is_sharded() || view.distribution(name) == Distribution::whole(MAIN) {
             return Ok(());
         }
         let shards = &self.service.shards;
@@ -56,6 +57,20 @@ impl Session {
         let is_for_apply = !matches!(refusal.reason(), Reason::TriggerFailed { .. })
             || shards.stored_answer(&self.requester.actor, key.map(String::from), deadline).await?.is_some();
         if is_for_apply { Ok(()) } else { Err(refusal.into()) }
+    }
+
+    /// The same for a table that is not exact.
+    async fn check_rename(&self, mut view: View, write: Write, deadline: Instant) -> Result<(), Failure> {
+        // Apply refuses that, and must not be preceded by an error that tells of the table.
+        if view.check(Need::Table(TableRight::Schema, write.changed_names().unwrap_or_default())).is_err() {
+            return Ok(());
+        } else if self.is_sharded() && view.shard_id() != MAIN {
+            self.service.shards.refresh(deadline).await?;
+            view = self.read_latest(deadline).await?;
+        }
+        let check =
+            run_blocking(self, 0, deadline, move |cancellation| ddb_sql::check_rename(&view, &write, cancellation));
+        check.await?.map_err(|error| sql_failure(error, self.group()))
     }
 
     /// Replicates a write with what its triggers do. After conflicts, other writes to its tables wait for it.

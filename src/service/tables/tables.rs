@@ -83,8 +83,6 @@ impl Session {
         let mut warnings = Vec::new();
         if write.changed_names().is_some() {
             self.check_views(&write, options.key, options.deadline).await?;
-            let (view, write) = (self.read_latest(options.deadline).await?, write.clone());
-            warnings.extend(blocking(move || Ok(ddb_sql::stale_views(&view, &write))).await?);
         }
         if let Write::AlterTable { name, changes } | Write::Define(Definition::AlterTable { name, changes }) = &write
             && changes.iter().any(|change| matches!(change, Alteration::Ttl { .. }))

@@ -253,16 +253,6 @@ fn id_is_ordinary_where_it_cannot_be_the_row_id() {
 }
 
 #[test]
-fn rename_names_the_views_that_it_breaks() {
-    let tables =
-        Tables::with("CREATE TABLE t (a, b); CREATE VIEW v AS SELECT * FROM t; CREATE VIEW w AS SELECT a FROM v");
-    for (change, views) in [("TO u", Some("\"v\"")), ("a TO c", Some("\"w\"")), ("b TO c", None)] {
-        let warnings = tables.run(&format!("ALTER TABLE t RENAME {change}")).unwrap().warnings;
-        assert_eq!(warnings.first().and_then(|warning| warning.rsplit(": ").next()), views);
-    }
-}
-
-#[test]
 fn generated_text_keeps_on_conflict() {
     let tables = Tables::with(
         "CREATE TABLE t (id INTEGER PRIMARY KEY ON CONFLICT REPLACE, a, UNIQUE (a) ON CONFLICT IGNORE); ALTER TABLE t ALTER a SET DEFAULT 1",

@@ -181,3 +181,28 @@ fn a_unique_index_only_depends_on_the_rows_at_its_turn() {
         assert!(tables.store.view().table("t").unwrap().indexes.iter().all(|index| index.state == IndexState::Ready));
     }
 }
+
+#[test]
+fn an_error_names_what_no_kind_of_table_allows() {
+    let failure = Tables::new().write("CREATE TABLE t (c BOOLEAN DEFAULT 7, d, CHECK (+d))").unwrap_err();
+    assert!(failure.message.contains("unary plus"), "{failure}");
+}
+
+#[test]
+fn a_name_that_a_view_uses_cannot_be_renamed() {
+    let tables = Tables::with(
+        "CREATE TABLE t (a, b, name); CREATE TABLE u (name); CREATE VIEW v AS SELECT a, u.name FROM t, u;
+         CREATE TABLE w (x); CREATE VIEW whole AS SELECT * FROM w; CREATE VIEW part AS SELECT x FROM whole",
+    );
+    for change in ["t RENAME a TO c", "t RENAME TO old", "u RENAME name TO title", "w RENAME x TO y"] {
+        let failure = tables.write(&format!("ALTER TABLE {change}")).unwrap_err();
+        assert!(failure.message.contains("depends on it"), "{change}: {failure}");
+    }
+    for script in [
+        "ALTER TABLE t RENAME name TO title; ALTER TABLE t RENAME a TO A",
+        "CREATE TABLE new (a); DROP TABLE t; ALTER TABLE new RENAME TO t",
+        "PRAGMA legacy_alter_table = ON; ALTER TABLE t RENAME TO old",
+    ] {
+        tables.write(script).unwrap();
+    }
+}

@@ -5,6 +5,7 @@
 //! shows.
 
 mod add_constraints;
+mod check_rename;
 mod compile_expression;
 mod convert_constants;
 mod create_table_as;
@@ -28,6 +29,8 @@ mod vector_index;
 mod constraint_tests;
 #[cfg(test)]
 mod declare_tests;
+
+pub use check_rename::check_rename;
 
 pub(crate) use compile_expression::UnboundIndex;
 pub(crate) use convert_constants::convert_index;

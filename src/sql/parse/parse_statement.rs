@@ -72,7 +72,7 @@ pub(crate) fn cut(tokens: &Tokens<'_>, line: usize) -> Result<Statement, Failure
         }
         _ => parse_ddl::parse(tokens, line, TableKind::Ddb)
             .or_else(|_| parse_ddl::parse(tokens, line, TableKind::Legacy))
-            .or_else(|failure| parse_ddl::parse(tokens, line, TableKind::Exact).or(Err(failure))),
+            .or_else(|_| parse_ddl::parse(tokens, line, TableKind::Exact)),
     }
 }
 

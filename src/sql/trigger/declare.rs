@@ -5,11 +5,10 @@ use std::sync::Arc;
 
 use crate::catalog::generate::table_sql;
 use crate::catalog::{Kind, Scratch};
-use crate::ddl::alike;
+use crate::ddl::{alike, check_rename};
 use crate::errors::{bad, said};
 use crate::files::quoted;
 use crate::parse::refused;
-use crate::text::{lex, unquote};
 use crate::transaction::Executor;
 use crate::{SqlError, TableReferences};
 use ddb_model::{Alteration, Code, Definition, Effect, Failure, MAIN, Need, Table, Trigger, Write, quote_if_needed};
@@ -44,7 +43,7 @@ pub(crate) fn used_tables(view: &View, sql: &str) -> Result<BTreeSet<String>, Fa
     Ok(found)
 }
 
-fn alterations(write: &Write) -> &[Alteration] {
+pub(crate) fn alterations(write: &Write) -> &[Alteration] {
     match write {
         Write::AlterTable { changes, .. } | Write::Define(Definition::AlterTable { changes, .. }) => changes,
         _ => &[],
@@ -52,32 +51,12 @@ fn alterations(write: &Write) -> &[Alteration] {
 }
 
 /// Whether the views of a table have to follow its renames, as in SQLite.
-fn binds_views(table: &Table) -> bool {
+pub(crate) fn binds_views(table: &Table) -> bool {
     table.is_exact() && !table.is_temporary()
 }
 
-/// The warning if a write renames a table or column that views use. They keep their texts.
-pub fn stale_views(view: &View, write: &Write) -> Option<String> {
-    let table =
-        write.changed_names().filter(|name| !view.schema_for_write(name).is_some_and(|table| binds_views(table)))?;
-    let is_renamed = |word: &str| {
-        alterations(write).iter().any(|change| matches!(change, Alteration::Rename { from, .. } if alike(from, word)))
-    };
-    let is_stale = |select: &str| match write.renamed_table() {
-        Some(_) => TableReferences::of(select).is_ok_and(|found| found.tables.iter().any(|name| alike(name, table))),
-        None => {
-            lex(select).any(|(range, _)| is_renamed(&unquote(&select[range])))
-                && used_tables(view, select).is_ok_and(|names| names.contains(table))
-        }
-    };
-    let views = view.views().filter(|table| table.view().is_some_and(|definition| is_stale(&definition.select)));
-    let names: Vec<String> = views.map(|table| format!("\"{}\"", table.name)).collect();
-    (!names.is_empty())
-        .then(|| format!("these views still use the old name, and have to be created again: {}", names.join(", ")))
-}
-
 /// The statements that change the same names as a write.
-fn alter_statements(table: &Table, write: &Write) -> Vec<String> {
+pub(crate) fn alter_statements(table: &Table, write: &Write) -> Vec<String> {
     let columns = alterations(write).iter().filter_map(|change| match change {
         Alteration::Add(spec) => Some(format!("ADD COLUMN {}", quoted(&spec.name))),
         Alteration::Rename { from, to } => Some(format!("RENAME COLUMN {} TO {}", quoted(from), quote_if_needed(to))),
@@ -212,7 +191,10 @@ impl Executor<'_> {
             self.owners(|trigger| !table.is_temporary() && trigger.uses(&table.name)),
             alter_statements(table, &write),
         );
-        stale_views(&view, &write).into_iter().for_each(|warning| self.notes.warn(warning));
+        // With this setting, the views of SQLite keep the old name too.
+        if !(new_name.is_some() && self.settings.legacy_alter_table) {
+            check_rename(&view, &write, self.cancellation)?;
+        }
         self.set_triggers_handled(!owners.is_empty())?;
         let effect = self.step_with_effect(&table.name, write)?;
         if !owners.is_empty() && matches!(effect, Some(Effect::Altering(_))) {

@@ -18,10 +18,9 @@ mod shared_connection;
 mod tests;
 
 pub use commands::{CommandOutput, run_with_triggers};
-pub use declare::stale_views;
 pub use privileges::has_raise;
 
-pub(crate) use declare::{outline, used_tables};
+pub(crate) use declare::{alter_statements, alterations, binds_views, outline, used_tables};
 pub(crate) use fire::Firing;
 pub(crate) use parse::{TriggerParts, parse_create};
 pub(crate) use program::{RowParameter, register_raise};

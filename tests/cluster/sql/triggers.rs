@@ -144,13 +144,13 @@ async fn restore_brings_triggers_back_without_firing_them() {
 }
 
 #[tokio::test]
-async fn renames_by_commands_change_triggers_and_warn_about_views() {
+async fn renames_by_commands_change_triggers_and_are_refused_under_views() {
     let transcript = r#"export DDB_SQLITE_TYPES=off; audited; sql 'CREATE TABLE plain (a, b); CREATE VIEW v AS SELECT n FROM t; CREATE VIEW w AS SELECT a FROM plain'
         ddb -q table alter plain rename b to c 2>&1 =>
-        ddb table alter plain rename a to b ~> 0 created again: "w"
-        ddb table rename plain other ~> 0 created again: "w"
-        ddb table alter t rename n to m add n:int drop note ~> 0 created again: "v"
-        ddb table rename t u ~> 0 created again: "v"
+        ddb table alter plain rename a to b ~> 2 view "w" depends on it
+        ddb table rename plain other ~> 2 view "w" depends on it
+        ddb table alter t rename n to m add n:int drop note ~> 2 view "v" depends on it
+        sql 'DROP VIEW v'; ddb table alter t rename n to m add n:int drop note; ddb table rename t u
         ddb table rename audit log; ddb table alter log rename what to event
         ddb table alter u drop m --yes ~> 2 trigger
         ddb -q insert u 1 m=1; ddb -q update u 1 m=2; ddb -q update u 1 n=3; rows 'SELECT event FROM log' => +1 1>2"#;
