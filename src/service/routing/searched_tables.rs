@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::session::Session;
 use ddb_model::{Failure, Table};
-use ddb_sql::{FoundIndex, find_vector_indexes};
+use ddb_sql::find_vector_indexes;
 use ddb_store::View;
 
 /// The tables in a view that have the vector indexes with these names.
@@ -21,13 +21,13 @@ pub(crate) fn searched_in(view: &View, indexes: &BTreeSet<String>) -> Vec<String
     found.map(|index| index.table.name.clone()).collect()
 }
 
-fn are_certain(tables: &[Arc<Table>], indexes: &BTreeSet<String>) -> bool {
-    indexes.iter().all(|name| find_vector_indexes(tables, name).iter().any(FoundIndex::is_certain))
+fn are_found(tables: &[Arc<Table>], indexes: &BTreeSet<String>) -> bool {
+    indexes.iter().all(|name| !find_vector_indexes(tables, name).is_empty())
 }
 
 impl Session {
     /// The same for all shards, and a statement that also uses the `named` tables. It asks for schemas only until each name is
-    /// certain, so a search does not depend on other shards than its own.
+    /// found, so a search does not depend on other shards than its own.
     #[crate::boxed]
     pub(super) async fn searched_tables(
         &self,
@@ -46,7 +46,7 @@ impl Session {
         for round in rounds {
             let fetch = |shard| self.service.schemas.fetch(shards, shard, &self.requester.actor, deadline);
             let mut replies: FuturesUnordered<_> = round.into_iter().map(fetch).collect();
-            while !are_certain(&tables, indexes)
+            while !are_found(&tables, indexes)
                 && let Some(reply) = replies.next().await
             {
                 match reply? {
@@ -55,7 +55,7 @@ impl Session {
                 }
             }
         }
-        failure.filter(|_| !are_certain(&tables, indexes)).map_or(Ok(()), Err)?;
+        failure.filter(|_| !are_found(&tables, indexes)).map_or(Ok(()), Err)?;
         let found = indexes.iter().flat_map(|name| find_vector_indexes(&tables, name));
         Ok(found.map(|index| index.table.name.clone()).collect())
     }

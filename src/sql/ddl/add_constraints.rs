@@ -7,7 +7,6 @@ use super::convert_constants::convert_constants;
 use super::execute_ddl::alike;
 use super::indexes::unique_key;
 use super::translate_columns::{Constraints, UniqueKey};
-use super::vector_index::check_vector_default;
 use crate::errors::SqlError;
 use crate::transaction::{Executor, column_of};
 use ddb_model::{Alteration, CheckConstraint, Constraint, Failure, ForeignKey, Reason, Refusal, Table, Write};
@@ -25,7 +24,6 @@ impl Executor<'_> {
         {
             return Err(crate::parse::refused("a temporary table has no foreign keys", "leave REFERENCES out").into());
         }
-        changes.iter().try_for_each(|change| check_vector_default(&table, change))?;
         self.change_names(&table, Write::alter_table(name.into(), changes))?;
         let is_checking = !self.is_single_statement && self.altered(name)?.is_checking_rows();
         // Other indexes are built afterwards, which takes no memory. But a rebuilt table must not be without them.

@@ -361,9 +361,11 @@ fn spelled(table: &Table, change: &Alteration) -> Result<Alteration, Failure> {
             Alteration::Constrain(Constraint::SetNotNull(known(column)?, *not_null))
         }
         Alteration::Constrain(Constraint::SetDefault(column, default)) => {
-            let column = &table.columns[column_of(table, column)?];
+            let place = column_of(table, column)?;
+            let column = &table.columns[place];
             let default = match default.clone() {
-                ColumnDefault::Constant(value) => {
+                ColumnDefault::Constant(mut value) => {
+                    convert_value::read_vector(table, place, &mut value)?;
                     let cell = convert_value::constant(column.kind, value);
                     let spec = ColumnSpec::plain(&column.name, column.kind).with_default(Some(cell))?;
                     spec.options

@@ -174,12 +174,15 @@ impl Executor<'_> {
         let new = self.altered(name)?;
         self.write_each(&new, view.scan(old, None), |_, row| {
             let ((key, row), mut id, mut cells) = (row?, None, Vec::new());
-            for ((from, to), value) in old.columns.iter().zip(&new.columns).zip(row.values) {
+            for (place, ((from, to), value)) in old.columns.iter().zip(&new.columns).zip(row.values).enumerate() {
                 match () {
                     () if new.is_id_column(&to.name) => id = row_id(&new, value),
                     () if from.kind == to.kind => cells.push((to.name.clone(), ddb_model::Cell::Exact(value))),
-                    () => cells
-                        .push((to.name.clone(), convert_value::constant(to.kind, value::as_read(from.kind, &value)))),
+                    () => {
+                        let mut value = value::as_read(from.kind, &value);
+                        convert_value::read_vector(&new, place, &mut value)?;
+                        cells.push((to.name.clone(), convert_value::constant(to.kind, value)));
+                    }
                 }
             }
             Ok(put(&new, id.unwrap_or_else(|| key.text(old)), cells, PutMode::Insert))

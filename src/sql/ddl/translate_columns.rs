@@ -168,6 +168,11 @@ impl Constraints {
                 )),
             }
         }
+        if let (ColumnType::Bytes, ColumnDefault::Constant(value)) = (spec.kind, &mut default)
+            && type_name(definition.col_type.as_ref()) == "F32_BLOB"
+        {
+            convert_value::read_list(&name, value)?;
+        }
         // A number column whose default is a text, such as `''`, is meant to hold both.
         if kind == TableKind::Legacy
             && matches!(spec.kind, ColumnType::Int | ColumnType::Float)

@@ -9,7 +9,7 @@ use crate::parse::parse_ddl::{single_word, unquoted};
 use crate::parse::refused;
 use crate::transaction::{Executor, column_of};
 use crate::vector::functions::HINT;
-use crate::vector::{FoundIndex, find_vector_indexes, rowid_column};
+use crate::vector::{find_vector_indexes, rowid_column};
 use ddb_model::{
     Alteration, ColumnDefault, Constraint, Failure, Index, MAX_DIMENSIONS, Metric, Reason, Refusal, Table,
     VECTOR_INDEX_MARKER, Value, VectorIndex, excerpt, normalize_name,
@@ -115,6 +115,7 @@ impl Executor<'_> {
             return if if_not_exists { Ok(()) } else { Err(Failure::from(Refusal::from(exists)).into()) };
         }
         let definition = index.bind(&table)?;
+        check_vector_default(&table, definition.column)?;
         // The index of a constraint may have the name, which SQL does not see.
         let mut name = name.to_string();
         while table.indexes.iter().any(|index| alike(&index.name, &name)) {
@@ -133,34 +134,21 @@ impl Executor<'_> {
         let view = self.draft.view();
         let remote = self.statements.remote_schemas.clone();
         let remote_tables = remote.iter().flat_map(|remote| remote.others(self.draft.before()));
-        let is_searched = find_vector_indexes(view.shown().chain(remote_tables), name).iter().any(FoundIndex::has_name);
+        let is_searched = !find_vector_indexes(view.shown().chain(remote_tables), name).is_empty();
         let is_remote = remote.is_some_and(|remote| remote.has_index(self.draft.before(), name));
         is_own || is_searched || table.has_sqlite_types() && (is_remote || !self.declaring_tables(name).is_empty())
     }
 }
 
-/// Refuses a change after which a column with a vector index has a list in quotes as its default. A table that is not
-/// exact has the bytes of that text, which could pass as other numbers.
-pub(super) fn check_vector_default(table: &Table, change: &Alteration) -> Result<(), Failure> {
-    let (column, default) = match change {
-        _ if table.is_exact() => return Ok(()),
-        Alteration::Constrain(Constraint::AddVectorIndex { definition, .. }) => {
-            let default = table.place_of(definition.column).and_then(|place| table.default_of(place));
-            (table.column_name(definition.column), default)
-        }
-        Alteration::Constrain(Constraint::SetDefault(column, default))
-            if table.vector_index_on(column_of(table, column)?).is_some() =>
-        {
-            (column.as_str(), Some(default.clone()))
-        }
-        _ => return Ok(()),
-    };
-    match default {
+/// Refuses an index on a column whose default is the text of a list as bytes, which release 0.7 has stored. They could pass as
+/// other numbers.
+fn check_vector_default(table: &Table, column: u32) -> Result<(), Failure> {
+    match table.place_of(column).and_then(|place| table.default_of(place)) {
         Some(ColumnDefault::Constant(Value::Bytes(bytes)))
-            if bytes.is_ascii() && matches!(bytes.trim_ascii(), [b'[', .., b']']) =>
+            if !table.is_exact() && bytes.is_ascii() && matches!(bytes.trim_ascii(), [b'[', .., b']']) =>
         {
-            let what = format!("the default of column \"{column}\" is a text");
-            Err(invalid(&what, "convert it with vector32(), as in DEFAULT (vector32('[1,2,3]'))"))
+            let what = format!("the default of column \"{}\" is a text", table.column_name(column));
+            Err(invalid(&what, "set it again with ALTER COLUMN … SET DEFAULT"))
         }
         _ => Ok(()),
     }

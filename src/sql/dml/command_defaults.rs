@@ -95,7 +95,7 @@ impl<'a> Evaluator<'a> {
     /// The default of the column at `place`, converted as INSERT does.
     fn compute(&mut self, table: &Table, place: usize, sql: &'a str) -> Result<Cell, SqlError> {
         let (Column { name, kind, .. }, notes) = (&table.columns[place], &self.session.notes);
-        let value = supervise(sql.len(), self.cancellation, &notes.budget, || self.evaluate(sql))?;
+        let mut value = supervise(sql.len(), self.cancellation, &notes.budget, || self.evaluate(sql))?;
         self.bytes += value.size();
         if self.bytes > MAX_TRANSACTION_BYTES {
             let message =
@@ -103,7 +103,7 @@ impl<'a> Evaluator<'a> {
             return Err(Failure::new(Code::TooLarge, message).hint("write fewer rows at once").into());
         }
         convert_value::check_blob(name, *kind, &value)?;
-        convert_value::check_vector_text(table, place, [&value].into_iter())?;
+        convert_value::read_vector(table, place, &mut value)?;
         let value = if table.is_id_column(name) {
             row_id(table, value).map_or(Value::Null, Value::Text)
         } else {

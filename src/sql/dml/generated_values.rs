@@ -31,7 +31,8 @@ impl Executor<'_> {
             if targets.add(target, rows.first().map_or(0, Vec::len)) {
                 let mut query = self.session.prepare(&format!("SELECT ({sql})"))?;
                 for row in &mut *rows {
-                    let value = single_value(&mut query)?;
+                    let mut value = single_value(&mut query)?;
+                    convert_value::read_vector(table, place, &mut value)?;
                     self.answers.grow(value.size())?;
                     convert_value::check_blob(&table.columns[place].name, table.columns[place].kind, &value)?;
                     row.push(value);

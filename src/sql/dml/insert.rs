@@ -310,6 +310,7 @@ impl Executor<'_> {
                 let kind = table.columns[place].kind;
                 self.compute_default(&sql)
                     .ok()
+                    .and_then(|mut value| convert_value::read_vector(table, place, &mut value).ok().map(|()| value))
                     .and_then(|value| convert_value::constant(kind, value).fit(kind).ok())
                     .filter(|value| *value != Value::Null)
             }

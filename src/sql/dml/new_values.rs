@@ -134,7 +134,7 @@ impl Executor<'_> {
             return self.apply_affinities(table, &source.targets, &mut rows).map(|()| (rows, memory));
         }
         for (place, index) in &source.targets.columns {
-            convert_value::check_vector_text(table, *place, rows.iter().map(|row| &row[*index]))?;
+            rows.iter_mut().try_for_each(|row| convert_value::read_vector(table, *place, &mut row[*index]))?;
         }
         let id = source.targets.id.map(|index| ("id", ColumnType::Text, index));
         let columns = source.targets.columns.iter().map(|(place, index)| (&table.columns[*place], *index));

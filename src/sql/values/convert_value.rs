@@ -6,7 +6,7 @@
 use rusqlite::types::ValueRef;
 
 use crate::parse::refused;
-use ddb_model::{Cell, Code, ColumnType, Decimal, Failure, Table, Value, spelling};
+use ddb_model::{Cell, Code, ColumnType, Decimal, Failure, Table, Value, parse_vector, spelling};
 
 /// Converts an SQL value to a `Value`.
 ///
@@ -35,20 +35,26 @@ pub(crate) fn check_blob(column: &str, kind: ColumnType, value: &Value) -> Resul
     Err(refused(message, "declare it BLOB, or write them as text: hex(…)"))
 }
 
-/// Refuses a text for a column with a vector index, in a table that is not exact. Its bytes could pass as other numbers.
-pub(crate) fn check_vector_text<'v>(
-    table: &Table,
-    place: usize,
-    mut values: impl Iterator<Item = &'v Value>,
-) -> Result<(), Failure> {
-    if table.is_exact()
-        || table.vector_index_on(place).is_none()
-        || !values.any(|value| matches!(value, Value::Text(_)))
-    {
-        return Ok(());
+/// Reads a text as a list if the column at `place` holds vectors as bytes. The bytes of the text would pass as other numbers.
+pub(crate) fn read_vector(table: &Table, place: usize, value: &mut Value) -> Result<(), Failure> {
+    let column = &table.columns[place];
+    let holds_vectors =
+        || table.declared_dimensions(place, "F32_BLOB").is_some() || table.vector_index_on(place).is_some();
+    if column.kind == ColumnType::Bytes && matches!(value, Value::Text(_)) && holds_vectors() {
+        return read_list(&column.name, value);
     }
-    let message = format!("column \"{}\" has a vector index, and takes no text", table.columns[place].name);
-    Err(refused(message, "convert it with vector32(), as in vector32('[1,2,3]')"))
+    Ok(())
+}
+
+/// Turns a text for this column of vectors into its blob.
+pub(crate) fn read_list(column: &str, value: &mut Value) -> Result<(), Failure> {
+    let Value::Text(text) = value else { return Ok(()) };
+    let blob = parse_vector(text.as_bytes()).map_err(|error| {
+        Failure::new(Code::TypeMismatch, format!("invalid value for column \"{column}\": {error}; nothing was written"))
+            .hint("write a list such as '[1, 2.5]', or a blob")
+    })?;
+    *value = Value::Bytes(blob);
+    Ok(())
 }
 
 /// Converts a value for a column of type `kind`.

@@ -81,8 +81,7 @@ fn every_write_is_checked_until_the_index_is_dropped() {
         }
         // As bytes, this text has the length of two numbers.
         for write in writes("'[1,2,34]'") {
-            let expected = if kind == EXACT { "3 != 2" } else { "vector32" };
-            assert!(refusal(&tables, &write).contains(expected), "{kind} {write}");
+            assert!(refusal(&tables, &write).contains("3 != 2"), "{kind} {write}");
         }
         assert!(refusal(&tables, "UPDATE docs SET v = x'000000'").contains("unexpected binary type"));
         assert_eq!(tables.line("SELECT vector_extract(v) FROM docs"), "[3,4] [1,1]");
@@ -91,6 +90,22 @@ fn every_write_is_checked_until_the_index_is_dropped() {
             .unwrap();
         assert_eq!(tables.write(INDEX).unwrap_err().code, Code::CheckViolation);
         assert!(!tables.store.view().table("docs").unwrap().has_vector_index());
+    }
+}
+
+#[test]
+fn a_text_is_read_as_a_list_in_ddbs_own_tables() {
+    let tables = Tables::with(
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, e F32_BLOB(3), fixed F32_BLOB(1) DEFAULT '[25]',
+            computed F32_BLOB(1) DEFAULT ('[' || 36 || ']'), later TEXT, raw BLOB);
+         INSERT INTO t (e, later, raw) VALUES ('[0.9,0.1,10]', '[47]', '[58]'); ALTER TABLE t ALTER COLUMN later TO later F32_BLOB(1)",
+    );
+    let lists =
+        "SELECT vector_extract(e), vector_extract(fixed), vector_extract(computed), vector_extract(later) FROM t";
+    assert_eq!(tables.line(lists), "[0.9,0.1,10],[25],[36],[47]");
+    assert_eq!(tables.line("SELECT CAST(raw AS TEXT) FROM t"), "[58]");
+    for write in ["UPDATE t SET e = 'abcd'", "ALTER TABLE t ALTER COLUMN e SET DEFAULT 'abcd'"] {
+        assert!(refusal(&tables, write).contains("must start with '['"), "{write}");
     }
 }
 

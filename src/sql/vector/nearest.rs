@@ -83,7 +83,7 @@ fn find_index(view: &View, name: &str) -> Result<FoundIndex, Failure> {
     if let [first, second, ..] = &found[..] {
         let (first, second) = (&first.table.name, &second.table.name);
         return Err(bad(&format!("tables \"{first}\" and \"{second}\" both have a vector index \"{shown}\""))
-            .hint(format!("put the name of its table in front, as in '{first}_{shown}'")));
+            .hint("drop one of them with: ddb table index TABLE drop NAME"));
     }
     found.pop().ok_or_else(|| {
         let withheld = find_vector_indexes(view.withheld_tables(), name).pop();

@@ -74,12 +74,14 @@ async fn index_keeps_its_name_beside_a_copy_and_a_namesake() {
 }
 
 #[tokio::test]
-async fn ambiguous_name_means_no_index_after_a_dump() {
+async fn a_restore_does_not_take_the_name_of_an_index() {
     let cluster = Cluster::start(1).await;
-    let transcript = r#"docs; ddb -q backup docs.ddb --table docs; sql 'ALTER TABLE docs RENAME TO bad' > said
-        ddb -q restore docs.ddb --table docs; near ~> 2 both have a vector index
-        ddb dump 2> said | grep -c 'INDEX [a-z]*_near' => 2
-        ddb -q table index bad drop near; near => 2 1"#;
+    let transcript = r#"docs; ddb -q backup docs.ddb --table docs; ddb -q table rename docs pages; ddb -q insert pages 3 'v=[0,0]'
+        ddb restore docs.ddb --table docs --dry-run ~> 5 "pages" already has a vector index "near"
+        ddb restore docs.ddb --table docs ~> 5 --as
+        ddb -q restore docs.ddb --table docs --as old; near => 3 2 1
+        ddb -q table index pages drop near; ddb -q restore docs.ddb --table docs; near => 2 1
+        ddb -q restore docs.ddb --table docs --replace --yes; near => 2 1"#;
     check(&cluster, DOCS, transcript);
 }
 
@@ -95,12 +97,10 @@ async fn a_list_of_another_length_is_stored_with_a_warning() {
 }
 
 #[tokio::test]
-async fn text_default_is_not_taken_for_a_vector() {
+async fn a_default_in_quotes_is_a_list() {
     let cluster = Cluster::start(1).await;
-    let transcript = r#"sql --sqlite-types=off "CREATE TABLE t (id INTEGER PRIMARY KEY, v F32_BLOB(2) DEFAULT '[0.5, 1]')" > said
-        sql 'CREATE INDEX near ON t (libsql_vector_idx(v))' ~> 2 DEFAULT (vector32
-        docs --sqlite-types=off; sql "ALTER TABLE docs ALTER COLUMN v SET DEFAULT '[0.5, 1]'" ~> 2 DEFAULT (vector32
-        sql "ALTER TABLE docs ALTER COLUMN v TO v F32_BLOB(2) DEFAULT '[0.5, 1]'" ~> 2 DEFAULT (vector32"#;
+    let transcript = r#"docs --sqlite-types=off; sql "ALTER TABLE docs ALTER COLUMN v SET DEFAULT '[0.5, 1]'" > said; ddb -q insert docs 3
+        sql "ALTER TABLE docs ALTER COLUMN v TO v F32_BLOB(2) DEFAULT '[0.5, 0]'" > said; ddb -q insert docs 4; near => 4 3 2 1"#;
     check(&cluster, DOCS, transcript);
 }
 

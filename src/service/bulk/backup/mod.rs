@@ -11,6 +11,7 @@ mod restore_preview;
 mod restore_space;
 mod restore_staging;
 mod restored_documents;
+mod restored_indexes;
 mod restored_triggers;
 mod table_sizes;
 mod table_snapshot;

@@ -106,6 +106,7 @@ impl Session {
         }
         let (mut warnings, documents) = self.compare_schemas(&schemas, &plan, options, request.step_deadline()).await?;
         if !is_repeated {
+            self.check_vector_index_names(&schemas, &plan.dropped, options, request.step_deadline()).await?;
             if key.is_some() && header.partial {
                 // Apply only requires an empty cluster for a backup of all tables.
                 options.check(&latest().await?)?;

@@ -245,9 +245,8 @@ fn create_indexes(table: &Table, taken: &mut HashSet<String>) -> Vec<String> {
 
 /// Searches name these indexes, so they have to choose their names before all others, and in any kind of table.
 fn create_vector_indexes(tables: &[&Arc<Table>], taken: &mut HashSet<String>) -> Vec<String> {
-    let mut settled: Vec<Table> =
+    let settled: Vec<Table> =
         tables.iter().filter(|table| table.has_vector_index()).map(|table| table.without_unchecked()).collect();
-    settled.sort_by_key(generate::is_copy);
     // A name that no search can use here must not come to mean one of its indexes.
     for table in &settled {
         let names = table.vector_indexes().filter_map(|(index, _)| table.declared_index_name(index));
