@@ -65,7 +65,9 @@ impl Write {
                 definition.tables().into_iter().try_for_each(|table| check(of(TableRight::Schema, table)))
             }
             Write::Step(ScriptStep::MoveRow { table, .. }) => check(of(TableRight::Write, table)),
-            Write::Step(ScriptStep::ClaimNumber { table, .. }) => check(of(TableRight::Insert, table)),
+            Write::Step(ScriptStep::ClaimNumber { table, .. } | ScriptStep::ListSequence { table, .. }) => {
+                check(of(TableRight::Insert, table))
+            }
             Write::Step(
                 ScriptStep::SetKeyMode(_)
                 | ScriptStep::AllowMissingParents

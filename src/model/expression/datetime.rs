@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use time::{Date, Month, OffsetDateTime};
 
 use super::error::{EvaluationError, Result};
+use super::float_text::FloatText;
 use super::operand::{Operand, is_space, leading_number, until_nul};
 use super::tree::Function;
 
@@ -23,8 +24,8 @@ impl Function {
 }
 
 /// The result of a function; `None` if the argument is not a time.
-pub(super) fn call(function: Function, time: &Operand<'_>) -> Result<Option<Operand<'static>>> {
-    let Some(text) = time.text() else { return Ok(None) };
+pub(super) fn call(function: Function, time: &Operand<'_>, floats: FloatText) -> Result<Option<Operand<'static>>> {
+    let Some(text) = time.text(floats) else { return Ok(None) };
     if function.reads_clock(&text) {
         return Err(EvaluationError::Invalid("non-deterministic use of 'now'"));
     }

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use super::error::{Budget, EvaluationError, Result};
+use super::float_text::FloatText;
 use super::functions::{call, cast};
 use super::json;
 use super::operand::Operand;
@@ -36,6 +37,7 @@ impl Expression {
         convert: impl FnOnce(Operand<'_>) -> T,
     ) -> Result<T> {
         let (id, mut budget) = (std::cell::LazyCell::new(|| key.id(table)), Budget::new());
+        let floats = table.float_text();
         let mut stack: Vec<Operand<'_>> = Vec::with_capacity(4);
         // The operands that failed, by their positions on the stack, where they are null. All operands are computed, so
         // an error is raised only if no operator above it short-circuits.
@@ -54,9 +56,9 @@ impl Expression {
                     let first = stack.len().saturating_sub(usize::from(*count));
                     let (operands, inherited) = (&stack[first..], errors.partition_point(|(at, _)| *at < first));
                     let failed = errors.drain(inherited..).map(|(at, error)| (at - first, error));
-                    let result = match raised_error(*operator, operands, failed) {
+                    let result = match raised_error(*operator, operands, floats, failed) {
                         Some(error) => Err(error),
-                        None => apply(*operator, operands, &mut budget),
+                        None => apply(*operator, operands, floats, &mut budget),
                     };
                     stack.truncate(first);
                     match result {
@@ -89,15 +91,18 @@ impl Expression {
 fn raised_error<'v>(
     operator: Operator,
     operands: &[Operand<'v>],
+    floats: FloatText,
     mut failed: impl ExactSizeIterator<Item = (usize, EvaluationError)>,
 ) -> Option<EvaluationError> {
     let first = operands.first().filter(|_| failed.len() > 0)?;
-    let is_equal = |at: usize, rule| first.compare(&operands[at], rule) == Some(Ordering::Equal);
+    let is_equal = |at: usize, rule| first.compare(&operands[at], rule, floats) == Some(Ordering::Equal);
     let end = operands.len() - 1;
     let last_reached = match operator {
         Operator::And => (first.truth() != Some(true)).then_some(0),
         Operator::Or => (first.truth() != Some(false)).then_some(0),
-        Operator::Between(rule, _) => first.compare(operands.get(1)?, rule).is_none_or(Ordering::is_lt).then_some(1),
+        Operator::Between(rule, _) => {
+            first.compare(operands.get(1)?, rule, floats).is_none_or(Ordering::is_lt).then_some(1)
+        }
         Operator::In(rule) => (1..end).find(|at| is_equal(*at, rule)),
         Operator::Call(Function::Coalesce) => operands.iter().position(|operand| *operand != Operand::Null),
         Operator::Case => (1..=end).step_by(2).find(|at| operands[at - 1].truth() == Some(true)),
@@ -114,7 +119,12 @@ fn raised_error<'v>(
     failed.find(|(at, _)| is_reached(*at)).map(|(_, error)| error)
 }
 
-fn apply<'v>(operator: Operator, operands: &[Operand<'v>], budget: &mut Budget) -> Result<Operand<'v>> {
+fn apply<'v>(
+    operator: Operator,
+    operands: &[Operand<'v>],
+    floats: FloatText,
+    budget: &mut Budget,
+) -> Result<Operand<'v>> {
     let both = |one: Option<bool>, other: Option<bool>| match (one, other) {
         (Some(false), _) | (_, Some(false)) => Some(false),
         _ => one.and(other),
@@ -126,42 +136,43 @@ fn apply<'v>(operator: Operator, operands: &[Operand<'v>], budget: &mut Budget) 
         (Operator::And, [one, other]) => Operand::from_truth(both(one.truth(), other.truth())),
         (Operator::Or, [one, other]) => Operand::from_truth(not(both(not(one.truth()), not(other.truth())))),
         (Operator::Concat, [one, other]) => one
-            .text()
-            .zip(other.text())
+            .text(floats)
+            .zip(other.text(floats))
             .map_or(Operand::Null, |(one, other)| Operand::Text([one, other].concat().into())),
         (
             Operator::Add | Operator::Subtract | Operator::Multiply | Operator::Divide | Operator::Modulo,
             [one, other],
         ) => arithmetic(operator, one, other),
         (Operator::Compare(comparison, rule), [one, other]) => {
-            Operand::from_truth(compare(comparison, one, other, rule))
+            Operand::from_truth(compare(comparison, one, other, rule, floats))
         }
         (Operator::Between(lower, upper), [value, low, high]) => Operand::from_truth(both(
-            value.compare(low, lower).map(Ordering::is_ge),
-            value.compare(high, upper).map(Ordering::is_le),
+            value.compare(low, lower, floats).map(Ordering::is_ge),
+            value.compare(high, upper, floats).map(Ordering::is_le),
         )),
         (Operator::In(rule), [value, list @ ..]) => {
-            let differs = list.iter().map(|item| value.compare(item, rule).map(Ordering::is_ne));
+            let differs = list.iter().map(|item| value.compare(item, rule, floats).map(Ordering::is_ne));
             Operand::from_truth(not(differs.fold(Some(true), both)))
         }
         (Operator::Like, [text, pattern, escape @ ..]) => {
-            let escape = escape.first().and_then(|escape| escape.text()?.chars().next());
-            let texts = text.text().zip(pattern.text());
+            let escape = escape.first().and_then(|escape| escape.text(floats)?.chars().next());
+            let texts = text.text(floats).zip(pattern.text(floats));
             Operand::from_truth(texts.map(|(text, pattern)| like(&text, &pattern, escape, budget)).transpose()?)
         }
         (Operator::Case, arms) => choose(arms, |condition| condition.truth() == Some(true)),
         (Operator::CaseOf(rule), [value, arms @ ..]) => {
-            choose(arms, |own| value.compare(own, rule) == Some(Ordering::Equal))
+            choose(arms, |own| value.compare(own, rule, floats) == Some(Ordering::Equal))
         }
-        (Operator::Call(function), arguments) => call(function, arguments, budget)?.unwrap_or(Operand::Null),
+        (Operator::Call(function), arguments) => call(function, arguments, floats, budget)?.unwrap_or(Operand::Null),
         (Operator::Glob, [text, pattern]) => {
-            let texts = text.text().zip(pattern.text());
+            let texts = text.text(floats).zip(pattern.text(floats));
             Operand::from_truth(texts.map(|(text, pattern)| glob(&text, &pattern, budget)).transpose()?)
         }
         (Operator::ExtractJson | Operator::ExtractValue, [document, selector]) => {
-            json::arrow(operator, document, selector, budget)?.unwrap_or(Operand::Null)
+            json::arrow(operator, document, selector, floats, budget)?.unwrap_or(Operand::Null)
         }
-        (_, [one]) if operator.cast_type().is_some() => cast(operator, one).unwrap_or(Operand::Null),
+        (Operator::Collate(_), [one]) => one.clone(),
+        (_, [one]) if operator.cast_type().is_some() => cast(operator, one, floats).unwrap_or(Operand::Null),
         _ if operands.contains(&Operand::Null) => Operand::Null,
         (Operator::BitNot, [one]) => Operand::Int(!one.integer()),
         (Operator::BitAnd | Operator::BitOr | Operator::ShiftLeft | Operator::ShiftRight, [one, other]) => {
@@ -171,8 +182,14 @@ fn apply<'v>(operator: Operator, operands: &[Operand<'v>], budget: &mut Budget) 
     })
 }
 
-fn compare<'v>(comparison: Comparison, one: &Operand<'v>, other: &Operand<'v>, rule: Rule) -> Option<bool> {
-    let order = one.compare(other, rule);
+fn compare<'v>(
+    comparison: Comparison,
+    one: &Operand<'v>,
+    other: &Operand<'v>,
+    rule: Rule,
+    floats: FloatText,
+) -> Option<bool> {
+    let order = one.compare(other, rule, floats);
     let is_same = || order.map_or(one == other, Ordering::is_eq);
     Some(match comparison {
         Comparison::Is => is_same(),

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use super::error::{Budget, Result};
+use super::float_text::FloatText;
 use super::operand::{Operand, is_space, until_nul};
 use super::tree::{Affinity, Function, Operator, Rule};
 use super::{datetime, json};
@@ -12,30 +13,33 @@ use super::{datetime, json};
 pub(super) fn call<'v>(
     function: Function,
     arguments: &[Operand<'v>],
+    floats: FloatText,
     budget: &mut Budget,
 ) -> Result<Option<Operand<'v>>> {
     match (function, arguments) {
-        (Function::Replace, [text, from, to]) => replace(text, from, to, budget),
+        (Function::Replace, [text, from, to]) => replace(text, from, to, floats, budget),
         (Function::JsonExtract | Function::JsonType | Function::JsonArrayLength, [document, paths @ ..]) => {
-            json::call(function, document, paths, budget)
+            json::call(function, document, paths, floats, budget)
         }
-        (Function::Date | Function::DateTime | Function::UnixEpoch, [time]) => datetime::call(function, time),
-        _ => Ok(call_infallible(function, arguments)),
+        (Function::Date | Function::DateTime | Function::UnixEpoch, [time]) => datetime::call(function, time, floats),
+        _ => Ok(call_infallible(function, arguments, floats)),
     }
 }
 
-fn call_infallible<'v>(function: Function, arguments: &[Operand<'v>]) -> Option<Operand<'v>> {
+fn call_infallible<'v>(function: Function, arguments: &[Operand<'v>], floats: FloatText) -> Option<Operand<'v>> {
     let first = arguments.first()?;
-    let order = |one: &Operand<'v>, other, collation| one.compare(other, Rule { affinity: Affinity::None, collation });
+    let order =
+        |one: &Operand<'v>, other, collation| one.compare(other, Rule { affinity: Affinity::None, collation }, floats);
     Some(match (function, first) {
         (Function::Coalesce, _) => arguments.iter().find(|argument| **argument != Operand::Null)?.clone(),
         (Function::Length, Operand::Blob(bytes)) => Operand::Int(bytes.len() as i64),
-        (Function::Length, _) => Operand::Int(first.text()?.chars().take_while(|c| *c != '\0').count() as i64),
-        (Function::Lower, _) => Operand::Text(first.text()?.to_ascii_lowercase().into()),
-        (Function::Upper, _) => Operand::Text(first.text()?.to_ascii_uppercase().into()),
+        (Function::Length, _) => Operand::Int(first.text(floats)?.chars().take_while(|c| *c != '\0').count() as i64),
+        (Function::Lower, _) => Operand::Text(first.text(floats)?.to_ascii_lowercase().into()),
+        (Function::Upper, _) => Operand::Text(first.text(floats)?.to_ascii_uppercase().into()),
         (Function::Trim, _) => {
-            let trimmed: BTreeSet<char> = arguments.get(1).map_or(Some(" ".into()), Operand::text)?.chars().collect();
-            Operand::Text(first.text()?.trim_matches(|c| trimmed.contains(&c)).to_string().into())
+            let trimmed: BTreeSet<char> =
+                arguments.get(1).map_or(Some(" ".into()), |characters| characters.text(floats))?.chars().collect();
+            Operand::Text(first.text(floats)?.trim_matches(|c| trimmed.contains(&c)).to_string().into())
         }
         (Function::Abs, Operand::Int(number)) if *number > i64::MIN => Operand::Int(number.abs()),
         (Function::Abs, Operand::Decimal(number)) => {
@@ -43,10 +47,10 @@ fn call_infallible<'v>(function: Function, arguments: &[Operand<'v>]) -> Option<
         }
         (Function::Abs, _) => Operand::Real(first.float()?.abs()),
         (Function::JsonValid, _) => {
-            Operand::Int(serde_json::from_str::<serde::de::IgnoredAny>(&first.text()?).is_ok().into())
+            Operand::Int(serde_json::from_str::<serde::de::IgnoredAny>(&first.text(floats)?).is_ok().into())
         }
         (Function::TypeOf, _) => Operand::Text(type_name(first).into()),
-        (Function::Hex, _) => Operand::Text(hex(&first.bytes().unwrap_or_default()).into()),
+        (Function::Hex, _) => Operand::Text(hex(&first.bytes(floats).unwrap_or_default()).into()),
         (Function::NullIf(collation), _) => {
             order(first, arguments.get(1)?, collation).is_none_or(|order| order.is_ne()).then(|| first.clone())?
         }
@@ -59,7 +63,8 @@ fn call_infallible<'v>(function: Function, arguments: &[Operand<'v>]) -> Option<
             arguments[1..].iter().try_fold(first, better)?.clone()
         }
         (Function::LeftTrim | Function::RightTrim, _) => {
-            let (text, characters) = (first.text()?, arguments.get(1).map_or(Some(" ".into()), Operand::text)?);
+            let (text, characters) =
+                (first.text(floats)?, arguments.get(1).map_or(Some(" ".into()), |characters| characters.text(floats))?);
             let characters: BTreeSet<char> = until_nul(&characters).chars().collect();
             let rest = match function {
                 Function::LeftTrim => text.trim_start_matches(|c| characters.contains(&c)),
@@ -67,9 +72,9 @@ fn call_infallible<'v>(function: Function, arguments: &[Operand<'v>]) -> Option<
             };
             Operand::Text(rest.to_string().into())
         }
-        (Function::Instr, _) => Operand::Int(find(first, arguments.get(1)?).map_or(0, |at| at as i64 + 1)),
+        (Function::Instr, _) => Operand::Int(find(first, arguments.get(1)?, floats).map_or(0, |at| at as i64 + 1)),
         (Function::Substr, _) => {
-            substring(first, arguments.get(1)?.integer(), arguments.get(2).map_or(i64::MAX, Operand::integer))?
+            substring(first, arguments.get(1)?.integer(), arguments.get(2).map_or(i64::MAX, Operand::integer), floats)?
         }
         (Function::Round, _) => Operand::Real(round(first.float()?, arguments.get(1).map_or(0, Operand::integer))?),
         _ => return None,
@@ -93,18 +98,18 @@ pub(super) fn hex(bytes: &[u8]) -> String {
 }
 
 /// The number of characters before the first match, or of bytes if both operands are blobs.
-fn find(haystack: &Operand<'_>, needle: &Operand<'_>) -> Option<usize> {
+fn find(haystack: &Operand<'_>, needle: &Operand<'_>, floats: FloatText) -> Option<usize> {
     // The standard library has a linear search only for texts.
     let latin1 = |bytes: &[u8]| bytes.iter().copied().map(char::from).collect::<Cow<'_, str>>();
     let (haystack, needle) = match (haystack, needle) {
         (Operand::Blob(haystack), Operand::Blob(needle)) => (latin1(haystack), latin1(needle)),
-        _ => (haystack.text()?, needle.text()?),
+        _ => (haystack.text(floats)?, needle.text(floats)?),
     };
     Some(haystack[..haystack.find(&*needle)?].chars().count())
 }
 
 /// `start` counts from 1, or from the end if it is negative. A negative `count` takes what precedes the start.
-fn substring(value: &Operand<'_>, start: i64, count: i64) -> Option<Operand<'static>> {
+fn substring(value: &Operand<'_>, start: i64, count: i64, floats: FloatText) -> Option<Operand<'static>> {
     let range = |length: usize| {
         let from = if start < 0 { start + length as i64 } else { start - 1 };
         let [from, to] = [from, from.saturating_add(count)].map(|at| at.clamp(0, length as i64) as usize);
@@ -114,7 +119,7 @@ fn substring(value: &Operand<'_>, start: i64, count: i64) -> Option<Operand<'sta
         // SQLite gives null for an empty blob.
         return (!bytes.is_empty()).then(|| Operand::Blob(bytes[range(bytes.len())].to_vec().into()));
     }
-    let text = value.text()?;
+    let text = value.text(floats)?;
     let range = range(until_nul(&text).chars().count());
     Some(Operand::Text(text.chars().take(range.end).skip(range.start).collect()))
 }
@@ -123,13 +128,14 @@ fn replace<'v>(
     text: &Operand<'v>,
     from: &Operand<'v>,
     to: &Operand<'v>,
+    floats: FloatText,
     budget: &mut Budget,
 ) -> Result<Option<Operand<'v>>> {
-    let Some((text, from)) = text.text().zip(from.text()) else { return Ok(None) };
+    let Some((text, from)) = text.text(floats).zip(from.text(floats)) else { return Ok(None) };
     if until_nul(&from).is_empty() {
         return Ok(Some(Operand::Text(text)));
     }
-    let Some(to) = to.text() else { return Ok(None) };
+    let Some(to) = to.text(floats) else { return Ok(None) };
     // The result can be as long as the product of two lengths, so it is paid for before it is allocated.
     budget.spend(text.matches(&*from).count().saturating_mul(to.len()))?;
     Ok(Some(Operand::Text(text.replace(&*from, &to).into())))
@@ -153,7 +159,7 @@ fn round(number: f64, places: i64) -> Option<f64> {
 }
 
 /// The result of one of the `CastTo` operators; `None` for null.
-pub(super) fn cast<'v>(operator: Operator, value: &Operand<'v>) -> Option<Operand<'v>> {
+pub(super) fn cast<'v>(operator: Operator, value: &Operand<'v>, floats: FloatText) -> Option<Operand<'v>> {
     /// A text such as `1e3` becomes an integer only in this range.
     const INTEGERS: std::ops::Range<f64> = -((1_u64 << 51) as f64)..(1_u64 << 51) as f64;
     let to_number = |value: &Operand<'_>| match operator {
@@ -163,10 +169,10 @@ pub(super) fn cast<'v>(operator: Operator, value: &Operand<'v>) -> Option<Operan
     };
     match (operator, value) {
         (_, Operand::Null) => None,
-        (Operator::CastToText, _) => value.text().map(Operand::Text),
-        (Operator::CastToBlob, _) => value.bytes().map(Operand::Blob),
+        (Operator::CastToText, _) => value.text(floats).map(Operand::Text),
+        (Operator::CastToBlob, _) => value.bytes(floats).map(Operand::Blob),
         (_, Operand::Text(_) | Operand::Blob(_)) => {
-            match (operator, to_number(&Operand::Text(value.text()?.trim_start_matches(is_space).into()))?) {
+            match (operator, to_number(&Operand::Text(value.text(floats)?.trim_start_matches(is_space).into()))?) {
                 (Operator::CastToNumeric, Operand::Real(number))
                     if number.fract() == 0.0 && INTEGERS.contains(&number) =>
                 {

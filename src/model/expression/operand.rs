@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
+use super::float_text::FloatText;
 use super::tree::{Affinity, Collation, Rule};
 use crate::value::value_from_text;
 use crate::{ColumnType, Decimal, Value, ValueRef, compare_numbers, instant, utc};
@@ -94,12 +95,12 @@ impl<'v> Operand<'v> {
     }
 
     /// As a text; `None` for null.
-    pub(super) fn text(&self) -> Option<Cow<'v, str>> {
+    pub(super) fn text(&self, floats: FloatText) -> Option<Cow<'v, str>> {
         Some(match self {
             Operand::Null => return None,
             Operand::Int(number) => number.to_string().into(),
-            Operand::Real(number) => real_text(*number).into(),
-            Operand::Decimal(number) => real_text(number.to_float()).into(),
+            Operand::Real(number) => floats.of(*number).into(),
+            Operand::Decimal(number) => floats.of(number.to_float()).into(),
             Operand::Text(text) => text.clone(),
             Operand::Blob(Cow::Borrowed(bytes)) => String::from_utf8_lossy(bytes),
             Operand::Blob(Cow::Owned(bytes)) => String::from_utf8_lossy(bytes).into_owned().into(),
@@ -107,20 +108,20 @@ impl<'v> Operand<'v> {
     }
 
     /// The bytes of a blob, or of any other value's text; `None` for null.
-    pub(super) fn bytes(&self) -> Option<Cow<'v, [u8]>> {
+    pub(super) fn bytes(&self, floats: FloatText) -> Option<Cow<'v, [u8]>> {
         match self {
             Operand::Blob(bytes) => Some(bytes.clone()),
-            other => Some(other.text()?.into_owned().into_bytes().into()),
+            other => Some(other.text(floats)?.into_owned().into_bytes().into()),
         }
     }
 
-    fn with(&self, affinity: Affinity) -> Cow<'_, Operand<'v>> {
+    fn with(&self, affinity: Affinity, floats: FloatText) -> Cow<'_, Operand<'v>> {
         let converted = match (affinity, self) {
             (Affinity::Numeric, Operand::Text(text)) => {
                 leading_number(text).filter(|(_, rest)| rest.trim_ascii().is_empty()).map(|(number, _)| number)
             }
             (Affinity::Text, Operand::Int(_) | Operand::Real(_) | Operand::Decimal(_)) => {
-                self.text().map(Operand::Text)
+                self.text(floats).map(Operand::Text)
             }
             _ => None,
         };
@@ -128,12 +129,12 @@ impl<'v> Operand<'v> {
     }
 
     /// The order of two values: numbers, texts, blobs. `None` if one is null.
-    pub(super) fn compare(&self, other: &Operand<'v>, rule: Rule) -> Option<Ordering> {
+    pub(super) fn compare(&self, other: &Operand<'v>, rule: Rule, floats: FloatText) -> Option<Ordering> {
         let number = |operand: &Operand<'_>| match operand {
             Operand::Int(number) => Some(ValueRef::Int(*number)),
             other => other.float().map(ValueRef::Float),
         };
-        Some(match (&*self.with(rule.affinity), &*other.with(rule.affinity)) {
+        Some(match (&*self.with(rule.affinity, floats), &*other.with(rule.affinity, floats)) {
             (Operand::Null, _) | (_, Operand::Null) => return None,
             (Operand::Blob(one), Operand::Blob(other)) => one.cmp(other),
             (Operand::Blob(_), _) => Ordering::Greater,
@@ -182,15 +183,4 @@ pub(super) fn leading_number(text: &str) -> Option<(Operand<'static>, &str)> {
     }
     let (number, rest) = text.split_at(end);
     Some((number.parse().map(Operand::Int).or_else(|_| number.parse().map(Operand::Real)).ok()?, rest))
-}
-
-/// The shortest text of a float, which always has a point.
-pub(crate) fn real_text(number: f64) -> String {
-    let scientific = format!("{number:e}");
-    let point = |digits: &str| if digits.contains('.') { "" } else { ".0" };
-    match scientific.split_once('e').and_then(|(digits, exponent)| Some((digits, exponent.parse::<i32>().ok()?))) {
-        Some((_, -4..=16)) => format!("{}{}", number + 0.0, point(&number.to_string())),
-        Some((digits, exponent)) => format!("{digits}{}e{exponent:+03}", point(digits)),
-        None => scientific.replace("inf", "Inf"),
-    }
 }

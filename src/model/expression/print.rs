@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::mem::discriminant;
 
 use super::functions::hex;
-use super::tree::{Comparison, Expression, Function, Node, Operator};
+use super::tree::{Collation, Comparison, Expression, Function, Node, Operator};
 use crate::{Table, Value};
 
 /// How tightly operators bind, as in SQLite.
@@ -137,6 +137,8 @@ fn print(operator: Operator, operands: &[Printed]) -> Printed {
         Operator::BitNot => (format!("~{}", operand(0, ATOM)), SIGN),
         Operator::ShiftLeft => binary("<<", BITS),
         Operator::ShiftRight => binary(">>", BITS),
+        Operator::Collate(Collation::NoCase) => (format!("{} COLLATE NOCASE", operand(0, ATOM)), SIGN),
+        Operator::Collate(_) => (format!("{} COLLATE BINARY", operand(0, ATOM)), SIGN),
         // Without the parentheses, the cast of a blob would be read as a text constant, which has no affinity.
         Operator::CastToText if list(0).starts_with("X'") => (format!("CAST(({}) AS TEXT)", list(0)), ATOM),
         Operator::CastToInteger

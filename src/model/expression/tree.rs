@@ -63,6 +63,8 @@ pub enum Operator {
     CastToNumeric,
     CastToText,
     CastToBlob,
+    /// `COLLATE`. It changes no value, since the rules of the comparisons already follow it. Since edition 8.
+    Collate(Collation),
 }
 
 impl Operator {
@@ -197,6 +199,11 @@ impl Expression {
     /// The ids of the columns that it reads, perhaps repeated.
     pub fn columns(&self) -> impl Iterator<Item = u32> {
         self.0.iter().filter_map(|node| if let Node::Column(id) = node { Some(*id) } else { None })
+    }
+
+    /// Whether it has a `COLLATE`.
+    pub fn has_collate(&self) -> bool {
+        self.0.iter().any(|node| matches!(node, Node::Apply(Operator::Collate(_), _)))
     }
 
     /// Whether it is within the limit, and each operator has its operands.

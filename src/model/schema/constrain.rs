@@ -79,6 +79,18 @@ pub enum Constraint {
     NumericIds,
 }
 
+impl Constraint {
+    /// Whether only edition 8 and later ones know it.
+    pub(crate) fn needs_eighth_edition(&self) -> bool {
+        match self {
+            Constraint::AddCheck(check) => check.expression.has_collate(),
+            Constraint::Generate(generated) => generated.expression.has_collate(),
+            Constraint::FillIndex { definition, .. } => definition.needs_eighth_edition(),
+            _ => false,
+        }
+    }
+}
+
 impl Table {
     /// Makes one of the changes that began with the schema `before`.
     pub(super) fn constrain(

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::column_type::ColumnType;
 use super::options::TableOption;
 use super::table::Table;
-use crate::{Cell, Decimal, Expression, Misfit, Reason, Refusal, RowKey, Value};
+use crate::expression::FloatText;
+use crate::{Cell, Decimal, ExactType, Expression, Misfit, Reason, Refusal, RowKey, Value};
 
 /// The limit of a whole row, which its generated values cannot exceed either.
 const MAX_GENERATED_BYTES: usize = 1 << 20;
@@ -55,6 +56,12 @@ impl Table {
             let (name, kind) = (&self.columns[place].name, self.columns[place].kind);
             let value = expression.value(self, key, &values).map_err(|error| self.expression_failed(name, error))?;
             let misfit = |value| Reason::ValueMisfit { table: self.name.clone(), column: name.clone(), kind, value };
+            let value = match (kind, value, self.float_text()) {
+                (ColumnType::Exact(ExactType::Text), Value::Float(number), floats @ FloatText::Sqlite) => {
+                    Value::Text(floats.of(number))
+                }
+                (_, value, _) => value,
+            };
             values.to_mut()[place] = convert(value, kind).map_err(misfit)?;
             bytes += values[place].size() - Value::Null.size();
             if bytes > max_bytes {

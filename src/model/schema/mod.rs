@@ -8,6 +8,7 @@ mod constrain;
 mod constraint_names;
 mod convert_type;
 mod exact;
+mod expressions;
 mod flags;
 mod foreign_key;
 mod full_text;

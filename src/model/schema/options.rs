@@ -52,6 +52,10 @@ pub enum TableOption {
     VectorIndex(u32, super::VectorIndex),
     /// Its untyped row ids sort as `NumericId` does. Since edition 8.
     NumericIds,
+    /// Its expressions turn a float into the text that a query gives. Since edition 8, as are the following.
+    SqliteFloatText,
+    /// It has a row in `sqlite_sequence` even while it has used no id.
+    SequenceRow,
 }
 
 /// The `ON CONFLICT` of a key.
@@ -259,6 +263,8 @@ impl Table {
             TableOption::VectorIndex(_, definition) => definition.is_sound(self),
             TableOption::Temporary
             | TableOption::RaisedLimits
+            | TableOption::SqliteFloatText
+            | TableOption::SequenceRow
             | TableOption::Trigger(_)
             | TableOption::OnConflict(..)
             | TableOption::PrimaryKey(_)

@@ -74,9 +74,21 @@ impl Table {
         self.source()?.types.get(&self.columns[place].id).map(String::as_str)
     }
 
-    /// The options other than its source.
+    /// Whether `sqlite_sequence` lists it even while it has used no id.
+    pub fn has_sequence_row(&self) -> bool {
+        self.options.contains(&TableOption::SequenceRow)
+    }
+
+    /// The same table, with or without such a row.
+    #[must_use]
+    pub fn with_sequence_row(&self, is_listed: bool) -> Table {
+        let others = self.options.iter().filter(|option| !matches!(option, TableOption::SequenceRow));
+        self.clone().with_options(others.cloned().chain(is_listed.then_some(TableOption::SequenceRow)).collect())
+    }
+
+    /// The options other than those that only the catalog shows.
     pub fn rules(&self) -> impl Iterator<Item = &TableOption> {
-        self.options.iter().filter(|option| !matches!(option, TableOption::Source(_)))
+        self.options.iter().filter(|option| !matches!(option, TableOption::Source(_) | TableOption::SequenceRow))
     }
 
     /// Whether it has an option that is a rule for its values.
@@ -87,7 +99,8 @@ impl Table {
     /// The same table with another source.
     #[must_use]
     pub fn with_source(&self, source: Arc<TableSource>) -> Table {
-        self.clone().with_options(self.rules().cloned().chain([TableOption::Source(source)]).collect())
+        let others = self.options.iter().filter(|option| !matches!(option, TableOption::Source(_)));
+        self.clone().with_options(others.cloned().chain([TableOption::Source(source)]).collect())
     }
 
     pub(super) fn edit_source(&mut self, edit: impl FnOnce(&mut TableSource)) {

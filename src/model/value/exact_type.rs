@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Misfit, with_affinity};
-use crate::expression::real_text;
+use crate::expression::FloatText;
 use crate::{ColumnType, Value};
 
 /// The affinity of a column in an exact table, and what commands take the column for.
@@ -101,12 +101,12 @@ fn stored_text(number: f64) -> String {
         format!("{text}{}", if text.ends_with('.') { "0" } else { "" })
     };
     match exponent.parse::<i32>() {
-        _ if digits.bytes().filter(u8::is_ascii_digit).count() <= 14 => real_text(number),
+        _ if digits.bytes().filter(u8::is_ascii_digit).count() <= 14 => FloatText::Shortest.of(number),
         Ok(exponent @ -4..=16) => trim(&format!("{number:.*}", (16 - exponent).max(1) as usize)),
         Ok(exponent) => {
             format!("{}e{exponent:+03}", trim(format!("{number:.16e}").split('e').next().unwrap_or(digits)))
         }
-        Err(_) => real_text(number),
+        Err(_) => FloatText::Shortest.of(number),
     }
 }
 

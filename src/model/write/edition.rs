@@ -27,6 +27,8 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "foreign keys that were suspended check new writes and run their actions, whatever orphans exist",
             "in new tables, untyped ids that are integers sort as numbers",
             "a purge ends the rights in its database",
+            "checks, indexes and generated columns take COLLATE, and new ones write floats as queries do",
+            "sqlite_sequence lists a table whose counter is 0",
             "a restore can drop what the backup lacks: ddb restore --replace --drop-others",
             "a write is refused unless a majority has the disk space for the pages that it changes",
         ],
@@ -38,7 +40,10 @@ impl TableOption {
     /// The edition in which it may be stored. Only what is newer than the oldest edition is listed.
     fn needs(&self) -> u32 {
         match self {
-            TableOption::NumericIds => EIGHTH_EDITION,
+            TableOption::NumericIds | TableOption::SqliteFloatText | TableOption::SequenceRow => EIGHTH_EDITION,
+            TableOption::Check(check) if check.expression.has_collate() => EIGHTH_EDITION,
+            TableOption::Generated(generated) if generated.expression.has_collate() => EIGHTH_EDITION,
+            TableOption::IndexExpression(_, index) if index.needs_eighth_edition() => EIGHTH_EDITION,
             _ => OLDEST_EDITION,
         }
     }
@@ -62,6 +67,14 @@ impl Write {
             Write::Continue { write, .. } => write.needs(),
             Write::Define(Definition::CreateTable { changes, .. })
                 if changes.contains(&Alteration::Constrain(Constraint::NumericIds)) =>
+            {
+                EIGHTH_EDITION
+            }
+            Write::Step(ScriptStep::ListSequence { .. }) => EIGHTH_EDITION,
+            Write::Define(Definition::AlterTable { changes, .. })
+                if changes
+                    .iter()
+                    .any(|change| matches!(change, Alteration::Constrain(own) if own.needs_eighth_edition())) =>
             {
                 EIGHTH_EDITION
             }

@@ -105,6 +105,11 @@ impl Edition {
         self.0 >= 6
     }
 
+    /// A table that gets its first expression turns floats into the texts of queries. Before, it took the shortest.
+    pub fn writes_floats_as_sqlite(self) -> bool {
+        self.0 >= EIGHTH_EDITION
+    }
+
     /// A whole restore refuses or drops the tables that its backup lacks. Before, they stayed.
     pub fn restores_without_other_tables(self) -> bool {
         self.0 >= EIGHTH_EDITION

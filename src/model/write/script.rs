@@ -122,6 +122,9 @@ pub enum ScriptStep {
     NoteUndo { start: u64, end: u64 },
     /// Lets the following steps leave children without their parent table, while `KeyMode::is_off`. Since edition 8.
     AllowMissingParents,
+    /// Sets whether `sqlite_sequence` lists a table while that has used no id. Since edition 8.
+    #[expect(missing_docs, reason = "the comment of the variant explains its fields")]
+    ListSequence { table: String, is_listed: bool },
 }
 
 impl ScriptStep {
@@ -130,6 +133,7 @@ impl ScriptStep {
         match self {
             ScriptStep::MoveRow { table, .. } | ScriptStep::ClaimNumber { table, .. } => Some(table),
             ScriptStep::ExpireRow { table, .. } | ScriptStep::ValidateRows { table, .. } => Some(table),
+            ScriptStep::ListSequence { table, .. } => Some(table),
             ScriptStep::SetKeyMode(_)
             | ScriptStep::Header(_)
             | ScriptStep::Staged(_)

@@ -85,8 +85,9 @@ impl Reader {
             Kind::TempMaster => self.master(&Arguments::default(), true, &mut rows)?,
             Kind::Sequence => {
                 for table in self.scope.all() {
-                    if let last @ 1.. = self.scope.sequence(table)? {
-                        rows.push(vec![text(&table.name), Value::Int(last)])?;
+                    let last = self.scope.sequence(table)?;
+                    if last > 0 || table.has_sequence_row() {
+                        rows.push(vec![text(&table.name), Value::Int(last.max(0))])?;
                     }
                 }
             }

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use super::compile_expression::UnboundIndex;
 use super::convert_constants::convert_constants;
 use super::execute_ddl::alike;
-use super::indexes::unique_key;
+use super::indexes::{unique_key, without_repeats};
 use super::translate_columns::{Constraints, UniqueKey};
 use crate::errors::SqlError;
 use crate::transaction::{Executor, column_of};
@@ -117,7 +117,7 @@ impl Executor<'_> {
     /// Adds the index of a key, unless there is one. `is_added` says that existing rows may have its values.
     fn add_key(&mut self, name: &str, key: &UniqueKey, is_added: bool) -> Result<(), SqlError> {
         let table = self.altered(name)?;
-        let definition = key.index.bind(&table)?;
+        let definition = without_repeats(key.index.bind(&table)?);
         let columns: Vec<String> = definition
             .terms
             .iter()

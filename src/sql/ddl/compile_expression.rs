@@ -1,17 +1,18 @@
 //! Compiles the expression of a `CHECK` or an index, for replicas to evaluate without SQLite.
 //!
 //! The syntax tree first becomes an `Unbound` expression. Once its table is known, `bind` resolves the names, and makes
-//! explicit how each comparison converts and orders its operands, by SQLite's rules.
+//! explicit how each comparison converts and orders its operands, by SQLite's `comparison_rules`.
 
 use sqlite3_parser::ast::{self, Expr, LikeOperator, Literal, SortedColumn, UnaryOperator};
 
+use super::comparison_rules::{OperandRule, with_rules};
 use crate::parse::parse_ddl::{plain, single_word, unquoted};
 use crate::parse::refused;
 use crate::transaction::column_of;
 use crate::values::moment::is_relative;
 use ddb_model::{
-    Affinity, Collation, ColumnType, Comparison, Expression, Failure, Function, IndexExpression, IndexTerm, Node,
-    Operator, Rule, Table, Value,
+    Collation, ColumnType, Comparison, Expression, Failure, Function, IndexExpression, IndexTerm, Node, Operator, Rule,
+    Table, Value,
 };
 
 /// The most levels of an expression.
@@ -201,7 +202,10 @@ impl Unbound {
                 self.apply(operator, operands, depth)?;
             }
             Expr::Cast { expr, type_name } => self.apply(cast(type_name.as_ref()), [*expr], depth)?,
-            Expr::Collate(..) => return Err(unsupported("COLLATE within an expression")),
+            Expr::Collate(operand, name) => {
+                let collation = if is_nocase(name)? { Collation::NoCase } else { Collation::Binary };
+                self.apply(Operator::Collate(collation), [*operand], depth)?;
+            }
             _ => return Err(unsupported("subqueries, parameters, times and this kind of operator")),
         }
         Ok(())
@@ -209,19 +213,19 @@ impl Unbound {
 
     /// The expression over the columns of `table`.
     pub(super) fn bind(&self, table: &Table) -> Result<Expression, Failure> {
-        let (mut nodes, mut operands): (Vec<Node>, Vec<Option<OperandRule>>) = Default::default();
+        let (mut nodes, mut operands): (Vec<Node>, Vec<OperandRule>) = Default::default();
         for item in &self.0 {
             let (node, rule) = match item {
                 Item::Name(name, otherwise) => match (column_of(table, name), otherwise) {
-                    (Ok(place), _) => (Node::Column(table.columns[place].id), Some(rule_of(table, place))),
-                    (Err(_), Some(value)) => (Node::Constant(value.clone()), None),
+                    (Ok(place), _) => (Node::Column(table.columns[place].id), OperandRule::of_column(table, place)),
+                    (Err(_), Some(value)) => (Node::Constant(value.clone()), OperandRule::default()),
                     (Err(failure), None) => return Err(failure),
                 },
                 Item::Node(Node::Apply(operator, count)) => {
                     let own = operands.split_off(operands.len().saturating_sub(usize::from(*count)));
-                    (Node::Apply(with_rules(*operator, &own)?, *count), result_rule(*operator, &own))
+                    (Node::Apply(with_rules(*operator, &own)?, *count), OperandRule::of_result(*operator, &own))
                 }
-                Item::Node(node) => (node.clone(), None),
+                Item::Node(node) => (node.clone(), OperandRule::default()),
             };
             nodes.push(node);
             operands.push(rule);
@@ -317,93 +321,25 @@ fn binary(operator: ast::Operator) -> Operator {
     }
 }
 
-/// What an operand contributes to a comparison, if it is a column, a cast or a choice of timestamps.
-#[derive(Clone, Copy)]
-struct OperandRule {
-    affinity: Affinity,
-    /// A cast has a collation only if its operand has one.
-    collation: Option<Collation>,
-}
-
-/// The affinity and the collation of a column, as its virtual table has them.
-fn rule_of(table: &Table, place: usize) -> OperandRule {
-    let column = &table.columns[place];
-    let affinity = match column.kind.for_commands() {
-        ColumnType::Int | ColumnType::Float | ColumnType::Bool | ColumnType::Variant | ColumnType::Decimal(_) => {
-            Affinity::Numeric
-        }
-        ColumnType::Text | ColumnType::Timestamp | ColumnType::Date => Affinity::Text,
-        ColumnType::Any if table.is_id_column(&column.name) => Affinity::Text,
-        ColumnType::Any | ColumnType::Json | ColumnType::Bytes | ColumnType::Exact(_) => Affinity::None,
-    };
-    let collation = match column.kind {
-        ColumnType::Timestamp => Collation::Instant,
-        _ if table.is_nocase(place) => Collation::NoCase,
-        _ => Collation::Binary,
-    };
-    OperandRule { affinity, collation: Some(collation) }
-}
-
-/// The collation for comparing operands: that of a timestamp, or else the first one.
-fn collation_of(operands: impl IntoIterator<Item = Option<OperandRule>>) -> Collation {
-    let collations = operands.into_iter().filter_map(|operand| operand?.collation);
-    collations.reduce(|first, next| if next == Collation::Instant { next } else { first }).unwrap_or_default()
-}
-
-/// The rule of a cast, or of a choice that may give a timestamp, which compares as an instant as it does in queries.
-fn result_rule(operator: Operator, operands: &[Option<OperandRule>]) -> Option<OperandRule> {
-    let cast = |affinity| Some(OperandRule { affinity, collation: operands.first()?.and_then(|rule| rule.collation) });
-    let arms = match operator {
-        Operator::CastToInteger | Operator::CastToReal | Operator::CastToNumeric => return cast(Affinity::Numeric),
-        Operator::CastToText => return cast(Affinity::Text),
-        Operator::CastToBlob => return cast(Affinity::None),
-        Operator::Call(Function::Coalesce | Function::Min(_) | Function::Max(_)) => operands.chunks(1),
-        Operator::Call(Function::NullIf(_)) => operands.get(..1)?.chunks(1),
-        Operator::Case => operands.chunks(2),
-        Operator::CaseOf(_) => operands.get(1..)?.chunks(2),
-        _ => return None,
-    };
-    let rule = arms.filter_map(|arm| *arm.last()?).find(|rule| rule.collation == Some(Collation::Instant))?;
-    Some(OperandRule { affinity: Affinity::None, ..rule })
-}
-
-/// The operator with the rules for these operands.
-fn with_rules(operator: Operator, operands: &[Option<OperandRule>]) -> Result<Operator, Failure> {
-    let between = |at: usize| {
-        let pair = [0, at].map(|at| operands.get(at).copied().flatten());
-        let affinity = match pair.map(|operand| operand.map(|rule| rule.affinity)) {
-            [Some(Affinity::Numeric), _] | [_, Some(Affinity::Numeric)] => Affinity::Numeric,
-            [left, right] => left.xor(right).unwrap_or_default(),
+/// The term of an index without the `COLLATE`s around it, and whether the outermost ignores case.
+fn split_collation<'e, 'b>(term: &'e Expr<'b>) -> Result<(&'e Expr<'b>, Option<bool>), Failure> {
+    let (mut expression, mut nocase, mut inner) = (term, None, term);
+    loop {
+        inner = match inner {
+            Expr::Parenthesized(own) if own.len() == 1 => &own[0],
+            Expr::Collate(operand, name) => {
+                (expression, nocase) = (*operand, nocase.or(Some(is_nocase(name)?)));
+                expression
+            }
+            _ => return Ok((expression, nocase)),
         };
-        Rule { affinity, collation: collation_of(pair) }
-    };
-    let collation = collation_of(operands.iter().copied());
-    let has_one_rule = || (1..operands.len() - 1).step_by(2).all(|at| between(at) == between(usize::MAX));
-    Ok(match operator {
-        Operator::CaseOf(_) if !has_one_rule() => {
-            return Err(refused(
-                "ddb has no CASE x WHEN column in checks, indexes and generated columns",
-                "write CASE WHEN x = column",
-            ));
-        }
-        Operator::Compare(comparison, _) => Operator::Compare(comparison, between(1)),
-        Operator::Between(..) => Operator::Between(between(1), between(2)),
-        Operator::In(_) => Operator::In(between(usize::MAX)),
-        Operator::CaseOf(_) => Operator::CaseOf(between(usize::MAX)),
-        Operator::Call(Function::NullIf(_)) => Operator::Call(Function::NullIf(collation)),
-        Operator::Call(Function::Min(_)) => Operator::Call(Function::Min(collation)),
-        Operator::Call(Function::Max(_)) => Operator::Call(Function::Max(collation)),
-        other => other,
-    })
+    }
 }
 
 impl UnboundIndex {
     pub(crate) fn new(columns: &[SortedColumn<'_>], filter: Option<&Expr<'_>>) -> Result<UnboundIndex, Failure> {
         let term = |sorted: &SortedColumn<'_>| {
-            let (expression, nocase) = match &sorted.expr {
-                Expr::Collate(expression, collation) => (*expression, Some(is_nocase(collation)?)),
-                expression => (expression, None),
-            };
+            let (expression, nocase) = split_collation(&sorted.expr)?;
             // Here SQLite takes a text for a name.
             let name = single_word(expression).map(|name| Unbound::column(&ddb_model::normalize_name(&name)));
             Ok((name.map_or_else(|| Unbound::new(expression), Ok)?, nocase))

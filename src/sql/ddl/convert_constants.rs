@@ -42,6 +42,7 @@ pub(super) fn convert_constants(Expression(mut nodes): Expression, table: &Table
             (Operator::CaseOf(_), [base, arms @ ..]) => {
                 (union(arms.chunks_exact(2).map(|arm| &arm[0]).chain([base])), results(arms))
             }
+            (Operator::Collate(_), all) => (Sources::default(), union(all)),
             (Operator::Case, arms) => (Sources::default(), results(arms)),
             (Operator::Call(Function::Coalesce), all) => (Sources::default(), union(all)),
             (Operator::Call(Function::Min(_) | Function::Max(_)), all) => (union(all), union(all)),

@@ -45,6 +45,16 @@ pub(super) fn unique_key(columns: Vec<String>, is_taken: impl Fn(&str) -> bool) 
     IndexSpec { name: (1..).map(numbered).find(|name| !is_taken(name)), columns, unique: true }
 }
 
+/// An index without the terms that repeat an earlier one. They change neither its order nor what is unique.
+pub(super) fn without_repeats(mut index: IndexExpression) -> IndexExpression {
+    for term in std::mem::take(&mut index.terms) {
+        if !index.terms.contains(&term) {
+            index.terms.push(term);
+        }
+    }
+    index
+}
+
 /// As in SQLite, an index of a table `WITHOUT ROWID` ends with the primary key, which so orders its ties.
 fn with_clustered_key(table: &Table, mut index: IndexExpression, is_unique: bool) -> IndexExpression {
     for place in table.name_columns().filter(|_| !is_unique && !table.has_rowid()) {
@@ -68,7 +78,11 @@ impl Executor<'_> {
     ) -> Result<(), SqlError> {
         let table = self.altered(table)?;
         self.raise_limits(&table, index.terms.len() > MAX_INDEX_COLUMNS)?;
-        let definition = with_clustered_key(&table, convert_index(index.bind(&table)?, &table, &self.notes), unique);
+        let definition = with_clustered_key(
+            &table,
+            convert_index(without_repeats(index.bind(&table)?), &table, &self.notes),
+            unique,
+        );
         let mut same =
             table.indexes.iter().find(|own| alike(table.declared_index_name(own).unwrap_or(&own.name), name));
         let mut name = name.to_string();

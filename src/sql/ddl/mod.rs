@@ -6,6 +6,7 @@
 
 mod add_constraints;
 mod check_rename;
+mod comparison_rules;
 mod compile_expression;
 mod convert_constants;
 mod create_table_as;

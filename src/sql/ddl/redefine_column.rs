@@ -189,6 +189,9 @@ impl Executor<'_> {
         })?;
         old.has_triggers().then(|| self.set_triggers(name, old.triggers().cloned().collect())).transpose()?;
         let (name, last) = (sql_literal(&Value::Text(name.clone())), ClusterCatalog::sequence(&view, old)?);
-        self.raise_ids_to(&format!("SELECT {name}, {last}")).map(drop)
+        if last > 0 || old.has_sequence_row() {
+            self.raise_ids_to(&format!("SELECT {name}, {last}"))?;
+        }
+        Ok(())
     }
 }

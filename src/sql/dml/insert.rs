@@ -32,12 +32,17 @@ impl Executor<'_> {
         self.notes.set_exact(table.is_exact());
         let shared = self.share_in_insert(&table, own);
         let result = shared.and_then(|shared| self.insert_into(table.clone(), shared.as_ref().unwrap_or(own)));
-        result.map_err(|error| match error {
+        let result = result.map_err(|error| match error {
             SqlError::Refused(failure) if !self.draft.view().may_see(&table.name) => {
                 failure.without_column_names().into()
             }
             error => error,
-        })
+        })?;
+        // Otherwise it has used an id, which lists it anyway.
+        if result.changed == Some(0) || self.last.rowid() <= Some(0) {
+            self.list_sequence(&table, true)?;
+        }
+        Ok(result)
     }
 
     fn insert_into(&mut self, table: Arc<Table>, own: &Insert) -> Result<SqlResult, SqlError> {

@@ -25,6 +25,7 @@ mod returning;
 mod row_batches;
 mod row_order;
 mod scan_order;
+mod sequence_rows;
 mod sequence_shards;
 mod set_subqueries;
 mod take_next;

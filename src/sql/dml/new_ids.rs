@@ -20,6 +20,14 @@ pub(crate) const ID_SEQUENCE: &str = ".id";
 /// In `NewIds::unreserved`, it marks a table whose ids the commit does not check.
 pub(crate) const UNGUARDED_ID: i64 = i64::MIN;
 
+/// What a statement does to rows of `sqlite_sequence`. Only an insert never lowers a counter.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum SequenceWrite {
+    Insert,
+    Update,
+    Delete,
+}
+
 /// Integer row ids that are reserved for this request, by table.
 pub type ReservedIds = BTreeMap<String, Range<i64>>;
 
@@ -142,7 +150,7 @@ impl Executor<'_> {
             "{} SELECT name, CAST({} AS INTEGER) FROM sqlite_sequence AS {}{}",
             dml.with, set.values, dml.alias, selection.text
         );
-        Ok(SqlResult { changed: Some(self.set_last_ids(&query, true)?), ..SqlResult::default() })
+        Ok(SqlResult { changed: Some(self.set_last_ids(&query, SequenceWrite::Update)?), ..SqlResult::default() })
     }
 
     /// `DELETE FROM sqlite_sequence`. Dumps do that before they fill it.
@@ -158,23 +166,24 @@ impl Executor<'_> {
             "{} SELECT name, 0 FROM (SELECT column1 AS name, column2 AS seq FROM (VALUES {rows})) AS {}{}",
             dml.with, dml.alias, selection.text
         );
-        (!rows.is_empty()).then(|| self.set_last_ids(&query, true)).transpose()?;
+        (!rows.is_empty()).then(|| self.set_last_ids(&query, SequenceWrite::Delete)).transpose()?;
         Ok(SqlResult::default())
     }
 
     /// Raises the last ids to the rows of a query; returns how many it has.
     pub(crate) fn raise_ids_to(&mut self, query: &str) -> Result<u64, SqlError> {
-        self.set_last_ids(query, false)
+        self.set_last_ids(query, SequenceWrite::Insert)
     }
 
-    fn set_last_ids(&mut self, query: &str, may_lower: bool) -> Result<u64, SqlError> {
+    fn set_last_ids(&mut self, query: &str, write: SequenceWrite) -> Result<u64, SqlError> {
         let session = self.session.clone();
         let rows = self.answer(&mut self.prepare(&session, query)?, &[])?;
         let count = rows.len() as u64;
-        for row in self.local_sequences(rows, may_lower)? {
+        for row in self.local_sequences(rows, write)? {
             let [Value::Text(name), Value::Int(last), ..] = &row[..] else { continue };
             let table = self.named(name.trim_end_matches(ID_SEQUENCE))?;
-            if may_lower && table.is_exact() && self.draft.view().last_deleted_id(&table)? > (*last).max(0) {
+            let may_lower = write != SequenceWrite::Insert && table.is_exact();
+            if may_lower && self.draft.view().last_deleted_id(&table)? > (*last).max(0) {
                 self.step(
                     &table.name,
                     Write::alter_table(table.name.clone(), vec![Alteration::Constrain(Constraint::ResetIds)]),
@@ -202,6 +211,7 @@ impl Executor<'_> {
                         .warn(format!("new ids of table \"{}\" begin at {next}, far below its last one", table.name)),
                 }
             }
+            self.list_sequence(&table, write != SequenceWrite::Delete)?;
         }
         Ok(count)
     }

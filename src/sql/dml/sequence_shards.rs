@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::new_ids::ID_SEQUENCE;
+use super::new_ids::{ID_SEQUENCE, SequenceWrite};
 use crate::catalog::{LinkedTables, Scope};
 use crate::errors::SqlError;
 use crate::transaction::Executor;
@@ -11,7 +11,11 @@ use ddb_model::{Code, Distribution, Failure, Reason, Refusal, Table, Value};
 impl Executor<'_> {
     /// Those of the new `rows` of `sqlite_sequence` that this shard has to write. If others would change something, the
     /// request is sent to their shard, or refused.
-    pub(super) fn local_sequences(&self, rows: Vec<Vec<Value>>, may_lower: bool) -> Result<Vec<Vec<Value>>, SqlError> {
+    pub(super) fn local_sequences(
+        &self,
+        rows: Vec<Vec<Value>>,
+        write: SequenceWrite,
+    ) -> Result<Vec<Vec<Value>>, SqlError> {
         if self.notes.cluster_catalog.is_none() {
             return Ok(rows);
         }
@@ -24,7 +28,9 @@ impl Executor<'_> {
             let table = scope.find(name.trim_end_matches(ID_SEQUENCE));
             if let Some(table) = &table {
                 let current = scope.sequence(table)?;
-                if *last > current || *last < current && may_lower && table.is_exact() {
+                let is_lowered = *last < current && write != SequenceWrite::Insert && table.is_exact();
+                let is_relisted = current == 0 && self.changes_listing(table, write != SequenceWrite::Delete);
+                if *last > current || is_lowered || is_relisted {
                     changed.push(table.clone());
                 }
                 selected.push(table.clone());

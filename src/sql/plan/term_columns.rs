@@ -18,8 +18,8 @@ fn column_of(table: &Table, term: &IndexTerm) -> Option<usize> {
     table.place_of(term.expression.as_column()?)
 }
 
-/// Whether ddb computes a term as SQLite does. Their texts of a float can differ, and a cast has an affinity. Only the rows of a
-/// partial index are known to have a value.
+/// Whether ddb computes a term as SQLite does. Their texts of a float can differ, a cast has an affinity, and a `COLLATE`
+/// reaches beyond the term. Only the rows of a partial index are known to have a value.
 fn equals_sqlite(table: &Table, term: &IndexTerm, is_partial: bool) -> bool {
     use Function::{
         Abs, Coalesce, Date, DateTime, JsonArrayLength, JsonExtract, JsonType, Max, Min, NullIf, Round, UnixEpoch,
@@ -59,6 +59,7 @@ fn equals_sqlite(table: &Table, term: &IndexTerm, is_partial: bool) -> bool {
                         true
                     }
                     Case | CaseOf(_) | Call(Coalesce | NullIf(_) | Min(_) | Max(_)) => has_float,
+                    Operator::Collate(_) => return false,
                     _ if has_float => return false,
                     _ => false,
                 }

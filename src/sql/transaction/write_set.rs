@@ -235,7 +235,7 @@ impl LargeScript {
     fn append(&mut self, steps: Vec<Write>) -> Result<(), SqlError> {
         for step in steps {
             // Shards and editions have to see the changes of schemas.
-            let mut changes_schema = false;
+            let mut changes_schema = matches!(step, Write::Step(ScriptStep::ListSequence { .. }));
             step.each_table(|right, _| changes_schema |= right == TableRight::Schema);
             if changes_schema {
                 self.steps.extend(self.pieces.seal().into_iter().chain([step]))

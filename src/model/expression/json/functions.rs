@@ -4,6 +4,7 @@ use super::jsonb;
 use super::minify::minify;
 use super::path::{array_length, find, unescape};
 use crate::expression::error::{Budget, EvaluationError, Result};
+use crate::expression::float_text::FloatText;
 use crate::expression::operand::{Operand, until_nul};
 use crate::expression::tree::{Function, Operator};
 
@@ -11,12 +12,13 @@ pub(in crate::expression) fn call(
     function: Function,
     document: &Operand<'_>,
     paths: &[Operand<'_>],
+    floats: FloatText,
     budget: &mut Budget,
 ) -> Result<Option<Operand<'static>>> {
-    let Some(document) = parse(document)? else { return Ok(None) };
+    let Some(document) = parse(document, floats)? else { return Ok(None) };
     let mut values = Vec::new();
     for path in paths {
-        let Some(path) = path.text() else { return Ok(None) };
+        let Some(path) = path.text(floats) else { return Ok(None) };
         values.push(find(&document, until_nul(&path), budget)?);
     }
     let value = match values[..] {
@@ -40,9 +42,10 @@ pub(in crate::expression) fn arrow(
     operator: Operator,
     document: &Operand<'_>,
     selector: &Operand<'_>,
+    floats: FloatText,
     budget: &mut Budget,
 ) -> Result<Option<Operand<'static>>> {
-    let Some((document, text)) = parse(document)?.zip(selector.text()) else { return Ok(None) };
+    let Some((document, text)) = parse(document, floats)?.zip(selector.text(floats)) else { return Ok(None) };
     let path = match (selector, until_nul(&text)) {
         (Operand::Int(0..), index) => format!("$[{index}]"),
         (Operand::Int(_), index) => format!("$[#{index}]"),
@@ -57,13 +60,16 @@ pub(in crate::expression) fn arrow(
 }
 
 /// The minified text of a document. A blob that is not JSONB is read as a text.
-fn parse(document: &Operand<'_>) -> Result<Option<String>> {
+fn parse(document: &Operand<'_>, floats: FloatText) -> Result<Option<String>> {
     if let Operand::Blob(bytes) = document
         && let Some(minified) = jsonb::decode(bytes).and_then(|text| minify(&text))
     {
         return Ok(Some(minified));
     }
-    document.text().map(|text| minify(until_nul(&text)).ok_or(EvaluationError::Invalid("malformed JSON"))).transpose()
+    document
+        .text(floats)
+        .map(|text| minify(until_nul(&text)).ok_or(EvaluationError::Invalid("malformed JSON")))
+        .transpose()
 }
 
 fn type_name(value: &str) -> &'static str {

@@ -1,5 +1,7 @@
 //! Indexes with expressions, `COLLATE` or `WHERE`. Such an `Index` has no columns, so searches do not use it.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::index::{BLOB, encode_value, indexed_value};
@@ -36,6 +38,13 @@ impl IndexTerm {
 impl IndexExpression {
     pub(crate) fn expressions(&self) -> impl Iterator<Item = &Expression> {
         self.terms.iter().map(|term| &term.expression).chain(&self.filter)
+    }
+
+    /// Whether it has a `COLLATE` within an expression, or one column with two collations.
+    pub(crate) fn needs_eighth_edition(&self) -> bool {
+        let mut columns = BTreeSet::new();
+        self.expressions().any(Expression::has_collate)
+            || self.terms.iter().filter_map(|term| term.expression.as_column()).any(|id| !columns.insert(id))
     }
 
     /// Appends the terms of a row, and returns whether one is null; `None` for a row that is not in the index.
@@ -136,6 +145,9 @@ impl Table {
             return self.add_named_index(&spec, empty, Naming::Wide).map(drop);
         }
         self.check_index_room(Some(name), definition.terms.len())?;
+        // A column may repeat with another collation. Older editions refused that in the draft, so no log has it.
+        let mut seen = BTreeSet::new();
+        spec.columns.retain(|name| seen.insert(name.clone()));
         self.indexed_columns(&spec, Naming::Wide)?;
         let id = self.push_index(name.into(), Vec::new(), unique, empty, Naming::Wide)?.id;
         self.options.push(TableOption::IndexExpression(id, definition.clone()));

@@ -97,6 +97,11 @@ impl Dump {
                 let deleted = view.last_deleted_id(table)?;
                 match view.range_back(table, &KeyRange::default()).next().transpose()? {
                     Some((_, Row { id: Value::Int(id), .. })) => add(name, deleted.max(id)),
+                    // The statement would give it a row that it does not have.
+                    _ if deleted == 0
+                        && table.is_exact()
+                        && generate::has_autoincrement(table)
+                        && !table.has_sequence_row() => {}
                     _ => add(name, deleted),
                 }
             }

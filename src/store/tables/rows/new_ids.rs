@@ -8,7 +8,7 @@ use ddb_model::{Cell, Effect, Ids, Precondition, PutMode, Reason, RowKey, Table}
 use crate::error::StoreError;
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::keys;
-use crate::tables::records::{decode, encode};
+use crate::tables::records::{decode, encode, encode_table};
 
 impl WriteExecutor<'_, '_> {
     /// Inserts a row with a generated id: `row_id` for text ids, otherwise the next integer.
@@ -123,6 +123,14 @@ impl WriteExecutor<'_, '_> {
             (Some(own), Some(highest)) if own < highest => self.begin_ids_after(new, highest),
             _ => Ok(()),
         }
+    }
+
+    /// Sets whether `sqlite_sequence` lists a table without ids. Like the counter itself, that leaves no trace in the history.
+    pub(crate) fn list_sequence(&mut self, name: &str, is_listed: bool) -> Result<(), ApplyError> {
+        let table = self.table(name)?.with_sequence_row(is_listed);
+        self.batch.put(keys::table(name), encode_table(self.batch.file(), &table)?);
+        self.catalog.set_table(Arc::new(table));
+        Ok(())
     }
 
     /// Deletes the stored id of a table that is dropped.

@@ -32,7 +32,7 @@ impl WriteExecutor<'_, '_> {
                 let table = if changes.is_empty() {
                     table
                 } else {
-                    self.with_index_room(&table, |table| table.alter_in(changes, self.context(0, Naming::Wide)))?
+                    self.altered(&table, changes, self.context(0, Naming::Wide))?
                 };
                 let has_numeric_ids = changes.contains(&Alteration::Constrain(Constraint::NumericIds));
                 let table = if has_numeric_ids { table.with_numeric_ids() } else { table };
@@ -77,6 +77,12 @@ impl WriteExecutor<'_, '_> {
         AlterContext { rows, revision: self.revision, now_ms: self.catalog.counters.now_ms, naming }
     }
 
+    /// The schema after these changes, by the rules of the edition.
+    fn altered(&self, before: &Table, changes: &[Alteration], context: AlterContext) -> Result<Table, ApplyError> {
+        let table = self.with_index_room(before, |table| table.alter_in(changes, context))?;
+        Ok(if self.catalog.edition.writes_floats_as_sqlite() { table.with_sqlite_float_text(before) } else { table })
+    }
+
     /// Changes a table without rewriting rows. They are checked for new types and constraints. A refusal has to be rolled
     /// back.
     pub(crate) fn alter_table(
@@ -91,7 +97,7 @@ impl WriteExecutor<'_, '_> {
         }
         // An empty part must change as those do that have rows.
         let rows = self.row_count(name).max(self.catalog.hashed(name).is_some().into());
-        let table = self.with_index_room(&before, |table| table.alter_in(changes, self.context(rows, naming)))?;
+        let table = self.altered(&before, changes, self.context(rows, naming))?;
         if table.flags().is_some() || table.computed_defaults().next().is_some() {
             self.catalog.hashed(name).map_or(Ok(()), |_| table.check_hashable())?;
         }

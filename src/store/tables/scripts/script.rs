@@ -88,6 +88,7 @@ impl WriteExecutor<'_, '_> {
         match step {
             ScriptStep::MoveRow { table, row_id, new_id, cells } => return self.move_row(table, row_id, new_id, cells),
             ScriptStep::ClaimNumber { table, number } => return self.claim_number(table, *number),
+            ScriptStep::ListSequence { table, is_listed } => self.list_sequence(table, *is_listed)?,
             ScriptStep::Staged(staged) => return self.all_or_nothing(|step| step.run_staged(staged)),
             ScriptStep::ExpireRow { table, row_id } => {
                 self.catalog.log.set_expiring(true);
