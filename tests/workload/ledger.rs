@@ -10,13 +10,15 @@ use serde_json::{Value, json};
 use super::table::list;
 use super::{Checked, Request, Response, Transport};
 
-/// `events` has a numbered column that is not its row id.
+/// `events` has a numbered column that is not its row id. `unused` has a row in `sqlite_sequence`, but no id.
 const SCHEMA: &str = "
     PRAGMA sqlite_types = OFF;
     CREATE TABLE ledger (id INTEGER PRIMARY KEY AUTOINCREMENT, balance INT);
     CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, client INT);
     CREATE TABLE events (seq INTEGER PRIMARY KEY AUTOINCREMENT, subject INT);
-    INSERT INTO ledger VALUES (1, 3); INSERT INTO orders VALUES (1, 0); INSERT INTO events VALUES (1, 0)";
+    INSERT INTO ledger VALUES (1, 3); INSERT INTO orders VALUES (1, 0); INSERT INTO events VALUES (1, 0);
+    PRAGMA sqlite_types = EXACT;
+    CREATE TABLE unused (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO unused SELECT 1 WHERE 0";
 
 /// Statements after their tables. Each inserts one row, whose first column is generated; `#` is the client.
 type Transaction = &'static [(&'static str, &'static str)];

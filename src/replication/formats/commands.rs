@@ -75,6 +75,14 @@ pub(super) fn exact_writes() -> Vec<Vec<Proposal>> {
     assert_eq!(recorder.apply(put("1,7", "1.5", PutMode::Update)), Err("type_mismatch"));
     recorder.apply_sql("DELETE FROM halls WHERE nr = 2");
     recorder.assert_rows("SELECT rowid + n FROM seats", &[11, 33, 44]);
+    recorder.apply_sql(
+        "PRAGMA sqlite_types = EXACT;
+         CREATE TABLE tags (id INTEGER PRIMARY KEY AUTOINCREMENT, name CHECK (name COLLATE NOCASE = 'a'), w, label AS (w || ''));
+         CREATE INDEX by_name ON tags (name COLLATE NOCASE, name); INSERT INTO tags (name) SELECT 'a' WHERE 0",
+    );
+    recorder.assert_rows("SELECT seq FROM sqlite_sequence WHERE name = 'tags'", &[0]);
+    recorder.apply_sql("INSERT INTO tags (name, w) VALUES ('A', 1.0 / 3)");
+    recorder.assert_rows("SELECT length(label) FROM tags", &[19]);
     recorder.batches
 }
 

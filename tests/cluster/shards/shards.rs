@@ -94,7 +94,7 @@ fn a_read_at_a_revision_of_another_shard_is_refused() {
         ddb update t 1 n=1
         fails 8 ddb get t 1 --at "$(last_write 4)"
         fails 8 ddb search t --shard 2 --at "$(($(last_write 1) - 1))"
-        # Shard 2 has written the next number, but earlier.
+        # It is a write of shard 1, although the next number is one of shard 2.
         fails 8 ddb get t 4 --at "$(last_write 1)"
         time=$(ddb get t 4 --at "$(last_write 1)" 2>&1 | sed -n 's/.*instead: --at //p' || true)
         is 4,12 ddb get t 4 --at "$time"
