@@ -136,7 +136,10 @@ impl Scenario {
 
     /// A value as it is, or as a parameter.
     fn operand(&mut self, literal: &str) -> String {
-        if self.random.random_bool(0.7) {
+        // Beside a number, a parameter that spells one is that number, and no text as in SQLite.
+        if self.random.random_bool(0.7)
+            || literal.starts_with('\'') && literal.trim_matches('\'').parse::<i64>().is_ok()
+        {
             return literal.into();
         }
         let name = format!("p{}", self.parameters.len());
