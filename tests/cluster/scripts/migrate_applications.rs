@@ -67,15 +67,15 @@ async fn separators_of_tools_end_a_trigger() {
 #[tokio::test]
 async fn a_leftover_file_does_not_hide_subdirectories() {
     let cluster = Cluster::start(1).await;
-    for name in ["0023_old.sql", "1_a/migration.sql", "2_b/migration.sql"] {
+    for name in ["0002_old.sql", "1_a/migration.sql", "2_b/migration.sql"] {
         write(&cluster, name, "");
     }
     assert_eq!(
         stdout_of(&cluster, "ddb migrate m --dry-run 2>&1"),
-        "warning: ignoring files, as the migrations are in subdirectories: 0023_old.sql\n1_a/migration.sql\n2_b/migration.sql\n"
+        "warning: ignoring files, as the migrations are in subdirectories: 0002_old.sql\n1_a/migration.sql\n2_b/migration.sql\n"
     );
     let with_history = "mkdir n; cp m/*.sql n; ddb -q migrate n; ddb migrate m --check";
-    assert!(stderr_of(&cluster, with_history, 0).contains("ignoring subdirectories"));
+    assert!(stderr_of(&cluster, with_history, 2).contains("1_a/migration.sql has a version, but would be ignored"));
 }
 
 #[tokio::test]

@@ -14,7 +14,6 @@ const FLYWAY: Layout = (
         ("U9__first.sql", "{drop}"),
         ("V10__empty.sql", ""),
         ("V10__empty.sql.conf", "executeInTransaction=false"),
-        ("B10__squashed.sql", "{1}"),
         ("R__second.sql", "{2}"),
         ("beforeClean.sql", "{drop}"),
         ("afterMigrateError.sql", "{drop}"),

@@ -238,6 +238,9 @@ impl Migrator<'_> {
                 // A file that writes nothing gets the revision of another command.
                 let can_be_undone = results.iter().any(|result| result.changed > Some(0))
                     || statements.actions().iter().any(|action| action.action == "drop_table");
+                if !file.covered.is_empty() {
+                    self.record(&file.covered.iter().collect::<Vec<_>>()).await.map_err(open)?;
+                }
                 // By the command, an undo in another shard finds the row.
                 let marked = self
                     .client()
@@ -295,13 +298,13 @@ fn failure_of(error: &CliError) -> Option<&Failure> {
     if let CliError::Client(error) = error { error.failure() } else { None }
 }
 
-/// The statement that writes the row of a file.
+/// The statement that writes the row of a file, and those of the files that it covers.
 fn record_statement(verb: &str, file: &Migration) -> String {
-    let (name, sha256) = (file.name.replace('\'', "''"), &file.sha256);
-    format!(
-        "{verb} INTO {MIGRATIONS_TABLE} (id, sha256, applied_at) \
-         VALUES ('{name}', '{sha256}', strftime('%Y-%m-%dT%H:%M:%fZ'));"
-    )
+    let row = |file: &Migration| {
+        format!("('{}', '{}', strftime('%Y-%m-%dT%H:%M:%fZ'))", file.name.replace('\'', "''"), file.sha256)
+    };
+    let rows: Vec<String> = [file].into_iter().chain(&file.covered).map(row).collect();
+    format!("{verb} INTO {MIGRATIONS_TABLE} (id, sha256, applied_at) VALUES {};", rows.join(", "))
 }
 
 /// The text of a file with the insert of its row before the first statement: after BEGIN, and on the same line, so that

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::flyway::{self, Callback};
+use super::ignored::{check_no_version_ignored, entries};
 use super::remarks::{Remarks, with_names};
 use super::rollback::FileName;
 use super::sections::Forward;
@@ -41,6 +42,8 @@ pub(super) struct Migration {
     /// Whether an earlier file has left `PRAGMA legacy_alter_table` on.
     pub(super) legacy_alter_table: bool,
     pub(super) callback: Option<Callback>,
+    /// The files in whose place this baseline runs. They are recorded with it.
+    pub(super) covered: Vec<Migration>,
 }
 
 impl Migration {
@@ -66,6 +69,7 @@ impl Migration {
             omissions,
             legacy_alter_table,
             callback,
+            covered: Vec::new(),
         })
     }
 
@@ -77,23 +81,27 @@ impl Migration {
     }
 }
 
-/// The SQL files of a directory, in the order of their versions.
+/// The SQL files of a directory, in the order of their versions. With `uses_baseline`, Flyway's last baseline runs.
 ///
 /// # Errors
-/// The directory or a file cannot be read.
+/// The directory or a file cannot be read, or a version would be left out.
 pub(super) fn read_all(
     directory: &Path,
     is_recorded: &dyn Fn(&String) -> bool,
-
+    uses_baseline: bool,
     remarks: &mut Remarks,
 ) -> Result<Vec<Migration>, CliError> {
-    let names = find_names(directory, is_recorded, remarks)?;
+    let entries = entries(directory).map_err(|error| unreadable(&directory.display().to_string(), &error))?;
+    let names = find_names(directory, &entries, is_recorded, remarks);
+    check_no_version_ignored(directory, &entries, &names, is_recorded)?;
     let is_flyway = names.iter().any(|name| flyway::is_versioned(name));
     let mut files =
         names.into_iter().map(|name| Migration::read(directory, name, is_flyway)).collect::<Result<Vec<_>, _>>()?;
     files.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
-    mark_skipped(&mut files, remarks);
-
+    mark_skipped(&mut files, is_recorded, remarks);
+    if uses_baseline {
+        flyway::begin_with_baseline(&mut files);
+    }
     inherit_legacy_alter_table(&mut files);
     Ok(files)
 }
@@ -119,19 +127,12 @@ pub(crate) fn nested_migration(directory: &Path) -> Option<&'static str> {
 /// The SQL files at the top of a directory, or the forward files of its subdirectories.
 fn find_names(
     directory: &Path,
+    entries: &[String],
     is_recorded: &dyn Fn(&String) -> bool,
     remarks: &mut Remarks,
-) -> Result<Vec<String>, CliError> {
-    let failed = |error| unreadable(&directory.display().to_string(), &error);
-    let mut entries = Vec::new();
-    for entry in std::fs::read_dir(directory).map_err(failed)? {
-        entries.push(entry.map_err(failed)?.file_name().to_string_lossy().into_owned());
-    }
-    // Editors and macOS leave hidden files beside the real ones.
-    entries.retain(|name| !name.starts_with('.'));
-    entries.sort();
+) -> Vec<String> {
     let (mut top, mut nested, mut unsupported) = (Vec::new(), Vec::new(), Vec::new());
-    for name in &entries {
+    for name in entries {
         let path = directory.join(name);
         if let Some(file) = nested_migration(&path) {
             // Release 0.3 needed a copy of each at the top.
@@ -154,23 +155,25 @@ fn find_names(
         remarks.warnings.extend(with_names("ignoring files, as the migrations are in subdirectories", &top));
     } else if let Some(first) = top.first() {
         remarks.warnings.extend(with_names(&format!("ignoring subdirectories, as {first} is beside them"), &nested));
-        return Ok(top);
+        return top;
     }
     if nested.is_empty() {
         remarks.warnings.push(format!("no migrations found in \"{}\"", directory.display()));
     }
-    Ok(nested)
+    nested
 }
 
 /// Marks the files that another tool would not run on its way forward.
-fn mark_skipped(files: &mut [Migration], remarks: &mut Remarks) {
+fn mark_skipped(files: &mut [Migration], is_recorded: &dyn Fn(&String) -> bool, remarks: &mut Remarks) {
     let names: Vec<String> = files.iter().map(|file| file.name.clone()).collect();
     let parsed: Vec<FileName<'_>> = names.iter().map(|name| FileName::parse(name)).collect();
-    let (mut rollbacks, mut of_flyway) = (Vec::new(), Vec::new());
+    let (mut rollbacks, mut callbacks) = (Vec::new(), Vec::new());
     for ((file, name), own) in files.iter_mut().zip(&names).zip(&parsed) {
-        if file.callback == Some(Callback::Never) || names.iter().any(|other| flyway::is_baseline_of(name, other)) {
+        if flyway::is_baseline(name) {
+            file.is_skipped = !is_recorded(name);
+        } else if file.callback == Some(Callback::Never) {
             file.is_skipped = true;
-            of_flyway.push(name);
+            callbacks.push(name);
         } else if own.looks_reverse() && !name.contains('/') {
             file.is_skipped = parsed.iter().any(|other| own.reverts(&file.text, other));
             rollbacks.extend(file.is_skipped.then_some(name));
@@ -183,5 +186,5 @@ fn mark_skipped(files: &mut [Migration], remarks: &mut Remarks) {
         }
     }
     remarks.notes.extend(with_names("skipped rollback files", rollbacks));
-    remarks.notes.extend(with_names("skipped Flyway callbacks and baselines", of_flyway));
+    remarks.notes.extend(with_names("skipped Flyway callbacks", callbacks));
 }

@@ -1,5 +1,6 @@
 //! The files in a directory of Flyway that are no versioned migrations: callbacks and baselines.
 
+use super::files::Migration;
 use super::version::split_version;
 
 /// When a callback runs. ddb applies each file once, so it can only come first or last.
@@ -31,7 +32,23 @@ pub(super) fn callback(name: &str) -> Option<Callback> {
     Some(if event.ends_with("Error") { Callback::Never } else { when })
 }
 
-/// Whether `name` is a baseline, such as `B5__all.sql`, that repeats what the file `other` does.
-pub(super) fn is_baseline_of(name: &str, other: &str) -> bool {
-    name.starts_with('B') && is_versioned(other) && split_version(other).0 <= split_version(name).0
+/// Whether a name is that of a baseline, `B5__all.sql`, which does what all versions up to its own do.
+pub(super) fn is_baseline(name: &str) -> bool {
+    name.starts_with('B') && split_version(name).1.starts_with("__")
+}
+
+/// Lets the last baseline of the sorted `files` run in place of the versions up to it.
+pub(super) fn begin_with_baseline(files: &mut [Migration]) {
+    let Some(place) = files.iter().rposition(|file| is_baseline(&file.name)) else { return };
+    let name = files[place].name.clone();
+    let (last_version, _) = split_version(&name);
+    let mut covered = Vec::new();
+    for file in files.iter_mut().filter(|file| is_versioned(&file.name) && !file.is_skipped) {
+        if split_version(&file.name).0 <= last_version {
+            file.is_skipped = true;
+            covered.push(file.clone());
+        }
+    }
+    files[place].is_skipped = false;
+    files[place].covered = covered;
 }

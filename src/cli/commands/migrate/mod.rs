@@ -1,12 +1,14 @@
 //! `ddb migrate`: applies the SQL files of a directory, each once.
 //!
-//! `files` finds and reads them. The conventions of other tools are in `version` (order), `rollback` (files that revert
-//! others), `sections` (parts that do) and `flyway`. `plan` compares the files with `ddb_migrations`, `apply` applies
-//! one together with its row there, and `run` is the command. `unsupported` is for `--skip-unsupported`.
+//! `files` finds and reads them, and `ignored` checks the other entries. The conventions of other tools are in `version`
+//! (order), `rollback` (files that revert others), `sections` (parts that do) and `flyway`. `plan` compares the files with
+//! `ddb_migrations`, `apply` applies one together with its row there, and `run` is the command. `unsupported` is for
+//! `--skip-unsupported`.
 
 mod apply;
 mod files;
 mod flyway;
+mod ignored;
 mod plan;
 mod remarks;
 mod rollback;

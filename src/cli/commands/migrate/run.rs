@@ -1,6 +1,6 @@
 //! Finds the pending migrations, and lists or applies them.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ddb_sql::Skip;
@@ -9,7 +9,9 @@ use super::apply::Migrator;
 use super::files::{Migration, read_all};
 use super::plan::Plan;
 use super::remarks::{Remarks, with_names};
-use super::unsupported;
+use super::sections::check_no_substitution;
+use super::version::split_version;
+use super::{flyway, unsupported};
 use crate::arguments::{SkipUnsupported, SqliteTypes};
 use crate::context::Context;
 use crate::error::{CliError, exit, unreadable};
@@ -96,7 +98,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 async fn migrate(args: &Args, migrator: &mut Migrator<'_>, remarks: &mut Remarks) -> Result<(), CliError> {
     let (context, records) = (migrator.context, migrator.records(&[]).await?);
     let (has_table, records) = (records.is_some(), records.unwrap_or_default());
-    let mut files = read_all(&args.directory, &|name| records.contains_key(name), remarks)?;
+    // Tables that are taken over need no baseline of Flyway, unless they come from one.
+    let has_history = records.keys().any(|name| !split_version(name).0.is_empty());
+    let uses_baseline = !has_history && args.baseline.as_deref().is_none_or(names_flyway_baseline);
+    let mut files = read_all(&args.directory, &|name| records.contains_key(name), uses_baseline, remarks)?;
     unsupported::remove(&mut files, |file| records.contains_key(&file.name), migrator).await?;
     let plan = Plan { files: &files, records: &records };
     if !args.ignore_missing {
@@ -107,6 +112,7 @@ async fn migrate(args: &Args, migrator: &mut Migrator<'_>, remarks: &mut Remarks
         Some(last) => plan.baseline(&args.directory, last)?,
         None => {
             let pending = plan.pending()?;
+            pending.iter().try_for_each(|file| check_no_substitution(&file.path, &file.text))?;
             remarks.warnings.extend(pending.iter().filter_map(|file| file.warning.clone()));
             remarks.warnings.extend(with_names("pending migrations are older than an applied one", plan.late()));
             if migrator.skip != Skip::Nothing {
@@ -145,6 +151,10 @@ async fn migrate(args: &Args, migrator: &mut Migrator<'_>, remarks: &mut Remarks
     }
     let sentence = format!("recorded {count} as applied, and ran none (revision {})", migrator.record(&pending).await?);
     context.done(&list(&pending, "recorded").layout(Layout::Sentence(sentence)))
+}
+
+fn names_flyway_baseline(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| flyway::is_baseline(&name.to_string_lossy()))
 }
 
 async fn apply_all(pending: Vec<&Migration>, migrator: &Migrator<'_>, context: &Context) -> Result<(), CliError> {

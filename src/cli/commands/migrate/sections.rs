@@ -38,6 +38,22 @@ pub(crate) fn unmarked_rollback(path: &str, line: usize) -> CliError {
     )
 }
 
+/// Refuses the forward part of a file for which goose would replace variables.
+pub(super) fn check_no_substitution(path: &str, text: &str) -> Result<(), CliError> {
+    let mut start = 0;
+    for (line, number) in text.split_inclusive('\n').zip(1..) {
+        let words = line.trim_start().strip_prefix("--").unwrap_or_default().to_ascii_lowercase();
+        if words.split_whitespace().eq(["+goose", "envsub", "on"]) && !ends_in_quote_or_comment(&text[..start]) {
+            return Err(usage(
+                format!("{path}, line {number}: ddb does not replace variables; nothing was applied"),
+                "write their values into the file, and remove this annotation",
+            ));
+        }
+        start += line.len();
+    }
+    Ok(())
+}
+
 /// A line that begins a section.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Marker {

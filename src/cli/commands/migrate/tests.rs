@@ -11,7 +11,7 @@ fn read(names: &str, text: &str) -> Vec<Migration> {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, text).unwrap();
     }
-    read_all(directory.path(), &|_| false, &mut Remarks::default()).unwrap()
+    read_all(directory.path(), &|_| false, true, &mut Remarks::default()).unwrap()
 }
 
 fn running(names: &str, text: &str) -> String {
@@ -36,15 +36,15 @@ fn versions_compare_number_by_number() {
 #[test]
 fn only_a_file_beside_its_forward_file_is_a_rollback() {
     for (forward, others) in [
-        ("V1__t.sql V2.0__add.sql", "U1__t.sql U2__remove.sql B2__all.sql afterUndo.sql afterMigrateError__log.sql"),
-        ("1_t.sql", "1_t.rollback.sql 01_T_UNDO.sql 1_rollback.sql 1_revert_t.sql rollback_1_t.sql 7.down.sql"),
+        ("V1__t.sql V2.0__add.sql", "U1__t.sql U2__remove.sql afterUndo.sql afterMigrateError__log.sql"),
+        ("1_t.sql", "1_t.rollback.sql 01_T_UNDO.sql 1_rollback.sql 1_revert_t.sql rollback_1_t.sql 1.down.sql"),
         ("1_t-up.sql 002_s_up.sql", "1_t-down.sql 002_s_down.sql"),
         ("001.do.sql 2.do.c.sql 3.do.add.sql", "001.undo.sql 2.undo.c.sql 3.undo.remove.sql"),
         ("1_add_t_up.sql 2_create_users.sql", "1_drop_t_down.sql 2_users_rollback.sql"),
         ("schema.sql up.sql", "down.sql schema_down.sql"),
         ("1_scale_down.sql 2_undo_log_up.sql", "1_scale_down_undo.sql 2_undo_log_down.sql"),
         ("1_scale_up.sql 2_scale_down.sql 2_users.sql 3_count.sql 3_countdown.sql U4__t.sql", ""),
-        ("1_scale_down.up.sql 1_scale_up.up.sql afterClean.sql", "._3.sql README.md 2_a/up.sql"),
+        ("1_scale_down.up.sql 1_scale_up.up.sql afterClean.sql", "._3.sql README.md 1_a/up.sql"),
         ("1_scale/up.sql 1_scale_down/up.sql", "1_scale/down.sql .old/up.sql"),
     ] {
         assert_eq!(running(&format!("{forward} {others}"), "DROP TABLE t"), forward);
