@@ -17,4 +17,4 @@ pub use ddb_memory::set_limit as set_memory_limit;
 pub use error::ArchiveError;
 pub use read::{Catalog, Extracted, Period, ReadProgress, Replayed, Wanted};
 pub use storage::{Access, Archive, Keys};
-pub use write::{CurrentRetention, Event, Settings};
+pub use write::{Event, Settings};

@@ -11,4 +11,3 @@ mod run;
 mod survey;
 
 pub use archiver::{Event, Settings};
-pub use run::CurrentRetention;

@@ -21,25 +21,15 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The longest pause after a failure.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
-const SECONDS_PER_DAY: u64 = 86_400;
-
-/// How much of the past an archive keeps, before a run changes that.
-#[derive(Clone, Copy, Debug)]
-pub struct CurrentRetention {
-    /// The recorded retention. Without a record it is the time that the points span, which is zero in a new archive.
-    pub length: Duration,
-    /// The `keep` of a run that leaves it as it is. Without a record, that reaches back to the oldest point.
-    pub lossless_keep: Duration,
-}
 
 impl Archive {
-    /// Its retention.
+    /// Its recorded retention. Without a record it is the time that the points span, which is zero in a new archive.
     ///
     /// # Errors
     /// The destination fails.
-    pub async fn current_retention(&self) -> Result<CurrentRetention> {
+    pub async fn current_retention(&self) -> Result<Duration> {
         if let Some(recorded) = Policy::recorded_in(self).await.map_err(startup_error)? {
-            return Ok(CurrentRetention { length: recorded, lossless_keep: recorded });
+            return Ok(recorded);
         }
         let mut oldest_ms = u64::MAX;
         let mut newest_ms = u64::MIN;
@@ -50,10 +40,7 @@ impl Archive {
             }
         });
         listing.await.map_err(startup_error)?;
-        let length = Duration::from_millis(newest_ms.saturating_sub(oldest_ms));
-        let age = crate::clock::since_epoch().saturating_sub(Duration::from_millis(oldest_ms));
-        let days = age.max(length).as_secs() / SECONDS_PER_DAY + 1;
-        Ok(CurrentRetention { length, lossless_keep: Duration::from_secs(days * SECONDS_PER_DAY) })
+        Ok(Duration::from_millis(newest_ms.saturating_sub(oldest_ms)))
     }
 
     /// Archives a cluster until `stop` completes, or once. Returns the last point, which has all that was acknowledged.

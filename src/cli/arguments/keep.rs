@@ -1,9 +1,9 @@
-//! The unit `m` in `--keep`. It means minutes, but is often typed for months, so it never shortens a long retention.
+//! The unit `m` in `--keep`. It means minutes, but is often typed for months, so it may not shorten a long retention.
 
 use std::time::Duration;
 
 use crate::context::Context;
-use crate::error::CliError;
+use crate::error::{CliError, usage};
 use crate::terminal::confirm_locally;
 
 /// As months, larger numbers would be more than ten years.
@@ -27,26 +27,22 @@ impl AmbiguousKeep {
         (text.ends_with('m') && !minutes.is_zero() && minutes <= MAX_AMBIGUOUS).then_some(AmbiguousKeep { minutes })
     }
 
-    /// The new retention, or `None` if the `current` one stays, and the warning about that.
+    /// The retention that replaces the `current` one, and the warning about it.
     ///
     /// # Errors
-    /// A person does not confirm minutes.
-    pub(crate) fn resolve(self, current: Duration, context: &Context) -> Result<(Option<Duration>, String), CliError> {
+    /// The current one is long, or a person does not confirm minutes.
+    pub(crate) fn resolve(self, current: Duration, context: &Context) -> Result<(Duration, String), CliError> {
         let days = (self.minutes * MINUTES_PER_MONTH).as_secs() / 86_400;
         let seconds = self.minutes.as_secs();
         if current > MAX_SHORTENED {
-            let warning = format!(
-                "in --keep, m means minutes, and does not shorten a retention of more than 10 days, which is unchanged; \
-                 write {seconds}s to shorten it, or {days}d for months"
-            );
-            return Ok((None, warning));
+            return Err(usage(
+                "in --keep, m means minutes, which may not replace a retention of more than 10 days",
+                format!("write {seconds}s to shorten it, or {days}d for months"),
+            ));
         }
         if context.is_interactive() {
             confirm_locally(&format!("m means minutes; keep only the last {seconds} seconds"), false)?;
         }
-        Ok((
-            Some(self.minutes),
-            format!("in --keep, m means minutes; write {days}d for months, or {seconds}s for minutes"),
-        ))
+        Ok((self.minutes, format!("in --keep, m means minutes; write {days}d for months, or {seconds}s for minutes")))
     }
 }

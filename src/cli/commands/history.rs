@@ -59,9 +59,7 @@ async fn set_limits(keep: Option<&str>, max_mb: Option<u64>, context: &Context) 
     // The setting holds for all shards, unlike the time of the oldest change.
     let current = context.client()?.history(None).await?;
     let (keep, warning) = ambiguous.resolve(duration(&current.keep).unwrap_or(Duration::MAX), context)?;
-    if keep.is_some() || max_mb.is_some() {
-        context.client()?.limit_history(keep.map(format_duration).as_deref(), max_mb).await?;
-    }
+    context.client()?.limit_history(Some(&format_duration(keep)), max_mb).await?;
     context.warn(&warning);
     Ok(())
 }

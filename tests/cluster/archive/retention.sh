@@ -58,9 +58,9 @@ retention_in_minutes_gets_a_warning() {
     has 'kept for 6m'
     # Release 0.6 has stored six months in this way.
     ok ddb history --keep 186d
-    exits 0 'unchanged; write 300s' ddb history --keep 5m --max-mb 77
-    has 'kept for 4464h'
-    has '77 MiB'
+    exits 2 'write 300s' ddb history --keep 5m --max-mb 77
+    exits 0 'kept for 4464h' ddb history
+    lacks '77 MiB'
     ok ddb history --keep 300s
     has 'kept for 5m'
 }
@@ -71,7 +71,7 @@ minutes_do_not_shorten_a_long_retention() {
     once --keep 186d
     for day in 0 20 40 60; do
         archive_days $day
-        exits 0 'unchanged; write 360s' ddb archive run "$DEST" --once --keep 6m
+        exits 2 'write 360s' ddb archive run "$DEST" --once --keep 6m
     done
     prints 1 first_revision
     once --keep 360s
@@ -84,7 +84,6 @@ minutes_stay_minutes_after_a_pause() {
         echo "+${day}d" >clock.new && mv clock.new clock
         ddb insert t "$day" -q
         exits 0 'm means minutes' ddb archive run "$DEST" --once --keep 30m
-        lacks unchanged
     done
     ok test "$(first_revision)" -gt 3
 }

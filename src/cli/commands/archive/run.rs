@@ -85,9 +85,9 @@ pub(crate) async fn run_archiver(args: RunArgs, context: &Context) -> Result<(),
         Some(Keep::Exactly(keep)) => Some(keep),
         Some(Keep::Ambiguous(ambiguous)) => {
             let current = archive.current_retention().await?;
-            let (keep, warning) = ambiguous.resolve(current.length, context)?;
+            let (keep, warning) = ambiguous.resolve(current, context)?;
             keep_warning.set(Some(warning));
-            Some(keep.unwrap_or(current.lossless_keep))
+            Some(keep)
         }
     };
     let warn_of_keep = || {
