@@ -160,6 +160,21 @@ impl Selection {
         Ok(Bound { table: table.clone(), shown, earlier, ..self.bind(anchor)? })
     }
 
+    /// Refuses a later schema in which a filter's column has another type. Other rows pass then, without a change to report.
+    fn check_filtered_types(&self, table: &Table) -> Result<(), Failure> {
+        let is_earlier = |anchor: &&Arc<Table>| anchor.id == table.id && anchor.revision < table.revision;
+        let Some(anchor) = self.anchor.as_ref().filter(is_earlier) else { return Ok(()) };
+        for Filter { column, .. } in &self.filters {
+            if let (Ok(old), Ok(new)) = (anchor.column(column), table.column(column))
+                && anchor.columns[old].kind != table.columns[new].kind
+            {
+                let message = format!("column \"{column}\" of table \"{}\" has changed its type", table.name);
+                return Err(Failure::new(Code::TypeMismatch, message).hint("begin again: initial=true"));
+            }
+        }
+        Ok(())
+    }
+
     /// As `bind`, for a table that may lack some of the columns.
     fn bind_existing(&self, table: &Arc<Table>) -> Bound {
         let existing = || self.columns.iter().filter_map(|column| table.column(column).ok()).collect();
@@ -271,6 +286,7 @@ impl<'s> Writer<'s> {
             }
             match change {
                 Changed::Schema(table, SchemaChange::Altered) => {
+                    self.selection.check_filtered_types(table).map_err(Stop::Failed)?;
                     let before = schemas.insert(table.id, table).cloned();
                     let before = before.map_or_else(|| view.schema_at(table.id, revision.revision - 1), Ok);
                     write_altered_table(out, &*before.map_err(|error| Stop::Failed(unreadable(error)))?, table);

@@ -15,6 +15,7 @@ use crate::print::Format;
 use crate::process::signals::end_if_told;
 use crate::terminal::output;
 use ddb_client::Watch;
+use ddb_model::{Code, Failure};
 use ddb_protocol::{FeedLine, RevisionLine};
 
 const EXAMPLES: &str = "\
@@ -47,7 +48,7 @@ pub(crate) struct Args {
     /// Start after this moment instead of now
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     since: Option<String>,
-    /// Start with the current rows; with --since or --cursor only if that history is gone
+    /// Start with the current rows; with --since or --cursor only if that history is gone, and not for --exec
     #[arg(long)]
     initial: bool,
     /// Report a table that was restored, replaced or rebuilt by a migration, and continue
@@ -130,7 +131,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             _ => (true, false),
         };
         if has_position && exec.is_some() && matches!(line, FeedLine::Rows(_, true)) {
-            context.warn("beginning again with the current rows; rows that are gone meanwhile are not reported");
+            return Err(missed_changes());
         }
         has_position = true;
         match &exec {
@@ -159,6 +160,13 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
     }
     cursor.map_or(Ok(()), |mut cursor| cursor.save())
+}
+
+/// The error for a feed that begins again. The command of `--exec` would never learn of the rows that are gone meanwhile.
+fn missed_changes() -> CliError {
+    Failure::new(Code::Compacted, "the changes since the last position are no longer available")
+        .hint("empty your copy of the rows, and begin again without --since or the file of --cursor")
+        .into()
 }
 
 fn format(context: &Context) -> Result<Format, CliError> {
