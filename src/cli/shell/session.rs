@@ -16,9 +16,6 @@ use crate::terminal::output;
 use crate::transaction::{OwnedTransaction, Transaction, check_allowed};
 use ddb_sql::{Control, Setting, each_statement};
 
-const KEYS_STAY_ON: &str =
-    "PRAGMA foreign_keys = OFF applies only to SQL; commands check foreign keys and run their actions";
-
 /// What happens after a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum After {
@@ -192,7 +189,11 @@ impl Session {
             return (self.exit_code(Err(error), &context), false);
         }
         if self.settings.key_mode.is_off && changes_rows(&cli.command) {
-            context.deferred_warnings.push(KEYS_STAY_ON);
+            let error = usage(
+                "a command cannot write while foreign_keys is off, as it would run the actions of the keys",
+                "write it in SQL, or first run: PRAGMA foreign_keys = ON;",
+            );
+            return (self.exit_code(Err(error), &context), false);
         }
         let result = match cli.command {
             Command::Client(command) => self.wait(ask(command, &context)),

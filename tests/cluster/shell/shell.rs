@@ -316,7 +316,7 @@ async fn nothing_cascades_after_foreign_keys_off() {
 }
 
 #[tokio::test]
-async fn commands_ignore_foreign_keys_off_and_warn() {
+async fn commands_do_not_write_while_foreign_keys_is_off() {
     let cluster = Cluster::start(1).await;
     let schema = "CREATE TABLE p (id INTEGER PRIMARY KEY, code INT UNIQUE);
         CREATE TABLE c (id INTEGER PRIMARY KEY, code INT REFERENCES p (code) ON DELETE CASCADE ON UPDATE SET NULL);
@@ -332,8 +332,9 @@ async fn commands_ignore_foreign_keys_off_and_warn() {
         "update p 5 code=8",
         "insert p 6 code=9 --upsert",
     ] {
-        run(commands).success().stderr(contains("applies only to SQL"));
+        run(commands).code(2).stderr(contains("while foreign_keys is off"));
     }
-    run("search p -q\ndelete p --all --dry-run -q").success().stderr("");
-    assert_eq!(cluster.csv("c"), "id,code\n5,\n6,\n");
+    run("search p -q\ndelete p --all --dry-run -q").success();
+    run("PRAGMA foreign_keys = ON;\ndelete p 6").success();
+    assert_eq!(cluster.csv("c"), "id,code\n1,1\n2,2\n3,3\n4,4\n5,5\n");
 }
