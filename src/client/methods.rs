@@ -61,6 +61,8 @@ pub struct Client {
     pub(super) by_key: bool,
     /// Whether writes ask the nodes to refuse misfits.
     pub(super) refuses_misfits: bool,
+    /// Whether they ask them to refuse a value for a generated column.
+    pub(super) refuses_generated: bool,
     /// The open transaction that `transact` joins.
     pub(super) transaction: Option<Arc<str>>,
 }
@@ -123,6 +125,7 @@ impl Client {
             read_only: None,
             by_key: false,
             refuses_misfits: false,
+            refuses_generated: false,
             transaction: None,
         })
     }

@@ -38,6 +38,8 @@ pub struct Session {
     pub large_timeout: Option<Duration>,
     /// Whether a write with a misfit is refused, instead of stored with a warning.
     pub(super) refuses_misfits: bool,
+    /// Whether a value for a generated column is refused, instead of ignored with a warning.
+    pub(super) refuses_generated: bool,
     pub(super) trace: Arc<Trace>,
     /// The node of another shard that has sent the operation.
     pub(super) caller: Option<Caller>,
@@ -90,6 +92,7 @@ impl Session {
             uses_leader_lease: false,
             large_timeout: Some(Duration::ZERO),
             refuses_misfits: false,
+            refuses_generated: false,
             caller: None,
             shard_filter: None,
             route: Route::default(),

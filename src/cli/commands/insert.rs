@@ -71,7 +71,7 @@ async fn insert(args: &Args, row_id: &str, context: &Context) -> Result<(), CliE
     let client = context.client()?;
     let mut cells = values::cells(&args.values, &args.table, context).await?;
     // Stdin may have taken time.
-    let client = client.until(client.timeout());
+    let client = client.until(client.timeout()).refusing_generated();
     let (mut by_key, mut row_id) = (args.key, row_id.to_string());
     // After `--` it is an id, whatever it looks like; it is also one if the table has such a row.
     if context.trailing_words <= args.values.len()
@@ -215,7 +215,7 @@ async fn generated(args: &Args, context: &Context) -> Result<(), CliError> {
     let client = context.client()?;
     let cells = values::cells(&words, &args.table, context).await?;
     // Stdin may have taken time.
-    let client = client.until(client.timeout());
+    let client = client.until(client.timeout()).refusing_generated();
     let write = async |client: &Client| insert_with_new_id(client, args, cells.clone(), context).await;
     context.confirming_misfits(&client, false, write).await
 }

@@ -88,7 +88,7 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
     let cells = values::changes(&args.values, &args.table, context).await?;
     hint_at_operators(&args.table, &cells, context).await;
     let write = async |client: &Client| update_row(client, &args, row_id, &cells, context).await;
-    context.confirming_misfits(&context.client()?, args.which.yes(), write).await
+    context.confirming_misfits(&context.client()?.refusing_generated(), args.which.yes(), write).await
 }
 
 async fn update_row(

@@ -48,8 +48,17 @@ impl Client {
         Client { refuses_misfits, ..self }
     }
 
-    /// The same request with strict handling, if the client wants that.
+    /// The same client, whose writes ask the nodes to refuse a value for a generated column instead of ignoring it.
+    #[must_use]
+    pub fn refusing_generated(self) -> Client {
+        Client { refuses_generated: true, ..self }
+    }
+
+    /// The same request with stricter handling, if the client wants that.
     pub(crate) fn strict(&self, request: &Request) -> Option<Request> {
-        (self.refuses_misfits && request.write).then(|| request.clone().header("prefer", "handling=strict".into()))
+        let misfits = (self.refuses_misfits && request.write).then_some("handling=strict");
+        let generated = self.refuses_generated.then_some("generated=refuse");
+        let preferences: Vec<_> = misfits.into_iter().chain(generated).collect();
+        (!preferences.is_empty()).then(|| request.clone().header("prefer", preferences.join(", ")))
     }
 }

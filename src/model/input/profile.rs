@@ -56,8 +56,8 @@ pub enum InputNotice {
 pub struct InputWarnings {
     /// About values that an application may not be able to read.
     pub misfits: Vec<String>,
-    /// All others.
-    pub others: Vec<String>,
+    /// The generated columns for which it has values.
+    pub generated: Vec<String>,
     /// What was converted. These are no warnings, so `-q` hides them.
     pub remarks: Vec<String>,
     /// Why the write is refused, unless the `unsampled_tables` have the missing format in another shard.
@@ -69,12 +69,13 @@ pub struct InputWarnings {
 impl InputWarnings {
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
-        self.misfits.is_empty() && self.others.is_empty() && self.remarks.is_empty() && self.refusal.is_none()
+        self.misfits.is_empty() && self.generated.is_empty() && self.remarks.is_empty() && self.refusal.is_none()
     }
 
     /// All of them but the remarks.
     pub fn into_vec(self) -> Vec<String> {
-        [self.misfits, self.others].concat()
+        let ignored = |name: &String| format!("column \"{name}\" is generated; the value for it is ignored");
+        self.misfits.into_iter().chain(self.generated.iter().map(ignored)).collect()
     }
 }
 

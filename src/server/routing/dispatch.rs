@@ -280,6 +280,7 @@ fn configure(session: &mut Session, params: &Params, path: &str, headers: &Heade
     session.consistency = params.want;
     session.uses_leader_lease = params.level.or_else(|| level_prefix::level(path)) == Some(ReadLevel::Leader);
     session.refuse_misfits(prefers(headers, "handling=strict"));
+    session.refuse_generated(prefers(headers, "generated=refuse"));
     if prefers(headers, "small-transaction") {
         session.large_timeout = None;
     } else {

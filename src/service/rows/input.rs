@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use crate::request::{blocking, store_failure};
 use crate::session::Session;
-use ddb_model::{Answer, Failure, IdempotencyKey, InputWarnings, Reason, Refusal, Write};
+use ddb_model::{Answer, Code, Failure, IdempotencyKey, InputWarnings, Reason, Refusal, Write};
 use ddb_protocol::Notices;
 use ddb_store::{RemoteFormats, View};
 
@@ -21,10 +21,41 @@ fn prepare(view: &View, mut write: Write, now_ms: u64, remote: &RemoteFormats) -
     Ok((write, warnings.map_err(store_failure)?))
 }
 
+fn generated_column(name: &str) -> Failure {
+    Failure::new(Code::TypeMismatch, format!("cannot set generated column \"{name}\""))
+        .with_consequence("nothing was written")
+        .hint("leave it out")
+}
+
 impl Session {
     /// Sets whether `propose_input` refuses misfits.
     pub fn refuse_misfits(&mut self, refuses_misfits: bool) {
         self.refuses_misfits = refuses_misfits;
+    }
+
+    /// Sets whether a value for a generated column is refused.
+    pub fn refuse_generated(&mut self, refuses_generated: bool) {
+        self.refuses_generated = refuses_generated;
+    }
+
+    /// Refuses a value for a generated column in a write for an open transaction, which is prepared where that runs.
+    pub(crate) async fn check_generated_input(&self, write: &mut Write, deadline: Instant) -> Result<(), Failure> {
+        if self.refuses_generated
+            && let Some(column) = self.read_latest(deadline).await?.generated_input(write)
+        {
+            // The refusal describes the table.
+            self.service.auth.check_write(&self.requester, write).await?;
+            return Err(generated_column(&column));
+        }
+        Ok(())
+    }
+
+    /// The warnings about a write, unless they refuse it.
+    fn accept_input(&self, mut warnings: InputWarnings) -> Result<InputWarnings, Failure> {
+        match warnings.generated.first() {
+            Some(column) if self.refuses_generated => Err(generated_column(column)),
+            _ => warnings.refusal.take().map_or(Ok(warnings), Err),
+        }
     }
 
     /// The write as apply needs it, for a dry run or as the template of batches. Misfits only cause warnings.
@@ -94,7 +125,7 @@ impl Session {
             // Refusals and warnings describe the table.
             Box::pin(self.service.auth.check_write(&self.requester, &write)).await?;
         }
-        Ok((write, outcome.and_then(|mut warnings| warnings.refusal.take().map_or(Ok(warnings), Err))))
+        Ok((write, outcome.and_then(|warnings| self.accept_input(warnings))))
     }
 
     /// Prepares a write by the rows of this shard. If those lack a format, it starts over with those of the others.

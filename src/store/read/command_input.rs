@@ -196,8 +196,7 @@ impl Converter<'_> {
         for (name, cell) in row.cells {
             let Some(place) = position(table, name) else { continue };
             if table.generated(place).is_some() {
-                let warning = format!("column \"{name}\" is generated; the value for it is ignored");
-                self.ignored.insert((table.id, place), warning);
+                self.ignored.insert((table.id, place), name.clone());
             } else if let Cell::Text(text) | Cell::Exact(Value::Text(text)) = cell
                 && let Some((_, typed, stored)) = key_words.iter().find(|word| word.0 == place && word.1 == *text)
             {
@@ -242,6 +241,15 @@ impl View {
                 && CheckedFilters::new(filters, table, &[], Some(now_ms)).is_ok_and(|checked| !checked.may_refuse())
         };
         !filters.is_empty() && !self.schema_for_write(table).is_some_and(is_plain)
+    }
+
+    /// The first generated column for which a write has a value.
+    pub fn generated_input(&self, write: &mut Write) -> Option<String> {
+        rows_of(write).iter().find_map(|row| {
+            let table = self.schema_for_write(row.table)?;
+            let is_generated = |name: &&String| position(table, name).is_some_and(|at| table.generated(at).is_some());
+            row.cells.iter().map(|(name, _)| name).find(is_generated).cloned()
+        })
     }
 
     /// Whether `prepare_input` may need the formats of other shards.
@@ -336,7 +344,7 @@ impl View {
         let Converter { misfits, ignored, remarks, refusal, unsampled_tables, .. } = converter;
         Ok(InputWarnings {
             misfits: misfits.into_values().collect(),
-            others: ignored.into_values().collect(),
+            generated: ignored.into_values().collect(),
             remarks: remarks.into_values().collect(),
             refusal: refusal.map(|refusal| refusal.with_consequence("nothing was written")),
             unsampled_tables,

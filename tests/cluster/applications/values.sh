@@ -51,7 +51,7 @@ input_follows_the_declared_type() {
     ok ddb import u new.csv --append
     rows '32 32' 'SELECT length(id) FROM u'
     exits 0 'look like 0123456789abcdef' ddb insert u 0123456789ABCDEF0123456789ABCDEF unit-price=1
-    exits 0 '^warning.*generated' ddb update u "$(csv sql 'SELECT min(id) FROM u')" twice=7
+    exits 8 'generated column' ddb update u "$(csv sql 'SELECT min(id) FROM u')" twice=7
     exits 2 . ddb insert u unit-price=1
     legacy_sql 'CREATE TABLE days (day DATE PRIMARY KEY)'
     exits 8 declared ddb insert days now --key

@@ -10,11 +10,18 @@ const PRELUDE: &str = r#"create() { sql "CREATE TABLE t ($1, twice INT NOT NULL 
     state() { rows 'SELECT twice FROM t WHERE twice >= 0 ORDER BY twice'; }"#;
 
 #[tokio::test]
-async fn commands_ignore_given_values() {
+async fn commands_refuse_given_values() {
     let cluster = Cluster::start(1).await;
     let transcript = r#"create 'id INTEGER PRIMARY KEY, n INT'; ddb table show t ~> 0 not-null generated as (
-        ddb -q insert t 1 n=1; ddb -q insert t 2 n=002 twice=many; ddb -q update t 3 --upsert n+=3 twice+=1; state => 2 4 6
-        ddb -q update t 1 twice:=null; ddb -q update t --where twice.ge=4 n+=2 twice=x --yes; state => 2 8 10
+        ddb -q insert t 1 n=1; ddb -q insert t 2 n=002; ddb -q update t 3 --upsert n+=3; state => 2 4 6
+        ddb insert t 4 n=4 twice=8 ~> 8 cannot set generated column "twice"
+        ddb insert t --generate-id twice=8 ~> 8 generated column
+        ddb update t 4 --upsert twice+=1 ~> 8 generated column
+        ddb update t 1 n=5 twice:=null ~> 8 generated column
+        ddb update t --where twice.ge=4 n+=2 twice=x --yes ~> 8 generated column
+        ddb update t --all --limit 1 twice=1 ~> 8 generated column
+        ddb shell -c 'BEGIN; update t 1 twice=1; COMMIT;' ~> 8 generated column
+        ddb -q update t --where twice.ge=4 n+=2 --yes; state => 2 8 10
         ddb update t --all --limit 1 n=6 --returning twice -o raw; ddb update t 2 n=7 --returning twice -o raw => 12 14
         lines '{"replace":{"table":"t","row_id":"3","data":{"twice":[]}}}' > txn; mark ddb txn -f txn; state => 0 12 14
         sql 'ALTER TABLE t ADD next INT AS (id + twice)'; sql 'UPDATE t SET id = 9 WHERE id = 1'

@@ -116,7 +116,9 @@ impl RowSelector {
             let rows = ChangeRows { table: table.into(), filters, change, dry_run: self.dry_run };
             let client = if self.wait.is_some() { context.lasting_client()? } else { context.client()? };
             let write = async |client: &Client| self.take(client, &rows, limit, context).await;
-            return context.confirming_misfits(&client.in_shard(self.shard), self.yes, write).await;
+            return context
+                .confirming_misfits(&client.in_shard(self.shard).refusing_generated(), self.yes, write)
+                .await;
         }
         if !self.returning.is_empty() {
             return Err(usage(
@@ -128,7 +130,7 @@ impl RowSelector {
             context.check_confirmable(&format!("{verb} rows of {table}"))?;
         }
         let rows = ChangeRows { table: table.into(), filters, change, dry_run: true };
-        let client = context.client_for(DEFAULT_TIMEOUT)?.in_shard(self.shard);
+        let client = context.client_for(DEFAULT_TIMEOUT)?.in_shard(self.shard).refusing_generated();
         if self.dry_run {
             return show_dry_run(&client, rows, verb, context).await;
         }
@@ -140,6 +142,7 @@ impl RowSelector {
         let changed = context
             .client_for(DEFAULT_TIMEOUT)?
             .in_shard(self.shard)
+            .refusing_generated()
             .change_rows(&ChangeRows { dry_run: false, ..rows })
             .await?;
         let Changed { rows, transactions, revision, .. } = changed;

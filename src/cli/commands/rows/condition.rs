@@ -131,9 +131,10 @@ pub(crate) async fn send(
     // Only such a request can insert a row without an id.
     let by_key = key.is_some()
         || matches!(operations, [Operation::Put { row_id, mode: PutMode::Insert, .. }, ..] if row_id.is_empty());
-    transaction
-        .run(async |client| client.by_key(by_key).transact(checks, operations, false).await.map_err(bare), context)
-        .await
+    let transact = async |client: &Client| {
+        client.by_key(by_key).refusing_generated().transact(checks, operations, false).await.map_err(bare)
+    };
+    transaction.run(transact, context).await
 }
 
 /// The error of a conditional write. With --quiet, only the exit code says that the condition did not hold.

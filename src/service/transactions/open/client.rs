@@ -124,10 +124,11 @@ impl Session {
     pub async fn transact_in(
         &self,
         id: TransactionId,
-        write: Write,
+        mut write: Write,
         deadline: Instant,
     ) -> Result<(Transacted, Vec<String>), Failure> {
         self.service.node.answers.check()?;
+        self.check_generated_input(&mut write, deadline).await?;
         let targets = targets(&write);
         match self.send(id, Request::Command(Arc::new(write)), self.context_until(deadline), deadline).await? {
             Reply::Done(Executed { revision, results, warnings, .. }) => {
