@@ -229,9 +229,10 @@ async fn ttl_undo_and_restore_warn_of_rows_that_have_expired() {
     cluster.type_in("insert e 7 at=+5s", 0);
     cluster.type_in("backup e.ddb", 0);
     await_rows("e", 1).await;
-    assert!(cluster.type_in("restore e.ddb --table e --as gone", 0).contains("1 row has already expired"));
-    assert!(!cluster.type_in("restore e.ddb --table e --as kept --no-ttl", 0).contains("warning"));
-    await_rows("gone", 1).await;
+    assert!(cluster.type_in("restore e.ddb --table e --replace --yes", 0).contains("1 row has already expired"));
+    assert!(!cluster.type_in("restore e.ddb --table e --as kept", 0).contains("warning"));
+    await_rows("e", 1).await;
+    assert_eq!(cluster.get(1, "/v1/tables/kept").await.json["ttl"], serde_json::Value::Null);
     assert_eq!(cluster.type_in("search kept --count", 0), "2\n");
 }
 

@@ -89,10 +89,15 @@ impl RestoreOptions {
         Ok(header.tables.iter().filter_map(named).collect())
     }
 
+    /// Whether a table keeps its expiry. The rows of a copy are there to be looked at.
+    fn keeps_expiry(&self, table: &Table) -> bool {
+        !self.no_ttl && self.copy_name(table).is_none()
+    }
+
     /// How many rows of a part expire as soon as they are restored.
     pub(super) fn count_expired(&self, part: &Held, now_ms: u64) -> u64 {
         match part {
-            Held::Rows(table, rows) if !self.no_ttl => {
+            Held::Rows(table, rows) if self.keeps_expiry(table) => {
                 rows.iter().filter(|(_, values)| table.is_expired(values, now_ms)).count() as u64
             }
             _ => 0,
@@ -102,8 +107,9 @@ impl RestoreOptions {
     /// The step that writes a part to the hidden table for `name`, which was created at `revision`.
     pub(super) fn step(&self, part: Held, (restore, name): (&str, &str), revision: u64) -> Option<RestoreStep> {
         let part = if let Held::Table(table) = &part { Held::Table(self.schema(table)) } else { part };
+        let loses_expiry = matches!(&part, Held::End(table, _) if !self.keeps_expiry(table));
         let mut step = part.step(restore, name, revision)?;
-        if let (RestoreStep::Finish { ttl, .. }, true) = (&mut step, self.no_ttl) {
+        if let (RestoreStep::Finish { ttl, .. }, true) = (&mut step, loses_expiry) {
             *ttl = None;
         }
         Some(step)
