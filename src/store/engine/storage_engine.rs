@@ -386,7 +386,8 @@ impl Engine {
         if let Some(sealed) = sealed.filter(|_| on(Mutant::AppliedApart)) {
             write_mark(sealed, &own.disk)?;
         }
-        let (garbage_bytes, allocated_before) = (self.garbage_bytes.load(Ordering::Relaxed), self.allocated_bytes());
+        let garbage_bytes = self.garbage_bytes.load(Ordering::Relaxed);
+        let allocated_before = if cfg!(debug_assertions) { self.allocated_bytes() } else { None };
         let mut transaction = own.disk.begin()?;
         if let Some(sealed) = sealed {
             sealed.for_newest(|changes| {
