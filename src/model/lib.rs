@@ -53,6 +53,7 @@ pub use input::{
     ColumnProfile, InputNotice, InputSource, InputWarnings, Meaning, SAMPLE_VALUES, StoredFormat, TimeFormat,
     TimePrecision, uuid_for,
 };
+pub use schema::{APPLICATION_ID, HeaderField};
 pub use schema::{
     Action, AlterContext, Alteration, Awaited, CheckConstraint, Column, ColumnDefault, ColumnOptions, ColumnSpec,
     ColumnType, Constraint, EXACT_BY_DEFAULT, Entry, ExactOptions, ForeignKey, FullText, GeneratedColumn, Index,

@@ -14,12 +14,11 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 const EXAMPLES: &str = "\
 A dump has the tables of one revision with their rows, constraints, indexes,
-triggers and views, but neither users nor expiry. Both sqlite3 and
-ddb import --all load it, though sqlite3 refuses vector indexes. Only a complete
-one ends with COMMIT. --timeout limits how long the transfer may make no
-progress; here it is 30s unless you set it. If the cluster has named databases,
-choose with --database or --table. Otherwise default is written, and the exit
-code is 2.
+triggers, views and expiry, but no users. Both sqlite3 and ddb import --all
+load it, though sqlite3 refuses vector indexes. Only a complete one ends with
+COMMIT. --timeout limits how long the transfer may make no progress; here it is
+30s unless you set it. If the cluster has named databases, choose with
+--database or --table. Otherwise default is written, and the exit code is 2.
 
 Examples:
   ddb dump > school.sql
@@ -60,9 +59,6 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
     }
     check_nothing_left_out(&args.table, "-", "ddb backup --all-databases", &client, context).await?;
-    if dump.is_partial() {
-        context.warn("the dump has only the tables and views that you may read; a complete one needs the right read");
-    }
     if remark.is_found {
         context.warn(
             "sqlite3 will refuse the CREATE INDEX of each vector index, and load the rest; libSQL loads all of it",

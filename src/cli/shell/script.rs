@@ -105,7 +105,7 @@ impl Script<'_> {
         let mut at = 0;
         loop {
             let above = first + text[..at].matches('\n').count();
-            self.awaits_dump |= text[at..].trim_start().starts_with(Dump::START);
+            self.awaits_dump |= Dump::begins(text[at..].trim_start());
             match next_after(&text[at..], all, progress) {
                 Next::Nothing => return (text.len(), true),
                 Next::Open(why) if all => {

@@ -20,7 +20,6 @@ pub struct Export {
     spool: spool::Reader,
     /// The task that reads ahead, which ends with this. It needs a worker thread to run while the caller blocks.
     download: JoinSet<Result<(), ClientError>>,
-    is_partial: bool,
 }
 
 /// A streamed answer.
@@ -85,12 +84,6 @@ impl Client {
 }
 
 impl Export {
-    /// Whether it is a dump of only those tables that the client may read.
-    #[doc(hidden)]
-    pub fn is_partial(&self) -> bool {
-        self.is_partial
-    }
-
     /// The next bytes; `None` at the end.
     ///
     /// # Errors
@@ -110,7 +103,6 @@ impl Export {
 impl Stream {
     /// Reads the rest in the background, as fast as it arrives.
     pub(crate) fn read_ahead(mut self) -> Export {
-        let is_partial = self.response.headers().contains_key("ddb-partial");
         let ((mut writer, spool), mut download) = (spool::channel(), JoinSet::new());
         download.spawn(async move {
             while let Some(bytes) = self.next().await? {
@@ -120,7 +112,7 @@ impl Stream {
             }
             Ok(())
         });
-        Export { spool, download, is_partial }
+        Export { spool, download }
     }
 
     /// The node that it comes from.

@@ -24,9 +24,9 @@ mod retype;
 mod row_migration;
 mod row_name;
 mod source;
+mod stored_settings;
 mod table;
 mod trigger;
-mod user_version;
 
 pub use exact::{ExactOptions, TableKind};
 pub use full_text::FullText;
@@ -54,8 +54,10 @@ pub use primary_key::split_key;
 pub use retype::{Awaited, Retype, Unfit};
 pub use row_migration::{MigrationError, RowMigration};
 pub use source::{IndexSource, TableSource};
+pub use stored_settings::{
+    APPLICATION_ID, EXACT_BY_DEFAULT, HeaderField, MIGRATIONS_TABLE, STORED_SETTINGS, USER_VERSION,
+};
 pub use table::{MAX_COLUMNS, Table};
 pub use trigger::{Trigger, TriggerEvent};
-pub use user_version::{EXACT_BY_DEFAULT, MIGRATIONS_TABLE, STORED_SETTINGS, USER_VERSION};
 
 pub(crate) use indexes::{NULL, NUMBER, TEXT, begin_text, encode_value};

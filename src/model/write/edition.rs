@@ -6,7 +6,8 @@
 //! how to add a rule.
 
 use crate::{
-    Alteration, Constraint, Definition, MapChange, RestoreStep, ScriptStep, ShardStep, Table, TableOption, Write,
+    APPLICATION_ID, Alteration, Constraint, Definition, MapChange, RestoreStep, ScriptStep, ShardStep, Table,
+    TableOption, Write, hidden_parts,
 };
 
 /// The edition of release 0.8.
@@ -26,6 +27,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "a user sees the past of a table only from the moment of the grant",
             "foreign keys that were suspended check new writes and run their actions, whatever orphans exist",
             "in new tables, untyped ids that are integers sort as numbers",
+            "PRAGMA application_id is stored",
             "a purge ends the rights in its database",
             "checks, indexes and generated columns take COLLATE, and new ones write floats as queries do",
             "sqlite_sequence lists a table whose counter is 0",
@@ -52,7 +54,8 @@ impl TableOption {
 impl Table {
     /// The edition that a release has to know to read it.
     pub fn needs(&self) -> u32 {
-        self.options().iter().map(TableOption::needs).fold(OLDEST_EDITION, u32::max)
+        let by_name = if self.name == APPLICATION_ID { EIGHTH_EDITION } else { OLDEST_EDITION };
+        self.options().iter().map(TableOption::needs).fold(by_name, u32::max)
     }
 }
 
@@ -78,10 +81,16 @@ impl Write {
             {
                 EIGHTH_EDITION
             }
+            Write::Restore(RestoreStep::TableWithOptions(table, _))
+                if hidden_parts(&table.name).is_some_and(|(_, name)| name == APPLICATION_ID) =>
+            {
+                EIGHTH_EDITION
+            }
             Write::Restore(RestoreStep::TableWithOptions(_, options)) => {
                 options.iter().map(TableOption::needs).fold(OLDEST_EDITION, u32::max)
             }
             Write::Step(ScriptStep::AllowMissingParents) => EIGHTH_EDITION,
+            Write::Define(Definition::CreateView { name, .. }) if name == APPLICATION_ID => EIGHTH_EDITION,
             Write::Restore(RestoreStep::ShowAlone { .. })
             | Write::Shard(ShardStep::Change(MapChange::CommitRestore { .. })) => EIGHTH_EDITION,
             #[cfg(feature = "next-edition")]

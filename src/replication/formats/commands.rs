@@ -50,7 +50,7 @@ pub(super) fn exact_writes() -> Vec<Vec<Proposal>> {
     let (mut recorder, table) = (Recorder::new(), || "seats".to_string());
     let setting = ddb_model::Definition::CreateView {
         name: ddb_model::EXACT_BY_DEFAULT.into(),
-        view: ddb_model::ViewDefinition::of_user_version(1),
+        view: ddb_model::ViewDefinition::of_header_value(1),
     };
     recorder.apply(Write::Define(setting)).unwrap();
     recorder.apply_sql(

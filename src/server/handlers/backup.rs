@@ -1,6 +1,5 @@
 //! Backups and dumps over HTTP.
 
-use hyper::header::HeaderValue;
 use warp::reply::Response;
 
 use crate::connection::in_flight::SendsBackup;
@@ -12,10 +11,7 @@ use ddb_service::Session;
 /// `GET /v1/dump?table=&schema_only=`.
 pub(crate) async fn dump(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let dump = session.dump(tables(&request), request.params.flag("schema_only")?, request.deadline).await?;
-    let mut response = reply::stream("text/plain; charset=utf-8", dump.value);
-    if tables(&request).is_empty() && !session.may_read_all() {
-        response.headers_mut().insert("ddb-partial", HeaderValue::from_static("true"));
-    }
+    let response = reply::stream("text/plain; charset=utf-8", dump.value);
     Ok(request.read_at(response, dump.revision))
 }
 

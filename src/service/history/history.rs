@@ -7,7 +7,7 @@ use tokio::time::{Duration, Instant};
 
 use crate::request::{Destination, RequestOptions, Revisioned, check_deadline, read_error};
 use crate::session::Session;
-use ddb_model::{Changed, Code, Failure, HistoryLimits, RowChange, SchemaChange, Table, USER_VERSION, Write, utc_ms};
+use ddb_model::{Changed, Code, Failure, HeaderField, HistoryLimits, RowChange, SchemaChange, Table, Write, utc_ms};
 use ddb_protocol::{Command, CommandList, HistoryInfo, write_version};
 use ddb_store::Version;
 use ddb_store::{StoreError, VersionCursor, VersionQuery, View};
@@ -271,9 +271,9 @@ fn last_commands(
                     add_table(command, &table_of(change).name);
                 }
             }
-            redefined
-                .iter()
-                .for_each(|name| add_table(command, if *name == USER_VERSION { "user_version" } else { name }));
+            for name in &redefined {
+                add_table(command, HeaderField::stored_in(name).map_or(name, |field| field.pragma()));
+            }
             if found.len() as u64 > limit {
                 found.pop_first();
             }

@@ -62,8 +62,8 @@ fn unfinished_move(shard: ShardId) -> Failure {
 
 /// The message for tables in several shards.
 fn split_message(map: &ShardMap, tables: &[String]) -> String {
-    if tables.iter().any(|name| ddb_model::STORED_SETTINGS.contains(&name.as_str())) {
-        return "user_version is in shard 0, and a table is in another shard".into();
+    if let Some(field) = tables.iter().find_map(|name| ddb_model::HeaderField::stored_in(name)) {
+        return format!("{} is in shard 0, and a table is in another shard", field.pragma());
     }
     let places: Vec<String> = tables.iter().map(|name| format!("\"{name}\" in {}", map.distribution(name))).collect();
     format!("the tables are in several shards: {}", places.join(", "))

@@ -63,7 +63,6 @@ pub(super) static CONSTANTS: &[Relation] = &[
     ignored("pragma_threads", "0", Answer::Always),
     ignored("pragma_trusted_schema", "0", Answer::OnRead),
     ignored("pragma_wal_autocheckpoint", "1000", Answer::Always),
-    fixed("pragma_application_id", "0", &["0"], Answer::OnRead),
     fixed("pragma_case_sensitive_like", "0", OFF, Answer::Never),
     fixed("pragma_count_changes", "0", OFF, Answer::OnRead),
     fixed("pragma_encoding", "UTF-8", &["utf-8", "utf8"], Answer::OnRead),

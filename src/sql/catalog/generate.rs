@@ -46,7 +46,7 @@ fn declaration(table: &Table, keeps_id_order: bool) -> String {
     match (table.source_sql(), table.view()) {
         (Some(sql), _) => sql.into(),
         (None, Some(view)) => create_view(&table.name, view, &view.select),
-        (None, None) => create_table(table, layout, |_| true),
+        (None, None) => create_table(table, layout),
     }
 }
 
@@ -98,7 +98,7 @@ pub(crate) fn is_constraint(table: &Table, index: &Index) -> bool {
         || table.source_sql().is_none() && table.declared_index_name(index).is_none() && is_inline(table, index)
 }
 
-pub(crate) fn create_table(table: &Table, layout: Layout, is_kept: impl Fn(&ForeignKey) -> bool) -> String {
+pub(crate) fn create_table(table: &Table, layout: Layout) -> String {
     if let Some(declaration) = table.full_text() {
         return crate::full_text::create_statement(&table.name, declaration);
     }
@@ -122,7 +122,7 @@ pub(crate) fn create_table(table: &Table, layout: Layout, is_kept: impl Fn(&Fore
             without_affinity(&check.expression.to_sql(table))
         )
     }));
-    parts.extend(table.foreign_keys().filter(|key| is_kept(key)).map(|key| foreign_key(table, key)));
+    parts.extend(table.foreign_keys().map(|key| foreign_key(table, key)));
     let options = match table.exact().map(|exact| (exact.is_strict, exact.is_without_rowid)) {
         Some((true, true)) => " STRICT, WITHOUT ROWID",
         Some((true, false)) => " STRICT",

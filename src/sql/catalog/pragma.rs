@@ -104,10 +104,10 @@ impl Pragma {
             // It is a statement of its own, whose rows are streamed.
             Kind::KeyCheck if self.is_of_main() => return None,
             Kind::Constant(_) => return None,
-            Kind::UserVersion | Kind::Usage(_) if self.value.is_some() || !self.is_of_main() => {
+            Kind::Header(_) | Kind::Usage(_) if self.value.is_some() || !self.is_of_main() => {
                 return None;
             }
-            Kind::UserVersion | Kind::Usage(_) | Kind::DatabaseList | Kind::Capability(_) => {
+            Kind::Header(_) | Kind::Usage(_) | Kind::DatabaseList | Kind::Capability(_) => {
                 format!("SELECT * FROM {name}")
             }
             Kind::TableList => format!("SELECT * FROM {name}({value}) WHERE schema = coalesce({schema}, schema)"),

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use ddb_model::HeaderField;
 use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_FROM, TK_ID, TK_JOIN, TK_STRING};
 
 use super::capabilities::Capability;
@@ -28,7 +29,7 @@ pub(crate) enum Kind {
     OfIndex,
     KeyCheck,
     DatabaseList,
-    UserVersion,
+    Header(HeaderField),
     Integrity,
     Usage(Measure),
     Constant(Constant),
@@ -77,7 +78,8 @@ static RELATIONS: &[Relation] = &[
     relation("pragma_index_xinfo", Kind::OfIndex, "seqno cid name desc coll key"),
     relation("pragma_foreign_key_check", Kind::KeyCheck, "table rowid parent fkid"),
     relation("pragma_database_list", Kind::DatabaseList, "seq name file"),
-    relation("pragma_user_version", Kind::UserVersion, "user_version"),
+    relation("pragma_user_version", Kind::Header(HeaderField::UserVersion), ""),
+    relation("pragma_application_id", Kind::Header(HeaderField::ApplicationId), ""),
     relation("pragma_integrity_check", Kind::Integrity, "integrity_check"),
     relation("pragma_quick_check", Kind::Integrity, "quick_check"),
     relation("pragma_data_version", Kind::Usage(Measure::DataVersion), ""),
@@ -128,7 +130,7 @@ impl Relation {
             | Kind::TempMaster
             | Kind::Sequence
             | Kind::DatabaseList
-            | Kind::UserVersion
+            | Kind::Header(_)
             | Kind::Usage(_)
             | Kind::Constant(_)
             | Kind::Setting(_)

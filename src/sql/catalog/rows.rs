@@ -63,7 +63,7 @@ impl Reader {
         let (view, is_local) = (&self.scope.view, self.request.notes.cluster_catalog.is_none());
         if is_local
             && relation.kind.reads_store()
-            && relation.kind != Kind::UserVersion
+            && !matches!(relation.kind, Kind::Header(_))
             && view.shard().is_some_and(|local| local.map.active().count() > 1)
         {
             return Err(cross_shard().into());
@@ -110,7 +110,7 @@ impl Reader {
                 lines.into_iter().try_for_each(|line| rows.push(vec![Value::Text(line)]))?
             }
             Kind::DatabaseList => rows.push(vec![Value::Int(0), text("main"), text("")])?,
-            Kind::UserVersion => rows.push(vec![Value::Int(self.scope.view.user_version().into())])?,
+            Kind::Header(field) => rows.push(vec![Value::Int(self.scope.view.header_value(field).into())])?,
             Kind::Usage(measure) => {
                 rows.push(vec![Value::Int(self.scope.measure(measure)?.ok_or_else(cross_shard)? as i64)])?
             }

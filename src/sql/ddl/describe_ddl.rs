@@ -1,5 +1,6 @@
 //! What a declaration does, in words, for the person who has to confirm it after a dry run.
 
+use super::TableSetting;
 use super::translate_ddl::Declared;
 use ddb_model::{Alteration, Constraint};
 
@@ -16,7 +17,13 @@ impl Declared {
             Declared::Alter { table, change, .. } => describe_alteration(table, change.as_ref()),
             Declared::Redefine { table, column, .. } => format!("redefine column \"{column}\" of table \"{table}\""),
             Declared::Rename { table, to } => format!("rename table \"{table}\" to \"{to}\""),
-            Declared::UserVersion(version) => format!("set user_version to {version}"),
+            Declared::Header(field, value) => format!("set {} to {value}", field.pragma()),
+            Declared::TableSetting(TableSetting::Expiry { table, column }) => {
+                format!("let the rows of table \"{table}\" expire by column \"{column}\"")
+            }
+            Declared::TableSetting(TableSetting::NoEnforce { table, parent, .. }) => {
+                format!("stop enforcing a foreign key from table \"{table}\" to \"{parent}\"")
+            }
             Declared::DropTable { name, .. } => format!("drop table \"{name}\" with all its rows"),
             Declared::DropView { name, .. } => format!("drop view \"{name}\""),
             Declared::DropIndex { name, .. } => format!("drop index \"{name}\""),

@@ -53,7 +53,8 @@ impl Executor<'_> {
             Declared::Redefine { table, column, definition } => {
                 self.redefine_column(table, column, definition).map(|()| Some(table))?
             }
-            Declared::UserVersion(version) => self.set_user_version(*version).map(|()| None)?,
+            Declared::Header(field, value) => self.set_header_field(*field, *value).map(|()| None)?,
+            Declared::TableSetting(setting) => self.set_table_setting(setting).map(|()| Some(setting.table()))?,
             Declared::Rename { table, to } => self.rename_table(table, to).map(|()| Some(to))?,
             Declared::View { name, view, is_temporary: true, .. } => {
                 self.create_temporary_view(name, view).map(|()| None)?

@@ -14,16 +14,17 @@ mod describe_ddl;
 mod exact_table;
 mod execute_ddl;
 mod generated_columns;
+mod header_field;
 mod indexes;
 mod redefine_column;
 mod rename_in_views;
 mod source_text;
+mod table_setting;
 mod temporary;
 mod translate_columns;
 pub(crate) mod translate_ddl;
 mod type_names;
 mod unenforced_keys;
-mod user_version;
 mod vector_index;
 
 #[cfg(test)]
@@ -39,6 +40,7 @@ pub(crate) use create_table_as::parse;
 pub(crate) use execute_ddl::alike;
 pub(crate) use generated_columns::check_settable;
 pub(crate) use indexes::IndexOwners;
+pub(crate) use table_setting::TableSetting;
 pub(crate) use temporary::names_temp_schema;
 pub(crate) use translate_columns::{Constraints, column_default};
 pub(crate) use type_names::exact_type;

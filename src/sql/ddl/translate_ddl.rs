@@ -41,7 +41,8 @@ pub(crate) enum Declared {
         column: String,
         definition: String,
     },
-    UserVersion(i32),
+    Header(ddb_model::HeaderField, i32),
+    TableSetting(super::TableSetting),
     Trigger {
         table: String,
         trigger: ddb_model::Trigger,

@@ -14,7 +14,7 @@ use super::unsupported::refused;
 use super::value_list::ValueList;
 use super::{detect_queue, parse_ddl, parse_view};
 use crate::catalog::Pragma;
-use crate::ddl::{UnboundIndex, translate_ddl};
+use crate::ddl::{TableSetting, UnboundIndex, translate_ddl};
 use crate::dml::check_syntax;
 use crate::errors::bad;
 use crate::files::quoted;
@@ -22,7 +22,7 @@ use crate::query::KeyCheck;
 use crate::text::Tokens;
 use crate::transaction::Setting;
 use crate::values::row_value;
-use ddb_model::{Failure, TableKind};
+use ddb_model::{Failure, HeaderField, TableKind};
 
 /// The most columns or clauses in a list, as in SQLite.
 const MAX_ITEMS: usize = 2_000;
@@ -83,9 +83,12 @@ fn pragma(text: &str) -> Result<Option<Statement>, Failure> {
         _ if pragma.is_query() => Statement::Read(text.into()),
         _ if pragma.has_no_effect() => Statement::Statistics,
         (name, Some(word)) if let Some(setting) = Setting::named(name) => Statement::Set(setting, setting.parse(word)?),
-        ("user_version", Some(word)) if pragma.is_of_main() => {
-            let version = word.parse().map_err(|_| bad("user_version is an integer of 32 bits"))?;
-            Statement::declaring(translate_ddl::Declared::UserVersion(version), text, TableKind::Ddb)
+        (name, Some(word)) if let Some(field) = HeaderField::named(name).filter(|_| pragma.is_of_main()) => {
+            let value = word.parse().map_err(|_| bad(&format!("{name} is an integer of 32 bits")))?;
+            Statement::declaring(translate_ddl::Declared::Header(field, value), text, TableKind::Ddb)
+        }
+        _ if let Some(setting) = TableSetting::parse(&pragma)? => {
+            Statement::declaring(translate_ddl::Declared::TableSetting(setting), text, TableKind::Ddb)
         }
         _ => return Ok(None),
     }))

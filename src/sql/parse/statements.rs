@@ -352,9 +352,13 @@ impl Syntax {
                     Declared::Table(table) => ("create_table", &table.name, false),
                     Declared::View { name, .. } => ("create_view", name, false),
                     Declared::DropView { name, .. } => ("drop_view", name, false),
-                    Declared::UserVersion(_) => {
+                    Declared::Header(ddb_model::HeaderField::UserVersion, _) => {
                         return SqlAction { action: "set_user_version", schema_change, ..SqlAction::default() };
                     }
+                    Declared::Header(ddb_model::HeaderField::ApplicationId, _) => {
+                        return SqlAction { action: "set_application_id", schema_change, ..SqlAction::default() };
+                    }
+                    Declared::TableSetting(setting) => ("alter_table", setting.table(), false),
                     Declared::Redefine { table, .. }
                     | Declared::Alter { table, .. }
                     | Declared::Rename { table, .. } => ("alter_table", table, false),

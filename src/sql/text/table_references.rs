@@ -15,7 +15,7 @@ use crate::limits::Budget;
 use crate::query::IntegrityChecks;
 use crate::remote::{FirstId, IdHint, calls_volatile_function};
 use crate::vector::{bound_index_names, index_argument, is_complete_search};
-use ddb_model::{Failure, Filter, SqlParams, USER_VERSION, placement_key};
+use ddb_model::{Failure, Filter, HeaderField, SqlParams, placement_key};
 
 /// SQLite refuses a statement with more open parentheses, and no cluster has this many tables.
 const MAX_DEPTH: usize = 2_000;
@@ -171,7 +171,7 @@ impl TableReferences {
             found.tables.iter().all(is_about_schemas) && found.integrity_checks == IntegrityChecks::default();
         for name in found.tables.extract_if(.., |name| Relation::named(name).is_some()).collect::<Vec<_>>() {
             match Relation::named(&name).map(|relation| relation.kind) {
-                Some(Kind::UserVersion) => _ = found.defined_views.insert(USER_VERSION.into()),
+                Some(Kind::Header(field)) => _ = found.defined_views.insert(field.view().into()),
                 Some(Kind::Usage(measure)) => {
                     found.reads_catalog = true;
                     found.reads_usage = true;
@@ -253,9 +253,16 @@ impl TableReferences {
             (TK_DROP, TK_INDEX) => _ = self.dropped_indexes.insert(object(start + 2)),
             (TK_PRAGMA, _)
                 if let Some(pragma) = Pragma::parse(tokens.span(start..end))
-                    && (pragma.is_query() || pragma.name == "user_version") =>
+                    && (pragma.is_query() || HeaderField::named(&pragma.name).is_some()) =>
             {
                 self.add_pragma(&pragma);
+            }
+            (TK_PRAGMA, _)
+                if let Some(pragma) = Pragma::parse(tokens.span(start..end))
+                    && let Ok(Some(setting)) = crate::ddl::TableSetting::parse(&pragma) =>
+            {
+                self.defines = true;
+                self.tables.insert(setting.table().clone());
             }
             (TK_PRAGMA, _) => match (start..end).find(|at| tokens.is_any(*at, &["foreign_key_check"])) {
                 Some(at) if at + 1 == end => self.checks_all_keys = true,

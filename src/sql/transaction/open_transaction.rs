@@ -267,7 +267,9 @@ impl Transaction {
         // The write lock does not keep others from creating tables, and an open transaction cannot run again.
         let uses_schemas = has_catalog || read_set.has_actions.load(Relaxed) && self.budget.limit().is_none();
         id_guards.extend((uses_schemas && !self.is_interactive).then(|| self.view.schema_guard()));
-        id_guards.extend(has_user_version.then(|| Guard::UserVersion(self.view.user_version())));
+        id_guards.extend(
+            has_user_version.then(|| Guard::UserVersion(self.view.header_value(ddb_model::HeaderField::UserVersion))),
+        );
         let Transaction { view, mut workspace, ids, warnings, .. } = self;
         drop(workspace.draft);
         let Taken { choices, answers, filters } = taken;

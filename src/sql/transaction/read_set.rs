@@ -84,8 +84,12 @@ impl ReadSet {
     }
 
     pub(crate) fn note_catalog(&self, kind: Kind) {
-        if kind == Kind::UserVersion { &self.has_user_version } else { &self.has_catalog }
-            .store(true, Ordering::Relaxed);
+        if kind == Kind::Header(ddb_model::HeaderField::UserVersion) {
+            &self.has_user_version
+        } else {
+            &self.has_catalog
+        }
+        .store(true, Ordering::Relaxed);
     }
 
     /// Records that a table is renamed. Its reads are still checked under the name that it has in the view.

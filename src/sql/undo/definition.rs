@@ -35,9 +35,8 @@ pub(super) fn is_same_declaration(one: &Table, other: &Table) -> bool {
             &create_view(&other.name, second, &second.select),
         );
     }
-    let generated = |table| {
-        create_table(table, Layout { shows_row_id: false, is_as_declared: true, keeps_id_order: true }, |_| true)
-    };
+    let generated =
+        |table| create_table(table, Layout { shows_row_id: false, is_as_declared: true, keeps_id_order: true });
     is_same_text(&table_sql(one), &table_sql(other))
         || (one.source_sql().is_none() || other.source_sql().is_none()) && generated(one) == generated(other)
 }

@@ -12,7 +12,7 @@ use super::definition::is_same_definition;
 use super::names::{Named, match_names};
 use crate::ddl::alike;
 use crate::values::ROWID_NAMES;
-use ddb_model::{MIGRATIONS_TABLE, Table, USER_VERSION};
+use ddb_model::{HeaderField, MIGRATIONS_TABLE, Table};
 use ddb_store::{Ancestry, ChangeSummary, ChangedObject, Rename, RowChanges, StoreError, View};
 
 /// A table or view before the migration and after it. At least one of the two exists.
@@ -68,6 +68,12 @@ impl Pair {
 
     pub(super) fn has_name(&self, name: &str) -> bool {
         self.states().any(|table| alike(&table.name, name))
+    }
+
+    /// The field and its earlier value, if this is the view that stores one.
+    pub(super) fn old_header_value(&self) -> Option<(HeaderField, i32)> {
+        let field = HeaderField::stored_in(&self.states().next()?.name)?;
+        Some((field, self.old.as_ref().and_then(|view| view.header_value()).unwrap_or(0)))
     }
 
     /// Whether another table has taken the place of the old one.
@@ -192,7 +198,7 @@ pub struct Migration {
     /// The time and the user of its first write.
     pub first_write: (u64, String),
     pub(super) tables: Vec<Pair>,
-    /// Also the view that stores `user_version`.
+    /// Also the views that store `user_version` and `application_id`.
     pub(super) views: Vec<Pair>,
     /// By each name in lower case, the positions among `pairs` of those that had it before or after.
     positions: BTreeMap<String, Vec<usize>>,
@@ -312,10 +318,9 @@ impl Migration {
         self.has_view(name) || self.tables_named(name).any(|pair| pair.is_redefined)
     }
 
-    /// The earlier `user_version`, if it has changed that.
-    pub(super) fn old_user_version(&self) -> Option<i32> {
-        let pair = self.views.iter().find(|pair| pair.has_name(USER_VERSION))?;
-        Some(pair.old.as_ref().and_then(|view| view.user_version()).unwrap_or(0))
+    /// The fields of the header that it has changed, with their earlier values.
+    pub(super) fn old_header(&self) -> impl Iterator<Item = (HeaderField, i32)> {
+        self.views.iter().filter_map(Pair::old_header_value)
     }
 
     /// Its revisions, for a message.

@@ -9,7 +9,7 @@ use super::migration::{Migration, Pair};
 use crate::catalog::generate::separate_indexes;
 use crate::ddl::alike;
 use crate::{SqlError, TableReferences};
-use ddb_model::{Code, Failure, ForeignKey, Need, Table, TableRight, USER_VERSION};
+use ddb_model::{Code, Failure, ForeignKey, Need, Table, TableRight};
 use ddb_store::{Ancestry, ChangedObject, View};
 
 pub(super) fn refusal(code: Code, why: &str, hint: impl Into<String>) -> Failure {
@@ -56,7 +56,7 @@ impl Migration {
     }
 
     fn check_rights(&self, view: &View) -> Result<(), SqlError> {
-        for pair in self.pairs().filter(|pair| !pair.has_name(USER_VERSION)) {
+        for pair in self.pairs().filter(|pair| pair.old_header_value().is_none()) {
             let (right, word) =
                 if pair.is_redefined { (TableRight::Schema, "schema") } else { (TableRight::Write, "write") };
             for table in pair.states() {
@@ -70,7 +70,7 @@ impl Migration {
         let old_tables = self.tables.iter().filter_map(|pair| pair.old.as_ref());
         let has_triggers = view.triggers().any(|(_, trigger)| trigger.tables.iter().any(|name| self.has_name(name)))
             || old_tables.into_iter().any(|table| table.has_triggers());
-        if has_triggers || self.old_user_version().is_some() {
+        if has_triggers || self.old_header().next().is_some() {
             view.check(Need::ALL_SCHEMAS)?;
         }
         for pair in &self.tables {
@@ -121,8 +121,10 @@ impl<'a> Preconditions<'a> {
     }
 
     fn check_definition(&self, pair: &Pair) -> Result<(), Failure> {
-        let is_version = pair.has_name(USER_VERSION);
-        let Some(table) = pair.new.as_deref().or(pair.old.as_deref().filter(|_| is_version)) else { return Ok(()) };
+        let field = pair.old_header_value().map(|(field, _)| field);
+        let Some(table) = pair.new.as_deref().or(pair.old.as_deref().filter(|_| field.is_some())) else {
+            return Ok(());
+        };
         let is_unchanged = match (&pair.new, self.present(&table.name)) {
             (Some(new), Some(present)) => new.name == present.name && is_same_definition(new, &present),
             (new, present) => new.is_none() && present.is_none(),
@@ -131,9 +133,9 @@ impl<'a> Preconditions<'a> {
             return Ok(());
         }
         let label = self.migration.label();
-        let why = match is_version {
-            true => format!("user_version has changed again since {label}"),
-            false => format!("{} is no longer defined as {label} left it", self.shown(table)),
+        let why = match field {
+            Some(field) => format!("{} has changed again since {label}", field.pragma()),
+            None => format!("{} is no longer defined as {label} left it", self.shown(table)),
         };
         Err(refusal(Code::ConditionFailed, &why, self.undo_first(&table.name)))
     }

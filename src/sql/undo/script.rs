@@ -16,7 +16,7 @@ use crate::ddl::alike;
 use crate::full_text::{content_tables, rank_statement};
 use crate::limits::QueryCancellation;
 use crate::trigger::used_tables;
-use ddb_model::{Failure, ForeignKey, Index, Table, USER_VERSION, quote_if_needed, utc_ms};
+use ddb_model::{Failure, ForeignKey, Index, Table, quote_if_needed, utc_ms};
 use ddb_store::{ChangedObject, RowChanges, View};
 
 /// What a user has allowed an undo to give up.
@@ -113,7 +113,7 @@ impl Migration {
             steps.drop_dependents.extend(new.map(|view| format!("DROP VIEW {}", quote_if_needed(&view.name))));
             steps.create_views.extend(old.map(table_sql));
         };
-        let views = || self.views.iter().filter(|pair| !pair.has_name(USER_VERSION));
+        let views = || self.views.iter().filter(|pair| pair.old_header_value().is_none());
         views().for_each(|pair| replace(pair.new.as_deref(), pair.old.as_deref()));
         let is_altered = |name: &String| self.tables_named(name).any(|pair| pair.is_redefined);
         let goes = |name: &String| self.redefines(name);
@@ -232,7 +232,9 @@ impl Migration {
     fn describe_view(&self, pair: &Pair) -> String {
         let name = pair.states().next().map_or("", |view| &view.name);
         match (&pair.old, &pair.new) {
-            _ if name == USER_VERSION => format!("set user_version back to {}", self.old_user_version().unwrap_or(0)),
+            _ if let Some((field, value)) = pair.old_header_value() => {
+                format!("set {} back to {value}", field.pragma())
+            }
             (None, _) => format!("drop view \"{name}\""),
             (_, None) => format!("bring back view \"{name}\""),
             _ => format!("restore view \"{name}\""),
@@ -283,10 +285,8 @@ impl Migration {
         add("The old views.", &steps.create_views);
         add("The documents for external content.", &steps.refill);
         add("The triggers, in their old order.", &steps.create_triggers);
-        add(
-            "The old version.",
-            self.old_user_version().map(|version| format!("PRAGMA user_version = {version}")).as_slice(),
-        );
+        let header = self.old_header().map(|(field, value)| format!("PRAGMA {} = {value}", field.pragma()));
+        add("The old version.", &header.collect::<Vec<_>>());
         script + "\nCOMMIT;\n"
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::engine::Schemas;
 use crate::{StoreError, View};
-use ddb_model::{Failure, Need, Table, TableRight, USER_VERSION, is_hidden};
+use ddb_model::{Failure, HeaderField, Need, Table, TableRight, is_hidden};
 
 /// Tables with their numbers of rows.
 type CountedTables = Vec<(Arc<Table>, u64)>;
@@ -66,9 +66,9 @@ impl View {
         self.all_views().filter(|table| table.stored_setting().is_none() && self.may_see(&table.name))
     }
 
-    /// `PRAGMA user_version`.
-    pub fn user_version(&self) -> i32 {
-        self.view_named(USER_VERSION).and_then(|view| view.user_version()).unwrap_or(0)
+    /// `PRAGMA user_version` or `application_id`.
+    pub fn header_value(&self, field: HeaderField) -> i32 {
+        self.view_named(field.view()).and_then(|view| view.header_value()).unwrap_or(0)
     }
 
     /// The visible tables with their numbers of rows, and then the views, among them the stored settings.

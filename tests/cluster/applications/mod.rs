@@ -36,6 +36,16 @@ macro_rules! shell_tests {
 }
 
 shell_tests!("every_table": commands_on_a_django_table);
+shell_tests!("whole_jobs":
+    migrate_leaves_no_version_out,
+    migrate_replaces_no_variable,
+    new_database_begins_with_the_last_baseline,
+    dump_keeps_expiry_and_unenforced_keys,
+    equal_schemas_have_equal_dumps,
+    import_keeps_the_version_and_the_id,
+    watch_runs_no_command_after_a_gap,
+    watch_ends_when_its_column_changes_type
+);
 shell_tests!("values":
     write_that_orders_unlike_values_is_refused,
     input_follows_the_declared_type,

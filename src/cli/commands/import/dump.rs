@@ -17,7 +17,7 @@ use crate::process::signals::Unfinished;
 use crate::terminal::Progress;
 use ddb_backup::{About, Backup};
 use ddb_client::Restore;
-use ddb_model::{Code, Failure, SqlParams, SqlQuery, TableRows, Value, excerpt};
+use ddb_model::{Code, Failure, HeaderField, SqlParams, SqlQuery, TableRows, Value, excerpt};
 use ddb_sql::{Skip, SqlError, StagedDump};
 use ddb_store::{Store, StoreError};
 
@@ -40,7 +40,9 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
         staged.edition = upgrade.edition.clamp(ddb_model::OLDEST_EDITION, ddb_model::NEWEST_EDITION);
     }
     let view = load(&mut staged, context)?;
-    warn_of_other_version(view.user_version(), context).await?;
+    for field in HeaderField::ALL {
+        check_header_value(field, view.header_value(field), context).await?;
+    }
     staged.skipped().for_each(|what| context.warn(&format!("left out {what}")));
     drop(staged);
     let all = view.tables_and_views().map_err(broken)?;
@@ -63,18 +65,21 @@ pub(super) async fn run(args: &Args, file: &str, raw: Raw, context: &Context) ->
     report(&tables, views, Some(restored.revision), context)
 }
 
-/// Warns if the `user_version` of the file replaces one of the cluster.
-async fn warn_of_other_version(version: i32, context: &Context) -> Result<(), CliError> {
-    if version == 0 {
+/// Refuses a file whose `user_version` or `application_id` would replace another one.
+async fn check_header_value(field: HeaderField, value: i32, context: &Context) -> Result<(), CliError> {
+    if value == 0 {
         return Ok(());
     }
-    let query = SqlQuery { text: "PRAGMA user_version".into(), params: SqlParams::Listed(Vec::new()) };
+    let pragma = field.pragma();
+    let query = SqlQuery { text: format!("PRAGMA {pragma}"), params: SqlParams::Listed(Vec::new()) };
     let rows = context.client()?.sql(&query).await?.next().await?.unwrap_or_default();
-    if let [Value::Int(old)] = rows.concat()[..]
-        && old != 0
-        && old != i64::from(version)
+    if let [Value::Int(present)] = rows.concat()[..]
+        && present != 0
+        && present != i64::from(value)
     {
-        context.warn(&format!("the file changes user_version from {old} to {version}"));
+        let message = format!("the file has {pragma} {value}, and the database has {present}; nothing was imported");
+        let hint = format!("to take the file's, first run: ddb sql --write 'PRAGMA {pragma} = 0'");
+        return Err(Failure::new(Code::ConditionFailed, message).hint(hint).into());
     }
     Ok(())
 }

@@ -8,24 +8,12 @@ use super::table_snapshot::{Form, TableSnapshot, in_background};
 use crate::request::{ByteStream, Revisioned, blocking, store_failure};
 use crate::session::Session;
 use ddb_backup::{About, Packer};
-use ddb_model::{Distribution, Failure, Level, Need, TableRight, utc};
+use ddb_model::{Code, Distribution, Failure, Level, Need, TableRight, utc};
 use ddb_sql::Dump;
 use ddb_store::{FrameMerger, Merged};
 
-const READ_ALL: Need<'static> = Need::Table(TableRight::Read, "%");
-
 impl Session {
-    /// Whether no table can be hidden from the client.
-    pub fn may_read_all(&self) -> bool {
-        self.has_right(READ_ALL)
-    }
-
-    fn has_right(&self, need: Need<'_>) -> bool {
-        let access = self.group().access();
-        !access.is_on() || access.check(&self.requester.actor, need).is_ok()
-    }
-
-    /// The tables with these names as SQL, or all tables and views that the client may read.
+    /// The tables with these names as SQL, or all tables and views.
     #[crate::boxed]
     pub async fn dump(
         &self,
@@ -33,17 +21,21 @@ impl Session {
         schema_only: bool,
         deadline: Instant,
     ) -> Result<Revisioned<ByteStream>, Failure> {
+        if names.is_empty() {
+            // A part of the database would pass for all of it.
+            let checked = self.check_right(Need::Table(TableRight::Read, "%")).await;
+            checked.map_err(|failure| match failure.code {
+                Code::Forbidden => failure.hint("name the tables that you may read with --table (table=)"),
+                _ => failure,
+            })?;
+        }
         let memory = self.service.node.answers.stream_tables()?;
         let TableSnapshot { revision, tables, sequences, parts, .. } =
             self.table_snapshot(names, Form::Dump { schema_only }, deadline).await?;
-        // A backup job would take the empty dump for a copy of all data.
-        if tables.is_empty() && !self.may_read_all() && (self.has_right(Need::Backup) || self.has_right(Need::Archive))
-        {
-            self.check_right(READ_ALL).await?;
-        }
         let tables: Vec<_> = tables.into_iter().map(|(table, _)| table).collect();
         self.trace.audit.lock().tables = Some(tables.iter().map(|table| table.name.clone()).collect());
-        let schemas = move || Dump::check_names(&tables).map(|()| Dump::around_rows(revision, &tables, &sequences));
+        let of_revision = (!schema_only).then_some(revision);
+        let schemas = move || Dump::check_names(&tables).map(|()| Dump::around_rows(of_revision, &tables, &sequences));
         let (head, tail) = blocking(schemas).await?;
         let text = |text: String| stream::iter([Ok(Bytes::from(text))]);
         let chunks = text(head).chain(stream::iter(parts).flatten()).chain(text(tail));

@@ -97,6 +97,8 @@ fn milliseconds_of_prisma_get_a_warning() {
 }
 
 #[test]
-fn application_id_is_named() {
-    assert!(import("PRAGMA application_id = 7", Skip::Nothing).unwrap().1.contains("left out application_id 7"));
+fn application_id_is_kept() {
+    let (view, warnings) = import("PRAGMA application_id = 7", Skip::Nothing).unwrap();
+    assert_eq!(rows(&view, "PRAGMA application_id"), "7");
+    assert_eq!(warnings, "");
 }

@@ -8,6 +8,7 @@ use sqlite3_parser::dialect::TokenType::TK_ON;
 use super::column_types::NO_AFFINITY;
 use super::documents::Origin;
 use super::stage::{Skip, StagedDump, TRIGGER, VIEW, VIRTUAL_TABLE, bad};
+use crate::ddl::TableSetting;
 use crate::dml::ID_SEQUENCE;
 use crate::files::read_sqlite_file::{prisma_warning, quoted};
 use crate::files::vector_shadows::vector_shadows;
@@ -16,8 +17,8 @@ use crate::transaction::column_of;
 use crate::values::convert_value;
 use crate::{Dump, ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
 use ddb_model::{
-    Alteration, Code, ColumnType, Constraint, Definition, Failure, ForeignKey, HistoryLimits, OnConflict, Proposal,
-    PutRow, Script, SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
+    Alteration, Code, ColumnType, Constraint, Definition, Failure, ForeignKey, HeaderField, HistoryLimits, OnConflict,
+    Proposal, PutRow, Script, SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
 };
 use ddb_store::{Build, RaftMetadata, Store};
 
@@ -137,7 +138,7 @@ impl StagedDump {
         let view = store.view();
         view.shown()
             .filter(|table| self.enforces_keys && table.foreign_keys().next().is_some())
-            .try_for_each(|table| loader.enforce(table, self.skip != Skip::Nothing))?;
+            .try_for_each(|table| loader.enforce(table, self.skip != Skip::Nothing, &self.table_settings))?;
         let mut warnings = std::mem::take(&mut loader.warnings);
         warnings.extend(prisma_warning(&self.connection));
         warnings.extend(self.create_triggers(&objects, &loader)?);
@@ -145,22 +146,21 @@ impl StagedDump {
             let table = excerpt(table, 80);
             format!("the file's writes to table \"{table}\" fire no triggers; ddb sql --write -f fires them")
         }));
-        self.copy_settings(&loader, &mut warnings)?;
+        self.copy_settings(&loader)?;
         Ok(warnings)
     }
 
-    /// Copies the settings of the whole database, and warns of those that are left out.
-    fn copy_settings(&self, loader: &Loader<'_>, warnings: &mut Vec<String>) -> Result<(), SqlError> {
-        let read = |pragma: &str| {
-            self.connection.query_row(pragma, [], |row| row.get::<_, i32>(0)).map_err(|error| bad(&error))
-        };
-        match read("PRAGMA application_id")? {
-            0 => {}
-            id => warnings.push(format!("left out application_id {id}; in ddb it is always 0")),
+    /// Copies the settings of the whole database, and the expiry of its tables.
+    fn copy_settings(&self, loader: &Loader<'_>) -> Result<(), SqlError> {
+        for pragma in HeaderField::ALL.map(HeaderField::pragma) {
+            match self.connection.pragma_query_value(None, pragma, |row| row.get::<_, i32>(0)) {
+                Ok(0) => {}
+                Ok(value) => loader.execute(&format!("PRAGMA {pragma} = {value}"))?,
+                Err(error) => return Err(bad(&error).into()),
+            }
         }
-        match read("PRAGMA user_version")? {
-            0 => {}
-            version => loader.execute(&format!("PRAGMA user_version = {version}"))?,
+        for expiry in self.table_settings.iter().filter(|setting| matches!(setting, TableSetting::Expiry { .. })) {
+            loader.execute(&expiry.to_string()).map_err(|error| refused(error, "table", expiry.table()))?;
         }
         Ok(())
     }
@@ -338,13 +338,14 @@ impl Loader<'_> {
         }
     }
 
-    /// Enforces the keys of a table; with `allows_orphans`, only those that hold.
-    fn enforce(&mut self, table: &Table, allows_orphans: bool) -> Result<(), SqlError> {
-        match self.constrain(&table.name, Constraint::Enforce) {
-            Err(SqlError::Refused(_)) if allows_orphans => {
-                table.foreign_keys().try_for_each(|key| self.enforce_if_held(table, key))?
-            }
-            other => other?,
+    /// Enforces the keys of a table that no setting exempts; with `allows_orphans`, only those that hold.
+    fn enforce(&mut self, table: &Table, allows_orphans: bool, settings: &[TableSetting]) -> Result<(), SqlError> {
+        let is_exempt = |key: &ForeignKey| settings.iter().any(|setting| setting.exempts(table, key));
+        if allows_orphans || table.foreign_keys().any(is_exempt) {
+            let mut keys = table.foreign_keys().filter(|key| !is_exempt(key));
+            keys.try_for_each(|key| self.enforce_key(table, key, allows_orphans))?;
+        } else {
+            self.constrain(&table.name, Constraint::Enforce)?;
         }
         // A change of the schema discards the texts, which are still right.
         table.source().cloned().map_or(Ok(()), |source| {
@@ -352,13 +353,13 @@ impl Loader<'_> {
         })
     }
 
-    /// Declares a key again, enforced unless it has an orphan.
-    fn enforce_if_held(&mut self, child: &Table, key: &ForeignKey) -> Result<(), SqlError> {
+    /// Declares a key again, enforced unless it has an orphan that is allowed.
+    fn enforce_key(&mut self, child: &Table, key: &ForeignKey, allows_orphans: bool) -> Result<(), SqlError> {
         let key = key.with_columns(key.columns.iter().map(|id| child.column_name(*id).to_string()).collect());
         let add = |is_enforced| Constraint::AddForeignKey(ForeignKey { is_enforced, ..key.clone() });
         self.constrain(&child.name, Constraint::Drop(key.name.clone()))?;
         match self.constrain(&child.name, add(true)) {
-            Err(SqlError::Refused(failure)) => {
+            Err(SqlError::Refused(failure)) if allows_orphans => {
                 self.warnings.push(format!(
                     "foreign key \"{}\" of table \"{}\" is not enforced: {}",
                     key.name,

@@ -15,6 +15,8 @@ use super::column_types::for_staging;
 use super::documents::Origin;
 use super::split::Splitter;
 use super::unsupported::{find_used, has_shadow, lost_writes, unsupported_trigger};
+use crate::catalog::Pragma;
+use crate::ddl::TableSetting;
 use crate::errors::said;
 use crate::files::read_sqlite_file::quoted;
 use crate::full_text::{create_statement, is_fts5, parse_create};
@@ -51,6 +53,8 @@ pub struct StagedDump {
     overrides: Overrides,
     /// The kind with which each table was created, by its name in lower case.
     kinds: HashMap<String, TableKind>,
+    /// The expiry of its tables, and the keys that it does not enforce.
+    pub(super) table_settings: Vec<TableSetting>,
     /// Whether foreign keys are checked and enforced.
     pub enforces_keys: bool,
     /// The edition whose tables it makes.
@@ -92,6 +96,7 @@ impl StagedDump {
             full_text: HashMap::new(),
             overrides: Overrides::default(),
             kinds: HashMap::new(),
+            table_settings: Vec::new(),
         }
     }
 
@@ -263,6 +268,7 @@ impl StagedDump {
             "sqlite_types" if let Some(Control::Pragma(setting, Some(value))) = Control::parse(text)? => {
                 self.overrides.set(setting, value)
             }
+            _ if let Some(pragma) = Pragma::parse(text) => self.table_settings.extend(TableSetting::parse(&pragma)?),
             _ => {}
         }
         Ok(())

@@ -7,15 +7,14 @@ use std::sync::Arc;
 use super::references::References;
 use super::shell_text::{can_escape, escape};
 use crate::catalog::generate;
-use crate::catalog::generate::{
-    Layout, foreign_key, free_index_name, is_integer_key, is_reserved, literal, separate_indexes,
-};
+use crate::catalog::generate::{Layout, free_index_name, is_integer_key, is_reserved, literal, separate_indexes};
+use crate::ddl::TableSetting;
 use crate::dml::ID_SEQUENCE;
 use crate::query::create_view;
 use crate::text::unknown_schema;
 use crate::vector::find_vector_indexes;
 use ddb_model::{
-    Code, ColumnType, Failure, ForeignKey, Ids, Index, KeyRange, Row, Table, Value, excerpt, quote_if_needed,
+    Code, ColumnType, Failure, HeaderField, Ids, Index, KeyRange, Row, Table, Value, excerpt, quote_if_needed,
     sql_literal,
 };
 use ddb_store::{StoreError, View};
@@ -31,7 +30,7 @@ pub struct Dump(Box<dyn Iterator<Item = Result<String, StoreError>> + Send>);
 
 impl Dump {
     /// How every dump begins. `Overrides` has the rule for the kinds of its tables.
-    pub const START: &str = "-- ddb dump ";
+    pub const START: &str = "-- ddb dump";
 
     /// The line before each vector index.
     pub const VECTOR_INDEX_REMARK: &str = "-- sqlite3 refuses the next statement; ddb and libSQL load it\n";
@@ -41,7 +40,8 @@ impl Dump {
         while let Some((_, rest)) = script.strip_prefix("PRAGMA ").and_then(|pragma| pragma.split_once(';')) {
             script = rest.trim_start_matches(' ');
         }
-        script.trim_start_matches('\u{feff}').starts_with(Dump::START)
+        let rest = script.trim_start_matches('\u{feff}').strip_prefix(Dump::START);
+        rest.is_some_and(|rest| rest.starts_with([' ', '\r', '\n']))
     }
 
     /// The dump of these tables and views.
@@ -49,7 +49,7 @@ impl Dump {
         let filled = if schema_only { &[] } else { all };
         match Dump::sequences(&view, filled) {
             Ok(sequences) => {
-                let (head, tail) = Dump::around_rows(view.revision(), all, &sequences);
+                let (head, tail) = Dump::around_rows((!schema_only).then(|| view.revision()), all, &sequences);
                 Dump(Box::new(once(Ok(head)).chain(Dump::rows(view, filled).0).chain([Ok(tail)])))
             }
             Err(error) => Dump(Box::new(once(Err(error)))),
@@ -109,8 +109,9 @@ impl Dump {
         Ok(rows)
     }
 
-    /// What comes before the rows of these tables and views, and after them.
-    pub fn around_rows(revision: u64, all: &[Arc<Table>], sequences: &str) -> (String, String) {
+    /// What comes before the rows of these tables and views, and after them. A dump without rows has no `revision`, and
+    /// nothing else by which equal schemas could differ.
+    pub fn around_rows(revision: Option<u64>, all: &[Arc<Table>], sequences: &str) -> (String, String) {
         let (views, tables): (Vec<&Arc<Table>>, Vec<&Arc<Table>>) =
             all.iter().partition(|table| table.view().is_some());
         // Only the texts of applications are kept. Others may mean something else to SQLite than to ddb.
@@ -118,10 +119,9 @@ impl Dump {
             if table.has_sqlite_types() { table } else { table.clone().with_options(table.rules().cloned().collect()) }
         };
         let settled: Vec<Table> = tables.iter().map(|table| without_source(table.without_unchecked())).collect();
-        let mut head = format!(
-            "{}of revision {revision}\nPRAGMA foreign_keys = OFF;\nBEGIN;\nPRAGMA sqlite_types = OFF;\n",
-            Dump::START
-        );
+        let of_revision = revision.map(|revision| format!(" of revision {revision}")).unwrap_or_default();
+        let mut head =
+            format!("{}{of_revision}\nPRAGMA foreign_keys = OFF;\nBEGIN;\nPRAGMA sqlite_types = OFF;\n", Dump::START);
         let references = References::new(all);
         head.extend(settled.iter().map(|table| create_table(table, &references)));
         // In SQLite, indexes and tables share their names.
@@ -131,11 +131,16 @@ impl Dump {
         // Those of applications keep their names.
         let mut ordered: Vec<&Table> = settled.iter().collect();
         ordered.sort_by_key(|table| (!table.has_sqlite_types(), generate::is_copy(table)));
-        tail.extend(ordered.into_iter().flat_map(|table| create_indexes(table, &mut names)));
-        tail.extend(vector_indexes);
+        let mut indexes: Vec<_> = ordered.into_iter().flat_map(|table| create_indexes(table, &mut names)).collect();
+        indexes.extend(vector_indexes);
+        if revision.is_none() {
+            indexes.sort();
+        }
+        tail.extend(indexes);
+        tail.extend(tables.iter().filter_map(|table| Some(format!("{}\n", TableSetting::expiry(table)?))));
         for table in &views {
-            if let Some(version) = table.user_version() {
-                tail += &format!("PRAGMA user_version = {version};\n");
+            if let Some((field, value)) = HeaderField::stored_in(&table.name).zip(table.header_value()) {
+                tail += &format!("PRAGMA {} = {value};\n", field.pragma());
             } else if let Some(view) = table.view().filter(|_| table.stored_setting().is_none()) {
                 tail += &(escape(&create_view(&table.name, view, &view.select)) + ";\n");
             }
@@ -211,25 +216,19 @@ fn has_exact_check(table: &Table) -> bool {
 }
 
 fn create_table(table: &Table, references: &References) -> String {
-    let (shows_row_id, is_kept) =
-        (references.shows_row_id(table), |key: &ForeignKey| references.is_enforceable(table, key));
-    // An import enforces all keys, and these may not hold.
-    let others: String = table
-        .foreign_keys()
-        .filter(|key| !is_kept(key))
-        .map(|key| format!("-- not enforced: {}\n", foreign_key(table, key)))
-        .collect();
+    let shows_row_id = references.shows_row_id(table);
+    let unenforced = table.foreign_keys().filter(|key| !references.is_enforceable(table, key));
+    let others: String = unenforced.map(|key| format!("{}\n", TableSetting::no_enforce(table, key))).collect();
     let generated = || {
         generate::create_table(
             table,
             Layout { shows_row_id, is_as_declared: table.has_sqlite_types(), keeps_id_order: true },
-            is_kept,
         )
     };
     if !table.has_sqlite_types() {
         return format!("{};\n{others}", escape(&generated()));
     }
-    let source = table.source_sql().filter(|sql| others.is_empty() && !shows_row_id && can_escape(sql));
+    let source = table.source_sql().filter(|sql| !shows_row_id && can_escape(sql));
     let statement = escape(&source.map_or_else(generated, String::from));
     format!("PRAGMA sqlite_types = {};\n{statement};\nPRAGMA sqlite_types = OFF;\n{others}", table.kind().as_str())
 }

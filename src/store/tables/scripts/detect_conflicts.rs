@@ -58,7 +58,7 @@ impl WriteExecutor<'_, '_> {
                 self.batch.snapshot.summary.fingerprint == *fingerprint && !self.catalog.has_changed_schemas()
             }
             Guard::UserVersion(version) => {
-                self.load(ddb_model::USER_VERSION)?.and_then(|view| view.user_version()).unwrap_or(0) == *version
+                self.load(ddb_model::USER_VERSION)?.and_then(|view| view.header_value()).unwrap_or(0) == *version
             }
             Guard::UnusedId { table, id } => {
                 let table = self.table(table)?;
