@@ -43,7 +43,7 @@ pub use ddl::check_rename;
 pub use dml::{NewIds, ReservedIds, add_defaults};
 pub use errors::{SqlError, in_sqlite_words, late, only_reading};
 pub use files::{Dump, Skip, SqliteFile, SqliteTable, StagedDump};
-pub use full_text::{DocumentMapping, SearchIndexes, content_tables, find_words};
+pub use full_text::{DocumentMapping, SearchIndexes, content_tables, find_words, has_restricted_readers};
 pub use limits::{QueryCancellation, Reservation, is_expected_panic, thread_cpu_time, transaction_too_large};
 #[cfg(any(test, feature = "fuzzing"))]
 pub use parse::fuzz;

@@ -24,6 +24,9 @@ pub(super) fn depends_on(view: &View, documents: &Table, name: &str) -> bool {
     content_tables(view, documents).is_ok_and(|tables| tables.iter().any(|own| own.eq_ignore_ascii_case(name)))
 }
 
+/// The reason for `outdated_warning` if a table `has_restricted_readers`.
+pub(super) const RESTRICTED: &str = "a user may read it, but not its content";
+
 /// The warning if an FTS5 table could not be filled again.
 pub(super) fn outdated_warning(name: &str, why: &str) -> String {
     let quoted = quote_if_needed(name);

@@ -7,7 +7,7 @@ use crate::catalog::generate::integer_key;
 use crate::transaction::place;
 use crate::trigger::used_tables;
 use crate::values::value;
-use ddb_model::{Failure, RowKey, Table, Value, normalize_name, quote_if_needed};
+use ddb_model::{Failure, Need, Principal, RowKey, Table, TableRight, Value, normalize_name, quote_if_needed};
 use ddb_store::View;
 
 /// The names of the tables and views from which an FTS5 table takes its external content.
@@ -17,6 +17,20 @@ use ddb_store::View;
 pub fn content_tables(view: &View, table: &Table) -> Result<BTreeSet<String>, Failure> {
     let Some(content) = table.external_content() else { return Ok(BTreeSet::new()) };
     used_tables(view, &format!("SELECT 1 FROM {}", quote_if_needed(content)))
+}
+
+/// Whether somebody may read an FTS5 table, but not all of its external content. To fill it would show them that text.
+///
+/// Anybody who may create a table can name any content, so only the user's own `'rebuild'` or trigger may do that.
+pub fn has_restricted_readers(view: &View, documents: &Table) -> bool {
+    let access = view.access();
+    let mut sources = content_tables(&view.privileged(), documents).unwrap_or_default();
+    sources.extend(documents.external_content().map(String::from));
+    let is_restricted = |user: Principal| {
+        let may_read = |table: &String| access.allows(&user, Need::Table(TableRight::Read, table));
+        may_read(&documents.name) && !sources.iter().all(may_read)
+    };
+    access.is_on() && access.users.keys().map(|name| Principal::User(name.to_string())).any(is_restricted)
 }
 
 /// Turns a row of a table into the document that `'rebuild'` would make of it.

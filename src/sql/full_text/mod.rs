@@ -28,7 +28,7 @@ mod tests;
 #[cfg(test)]
 mod write_tests;
 
-pub use documents::{DocumentMapping, content_tables};
+pub use documents::{DocumentMapping, content_tables, has_restricted_readers};
 pub use registry::SearchIndexes;
 pub use words::find_words;
 

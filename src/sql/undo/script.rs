@@ -7,16 +7,17 @@ use std::sync::Arc;
 
 use super::definition::{has_same_index, index_name, index_text, is_same_text};
 use super::migration::{Migration, Pair};
+use super::preconditions::refusal;
 use super::reshape::Reshape;
 use super::row_match::State;
 use super::rows::{row_statements, text};
 use crate::SqlError;
 use crate::catalog::generate::{separate_indexes, table_sql};
 use crate::ddl::alike;
-use crate::full_text::{content_tables, rank_statement};
+use crate::full_text::{content_tables, has_restricted_readers, rank_statement};
 use crate::limits::QueryCancellation;
 use crate::trigger::used_tables;
-use ddb_model::{Failure, ForeignKey, Index, Table, quote_if_needed, utc_ms};
+use ddb_model::{Code, Failure, ForeignKey, Index, Table, quote_if_needed, utc_ms};
 use ddb_store::{ChangedObject, RowChanges, View};
 
 /// What a user has allowed an undo to give up.
@@ -83,6 +84,7 @@ impl Migration {
         }
         steps.rename = renames.statements;
         for table in self.refills(&whole)? {
+            self.check_discloses_nothing(&whole, &table)?;
             steps.refill.push(format!("INSERT INTO {0} ({0}) VALUES ('rebuild')", quote_if_needed(&table.name)));
         }
         schema_changes.extend(self.views.iter().map(|pair| self.describe_view(pair)));
@@ -208,6 +210,18 @@ impl Migration {
         let later = whole.summarize(self.end, end)?.tables;
         let has_changed = |own: &ChangedObject| own.rows != RowChanges::default() || own.before.is_none();
         Ok(tables.iter().filter_map(|table| later.get(&table.id)).any(has_changed))
+    }
+
+    /// Refuses to fill an FTS5 table for readers who may not read its content, unless a trigger has given it to them anyway.
+    fn check_discloses_nothing(&self, view: &View, documents: &Table) -> Result<(), Failure> {
+        let old_tables = self.tables.iter().filter_map(|pair| pair.old.as_ref());
+        let mut triggers = view.shown().chain(old_tables).flat_map(|table| table.triggers());
+        if !has_restricted_readers(view, documents) || triggers.any(|trigger| trigger.uses(&documents.name)) {
+            return Ok(());
+        }
+        let why =
+            format!("the undo would fill FTS5 table \"{}\" for a user who may not read its content", documents.name);
+        Err(refusal(Code::Forbidden, &why, "drop that table first, or change that user's rights"))
     }
 
     /// The FTS5 tables whose documents or external content the migration has changed.

@@ -112,3 +112,17 @@ costly_document_fails_only_its_searches() {
     create_notes
     rows "$FOUND" "$SEARCH"
 }
+
+undo_and_restore_show_no_content_to_others() {
+    app_sql "CREATE TABLE c (id INTEGER PRIMARY KEY, body TEXT); INSERT INTO c VALUES (1, 'secret'), (2, 'secret')"
+    require_logins
+    token bob schema:f
+    ddb sql --write --token-file bob 'CREATE VIRTUAL TABLE f USING fts5(body, content=c, content_rowid=id)'
+    ddb backup c.ddb --table c
+    ddb delete c 1
+    exits 0 'a user may read it, but not its content' ddb undo "$(revision)" --yes
+    exits 0 'a user may read it, but not its content' ddb restore c.ddb --table c --replace --yes
+    app_sql "CREATE TABLE other (a); UPDATE c SET body = 'changed'"
+    exits 9 'may not read its content' ddb undo "$(revision)" --yes
+    prints '' csv export f --token-file bob
+}

@@ -128,7 +128,7 @@ shell_tests!("untidy":
     import_names_every_table_that_does_not_fit,
     harmless_statements_succeed
 );
-shell_tests!("full_text": match_finds_words_in_any_table, searches_follow_undo_backups_and_dumps, later_migrations_keep_their_fts5_table, external_content_needs_its_own_right);
+shell_tests!("full_text": match_finds_words_in_any_table, searches_follow_undo_backups_and_dumps, later_migrations_keep_their_fts5_table, external_content_needs_its_own_right, undo_and_restore_show_no_content_to_others);
 shell_tests!("conveniences":
     text_among_blobs_gets_a_warning,
     undo_of_a_constraint_gets_a_warning,

@@ -53,7 +53,10 @@ impl Session {
         let key = key.map(|key| commit_key(key, options, &tables)).transpose()?;
         let (Loaded { revision, with_users, expired, dropped }, mut warnings) =
             self.restore_file(file, (&header, &tables), options, key, request).await?;
-        let remedy = "to keep them, restore again with --no-ttl (no_ttl=true)";
+        let remedy = match options.beside {
+            true => "to keep those of a dump, import it again without its line PRAGMA expiry",
+            false => "to keep them, restore again with --no-ttl (no_ttl=true)",
+        };
         warnings.extend((expired > 0).then(|| already_expired(expired, remedy)));
         let BackupHeader { cluster, revision: at, time, users, .. } = header;
         let (users, users_left_out) = match &options.table {
@@ -145,7 +148,9 @@ impl Session {
         warnings.extend(schemas.iter().filter_map(|table| unbuilt_index_warning(table, options)));
         warnings.extend(schemas.iter().filter_map(|table| unenforced_key_warning(table, options)));
         let view = self.read_latest(deadline).await?;
-        Ok((warnings, RestoredDocuments::new(&view, &existing, schemas, (options, plan))))
+        let mut documents = RestoredDocuments::new(&view, &existing, schemas, (options, plan));
+        warnings.append(&mut documents.warnings);
+        Ok((warnings, documents))
     }
 
     /// Writes this many tables and views into their shards, and makes them visible.

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use super::restore_options::RestoreOptions;
 use super::restore_plan::Plan;
-use crate::bulk::documents::{depends_on, is_content};
+use crate::bulk::documents::{RESTRICTED, depends_on, is_content, outdated_warning};
 use ddb_backup::Held;
 use ddb_model::{RowKey, Table};
-use ddb_sql::DocumentMapping;
+use ddb_sql::{DocumentMapping, has_restricted_readers};
 use ddb_store::View;
 
 /// The FTS5 tables that are not in a backup, and depend on one of its tables.
@@ -17,6 +17,8 @@ pub(super) struct RestoredDocuments {
     staged: Vec<(Arc<Table>, String, DocumentMapping)>,
     /// Those that are filled after the restore.
     pub(super) refills: Vec<String>,
+    /// About those that are not filled.
+    pub(super) warnings: Vec<String>,
 }
 
 impl RestoredDocuments {
@@ -32,13 +34,16 @@ impl RestoredDocuments {
         let mut found = RestoredDocuments::default();
         for documents in existing.iter().filter(|table| table.external_content().is_some() && stays(&table.name)) {
             let content = restored().find(|(table, name)| is_content(documents, name) && table.view().is_none());
+            let is_outdated = content.is_some() || restored().any(|(_, name)| depends_on(view, documents, name));
+            if is_outdated && has_restricted_readers(view, documents) {
+                found.warnings.push(outdated_warning(&documents.name, RESTRICTED));
+                continue;
+            }
             // A commit that replaces no table cannot replace the documents either.
             let content = content.filter(|_| options.replace && !plan.needs_move(false));
             match content.and_then(|(table, _)| Some((table, DocumentMapping::new(documents, table)?))) {
                 Some((table, mapping)) => found.staged.push((documents.clone(), table.name.clone(), mapping)),
-                None if restored().any(|(_, name)| depends_on(view, documents, name)) => {
-                    found.refills.push(documents.name.clone())
-                }
+                None if is_outdated => found.refills.push(documents.name.clone()),
                 None => {}
             }
         }

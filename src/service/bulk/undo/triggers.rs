@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::bulk::documents::{depends_on, is_content, outdated_warning};
+use crate::bulk::documents::{RESTRICTED, depends_on, is_content, outdated_warning};
 use ddb_model::{Failure, Need, Table, TableRight};
-use ddb_sql::{DocumentMapping, has_raise};
+use ddb_sql::{DocumentMapping, has_raise, has_restricted_readers};
 use ddb_store::{DerivedTable, Reverts, UndoSample, View};
 
 /// Only who could drop these triggers may go round one with `RAISE`.
@@ -44,6 +44,10 @@ impl DocumentPlan {
             } else if let Some(content) = changed.find(|own| *own != name && depends_on(&whole, documents, own))
                 && let Some(content) = whole.schema_for_write(content)
             {
+                if has_restricted_readers(view, documents) {
+                    plan.warnings.extend(view.may_see(name).then(|| outdated_warning(name, RESTRICTED)));
+                    continue;
+                }
                 let has_trigger = content.triggers().any(|trigger| trigger.uses(name));
                 let may_write = view.check(Need::Table(TableRight::Write, name)).is_ok();
                 match derived(documents, content).filter(|_| may_write || has_trigger) {
