@@ -1,6 +1,7 @@
 //! Applies one migration, once among all jobs that try: whoever inserts its row has it.
 
 use std::collections::BTreeMap;
+use std::time::UNIX_EPOCH;
 
 use tokio::time::{Instant, timeout_at};
 
@@ -18,7 +19,7 @@ use crate::print::value_text;
 use ddb_client::{Client, Search};
 use ddb_model::{
     Cell, Code, Failure, Filter, MIGRATIONS_TABLE, Op, Part, Precondition, PutMode, SqlContext, SqlParams, SqlQuery,
-    TableKind, WriteOutcome,
+    TableKind, WriteOutcome, utc_ms,
 };
 use ddb_protocol::SqlResults;
 use ddb_sql::{Skip, Statements};
@@ -217,7 +218,9 @@ impl Migrator<'_> {
         crosses_shards: bool,
     ) -> Result<Option<u64>, CliError> {
         let cells = |state: &str| {
-            [("sha256", file.sha256.as_str()), ("applied_at", "now"), ("state", state)]
+            // An exact table without rows does not show how to write "now".
+            let now = utc_ms(UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64);
+            [("sha256", file.sha256.as_str()), ("applied_at", &now), ("state", state)]
                 .map(|(name, text)| (name.to_string(), Cell::Text(text.into())))
         };
         let open =

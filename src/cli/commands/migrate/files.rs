@@ -167,6 +167,7 @@ fn find_names(
 fn mark_skipped(files: &mut [Migration], is_recorded: &dyn Fn(&String) -> bool, remarks: &mut Remarks) {
     let names: Vec<String> = files.iter().map(|file| file.name.clone()).collect();
     let parsed: Vec<FileName<'_>> = names.iter().map(|name| FileName::parse(name)).collect();
+    let is_flyway = names.iter().any(|name| flyway::is_versioned(name) || flyway::is_baseline(name));
     let (mut rollbacks, mut callbacks) = (Vec::new(), Vec::new());
     for ((file, name), own) in files.iter_mut().zip(&names).zip(&parsed) {
         if flyway::is_baseline(name) {
@@ -174,6 +175,9 @@ fn mark_skipped(files: &mut [Migration], is_recorded: &dyn Fn(&String) -> bool, 
         } else if file.callback == Some(Callback::Never) {
             file.is_skipped = true;
             callbacks.push(name);
+        } else if flyway::is_undo(name) && is_flyway {
+            file.is_skipped = true;
+            rollbacks.push(name);
         } else if own.looks_reverse() && !name.contains('/') {
             file.is_skipped = parsed.iter().any(|other| own.reverts(&file.text, other));
             rollbacks.extend(file.is_skipped.then_some(name));

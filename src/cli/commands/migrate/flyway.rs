@@ -37,6 +37,11 @@ pub(super) fn is_baseline(name: &str) -> bool {
     name.starts_with('B') && split_version(name).1.starts_with("__")
 }
 
+/// Whether a name is that of an undo migration: `U1__a.sql`.
+pub(super) fn is_undo(name: &str) -> bool {
+    name.starts_with('U') && split_version(name).1.starts_with("__")
+}
+
 /// Lets the last baseline of the sorted `files` run in place of the versions up to it.
 pub(super) fn begin_with_baseline(files: &mut [Migration]) {
     let Some(place) = files.iter().rposition(|file| is_baseline(&file.name)) else { return };

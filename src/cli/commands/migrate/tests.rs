@@ -36,7 +36,7 @@ fn versions_compare_number_by_number() {
 #[test]
 fn only_a_file_beside_its_forward_file_is_a_rollback() {
     for (forward, others) in [
-        ("V1__t.sql V2.0__add.sql", "U1__t.sql U2__remove.sql afterUndo.sql afterMigrateError__log.sql"),
+        ("V1__t.sql V2.0__add.sql", "U1__t.sql U2__remove.sql U3__lone.sql afterUndo.sql afterMigrateError__log.sql"),
         ("1_t.sql", "1_t.rollback.sql 01_T_UNDO.sql 1_rollback.sql 1_revert_t.sql rollback_1_t.sql 1.down.sql"),
         ("1_t-up.sql 002_s_up.sql", "1_t-down.sql 002_s_down.sql"),
         ("001.do.sql 2.do.c.sql 3.do.add.sql", "001.undo.sql 2.undo.c.sql 3.undo.remove.sql"),
