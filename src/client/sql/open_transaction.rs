@@ -105,6 +105,7 @@ impl Client {
     ) -> Result<T, ClientError> {
         let mut request = request.param("transaction", id).header("content-type", "application/json".into());
         request.body = body.into();
+        let request = self.strict(&request).unwrap_or(request);
         let endpoint = self.live_endpoint().await?;
         let small = only_if_small(&request);
         let sent = attempt(&self.http, &small, &endpoint, self.deadline.saturating_duration_since(Instant::now()));
