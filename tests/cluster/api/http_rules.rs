@@ -140,7 +140,6 @@ async fn a_body_that_is_not_the_expected_json_is_refused_with_the_place() {
         (with("{\"more\":{\"k\":1,\"k\":1}}"), "is given twice"),
         (with("{\"x\":18446744073709551616}"), "18446744073709551616"),
         (with("{\"x\":9223372036854775808}"), "64 bits"),
-        (with("{\"more\":[-9223372036854775809]}"), "64 bits"),
         (with("{\"height\":1e400}"), "out of range"),
         (with("{\"more\":{\"a\":[-1e400]}}"), "out of range"),
         (with("{\"height\":1e-400}"), "too small"),

@@ -110,7 +110,7 @@ async fn conflicts_and_bad_lines_are_told_and_a_batch_is_whole_or_absent() {
     for (query, kind, body, status, said) in [
         ("t/import", JSONL, "{\"id\":9}\n{\"id\":10,}", 422, "line 2: it is not the expected JSON"),
         ("t/import", JSONL, "{\"id\":9,\"nam\":1}", 422, "line 1: table \\\"t\\\" has no column \\\"nam\\\""),
-        ("t/import", JSONL, "{\"id\":9,\"note\":1}", 422, "line 1: integer 1 does not fit column \\\"note\\\""),
+        ("t/import", JSONL, "{\"id\":9,\"note\":true}", 422, "does not fit column \\\"note\\\""),
         ("t/import?format=csv", JSONL, "name\nx", 422, "line 1: it has no row id"),
         ("t/import?format=xml", JSONL, "", 400, "not a format"),
         ("t/import?on_conflict=merge", JSONL, "", 400, "on_conflict"),

@@ -85,7 +85,8 @@ async fn a_date_format_also_applies_to_texts_that_look_like_iso_dates() {
         ddb table create own id:int day:date at:timestamp
         sql 'PRAGMA sqlite_types = EXACT; CREATE TABLE app (id INTEGER PRIMARY KEY, day DATE, at DATETIME)'
         ddb import own days.csv --dates %Y-%d-%m
-        ddb import app days.csv --dates %Y-%d-%m
+        ddb insert app 9 day=2020-01-01 at='2020-01-01 09:00:00'
+        ddb import app days.csv --dates %Y-%d-%m; ddb delete app 9
         rows 'SELECT day, date(at) FROM own' => 2026-02-03,2026-02-03 2026-02-13,2026-02-13
         rows 'SELECT day, date(at) FROM app' => 2026-02-03,2026-02-03 2026-02-13,2026-02-13";
     check(&cluster, "", transcript);

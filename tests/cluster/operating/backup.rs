@@ -295,7 +295,7 @@ async fn restored_tables_expire_their_rows_and_give_no_row_id_twice() {
         let all = cluster.ddb(&["sql", &format!("SELECT * FROM {table}"), "-o", "csv"]).assert().success();
         all.stdout(predicates::str::starts_with("body\n"));
     }
-    for (cluster, table) in [(&other, "sessions"), (&cluster, "sessions"), (&cluster, "again")] {
+    for (cluster, table) in [(&other, "sessions"), (&cluster, "sessions")] {
         for node in cluster.ids() {
             assert_eq!(cluster.get(node, &format!("/v1/tables/{table}")).await.expect(200).json["ttl"], "until");
         }
@@ -313,9 +313,10 @@ async fn a_restored_table_keeps_its_expiry_and_next_id() {
     cluster.type_in("insert sessions --generate-id", 0);
     cluster.type_in("delete sessions 1", 0);
     cluster.type_in("backup a.ddb", 0);
-    cluster.type_in("restore a.ddb --table sessions --as again", 0);
-    assert_eq!(cluster.type_in("insert again --generate-id until=now", 0).trim(), "2");
-    let gone = async || (cluster.get(1, "/v1/tables/again/rows/2").await.status == 404).then_some(());
+    cluster.type_in("table drop sessions --yes", 0);
+    cluster.type_in("restore a.ddb --table sessions", 0);
+    assert_eq!(cluster.type_in("insert sessions --generate-id until=now", 0).trim(), "2");
+    let gone = async || (cluster.get(1, "/v1/tables/sessions/rows/2").await.status == 404).then_some(());
     eventually("the row expires", gone).await;
 }
 

@@ -67,7 +67,7 @@ async fn dumps_and_backups_keep_texts_values_and_version() {
     cluster.type_in("insert lines --generate-id id=3 post=none", 5);
     shell(&cluster, "backup all.ddb; PRAGMA sqlite_types = OFF; CREATE TABLE days (day DATE);");
     let (dump, drop_all) = (cluster.type_in("dump", 0), "DROP TABLE lines; DROP TABLE posts; PRAGMA user_version = 8;");
-    shell(&cluster, &format!("{drop_all} DROP TABLE days;"));
+    shell(&cluster, &format!("{drop_all} DROP TABLE days; PRAGMA user_version = 0;"));
     cluster.ddb(&["import", "--all", "-"]).write_stdin(dump).assert().success();
     assert!(has_property(&cluster, "posts").await && !has_property(&cluster, "days").await);
     for script in ["DROP TABLE days;", &format!("{drop_all} restore all.ddb")] {

@@ -20,7 +20,7 @@ fn a_statement_follows_changes_of_the_schema() {
         ("ALTER TABLE t DROP COLUMN at", "1,a"),
         ("DROP INDEX by_s; INSERT INTO t VALUES (3, 'a')", "1,a 3,a"),
         ("ALTER TABLE t RENAME TO u; CREATE VIEW t AS SELECT s FROM u WHERE id = 1", "a"),
-        ("ALTER TABLE u RENAME TO old; CREATE TABLE u (id INT, s TEXT)", ""),
+        ("DROP TABLE u; CREATE TABLE u (id INT, s TEXT)", ""),
     ] {
         tables.write(change).unwrap();
         assert_eq!([tables.line(query), tables.line(query)], [rows, rows], "{change}");

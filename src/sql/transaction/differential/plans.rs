@@ -17,7 +17,7 @@ use super::dataset::Dataset;
 use super::harness::seeds;
 use super::queries::{Query, with_parameters};
 use crate::query::oracle;
-use ddb_model::{TableKind, Value};
+use ddb_model::{TableKind, Value, untyped_number};
 
 /// The Makefile divides its number of queries by this.
 const QUERIES_PER_SEED: usize = 500;
@@ -126,6 +126,10 @@ impl<'a> Checker<'a> {
     fn check_query(&mut self) -> Option<()> {
         let index = self.dataset.random.below(self.dataset.indexes.len());
         let query = Query::new(&mut self.dataset, index);
+        // There 7 and '7' are equals, and a parameter compares as in a filter, unlike a quoted literal.
+        let mut words = query.text.split(|letter: char| !letter.is_ascii_alphabetic());
+        let is_untyped = self.dataset.kind != TableKind::Exact && words.any(|word| word == "u");
+        let normalize = |query: &Query, outcome| normalize(query, is_untyped, outcome);
         let expected = normalize(&query, self.run(REFERENCE, &query.text));
         let total = expected.as_ref().map_or(0, Vec::len);
         self.counts.queries += 1;
@@ -146,7 +150,7 @@ impl<'a> Checker<'a> {
         let variants = [0, 1, 2].map(|at: usize| Variant {
             database: databases[at],
             mode: modes[at],
-            has_parameters: at % 2 == parity,
+            has_parameters: at % 2 == parity && !is_untyped,
         });
         for variant in variants {
             let actual = normalize(&query, self.run(variant, &query.text));
@@ -163,9 +167,14 @@ impl<'a> Checker<'a> {
 }
 
 /// Removes from an outcome what SQL leaves open.
-fn normalize(query: &Query, outcome: Outcome) -> Outcome {
+fn normalize(query: &Query, is_untyped: bool, outcome: Outcome) -> Outcome {
     let mut rows = outcome?;
-    for value in rows.iter_mut().flatten().filter(|_| query.picks_among_equals) {
+    for value in rows.iter_mut().flatten().filter(|_| query.picks_among_equals || is_untyped) {
+        if let Value::Text(text) = value
+            && let Some(number) = untyped_number(text).filter(|_| is_untyped)
+        {
+            *value = number;
+        }
         match value {
             Value::Text(text) => *text = text.replace(".000Z", "Z").to_ascii_lowercase(),
             Value::Float(number) if *number as i64 as f64 == *number => *value = Value::Int(*number as i64),
