@@ -79,8 +79,15 @@ impl Generator<'_> {
         ))
     }
 
-    /// Writes rows before the table is renamed, and while it has another name.
+    /// One of ddb's own tables cannot be renamed while a view names it.
     pub(super) fn rename_table(&mut self) -> Operation {
+        let mut operation = self.rename_and_back();
+        operation.requests.splice(..0, sql(format!("DROP VIEW IF EXISTS {}_view", self.table.name)).requests);
+        operation
+    }
+
+    /// Writes rows before the table is renamed, and while it has another name.
+    fn rename_and_back(&mut self) -> Operation {
         let (table, before) = (&self.table.name, self.by_scan());
         // A hashed table takes such statements only one by one.
         if list(&self.table.schema["shards"]).len() > 1 {
