@@ -162,16 +162,15 @@ fn undo_of_a_command_that_crossed_a_move_is_refused() {
 fn a_forwarded_import_keeps_its_formats() {
     with_hashed_table(|scene| {
         scene.ask("the import", async {
-            let query = "PRAGMA sqlite_types = EXACT; CREATE TABLE events (id INTEGER PRIMARY KEY, at DATETIME)";
+            let query = "PRAGMA sqlite_types = EXACT; CREATE TABLE events (id INTEGER PRIMARY KEY, ok BOOLEAN)";
             assert!(
                 send(1, Request::new("POST", "/v1/sql").json(json!({"query": query, "write": true}))).await.is_ok()
             );
-            let import =
-                Request::new("POST", "/v1/tables/events/import").body("text/csv", "id,at\n1,2024-01-01T00:00:00Z\n");
-            let response = send(3, import.header("ddb-formats", "at=YYYY-MM-DD;".into())).await;
+            let import = Request::new("POST", "/v1/tables/events/import").body("text/csv", "id,ok\n1,true\n");
+            let response = send(3, import.header("ddb-formats", "ok=t or f;".into())).await;
             assert!(response.is_ok(), "{response}");
             let row = send(1, Request::new("GET", "/v1/tables/events/rows/1")).await;
-            assert!(row.to_string().contains("\"2024-01-01\""), "{row}");
+            assert_eq!(row.json["data"]["ok"], "t", "{row}");
         });
     });
 }

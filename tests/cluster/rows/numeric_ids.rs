@@ -22,8 +22,8 @@ fn some_ids(seed: u64) -> Vec<String> {
     let mut id = || match rng.random_range(0..8) {
         0..3 => rng.random_range(-20..200).to_string(),
         3 => (rng.random::<i64>() >> rng.random_range(0..64)).to_string(),
-        4 => [i64::MIN, -1, 0, i64::MAX].choose(&mut rng).unwrap().to_string(),
-        _ => TEXTS.choose(&mut rng).unwrap().to_string(),
+        4 => [i64::MIN, -1, 0, i64::MAX].choose(&mut rng).expect("a choice").to_string(),
+        _ => TEXTS.choose(&mut rng).expect("a choice").to_string(),
     };
     (0..24).map(|_| id()).collect::<std::collections::BTreeSet<_>>().into_iter().collect()
 }
@@ -45,15 +45,15 @@ async fn search(cluster: &Cluster, table: &str, query: &str, filter: &str) -> Ve
     let rows = if query.contains("limit=4") {
         cluster.all_pages(1, &path).await
     } else {
-        cluster.get(1, &path).await.expect(200).json["rows"].as_array().unwrap().clone()
+        cluster.get(1, &path).await.expect(200).json["rows"].as_array().expect("rows").clone()
     };
-    rows.iter().map(|row| row["row_id"].as_str().unwrap().into()).collect()
+    rows.iter().map(|row| row["row_id"].as_str().expect("a text").into()).collect()
 }
 
 async fn select(cluster: &Cluster, query: &str, params: Value) -> Vec<String> {
     let answer = cluster.post(1, "/v1/sql", json!({"query": query, "params": params})).await.expect(200);
-    let values = answer.json["rows"].as_array().unwrap().iter().flat_map(|row| row.as_array().unwrap());
-    values.map(|id| id.as_str().unwrap().into()).collect()
+    let values = answer.json["rows"].as_array().expect("a list").iter().flat_map(|row| row.as_array().expect("a list"));
+    values.map(|id| id.as_str().expect("a text").into()).collect()
 }
 
 async fn check_order(cluster: &Cluster, table: &str, ids: &[String]) {
@@ -84,8 +84,8 @@ async fn check_order(cluster: &Cluster, table: &str, ids: &[String]) {
 /// The edition that the backup of a table names.
 fn back_up(cluster: &Cluster, table: &str) -> Value {
     stdout_of(cluster, &format!("rm -f {table}.ddb; ddb backup {table}.ddb --table {table}"));
-    let file = std::fs::read(cluster.path().join(format!("{table}.ddb"))).unwrap();
-    serde_json::from_slice::<Value>(file.split(|byte| *byte == b'\n').next().unwrap()).unwrap()["edition"].clone()
+    let file = std::fs::read(cluster.path().join(format!("{table}.ddb"))).expect("a backup");
+    serde_json::from_slice::<Value>(file.split(|byte| *byte == b'\n').next().expect("a line")).expect("a header")["edition"].clone()
 }
 
 async fn check_seeds(seeds: std::ops::Range<u64>) {
