@@ -64,20 +64,7 @@ impl Write {
             Write::Define(definition) => {
                 definition.tables().into_iter().try_for_each(|table| check(of(TableRight::Schema, table)))
             }
-            Write::Step(ScriptStep::MoveRow { table, .. }) => check(of(TableRight::Write, table)),
-            Write::Step(ScriptStep::ClaimNumber { table, .. } | ScriptStep::ListSequence { table, .. }) => {
-                check(of(TableRight::Insert, table))
-            }
-            Write::Step(
-                ScriptStep::SetKeyMode(_)
-                | ScriptStep::AllowMissingParents
-                | ScriptStep::SetTriggersHandled(_)
-                | ScriptStep::NoteUndo { .. },
-            ) => Ok(()),
-            Write::Step(ScriptStep::Header(header)) => header.rights.needs().try_for_each(check),
-            Write::Step(ScriptStep::Staged(staged)) => staged.tables.needs().try_for_each(check),
-            Write::Step(ScriptStep::ExpireRow { table, .. }) => check(of(TableRight::Write, table)),
-            Write::Step(ScriptStep::ValidateRows { table, .. }) => check(of(TableRight::Schema, table)),
+            Write::Step(step) => step.each_need(check),
             Write::TakeRows { table, .. } => check(of(TableRight::Write, table)),
             Write::Undrop(undrop) => undrop.tables.iter().try_for_each(|own| check(of(TableRight::Schema, &own.name))),
             Write::PurgeTable { name } => check(of(TableRight::Schema, name)),
@@ -90,6 +77,26 @@ impl Write {
             Write::Continue { write, .. } => write.each_need(check),
             #[cfg(feature = "next-edition")]
             Write::Truncate { table } => check(of(TableRight::Write, table)),
+        }
+    }
+}
+
+impl ScriptStep {
+    fn each_need<'w>(&'w self, check: Check<'_, 'w>) -> Result<(), Reason> {
+        match self {
+            ScriptStep::MoveRow { table, .. } | ScriptStep::ExpireRow { table, .. } => {
+                check(Need::Table(TableRight::Write, table))
+            }
+            ScriptStep::ClaimNumber { table, .. } | ScriptStep::ListSequence { table, .. } => {
+                check(Need::Table(TableRight::Insert, table))
+            }
+            ScriptStep::ValidateRows { table, .. } => check(Need::Table(TableRight::Schema, table)),
+            ScriptStep::Header(header) => header.rights.needs().try_for_each(check),
+            ScriptStep::Staged(staged) => staged.tables.needs().try_for_each(check),
+            ScriptStep::SetKeyMode(_)
+            | ScriptStep::AllowMissingParents
+            | ScriptStep::SetTriggersHandled(_)
+            | ScriptStep::NoteUndo { .. } => Ok(()),
         }
     }
 }

@@ -168,11 +168,7 @@ impl Constraints {
                 )),
             }
         }
-        if let (ColumnType::Bytes, ColumnDefault::Constant(value)) = (spec.kind, &mut default)
-            && type_name(definition.col_type.as_ref()) == "F32_BLOB"
-        {
-            convert_value::read_list(&name, value)?;
-        }
+        read_list_default(&spec, definition, &mut default)?;
         // A number column whose default is a text, such as `''`, is meant to hold both.
         if kind == TableKind::Legacy
             && matches!(spec.kind, ColumnType::Int | ColumnType::Float)
@@ -269,6 +265,20 @@ fn with_default(mut spec: ColumnSpec, default: ColumnDefault) -> Result<ColumnSp
         }
     }
     Ok(spec)
+}
+
+/// Turns the default of an `F32_BLOB` into a vector, if it is a text.
+fn read_list_default(
+    spec: &ColumnSpec,
+    definition: &ColumnDefinition<'_>,
+    default: &mut ColumnDefault,
+) -> Result<(), Failure> {
+    if let (ColumnType::Bytes, ColumnDefault::Constant(value)) = (spec.kind, default)
+        && type_name(definition.col_type.as_ref()) == "F32_BLOB"
+    {
+        convert_value::read_list(&spec.name, value)?;
+    }
+    Ok(())
 }
 
 /// Whether the type of a column says that it is numbered.

@@ -142,12 +142,7 @@ fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
     }
     for place in 0..table.columns.len() {
         if let Some(source) = table.declared_type(place) {
-            let digits: String = source
-                .bytes()
-                .flat_map(|byte| [byte >> 4, byte & 15])
-                .filter_map(|digit| char::from_digit(digit.into(), 16))
-                .collect();
-            kinds[usize::from(own.is_some()) + place].to_mut().insert_str(0, &format!("_{digits} "));
+            kinds[usize::from(own.is_some()) + place].to_mut().insert_str(0, &format!("_{} ", hexadecimal(source)));
         }
     }
     let names = distinct_names(&names, spelled).map_err(|name| {
@@ -163,6 +158,11 @@ fn declaration(table: &Table, spelled: &HashSet<String>) -> Result<CString> {
         if table.has_rowid() { "" } else { " WITHOUT ROWID" }
     );
     CString::new(text).map_err(|error| Error::ModuleError(error.to_string()))
+}
+
+fn hexadecimal(text: &str) -> String {
+    let nibbles = text.bytes().flat_map(|byte| [byte >> 4, byte & 15]);
+    nibbles.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
 }
 
 /// The type of a column, and the user's name for it, from its `declaration`. SQLite may change that to upper case.
