@@ -222,6 +222,12 @@ fn replacement(request: &Request, call: &Context<'_>) -> Result<SqliteValue, Sql
     ask_trace(request, call, |trace, rowid| trace.replacement(rowid).map(describe))
 }
 
+/// `ddb_changed_keys(state)`: whether the migration's rebuild of that table may have given rows other keys.
+fn changed_keys(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
+    let traces = past_of(request)?.traces.lock().unwrap_or_else(PoisonError::into_inner);
+    Ok(traces.has_changed_keys(text(call, 0)).into())
+}
+
 /// `ddb_last_id(table…)`: the highest rowid that any of these tables of the past has used.
 fn last_id(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
     let mut highest = 0;
@@ -245,13 +251,14 @@ fn no_enforce(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlE
 type Function = fn(&Request, &Context<'_>) -> Result<SqliteValue, SqlError>;
 
 /// Each with the number of its arguments, or -1 for any.
-const FUNCTIONS: [(&str, i32, Function); 8] = [
+const FUNCTIONS: [(&str, i32, Function); 9] = [
     ("ddb_stored", 2, stored),
     ("ddb_refuse", -1, refuse),
     ("ddb_check_migration", 3, check_migration),
     ("ddb_earlier", 2, earlier),
     ("ddb_later", 2, later),
     ("ddb_replacement", 2, replacement),
+    ("ddb_changed_keys", 1, changed_keys),
     ("ddb_last_id", -1, last_id),
     ("ddb_no_enforce", 2, no_enforce),
 ];

@@ -102,6 +102,44 @@ fn row_that_an_undo_has_brought_back_is_the_same() {
     assert_eq!(undone(&tables, revision, UndoOptions::default()), "1,ann,0 2,eve,0");
 }
 
+/// A rebuild of `t (id, name)` with the rows of this query.
+fn rebuild_with(rows: &str) -> String {
+    REBUILD.replace("SELECT * FROM t", rows)
+}
+
+const NAMES: &str =
+    "CREATE TABLE t (id INTEGER PRIMARY KEY, name); INSERT INTO t VALUES (1, 'cy'), (2, 'bob'), (3, 'ann')";
+
+#[test]
+fn later_write_after_a_rebuild_that_changed_keys_is_refused() {
+    for rows in [
+        "SELECT id + 1, name FROM t",
+        "SELECT id + 1, upper(name) FROM t",
+        "SELECT NULL, name FROM t ORDER BY name",
+        "SELECT NULL, name FROM t WHERE id <> 1",
+    ] {
+        let migration = rebuild_with(rows);
+        assert_eq!(reverted(NAMES, &migration, &["INSERT INTO t VALUES (9, 'eve')"]), "1,cy 2,bob 3,ann 9,eve");
+        let (tables, revision) = migrated(NAMES, &migration, &["DELETE FROM t WHERE lower(name) IN ('cy', 'bob')"]);
+        for options in [UndoOptions::default(), SKIP] {
+            let failure = tables.write(&script(&tables, revision, options).unwrap()).unwrap_err();
+            assert!(failure.message.contains("no primary key tells which row"), "{rows}: {failure}");
+        }
+    }
+    let filtered = rebuild_with("SELECT id, upper(name) FROM t WHERE id <> 1");
+    assert_eq!(reverted(NAMES, &filtered, &[DELETE_BOB]), "1,cy 3,ann");
+}
+
+#[test]
+fn later_rebuild_that_changed_keys_has_to_be_undone_first() {
+    let (tables, revision) = migrated(USERS, DROP_ADMIN, &[]);
+    let rebuilt = tables.migrate(&rebuild_with("SELECT 3 - id, name FROM t"));
+    let failure = tables.undo(revision).unwrap_err();
+    assert!(failure.hint.as_deref().is_some_and(|hint| hint.ends_with(&format!("ddb undo {rebuilt}"))), "{failure}");
+    tables.undo(rebuilt).unwrap();
+    assert_eq!(undone(&tables, revision, UndoOptions::default()), "1,ann,0 2,bob,1");
+}
+
 #[test]
 fn other_table_of_the_same_name_is_refused() {
     let create = "CREATE TABLE t (id INTEGER PRIMARY KEY, name); INSERT INTO t VALUES (2, 'eve')";

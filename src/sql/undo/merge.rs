@@ -37,6 +37,7 @@ impl Merge<'_> {
         } else if self.pair.is_rebuilt() && (self.original.lacks_key().or(self.present.lacks_key())).is_some() {
             statements.checks = self.check_unchanged(true);
         }
+        statements.checks.extend(self.pair.is_rebuilt().then(|| self.check_keys_kept()));
         statements.checks.push(self.check_present());
         statements.checks.extend(self.check_gone());
         statements.checks.extend(self.may_delete().then(|| self.check_deleted()));
@@ -173,6 +174,23 @@ impl Merge<'_> {
             refuse_any(&from, &is_written, Cause::Unmatched, present),
             refuse_any(&migrated.source(), &is_gone, Cause::Unmatched, migrated),
         ]
+    }
+
+    /// If the rebuild may have changed keys, refuses a later write to a row that differs from the one which had its key.
+    fn check_keys_kept(&self) -> String {
+        let (present, migrated, original) = (self.present, self.migrated, self.original);
+        let key = key_of(original.table);
+        let others = stored(original.table).filter(|place| !key.contains(place));
+        let differences: Vec<String> = others
+            .filter_map(|place| Some(differ(&original.column(place), &migrated.column(self.counterpart(place)?))))
+            .collect();
+        let may_be_another = if differences.is_empty() { "1".into() } else { any(differences) };
+        let changes = stored(present.table).map(|place| differ(&present.column(place), &migrated.column(place)));
+        let is_written = any([present.is_missing()].into_iter().chain(changes));
+        let from = migrated.source() + &self.join_original() + &present.join_later(migrated);
+        let condition = format!("{} AND {may_be_another} AND {is_written}", original.exists());
+        let check = refuse_any(&from, &condition, Cause::Unmatched, migrated);
+        format!("SELECT CASE WHEN ddb_changed_keys({}) THEN (\n{check}\n) END AS checked", text(&original.name()))
     }
 
     /// Refuses a later value in place of one that the migration wrote.

@@ -259,6 +259,18 @@ impl Generator {
         Some(format!("‹PRAGMA foreign_keys = OFF; {}›", table.copy(&table.names(), " ORDER BY 1 DESC")))
     }
 
+    /// A whole migration that shifts or mirrors the keys of a table; `None` unless its key is one integer.
+    pub(super) fn renumber(&mut self, schema: &mut Schema) -> Option<String> {
+        let table = Some(self.table(schema)).filter(|table| table.key == Key::Rowid)?;
+        let (key, mut values) = (&table.columns[0].name, table.names());
+        values[0] = match self.below(2) {
+            0 => format!("{key} + 1"),
+            _ => format!("(SELECT min({key}) + max({key}) FROM {}) - {key}", table.name),
+        };
+        schema.has_changed_key = true;
+        Some(table.copy(&values, ""))
+    }
+
     fn rebuild(&mut self, schema: &mut Schema, index: usize, place: usize) -> String {
         let mut table = schema.tables[index].clone();
         let (column, is_key) = (table.columns[place].name.clone(), place < table.key_length());

@@ -13,7 +13,8 @@ use ddb_model::{Code, Failure};
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Outcome {
-    /// There was no migration, a second one could not be undone, or SQLite has other rows than ddb.
+    /// There was no migration, a second one could not be undone, SQLite has other rows than ddb, or rows look
+    /// the same.
     NotJudged,
     Reverted {
         has_later_writes: bool,
@@ -76,6 +77,11 @@ impl Run {
 
     fn migrate(&mut self) -> Option<u64> {
         let mut text = String::from("PRAGMA foreign_keys = OFF; SELECT 1");
+        if self.generator.below(6) == 0
+            && let Some(rebuild) = self.generator.renumber(&mut self.schema)
+        {
+            return self.write(&format!("{text}; {rebuild}"));
+        }
         for _ in 0..=self.generator.below(4) {
             for _attempt in 0..3 {
                 let mut changed = self.schema.clone();
@@ -183,11 +189,24 @@ impl Run {
     }
 }
 
+/// Whether the migration has left one row exactly as another was, so that no history could tell them apart.
+fn has_indistinguishable_rows(before: &Snapshot, after: &Snapshot) -> bool {
+    let mut tables = before.iter().filter_map(|(id, old)| Some((old, after.get(id)?)));
+    tables.any(|(old, new)| {
+        let is_moved = |who: &i64, row| old.rows.get(who).is_some_and(|own| own != row);
+        old.columns.values().any(|column| column.is_key)
+            && new.rows.iter().any(|(who, row)| is_moved(who, row) && old.rows.values().any(|other| other == row))
+    })
+}
+
 fn check(seed: u64) -> Option<Outcome> {
     let mut run = Run::new(seed);
     let (old_state, before) = (State::of(&run.tables), run.snapshot()?);
     let revision = run.migrate()?;
     let (new_state, after) = (State::of(&run.tables), run.snapshot()?);
+    if has_indistinguishable_rows(&before, &after) {
+        return None;
+    }
     run.continue_after_migration()?;
     let (state, now) = (State::of(&run.tables), run.snapshot()?);
     let has_later_writes = state != new_state;

@@ -4,8 +4,10 @@
 //! `tenures` says which names a table has had, `successions` which table has taken the place of which, and `rights` who
 //! may read what a table held under an earlier name. `ancestry` tells for many tables at once whether they are copies of
 //! earlier ones, and have their rowids. A `row_trace` follows single rows, and keeps its `deleted_rows` for their undo.
+//! It crosses a rebuild by their keys, which is wrong if that has `changed_keys`.
 
 mod ancestry;
+mod changed_keys;
 mod deleted_rows;
 mod rights;
 mod row_trace;

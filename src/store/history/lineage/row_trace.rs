@@ -51,12 +51,12 @@ struct Revision {
 
 /// One of the tables that the rows go through.
 #[derive(Default)]
-struct Stage {
+pub(super) struct Stage {
     /// Oldest first, and never empty.
-    schemas: Vec<Arc<Table>>,
-    named_at: u64,
+    pub(super) schemas: Vec<Arc<Table>>,
+    pub(super) named_at: u64,
     /// The last revision that may have copied rows into it.
-    filled_until: u64,
+    pub(super) filled_until: u64,
     /// The stage whose rowids it has.
     numbering: usize,
     /// The origins of its rows. One that is not listed has its own rowid in the first stage, and none in another.
@@ -69,11 +69,11 @@ struct Stage {
 }
 
 impl Stage {
-    fn schema_at(&self, revision: u64) -> &Arc<Table> {
+    pub(super) fn schema_at(&self, revision: u64) -> &Arc<Table> {
         self.schemas.iter().rfind(|table| table.revision <= revision).unwrap_or(&self.schemas[0])
     }
 
-    fn last_schema(&self) -> &Arc<Table> {
+    pub(super) fn last_schema(&self) -> &Arc<Table> {
         self.schema_at(u64::MAX)
     }
 }
@@ -359,7 +359,7 @@ impl Version {
 
 impl Ancestry<'_> {
     /// The tables from `earlier` to `later`, without those that existed only within a transaction.
-    fn stages(&mut self, earlier: u32, later: &Arc<Table>) -> Result<Vec<Stage>, StoreError> {
+    pub(super) fn stages(&mut self, earlier: u32, later: &Arc<Table>) -> Result<Vec<Stage>, StoreError> {
         let Some(copies) = self.copies(earlier, later.id)? else { return Ok(Vec::new()) };
         let (mut stages, mut dropped_at) = (Vec::new(), 0);
         for (id, named_at) in [(earlier, self.after)].into_iter().chain(copies) {
