@@ -57,6 +57,6 @@ pub use transaction::{
     ExecutionContext, InteractiveTransaction, LargeLimits, Overrides, ScriptOutput, Setting, Transaction,
     command_effect, command_footprint, command_remarks, indirect_changes,
 };
-pub use trigger::{CommandOutput, has_raise, run_with_triggers};
+pub use trigger::{CommandOutput, has_raise, is_conditional_insert, run_with_triggers};
 pub use undo::{Migration, RevertedRows, UndoCounts, UndoOptions, UndoScript, explain_undo_failure};
 pub use vector::{FoundIndex, find_vector_indexes};

@@ -18,7 +18,7 @@ mod shared_connection;
 mod tests;
 
 pub use commands::{CommandOutput, run_with_triggers};
-pub use privileges::has_raise;
+pub use privileges::{has_raise, is_conditional_insert};
 
 pub(crate) use declare::{alter_statements, alterations, binds_views, outline, used_tables};
 pub(crate) use fire::Firing;

@@ -17,6 +17,13 @@ pub fn has_raise(trigger: &Trigger) -> bool {
     lex(&trigger.sql).any(|(_, kind)| matches!(kind, Ok(TK_RAISE)))
 }
 
+/// Whether a trigger follows inserts, but may do nothing for some rows.
+pub fn is_conditional_insert(trigger: &Trigger) -> bool {
+    use sqlite3_parser::dialect::TokenType::{TK_WHEN, TK_WHERE};
+    trigger.event == ddb_model::TriggerEvent::Insert
+        && lex(&trigger.sql).any(|(_, kind)| matches!(kind, Ok(TK_WHEN | TK_WHERE)))
+}
+
 /// Refuses a trigger that would read a table or view instead of a built-in one, since anyone may have created that.
 fn check_builtins(view: &View, trigger: &Trigger) -> Result<(), Failure> {
     let exists = |name: &str| !view.named_ignoring_case(name).is_empty();

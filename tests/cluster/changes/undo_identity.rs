@@ -83,6 +83,34 @@ fn documents_follow_their_content_in_the_same_revision() {
 }
 
 #[test]
+fn skipped_row_keeps_its_document() {
+    let script = r#"
+        index notes
+        write "ALTER TABLE notes ADD seen; CREATE TRIGGER changed AFTER UPDATE OF body ON notes BEGIN
+            INSERT INTO words (words, rowid, body) VALUES ('delete', old.id, old.body);
+            INSERT INTO words (rowid, body) VALUES (new.id, new.body); END"
+        changed=$(write "UPDATE notes SET body = 'fox'")
+        write 'UPDATE notes SET seen = 1 WHERE id = 3'
+        ddb undo $changed --on-conflict skip --yes
+        finds 3 1
+    "#;
+    run("1", &[FUNCTIONS, NOTES, script].concat());
+}
+
+#[test]
+fn row_that_a_trigger_leaves_out_gets_no_document() {
+    let script = r#"
+        index notes
+        write "CREATE TRIGGER added AFTER INSERT ON notes WHEN new.id < 10 BEGIN
+            INSERT INTO words (rowid, body) VALUES (new.id, new.body); END"
+        write "INSERT INTO notes (id, body) VALUES (10, 'fox'), (11, 'owl')"
+        ddb undo $(write "UPDATE notes SET body = 'cat' WHERE id = 10; DELETE FROM notes WHERE id = 11") --yes
+        finds '' '1 3'
+    "#;
+    run("1", &[FUNCTIONS, NOTES, script].concat());
+}
+
+#[test]
 fn documents_of_a_view_are_filled_again() {
     let script = r#"
         write 'CREATE VIEW bodies AS SELECT id, body FROM notes'

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::bulk::documents::{RESTRICTED, depends_on, is_content, outdated_warning};
 use ddb_model::{Failure, Need, Table, TableRight};
-use ddb_sql::{DocumentMapping, has_raise, has_restricted_readers};
+use ddb_sql::{DocumentMapping, has_raise, has_restricted_readers, is_conditional_insert};
 use ddb_store::{DerivedTable, Reverts, UndoSample, View};
 
 /// Only who could drop these triggers may go round one with `RAISE`.
@@ -30,14 +30,17 @@ pub(super) struct DocumentPlan {
 }
 
 impl DocumentPlan {
-    /// Also makes the transactions write the documents of their rows.
-    pub(super) fn new(view: &View, sample: &UndoSample, reverts: &mut Reverts) -> DocumentPlan {
+    /// Also makes the transactions write the documents of their rows. `skips_rows` says that the plan leaves out conflicts.
+    pub(super) fn new(view: &View, sample: &UndoSample, skips_rows: bool, reverts: &mut Reverts) -> DocumentPlan {
         let (whole, mut plan) = (view.privileged(), DocumentPlan::default());
         for documents in whole.shown().filter(|table| table.full_text().is_some()) {
             let name = &documents.name;
-            // The reverted documents fit their rows, unless those have got other rowids.
+            let is_partial = whole.triggers().any(|(_, trigger)| trigger.uses(name) && is_conditional_insert(trigger));
             let is_reverted = sample.tables.contains_key(name);
-            let mut changed = sample.tables.keys().filter(|own| !is_reverted || sample.renumbered.contains(*own));
+            // The reverted documents fit their rows, unless some of those stay, or have got other rowids. But nothing else
+            // tells which rows a trigger would index.
+            let are_fit = is_reverted && (is_partial || !skips_rows);
+            let mut changed = sample.tables.keys().filter(|own| !are_fit || sample.renumbered.contains(*own));
             if documents.external_content().is_none() {
                 plan.warnings
                     .extend(sample.renumbered.first().filter(|_| is_reverted).map(|own| renumbered(own, name)));
@@ -50,7 +53,7 @@ impl DocumentPlan {
                 }
                 let has_trigger = content.triggers().any(|trigger| trigger.uses(name));
                 let may_write = view.check(Need::Table(TableRight::Write, name)).is_ok();
-                match derived(documents, content).filter(|_| may_write || has_trigger) {
+                match derived(documents, content, is_partial && !is_reverted).filter(|_| may_write || has_trigger) {
                     Some(table) => {
                         plan.written_for_triggers.extend((!may_write).then(|| name.clone()));
                         reverts.maintain(table);
@@ -65,10 +68,10 @@ impl DocumentPlan {
     }
 }
 
-fn derived(documents: &Arc<Table>, content: &Table) -> Option<DerivedTable> {
+fn derived(documents: &Arc<Table>, content: &Table, is_partial: bool) -> Option<DerivedTable> {
     let mapping = DocumentMapping::new(documents, content).filter(|_| is_content(documents, &content.name))?;
     let derive = Box::new(move |key: &_, values: &_| mapping.document(key, values));
-    Some(DerivedTable { table: documents.clone(), source: content.id, derive })
+    Some(DerivedTable { table: documents.clone(), source: content.id, is_partial, derive })
 }
 
 fn renumbered(table: &str, documents: &str) -> String {

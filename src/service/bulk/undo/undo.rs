@@ -224,7 +224,8 @@ impl UndoTask {
         let tables = sample.tables.keys().map(|name| name.to_lowercase()).collect();
         self.warnings.clone_from(&sample.warnings);
         self.warnings.extend(schema_warning);
-        let DocumentPlan { written_for_triggers, refills, warnings } = DocumentPlan::new(&view, &sample, &mut reverts);
+        let DocumentPlan { written_for_triggers, refills, warnings } =
+            DocumentPlan::new(&view, &sample, conflicts > 0, &mut reverts);
         self.written_for_triggers = written_for_triggers;
         self.warnings.extend(warnings);
         drop(view);
