@@ -102,6 +102,7 @@ async fn old_orphans_stop_no_undo() {
         "mark ddb update c 2 n=1; undo
         mark ddb delete p 1; undo
         mark ddb table drop c --yes; undo
+        mark sql 'DROP TABLE c; DROP TABLE p'; undo
         mark sql 'ALTER TABLE p ADD n; UPDATE p SET n = 1'; undo
         rows 'SELECT * FROM c' => 1,1, 2,2,
         {ORPHAN_LIST}

@@ -106,17 +106,21 @@ impl WriteExecutor<'_, '_> {
         let ids: BTreeSet<u32> = undrop.tables.iter().map(|table| table.id).collect();
         for UndropTable { name, .. } in &undrop.tables {
             self.check_parent_rights(name)?;
-            self.check_links_later(name, &ids, |step, link| step.has_same_parents(link, undrop.dropped_at))?;
+            self.check_links_later(name, &ids, |step, link| step.has_same_parents(link, &ids, undrop.dropped_at))?;
         }
         undrop.tables.iter().try_for_each(|table| self.resume_keys(&table.name))?;
         Ok(Effect::Undropped { tables: undrop.tables.iter().map(|table| table.name.clone()).collect(), rows })
     }
 
-    /// Whether the history shows that the parent table of a key is as it was before a revision. Any orphans are then older.
-    fn has_same_parents(&self, link: &Link, revision: u64) -> Result<bool, StoreError> {
+    /// Whether the parent table of a key is one of those that are `back`, or else is as it was before a revision, as far as
+    /// the history shows. Any orphans are then older.
+    fn has_same_parents(&self, link: &Link, back: &BTreeSet<u32>, revision: u64) -> Result<bool, StoreError> {
         let Some(parent) = link.parent.as_ref().filter(|_| self.catalog.edition.tolerates_old_orphans()) else {
             return Ok(false);
         };
+        if back.contains(&parent.id) {
+            return Ok(true);
+        }
         match self.check_range_reads(&[whole_table(&parent.name)], revision.saturating_sub(1)) {
             Ok(()) => Ok(true),
             Err(ApplyError::Rejected(_)) => Ok(false),
