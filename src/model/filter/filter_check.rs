@@ -12,7 +12,8 @@ use super::filter_type::FilterType;
 use crate::input::{OrderedAs, is_malformed_time, is_misordered, is_number, is_time};
 use crate::value::{TimeScale, with_affinity};
 use crate::{
-    Cell, Code, ColumnProfile, ColumnType, Failure, Filter, Meaning, Op, Table, Value, ValueRef, excerpt, sql_literal,
+    Cell, Code, ColumnProfile, ColumnType, ExactType, Failure, Filter, Meaning, Op, Table, Value, ValueRef, excerpt,
+    sql_literal,
 };
 
 /// How much of a value a message shows.
@@ -38,7 +39,9 @@ impl Rule {
     /// The rule about numbers for a normalized filter, if it would have to read them as times.
     pub(super) fn of_numbers(filter: &Filter, table: &Table, place: usize, now_ms: Option<u64>) -> Option<Rule> {
         let orders_times_of_day = matches!(filter.op, Op::Typed(FilterType::Elapsed, _)) && filter.op.is_order();
-        (filter.op.is_on_times() || orders_times_of_day)
+        let is_untyped = table.columns[place].kind == ColumnType::Exact(ExactType::Untyped);
+        let orders_untyped = is_untyped && filter.op.is_order() && is_time(&filter.text);
+        (filter.op.is_on_times() || orders_times_of_day || orders_untyped)
             .then(|| Rule::NumbersBesideTime { profile: table.profile(place), now_ms })
     }
 

@@ -73,6 +73,7 @@ shell_tests!("as_typed":
 );
 shell_tests!("times":
     time_is_compared_with_no_number,
+    time_is_compared_with_no_number_of_an_untyped_column,
     integer_takes_no_time,
     relative_time_and_dates_need_a_format_of_texts,
     number_is_compared_with_no_time

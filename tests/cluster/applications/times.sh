@@ -21,6 +21,17 @@ time_is_compared_with_no_number() {
     finds 1 t id=1 at.lt=now
 }
 
+time_is_compared_with_no_number_of_an_untyped_column() {
+    app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, at); INSERT INTO t VALUES (1, '2020-01-01'), (2, 1800000000)"
+    for step in 'CREATE INDEX by_at ON t (at)' 'DROP INDEX by_at'; do
+        app_sql "$step"
+        exits 8 'holds the number 1800000000' ddb delete t --where at.lt=2025-01-01 --yes
+        exits 8 'holds the number 1800000000' ddb search t at.gt=2025-01-01
+    done
+    finds 2 t at.ge=1000 id=2
+    finds 1 t at.lt=2025-01-01 id=1
+}
+
 every_command_fails_at_a_number_beside_a_time() {
     app_sql "CREATE TABLE t (id INTEGER PRIMARY KEY, kind INT, at DATETIME); CREATE VIEW v AS SELECT * FROM t;
         WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) INSERT INTO t SELECT i, i % 3, '2020-01-01' FROM n;
