@@ -74,7 +74,7 @@ impl Analyzer<'_, '_> {
         {
             Some(Rule::Id)
         } else if has_pair(&|value, other| {
-            value.kind == UNTYPED && (is_input(other) || is_order && other.kind.is_dynamic())
+            value.kind == UNTYPED && (is_input(other) || other.kind == Kind::Dynamic || is_order && other.kind == UNTYPED)
         }) {
             Some(if group.operands().any(|operand| operand.ty.is_nocase) { Rule::NoCase } else { Rule::Untyped })
         } else {
@@ -143,15 +143,17 @@ impl Analyzer<'_, '_> {
             [right] if right.ty.kind == UNTYPED && token != TK_IN => (right, vec![group.left]),
             _ => (group.left, group.right.clone()),
         };
-        let is_parameter =
-            |value: &Operand| value.range.len() == 1 && self.tokens.kind(value.range.start) == TK_VARIABLE;
+        let may_be_word = |value: &Operand| match value.ty.kind {
+            Kind::Dynamic => !value.range.is_empty() && !value.ty.is_volatile,
+            _ => value.range.len() == 1 && self.tokens.kind(value.range.start) == TK_VARIABLE,
+        };
         let is_number =
             |value: &Operand| value.ty.is_plain_number() && !value.ty.may_be_parameter && !value.ty.is_volatile;
         let is_usable = (is_list || matches!(token, TK_EQ | TK_IS))
             && column.ty.kind == UNTYPED
             && column.ty.has_affinity
             && values.len() <= MAX_LOOKUPS
-            && values.iter().all(|value| is_number(value) || is_parameter(value));
+            && values.iter().all(|value| is_number(value) || may_be_word(value));
         let Some(Reference::Column(reference)) = Some(column.ty.reference).filter(|_| is_usable) else {
             return Ok(None);
         };
