@@ -1,10 +1,11 @@
 //! A ddb cluster as a target: a table, and the requests for its rows.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use http::Method;
+use parking_lot::{Mutex, RwLock};
 use serde::Deserialize;
 
 use super::connection::{Access, Connection, Peer, SharedConnection};
@@ -79,7 +80,7 @@ impl Nodes {
     pub fn learn(&self, status: &ClusterStatus) {
         let hosts = hosts(status, self.via);
         if !hosts.is_empty() {
-            *self.hosts.write().unwrap_or_else(PoisonError::into_inner) = hosts;
+            *self.hosts.write() = hosts;
         }
     }
 
@@ -113,12 +114,12 @@ impl Nodes {
 
     /// The connection of a worker after it has changed its node `turns` times.
     fn connection(&self, worker: usize, turns: usize) -> Connection {
-        let hosts = self.hosts.read().unwrap_or_else(PoisonError::into_inner);
+        let hosts = self.hosts.read();
         let host = &hosts[(worker + turns) % hosts.len()];
         if self.streams <= 1 {
             return Connection::alone(self.peer(host));
         }
-        let mut trunks = self.trunks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut trunks = self.trunks.lock();
         let number = worker / hosts.len() / self.streams;
         Connection::on(trunks.entry((host.clone(), number)).or_default(), self.peer(host))
     }

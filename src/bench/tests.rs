@@ -1,9 +1,11 @@
 //! Tests of runs against an in-memory store, with and without faults.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::*;
 use ddb_model::Level;
@@ -40,23 +42,23 @@ impl Session for Lane {
     async fn put(&mut self, row: Row) -> Result<(), String> {
         let fiftieth = self.0.writes.fetch_add(1, Ordering::Relaxed) % 50 == 49;
         if !(fiftieth && self.0.flaw == Flaw::Forgets) {
-            self.0.rows.lock().unwrap().insert(row.key, row.json());
+            self.0.rows.lock().insert(row.key, row.json());
         }
         tokio::task::yield_now().await;
         if fiftieth && self.0.flaw == Flaw::Stutters { Err("no answer".into()) } else { Ok(()) }
     }
 
     async fn get(&mut self, key: u64) -> Result<Option<Vec<u8>>, String> {
-        Ok(self.0.rows.lock().unwrap().get(&key).map(|row| row.clone().into_bytes()))
+        Ok(self.0.rows.lock().get(&key).map(|row| row.clone().into_bytes()))
     }
 
     async fn search(&mut self, group: u64) -> Result<u64, String> {
-        let rows = self.0.rows.lock().unwrap();
+        let rows = self.0.rows.lock();
         Ok(rows.keys().filter(|key| **key / 10 == group).count() as u64)
     }
 
     async fn load(&mut self, rows: &[Row]) -> Result<(), String> {
-        self.0.rows.lock().unwrap().extend(rows.iter().map(|row| (row.key, row.json())));
+        self.0.rows.lock().extend(rows.iter().map(|row| (row.key, row.json())));
         Ok(())
     }
 }

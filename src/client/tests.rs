@@ -1,8 +1,9 @@
 //! Tests of calls to endpoints that answer, refuse, close the connection or stay silent.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
@@ -36,7 +37,7 @@ async fn node(steps: &'static [Step]) -> (Endpoint, Arc<Mutex<Vec<String>>>) {
             let (mut stream, _) = listener.accept().await.unwrap();
             let mut head = vec![0; 4096];
             let length = stream.read(&mut head).await.unwrap();
-            seen.lock().unwrap().push(String::from_utf8_lossy(&head[..length]).into_owned());
+            seen.lock().push(String::from_utf8_lossy(&head[..length]).into_owned());
             match steps[count.min(steps.len() - 1)] {
                 Step::Silence => silent.push(stream),
                 Step::HangUp => {}
@@ -86,7 +87,7 @@ async fn a_dead_endpoint_costs_nothing_and_the_one_that_answered_is_asked_first(
     assert_eq!(insert(&client).await, Ok(7));
     assert_eq!(insert(&client).await, Ok(7));
     assert_eq!(client.first.load(std::sync::atomic::Ordering::Relaxed), 1);
-    assert_eq!(heads.lock().unwrap().len(), 2);
+    assert_eq!(heads.lock().len(), 2);
 }
 
 #[tokio::test]
@@ -125,7 +126,7 @@ async fn learned_address_is_checked_without_the_login_before_each_request() {
         let error = insert(&client).await.unwrap_err();
         assert!(matches!(&error, ClientError::Unreachable(tried) if tried[0].reason.contains(reason)), "{error:?}");
     }
-    for (at, head) in heads.lock().unwrap().iter().enumerate() {
+    for (at, head) in heads.lock().iter().enumerate() {
         let found = [!head.starts_with("GET /livez"), head.contains("secret"), head.contains("ddb-cluster-id: a")];
         assert_eq!(found, [at == 1 || at == 3; 3], "{head}");
     }
@@ -137,7 +138,7 @@ async fn learned_address_is_not_used_without_a_cluster_id() {
     let (member, heads) = node(&[Step::Answer(201, WRITTEN)]).await;
     let learned = client(&[member], 20_000).learned_from(&client(&[given], 20_000)).await;
     assert!(matches!(insert(&learned).await, Err(ClientError::Unreachable(_))));
-    assert!(heads.lock().unwrap().is_empty());
+    assert!(heads.lock().is_empty());
 }
 
 #[tokio::test]
@@ -174,7 +175,7 @@ async fn a_lost_write_is_sent_again_under_its_key() {
     let (first, lost) = node(&[Step::HangUp]).await;
     let (second, heads) = node(&[Step::Answer(503, NO_LEADER), Step::Answer(201, WRITTEN)]).await;
     assert_eq!(insert(&client(&[first, second], 20_000)).await, Ok(7));
-    let (lost, heads) = (lost.lock().unwrap(), heads.lock().unwrap());
+    let (lost, heads) = (lost.lock(), heads.lock());
     assert_eq!(key(&lost[0]), key(&heads[0]));
     assert_eq!(key(&heads[0]), key(&heads[1]));
     assert!(heads[0].starts_with("POST /insert?timeout="), "{}", heads[0]);
@@ -185,7 +186,7 @@ async fn a_silent_node_costs_its_turn_and_not_the_deadline() {
     let (silent, heads) = node(&[Step::Silence]).await;
     let (alive, _) = node(&[Step::Answer(201, WRITTEN)]).await;
     assert_eq!(insert(&client(&[silent, alive], 1_000)).await, Ok(7));
-    assert_eq!(heads.lock().unwrap().len(), 1);
+    assert_eq!(heads.lock().len(), 1);
 }
 
 #[tokio::test]
@@ -200,14 +201,14 @@ async fn an_outcome_is_unknown_once_a_write_went_out_and_nobody_answered_it() {
 async fn what_every_node_refuses_in_time_is_not_applied() {
     let (endpoint, heads) = node(&[Step::Answer(503, NO_LEADER)]).await;
     assert_eq!(failure(insert(&client(&[endpoint], 300)).await), (Code::NoLeader, WriteOutcome::NotApplied));
-    assert!(heads.lock().unwrap().len() > 1);
+    assert!(heads.lock().len() > 1);
 }
 
 #[tokio::test]
 async fn a_refusal_for_good_ends_the_call_at_once() {
     let (endpoint, heads) = node(&[Step::Answer(409, EXISTS)]).await;
     assert_eq!(failure(insert(&client(&[endpoint], 20_000)).await), (Code::RowExists, WriteOutcome::NotApplied));
-    assert_eq!(heads.lock().unwrap().len(), 1);
+    assert_eq!(heads.lock().len(), 1);
 }
 
 #[tokio::test]
@@ -239,7 +240,7 @@ async fn a_search_asks_page_after_page_up_to_its_limit() {
     }
     // The script returns a page of two whatever the limit is; what counts is the requested limit.
     assert_eq!(rows, 6);
-    let heads = heads.lock().unwrap();
+    let heads = heads.lock();
     assert!(heads[0].starts_with("GET /v1/tables/t/rows?columns=a&limit=5&timeout="), "{}", heads[0]);
     assert!(heads[2].starts_with("GET /v1/tables/t/rows?columns=a&limit=1&cursor=c%2F1&timeout="), "{}", heads[2]);
 }
@@ -307,7 +308,7 @@ async fn statement_in_a_transaction_is_sent_once() {
     let query = ddb_model::SqlQuery { text: "DELETE FROM t".into(), params: ddb_model::SqlParams::Listed(Vec::new()) };
     let result = client(&[first, nobody().await], 20_000).sql_in_transaction("id", &query, true).await;
     assert_eq!(failure(result.map(|_| 0)), (Code::Timeout, WriteOutcome::Unknown));
-    assert_eq!(heads.lock().unwrap().len(), 2);
+    assert_eq!(heads.lock().len(), 2);
 }
 
 #[tokio::test]
@@ -328,7 +329,7 @@ async fn transaction_reports_a_full_disk_long_before_its_timeout() {
     let result =
         client(&[endpoint], 60_000).call_transaction(&transport::Request::read(reqwest::Method::POST, "/v1/sql")).await;
     assert_eq!(failure(result.map(|_| 0)).0, Code::DiskFull);
-    assert!(heads.lock().unwrap().len() < 20);
+    assert!(heads.lock().len() < 20);
 }
 
 #[tokio::test]

@@ -1,8 +1,10 @@
 //! A simulated disk for tests, which fails or is full on demand and loses unsynced data.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::names::Names;
 use super::sim_file::{BLOCK, Dice, SimBytes};
@@ -65,7 +67,7 @@ impl SimDisk {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// All changes fail from now on, as after a power failure.
@@ -246,7 +248,7 @@ struct SimFile {
 
 impl SimFile {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.disk.lock().unwrap_or_else(PoisonError::into_inner)
+        self.disk.lock()
     }
 }
 

@@ -2,7 +2,8 @@
 //! power failure.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 /// The unit of atomic writes.
 const SECTOR: usize = 512;
@@ -60,7 +61,7 @@ impl SimBytes {
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, Contents> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +11,7 @@ use openraft::Instant as _;
 use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use openraft::type_config::async_runtime::WatchReceiver;
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
@@ -331,12 +332,12 @@ impl GroupState {
 
     /// Records that a peer answered.
     pub(crate) fn met(&self, peer: u64) {
-        self.met.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, Instant::now());
+        self.met.lock().insert(peer, Instant::now());
     }
 
     /// How long a peer has been silent; `None` if it was never heard of.
     pub(crate) fn silent_for(&self, peer: u64) -> Option<Duration> {
-        let met = self.met.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).copied();
+        let met = self.met.lock().get(&peer).copied();
         let heard = GroupState::heartbeat_age(&self.metrics(), peer);
         met.map(|at| at.elapsed()).into_iter().chain(heard).min()
     }

@@ -1,6 +1,6 @@
 //! A client of the database: who it is, where it is, how fresh its reads must be, and what it is doing now.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -395,7 +395,7 @@ impl Session {
             self.service.auth.shared.refusals.record(key, self.group().now_ms());
         };
         let trial = self.requester.trial.iter();
-        trial.flat_map(|all| all.lock().unwrap_or_else(PoisonError::into_inner).clone()).for_each(record);
+        trial.flat_map(|all| all.lock().clone()).for_each(record);
         if let Some(right) = denied.filter(|_| self.group().access().is_on()) {
             record(right.into());
         }

@@ -1,10 +1,11 @@
 //! Tests sessions and transactions without a socket, on a cluster of one node.
 
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{FutureExt as _, stream};
+use parking_lot::Mutex;
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::time::Instant;
@@ -113,7 +114,7 @@ struct Log(Arc<Mutex<Vec<u8>>>);
 
 impl io::Write for Log {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap().write(bytes)
+        self.0.lock().write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -130,7 +131,7 @@ impl Log {
 
     /// The user, the action, the details and the missing right of each line of the audit log.
     fn audit(&self) -> Vec<serde_json::Value> {
-        let text = String::from_utf8(self.0.lock().unwrap().clone()).unwrap();
+        let text = String::from_utf8(self.0.lock().clone()).unwrap();
         let lines = text.lines().filter_map(|line| line.find("audit {").map(|at| &line[at + "audit ".len()..]));
         let fields = |line: serde_json::Value| json!([line["user"], line["did"], line["details"], line["lacks"]]);
         lines.map(|line| fields(serde_json::from_str(line).unwrap())).collect()

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::call::{Describe, Described, GetUpgrade, Introduce, Introduction, MoveNames, Raise};
 use super::catalog_limit::check_catalog_size;
-use super::link::{Node, lock};
+use super::link::Node;
 use super::node::{Shards, UNKNOWN_GROUP, no_shard};
 use ddb_model::{
     Actor, Code, Distribution, Failure, MAIN, MapChange, MoveKind, NodeStatus, Reason, Refusal, ShardId, ShardMap,
@@ -143,7 +143,7 @@ impl Shards {
             let placement = local.map.placement(name);
             // A node that lags may not have applied the beginning of its own move yet.
             if local.map.revision >= job && !local.map.moves.contains_key(&job) {
-                let problem = lock(&self.progress).get(&job).and_then(|progress| progress.problem.clone());
+                let problem = self.progress.lock().get(&job).and_then(|progress| progress.problem.clone());
                 let cancelled = || Failure::new(Code::ConditionFailed, "the move was cancelled; nothing was changed");
                 let failure = || problem.filter(|own| !own.retryable).unwrap_or_else(cancelled);
                 return if placement.job >= job { Ok(Some(placement.epoch)) } else { Err(failure()) };

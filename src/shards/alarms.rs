@@ -1,12 +1,12 @@
 //! Raises the alarms about shards. Each node reports the state of its own shard; leaders report the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use super::link::lock;
 use super::node::Shards;
 use super::rollback::ROLLED_BACK;
 use ddb_model::{Failure, MAIN, ShardId, ShardMap};
@@ -24,14 +24,14 @@ pub(super) struct Outages(Mutex<BTreeMap<ShardId, (Instant, String)>>);
 impl Outages {
     /// Records the outcome of a contact.
     pub(super) fn record(&self, shard: ShardId, failure: Option<&Failure>) {
-        let mut outages = lock(&self.0);
+        let mut outages = self.0.lock();
         let since = outages.remove(&shard).map_or_else(Instant::now, |(since, _)| since);
         outages.extend(failure.map(|failure| (shard, (since, failure.message.clone()))));
     }
 
     /// An alarm for the first node of each such shard. `map` is `None` if this node makes no regular calls.
     fn alarms(&self, own: ShardId, map: Option<&ShardMap>) -> Vec<AlarmReport> {
-        let mut outages = lock(&self.0);
+        let mut outages = self.0.lock();
         outages.retain(|shard, _| *shard != own && map.is_some_and(|map| map.is_active(*shard)));
         let lasting = outages.iter().filter(|(_, (since, _))| since.elapsed() >= GRACE_PERIOD);
         let alarms = lasting.filter_map(|(shard, (_, why))| {

@@ -12,7 +12,7 @@ use super::call::{
     Pull, Raise, ReadPiece, Rejoin, Renew, Report, Summarize, Summary, Verify, encode_reply, serve,
 };
 use super::catalog_ids::Trailing;
-use super::link::{PING, Pong, lock};
+use super::link::{PING, Pong};
 use super::node::Shards;
 use super::sync_points::ExchangeSyncPoints;
 use ddb_model::{Code, Distribution, Failure, MAIN, NodeStatus, ShardStep, move_restore, placement_key};
@@ -134,7 +134,7 @@ impl Shards {
         Poll { highest, lists_vacant }: Poll,
         deadline: Instant,
     ) -> Result<Report, Failure> {
-        *lock(&self.last_contact) = Instant::now();
+        *self.last_contact.lock() = Instant::now();
         self.outages.record(MAIN, None);
         if self.local().is_some() && self.group.local().revision() < highest && !self.group.is_applying_large() {
             self.propose(ShardStep::Raise { to: highest, if_at: None }, deadline).await?;

@@ -2,14 +2,15 @@
 //! cost its leader as much as if it had all the clients.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
 use super::call::{Call, decode_reply, encode_reply, invalid_call};
-use super::link::{Freshness, lock};
+use super::link::Freshness;
 use super::node::{Shards, late};
 use ddb_model::{Code, Failure, ShardId};
 use ddb_replication::{Answers, Batch, BatchRefusal, Batcher};
@@ -66,7 +67,7 @@ impl Shards {
                 async { replies.await.map(Answers).map_err(BatchRefusal::Refused) }
             })
         };
-        let batcher = lock(&self.batchers.0).entry(destination).or_insert_with(start).clone();
+        let batcher = self.batchers.0.lock().entry(destination).or_insert_with(start).clone();
         let reply = match timeout_at(deadline + GRACE, batcher.submit(item.into(), 1)).await {
             Ok(Ok(Answers(replies))) => decode_reply(replies.first().map_or(&[], |reply| reply)),
             Ok(Err(BatchRefusal::Refused(failure))) => Err(failure),

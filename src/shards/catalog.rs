@@ -9,7 +9,6 @@ use tokio::time::{Instant, timeout_at};
 
 use super::call::{Adopt, AwaitLeases, Fetch, Raise};
 use super::catalog_ids::{CatalogOffer, CatalogStamp, Trailing};
-use super::link::lock;
 use super::node::{Shards, late, no_shard};
 use super::rollback::has_missed_move;
 use ddb_model::{Code, Failure, MAIN, ShardId, ShardStep};
@@ -101,7 +100,7 @@ impl Shards {
         let known = view.shard().and_then(|local| Some((local.map.version, local.map.shards.get(&shard)?)));
         let (version, group) =
             known.map(|(version, own)| (version, own.nodes.cluster.clone())).ok_or(no_shard(shard))?;
-        let is_behind = || shard != MAIN && lock(&self.versions).get(&group).is_none_or(|own| *own < version);
+        let is_behind = || shard != MAIN && self.versions.lock().get(&group).is_none_or(|own| *own < version);
         if !is_behind() {
             return Ok(());
         }
@@ -111,12 +110,12 @@ impl Shards {
             return Err(failure.clone());
         } else if is_behind() {
             let confirmed = self.sync_points(&view, shard)?[1].catalog_version;
-            let known = lock(&self.versions).get(&group).copied().unwrap_or(confirmed);
+            let known = self.versions.lock().get(&group).copied().unwrap_or(confirmed);
             let call = Adopt { shard, offer: self.offer(&self.group.local(), known)? };
             let adopted = self.call(shard, &call, deadline).await;
             *failed = adopted.clone().err().map(|failure| (Instant::now(), failure));
             adopted?;
-            let mut versions = lock(&self.versions);
+            let mut versions = self.versions.lock();
             let known = versions.entry(group).or_default();
             *known = call.offer.catalog.map.version.max(*known);
         }

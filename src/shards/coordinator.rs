@@ -11,7 +11,6 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::call::{Poll, Report};
 use super::catalog_ids::CatalogStamp;
-use super::link::lock;
 use super::node::Shards;
 use super::rollback::ROLLED_BACK;
 use ddb_model::{Actor, Distribution, Failure, MAIN, MapChange, ShardId, ShardNodes};
@@ -84,10 +83,10 @@ impl Shards {
                 });
             }
             let leads_other_shard = local.as_ref().is_some_and(|local| local.id != MAIN && self.group.is_leader());
-            if leads_other_shard && lock(&self.last_contact).elapsed() >= SILENCE_TIME {
+            if leads_other_shard && self.last_contact.lock().elapsed() >= SILENCE_TIME {
                 // Main does not poll a shard that it has removed. If it is down, the next attempt tells.
                 self.outages.record(MAIN, self.refresh(Instant::now() + SILENCE_TIME).await.err().as_ref());
-                *lock(&self.last_contact) = Instant::now();
+                *self.last_contact.lock() = Instant::now();
             }
             self.views.expire();
             self.links.expire();
@@ -127,7 +126,7 @@ impl Shards {
         highest.fetch_max(revision, Relaxed);
         let local = self.required()?;
         let Some(stored) = local.map.shards.get(&shard).map(|known| &known.nodes) else { return Ok(vacant) };
-        lock(&self.versions).insert(stored.cluster.clone(), version);
+        self.versions.lock().insert(stored.cluster.clone(), version);
         self.push_catalog(shard, deadline).await?;
         if let Some(nodes) = nodes.filter(|nodes: &ShardNodes| nodes != stored) {
             self.change_map(&Actor::Trusted, MapChange::SetNodes(shard, nodes), deadline).await?;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,6 +16,7 @@ use http_body_util::{BodyExt as _, Full, StreamBody};
 use hyper::body::{Body as _, Frame, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::call::decode_reply;
@@ -169,10 +170,6 @@ pub struct Links {
     probes: Mutex<BTreeMap<String, Latest<bool>>>,
 }
 
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Links {
     pub(super) fn new(group: Group, patience: Duration) -> Arc<Links> {
         let (idle, searches, probes) = Default::default();
@@ -214,22 +211,22 @@ impl Links {
 
     /// Refuses a request if no file is left for its connection. Pings are exempt, so that no shard seems to be down.
     pub(super) fn check_room(&self) -> Result<(), Failure> {
-        lock(&self.idle).check_room()
+        self.idle.lock().check_room()
     }
 
     /// Closes the connections that have been idle for too long.
     pub(super) fn expire(&self) {
-        lock(&self.idle).expire();
+        self.idle.lock().expire();
     }
 
     /// Makes the next request search for the leader.
     pub(super) fn forget_leader(&self, shard: ShardId) {
-        lock(&self.searches).remove(&shard);
+        self.searches.lock().remove(&shard);
     }
 
     /// Asks all nodes of a shard for their leader, unless that was just done or the last one still leads.
     async fn search(self: &Arc<Self>, shard: ShardId, nodes: &ShardNodes) -> Found {
-        let latest = lock(&self.searches).entry(shard).or_default().clone();
+        let latest = self.searches.lock().entry(shard).or_default().clone();
         let mut latest = latest.lock().await;
         if let Some((at, found)) = &*latest
             && at.elapsed() < if found.0.is_some() { LEADER_LIFETIME } else { SEARCH_PAUSE }
@@ -274,7 +271,7 @@ impl Links {
     async fn silence(self: &Arc<Self>, node: &Node) {
         loop {
             sleep(PROBE_INTERVAL).await;
-            let latest = lock(&self.probes).entry(node.address.clone()).or_default().clone();
+            let latest = self.probes.lock().entry(node.address.clone()).or_default().clone();
             let mut latest = latest.lock().await;
             if latest.is_none_or(|(at, _)| at.elapsed() >= PROBE_INTERVAL) {
                 // A node that stops closes its port before it has answered everything.
@@ -293,13 +290,13 @@ impl Links {
         if self.group.may_be_copy() {
             return Err("is not called before this node has found its own shard from its new address".into());
         }
-        let take = || lock(&self.idle).take(&node.address);
+        let take = || self.idle.lock().take(&node.address);
         while let Some((mut sender, socket)) = take() {
             if sender.ready().await.is_ok() {
                 return Ok(Connection { node: node.clone(), sender, socket });
             }
         }
-        lock(&self.idle).make_room();
+        self.idle.lock().make_room();
         let socket = SocketGuard::acquire();
         let stream = timeout(4 * self.patience, self.group.network().connect(without_scheme(&node.address))).await;
         let stream = stream.map_err(|_| "does not answer")?;
@@ -310,7 +307,7 @@ impl Links {
     }
 
     fn keep(&self, Connection { node, sender, socket }: Connection) {
-        lock(&self.idle).put(node.address, (sender, socket));
+        self.idle.lock().put(node.address, (sender, socket));
     }
 
     #[crate::boxed]
@@ -353,7 +350,7 @@ impl Links {
         body: Body,
         max_whole: u64,
     ) -> Result<Exchange, Failure> {
-        let room = if head.is_call() { Ok(()) } else { lock(&self.idle).check_forwarding() };
+        let room = if head.is_call() { Ok(()) } else { self.idle.lock().check_forwarding() };
         if let Err(failure) = room {
             self.keep(connection);
             return Err(failure);

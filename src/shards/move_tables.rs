@@ -11,7 +11,6 @@ use futures::future::{join_all, try_join_all};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::call::{CountRestored, Pull, Raise, ReadPiece};
-use super::link::lock;
 use super::node::{Progress, Shards};
 use ddb_model::{
     Actor, Code, CopyPosition, Failure, MapChange, Move, MoveKind, MoveStatus, MoveStep, Reason, Refusal, ShardId,
@@ -82,7 +81,7 @@ impl Shards {
     }
 
     fn update_progress(&self, job: u64, update: impl FnOnce(&mut Progress)) {
-        let mut all = lock(&self.progress);
+        let mut all = self.progress.lock();
         update(all.entry(job).or_default());
         if all.len() > REMEMBERED_MOVES {
             let moving = self.local().and_then(|local| Some(local.map.table_move()?.0));
@@ -95,7 +94,7 @@ impl Shards {
     pub fn move_status(&self) -> Option<MoveStatus> {
         let local = self.local()?;
         let (job, own) = local.map.table_move()?;
-        let Progress { rows, total, problem } = lock(&self.progress).get(&job).cloned().unwrap_or_default();
+        let Progress { rows, total, problem } = self.progress.lock().get(&job).cloned().unwrap_or_default();
         let is_slow = own.attempt >= REPORTED_ATTEMPT;
         let slow =
             is_slow.then(|| format!("the switch has taken too long {} times", own.attempt - u32::from(own.is_closed)));

@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::call::{FollowMain, Rejoin};
 use super::catalog_ids::{CatalogOffer, CatalogStamp, Trailing};
-use super::link::{Caller, lock};
+use super::link::Caller;
 use super::node::Shards;
 use super::rollback::{ROLLED_BACK, rolled_back};
 use ddb_model::{
@@ -72,7 +72,7 @@ impl Shards {
         if local.recovered_as.as_deref()? == ROLLED_BACK {
             return Some(rolled_back(shard));
         }
-        let why = lock(&self.rejoin_problem).as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+        let why = self.rejoin_problem.lock().as_ref().map(|why| format!(": {why}")).unwrap_or_default();
         let failure =
             Failure::new(Code::NoLeader, format!("shard {shard} was recovered, and waits for the catalog{why}"));
         Some(failure.hint(match shard {
@@ -87,7 +87,7 @@ impl Shards {
         if problem.is_none() {
             tracing::info!("shard {} has the newest catalog, and serves again", self.id());
         }
-        *lock(&self.rejoin_problem) = problem.map(|failure| failure.message);
+        *self.rejoin_problem.lock() = problem.map(|failure| failure.message);
     }
 
     async fn rejoin(&self, deadline: Instant) -> Result<(), Failure> {

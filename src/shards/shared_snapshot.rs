@@ -2,13 +2,13 @@
 //! nor spoil each other's second round. The leader of its first shard takes it, and other nodes borrow it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::call::{Borrow, Loan};
-use super::link::lock;
 use super::node::Shards;
 use super::snapshot::Snapshot;
 use ddb_model::{Code, Failure, ShardId, ShardMap};
@@ -71,7 +71,7 @@ impl Shards {
 
     async fn join_snapshot(self: &Arc<Self>, select: Select<'_>, deadline: Instant) -> Result<Arc<Snapshot>, Failure> {
         let (asked, shards) = (Instant::now(), select(&self.required()?.map)?);
-        let turn = lock(&self.shared.0).entry(shards).or_default().clone();
+        let turn = self.shared.0.lock().entry(shards).or_default().clone();
         let late = |_| Failure::new(Code::Timeout, "the shards did not answer in time; nothing was read");
         let mut latest = timeout_at(deadline, turn.lock()).await.map_err(late)?;
         let joined = latest.as_ref().filter(|own| own.began > asked || on(Mutant::JoinedAfterBegin));

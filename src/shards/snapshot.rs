@@ -5,17 +5,18 @@
 //! only helps it to succeed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{join_all, try_join_all};
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::call::{Borrow, Call, Confirm, Held, Hold, Loan, NextChunk, Renew};
-use super::link::{Freshness, Node, lock};
+use super::link::{Freshness, Node};
 use super::node::Shards;
 use ddb_model::{Code, Failure, ShardId, ShardMap, ShardStep};
 use ddb_mutants::{Mutant, on};
@@ -64,7 +65,7 @@ fn expired() -> Failure {
 
 impl KeptViews {
     pub(super) fn expire(&self) {
-        lock(&self.0).retain(|_, kept| kept.until > Instant::now());
+        self.0.lock().retain(|_, kept| kept.until > Instant::now());
     }
 
     fn keep(
@@ -74,7 +75,7 @@ impl KeptViews {
         hold: Option<oneshot::Sender<()>>,
         lent: Option<Arc<Snapshot>>,
     ) -> Result<(), Failure> {
-        let mut views = lock(&self.0);
+        let mut views = self.0.lock();
         if views.len() >= MAX_LEASES
             || lent.is_none() && views.values().filter(|kept| kept.lent.is_none()).count() >= MAX_VIEWS
         {
@@ -85,20 +86,22 @@ impl KeptViews {
     }
 
     pub(super) fn renew(&self, token: u64, is_needed: bool) -> Result<(), Failure> {
-        let mut views = lock(&self.0);
+        let mut views = self.0.lock();
         views.get_mut(&token).ok_or_else(expired)?.until = Instant::now() + LEASE;
         views.retain(|own, _| is_needed || *own != token);
         Ok(())
     }
 
     pub(super) async fn next_chunk(&self, token: u64, stream: u64, number: u64) -> Result<Option<Bytes>, Failure> {
-        let chunks = lock(&self.0)
+        let chunks = self
+            .0
+            .lock()
             .get_mut(&token)
             .and_then(|kept| kept.streams.remove(&stream).filter(|(_, next)| *next == number));
         let (mut chunks, _) = chunks.ok_or_else(expired)?;
         let read = spawn_low_priority(move || (chunks.next(), chunks)).await;
         let (chunk, chunks) = read.map_err(|error| Failure::internal(format!("the read was interrupted: {error}")))?;
-        lock(&self.0).get_mut(&token).ok_or_else(expired)?.streams.insert(stream, (chunks, number + 1));
+        self.0.lock().get_mut(&token).ok_or_else(expired)?.streams.insert(stream, (chunks, number + 1));
         Ok(chunk.transpose()?.map(Bytes::from))
     }
 }
@@ -322,7 +325,7 @@ impl Shards {
         Confirm { token, revision }: Confirm,
         deadline: Instant,
     ) -> Result<bool, Failure> {
-        let kept = lock(&self.views.0).get_mut(&token).map(|kept| (kept.view.revision(), kept.hold.take()));
+        let kept = self.views.0.lock().get_mut(&token).map(|kept| (kept.view.revision(), kept.hold.take()));
         let Some((own, hold)) = kept else { return Ok(false) };
         if on(Mutant::ConfirmEarly) && hold.is_none() {
             return self.raise(revision, deadline).await.map(|_| true);
@@ -350,12 +353,12 @@ impl Shards {
 
     /// The view under a token.
     pub fn kept_view(&self, token: u64) -> Result<View, Failure> {
-        Ok(lock(&self.views.0).get(&token).ok_or_else(expired)?.view.clone())
+        Ok(self.views.0.lock().get(&token).ok_or_else(expired)?.view.clone())
     }
 
     /// Keeps chunks for a `ChunkReader`, instead of those that the stream had.
     pub fn keep_stream(&self, token: u64, stream: u64, chunks: Chunks) -> Result<(), Failure> {
-        lock(&self.views.0).get_mut(&token).ok_or_else(expired)?.streams.insert(stream, (chunks, 0));
+        self.views.0.lock().get_mut(&token).ok_or_else(expired)?.streams.insert(stream, (chunks, 0));
         Ok(())
     }
 }

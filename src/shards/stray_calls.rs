@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::link::{Caller, lock};
+use super::link::Caller;
 use super::node::{Shards, UNKNOWN_GROUP, WITHIN_GROUP};
 use ddb_model::{Code, Failure, MAIN};
 use ddb_mutants::{Mutant, on};
@@ -24,13 +24,13 @@ impl Shards {
         let is_stray =
             group != UNKNOWN_GROUP && self.group.random_id().is_some_and(|own| own != group || self.id() == MAIN);
         if is_trusted && is_stray && !group.starts_with(WITHIN_GROUP) && !on(Mutant::StrayCallIgnored) {
-            *lock(&self.last_stray_call) = Some(Instant::now());
+            *self.last_stray_call.lock() = Some(Instant::now());
         }
     }
 
     /// The message and the hint of the alarm, while such calls go on.
     pub(super) async fn stray_call_alarm(&self, deadline: Instant) -> Option<(String, String)> {
-        lock(&self.last_stray_call).filter(|at| at.elapsed() < STRAY_CALL_LIFETIME)?;
+        self.last_stray_call.lock().filter(|at| at.elapsed() < STRAY_CALL_LIFETIME)?;
         // This node alone may lack the catalog. Once the alarm is raised, it may refuse reads.
         let view = match self.group.shard_claim() {
             Some(_) => self.group.local(),

@@ -5,11 +5,12 @@ mod shared_caches;
 
 use std::any::Any;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::sync::{OnceLock, Weak};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use redb::StorageBackend;
 use redb::backends::InMemoryBackend;
 
@@ -17,7 +18,7 @@ use ddb_disk::File;
 use ddb_model::{AccessControl, Actor, Answer, AuthMode, Proposal, Write, WriteLimits};
 
 use super::StoreError;
-use super::engine::{BeforeFlush, CACHE_BYTES, Database, Engine, ReaderLimit, lock};
+use super::engine::{BeforeFlush, CACHE_BYTES, Database, Engine, ReaderLimit};
 use super::read::View;
 use super::tables::{Catalog, ExistingKeyCache, RaftMetadata, garbage_collection};
 use super::transfer::{Received, Receiver};
@@ -183,8 +184,8 @@ impl Store {
     /// Applies the steps of a large script to a private copy, so that its commit only has to publish the result. Returns whether
     /// that has worked; it gives up once `has_memory` is false for the bytes that finishing would take.
     pub fn prepare(&self, actor: &Actor, steps: &[Write], has_memory: fn(usize) -> bool) -> bool {
-        let mut prepared = lock(&self.inner.prepared);
-        (*prepared, *lock(&self.inner.prepared_steps)) = (None, Some(steps.into()));
+        let mut prepared = self.inner.prepared.lock();
+        (*prepared, *self.inner.prepared_steps.lock()) = (None, Some(steps.into()));
         // The second attempt is for a change of any schema, or of the length of revisions, during the first.
         for _ in 0..2 {
             if self.is_applying_large() || self.has_large_backlog() {
@@ -195,7 +196,7 @@ impl Store {
             let has_same_schemas = move |store: &Store| store.view().snapshot().schemas.ptr_eq(&schemas);
             let is_current = has_same_schemas.clone();
             let may_continue = move |bytes: usize| {
-                has_memory(bytes / 2) && lock(&store.inner.prepared_steps).is_some() && is_current(&store)
+                has_memory(bytes / 2) && store.inner.prepared_steps.lock().is_some() && is_current(&store)
             };
             *prepared = PreparedCommit::new(&view, actor, steps, Box::new(may_continue));
             if prepared.take_if(|prepared| !prepared.may_suit(&self.view())).is_none()
@@ -204,7 +205,7 @@ impl Store {
                 break;
             }
         }
-        lock(&self.inner.prepared_steps).take_if(|_| prepared.is_none());
+        self.inner.prepared_steps.lock().take_if(|_| prepared.is_none());
         prepared.is_some()
     }
 
@@ -212,10 +213,10 @@ impl Store {
     fn await_preparation(
         &self,
         is_own: impl Fn(&[Write]) -> bool,
-    ) -> std::sync::MutexGuard<'_, Option<PreparedCommit>> {
-        lock(&self.inner.prepared_steps).take_if(|steps| !is_own(steps));
-        let mut prepared = lock(&self.inner.prepared);
-        if lock(&self.inner.prepared_steps).take().is_none() {
+    ) -> parking_lot::MutexGuard<'_, Option<PreparedCommit>> {
+        self.inner.prepared_steps.lock().take_if(|steps| !is_own(steps));
+        let mut prepared = self.inner.prepared.lock();
+        if self.inner.prepared_steps.lock().take().is_none() {
             *prepared = None;
         }
         prepared
@@ -223,13 +224,9 @@ impl Store {
 
     /// Whether a commit is prepared, or being prepared. One that is outdated or not `is_wanted` is freed.
     pub fn keep_preparation(&self, is_wanted: bool) -> bool {
-        let mut prepared = match self.inner.prepared.try_lock() {
-            Ok(prepared) => prepared,
-            Err(std::sync::TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
-            Err(std::sync::TryLockError::WouldBlock) => return true,
-        };
+        let Some(mut prepared) = self.inner.prepared.try_lock() else { return true };
         prepared.take_if(|prepared| !is_wanted || !prepared.may_suit(&self.view()));
-        lock(&self.inner.prepared_steps).take_if(|_| prepared.is_none());
+        self.inner.prepared_steps.lock().take_if(|_| prepared.is_none());
         prepared.is_some()
     }
 
@@ -370,7 +367,7 @@ impl Store {
             return Ok(false);
         }
         // A batch must not outlive its view.
-        let _writer = lock(&self.inner.writer);
+        let _writer = self.inner.writer.lock();
         self.inner.engine.reopen().map(|()| true)
     }
 
@@ -390,7 +387,7 @@ impl Store {
     /// it ends the views that are slow at that time, if they keep more than so many bytes.
     pub(crate) fn release_free_pages(&self, limit: Option<(u64, Instant)>) -> Result<(), StoreError> {
         // A batch must not outlive its view. One that begins after this gets the last commit.
-        let limit = limit.filter(|_| self.inner.writer.try_lock().is_ok());
+        let limit = limit.filter(|_| !self.inner.writer.is_locked());
         self.inner.engine.release_free_pages(limit.map(|(bytes, at)| ReaderLimit { bytes, at }))
     }
 
@@ -421,7 +418,7 @@ impl Store {
         if self.inner.engine.path().is_none() {
             self.reopen_after_full_disk()?;
         }
-        let mut writer = lock(&self.inner.writer);
+        let mut writer = self.inner.writer.lock();
         self.inner.engine.install(|disk| match self.inner.engine.path() {
             Some(path) => rename_received(received, path).map(|new| disk.replace_by(new)),
             None => copy_over(disk, &received.disk),

@@ -3,9 +3,10 @@
 use std::future::poll_fn;
 use std::io;
 use std::pin::{Pin, pin};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use parking_lot::RwLock;
 use rustls::ServerConfig;
 use rustls::server::{Acceptor as Greeting, ResolvesServerCert};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
@@ -97,7 +98,7 @@ impl Acceptor {
         keys: Option<&ClusterKeys>,
     ) -> Result<(), KeyError> {
         let configs = Arc::new(Configs::new(certificates, keys)?);
-        *self.configs.write().unwrap_or_else(PoisonError::into_inner) = configs;
+        *self.configs.write() = configs;
         Ok(())
     }
 
@@ -117,7 +118,7 @@ impl Acceptor {
         }
         let greeting = LazyConfigAcceptor::new(Greeting::default(), stream).await?;
         let is_peer = greeting.client_hello().alpn().is_some_and(|mut all| all.any(|protocol| protocol == PROTOCOL));
-        let configs = self.configs.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let configs = self.configs.read().clone();
         let (config, shown) = match is_peer {
             true => (configs.peers.clone(), Shown::ClusterKey),
             false if first_only => (Some(configs.first_only.clone()), Shown::Tls),

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
+use parking_lot::{Mutex, RwLock};
 use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, verify_tls13_signature};
@@ -184,7 +185,7 @@ impl<N: Network> KeyedNetwork<N> {
     /// As for `new`; the old ones stay in use.
     pub fn replace(&self, keys: &ClusterKeys) -> Result<(), KeyError> {
         let connector = TlsConnector::from(dialling(keys)?);
-        *self.connector.write().unwrap_or_else(PoisonError::into_inner) = connector;
+        *self.connector.write() = connector;
         Ok(())
     }
 
@@ -194,7 +195,7 @@ impl<N: Network> KeyedNetwork<N> {
     }
 
     fn note(&self, address: &str, has_key: bool) {
-        let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shown = self.shown.lock();
         if has_key {
             shown.insert(address.into());
         } else {
@@ -206,7 +207,7 @@ impl<N: Network> KeyedNetwork<N> {
         let stream = self.network.connect(address).await?;
         let required = self.required.load(Ordering::Relaxed);
         let name = ServerName::try_from("ddb").map_err(io::Error::other)?;
-        let connector = self.connector.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let connector = self.connector.read().clone();
         match connector.connect(name, stream).await {
             Ok(stream) => {
                 self.note(address, true);
@@ -233,6 +234,6 @@ impl<N: Network> Network for KeyedNetwork<N> {
     }
 
     fn has_shown_key(&self, address: &str) -> bool {
-        self.shown.lock().unwrap_or_else(PoisonError::into_inner).contains(address)
+        self.shown.lock().contains(address)
     }
 }

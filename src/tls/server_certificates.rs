@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use parking_lot::Mutex;
 use rcgen::{
     CertificateParams, DnType, ExtendedKeyUsagePurpose, Issuer, KeyPair, PKCS_ECDSA_P256_SHA256, SerialNumber,
 };
@@ -70,7 +71,7 @@ impl CertificateIssuer {
     }
 
     fn certificate(&self, name: Option<&str>, now: SystemTime) -> Option<Arc<CertifiedKey>> {
-        let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut made = self.made.lock();
         let key = name.unwrap_or_default();
         let is_young = |at: &SystemTime| now.duration_since(*at).is_ok_and(|age| age < RENEW_AFTER);
         if let Some((known, _)) = made.get(key).filter(|(_, at)| is_young(at)) {

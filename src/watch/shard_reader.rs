@@ -4,9 +4,10 @@
 //! Those that are behind this revision then ask for their changes, in batches that are answered without waiting.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -70,8 +71,7 @@ impl ShardReader<'_> {
 
     async fn read_remote(&self, call: &ReadReady) -> Result<Changes, Failure> {
         let (ReadChanges { after, layout, raise_to, .. }, destination) = (&call.read, (self.shard, self.freshness));
-        let poll =
-            self.feeds.polls.0.lock().unwrap_or_else(PoisonError::into_inner).entry(destination).or_default().clone();
+        let poll = self.feeds.polls.0.lock().entry(destination).or_default().clone();
         let until = Instant::now() + LONG_POLL;
         loop {
             let revision = poll.borrow().revision;

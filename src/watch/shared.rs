@@ -1,9 +1,10 @@
 //! The latest lines, which one watcher encodes for all watchers with the same selection.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::memory::{FeedMemory, UNCOUNTED_BYTES};
 use super::read_changes::{Piece, encode_changes};
@@ -22,7 +23,7 @@ pub(super) struct Selections(Mutex<BTreeMap<String, Weak<Shared>>>);
 impl Selections {
     /// The shared lines of a selection.
     pub(super) fn share(&self, selection: Selection) -> Arc<Shared> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let name = format!("{selection:?}");
         if let Some(known) = all.get(&name).and_then(Weak::upgrade) {
             return known;
@@ -35,7 +36,7 @@ impl Selections {
 
     /// How many bytes of lines each selection may cache.
     fn room(&self) -> usize {
-        CACHE_BYTES / self.0.lock().unwrap_or_else(PoisonError::into_inner).len().max(1)
+        CACHE_BYTES / self.0.lock().len().max(1)
     }
 }
 

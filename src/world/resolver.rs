@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::net::lookup_host;
 use tokio::time::timeout;
 
@@ -30,7 +30,7 @@ async fn resolve_with(
     address: &str,
     lookup: impl Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
 ) -> io::Result<Vec<SocketAddr>> {
-    let (answers, name) = (|| LAST_ANSWERS.lock().unwrap_or_else(PoisonError::into_inner), address.to_string());
+    let (answers, name) = (|| LAST_ANSWERS.lock(), address.to_string());
     // In a task of its own, so that a late answer still replaces the last one.
     let mut lookup = tokio::spawn(async move {
         let found = lookup.await?;

@@ -1,7 +1,7 @@
 //! Sends the requests to a bucket, and tells the user of the failures that `object_store` retries in silence.
 
 use std::error::Error;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::TryFutureExt as _;
@@ -10,6 +10,7 @@ use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
+use parking_lot::Mutex;
 use reqwest::StatusCode;
 use tokio::time::Instant;
 
@@ -60,7 +61,7 @@ impl Transport {
     }
 
     fn observe(&self, result: Result<HttpResponse, HttpError>) -> Result<HttpResponse, HttpError> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         state.has_answered |= result.is_ok();
         if !state.has_answered {
             state.first_attempts += 1;

@@ -5,7 +5,8 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::io::{IsTerminal as _, stderr};
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::choose_database::DatabaseChoice;
 use super::saved_contexts::{SavedContext, SavedContexts};
@@ -244,7 +245,7 @@ impl ClusterChoice {
 fn say_once(line: String) {
     static SAID: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let text = format!("{}\n", escape(&line));
-    if SAID.lock().unwrap_or_else(PoisonError::into_inner).insert(line) {
+    if SAID.lock().insert(line) {
         output::remark(&text);
     }
 }

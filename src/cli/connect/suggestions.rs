@@ -4,7 +4,8 @@
 //! just before a message is printed.
 
 use std::cell::RefCell;
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 /// What precedes the arguments of any command, and those of one that is suggested for a cluster.
 const PROGRAM: &str = "ddb ";
@@ -43,7 +44,7 @@ thread_local! {
 
 pub(super) fn set_cluster_options(options: &[String]) {
     let text = options.iter().flat_map(|option| [option.as_str(), " "]).collect();
-    *OPTIONS.lock().unwrap_or_else(PoisonError::into_inner) = text;
+    *OPTIONS.lock() = text;
 }
 
 pub(crate) fn set_database(name: Option<String>) {
@@ -57,7 +58,7 @@ pub(crate) fn hints_name_a_database() -> bool {
 /// Adds those options to the commands in a message, which would otherwise change the default cluster.
 pub(crate) fn with_cluster_options(message: &str) -> String {
     let Some((reason, commands)) = message.split_once(LEAD) else { return message.into() };
-    let options = OPTIONS.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    let options = OPTIONS.lock().clone();
     let mut commands = commands.to_string();
     for next in [" && ddb ", ", then ddb "] {
         commands = commands.replace(next, &format!("{next}{options}"));

@@ -2,8 +2,8 @@
 //! that the key was handled. After `kill -INT` the caller gets the exit code.
 
 use std::fs::File;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use rustix::process::{Signal, getpid, kill_current_process_group};
 use signal_hook::consts::SIGINT;
 use signal_hook::iterator::SignalsInfo;
@@ -30,7 +30,7 @@ struct State {
 /// The state, with the signals so far.
 fn state() -> MutexGuard<'static, State> {
     static STATE: Mutex<State> = Mutex::new(State { signals: None, source: None });
-    let mut state = STATE.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut state = STATE.lock();
     let received = state.signals.iter_mut().flat_map(SignalsInfo::pending).map(|info| source_of(info.si_code)).max();
     state.source = state.source.max(received);
     state

@@ -2,8 +2,10 @@
 //! does not take a part for all of them.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::mpsc;
 use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::output::{self, STDOUT_IS_TERMINAL};
 use crate::error::CliError;
@@ -21,7 +23,7 @@ static LAST_BYTE: Mutex<Option<u8>> = Mutex::new(None);
 static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 fn last_byte() -> MutexGuard<'static, Option<u8>> {
-    LAST_BYTE.lock().unwrap_or_else(PoisonError::into_inner)
+    LAST_BYTE.lock()
 }
 
 /// Marks its rows as incomplete unless it is finished.
@@ -70,7 +72,7 @@ fn mark_incomplete() {
 /// Marks unfinished rows before a signal ends the program.
 pub(crate) fn interrupt() {
     IS_INTERRUPTED.store(true, Ordering::SeqCst);
-    if LAST_BYTE.try_lock().is_ok_and(|last| last.is_none()) {
+    if LAST_BYTE.try_lock().is_some_and(|last| last.is_none()) {
         return;
     }
     // A full pipe gets room for the last slice and the marker.

@@ -2,10 +2,11 @@
 //! that it was given. `identity` says when it may use them.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::join_all;
+use parking_lot::RwLock;
 use reqwest::Method;
 
 use super::attempt::{AttemptResult, whole};
@@ -43,14 +44,14 @@ impl Endpoints {
 
     /// The current endpoints.
     pub(crate) fn all(&self) -> Arc<[Endpoint]> {
-        self.0.all.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.all.read().clone()
     }
 
     /// Replaces the members that were learned before. The given endpoints stay, because one may be a proxy.
     fn learn(&self, members: Vec<Endpoint>) {
         let new = members.into_iter().filter(|member| !self.0.given.contains(member));
         let all = self.0.given.iter().cloned().chain(new).collect();
-        *self.0.all.write().unwrap_or_else(PoisonError::into_inner) = all;
+        *self.0.all.write() = all;
     }
 }
 

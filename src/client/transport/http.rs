@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::error::Error as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, RwLock};
 use reqwest::header::{AUTHORIZATION, HeaderValue};
 use reqwest::{Method, RequestBuilder};
 
@@ -45,7 +46,7 @@ impl Credential {
     }
 
     fn is_for(&self, endpoint: &Endpoint) -> bool {
-        let known = self.endpoints.as_ref().map(|known| known.read().unwrap_or_else(PoisonError::into_inner));
+        let known = self.endpoints.as_ref().map(|known| known.read());
         known.is_none_or(|known| known.iter().any(|own| own.node() == endpoint.node()))
     }
 
@@ -53,7 +54,7 @@ impl Credential {
     /// before every request.
     fn extend(&self, teller: &Endpoint, members: &[Endpoint]) {
         let Some(known) = self.endpoints.as_ref().filter(|_| self.is_for(teller)) else { return };
-        let mut known = known.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = known.write();
         let new: Vec<Endpoint> = members.iter().filter(|member| !known.contains(member)).cloned().collect();
         known.extend(new);
     }
@@ -71,12 +72,12 @@ pub struct Warnings(Arc<Mutex<BTreeSet<String>>>);
 impl Warnings {
     /// Adds a warning.
     pub fn push(&self, text: &str) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(text.into());
+        self.0.lock().insert(text.into());
     }
 
     /// Removes and returns all warnings.
     pub fn take(&self) -> BTreeSet<String> {
-        std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.0.lock())
     }
 }
 

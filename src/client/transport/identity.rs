@@ -2,9 +2,9 @@
 //! the login only right after the node there has shown the same cluster id, and each request names that id again.
 
 use std::collections::HashSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use reqwest::header::HeaderName;
 use reqwest::{Response, StatusCode};
 
@@ -43,7 +43,7 @@ impl Pinning {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Whether the node of an endpoint needs no check.

@@ -1,7 +1,9 @@
 //! The recent hashes of this replica: its running checksum after each log entry, and the digests that the log asked for.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use ddb_model::{Edition, NodeDigest};
 use ddb_store::StoreViews;
@@ -67,7 +69,7 @@ struct State {
 
 impl ReplicaHashes {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Records the checksum after an entry, if its edition has one.

@@ -4,10 +4,11 @@
 //! A node that has applied those is quarantined, before the leader's entries or snapshot replace them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::type_config::async_runtime::WatchReceiver as _;
+use parking_lot::Mutex;
 
 use super::monitor::ask_peers;
 use crate::group_state::GroupState;
@@ -26,18 +27,18 @@ pub(crate) struct Acknowledged(Mutex<BTreeMap<u64, (Vote, u64)>>);
 
 impl Acknowledged {
     pub(crate) fn record(&self, peer: u64, vote: Vote, index: u64) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, (vote, index));
+        self.0.lock().insert(peer, (vote, index));
     }
 
     /// Whether the follower has acknowledged this index.
     pub(crate) fn includes(&self, peer: u64, vote: Vote, index: u64) -> bool {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         all.get(&peer).is_some_and(|(own, last)| *own == vote && index <= *last)
     }
 
     /// Logs, once, that the follower lacks an index that it had acknowledged before it was asked.
     pub(crate) fn report_loss(&self, peer: u64) {
-        if self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&peer).is_some() {
+        if self.0.lock().remove(&peer).is_some() {
             let node = node_of(peer);
             tracing::error!(
                 "acknowledged log entries are gone from node {node}, as after a rollback; sending them again"

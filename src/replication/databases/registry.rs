@@ -1,7 +1,9 @@
 //! Finds the state of a database: by its name for a caller on this node, and by its id for a peer's request.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::database_state::{DatabaseState, Validity};
 use crate::group::Group;
@@ -41,7 +43,7 @@ impl Databases {
     }
 
     fn named(&self) -> MutexGuard<'_, BTreeMap<DatabaseId, Arc<DatabaseState>>> {
-        self.named.lock().unwrap_or_else(PoisonError::into_inner)
+        self.named.lock()
     }
 
     fn get(&self, core: &Arc<GroupState>, id: DatabaseId) -> Result<Arc<DatabaseState>, Reason> {

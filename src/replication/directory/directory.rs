@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::checksummed_json::{Checksummed, read_checksummed, write_json};
@@ -193,7 +194,7 @@ impl Directory {
     /// Records durably that the log or the store is about to need `edition`, so that no release that does not know it
     /// opens them.
     pub(crate) fn raise_edition(&self, edition: u32) -> io::Result<()> {
-        let mut stamp = self.stamp.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut stamp = self.stamp.lock();
         if edition > stamp.edition {
             let new = stamp.clone().with_edition(edition);
             write_json(&self.disk, STAMP, &new)?;
@@ -210,7 +211,7 @@ impl Directory {
 
     /// Records whether a node without data has a cluster key.
     pub(crate) fn note_key(&self, keyed: bool) -> Result<(), DirectoryError> {
-        let mut stamp = self.stamp.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut stamp = self.stamp.lock();
         if keyed != stamp.keyed {
             let new = Stamp { keyed, ..stamp.clone() };
             write_json(&self.disk, STAMP, &new).map_err(|e| DirectoryError::Io(self.path.clone(), e))?;
@@ -222,17 +223,17 @@ impl Directory {
 
     /// The id of its disk and the random id of its cluster, if the node joined an existing cluster.
     pub(crate) fn joined(&self) -> Option<(u64, String)> {
-        self.stamp.lock().unwrap_or_else(PoisonError::into_inner).joined.clone()
+        self.stamp.lock().joined.clone()
     }
 
     /// Records that a cluster that uses `edition` adds this node with its empty disk, and forgets the peers that it met
     /// before.
     pub(crate) fn join(&self, disk: u64, cluster: &str, edition: u32) -> io::Result<()> {
-        let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.peers.lock();
         write_json(&self.disk, PEERS, &BTreeMap::<u64, String>::new())?;
         peers.clear();
         drop(peers);
-        let mut stamp = self.stamp.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut stamp = self.stamp.lock();
         let new = Stamp { joined: Some((disk, cluster.into())), ..stamp.clone() }.with_edition(edition);
         write_json(&self.disk, STAMP, &new)?;
         *stamp = new;
@@ -247,7 +248,7 @@ impl Directory {
 
     /// Gives the directory a new instance id and this cluster name, from its next opening on.
     pub(crate) fn renew(&self, cluster: &str) -> io::Result<()> {
-        let stamp = self.stamp.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let stamp = self.stamp.lock().clone();
         write_json(&self.disk, STAMP, &Stamp { cluster: cluster.into(), instance: random_uuid(), ..stamp })
     }
 
@@ -259,7 +260,7 @@ impl Directory {
     /// Records when a backup by this node began.
     pub(crate) fn note_backup(&self, at_ms: u64) -> io::Result<()> {
         // One at a time.
-        let _stamp = self.stamp.lock().unwrap_or_else(PoisonError::into_inner);
+        let _stamp = self.stamp.lock();
         if at_ms > self.backup.fetch_max(at_ms, Ordering::Relaxed) {
             write_json(&self.disk, BACKUP, &at_ms)?;
         }
@@ -297,7 +298,7 @@ impl Directory {
 
     /// Whether the node has met a peer, which may rely on its promises.
     pub(crate) fn has_met(&self) -> bool {
-        !self.peers.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+        !self.peers.lock().is_empty()
     }
 
     /// The random id of the directory.
@@ -307,13 +308,13 @@ impl Directory {
 
     /// Whether `instance` is the one known for the disk `id`; `None` if none is known.
     pub(crate) fn is_peer(&self, id: u64, instance: &str) -> Option<bool> {
-        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.lock();
         peers.get(&id).map(|known| known == instance)
     }
 
     /// Whether `instance` is the one known for the disk `id`; the first one seen is remembered on disk.
     pub(crate) fn know_peer(&self, id: u64, instance: &str) -> io::Result<bool> {
-        let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.peers.lock();
         if let Some(known) = peers.get(&id) {
             return Ok(known == instance || on(Mutant::IdTwice));
         }

@@ -8,8 +8,10 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::group::Group;
 use crate::members::node_of;
@@ -121,12 +123,12 @@ impl DiskSpace {
     }
 
     pub(crate) fn set_peer_size(&self, node: u64, size: Option<u64>) {
-        self.peer_sizes.lock().unwrap_or_else(PoisonError::into_inner).insert(node, size);
+        self.peer_sizes.lock().insert(node, size);
     }
 
     /// The size of a node's disk. One that is not reported is taken to be like this node's.
     pub(crate) fn size_of(&self, node: u64) -> u64 {
-        let sizes = self.peer_sizes.lock().unwrap_or_else(PoisonError::into_inner);
+        let sizes = self.peer_sizes.lock();
         sizes.get(&node).copied().flatten().unwrap_or(self.size)
     }
 
@@ -185,7 +187,7 @@ impl DiskSpace {
 
     /// Records the free space of a peer, or that it did not answer; `voters` are the sets of voters.
     pub(crate) fn heard(&self, peer: u64, free: Option<u64>, voters: &[BTreeSet<u64>]) {
-        let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.peers.lock();
         peers.insert(peer, free);
         // This node, which is checked separately, and peers that were not asked yet are assumed to have space.
         let free = |id: &u64| peers.get(id).map_or(u64::MAX, |free| self.scaled(*id, free.unwrap_or(0)));
@@ -198,14 +200,14 @@ impl DiskSpace {
 
     /// The other nodes that answer, and whose disks are not full.
     pub(crate) fn nodes_with_room(&self) -> Vec<u64> {
-        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.lock();
         let nodes = peers.iter().filter_map(|(id, free)| Some((node_of(*id), (*free)?)));
         nodes.filter(|(node, free)| *free >= self.least_of(*node)).map(|(node, _)| node).collect()
     }
 
     /// Forgets a peer that is no longer a member.
     pub(crate) fn forget(&self, peer: u64) {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner).remove(&peer);
+        self.peers.lock().remove(&peer);
     }
 
     /// What this node can accept as the leader.
@@ -263,7 +265,7 @@ impl DiskSpace {
 
     /// The free space that a peer has reported; `None` before that, or if it has not answered.
     pub(crate) fn reported_by(&self, peer: u64) -> Option<u64> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).copied().flatten()
+        self.peers.lock().get(&peer).copied().flatten()
     }
 
     fn has(&self, peer: u64, eighths: u64) -> bool {
@@ -317,7 +319,7 @@ impl DiskSpace {
     /// of dropped changes, but needs some for those that it has not removed yet. Once one write may only take
     /// `write_limit` bytes, little is kept, or the history of deletions would use up the reserve.
     pub(crate) fn history_room(&self, write_limit: u64) -> u64 {
-        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.lock();
         let room = |free: u64, least: u64| (free.saturating_sub(least) / 3).max((least / 4).min(write_limit / 16));
         let others = peers.iter().filter_map(|(id, free)| Some(room((*free)?, self.least_of(node_of(*id)))));
         others.fold(room(self.free.load(Ordering::Relaxed), self.least), u64::min)
@@ -327,7 +329,7 @@ impl DiskSpace {
     fn retention_room(&self) -> Option<u64> {
         let room =
             |free: u64, size: u64| (free < low_space(size)).then(|| free.saturating_sub(2 * least_free(size)) / 3);
-        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.lock();
         let others = peers.iter().filter_map(|(id, free)| room((*free)?, self.size_of(node_of(*id))));
         others.chain(room(self.free.load(Ordering::Relaxed), self.size)).min()
     }

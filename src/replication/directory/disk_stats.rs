@@ -3,8 +3,9 @@
 use std::collections::VecDeque;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 /// How many syncs are remembered.
 const SAMPLES: usize = 1_000;
@@ -16,7 +17,7 @@ pub(crate) struct FsyncLatency(Mutex<VecDeque<u64>>);
 impl FsyncLatency {
     /// Records a sync.
     pub(crate) fn note(&self, took: Duration) {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         if last.len() == SAMPLES {
             last.pop_front();
         }
@@ -25,7 +26,7 @@ impl FsyncLatency {
 
     /// The 99th percentile in microseconds; `None` before the first sync.
     pub(crate) fn p99_us(&self) -> Option<u64> {
-        let last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = self.0.lock();
         let mut times: Vec<u64> = last.iter().copied().collect();
         drop(last);
         let place = (times.len() * 99).div_ceil(100).checked_sub(1)?;

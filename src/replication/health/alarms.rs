@@ -4,7 +4,8 @@
 //! cause is gone. `report` says which of them affect whether the cluster is `healthy`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::external_alarms::ExternalAlarms;
 use super::progress::{mark_stalled, stall_alarm};
@@ -72,28 +73,28 @@ impl Alarms {
 
     /// Records the status of another node.
     pub(crate) fn heard(&self, node: u64, status: Option<NodeStatus>) {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner).insert(node, status);
+        self.peers.lock().insert(node, status);
     }
 
     /// Forgets a node that is no longer a member.
     pub(crate) fn forget(&self, node: u64) {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner).remove(&node);
+        self.peers.lock().remove(&node);
     }
 
     /// Whether a peer answered the last time that it was asked.
     pub(crate) fn answers(&self, node: u64) -> bool {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner).get(&node).is_some_and(Option::is_some)
+        self.peers.lock().get(&node).is_some_and(Option::is_some)
     }
 
     /// Whether a leader of this term or a later one has reported that it cannot replicate to a node.
     pub(crate) fn is_stalled(&self, node: u64, term: u64) -> bool {
-        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.lock();
         peers.values().flatten().any(|peer| peer.term >= Some(term) && peer.stalled.contains(&node))
     }
 
     /// The alarms for the current causes; also remembers when they began and updates the metrics.
     fn raise(&self, causes: Vec<Cause>, now_ms: u64) -> Vec<Alarm> {
-        let mut raised = self.raised.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut raised = self.raised.lock();
         let current: BTreeSet<_> = causes.iter().map(|cause| (cause.code, cause.node)).collect();
         for (key, since) in raised.iter_mut().filter(|(key, since)| since.is_some() && !current.contains(key)) {
             *since = None;
@@ -124,7 +125,7 @@ fn gauge((code, node): (&'static str, u64), value: u8) {
 impl GroupState {
     /// The current alarms.
     pub(crate) fn alarms(&self) -> Vec<Alarm> {
-        let peers = self.alarms.peers.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let peers = self.alarms.peers.lock().clone();
         let silent: BTreeSet<u64> = peers.iter().filter(|(_, said)| said.is_none()).map(|(id, _)| *id).collect();
         let said: BTreeMap<u64, &NodeStatus> =
             peers.iter().filter_map(|(id, said)| Some((*id, said.as_ref()?))).collect();
@@ -148,7 +149,7 @@ impl GroupState {
     /// The alarms for this node's status.
     pub(crate) fn reported_alarms(&self) -> Vec<Alarm> {
         let (causes, now_ms) = (self.local_alarms(), self.world.clock.now_ms());
-        let raised = self.alarms.raised.lock().unwrap_or_else(PoisonError::into_inner);
+        let raised = self.alarms.raised.lock();
         let alarm = |cause: Cause| {
             let since_ms = raised.get(&(cause.code, cause.node)).copied().flatten();
             cause.into_alarm(since_ms.unwrap_or(now_ms))
@@ -216,7 +217,7 @@ impl GroupState {
     /// know only one member.
     pub(crate) fn waiting(&self) -> BTreeMap<u64, String> {
         let book = self.network.book();
-        let peers = self.alarms.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.alarms.peers.lock();
         let told = peers.values().flatten().flat_map(|status| status.waiting.iter().cloned());
         let all = told.chain(book.non_members(NonMember::Waiting)).filter(|node| book.still_waits(node));
         all.map(|node| (node.id, node.address)).collect()

@@ -1,7 +1,6 @@
 //! Tracks whether this node keeps up with its leader, so that probes can tell a large commit, for which the whole shard
 //! waits, from a node that was away and has such commits to catch up on.
 
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -46,7 +45,7 @@ pub(crate) async fn run(group: Group) {
 
 impl Group {
     fn catch_up<T>(&self, access: impl FnOnce(&mut CatchUp) -> T) -> T {
-        access(&mut self.core.findings.catch_up.lock().unwrap_or_else(PoisonError::into_inner))
+        access(&mut self.core.findings.catch_up.lock())
     }
 
     /// Whether it has caught up since it was last started, frozen or cut off.

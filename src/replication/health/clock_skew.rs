@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use super::alarms::Cause;
@@ -85,7 +85,7 @@ fn outvoting_time(clocks: &BTreeMap<u64, u64>, node: u64, voters: &BTreeSet<u64>
 impl GroupState {
     fn clocks(&self) -> (BTreeSet<u64>, MutexGuard<'_, State>) {
         let voters = self.voting_nodes().into_iter().flatten().collect();
-        (voters, self.clocks.state.lock().unwrap_or_else(PoisonError::into_inner))
+        (voters, self.clocks.state.lock())
     }
 
     /// Records that the clock of node `peer` shows `peers_ms`.
@@ -125,8 +125,7 @@ impl GroupState {
     /// The time that the leader would stamp on a write now, as far as this node knows.
     pub(crate) fn leaders_time(&self) -> u64 {
         let leader = self.health.borrow().leader.map(node_of).filter(|leader| *leader != self.id);
-        let shown =
-            leader.and_then(|leader| self.clocks.state.lock().unwrap_or_else(PoisonError::into_inner).shows(leader));
+        let shown = leader.and_then(|leader| self.clocks.state.lock().shows(leader));
         shown.unwrap_or_else(|| self.world.clock.now_ms())
     }
 

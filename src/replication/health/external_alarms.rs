@@ -3,8 +3,8 @@
 //! Peers get them beside a node's status and not within it, where clients take any alarm for a failure of the node.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::alarms::Cause;
@@ -89,11 +89,11 @@ pub(crate) struct ExternalAlarms(Mutex<BTreeMap<u64, AlarmReports>>);
 
 impl ExternalAlarms {
     pub(crate) fn get(&self, node: u64) -> AlarmReports {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&node).cloned().unwrap_or_default()
+        self.0.lock().get(&node).cloned().unwrap_or_default()
     }
 
     pub(crate) fn set(&self, node: u64, reports: AlarmReports) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(node, reports);
+        self.0.lock().insert(node, reports);
     }
 }
 
@@ -123,7 +123,7 @@ impl Group {
 
     /// Replaces this node's alarms of one kind, and logs those that begin or end.
     pub fn report_alarms(&self, code: AlarmCode, reports: &[AlarmReport]) {
-        let mut all = self.core.alarms.external.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.core.alarms.external.0.lock();
         let own = all.entry(self.id()).or_default();
         let before: Vec<u64> = own.extract_if(.., |(known, _)| *known == code).map(|(_, old)| old.node).collect();
         own.extend(reports.iter().map(|report| (code, report.clone())));

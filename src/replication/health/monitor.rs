@@ -1,9 +1,9 @@
 //! Checks this node's own health, and keeps what it finds for its status.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::catch_up::CatchUp;
@@ -91,7 +91,7 @@ impl GroupState {
     }
 
     pub(crate) fn key_ids(&self) -> Vec<String> {
-        self.findings.key_ids.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.findings.key_ids.lock().clone()
     }
 
     /// The alarms that only this node can know of. The others get them with its status.
@@ -102,11 +102,11 @@ impl GroupState {
             self.network.dialer().copy_alarms(self.config.shard != MAIN || self.cluster_view().shard().is_some()),
         );
         causes.extend(self.own_disk_alarm());
-        causes.extend(self.findings.key_error.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|error| {
+        causes.extend(self.findings.key_error.lock().iter().map(|error| {
             let message = format!("node {} cannot load its keys, and would not start again: {error}", self.id);
             Cause::new(KEY_UNUSABLE, self.id, message, "put the file back before any restart")
         }));
-        if self.findings.overdue_rows.lock().unwrap_or_else(PoisonError::into_inner).is_some() {
+        if self.findings.overdue_rows.lock().is_some() {
             // Every user can read alarms, also through nodes of older releases, so this one has no row ids.
             let message = format!(
                 "expired rows have too many children to be deleted, or a trigger refuses them; the log of node {} names them",
@@ -127,7 +127,7 @@ impl Group {
 
     /// Raises or clears the alarm about expired rows that cannot be deleted.
     pub fn report_overdue_rows(&self, message: Option<String>) {
-        let mut known = self.core.findings.overdue_rows.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.core.findings.overdue_rows.lock();
         if let Some(message) = message.as_ref().filter(|_| *known != message) {
             tracing::warn!("{message}");
         }
@@ -136,7 +136,7 @@ impl Group {
 
     /// Reports the cluster keys in use, and why the files for TLS cannot be loaded, if they cannot.
     pub fn report_keys(&self, ids: Vec<String>, error: Option<String>) {
-        *self.core.findings.key_ids.lock().unwrap_or_else(PoisonError::into_inner) = ids;
-        *self.core.findings.key_error.lock().unwrap_or_else(PoisonError::into_inner) = error;
+        *self.core.findings.key_ids.lock() = ids;
+        *self.core.findings.key_error.lock() = error;
     }
 }

@@ -1,9 +1,9 @@
 //! The progress of replication, as the leader sees it. Other nodes learn of it from the leader's status.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::group_state::GroupState;
@@ -22,7 +22,7 @@ pub(super) struct Progress(Mutex<BTreeMap<u64, (Option<u64>, Instant)>>);
 impl GroupState {
     /// Notes the progress since the last call, and returns the members without any; none unless this node leads.
     pub(crate) fn stalled_followers(&self, metrics: &RaftMetrics) -> Vec<u64> {
-        let mut progress = self.findings.progress.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut progress = self.findings.progress.0.lock();
         let Some(replication) = metrics.replication.as_ref().filter(|_| !self.is_fenced()) else {
             progress.clear();
             return Vec::new();

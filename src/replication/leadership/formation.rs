@@ -6,7 +6,6 @@
 //! same condition.
 
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -75,7 +74,7 @@ pub(crate) async fn run(core: &GroupState) {
     core.obstacles.send_replace(Obstacles::new());
     core.network.dialer().set_waits(false);
     // Requests that wait for an entry to be applied learn now that this node's Raft has stopped.
-    core.spare.lock().unwrap_or_else(PoisonError::into_inner).take();
+    core.spare.lock().take();
 }
 
 /// What this node waits for before it joins a new cluster; `None` if nothing.

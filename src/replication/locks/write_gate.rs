@@ -8,10 +8,11 @@
 //! last for minutes, so the holds behind it stop no writes. The writes that it has stopped pass before the next lock.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
@@ -270,7 +271,7 @@ impl Drop for WritePermit<'_> {
 impl WriteGate {
     /// The queue, without expired holds.
     fn queue(&self) -> MutexGuard<'_, Queue> {
-        let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.queue.lock();
         if !queue.holds.is_empty() {
             let now = Instant::now();
             self.remove_holds(&mut queue, |hold| hold.until <= now);

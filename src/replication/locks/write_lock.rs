@@ -7,11 +7,12 @@
 //! The lock only gives progress. A commit is checked against its read set whether or not the lock has held.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::{join, join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout_at};
 
@@ -30,10 +31,6 @@ const MAX_CONTENDERS: usize = 128;
 
 /// A node that has not answered by then is skipped until it answers a probe.
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// What all transactions of a database on this node share when they ask for the lock.
 pub(crate) struct LockClient {
@@ -177,22 +174,22 @@ impl Drop for WriteLock {
 impl WriteLock {
     /// Whether it was still held at the last renewal.
     pub fn is_held(&self) -> bool {
-        lock(&self.lease.status).is_held
+        self.lease.status.lock().is_held
     }
 
     /// Whether others were waiting for it at the last renewal.
     pub fn has_waiters(&self) -> bool {
-        lock(&self.lease.status).has_waiters || self.large_permit.as_ref().is_some_and(|permit| permit.has_waiters())
+        self.lease.status.lock().has_waiters || self.large_permit.as_ref().is_some_and(|permit| permit.has_waiters())
     }
 
     /// Holds back writes to these tables as well, and waits for those in flight. False if it was lost, or at the deadline.
     pub async fn extend(&self, tables: impl Iterator<Item = &String>, deadline: Instant) -> bool {
         let lease = &self.lease;
-        let is_established = lock(&lease.status).is_established;
-        lock(&lease.status).tables.extend(tables.map(|name| name.to_lowercase()));
-        lock(&lease.status).drained.clear();
+        let is_established = lease.status.lock().is_established;
+        lease.status.lock().tables.extend(tables.map(|name| name.to_lowercase()));
+        lease.status.lock().drained.clear();
         loop {
-            let is_granted = lock(&lease.status).is_granted_by_peers();
+            let is_granted = lease.status.lock().is_granted_by_peers();
             let states = match is_granted {
                 true => Vec::from_iter(lease.ask(lease.core.disk(), INTERVAL).await),
                 false => lease.ask_all(lease.core.gates_in_order(), INTERVAL).await,
@@ -200,17 +197,17 @@ impl WriteLock {
             if is_established && is_outvoted(&states) {
                 return false;
             } else if !is_established && states.contains(&LockState::Queued) {
-                let Status { tables, replaces, .. } = std::mem::take(&mut *lock(&lease.status));
+                let Status { tables, replaces, .. } = std::mem::take(&mut *lease.status.lock());
                 // If this is cancelled, the renewing task has to release it.
-                lock(&lease.status).replaces = replaces;
+                lease.status.lock().replaces = replaces;
                 lease.release(replaces).await;
                 if !lease.queue(usize::MAX, deadline).await {
                     return false;
                 }
-                lock(&lease.status).drained.clear();
-                lock(&lease.status).tables = tables;
+                lease.status.lock().drained.clear();
+                lease.status.lock().tables = tables;
             } else if !states.contains(&LockState::Draining) {
-                let mut status = lock(&lease.status);
+                let mut status = lease.status.lock();
                 (status.is_held, status.is_established) = (true, true);
                 if !is_granted {
                     status.grant = Some(PeerGrant { token: lease.token, tables: status.tables.clone() });
@@ -225,7 +222,7 @@ impl WriteLock {
 
     /// Waits a moment for this node to apply all earlier writes to its tables. False if only the quorum can tell those.
     pub async fn catch_up(&self) -> bool {
-        let (core, drained) = (&self.lease.core, lock(&self.lease.status).drained.clone());
+        let (core, drained) = (&self.lease.core, self.lease.status.lock().drained.clone());
         let peers = core.gates_in_order().into_iter().filter(|disk| *disk != core.disk());
         let mut revisions =
             peers.map(|disk| drained.get(&disk).copied()).chain([core.drained_revision(&self.lease.database)]);
@@ -253,7 +250,7 @@ impl Status {
 
 impl Lease {
     fn take_cached_grant(&self, status: &mut Status) {
-        let cached = lock(&self.database.lock_client.cache).take();
+        let cached = self.database.lock_client.cache.lock().take();
         status.grant_expires = Some(cached.as_ref().map_or(Instant::now() + MAX_AGE, |cached| cached.expires));
         if let Some(CachedGrant { grant, .. }) = cached {
             (status.replaces, status.grant) = (Some(grant.token), Some(grant));
@@ -262,18 +259,18 @@ impl Lease {
     }
 
     fn cache_grant(&self) {
-        let mut status = lock(&self.status);
+        let mut status = self.status.lock();
         // No renewal may follow.
         if std::mem::take(&mut status.is_held)
             && let (Some(grant), Some(expires)) = (status.grant.take(), status.grant_expires)
         {
             let entry = CachedGrant { grant, expires, last_user: self.token };
-            status.is_cached = lock(&self.database.lock_client.cache).insert(entry);
+            status.is_cached = self.database.lock_client.cache.lock().insert(entry);
         }
     }
 
     fn reachable(&self, mut disks: Vec<u64>) -> Vec<u64> {
-        disks.retain(|disk| !lock(&self.database.lock_client.unreachable).contains(disk));
+        disks.retain(|disk| !self.database.lock_client.unreachable.lock().contains(disk));
         disks
     }
 
@@ -299,7 +296,7 @@ impl Lease {
             }
             match state {
                 Some(LockState::Granted { .. }) => {
-                    let mut status = lock(&self.status);
+                    let mut status = self.status.lock();
                     status.is_held = true;
                     if disks == [self.core.disk()] {
                         self.take_cached_grant(&mut status);
@@ -327,18 +324,18 @@ impl Lease {
             }
         }
         drop(renewals);
-        let Status { is_cached, replaces, .. } = *lock(&self.status);
+        let Status { is_cached, replaces, .. } = *self.status.lock();
         if is_cached {
             sleep(IDLE_TIMEOUT).await;
         }
-        if !is_cached || lock(&self.database.lock_client.cache).evict(self.token) {
+        if !is_cached || self.database.lock_client.cache.lock().evict(self.token) {
             self.release(replaces).await;
         }
     }
 
     async fn renew(&self) {
         let (is_held, is_established) = {
-            let mut status = lock(&self.status);
+            let mut status = self.status.lock();
             // A renewal in flight could bring back a lease that the next transaction has replaced.
             status.grant_expires = None;
             (status.is_held, status.is_established)
@@ -352,7 +349,7 @@ impl Lease {
                 join_all(self.reachable(replicas).into_iter().map(|disk| self.ask(disk, Duration::ZERO))),
             )
             .await;
-            let mut status = lock(&self.status);
+            let mut status = self.status.lock();
             status.has_waiters = states.contains(&LockState::Granted { has_waiters: true });
             status.is_held &= !(is_established && is_outvoted(&states));
         }
@@ -367,21 +364,21 @@ impl Lease {
                 .extend(disks.iter().map(|disk| core.ask_to_hold(&self.database, *disk, token, &HoldStep::Release)));
         }
         if join_all(requests).await.contains(&Some(false)) {
-            lock(&self.database.lock_client.cache).back_off();
+            self.database.lock_client.cache.lock().back_off();
         }
     }
 
     async fn ask_all(&self, disks: Vec<u64>, wait: Duration) -> Vec<LockState> {
-        lock(&self.status).grant = None;
+        self.status.lock().grant = None;
         let states = join_all(self.reachable(disks).into_iter().map(|disk| self.ask(disk, wait))).await;
-        lock(&self.status).replaces = None;
+        self.status.lock().replaces = None;
         states.into_iter().flatten().collect()
     }
 
     /// `None` if the node does not answer.
     async fn ask(&self, disk: u64, wait: Duration) -> Option<LockState> {
-        let (core, tables) = (&self.core, lock(&self.status).tables.clone());
-        let replaces = lock(&self.status).replaces;
+        let (core, tables) = (&self.core, self.status.lock().tables.clone());
+        let replaces = self.status.lock().replaces;
         let request = LockRequest { token: self.token, owner: self.owner.clone(), tables, wait, replaces };
         if disk == core.disk() {
             return Some(self.database.write_gate.lock(request).await);
@@ -392,12 +389,12 @@ impl Lease {
             Ok(Response::LockedAt(state, revision)) => {
                 // A renewal may have been sent before the latest tables.
                 if !wait.is_zero() && matches!(state, LockState::Granted { .. }) {
-                    lock(&self.status).drained.insert(disk, revision);
+                    self.status.lock().drained.insert(disk, revision);
                 }
                 Some(state)
             }
             _ => {
-                if lock(&self.database.lock_client.unreachable).insert(disk) {
+                if self.database.lock_client.unreachable.lock().insert(disk) {
                     ddb_world::spawn(probe(Arc::downgrade(core), Arc::downgrade(&self.database), disk));
                 }
                 None
@@ -414,7 +411,7 @@ async fn probe(core: Weak<GroupState>, database: Weak<DatabaseState>, disk: u64)
         if !core.disks_in_order().contains(&disk)
             || core.ask_to_hold(&database, disk, 0, &HoldStep::Renew).await.is_some()
         {
-            lock(&database.lock_client.unreachable).remove(&disk);
+            database.lock_client.unreachable.lock().remove(&disk);
             return;
         }
     }

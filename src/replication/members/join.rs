@@ -152,7 +152,7 @@ impl GroupState {
             return refuse("runs a release that does not know the edition of the cluster");
         }
         let is_new = self.directory.joined().is_none() && self.metrics().last_log_index.is_none();
-        let spare = self.spare.lock().unwrap_or_else(std::sync::PoisonError::into_inner).take().filter(|_| is_new);
+        let spare = self.spare.lock().take().filter(|_| is_new);
         let Some(applied) = spare else { return refuse("has data already") };
         if let Err(e) = self.directory.join(disk, &cluster, edition) {
             let is_full = matches!(e.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded);
@@ -160,7 +160,7 @@ impl GroupState {
                 // The leader repeats the invitation several times a second.
                 static WARNING: Once = Once::new();
                 WARNING.call_once(|| tracing::warn!("this node cannot join the cluster until its disk has space: {e}"));
-                *self.spare.lock().unwrap_or_else(std::sync::PoisonError::into_inner) = Some(applied);
+                *self.spare.lock() = Some(applied);
                 return refuse("has a full disk");
             }
             // Whether the note was written is only known after a restart.

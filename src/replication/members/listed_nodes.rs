@@ -2,7 +2,6 @@
 //! list does no harm, but commands and restarted nodes begin with it.
 
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
 
 use super::disk_ids::node_of;
 use crate::group::Group;
@@ -13,7 +12,7 @@ use ddb_model::{MemberChange, NodeStatus};
 impl GroupState {
     /// The settings that all nodes share.
     pub(crate) fn shared_settings(&self) -> BTreeMap<String, String> {
-        self.shared_settings.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.shared_settings.lock().clone()
     }
 
     /// The addresses of the members by node, without those that join; `None` if the cluster does not keep them yet.
@@ -62,7 +61,7 @@ fn addresses_during(change: &MemberChange, disks: impl Iterator<Item = (u64, Str
 impl Group {
     /// Reports the nodes of a configuration that was read again. The rest of what nodes share requires a restart.
     pub fn list_nodes(&self, config: &Config) {
-        let mut settings = self.core.shared_settings.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut settings = self.core.shared_settings.lock();
         match config.shared().remove(NODES) {
             Some(nodes) => settings.insert(NODES.into(), nodes),
             None => settings.remove(NODES),

@@ -8,9 +8,9 @@
 //! would lead to production. So it uses them only once its configuration has led it to a member that has stayed in place.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::members::node_of;
@@ -112,7 +112,7 @@ impl AddressBook {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Sets this node's disk.

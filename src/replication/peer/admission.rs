@@ -4,8 +4,6 @@
 //! disk, and refuses any other. A node whose disk was erased has forgotten its votes and acknowledged writes, and must
 //! not take part with the old disk's id.
 
-use std::sync::PoisonError;
-
 use http::HeaderMap;
 
 use super::addresses::NonMember;
@@ -53,7 +51,7 @@ impl Dialer {
             Ok(true) => {
                 self.note_probe(&hello);
                 let knows = self.knows.common(knows);
-                self.met.lock().unwrap_or_else(PoisonError::into_inner).insert(id, knows);
+                self.met.lock().insert(id, knows);
                 let moved = hello.address.iter().filter(|_| !on(Mutant::MoveUnnoticed));
                 moved.for_each(|address| self.book.learn_address(id, address));
                 Ok(Greeted { id, knows, moves: self.book.moves(id) })

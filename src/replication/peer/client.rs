@@ -6,13 +6,14 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
@@ -87,11 +88,11 @@ struct State {
 
 impl Shared {
     fn with<T>(&self, f: impl FnOnce(&mut State) -> T) -> Option<T> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).as_mut().map(f)
+        self.state.lock().as_mut().map(f)
     }
 
     fn close(&self) {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).take();
+        self.state.lock().take();
     }
 
     fn is_open(&self) -> bool {
@@ -117,7 +118,7 @@ impl Shared {
 
     /// Closes the connection and tells all waiting callers that their requests were not accepted.
     fn close_untaken(&self) {
-        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let state = self.state.lock().take();
         for (_, caller) in state.into_iter().flat_map(|state| state.waiting.into_values()) {
             // The caller may have been cancelled.
             let _ = caller.send(Response::Closing);

@@ -1,8 +1,8 @@
 //! Reaches and identifies peers: dials them, upgrades the connections, and checks their identities.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +11,7 @@ use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -138,11 +139,11 @@ impl Dialer {
 
     /// Sets what other nodes are told about the state of the cluster.
     pub(crate) fn set_outlook(&self, has_leader: bool, recovery_command: Option<String>) {
-        *self.outlook.lock().unwrap_or_else(PoisonError::into_inner) = (has_leader, recovery_command);
+        *self.outlook.lock() = (has_leader, recovery_command);
     }
 
     pub(super) fn recovery_command(&self) -> Option<String> {
-        self.outlook.lock().unwrap_or_else(PoisonError::into_inner).1.clone()
+        self.outlook.lock().1.clone()
     }
 
     /// Whether commands can add nodes without data to this node's cluster.
@@ -152,12 +153,12 @@ impl Dialer {
 
     /// The command that adds this node, if it is waiting for that.
     pub(crate) fn invitation(&self) -> Option<String> {
-        self.invitation.lock().unwrap_or_else(PoisonError::into_inner).clone().filter(|_| self.waits())
+        self.invitation.lock().clone().filter(|_| self.waits())
     }
 
     /// Whether this node only joins a cluster by a command.
     pub(crate) fn awaits_command(&self) -> bool {
-        self.waits() && self.invitation.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+        self.waits() && self.invitation.lock().is_some()
     }
 
     /// Whether the cluster goes on without this node's disk.
@@ -172,7 +173,7 @@ impl Dialer {
 
     /// The protocol and edition that a peer and this node know, if it was met since this node started.
     pub(crate) fn known_by(&self, peer: u64) -> Option<Knows> {
-        self.met.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).copied()
+        self.met.lock().get(&peer).copied()
     }
 
     /// This node's address in its own configuration.
@@ -282,7 +283,7 @@ impl Dialer {
         match &refusal.hint {
             Some(hint) if hint == IS_COPY => self.end_as_copy(&refusal.message),
             Some(hint) if hint.starts_with(TAKES_IN) || hint.starts_with(RECOVERS) => {
-                *self.invitation.lock().unwrap_or_else(PoisonError::into_inner) = Some(hint.clone());
+                *self.invitation.lock() = Some(hint.clone());
             }
             hint if refusal.code == Code::NodeNotFound => {
                 let recovered = hint.as_ref().is_some_and(|hint| hint == RECOVERED);
@@ -332,7 +333,7 @@ impl Dialer {
     /// Whether a complaint differs from the last one, or that was long ago; also records it. Accepting the peer in
     /// between does not reset this: of two nodes with the same id, each appears alternately.
     fn is_news(&self, peer: u64, refuses: Refuses, why: &str) -> bool {
-        let mut complaints = self.complaints.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut complaints = self.complaints.lock();
         let last = complaints.get(&(peer, refuses));
         let news = last.is_none_or(|(last, at)| last != why || at.elapsed() >= REMINDER_INTERVAL);
         if news {
@@ -357,7 +358,7 @@ impl Dialer {
             waits: self.waits(),
             expects: None,
             seen_at: None,
-            has_leader: self.outlook.lock().unwrap_or_else(PoisonError::into_inner).0,
+            has_leader: self.outlook.lock().0,
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt as _, stream};
@@ -14,6 +14,7 @@ use openraft::raft::{
     VoteResponse,
 };
 use openraft::{AnyError, BasicNode, RaftNetworkFactory, RaftNetworkV2};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
@@ -91,12 +92,12 @@ impl Network {
 
     /// How much of a snapshot a peer has received, in percent; `size` is the approximate size of the whole in bytes.
     pub(crate) fn copied(&self, peer: u64, size: u64) -> Option<u8> {
-        let copied = *self.copied.lock().unwrap_or_else(PoisonError::into_inner).get(&peer)?;
+        let copied = *self.copied.lock().get(&peer)?;
         Some((copied.saturating_mul(100) / size.max(1)).min(99) as u8)
     }
 
     pub(super) fn note_copied(&self, peer: u64, copied: Option<u64>) {
-        let mut all = self.copied.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.copied.lock();
         match copied {
             Some(copied) => drop(all.insert(peer, copied)),
             None => drop(all.remove(&peer)),
@@ -109,11 +110,11 @@ impl Network {
     }
 
     fn hurry_of(&self, peer: u64) -> Arc<Notify> {
-        self.flush_commit_index.lock().unwrap_or_else(PoisonError::into_inner).entry(peer).or_default().clone()
+        self.flush_commit_index.lock().entry(peer).or_default().clone()
     }
 
     fn link(&self, links: &Mutex<BTreeMap<u64, PeerClient>>, peer: u64) -> PeerClient {
-        let mut links = links.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = links.lock();
         links.entry(peer).or_insert_with(|| PeerClient::new(peer, self.dialer.clone())).clone()
     }
 }

@@ -5,10 +5,11 @@
 //! peer's disk (`disk_space`).
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::group_state::GroupState;
@@ -48,7 +49,7 @@ impl Way {
 
 impl RoundTrips {
     fn note(&self, peer: u64, trip: Duration) {
-        let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.peers.lock();
         let now = Instant::now();
         let way = peers.entry(peer).or_insert_with(|| Way { trips: VecDeque::new(), answered: now, told: None });
         way.answered = now;
@@ -62,7 +63,7 @@ impl RoundTrips {
 
     /// Forgets a peer that is no member any more.
     fn forget(&self, peer: u64) {
-        let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.peers.lock();
         peers.remove(&peer);
         let most = peers.values().map(Way::trip).max().unwrap_or_default();
         self.most.store(most.as_micros() as u64, Ordering::Relaxed);
@@ -75,7 +76,7 @@ impl RoundTrips {
 
     /// The round trip to each peer that has ever answered.
     pub(crate) fn all(&self) -> BTreeMap<u64, Duration> {
-        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.lock();
         peers.iter().map(|(peer, way)| (*peer, way.trip())).collect()
     }
 
@@ -87,7 +88,7 @@ impl RoundTrips {
     /// Logs that a peer has not answered a message of `size` bytes, if it has answered small ones since that was
     /// `sent`; returns whether it was logged.
     pub(crate) fn tell_swallowed(&self, peer: u64, sent: Instant, size: usize) -> bool {
-        let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.peers.lock();
         let Some(way) = peers.get_mut(&peer) else { return false };
         if way.answered <= sent || way.told.is_some_and(|told| told.elapsed() < REMINDER_INTERVAL) {
             return false;

@@ -1,6 +1,6 @@
 //! Logs why this node cannot receive a snapshot. The leader begins again and again, so each cause is logged only once.
 
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 
 use crate::group_state::GroupState;
 
@@ -14,7 +14,7 @@ impl GroupState {
         let why = error.to_string();
         // Each attempt has other numbers in the names of its files.
         let cause = (why.replace(|character: char| character.is_ascii_digit(), ""), *self.applied.borrow());
-        let mut last = self.findings.snapshot_failure.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.findings.snapshot_failure.0.lock();
         if last.replace(cause.clone()) != Some(cause) {
             tracing::error!("cannot receive a snapshot: {why}");
         }

@@ -3,9 +3,9 @@
 //! The leader reports the size of its keys and values, which is compared first. Their pages can take twice as much.
 //! So a transfer also ends before the disk is exhausted, and what it has shown is remembered for the next ones.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::group_state::GroupState;
@@ -39,7 +39,7 @@ pub(super) struct Transfer {
 impl GroupState {
     fn shortage(&self) -> MutexGuard<'_, Option<Shortage>> {
         let applied = *self.applied.borrow();
-        let mut shortage = self.findings.snapshot_space.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shortage = self.findings.snapshot_space.0.lock();
         shortage.take_if(|shortage| shortage.applied != applied);
         shortage
     }

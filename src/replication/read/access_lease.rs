@@ -3,10 +3,10 @@
 //! A node has the lease for a moment after it began a linearizable read. In return, a revocation is acknowledged only once
 //! all members have applied it, or all leases from before it have expired. With shards, that holds in each.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::future::join_all;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::group::{Group, ReadWant};
@@ -33,7 +33,7 @@ struct LeaseState {
 
 impl AccessLease {
     fn state(&self) -> MutexGuard<'_, LeaseState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -5,10 +5,11 @@
 //! reads are not linearizable: the lease only bounds how long a replaced leader goes on answering. In return, elections
 //! do not depend on it, and peers need not know of it.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::Fatal;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::group::{Group, ReadWant};
@@ -45,7 +46,7 @@ struct LeaseState {
 
 impl LeaderLease {
     fn state(&self) -> MutexGuard<'_, LeaseState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Records a round that has succeeded.

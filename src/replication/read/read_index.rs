@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::pin::pin;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
@@ -128,7 +128,7 @@ impl GroupState {
 
     /// The other voters; those that answered last come first.
     fn by_answer(&self, voters: &[BTreeSet<u64>]) -> Vec<u64> {
-        let answered = self.answered.lock().unwrap_or_else(PoisonError::into_inner);
+        let answered = self.answered.lock();
         let mut peers: Vec<u64> = voters.iter().flatten().copied().filter(|peer| *peer != self.disk()).collect();
         peers.sort_by_key(|peer| (answered.iter().position(|other| other == peer).unwrap_or(usize::MAX), *peer));
         peers.dedup();
@@ -137,7 +137,7 @@ impl GroupState {
 
     /// Records that a peer answered. Other answers do not count, so that a peer that is slow with these comes last.
     fn answered(&self, peer: u64) {
-        let mut answered = self.answered.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut answered = self.answered.lock();
         answered.retain(|other| *other != peer);
         answered.insert(0, peer);
     }
@@ -213,7 +213,7 @@ fn are_quorum(nodes: &BTreeSet<u64>, voters: &[BTreeSet<u64>]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Mutex;
+    use parking_lot::Mutex;
 
     use super::*;
 
@@ -274,7 +274,7 @@ mod tests {
         let mark = Mark { term: 5, index: 9, voters: vec![(1..=voters).collect()] };
         let (began, asked) = (Instant::now(), Mutex::new(Vec::new()));
         let ask = |peer| {
-            asked.lock().unwrap().push((peer, began.elapsed().as_millis()));
+            asked.lock().push((peer, began.elapsed().as_millis()));
             let vote = votes.iter().find(|(other, ..)| *other == peer).copied();
             async move {
                 let Some((_, after, answer)) = vote else { return std::future::pending().await };
@@ -284,7 +284,7 @@ mod tests {
         };
         let round = ask_around(&mark, 1, (2..=voters).collect(), ask);
         let outcome = timeout(ROUND_TIMEOUT, round).await.unwrap_or_else(|_| Err(no_leader("nobody answers")));
-        (outcome.err().map(|failure| failure.message), asked.into_inner().unwrap())
+        (outcome.err().map(|failure| failure.message), asked.into_inner())
     }
 
     #[tokio::test(start_paused = true)]

@@ -8,8 +8,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{MutexGuard, PoisonError};
 
+use parking_lot::MutexGuard;
 use serde::{Deserialize, Serialize};
 
 use crate::Group;
@@ -89,7 +89,7 @@ pub(crate) fn reached_by_majority(values: impl Iterator<Item = u64>) -> Option<u
 
 impl GroupState {
     fn capacities(&self) -> MutexGuard<'_, Capacities> {
-        self.capacities.lock().unwrap_or_else(PoisonError::into_inner)
+        self.capacities.lock()
     }
 
     pub(crate) fn capacity_of(&self, node: u64) -> Capacity {

@@ -1,8 +1,10 @@
 //! The settings that can change while a node runs.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, TryLockError};
 use std::time::Duration;
+
+use parking_lot::{Mutex, RwLock};
 
 use super::memory_limit;
 use crate::connection::files;
@@ -59,7 +61,7 @@ impl LiveSettings {
 
     /// The rules for web pages.
     pub(crate) fn pages(&self) -> Arc<OriginPolicy> {
-        self.pages.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.pages.read().clone()
     }
 
     /// How long the node continues to serve after it was told to stop.
@@ -72,12 +74,8 @@ impl LiveSettings {
     /// # Errors
     /// The configuration is not valid; nothing changes.
     pub(crate) fn reload(&self) -> Result<Reloaded, Failure> {
-        let mut config = match self.config.try_lock() {
-            Ok(config) => config,
-            Err(TryLockError::Poisoned(config)) => config.into_inner(),
-            Err(TryLockError::WouldBlock) => {
-                return Err(Failure::new(Code::Overloaded, "the configuration is being read already"));
-            }
+        let Some(mut config) = self.config.try_lock() else {
+            return Err(Failure::new(Code::Overloaded, "the configuration is being read already"));
         };
         let bad = |why: String| Failure::new(Code::BadRequest, format!("{why}; nothing was changed"));
         let reader = self.reader.as_ref().ok_or_else(|| bad("this node has no configuration to read".into()))?;
@@ -92,8 +90,7 @@ impl LiveSettings {
         self.group.set_memory_limits(&now);
         self.group.set_archive_hold(&now);
         self.drain_ms.store(now.drain_ms, Ordering::Relaxed);
-        *self.pages.write().unwrap_or_else(PoisonError::into_inner) =
-            Arc::new(OriginPolicy::new(&now, self.is_loopback));
+        *self.pages.write() = Arc::new(OriginPolicy::new(&now, self.is_loopback));
         *config = now;
         drop(config);
         let told = Reloaded { node: self.group.id(), changed, restart };

@@ -4,10 +4,11 @@
 //! counters are reset.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::http_metrics::{cpu_time, resident_bytes};
@@ -156,7 +157,7 @@ impl Load {
         let (p50_us, p99_us) = (percentile(&all, 50), percentile(&all, 99));
         let errors = self.errors.swap(0, Ordering::Relaxed);
         let (writes, reads) = (writes.iter().sum(), reads.iter().sum());
-        let mut steps = self.steps.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut steps = self.steps.lock();
         steps.push_back(Step { at, writes, reads, errors, p50_us, p99_us, cpu, memory });
         while steps.len() as u64 > STEPS {
             steps.pop_front();
@@ -167,7 +168,7 @@ impl Load {
     pub(crate) fn latest(&self, minutes: u64, now_ms: u64) -> NodeLoad {
         let end = now_ms / 1_000 / STEP_S;
         let begin = end.saturating_sub((minutes * 60 / STEP_S).clamp(1, STEPS));
-        let steps = self.steps.lock().unwrap_or_else(PoisonError::into_inner);
+        let steps = self.steps.lock();
         let mut told = NodeLoad { id: self.node, ..NodeLoad::default() };
         let rate = |count: u32| f64::from(count) / STEP_S as f64;
         let mut known = steps.iter().skip_while(|step| step.at < begin).peekable();
@@ -227,7 +228,7 @@ mod tests {
     fn an_hour_is_remembered() {
         let load = Load::new(1);
         (0..STEPS + 9).for_each(|at| load.step(at, 0.0, None));
-        assert_eq!(load.steps.lock().unwrap().len() as u64, STEPS);
+        assert_eq!(load.steps.lock().len() as u64, STEPS);
         let told = load.latest(600, (STEPS + 9) * STEP_S * 1_000);
         assert_eq!((told.time.len() as u64, told.time[0], told.writes[0]), (STEPS, 9 * STEP_S, Some(0.0)));
     }

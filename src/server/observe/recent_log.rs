@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 use std::fmt::{Debug, Write as _};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
@@ -64,7 +64,7 @@ fn level_of(name: &str) -> Option<Level> {
 /// The lines after `since` that are at least as severe as `level`.
 pub(crate) fn lines(node: u64, level: Option<&str>, since: u64) -> Vec<ToldLine> {
     let most = level.and_then(level_of).unwrap_or(Level::TRACE);
-    let recent = RECENT.lock().unwrap_or_else(PoisonError::into_inner);
+    let recent = RECENT.lock();
     let wanted = recent.iter().filter(|line| line.seq > since && line.level <= most);
     wanted.map(|line| line.to_answer(node)).collect()
 }
@@ -78,7 +78,7 @@ impl Line {
 }
 
 fn remember(now_ms: u64, level: Level, message: String) {
-    let mut recent = RECENT.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut recent = RECENT.lock();
     let seq = recent.back().map_or(0, |last| last.seq + 1).max(now_ms * 1_000);
     if recent.len() == MAX_LINES {
         recent.pop_front();

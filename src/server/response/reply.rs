@@ -1,12 +1,12 @@
 //! Answers: their headers, and the bodies of results and errors.
 
 use std::fmt::Write as _;
-use std::sync::{Mutex, PoisonError};
 
 use bytes::{Bytes, BytesMut};
 use futures::StreamExt as _;
 use hyper::StatusCode;
 use hyper::header::{ALLOW, CONNECTION, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
+use parking_lot::Mutex;
 use warp::Reply as _;
 use warp::reply::Response;
 
@@ -42,9 +42,7 @@ pub(crate) fn stream(kind: &'static str, chunks: ByteStream) -> Response {
 pub(crate) fn streamed(chunks: ByteStream) -> Response {
     // In a mutex only because warp requires that a body can be shared; it is never locked.
     let mut chunks = Mutex::new(super::slow_readers::abortable(chunks));
-    let next = move |context: &mut std::task::Context<'_>| {
-        chunks.get_mut().unwrap_or_else(PoisonError::into_inner).poll_next_unpin(context)
-    };
+    let next = move |context: &mut std::task::Context<'_>| chunks.get_mut().poll_next_unpin(context);
     warp::reply::stream(futures::stream::poll_fn(next)).into_response()
 }
 

@@ -1,10 +1,11 @@
 //! Aborts streamed answers when memory runs out. Each keeps the memtables of its view, and maybe a query's heap, for as
 //! long as its client takes to read it.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use ddb_model::Failure;
@@ -38,21 +39,17 @@ struct Answer {
     waited: Duration,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Streams {
     fn register(&self, chunks: ByteStream) -> ByteStream {
         let answer =
             Arc::new(Mutex::new(Answer { chunks, waiting_since: Some(Instant::now()), waited: Duration::ZERO }));
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         if all.len() == all.capacity() {
             all.retain(|answer| answer.strong_count() > 0);
         }
         all.push(Arc::downgrade(&answer));
         Box::pin(stream::poll_fn(move |context| {
-            let Answer { chunks, waiting_since, waited } = &mut *lock(&answer);
+            let Answer { chunks, waiting_since, waited } = &mut *answer.lock();
             *waited += waiting_since.map_or(Duration::ZERO, |since| since.elapsed());
             let next = chunks.poll_next_unpin(context);
             *waiting_since = next.is_ready().then(Instant::now);
@@ -61,13 +58,13 @@ impl Streams {
     }
 
     fn abort_slowest(&self, failure: &Failure) -> bool {
-        let all: Vec<_> = lock(&self.0).iter().filter_map(Weak::upgrade).collect();
+        let all: Vec<_> = self.0.lock().iter().filter_map(Weak::upgrade).collect();
         let wait =
             |answer: &Answer| Some(answer.waited + answer.waiting_since?.elapsed()).filter(|wait| *wait >= MIN_WAIT);
-        let mut slow: Vec<_> = all.iter().filter_map(|answer| Some((wait(&lock(answer))?, answer))).collect();
+        let mut slow: Vec<_> = all.iter().filter_map(|answer| Some((wait(&answer.lock())?, answer))).collect();
         slow.sort_by_key(|(wait, _)| *wait);
         for (_, answer) in slow.iter().rev().take(slow.len().div_ceil(ABORTED_SHARE)) {
-            let mut answer = lock(answer);
+            let mut answer = answer.lock();
             // One that has been polled since then waits for its source, and would not be woken without it.
             if answer.waiting_since.take().is_some() {
                 answer.chunks = stream::iter([Err(failure.clone())]).boxed();

@@ -1,20 +1,22 @@
 //! The services of the named databases. Each lasts for one epoch of its store, so nothing that it holds survives a drop.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLockWriteGuard};
+use std::sync::Arc;
+
+use parking_lot::RwLockWriteGuard;
 
 use crate::state::{NamedServices, Service};
 use ddb_model::{Code, DEFAULT_DATABASE, Failure, check_database_name};
 
 impl NamedServices {
     fn get(&self, name: &str) -> Option<Arc<Service>> {
-        let services = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let services = self.0.read();
         services.get(name).filter(|service| service.group.check_open().is_ok()).cloned()
     }
 
     /// Locks them, after closing those whose epoch has ended.
     fn lock_open(&self) -> RwLockWriteGuard<'_, BTreeMap<String, Arc<Service>>> {
-        let mut services = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut services = self.0.write();
         services.retain(|_, service| service.group.check_open().inspect_err(|why| service.close(why)).is_ok());
         services
     }

@@ -1,14 +1,15 @@
 //! The driver connections that have state on this node: their stored SQL, and the nonce that makes each baton work once.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-use crate::transactions::{Evictions, IDLE_TIMEOUT, Occupant, lock};
+use crate::transactions::{Evictions, IDLE_TIMEOUT, Occupant};
 use ddb_memory::scaled;
 use ddb_model::{Actor, Code, Failure};
 
@@ -96,7 +97,7 @@ impl OpenStreams {
 
     /// Forgets a stream to make room for one of `user`, if that is due.
     fn evict(&self, user: Option<&str>, share: impl Fn(&Stream) -> usize) -> bool {
-        let mut streams = lock(&self.streams);
+        let mut streams = self.streams.lock();
         let occupants = streams.iter().map(|(id, stream)| Occupant {
             key: *id,
             user: stream.user.as_deref(),
@@ -121,11 +122,11 @@ impl OpenStreams {
 
     /// Keeps a stream from being evicted until the result is dropped.
     pub(crate) fn pin(&self, id: u64) -> Option<Arc<()>> {
-        Some(lock(&self.streams).get(&id)?.in_use.clone())
+        Some(self.streams.lock().get(&id)?.in_use.clone())
     }
 
     pub(crate) fn was_used_within(&self, time: Duration) -> bool {
-        lock(&self.streams).values().any(|stream| stream.last_request.elapsed() < time)
+        self.streams.lock().values().any(|stream| stream.last_request.elapsed() < time)
     }
 
     /// How many more bytes a stream may store that has `used` some.
@@ -140,7 +141,7 @@ impl OpenStreams {
         (owner, user): (Actor, Option<String>),
         _slot: OwnedSemaphorePermit,
     ) {
-        lock(&self.streams).insert(
+        self.streams.lock().insert(
             id,
             Stream {
                 owner,
@@ -155,7 +156,7 @@ impl OpenStreams {
     }
 
     pub(crate) fn serve(&self, (id, nonce): (u64, u128), actor: &Actor, request: StreamRequest) -> StreamReply {
-        let mut streams = lock(&self.streams);
+        let mut streams = self.streams.lock();
         let stream = match streams.get_mut(&id) {
             None => return StreamReply::Missing,
             Some(stream) if stream.owner != *actor => return StreamReply::OtherLogin,
@@ -191,7 +192,7 @@ impl OpenStreams {
     /// Forgets idle streams, somewhat later than their transactions, and those whose login has ended.
     pub(crate) fn expire(&self, is_valid: impl Fn(&Actor) -> bool) {
         let timeout = IDLE_TIMEOUT + IDLE_TIMEOUT / 5;
-        lock(&self.streams).retain(|_, stream| stream.last_request.elapsed() < timeout && is_valid(&stream.owner));
+        self.streams.lock().retain(|_, stream| stream.last_request.elapsed() < timeout && is_valid(&stream.owner));
     }
 }
 

@@ -1,8 +1,8 @@
 //! The audit log: lines with `audit` and a JSON object, without queries, bodies or values.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::Serialize;
 
 use ddb_model::{Actor, SqlAction, check_account, excerpt, utc};
@@ -67,7 +67,7 @@ pub(crate) struct Notes {
 
 impl AuditNotes {
     pub(crate) fn lock(&self) -> MutexGuard<'_, Notes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

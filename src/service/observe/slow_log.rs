@@ -1,9 +1,11 @@
 //! The log of slow requests: the latest ones, and a line for each. Values are never stored or logged.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use ddb_protocol::{SlowEntries, SlowEntry, SlowRequest};
 
@@ -43,7 +45,7 @@ impl SlowLog {
 
     /// The remembered requests.
     pub fn latest(&self) -> SlowEntries {
-        let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = self.last.lock();
         let requests = last.iter().rev().cloned().collect();
         SlowEntries { node: self.node, slow_ms: self.limit.load(Ordering::Relaxed), requests }
     }
@@ -51,7 +53,7 @@ impl SlowLog {
     pub(crate) fn record(&self, entry: SlowEntry) {
         let place = entry.database.as_ref().map_or(String::new(), |name| format!(" in database \"{name}\""));
         tracing::warn!("slow request{place}: {}", log_line(&entry.request));
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         if last.len() == MAX_REQUESTS {
             last.pop_front();
         }

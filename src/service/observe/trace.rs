@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use super::audit_log::AuditNotes;
@@ -100,11 +101,11 @@ impl Trace {
     }
 
     pub(crate) fn warnings(&self) -> MutexGuard<'_, Vec<String>> {
-        self.warnings.lock().unwrap_or_else(PoisonError::into_inner)
+        self.warnings.lock()
     }
 
     pub(crate) fn remarks(&self) -> MutexGuard<'_, Vec<String>> {
-        self.remarks.lock().unwrap_or_else(PoisonError::into_inner)
+        self.remarks.lock()
     }
 
     pub(crate) fn has_written(&self) -> bool {

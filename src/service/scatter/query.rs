@@ -1,9 +1,10 @@
 //! The tables of a query over several shards. The query runs on a thread of this node, which waits for their rows.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::try_join_all;
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
@@ -44,7 +45,7 @@ struct ScatteredTables {
 impl ScatteredTables {
     /// The stream of a closed cursor if there is one, as the shards keep each until it is used again.
     fn free_stream(&self) -> Arc<u64> {
-        let mut streams = self.streams.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut streams = self.streams.lock();
         let free = streams.iter().find(|stream| Arc::strong_count(stream) == 1).cloned();
         free.unwrap_or_else(|| streams.push_mut(Arc::new(random_u64())).clone())
     }

@@ -7,9 +7,10 @@
 //! Nothing is kept once no request uses it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -64,7 +65,7 @@ pub(crate) struct SchemaCache {
 
 impl SchemaCache {
     fn queue(&self, shard: ShardId, actor: &Actor) -> Arc<CallQueue> {
-        let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queues = self.queues.lock();
         queues.retain(|queue| queue.strong_count() > 0);
         let known = queues.iter().filter_map(Weak::upgrade).find(|queue| queue.shard == shard && queue.actor == *actor);
         known.unwrap_or_else(|| {
@@ -76,7 +77,7 @@ impl SchemaCache {
 
     /// Decodes the schemas that are not in use yet.
     fn intern(&self, encoded: Vec<(Bytes, i64)>) -> Result<Vec<(Arc<Table>, i64)>, Failure> {
-        let mut known = self.tables.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.tables.lock();
         known.retain(|_, table| table.strong_count() > 0);
         let mut tables = Vec::with_capacity(encoded.len());
         for (schema, sequence) in encoded {

@@ -4,11 +4,12 @@
 //! finds the result.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
 use crate::request::read_error;
@@ -48,7 +49,7 @@ impl Counted {
 impl SizeCache {
     /// The count that is in progress or still valid, else a new one.
     fn current(&self, group: &Group, view: &View, tables: &[(Arc<Table>, u64)]) -> Counting {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         let is_valid = |counting: &&Counting| match counting.peek() {
             None => true,
             Some(counted) => counted.as_ref().is_ok_and(|counted| counted.is_valid(tables)),

@@ -26,7 +26,7 @@ pub(crate) use contention::Contention;
 pub(crate) use fenced_commit::new_secret;
 pub(crate) use open::{
     CallTransaction, Evictions, IDLE_TIMEOUT, Occupant, OpenTransactions, Reply, Request, STATEMENT_TIMEOUT,
-    already_committed, lock, lost, outcome_unknown, wrong_state,
+    already_committed, lost, outcome_unknown, wrong_state,
 };
 pub(crate) use remote_sql::ExecuteSql;
 pub(crate) use table_locks::TableLocks;

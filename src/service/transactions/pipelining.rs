@@ -4,19 +4,15 @@
 //! Such a run may read anything that is outdated or never happens, because apply checks all of it. Therefore it only
 //! counts if its script is applied. An error, or a result without a write, is left to an ordinary run.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use super::commit::Prepared;
 use crate::session::Session;
 use crate::sql::{Behavior, TextHash};
 use ddb_model::IdempotencyKey;
 use ddb_sql::{ExecutionContext, NewIds, QueryCancellation, ScriptOutput, Statements, Transaction};
-use ddb_store::{Pipeline, Ticket, View, try_nonblocking};
+use ddb_store::{Ticket, View, try_nonblocking};
 use ddb_world::time_uuids;
-
-fn lock(pipeline: &Mutex<Pipeline>) -> MutexGuard<'_, Pipeline> {
-    pipeline.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// A script in the pipeline, until this is dropped.
 pub(super) struct InFlight<'s> {
@@ -29,7 +25,7 @@ pub(super) struct InFlight<'s> {
 impl Drop for InFlight<'_> {
     fn drop(&mut self) {
         let applied = self.session.group().local().revision();
-        lock(&self.session.service.pipeline).finish(self.ticket, self.revision, applied);
+        self.session.service.pipeline.lock().finish(self.ticket, self.revision, applied);
     }
 }
 
@@ -43,7 +39,7 @@ impl Session {
     ) -> Option<(Prepared, InFlight<'_>)> {
         let (behaviors, behavior) = (&self.service.behaviors, self.service.behaviors.get(text));
         // Transactions run one after the other, so that each sees the previous ones.
-        let mut pipeline = lock(&self.service.pipeline);
+        let mut pipeline = self.service.pipeline.lock();
         let latest = self.group().local();
         self.route.check_served(&latest).ok()?;
         let run = |view: &View| {

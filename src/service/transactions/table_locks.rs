@@ -3,8 +3,9 @@
 //! them completes.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Mutex as Lock, OwnedMutexGuard};
 use tokio::time::{Instant, timeout_at};
 
@@ -19,7 +20,7 @@ pub(crate) type TableGuards = Vec<OwnedMutexGuard<()>>;
 
 impl TableLocks {
     fn tables(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Lock<()>>>> {
-        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tables.lock()
     }
 
     /// Whether one of these tables is locked or waited for.

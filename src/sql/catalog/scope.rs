@@ -2,7 +2,9 @@
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use ddb_model::{Distribution, Index, KeyRange, Row, Table, Value};
 use ddb_store::{StoreError, View, VisibleSchemas};
@@ -164,7 +166,7 @@ impl Scope {
             if self.cluster.is_some() {
                 return Arc::new(IndexNames::new(self.all()));
             }
-            let latest = || LATEST.lock().unwrap_or_else(PoisonError::into_inner);
+            let latest = || LATEST.lock();
             let known = latest()
                 .as_ref()
                 .filter(|(schemas, _)| schemas.are_those_of(&self.view))

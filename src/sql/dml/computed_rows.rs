@@ -1,8 +1,9 @@
 //! Keeps the rows of common tables until their statement ends, and rewrites its WITH to read them through functions.
 
 use std::collections::HashSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::types::Value;
 use rusqlite::{Connection, Error};
@@ -35,7 +36,7 @@ pub(crate) struct ComputedRows(Arc<Mutex<Vec<Vec<Run>>>>);
 
 impl ComputedRows {
     fn tables(&self) -> MutexGuard<'_, Vec<Vec<Run>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Keeps a table, and returns its number.

@@ -1,7 +1,8 @@
 //! `last_insert_rowid()` and `changes()`, by which a statement learns about the ones before it.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, Error, Result};
 
@@ -15,8 +16,7 @@ pub(crate) struct LastWrite(Arc<Mutex<(Option<i64>, Option<i64>)>>);
 impl LastWrite {
     /// Continues where a driver's connection has left off.
     pub(crate) fn resume(&self, context: &SqlContext) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) =
-            (context.last_insert_rowid, Some(context.changes.into()));
+        *self.0.lock() = (context.last_insert_rowid, Some(context.changes.into()));
     }
 
     /// A result whose only value is `last_insert_rowid()`.
@@ -25,32 +25,30 @@ impl LastWrite {
     }
 
     pub(crate) fn rowid(&self) -> Option<i64> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).0
+        self.0.lock().0
     }
 
     /// Records that a row was inserted. In SQLite, the id of a row is always an integer.
     pub(crate) fn inserted(&self, row_id: &Value) {
         let row_id = if let Value::Int(number) = row_id { Some(*number) } else { None };
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).0 = row_id;
+        self.0.lock().0 = row_id;
     }
 
     /// Returns a function that forgets what is recorded until then.
     pub(crate) fn checkpoint(&self) -> impl FnOnce() + '_ {
-        let saved = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        move || *self.0.lock().unwrap_or_else(PoisonError::into_inner) = saved
+        let saved = *self.0.lock();
+        move || *self.0.lock() = saved
     }
 
     /// Records how many rows a statement has changed.
     pub(crate) fn changed(&self, rows: u64) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).1 = i64::try_from(rows).ok();
+        self.0.lock().1 = i64::try_from(rows).ok();
     }
 
     /// Replaces SQLite's functions, which know only its own tables.
     pub(crate) fn add(connection: &Connection, shared: &Arc<Shared>) -> Result<()> {
         let refused = |why: &str| Error::UserFunctionError(why.into());
-        let get = |shared: &Shared| {
-            shared.request().map(|request| *request.notes.last.0.lock().unwrap_or_else(PoisonError::into_inner))
-        };
+        let get = |shared: &Shared| shared.request().map(|request| *request.notes.last.0.lock());
         let (last, changed) = (shared.clone(), shared.clone());
         connection.create_scalar_function("last_insert_rowid", 0, FunctionFlags::SQLITE_UTF8, move |_| {
             get(&last)?.0.ok_or_else(|| refused(NO_ID))

@@ -3,8 +3,8 @@
 //! The statement is prepared against empty ordinary tables with the same columns and unique keys. It never runs there.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use rusqlite::{Connection, Error};
 
 use crate::errors::{Location, SqlError, bad, located, said};
@@ -64,7 +64,7 @@ impl Verdict {
 
 /// Prepares a statement in a database with this schema; `None` if SQLite cannot create that.
 fn prepare(schema: String, text: &str) -> Option<Result<(), Error>> {
-    let cache = || CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+    let cache = || CACHE.lock();
     let cached = {
         let mut cache = cache();
         cache.iter().position(|(known, _)| *known == schema).and_then(|position| cache.remove(position))

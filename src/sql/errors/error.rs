@@ -1,6 +1,6 @@
 //! Errors of queries, converted from SQLite's.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use rusqlite::{Connection, Error, ErrorCode, ffi};
 
@@ -34,13 +34,13 @@ pub(crate) struct ErrorContext<'a> {
 impl ErrorContext<'_> {
     /// Converts an error of SQLite.
     pub(crate) fn map_error(&self, error: &Error) -> SqlError {
-        if let Some(error) = self.notes.error.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(error) = self.notes.error.lock().take() {
             return error.into();
         }
-        if let Some(failure) = self.notes.failure.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(failure) = self.notes.failure.lock().take() {
             return failure.into();
         }
-        if let Some(what) = self.denied.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(what) = self.denied.lock().take() {
             // SQLite's `dbstat` begins by reading the schema.
             if what.starts_with(SCHEMA) && self.notes.spelled.iter().any(|word| word.eq_ignore_ascii_case("dbstat")) {
                 return bad("no such table: dbstat").hint("PRAGMA page_count estimates the size of all tables").into();
@@ -99,7 +99,7 @@ impl ErrorContext<'_> {
 
     fn no_such_column(&self, name: &str, said: &str, location: Option<Location>) -> Failure {
         let failure = located(Failure::new(Code::UnknownColumn, shown(said)), location);
-        let tables = self.notes.tables.lock().unwrap_or_else(PoisonError::into_inner);
+        let tables = self.notes.tables.lock();
         let last = name.rsplit('.').next().unwrap_or(name);
         if rowid_hint(last).is_some() && tables.iter().any(|table| table.kind() == ddb_model::TableKind::Legacy) {
             return failure.hint(Failure::EXACT_HINT);

@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Condvar, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
+use parking_lot::{Condvar, Mutex};
 use rusqlite::Connection;
 
 use super::checksum_vfs;
@@ -73,7 +74,7 @@ impl Drop for IndexLock {
         if Arc::strong_count(&OPEN_WRITERS) - 1 > MAX_OPEN_WRITERS {
             unsupervised(|| self.close());
         }
-        *self.index.writer.lock().unwrap_or_else(PoisonError::into_inner) = Some(std::mem::take(&mut self.writer));
+        *self.index.writer.lock() = Some(std::mem::take(&mut self.writer));
         self.index.unlocked.notify_one();
     }
 }
@@ -159,11 +160,8 @@ impl Index {
     }
 
     pub(super) fn lock(self: &Arc<Index>, timeout: Duration) -> Option<IndexLock> {
-        let writer = self.writer.lock().unwrap_or_else(PoisonError::into_inner);
-        let (mut writer, _) = self
-            .unlocked
-            .wait_timeout_while(writer, timeout, |writer| writer.is_none())
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut writer = self.writer.lock();
+        self.unlocked.wait_while_for(&mut writer, |writer| writer.is_none(), timeout);
         writer.take().map(|writer| IndexLock { index: self.clone(), writer })
     }
 }

@@ -1,8 +1,9 @@
 //! Calls SQLite's own functions from those that replace them, through a second connection.
 
 use std::borrow::Cow;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Result, ToSql, ffi, params_from_iter};
@@ -60,26 +61,22 @@ impl Builtins {
     }
 
     pub(super) fn end_by(&self, cancellation: Arc<QueryCancellation>) {
-        *self.cancellation.lock().unwrap_or_else(PoisonError::into_inner) = cancellation;
+        *self.cancellation.lock() = cancellation;
     }
 
     pub(super) fn close(&self) {
-        *self.connection.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.connection.lock() = None;
     }
 
     /// Fails if the request has ended.
     pub(super) fn check_cancelled(&self) -> Result<()> {
-        self.cancellation
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .ended()
-            .map_or(Ok(()), |_| Err(stopped(ffi::SQLITE_INTERRUPT)))
+        self.cancellation.lock().ended().map_or(Ok(()), |_| Err(stopped(ffi::SQLITE_INTERRUPT)))
     }
 
     /// The value of an expression with a `?` for each argument.
     pub(super) fn evaluate(&self, expression: &str, arguments: &[ValueRef<'_>]) -> Result<Output> {
         self.check_cancelled()?;
-        let mut slot = self.connection.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slot = self.connection.lock();
         let connection = slot.take().map_or_else(authorizer::open, Ok)?;
         let mut statement = slot.insert(connection).prepare_cached(&format!("SELECT {expression}"))?;
         let arguments = params_from_iter(arguments.iter().copied().map(ToSqlOutput::Borrowed));

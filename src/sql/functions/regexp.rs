@@ -1,7 +1,8 @@
 //! `REGEXP`. A match cannot be interrupted, so it is refused if its worst case would take too long.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use regex_automata::Input;
 use regex_automata::meta::{Cache, Regex};
 use regex_automata::nfa::thompson::WhichCaptures;
@@ -50,7 +51,7 @@ fn call(context: &Context<'_>, builtins: &Builtins) -> Result<Option<bool>> {
         steps if steps > QUICK_STEPS => builtins.check_cancelled()?,
         _ => {}
     }
-    let mut cache = pattern.cache.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut cache = pattern.cache.lock();
     Ok(Some(pattern.regex.search_half_with(&mut cache, &Input::new(&text).earliest(true)).is_some()))
 }
 

@@ -1,8 +1,9 @@
 //! What a query may do: read tables and call functions, within limits.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use rusqlite::config::DbConfig;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::limits::Limit;
@@ -75,7 +76,7 @@ pub(crate) fn close_in(connection: &mut Connection, shared: Arc<Shared>) -> Resu
         else {
             return Authorization::Allow;
         };
-        first.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(what);
+        first.lock().get_or_insert(what);
         Authorization::Deny
     }))?;
     Ok(denied)

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::query::{Scan, Scans};
@@ -71,7 +71,7 @@ impl QueryCancellation {
 
     /// The tables that the query uses; complete once it was prepared.
     pub fn tables(&self) -> Vec<String> {
-        self.tables.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+        self.tables.lock().iter().cloned().collect()
     }
 
     /// Ends the query because its client has gone.

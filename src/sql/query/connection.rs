@@ -3,9 +3,10 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
@@ -64,29 +65,25 @@ pub(crate) fn estimate(rows: u64) -> u64 {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Shared {
     /// The present request; an idle connection has none.
     pub(crate) fn request(&self) -> rusqlite::Result<Request> {
-        lock(&self.request).clone().ok_or_else(|| rusqlite::Error::ModuleError("the connection is idle".into()))
+        self.request.lock().clone().ok_or_else(|| rusqlite::Error::ModuleError("the connection is idle".into()))
     }
 
     pub(crate) fn set_view(&self, view: View) {
-        lock(&self.request).as_mut().into_iter().for_each(|request| request.view = view.clone());
+        self.request.lock().as_mut().into_iter().for_each(|request| request.view = view.clone());
     }
 
     /// Records that SQLite uses a table.
     pub(crate) fn use_table(&self, request: &Request, table: &Arc<Table>) {
-        lock(&self.used).push(table.clone());
+        self.used.lock().push(table.clone());
         request.note_table(table);
     }
 
     /// Records that a statement compares a column with values.
     pub(crate) fn filter(&self, request: &Request, table: &Table, column: &str) {
-        lock(&self.filtered).insert((table.id, column.into()));
+        self.filtered.lock().insert((table.id, column.into()));
         request.gate.scans.filter(table, column);
     }
 }
@@ -94,14 +91,14 @@ impl Shared {
 impl Request {
     /// Records that it reads the past of a table, which no write can change.
     pub(crate) fn note_past_table(&self, table: &Arc<Table>) {
-        lock(&self.gate.tables).insert(table.name.clone());
-        lock(&self.notes.tables).push(table.clone());
+        self.gate.tables.lock().insert(table.name.clone());
+        self.notes.tables.lock().push(table.clone());
     }
 
     pub(crate) fn note_table(&self, table: &Arc<Table>) {
-        lock(&self.gate.tables).extend((!self.notes.is_trigger && !table.is_temporary()).then(|| table.name.clone()));
+        self.gate.tables.lock().extend((!self.notes.is_trigger && !table.is_temporary()).then(|| table.name.clone()));
         self.notes.reads.iter().for_each(|reads| reads.named(table));
-        lock(&self.notes.tables).push(table.clone());
+        self.notes.tables.lock().push(table.clone());
     }
 }
 
@@ -205,20 +202,20 @@ impl SqlConnection {
         self.functions.get_mut().end_by(request.gate.clone());
         self.shared.now_ms.store(request.notes.now_ms, Relaxed);
         self.shared.has_warned.store(false, Relaxed);
-        *lock(&self.denied) = None;
-        for table in lock(&self.shared.used).iter() {
+        *self.denied.lock() = None;
+        for table in self.shared.used.lock().iter() {
             request.note_table(table);
-            let filtered = lock(&self.shared.filtered);
+            let filtered = self.shared.filtered.lock();
             let columns = filtered.iter().filter(|(id, _)| *id == table.id);
             columns.for_each(|(_, column)| request.gate.scans.filter(table, column));
         }
-        *lock(&self.shared.request) = Some(request);
+        *self.shared.request.lock() = Some(request);
         Ok(self)
     }
 
     /// Ends its request; `None` if it cannot serve another one.
     pub(super) fn detach(mut self) -> Option<SqlConnection> {
-        *lock(&self.shared.request) = None;
+        *self.shared.request.lock() = None;
         self.functions.get_mut().release();
         (!self.shared.is_single_use.load(Relaxed) && !self.attachments.has_discarded()).then_some(self)
     }

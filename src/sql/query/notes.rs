@@ -1,9 +1,10 @@
 //! The state that a request shares with its virtual tables and collations, which SQLite calls.
 
 use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use rusqlite::types::ValueRef;
 
 use crate::SqlError;
@@ -81,7 +82,7 @@ pub(crate) struct Notes {
 
 impl Notes {
     pub(crate) fn hints(&self) -> Arc<PlanHints> {
-        self.hints.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.hints.lock().clone()
     }
 
     pub(crate) fn is_exact(&self) -> bool {
@@ -92,32 +93,31 @@ impl Notes {
         self.is_exact.store(is_exact, Ordering::Relaxed);
     }
 
-    pub(crate) fn settings(&self) -> std::sync::MutexGuard<'_, ddb_model::SqlContext> {
-        self.settings.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn settings(&self) -> parking_lot::MutexGuard<'_, ddb_model::SqlContext> {
+        self.settings.lock()
     }
 
     pub(super) fn set_hints(&self, hints: &Arc<PlanHints>) {
-        *self.hints.lock().unwrap_or_else(PoisonError::into_inner) = hints.clone();
+        *self.hints.lock() = hints.clone();
     }
 
     /// Keeps the error of a virtual table for the result of the query, and returns one for SQLite.
     pub(crate) fn keep_error(&self, error: SqlError) -> rusqlite::Error {
         let message = error.to_string();
         match error {
-            SqlError::Refused(failure) => *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(failure),
-            SqlError::Store(error) => *self.error.lock().unwrap_or_else(PoisonError::into_inner) = Some(error),
+            SqlError::Refused(failure) => *self.failure.lock() = Some(failure),
+            SqlError::Store(error) => *self.error.lock() = Some(error),
         }
         rusqlite::Error::ModuleError(message)
     }
 
     pub(crate) fn has_error(&self) -> bool {
-        self.failure.lock().unwrap_or_else(PoisonError::into_inner).is_some()
-            || self.error.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+        self.failure.lock().is_some() || self.error.lock().is_some()
     }
 
     /// Adds a warning to the answer, once.
     pub(crate) fn warn(&self, warning: String) {
-        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warnings = self.warnings.lock();
         if warnings.len() < MAX_WARNINGS && !warnings.contains(&warning) {
             warnings.push(warning);
         }
@@ -140,22 +140,22 @@ impl Notes {
     /// Warns about a comparison for which a write is refused.
     pub(crate) fn report(&self, mismatch: Failure) {
         self.warn_of(&mismatch);
-        self.mismatch.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(mismatch);
+        self.mismatch.lock().get_or_insert(mismatch);
     }
 
     pub(crate) fn take_mismatch(&self) -> Option<Failure> {
-        self.mismatch.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.mismatch.lock().take()
     }
 
     /// Warnings about values that filters treat differently, and all others.
     pub(crate) fn take_warnings(&self) -> Vec<String> {
-        let texts = std::mem::take(&mut *self.texts.lock().unwrap_or_else(PoisonError::into_inner));
+        let texts = std::mem::take(&mut *self.texts.lock());
         let loose = texts.iter().map(|name| {
             format!(
                 "column \"{name}\" has no type, and SQL compares the numbers in it that are texts as texts; \
                  write CAST(\"{name}\" AS NUMERIC)"
             )
         });
-        loose.chain(std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))).collect()
+        loose.chain(std::mem::take(&mut *self.warnings.lock())).collect()
     }
 }

@@ -5,8 +5,10 @@
 //! change. Only the connections of a sender's own statements have such tables, and none of them is used again.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::connection::estimate;
 use super::notes::Notes;
@@ -90,9 +92,9 @@ impl PastTables {
         notes: &Notes,
         cancellation: &QueryCancellation,
     ) -> Result<Option<Arc<PastSource>>, SqlError> {
-        let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sources = self.sources.lock();
         if let Some((_, Moment::Revision(revision))) = split_past_name(name)
-            && let Some(tables) = self.unread.lock().unwrap_or_else(PoisonError::into_inner).remove(&revision)
+            && let Some(tables) = self.unread.lock().remove(&revision)
         {
             let tables: Vec<&str> = tables.iter().map(String::as_str).collect();
             // If one of them fails, each is read alone, and so gets its own error.
@@ -130,9 +132,7 @@ impl PastTables {
         }
         check_may_block().map_err(|_| ended(cancellation))?;
         let memory = Mutex::new(notes.budget.empty());
-        let reserve = move |bytes: usize| {
-            memory.lock().unwrap_or_else(PoisonError::into_inner).grow_to(bytes.next_multiple_of(4_096))
-        };
+        let reserve = move |bytes: usize| memory.lock().grow_to(bytes.next_multiple_of(4_096));
         Ok(self.snapshot.past_tables(tables, revision, reserve)??)
     }
 }

@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::MutexGuard;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::connection::SqlConnection;
 use crate::limits::set_idle_heap;
@@ -50,10 +50,6 @@ struct Idle {
 }
 
 impl Idle {
-    fn lock() -> MutexGuard<'static, Idle> {
-        IDLE.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn remove(&mut self, (hash, time): (u64, u64)) -> Option<Entry> {
         self.by_age.remove(&time);
         self.with_attachments.remove(&time);
@@ -110,7 +106,7 @@ impl PoolKey {
 
 /// Takes a connection that suits a request. One that does not is closed.
 pub(super) fn take(key: &PoolKey, view: &View) -> Option<SqlConnection> {
-    let mut idle = Idle::lock();
+    let mut idle = IDLE.lock();
     let (&place, entry) =
         idle.by_key.range((key.hash, 0)..=(key.hash, u64::MAX)).rfind(|(_, entry)| entry.key == *key)?;
     if !entry.connection.attachments.is_empty() {
@@ -129,7 +125,7 @@ pub(super) fn put(key: PoolKey, connection: SqlConnection) {
         (connection.bytes() + key.text.len(), ddb_memory::scaled(MAX_BYTES), was_seen(key.hash));
     // The evicted ones are closed without the lock.
     let mut evicted = Vec::new();
-    let idle = &mut *Idle::lock();
+    let idle = &mut *IDLE.lock();
     if bytes > max_bytes / 4 || !is_repeated && idle.bytes + bytes > PROBATION_BYTES {
         return;
     }
@@ -161,7 +157,7 @@ fn was_seen(hash: u64) -> bool {
 
 /// Closes the idle connections that pass a test.
 pub(crate) fn close_idle(is_closed: impl Fn(&SqlConnection) -> bool) {
-    let mut idle = Idle::lock();
+    let mut idle = IDLE.lock();
     let places: Vec<_> =
         idle.by_key.iter().filter(|(_, entry)| is_closed(&entry.connection)).map(|(place, _)| *place).collect();
     let closed: Vec<Entry> = places.into_iter().filter_map(|place| idle.remove(place)).collect();

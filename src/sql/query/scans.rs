@@ -1,7 +1,8 @@
 //! What a query reads, for the log of slow requests: tables, compared columns and access paths, but no values.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::plan::ReadPlan;
 use ddb_model::Table;
@@ -28,13 +29,13 @@ pub(crate) struct Scans {
 impl Scans {
     /// Records that the query compares a column with values, whoever tests that.
     pub(crate) fn filter(&self, table: &Table, column: &str) {
-        let mut filtered = self.filtered.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut filtered = self.filtered.lock();
         filtered.insert((table.name.clone(), column.into()));
     }
 
     /// Records that `rows` rows were read by `plan`.
     pub(crate) fn note(&self, table: &Table, plan: &ReadPlan, rows: u64) {
-        let mut scans = self.scans.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut scans = self.scans.lock();
         let scan = scans.entry(table.name.clone()).or_default();
         scan.rows += rows;
         scan.access.insert(match plan.index {
@@ -56,8 +57,8 @@ impl Scans {
 
     /// All scans so far.
     pub(crate) fn all(&self) -> BTreeMap<String, Scan> {
-        let mut scans = self.scans.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        for (table, column) in &*self.filtered.lock().unwrap_or_else(PoisonError::into_inner) {
+        let mut scans = self.scans.lock().clone();
+        for (table, column) in &*self.filtered.lock() {
             if let Some(scan) = scans.get_mut(table) {
                 scan.columns.insert(column.clone());
             }

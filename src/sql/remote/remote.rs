@@ -2,9 +2,10 @@
 //! the query uses, and gets the rows. A small table that is read again and again, as in a join, is fetched once.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use postcard::ser_flavors::Size;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
@@ -247,7 +248,7 @@ impl Remote {
         (tests, plan): (&[Test], &ReadPlan),
         Notes { budget, now_ms, .. }: &Notes,
     ) -> Result<FoundRows, Failure> {
-        let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut usage = self.usage.lock();
         let usage = usage.entry(table.id).or_default();
         // A scan costs as much as a copy, unless it is ordered, and so may stop early.
         let is_full_scan =
@@ -283,7 +284,7 @@ impl Remote {
 
     /// The share of a table's first rows that one value of a column matches; `None` if they cannot be read.
     pub(crate) fn selectivity(&self, table: &Table, column: usize, budget: &Budget) -> Option<f64> {
-        let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut usage = self.usage.lock();
         *usage.entry(table.id).or_default().selectivities.entry(column).or_insert_with(|| {
             let rows = self.tables.fetch(table, Fetch::scan(vec![column]), budget.empty()).ok()?.take(SAMPLE_ROWS);
             let hashes =

@@ -2,7 +2,9 @@
 //! first row belongs to another one, nothing that it has found counts, and it is sent there.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::plan::RowsToRead;
 use ddb_model::{Code, Distribution, Failure, KeyRange, NumericId, Reason, Refusal, RowIdPlan, RowKey, Table};
@@ -40,7 +42,7 @@ impl ShardKeys {
     }
 
     fn used(&self) -> MutexGuard<'_, Used> {
-        self.used.lock().unwrap_or_else(PoisonError::into_inner)
+        self.used.lock()
     }
 
     fn hashed(&self, table: &Table) -> Option<Distribution> {

@@ -385,7 +385,7 @@ impl<'a> Executor<'a> {
 
     /// Reopens SQLite with the current schemas.
     pub(crate) fn reopen(&mut self) -> Result<(), SqlError> {
-        self.notes.tables.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clear();
+        self.notes.tables.lock().clear();
         kept_changes::release();
         self.firing.forget_programs();
         self.session = open(self.draft, self.cancellation, &self.notes, None)?;

@@ -2,8 +2,10 @@
 //! applied.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::read_ranges::ReadRanges;
 use crate::catalog::Kind;
@@ -63,13 +65,13 @@ impl ReadSet {
     }
 
     fn tables(&self) -> MutexGuard<'_, BTreeMap<String, OfTable>> {
-        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tables.lock()
     }
 
     /// Changes the entry of a table. One that the script has created in place of another needs none.
     fn of(&self, table: &Table, note: impl FnOnce(&mut OfTable)) {
         let mut tables = self.tables();
-        let first_names = self.first_names.lock().unwrap_or_else(PoisonError::into_inner);
+        let first_names = self.first_names.lock();
         let name = first_names.get(&table.id).unwrap_or(&table.name);
         match tables.get_mut(name) {
             Some(own) if own.id == table.id => note(own),
@@ -94,11 +96,7 @@ impl ReadSet {
 
     /// Records that a table is renamed. Its reads are still checked under the name that it has in the view.
     pub(crate) fn renamed(&self, table: &Table) {
-        self.first_names
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .entry(table.id)
-            .or_insert_with(|| table.name.clone());
+        self.first_names.lock().entry(table.id).or_insert_with(|| table.name.clone());
     }
 
     /// Forgets the rows read from a table, whose schema must still not change. For rows that are checked otherwise.
@@ -114,13 +112,13 @@ impl ReadSet {
 
     /// Records the tables through which actions have reached further tables.
     pub(super) fn add_intermediate(&self, tables: impl Iterator<Item = Arc<Table>>) {
-        self.intermediate.lock().unwrap_or_else(PoisonError::into_inner).extend(tables);
+        self.intermediate.lock().extend(tables);
     }
 
     /// Records that the script may see what its actions have changed. They run again when it is applied, and must then
     /// change the same rows, so it depends on all rows of the tables in between.
     pub(crate) fn depend_on_actions(&self) {
-        let tables = std::mem::take(&mut *self.intermediate.lock().unwrap_or_else(PoisonError::into_inner));
+        let tables = std::mem::take(&mut *self.intermediate.lock());
         tables.iter().for_each(|table| self.add_whole(table));
     }
 
@@ -156,7 +154,7 @@ impl ReadSet {
         self.depend_on_actions();
         let exists = |name: &str, id: u32| view.named_ignoring_case(name).iter().any(|table| table.id == id);
         self.tables().retain(|name, own| exists(name, own.id));
-        self.first_names.lock().unwrap_or_else(PoisonError::into_inner).retain(|id, name| exists(name, *id));
+        self.first_names.lock().retain(|id, name| exists(name, *id));
     }
 
     /// Records that a row is changed. Such rows are checked however much was read.

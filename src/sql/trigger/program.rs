@@ -5,7 +5,7 @@ use std::cell::OnceCell;
 use std::collections::HashSet;
 use std::fmt;
 use std::rc::Rc;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use rusqlite::functions::FunctionFlags;
 use sqlite3_parser::dialect::TokenType::*;
@@ -201,8 +201,7 @@ pub(crate) fn register_raise(connection: &rusqlite::Connection, shared: &Arc<Sha
             "rollback" => Reason::TriggerRolledBack { message },
             _ => Reason::TriggerAborted { message },
         };
-        *shared.request()?.notes.failure.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some(Refusal::from(reason).into());
+        *shared.request()?.notes.failure.lock() = Some(Refusal::from(reason).into());
         Err::<i64, _>(rusqlite::Error::UserFunctionError("RAISE".into()))
     })
 }

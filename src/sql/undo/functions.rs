@@ -1,7 +1,8 @@
 //! The SQL functions that a script has after `PRAGMA undo_migration`.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use rusqlite::Connection;
 use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::types::{Value as SqliteValue, ValueRef};
@@ -115,7 +116,7 @@ pub(crate) struct DeferredWrites(Mutex<Vec<DeferredWrite>>);
 
 impl DeferredWrites {
     fn lock(&self) -> MutexGuard<'_, Vec<DeferredWrite>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 
@@ -180,7 +181,7 @@ fn check_migration(request: &Request, call: &Context<'_>) -> Result<SqliteValue,
         Some(migration) if migration.fingerprint(view) == text(call, 2) => {
             migration.check(view)?;
             let traces = migration.trace_rows(view, &request.notes.budget)?;
-            *past_of(request)?.traces.lock().unwrap_or_else(PoisonError::into_inner) = traces;
+            *past_of(request)?.traces.lock() = traces;
             let note = ScriptStep::NoteUndo { start: migration.start, end: migration.end };
             request.notes.deferred_writes.lock().push(DeferredWrite::Step(note));
             Ok(1.into())
@@ -199,7 +200,7 @@ fn ask_trace<T: Into<SqliteValue>>(
     call: &Context<'_>,
     ask: impl Fn(&RowTrace, i64) -> Option<T>,
 ) -> Result<SqliteValue, SqlError> {
-    let (traces, state) = (past_of(request)?.traces.lock().unwrap_or_else(PoisonError::into_inner), text(call, 0));
+    let (traces, state) = (past_of(request)?.traces.lock(), text(call, 0));
     let untraced = || bad(&format!("no ddb_check_migration() has traced the rows of \"{}\"", excerpt(state, 255)));
     let trace = traces.get(state).ok_or_else(untraced)?;
     Ok(call.get_raw(1).as_i64().ok().and_then(|rowid| ask(trace, rowid)).into())
@@ -224,7 +225,7 @@ fn replacement(request: &Request, call: &Context<'_>) -> Result<SqliteValue, Sql
 
 /// `ddb_changed_keys(state)`: whether the migration's rebuild of that table may have given rows other keys.
 fn changed_keys(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
-    let traces = past_of(request)?.traces.lock().unwrap_or_else(PoisonError::into_inner);
+    let traces = past_of(request)?.traces.lock();
     Ok(traces.has_changed_keys(text(call, 0)).into())
 }
 

@@ -8,8 +8,8 @@ mod temporary_index;
 
 use std::ffi::c_int;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 
 use rusqlite::fallible_iterator::FallibleIterator as _;
 use rusqlite::types::{ToSqlOutput, ValueRef};
@@ -296,7 +296,7 @@ impl Cursor {
         for column in self.watched.drain(..) {
             if value::is_number_as_text(value::of(&self.rows, column)?) {
                 let name = column.name(table).into();
-                notes.texts.lock().unwrap_or_else(PoisonError::into_inner).insert(name);
+                notes.texts.lock().insert(name);
             } else {
                 rest.push(column);
             }
@@ -308,14 +308,14 @@ impl Cursor {
     /// Records why a row could not be read, for the result of the query.
     fn noted(&self, error: StoreError) -> Error {
         let said = Error::ModuleError(error.to_string());
-        self.source.notes.error.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
+        self.source.notes.error.lock().get_or_insert(error);
         said
     }
 
     /// The same for rows of another shard.
     fn failed(&self, failure: Failure) -> Error {
         let said = Error::ModuleError(failure.message.clone());
-        self.source.notes.failure.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(failure);
+        self.source.notes.failure.lock().get_or_insert(failure);
         said
     }
 
@@ -391,7 +391,7 @@ unsafe impl VTabCursor for Cursor {
     fn filter(&mut self, _: c_int, plan: Option<&str>, given: &Filters<'_>) -> Result<()> {
         let text = plan.unwrap_or_default();
         if self.plan.as_ref().is_none_or(|(last, _)| last != text) {
-            let plans = self.source.plans.lock().unwrap_or_else(PoisonError::into_inner);
+            let plans = self.source.plans.lock();
             self.plan = plans.get(text).map(|plan| (text.into(), plan.clone()));
             self.hash_index = HashIndex::default();
             // The hint of a timeout needs it while the cursor is still open.

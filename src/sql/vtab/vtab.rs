@@ -11,8 +11,9 @@ mod search_order;
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::ffi::{CStr, CString, c_int};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rusqlite::vtab::{IndexInfo, Module, VTab, VTabConnection, sqlite3_vtab};
 use rusqlite::{Connection, Error, Result};
 

@@ -10,7 +10,6 @@ use super::files::file_name;
 use super::named_store::{NamedStore, checksum_term, put_position};
 use super::purged::PurgedDatabase;
 use super::stores::Stores;
-use crate::engine::lock;
 use crate::handle::Outcomes;
 use crate::tables::databases::{self, ClusterChanges};
 use crate::tables::{Batch, Catalog, RaftMetadata, decode, encode, keys};
@@ -48,7 +47,7 @@ impl Stores {
         marks: RaftMetadata,
         memory: BatchMemory,
     ) -> Result<Outcomes, StoreError> {
-        let _changing = lock(&self.0.changing);
+        let _changing = self.0.changing.lock();
         if target.database != DEFAULT_DATABASE_ID {
             let apply = |catalog: &mut Catalog, batch: &mut Batch<'_>| {
                 self.apply_named(target, entries, memory, catalog, batch)

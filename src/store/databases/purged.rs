@@ -9,7 +9,6 @@ use std::sync::Arc;
 use super::files::PREFIX;
 use super::named_store::{NamedStore, put_position};
 use super::stores::Stores;
-use crate::engine::lock;
 use crate::tables::{RaftMetadata, decode, keys};
 use crate::{Store, StoreError};
 use ddb_model::{DatabaseId, DatabaseList};
@@ -72,7 +71,7 @@ impl PurgeMarker {
 impl Stores {
     /// Replaces the files of purged databases by markers.
     pub(super) fn remove_purged_files(&self) -> Result<(), StoreError> {
-        let _removing = lock(&self.0.removing);
+        let _removing = self.0.removing.lock();
         let next = || {
             let named = self.named();
             named.purged.iter().find(|purged| purged.store.is_some()).map(|purged| (purged.marker, purged.file.clone()))
@@ -94,7 +93,7 @@ impl Stores {
         if self.named().purged.is_empty() {
             return Ok(());
         }
-        let _removing = lock(&self.0.removing);
+        let _removing = self.0.removing.lock();
         let base = self.0.default.view().snapshot().base.clone();
         let durable: DatabaseList =
             base.look(&keys::databases(), |record| decode(base.file(), record))?.unwrap_or_default();

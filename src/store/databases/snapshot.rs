@@ -12,7 +12,6 @@ use xxhash_rust::xxh3::Xxh3;
 use super::files::file_name;
 use super::named_store::checksum_term;
 use super::stores::{NamedStores, Stores};
-use crate::engine::lock;
 use crate::tables::{RaftMetadata, decode, keys};
 use crate::transfer::bad;
 use crate::{Received, Receiver, Store, StoreError, View};
@@ -150,7 +149,7 @@ impl ReceivedStores {
 impl Stores {
     /// The current views. It waits for a batch that is being applied.
     pub fn views(&self) -> StoreViews {
-        let _changing = lock(&self.0.changing);
+        let _changing = self.0.changing.lock();
         let named = self.named().listed.iter().map(|(id, named)| (*id, named.store.view())).collect();
         StoreViews { default: self.0.default.view(), named }
     }
@@ -169,7 +168,7 @@ impl Stores {
 
     /// As `Store::install`, for a copy at a log index beyond this node's.
     pub fn install(&self, received: ReceivedStores, index: u64) -> Result<(), StoreError> {
-        let _changing = lock(&self.0.changing);
+        let _changing = self.0.changing.lock();
         let generation = if on(Mutant::SnapshotInPlace) { 0 } else { index };
         let mut next = NamedStores { list: Arc::new(received.list), ..NamedStores::default() };
         for (database, copy) in next.list.databases.iter().zip(received.named) {

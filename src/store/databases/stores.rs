@@ -1,14 +1,16 @@
 //! The stores of all databases: opening them, finding one, and what they amount to for the node's memory and disk.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
+
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 
 use super::files::{DatabaseFiles, current_file, file_name};
 use super::named_store::{NamedStore, StoreEpoch, stored_position};
 use super::purged::{PurgeMarker, PurgedDatabase};
-use crate::engine::{CACHE_BYTES, lock};
+use crate::engine::CACHE_BYTES;
 use crate::{Store, StoreError};
 use ddb_model::{DEFAULT_DATABASE_ID, DatabaseId, DatabaseList, Reason, WriteLimits};
 
@@ -147,18 +149,18 @@ impl Stores {
         store.share_waiters(&self.0.default);
         store.assign_cache_namespace();
         store.set_write_limits(self.0.default.view().write_limits());
-        if let Some(bytes) = *lock(&self.0.memory_bytes) {
+        if let Some(bytes) = *self.0.memory_bytes.lock() {
             store.set_memory(bytes);
         }
         NamedStore::new(id, store, file).map(Arc::new)
     }
 
     pub(super) fn named(&self) -> RwLockReadGuard<'_, NamedStores> {
-        self.0.named.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.named.read()
     }
 
     pub(super) fn change_named<T>(&self, change: impl FnOnce(&mut NamedStores) -> T) -> T {
-        change(&mut self.0.named.write().unwrap_or_else(PoisonError::into_inner))
+        change(&mut self.0.named.write())
     }
 
     /// The store of the database `default`. It also has the cluster's members and users, and the position in the log.
@@ -233,7 +235,7 @@ impl Stores {
 
     /// As `Store::set_memory`, for all stores.
     pub fn set_memory(&self, bytes: usize) {
-        *lock(&self.0.memory_bytes) = Some(bytes);
+        *self.0.memory_bytes.lock() = Some(bytes);
         self.fold(false, (), |(), store| store.set_memory(bytes));
         self.divide_page_cache();
     }

@@ -5,9 +5,10 @@
 //! records are divided into chunks is local: replicas have the same records in different chunks.
 
 use std::ops::Range;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::RwLock;
 
 use super::base_scan::BaseScan;
 use super::database::ReadTransaction;
@@ -128,7 +129,7 @@ impl LogTail {
         // Readers load whole chunks from the file, and a larger one may leave half of its page empty.
         let parts =
             (records.len() > CHUNK_BYTES.min(Thresholds::current().record_bytes)).then(|| chunk.clone().split(""));
-        let mut chunks = self.chunks.write().unwrap_or_else(PoisonError::into_inner);
+        let mut chunks = self.chunks.write();
         match parts {
             Some(Ok(parts)) => chunks.extend(parts),
             _ => chunks.push(chunk),
@@ -166,7 +167,7 @@ impl LogTail {
     }
 
     fn look<T>(&self, look: impl FnOnce(&[Chunk]) -> T) -> T {
-        look(&self.chunks.read().unwrap_or_else(PoisonError::into_inner))
+        look(&self.chunks.read())
     }
 }
 

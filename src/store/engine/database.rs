@@ -18,9 +18,10 @@ use std::os::unix::fs::MetadataExt as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use redb::{
     ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata as _, StorageBackend, TableDefinition,
     TableError, TableHandle as _,
@@ -246,7 +247,7 @@ impl Database {
         check_format(&base.file, base.get(&keys::format())?.as_deref())?;
         base.tip = CommitState::load(&base.file, |key| base.get(key))?;
         check_edition(&base.file, base.tip.edition.0)?;
-        let (base, mut readers) = (Arc::new(base), super::lock(&self.opened.readers));
+        let (base, mut readers) = (Arc::new(base), self.opened.readers.lock());
         readers.retain(|reader| reader.strong_count() > 0);
         readers.push(Arc::downgrade(&base));
         Ok(base)

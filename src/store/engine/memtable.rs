@@ -9,9 +9,9 @@
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
 use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use hashbrown::{HashTable, hash_table};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use super::arena::{Arena, ArenaOffset};
 use super::change_list::ChangeList;
@@ -294,7 +294,7 @@ impl MemTable {
     pub(crate) fn needs_long_sort(&self, from: &[u8], to: &[u8], seq: u64) -> bool {
         let range = ScanRange { from, to, seq };
         let map = self.read();
-        !map.is_ordered(range) && (map.has_many_new_keys(range) || self.sorting.try_lock().is_err())
+        !map.is_ordered(range) && (map.has_many_new_keys(range) || self.sorting.is_locked())
     }
 
     /// Frees the sorted order, which only older snapshots still need.
@@ -303,20 +303,20 @@ impl MemTable {
         let _order = std::mem::take(&mut self.write().order);
     }
 
-    pub(super) fn deleted_run(&self) -> std::sync::MutexGuard<'_, RunCache> {
-        self.deleted_run.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn deleted_run(&self) -> parking_lot::MutexGuard<'_, RunCache> {
+        self.deleted_run.lock()
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Map> {
-        self.map.read().unwrap_or_else(PoisonError::into_inner)
+        self.map.read()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, Map> {
-        self.map.write().unwrap_or_else(PoisonError::into_inner)
+        self.map.write()
     }
 
-    fn sorting(&self) -> std::sync::MutexGuard<'_, ()> {
-        self.sorting.lock().unwrap_or_else(PoisonError::into_inner)
+    fn sorting(&self) -> parking_lot::MutexGuard<'_, ()> {
+        self.sorting.lock()
     }
 
     /// Assigns all entries to their spaces, and returns the lock of its last turn. The caller holds `sorting`.

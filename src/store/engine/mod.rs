@@ -44,6 +44,6 @@ pub(crate) use page_checksums::ChecksummedFile;
 pub(crate) use page_cursor::PageCursor;
 pub(crate) use pairs::Pairs;
 pub(crate) use snapshot::{Merge, Schemas, Snapshot};
-pub(crate) use storage_engine::{BeforeFlush, Engine, lock};
+pub(crate) use storage_engine::{BeforeFlush, Engine};
 pub(crate) use transaction::Transaction;
 pub(crate) use uncharged_space::GarbageRoom;

@@ -1,13 +1,11 @@
 //! The verified pages of one commit that lookups have read. Behind it is the system's cache, which is nearly as fast.
 
 use std::io;
-use std::sync::Mutex;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 use quick_cache::{OptionsBuilder, Weighter};
-
-use super::storage_engine::lock;
 
 /// The capacity for a commit that is not the current one of a node.
 pub(crate) const SMALL_CACHE_BYTES: usize = 1 << 20;
@@ -45,7 +43,7 @@ impl PageCache {
     }
 
     pub(crate) fn resize(&self, bytes: usize) {
-        lock(&self.large).clear();
+        self.large.lock().clear();
         self.small.iter().for_each(|cache| cache.set_capacity(bytes as u64));
     }
 
@@ -60,7 +58,7 @@ impl PageCache {
             cache.insert(number, page.clone());
         } else if page.len() as u64 <= cache.capacity() {
             // A node may have a hundred caches, each with a small share of its memory.
-            let mut large = lock(&self.large);
+            let mut large = self.large.lock();
             large.truncate(LARGE_PAGES - 1);
             large.insert(0, (number, page.clone()));
         }
@@ -68,7 +66,7 @@ impl PageCache {
     }
 
     fn get_large(&self, number: u64) -> Option<Bytes> {
-        let mut large = lock(&self.large);
+        let mut large = self.large.lock();
         let position = large.iter().position(|(own, _)| *own == number)?;
         large[..=position].rotate_right(1);
         Some(large[0].1.clone())

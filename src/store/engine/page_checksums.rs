@@ -14,8 +14,8 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use redb::StorageBackend;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -74,7 +74,7 @@ impl<B: StorageBackend> ChecksummedFile<B> {
     }
 
     fn sums(&self) -> MutexGuard<'_, BTreeMap<u64, Sums>> {
-        self.sums.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sums.lock()
     }
 
     /// Reads up to `out.len()` bytes of the file, and fills the rest with zeros.

@@ -9,8 +9,10 @@ mod shrink_file;
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, TryLockError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use super::change_log::LogTail;
 use super::database::{Database, ReadTransaction};
@@ -93,11 +95,6 @@ pub(crate) struct Engine {
     present: RwLock<Arc<Snapshot>>,
 }
 
-/// Ignores poisoning: a panic under one of these locks leaves nothing half done, and without memory the process ends.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Engine {
     pub(crate) fn new(
         disk: Database,
@@ -161,7 +158,7 @@ impl Engine {
     }
 
     pub(crate) fn budget(&self) -> MemoryBudget {
-        let file_bytes = self.present.read().unwrap_or_else(PoisonError::into_inner).base.used();
+        let file_bytes = self.present.read().base.used();
         MemoryBudget { total_bytes: self.memory_bytes.load(Ordering::Relaxed), file_bytes }
     }
 
@@ -178,7 +175,7 @@ impl Engine {
     /// Whether another program has put a file in the place of the open one. It does not wait for the disk.
     pub(crate) fn is_file_replaced(&self) -> bool {
         // The engine replaces the file too, but only under this lock.
-        let Ok(own) = self.disk.try_lock() else { return false };
+        let Some(own) = self.disk.try_lock() else { return false };
         own.health == Health::Good && self.path.as_ref().is_some_and(|path| own.disk.differs_from(path))
     }
 
@@ -198,7 +195,7 @@ impl Engine {
     fn lock_disk(&self) -> MutexGuard<'_, Writable> {
         let hurried = usize::from(!is_throttled());
         self.waiting.fetch_add(hurried, Ordering::Relaxed);
-        let disk = lock(&self.disk);
+        let disk = self.disk.lock();
         self.waiting.fetch_sub(hurried, Ordering::Relaxed);
         disk
     }
@@ -212,25 +209,21 @@ impl Engine {
     /// How long to pause after `written` bytes, so that the current checkpoint keeps up.
     pub(crate) fn write_delay(&self, backlog: usize, written: usize) -> Duration {
         let delay = self.budget().write_delay(backlog, written);
-        if !delay.is_zero() && matches!(self.disk.try_lock(), Err(TryLockError::WouldBlock)) {
-            delay
-        } else {
-            Duration::ZERO
-        }
+        if !delay.is_zero() && self.disk.is_locked() { delay } else { Duration::ZERO }
     }
 
     /// The current snapshot, which never changes.
     pub(crate) fn snapshot(&self) -> Arc<Snapshot> {
-        self.present.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.present.read().clone()
     }
 
     /// Whether logins are required. This does not clone the snapshot.
     pub(crate) fn auth_mode(&self) -> Option<AuthMode> {
-        self.present.read().unwrap_or_else(PoisonError::into_inner).access.switch.mode
+        self.present.read().access.switch.mode
     }
 
     fn change_present<T>(&self, change: impl FnOnce(&mut Snapshot) -> T) -> T {
-        change(Arc::make_mut(&mut self.present.write().unwrap_or_else(PoisonError::into_inner)))
+        change(Arc::make_mut(&mut self.present.write()))
     }
 
     /// Makes a batch visible atomically. `records` are its records for the change log, and the revision of the first
@@ -242,7 +235,7 @@ impl Engine {
         Finished { tip, schemas, summary }: Finished,
         access: Arc<AccessControl>,
     ) {
-        let _writing = lock(&self.writing);
+        let _writing = self.writing.lock();
         let (seq, mut replacement) = {
             let (before, record_bytes) = (self.snapshot(), records.as_ref().map_or(0, |(_, records)| records.len()));
             if let Some((first, records)) = records {
@@ -303,7 +296,7 @@ impl Engine {
     fn seal(&self, keep: usize) {
         // Freed after the locks are released.
         let _before = {
-            let _writing = lock(&self.writing);
+            let _writing = self.writing.lock();
             let active = self.snapshot().active.clone();
             if active.is_empty() {
                 return;
@@ -445,7 +438,7 @@ impl Engine {
         replace: impl FnOnce(&mut Database) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let mut own = self.lock_disk();
-        let _writing = lock(&self.writing);
+        let _writing = self.writing.lock();
         own.health = Health::Unknown;
         replace(&mut own.disk)?;
         let Snapshot { seq, write_limits, .. } = *self.snapshot();

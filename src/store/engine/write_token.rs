@@ -10,8 +10,9 @@
 use std::io;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::{Mutex, MutexGuard};
 use redb::StorageBackend;
 
 /// The right of one database to write to a backend. Clones share it.
@@ -120,7 +121,7 @@ impl WriteToken {
 
     /// Further writes wait for the guard.
     pub(super) fn recent_writes(&self) -> MutexGuard<'_, Vec<Range<u64>>> {
-        self.rights.recent_writes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.rights.recent_writes.lock()
     }
 
     fn is_held(&self) -> bool {
@@ -128,7 +129,7 @@ impl WriteToken {
     }
 
     fn waiting(&self) -> MutexGuard<'_, Vec<(u64, Vec<u8>)>> {
-        self.rights.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.rights.waiting.lock()
     }
 }
 

@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering;
 
 use super::{BatchMemory, Store};
 use crate::StoreError;
-use crate::engine::lock;
 use crate::error::LocalLimit;
 use crate::tables::{Batch, Catalog, ExistingKeyCache, RaftMetadata, apply};
 use ddb_disk::check_completed;
@@ -39,7 +38,7 @@ impl Store {
 
     /// Gives the store of a named database the users of the cluster, which it does not keep in its file.
     pub(crate) fn set_access(&self, access: AccessControl) {
-        let (access, mut writer) = (Arc::new(access), lock(&self.inner.writer));
+        let (access, mut writer) = (Arc::new(access), self.inner.writer.lock());
         if let Some((catalog, _)) = &mut *writer {
             catalog.access = access.clone();
         }
@@ -60,7 +59,7 @@ impl Store {
             proposals().any(|(_, proposal)| proposal.write.script().is_some_and(|script| script.steps == steps))
         };
         let mut prepared = self.is_applying_large().then(|| self.await_preparation(is_commit_of));
-        let mut writer = lock(&self.inner.writer);
+        let mut writer = self.inner.writer.lock();
         let snapshot = self.inner.engine.snapshot();
         let (mut catalog, mut known) = match writer.take() {
             Some(knowledge) => knowledge,

@@ -52,7 +52,7 @@ impl Store {
 
     /// Frees what one batch leaves for the next. It does not wait for a batch.
     fn release_writer_memory(&self) {
-        if let Ok(mut writer) = self.inner.writer.try_lock()
+        if let Some(mut writer) = self.inner.writer.try_lock()
             && let Some((catalog, known)) = &mut *writer
         {
             catalog.log.release_buffer();

@@ -1,7 +1,7 @@
 //! The reader of a view whose rights are limited. Rights are checked by name before a table is looked up, so that the
 //! answer does not reveal whether the table exists.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use ddb_model::{AccessControl, Failure, Lacks, Need, Principal, Reason, Refusal, Requester, Table, TableRight, Write};
 
@@ -69,7 +69,7 @@ impl Viewer {
                     Reason::UserLacks { right, .. } | Reason::TokenLacks { right, .. } => right,
                     _ => need.to_string(),
                 };
-                trial.lock().unwrap_or_else(PoisonError::into_inner).insert(lacked);
+                trial.lock().insert(lacked);
                 Ok(())
             }
         }

@@ -4,8 +4,10 @@
 use std::collections::BTreeMap;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::{fs, io};
+
+use parking_lot::Mutex;
 
 use ddb_disk::{Disk, File, RealDisk};
 
@@ -28,10 +30,6 @@ struct Contents {
     writes: Vec<(u64, Vec<u8>)>,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl OverlayDisk {
     pub(super) fn new(path: &Path) -> io::Result<OverlayDisk> {
         let mut files = BTreeMap::new();
@@ -47,11 +45,11 @@ impl OverlayDisk {
 
 impl Disk for OverlayDisk {
     fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
-        Ok(Box::new(lock(&self.files).get(name).ok_or(io::ErrorKind::NotFound)?.clone()))
+        Ok(Box::new(self.files.lock().get(name).ok_or(io::ErrorKind::NotFound)?.clone()))
     }
 
     fn create(&self, name: &str) -> io::Result<Box<dyn File>> {
-        let mut files = lock(&self.files);
+        let mut files = self.files.lock();
         if files.contains_key(name) {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
@@ -59,18 +57,18 @@ impl Disk for OverlayDisk {
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
-        Ok(lock(&self.files).keys().cloned().collect())
+        Ok(self.files.lock().keys().cloned().collect())
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        let mut files = lock(&self.files);
+        let mut files = self.files.lock();
         let file = files.remove(from).ok_or(io::ErrorKind::NotFound)?;
         files.insert(to.into(), file);
         Ok(())
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        lock(&self.files).remove(name).map(drop).ok_or_else(|| io::ErrorKind::NotFound.into())
+        self.files.lock().remove(name).map(drop).ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
     fn sync_dir(&self) -> io::Result<()> {
@@ -93,11 +91,11 @@ impl Disk for OverlayDisk {
 
 impl File for OverlayFile {
     fn len(&self) -> io::Result<u64> {
-        Ok(lock(&self.0).len)
+        Ok(self.0.lock().len)
     }
 
     fn read_at(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let contents = lock(&self.0);
+        let contents = self.0.lock();
         let end = offset.saturating_add(out.len() as u64);
         if end > contents.len {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -116,14 +114,14 @@ impl File for OverlayFile {
     }
 
     fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        let mut contents = lock(&self.0);
+        let mut contents = self.0.lock();
         contents.len = contents.len.max(offset + data.len() as u64);
         contents.writes.push((offset, data.to_vec()));
         Ok(())
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
-        let mut contents = lock(&self.0);
+        let mut contents = self.0.lock();
         (contents.len, contents.base_len) = (length, contents.base_len.min(length));
         contents.writes.iter_mut().for_each(|(start, bytes)| bytes.truncate(length.saturating_sub(*start) as usize));
         Ok(())

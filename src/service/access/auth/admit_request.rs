@@ -1,8 +1,6 @@
 //! Admits or refuses an operation by the rights of its sender. Before a refusal the quorum is asked, because this node may
 //! not know the latest changes yet.
 
-use std::sync::PoisonError;
-
 use super::authenticator::Authenticator;
 use super::credentials::Credentials;
 use crate::observe::{Access, Operation};
@@ -109,7 +107,7 @@ impl Authenticator {
     ) -> Result<(), Failure> {
         let Err(reason) = check(&self.group.access()) else { return Ok(()) };
         if let Some(trial) = &requester.trial {
-            trial.lock().unwrap_or_else(PoisonError::into_inner).insert(missing_right(&reason));
+            trial.lock().insert(missing_right(&reason));
             return Ok(());
         }
         let is_new = self.group.access().switch.mode.is_none();

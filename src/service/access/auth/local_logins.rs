@@ -1,9 +1,9 @@
 //! Logins that only this node knows, because there was no quorum to store them: someone has to find out what is wrong.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use ddb_model::{Actor, TokenDigest};
@@ -20,7 +20,7 @@ pub(crate) struct LocalLogins(Mutex<BTreeMap<TokenDigest, (Actor, Instant)>>);
 impl LocalLogins {
     /// Remembers a token of a user who has given the password. It ends if the password changes.
     pub(crate) fn add(&self, token: TokenDigest, actor: Actor, lifetime: Duration) {
-        let (mut logins, now) = (self.0.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
+        let (mut logins, now) = (self.0.lock(), Instant::now());
         logins.retain(|_, (_, until)| *until > now);
         if logins.len() < MAX_LOGINS {
             logins.insert(token, (actor, now + lifetime));
@@ -29,12 +29,12 @@ impl LocalLogins {
 
     /// Ends a login; returns whether there was one.
     pub(crate) fn remove(&self, token: &TokenDigest) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(token).is_some()
+        self.0.lock().remove(token).is_some()
     }
 
     /// The owner of a token.
     pub(crate) fn get(&self, token: &TokenDigest) -> Option<Actor> {
-        let logins = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let logins = self.0.lock();
         logins.get(token).filter(|(_, until)| *until > Instant::now()).map(|(actor, _)| actor.clone())
     }
 }

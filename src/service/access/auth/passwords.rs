@@ -4,9 +4,10 @@
 //! Wrong passwords only delay the same user at the same address, so nobody can lock out others.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use ring::hmac;
 use tokio::sync::{Mutex as AsyncMutex, Semaphore};
 use tokio::time::{Instant, timeout_at};
@@ -92,7 +93,7 @@ impl Passwords {
         let own = |stored: &PasswordHash| tag(&self.key, &[user.as_bytes(), password.as_bytes(), &stored.hash]);
         let tag = stored.as_ref().map(own);
         if let (Some(tag), Some(stored)) = (&tag, &stored)
-            && lock(&self.cached).contains(tag)
+            && self.cached.lock().contains(tag)
         {
             return Ok(actor(stored));
         }
@@ -103,8 +104,8 @@ impl Passwords {
         let is_right = run_hash(deadline, move || is_password(&given, &hash)).await?;
         match (stored.filter(|_| is_right), tag) {
             (Some(stored), Some(tag)) => {
-                lock(&self.wrong).remove(&(user.to_string(), from));
-                let mut cached = lock(&self.cached);
+                self.wrong.lock().remove(&(user.to_string(), from));
+                let mut cached = self.cached.lock();
                 if cached.len() >= MAX_CACHED {
                     cached.pop_first();
                 }
@@ -119,7 +120,7 @@ impl Passwords {
     }
 
     fn check_delay(&self, user: &str, from: Origin) -> Result<(), Failure> {
-        let wrong = lock(&self.wrong);
+        let wrong = self.wrong.lock();
         let Some(until) = wrong.get(&(user.to_string(), from)).map(FailedAttempts::until) else { return Ok(()) };
         let left = until.saturating_duration_since(Instant::now());
         if left.is_zero() {
@@ -130,7 +131,7 @@ impl Passwords {
     }
 
     fn record_failure(&self, user: &str, from: Origin) {
-        let mut wrong = lock(&self.wrong);
+        let mut wrong = self.wrong.lock();
         if wrong.len() >= MAX_TRACKED {
             let now = Instant::now();
             wrong.retain(|_, wrong| wrong.until() > now);
@@ -146,7 +147,7 @@ impl Passwords {
 }
 
 fn lock_for<K: Ord>(locks: &Locks<K>, key: K) -> Result<Arc<AsyncMutex<()>>, Failure> {
-    let mut locks = lock(locks);
+    let mut locks = locks.lock();
     if locks.len() >= MAX_TRACKED {
         locks.retain(|_, lock| Arc::strong_count(lock) > 1);
         if locks.len() >= MAX_TRACKED {
@@ -154,10 +155,6 @@ fn lock_for<K: Ord>(locks: &Locks<K>, key: K) -> Result<Arc<AsyncMutex<()>>, Fai
         }
     }
     Ok(locks.entry(key).or_default().clone())
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -209,7 +206,7 @@ mod tests {
         let (passwords, name) = (Passwords::new(), "x".repeat(65));
         let proof = passwords.verify(&access("correct horse"), (&name, "x"), Origin::Unknown, Instant::now()).await;
         assert_eq!(proof.map_err(|failure| failure.code), Err(Code::Unauthenticated));
-        assert!(lock(&passwords.wrong).is_empty() && lock(&passwords.attempts).is_empty());
+        assert!(passwords.wrong.lock().is_empty() && passwords.attempts.lock().is_empty());
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! Counts requests by who sent them, for `ddb auth status`.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 /// The most entries.
 const MAX_ENTRIES: usize = 1_000;
@@ -25,7 +26,7 @@ impl<K> Default for Tally<K> {
 impl<K: Ord + Clone> Tally<K> {
     /// Counts a request. If there are too many keys, the one that was seen longest ago is forgotten.
     pub(crate) fn record(&self, key: K, now_ms: u64) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         if all.len() >= MAX_ENTRIES && !all.contains_key(&key) {
             let oldest = all.iter().min_by_key(|(_, count)| count.last_ms).map(|(key, _)| key.clone());
             oldest.and_then(|oldest| all.remove(&oldest));
@@ -36,19 +37,19 @@ impl<K: Ord + Clone> Tally<K> {
 
     /// Counts a request that is still under way, unless there is a count for its key.
     pub(crate) fn record_once(&self, key: K, now_ms: u64) {
-        if !self.0.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&key) {
+        if !self.0.lock().contains_key(&key) {
             self.record(key, now_ms);
         }
     }
 
     /// Forgets everything.
     pub(crate) fn clear(&self) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.0.lock().clear();
     }
 
     /// All counts, in the order of their keys.
     pub(crate) fn all(&self) -> Vec<(K, Count)> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         all.iter().map(|(key, count)| (key.clone(), *count)).collect()
     }
 }

@@ -1,9 +1,9 @@
 //! Chooses who has to make room in a full pool, so that one client's forgotten transactions do not keep all others out.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// A user's own entries make room only after this long, as they are likely to be in use.
@@ -35,7 +35,7 @@ impl Evictions {
             (occupants.filter(|entry| entry.share > 0).collect(), BTreeMap::new());
         occupants.iter().for_each(|entry| *shares.entry(entry.user).or_insert(0) += entry.share);
         let (largest, _) = shares.into_iter().max_by_key(|(user, share)| (*share, *user == newcomer))?;
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), largest.map(String::from)));
+        *self.0.lock() = Some((Instant::now(), largest.map(String::from)));
         let min_idle = Some(if largest == newcomer { MIN_OWN_IDLE } else { Duration::ZERO });
         let victim = occupants
             .into_iter()
@@ -47,11 +47,6 @@ impl Evictions {
 
     /// The user with the largest share, if the pool was full lately.
     pub(crate) fn recent(&self) -> Option<Option<String>> {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
-            .filter(|(time, _)| time.elapsed() < REPORT_TIME)
-            .map(|(_, user)| user)
+        self.0.lock().clone().filter(|(time, _)| time.elapsed() < REPORT_TIME).map(|(_, user)| user)
     }
 }

@@ -7,7 +7,7 @@ use tokio::time::{Instant, timeout_at};
 use super::messages::{
     CallTransaction, CommitReport, Executed, Reply, Request, TransactionId, outcome_unknown, wrong_state,
 };
-use super::open_transactions::{OpenTransaction, busy, lock, lost};
+use super::open_transactions::{OpenTransaction, busy, lost};
 use super::statement::{LeaseUse, Placed, Turn};
 use crate::request::Route;
 use crate::session::Session;
@@ -83,9 +83,9 @@ impl Session {
             None => return self.ending_of(id),
         };
         entry.release_lock_unless(|open| self.may_keep_lock(open));
-        let relay = || lock(&entry.activity).relay;
+        let relay = || entry.activity.lock().relay;
         if matches!(request, Request::KeepAlive) {
-            lock(&entry.activity).last_request = Instant::now();
+            entry.activity.lock().last_request = Instant::now();
             let Some(node) = relay() else { return Ok(done()) };
             let reply = self.send_to(node, self.transaction_call(id, request, context, deadline)).await;
             // A restart may have ended the draft on that node meanwhile.
@@ -125,7 +125,7 @@ impl Session {
             Ok(Reply::Missing | Reply::Committed(_)) => drop(transactions.remove(id.secret)),
             _ if transactions.get(id.secret).is_none() => {}
             _ => {
-                lock(&entry.activity).update(&open);
+                entry.activity.lock().update(&open);
                 *state = Some(open);
             }
         }
@@ -148,7 +148,7 @@ impl Turn<'_> {
     async fn dispatch(&mut self, request: Request) -> Result<Reply, Failure> {
         let is_host = self.id.host == self.session.service.shards.node_id();
         for _ in 0..MAX_REDIRECTS {
-            let relay = lock(&self.entry.activity).relay.filter(|_| !matches!(request, Request::Set(..)));
+            let relay = self.entry.activity.lock().relay.filter(|_| !matches!(request, Request::Set(..)));
             let reply = match (relay, &request) {
                 (Some(node), _) => Box::pin(self.relay(node, request.clone())).await,
                 (None, Request::Replay(restart)) => {
@@ -301,7 +301,7 @@ impl Turn<'_> {
             let Some(Detail::Refusal(Reason::OtherShard { shard: other })) =
                 reply.as_ref().err().and_then(Failure::detail)
             else {
-                lock(&self.entry.activity).relay = Some(node);
+                self.entry.activity.lock().relay = Some(node);
                 return reply;
             };
             shard = ShardId::try_from(*other).unwrap_or(shard);

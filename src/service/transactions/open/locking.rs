@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use futures::future::join;
 use tokio::time::Instant;
 
-use super::open_transactions::{OpenTransaction, busy, lock, lost, lost_without_lock};
+use super::open_transactions::{OpenTransaction, busy, lost, lost_without_lock};
 use super::statement::{LeaseUse, Turn};
 use crate::request::{Route, read_error};
 use crate::routing::{expand_names, searched_in};
@@ -92,12 +92,12 @@ impl Session {
 
 impl Turn<'_> {
     pub(super) async fn acquire_lock(&mut self) -> Result<WriteLock, Failure> {
-        lock(&self.entry.activity).lock = LockStatus::Waiting;
+        self.entry.activity.lock().lock = LockStatus::Waiting;
         self.open.catalog_reads.needs_validation = !self.open.catalog_reads.is_empty();
         self.session
             .acquire_write_lock(self.busy_deadline)
             .await
-            .inspect(|_| lock(&self.entry.activity).lock = LockStatus::Held)
+            .inspect(|_| self.entry.activity.lock().lock = LockStatus::Held)
     }
 
     /// Leaves the transaction with a draft on which the statements can run.

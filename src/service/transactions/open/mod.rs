@@ -29,4 +29,4 @@ pub(crate) use eviction::{Evictions, Occupant};
 pub(crate) use messages::{
     CallTransaction, Reply, Request, STATEMENT_TIMEOUT, already_committed, outcome_unknown, wrong_state,
 };
-pub(crate) use open_transactions::{IDLE_TIMEOUT, OpenTransactions, busy, lock, lost};
+pub(crate) use open_transactions::{IDLE_TIMEOUT, OpenTransactions, busy, lost};

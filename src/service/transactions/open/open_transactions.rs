@@ -1,10 +1,11 @@
 //! The transactions that are open on this node between their statements, and the limits that end them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -36,10 +37,6 @@ const MAX_CHANGED_BYTES_ON_FULL_DISK: u64 = 4 << 20;
 
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 const MAX_BLOCKING_TIME: Duration = Duration::from_secs(300);
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// The error of a transaction that was rolled back for this reason.
 pub(crate) fn lost(reason: &str) -> Failure {
@@ -143,7 +140,7 @@ impl Entry {
     /// `None` while a request works on it.
     pub(super) fn idle(&self) -> Option<Duration> {
         let is_idle = self.state.try_lock().is_ok();
-        is_idle.then(|| lock(&self.activity).last_request.elapsed())
+        is_idle.then(|| self.activity.lock().last_request.elapsed())
     }
 
     /// Sets its share of the memory for open transactions.
@@ -169,7 +166,7 @@ impl Entry {
 
     /// Gives up an idle lock. Returns why the transaction has to end, if it does.
     fn check_times(&self, elapsed: Duration, idle_lock_timeout: Duration) -> Option<&'static str> {
-        let mut activity = lock(&self.activity);
+        let mut activity = self.activity.lock();
         if let Ok(mut state) = self.state.try_lock() {
             let (Some(open), idle) = (state.as_mut(), activity.last_request.elapsed()) else {
                 return Some("a request was cancelled");
@@ -233,10 +230,10 @@ impl OpenTransactions {
         node: u64,
         (owner, user, origin): (Actor, Option<String>, Origin),
     ) -> Result<Arc<Entry>, Failure> {
-        if lock(&self.pool.open).len() >= MAX_OPEN {
+        if self.pool.open.lock().len() >= MAX_OPEN {
             self.evict(user.as_deref(), |_| 1);
         }
-        let mut open = lock(&self.pool.open);
+        let mut open = self.pool.open.lock();
         if open.len() >= MAX_OPEN {
             let message = format!("too many open transactions on this node (limit {MAX_OPEN})");
             return Err(Failure::new(Code::Overloaded, message).hint("try again, or ask another node"));
@@ -292,29 +289,29 @@ impl OpenTransactions {
     }
 
     pub(super) fn all(&self) -> BTreeMap<u128, Arc<Entry>> {
-        let open = lock(&self.pool.open);
+        let open = self.pool.open.lock();
         let own = open.range((self.database, 0)..=(self.database, u128::MAX));
         own.map(|((_, secret), entry)| (*secret, entry.clone())).collect()
     }
 
     /// Those of all databases.
     pub(super) fn of_node(&self) -> BTreeMap<Key, Arc<Entry>> {
-        lock(&self.pool.open).clone()
+        self.pool.open.lock().clone()
     }
 
     pub(crate) fn get(&self, secret: u128) -> Option<Arc<Entry>> {
-        lock(&self.pool.open).get(&(self.database, secret)).cloned()
+        self.pool.open.lock().get(&(self.database, secret)).cloned()
     }
 
     /// Only who gets the entry may commit the transaction, or record its ending.
     pub(crate) fn remove(&self, secret: u128) -> Option<Arc<Entry>> {
-        lock(&self.pool.open).remove(&(self.database, secret))
+        self.pool.open.lock().remove(&(self.database, secret))
     }
 
     /// Rolls a transaction back, unless its commit has begun. The ending of a relayed one is not known here.
     pub(crate) fn abort(&self, secret: u128, failure: Failure) -> Option<Arc<Entry>> {
         let entry = self.remove(secret)?;
-        if lock(&entry.activity).relay.is_none() {
+        if entry.activity.lock().relay.is_none() {
             self.record(secret, Err(failure));
             entry.aborted.notify_one();
         }
@@ -341,20 +338,22 @@ impl OpenTransactions {
     /// Rolls back the large transaction, if one is open, as only one may have that memory.
     pub(crate) fn replace_large(&self, secret: Option<u128>) {
         let key = secret.map(|secret| (self.database, secret));
-        let earlier = std::mem::replace(&mut *lock(&self.pool.large), key);
+        let earlier = std::mem::replace(&mut *self.pool.large.lock(), key);
         earlier.into_iter().filter(|earlier| Some(*earlier) != key).for_each(|earlier| {
             _ = self.terminate_any(earlier, "it was idle, and another large one needed its memory")
         });
     }
 
     pub(crate) fn record(&self, secret: u128, ending: Ending) {
-        let mut endings = lock(&self.pool.endings);
+        let mut endings = self.pool.endings.lock();
         endings.truncate(MAX_ENDINGS - 1);
         endings.push_front(((self.database, secret), ending));
     }
 
     pub(crate) fn ending(&self, secret: u128) -> Option<Ending> {
-        lock(&self.pool.endings)
+        self.pool
+            .endings
+            .lock()
             .iter()
             .find(|(own, _)| *own == (self.database, secret))
             .map(|(_, ending)| ending.clone())
@@ -369,7 +368,7 @@ impl OpenTransactions {
                 .or(group.is_stopping().then_some("its node is shutting down"))
             {
                 Some(reason) => _ = self.terminate(secret, reason),
-                None => snapshots.extend(lock(&entry.activity).snapshot.clone().map(|view| (secret, view))),
+                None => snapshots.extend(entry.activity.lock().snapshot.clone().map(|view| (secret, view))),
             }
         }
         if snapshots.is_empty() {

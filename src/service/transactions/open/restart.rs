@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::journal::{is_transient, outcome_of};
 use super::messages::{Executed, Outcome, ROLLBACK_TIMEOUT, Reply, Request, Restart, Step};
-use super::open_transactions::{OpenTransaction, lock, lost};
+use super::open_transactions::{OpenTransaction, lost};
 use super::statement::{Placed, Turn};
 use crate::request::Route;
 use ddb_model::column_name::quote;
@@ -66,7 +66,7 @@ impl Turn<'_> {
         } else {
             Some(self.replay_remotely(restart).await?)
         };
-        let previous = std::mem::replace(&mut lock(&self.entry.activity).relay, relay);
+        let previous = std::mem::replace(&mut self.entry.activity.lock().relay, relay);
         if let Some(node) = previous {
             let deadline = Instant::now() + ROLLBACK_TIMEOUT;
             // A draft that cannot be reached expires.

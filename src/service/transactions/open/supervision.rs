@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::open_transactions::{Entry, lock};
+use super::open_transactions::Entry;
 use crate::state::Service;
 use ddb_model::{Actor, DEFAULT_DATABASE_ID, Principal};
 use ddb_protocol::{LockStatus, TransactionInfo, TransactionList, TransactionNode};
@@ -47,7 +47,7 @@ impl Service {
             .of_node()
             .into_iter()
             .filter(|((database, _), _)| self.name.is_none() || *database == self.group.database_id())
-            .find(|(_, entry)| entry.name == id && lock(&entry.activity).relay.is_none());
+            .find(|(_, entry)| entry.name == id && entry.activity.lock().relay.is_none());
         found.is_some_and(|(key, _)| self.transactions.terminate_any(key, "an admin has ended it"))
     }
 
@@ -56,7 +56,7 @@ impl Service {
         let (node, entries) = (self.group.id(), self.transactions.of_node());
         metrics::gauge!("ddb_open_transactions").set(entries.len() as f64);
         let blocking = entries.iter().find_map(|((database, _), entry)| {
-            let activity = lock(&entry.activity);
+            let activity = entry.activity.lock();
             // Every user can read alarms, also one who may not know of that database.
             let place = if *database == DEFAULT_DATABASE_ID { "" } else { " in its named database" };
             (activity.lock == LockStatus::Held && activity.blocking_time >= BLOCKING_ALARM_TIME).then(|| AlarmReport {
@@ -115,7 +115,7 @@ impl Service {
 
 /// `None` if this node only relays its requests.
 fn describe(entry: &Entry, node: u64) -> Option<TransactionInfo> {
-    let (is_idle, activity) = (entry.idle().is_some(), lock(&entry.activity));
+    let (is_idle, activity) = (entry.idle().is_some(), entry.activity.lock());
     activity.relay.is_none().then(|| TransactionInfo {
         id: entry.name.clone(),
         node,

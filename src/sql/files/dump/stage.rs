@@ -3,8 +3,9 @@
 use std::collections::{BTreeSet, HashMap};
 use std::io::Read;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rusqlite::config::DbConfig;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::limits::Limit;
@@ -205,7 +206,7 @@ impl StagedDump {
             | AuthAction::Update { table_name, .. }
             | AuthAction::Delete { table_name } = asked.action
             {
-                written.lock().unwrap_or_else(PoisonError::into_inner).insert(table_name.to_string());
+                written.lock().insert(table_name.to_string());
             }
             Authorization::Allow
         }))
@@ -213,7 +214,7 @@ impl StagedDump {
 
     /// Records the tables that the last statement has written, if they have triggers.
     fn record_unfired_triggers(&mut self) {
-        let written = std::mem::take(&mut *self.written.lock().unwrap_or_else(PoisonError::into_inner));
+        let written = std::mem::take(&mut *self.written.lock());
         let query = "SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE";
         for table in written {
             let found = self.connection.prepare_cached(query).and_then(|mut query| query.exists([table.as_str()]));

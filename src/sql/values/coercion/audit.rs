@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use rusqlite::functions::Context;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Error, Result, ffi};
@@ -199,7 +200,7 @@ impl Audit {
     }
 
     fn has_integer_ids(&self, table: &str, request: &Request) -> Result<bool> {
-        let mut known = self.has_integer_ids.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.has_integer_ids.lock();
         if let Some(has_integer_ids) = known.get(table) {
             return Ok(*has_integer_ids);
         }

@@ -74,7 +74,8 @@ impl Analyzer<'_, '_> {
         {
             Some(Rule::Id)
         } else if has_pair(&|value, other| {
-            value.kind == UNTYPED && (is_input(other) || other.kind == Kind::Dynamic || is_order && other.kind == UNTYPED)
+            value.kind == UNTYPED
+                && (is_input(other) || other.kind == Kind::Dynamic || is_order && other.kind == UNTYPED)
         }) {
             Some(if group.operands().any(|operand| operand.ty.is_nocase) { Rule::NoCase } else { Rule::Untyped })
         } else {

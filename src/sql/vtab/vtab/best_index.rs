@@ -1,7 +1,7 @@
 //! Answers SQLite's planner: turns the conditions and the order that it offers into a plan with a cost.
 
 use std::ffi::c_int;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use rusqlite::Result;
 use rusqlite::vtab::{DistinctMode, IndexConstraintOp, IndexFlags, IndexInfo, OrderBy};
@@ -256,8 +256,7 @@ impl Tab {
     /// Keeps a plan under its description, by which SQLite will ask for it.
     fn offer(&self, plan: ReadPlan, info: &mut IndexInfo) {
         let table = &self.source.table;
-        let (mut description, mut plans) =
-            (plan.describe(table), self.source.plans.lock().unwrap_or_else(PoisonError::into_inner));
+        let (mut description, mut plans) = (plan.describe(table), self.source.plans.lock());
         // Names with spaces can make different plans read the same.
         while plans.get(&description).is_some_and(|other| **other != plan) {
             description.push(' ');

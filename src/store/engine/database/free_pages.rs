@@ -15,7 +15,6 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use super::{Database, ReadTransaction};
-use crate::engine::lock;
 use crate::engine::page_checksums::places;
 use crate::engine::page_cursor::{PageSet, PageTree};
 use crate::error::StoreError;
@@ -51,7 +50,7 @@ impl Database {
     /// Continues with another file, which has taken the name of this one.
     pub(crate) fn replace_by(&mut self, new: Database) {
         let mut old = std::mem::replace(self, new);
-        old.readers_of_old_files.append(&mut lock(&old.opened.readers));
+        old.readers_of_old_files.append(&mut old.opened.readers.lock());
         old.readers_of_old_files.retain(|reader| reader.strong_count() > 0);
         self.readers_of_old_files = old.readers_of_old_files;
     }
@@ -67,7 +66,7 @@ impl Database {
             return Ok(false);
         }
         let file = file?;
-        let (mut older, of_old_files) = (running(&lock(&self.opened.readers)), running(&self.readers_of_old_files));
+        let (mut older, of_old_files) = (running(&self.opened.readers.lock()), running(&self.readers_of_old_files));
         let has_trees = older.iter().all(|reader| reader.current_tree().is_some());
         let last = older.pop().filter(|_| has_trees);
         let Some(last) = last.as_ref().and_then(|last| last.current_tree()) else { return Ok(false) };

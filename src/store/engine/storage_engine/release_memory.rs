@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Engine, Health, lock};
+use super::{Engine, Health};
 use crate::error::StoreError;
 
 impl Engine {
@@ -10,7 +10,7 @@ impl Engine {
     pub(crate) fn release_memtables(&self) {
         let _disk = self.lock_disk();
         let _flushed = self.change_present(|present| std::mem::take(&mut present.written));
-        let _writing = lock(&self.writing);
+        let _writing = self.writing.lock();
         let active = self.snapshot().active.clone();
         if active.is_empty() {
             self.change_present(|present| present.active = Arc::new(active.sibling()));

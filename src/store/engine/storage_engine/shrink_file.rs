@@ -17,7 +17,7 @@ const LEAVES: usize = 128 << 20;
 impl Engine {
     /// Gives the free pages of the file back to the disk, unless a checkpoint has failed and may need them.
     pub(crate) fn release_free_pages(&self, limit: Option<ReaderLimit>) -> Result<(), StoreError> {
-        let mut own = super::lock(&self.disk);
+        let mut own = self.disk.lock();
         let has_failed = own.health != Health::Good || self.is_closed() || self.snapshot().sealed.is_some();
         if let Some(path) = self.path.as_ref().filter(|_| own.has_free_pages && !has_failed) {
             own.has_free_pages = own.disk.release_free_pages(path, limit)?;
