@@ -26,6 +26,7 @@ mod files;
 mod full_text;
 mod functions;
 mod limits;
+mod migration;
 mod parse;
 mod plan;
 mod query;
@@ -38,25 +39,31 @@ mod values;
 mod vector;
 mod vtab;
 
+pub use catalog::Setting;
 pub use catalog::{ClusterCatalog, LinkedTables, RemoteSchemas, ShardUsage};
 pub use ddl::check_rename;
 pub use dml::{NewIds, ReservedIds, add_defaults};
 pub use errors::{SqlError, in_sqlite_words, late, only_reading};
 pub use files::{Dump, Skip, SqliteFile, SqliteTable, StagedDump};
 pub use full_text::{DocumentMapping, SearchIndexes, content_tables, find_words, has_restricted_readers};
+pub use limits::Scan;
 pub use limits::{QueryCancellation, Reservation, is_expected_panic, thread_cpu_time, transaction_too_large};
+pub use migration::{Migration, RevertedRows, UndoCounts, explain_undo_failure};
+pub use parse::DriverStatement;
 #[cfg(any(test, feature = "fuzzing"))]
 pub use parse::fuzz;
 pub use parse::{Control, Statements, Syntax, each_statement};
 pub use plan::{index_ends, search_index};
-pub use query::{Answered, Scan, Sink, describe, run};
+pub use query::{Answered, Sink, run};
 pub use query::{IntegrityChecks, IntegrityProblems, check_shard_integrity};
+pub use remote::TableReferences;
 pub use remote::{Fetch, Groups, IdHint, OrderedSearch, RemoteRows, RemoteTables, run_remote};
-pub use text::{DriverStatement, TableReferences, Unterminated, find_semicolon, possible_names, unquoted_tokens};
+pub use text::{DUMP_START, Unterminated, find_semicolon, is_dump, possible_names, unquoted_tokens};
+pub use transaction::describe;
 pub use transaction::{
-    ExecutionContext, InteractiveTransaction, LargeLimits, Overrides, ScriptOutput, Setting, Transaction,
-    command_effect, command_footprint, command_remarks, indirect_changes,
+    ExecutionContext, InteractiveTransaction, LargeLimits, Overrides, ScriptOutput, Transaction, command_effect,
+    command_footprint, command_remarks, indirect_changes,
 };
 pub use trigger::{CommandOutput, has_raise, is_conditional_insert, run_with_triggers};
-pub use undo::{Migration, RevertedRows, UndoCounts, UndoOptions, UndoScript, explain_undo_failure};
+pub use undo::{UndoOptions, UndoScript};
 pub use vector::{FoundIndex, find_vector_indexes};

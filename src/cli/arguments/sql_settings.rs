@@ -1,7 +1,7 @@
 //! `--sqlite-types`, and the PRAGMAs of a shell. A request has no connection, so they go in front of its statements.
 
 use ddb_model::{SqlContext, TableKind};
-use ddb_sql::{Control, Dump, Setting};
+use ddb_sql::{Control, Setting};
 
 use crate::context::Context;
 use crate::error::{CliError, usage};
@@ -61,7 +61,7 @@ impl Preamble {
     pub(crate) fn insert(script: &mut String, settings: SqlContext, changes_schema: bool) -> Preamble {
         // Nodes of release 0.7 need `EXACT` in `default`, `OFF` for a dump, and `enforce_keys` for ddb's own tables.
         let mut pragmas = String::from(match settings.table_kind {
-            kind if kind == TableKind::Ddb || Dump::begins(script) => {
+            kind if kind == TableKind::Ddb || ddb_sql::is_dump(script) => {
                 "PRAGMA sqlite_types = OFF; PRAGMA enforce_keys; "
             }
             _ if changes_schema => "PRAGMA sqlite_types = EXACT; ",

@@ -9,7 +9,6 @@ use super::statement::{Next, Progress, Statement, next_after};
 use crate::arguments::CURLY;
 use crate::arguments::text_file::{Lines, TextError};
 use crate::error::{CliError, exit, usage};
-use ddb_sql::Dump;
 
 /// The source of statements.
 pub(crate) enum Source {
@@ -105,7 +104,7 @@ impl Script<'_> {
         let mut at = 0;
         loop {
             let above = first + text[..at].matches('\n').count();
-            self.awaits_dump |= Dump::begins(text[at..].trim_start());
+            self.awaits_dump |= ddb_sql::is_dump(text[at..].trim_start());
             match next_after(&text[at..], all, progress) {
                 Next::Nothing => return (text.len(), true),
                 Next::Open(why) if all => {
@@ -149,7 +148,7 @@ impl Script<'_> {
             {
                 self.awaits_dump = false;
                 // It has as many lines as before.
-                Statement::Sql(format!("{}\nBEGIN; {}", Dump::START, body.trim_start()))
+                Statement::Sql(format!("{}\nBEGIN; {}", ddb_sql::DUMP_START, body.trim_start()))
             }
             _ => statement,
         }

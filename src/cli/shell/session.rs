@@ -133,7 +133,7 @@ impl Session {
         let words = ["sql", "--write"].into_iter().chain(self.yes.then_some("--yes")).chain(["--", &query]);
         let code = self.command(&words.map(String::from).collect::<Vec<_>>());
         // Those of a whole transaction outlast it, unless they concern its keys, or are those of a dump.
-        let settings_last = code == exit::DONE && !ddb_sql::Dump::begins(&query);
+        let settings_last = code == exit::DONE && !ddb_sql::is_dump(&query);
         for control in each_statement(&query).take_while(|_| settings_last).filter_map(parse_control) {
             if let Control::Pragma(setting, Some(value)) = control
                 && !matches!(setting, Setting::ForeignKeys | Setting::DeferForeignKeys)

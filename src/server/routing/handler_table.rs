@@ -28,7 +28,6 @@ fn at_once<'a>(answer: Result<Response, Failure>) -> Work<'a> {
 impl App {
     /// The handler's future, boxed: inside another future it would be as large as the largest handler, and moved with
     /// every request.
-    #[expect(clippy::too_many_lines, reason = "it is a list of the endpoints")]
     pub(crate) fn route<'a>(&'a self, endpoint: Endpoint, session: &'a Session, request: RequestContext) -> Work<'a> {
         match endpoint {
             Endpoint::GetRow => Box::pin(read::row(session, request)),

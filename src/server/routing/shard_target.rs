@@ -53,7 +53,6 @@ fn rows(write: &Write) -> Target {
 ///
 /// # Errors
 /// Its body is invalid.
-#[expect(clippy::too_many_lines, reason = "it is a list of the endpoints")]
 pub(crate) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Target, bool), Failure> {
     use Endpoint::*;
     let (body, table) = (&request.body, |used| Target::Table(request.table.clone(), used));

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use ddb_model::Value;
 use rusqlite::Result;
 use rusqlite::limits::Limit;
 
@@ -12,7 +11,8 @@ use super::relation::Relation;
 use super::scratch::Scratch;
 use crate::functions::Functions;
 use crate::limits::QueryCancellation;
-use crate::text::TABLE_FUNCTIONS;
+use crate::remote::TABLE_FUNCTIONS;
+use ddb_model::Value;
 
 const FEATURES: [&str; 6] = [
     "DEFAULT_FOREIGN_KEYS",

@@ -3,15 +3,13 @@
 use std::collections::HashSet;
 use std::iter::once;
 
+use super::literals::{is_mangled, without_affinity};
+use crate::query::create_view;
+use crate::values::{declared, strict_name};
 use ddb_model::{
     Action, ColumnDefault, ColumnType, ExactType, ForeignKey, Ids, Index, IndexState, Resolution, Table, Value,
     quote_if_needed, sql_literal,
 };
-
-use crate::ddl::strict_name;
-use crate::files::{declared, is_mangled, without_affinity};
-use crate::parse::parse_ddl::NOT_ROW_ID;
-use crate::query::create_view;
 
 /// How a table is written.
 #[derive(Clone, Copy)]
@@ -288,3 +286,6 @@ pub(crate) fn literal(kind: ColumnType, value: &Value) -> String {
         value => sql_literal(value),
     }
 }
+
+/// The name of the constraint by which a dump says that a column such as `ID` is an ordinary one.
+pub(crate) const NOT_ROW_ID: &str = "not the row id";

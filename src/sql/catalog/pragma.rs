@@ -1,12 +1,12 @@
 //! Parses a PRAGMA, and turns one that has an answer into a SELECT.
 
-use ddb_model::{SqlContext, Value, excerpt, sql_literal};
 use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_EQ, TK_LP, TK_MINUS, TK_PLUS, TK_PRAGMA, TK_RP, TK_SEMI};
 
 use super::constants::Constant;
 use super::relation::{Kind, Relation};
+use super::setting::Setting;
 use crate::text::{lex, unquote};
-use crate::transaction::Setting;
+use ddb_model::{SqlContext, Value, excerpt, sql_literal};
 
 /// No PRAGMA has more tokens.
 const MAX_TOKENS: usize = 8;

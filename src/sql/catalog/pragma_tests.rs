@@ -1,10 +1,9 @@
 //! Compares the PRAGMAs that only ask with SQLite's list of them.
 
-use ddb_model::{SqlContext, Value};
-
 use super::Pragma;
-use crate::limits::authorizer;
+use crate::limits::sandbox;
 use crate::transaction::Tables;
+use ddb_model::{SqlContext, Value};
 
 fn rows(tables: &Tables, script: &str) -> Vec<Vec<Value>> {
     let mut results = tables.write(script).unwrap_or_else(|failure| panic!("{script}: {failure}"));
@@ -21,7 +20,7 @@ fn number(tables: &Tables, script: &str) -> i64 {
 #[test]
 fn every_pragma_of_sqlite_is_answered_with_its_columns() {
     let tables = Tables::with("CREATE TABLE t (id INTEGER PRIMARY KEY)");
-    let sqlite = authorizer::open().unwrap();
+    let sqlite = sandbox::open().unwrap();
     let mut list = sqlite.prepare("PRAGMA pragma_list").unwrap();
     let names: Vec<String> = list.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect();
     let listed = rows(&tables, "PRAGMA pragma_list");

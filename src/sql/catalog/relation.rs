@@ -2,14 +2,14 @@
 
 use std::borrow::Cow;
 
-use ddb_model::HeaderField;
 use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_FROM, TK_ID, TK_JOIN, TK_STRING};
 
 use super::capabilities::Capability;
 use super::constants::{CONSTANTS, Constant};
+use super::setting::Setting;
 use super::usage::Measure;
 use crate::text::{lex, unquote};
-use crate::transaction::Setting;
+use ddb_model::HeaderField;
 
 /// No virtual table can hide these tables of SQLite, so they get other names. The same length keeps errors in place.
 const RENAMED: [&str; 4] = ["sqlite_master", "sqlite_schema", "sqlite_temp_master", "sqlite_temp_schema"];

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::ddl::alike;
+use crate::text::alike;
 use ddb_model::{Failure, MAIN, ShardId, Table};
 use ddb_store::{StoreError, View};
 

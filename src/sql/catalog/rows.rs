@@ -2,18 +2,17 @@
 
 use std::sync::Arc;
 
-use ddb_model::{Code, Failure, Table, Value};
-
 use super::capabilities::Capability;
 use super::generate::{has_autoincrement, index_sql, table_sql};
 use super::relation::{Kind, Relation};
 use super::scope::Scope;
 use super::scratch::Scratch;
 use crate::errors::{SqlError, bad, ended};
-use crate::files::{declared, quoted};
 use crate::limits::{QueryCancellation, Reservation};
 use crate::query::{KeyCheck, Notes, Request, Session};
-use crate::text::lex;
+use crate::text::{lex, quoted};
+use crate::values::declared;
+use ddb_model::{Code, Failure, Table, Value};
 
 const AUTOMATIC_INDEX: &str = "sqlite_autoindex_";
 const SEQUENCE: &str = "sqlite_sequence";

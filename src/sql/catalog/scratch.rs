@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use ddb_model::Value;
-use rusqlite::{Connection, ErrorCode, config::DbConfig};
+use rusqlite::config::DbConfig;
+use rusqlite::{Connection, ErrorCode};
 
 use crate::errors::{SqlError, ended};
-use crate::limits::{Budget, QueryCancellation, authorizer, supervise};
+use crate::limits::{Budget, QueryCancellation, sandbox, supervise};
 use crate::values::value;
 use crate::vector;
+use ddb_model::Value;
 
 pub(crate) struct Scratch(pub(crate) Connection);
 
@@ -20,7 +21,7 @@ impl Scratch {
         read: impl FnOnce(&Scratch) -> rusqlite::Result<T>,
     ) -> Result<rusqlite::Result<T>, SqlError> {
         let run = || {
-            let sqlite = authorizer::open()?;
+            let sqlite = sandbox::open()?;
             // `ALTER TABLE` parses the checks again, in which `"x"` may be a text.
             sqlite.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, true)?;
             vector::functions::register_marker(&sqlite)?;

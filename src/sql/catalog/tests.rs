@@ -15,7 +15,7 @@ struct Both {
 
 impl Both {
     fn new(schema: &str) -> Both {
-        let both = Both { ddb: Tables::with("SELECT 1"), sqlite: crate::limits::authorizer::open().unwrap() };
+        let both = Both { ddb: Tables::with("SELECT 1"), sqlite: crate::limits::sandbox::open().unwrap() };
         both.compare(schema);
         both
     }

@@ -2,13 +2,14 @@
 
 use std::collections::HashSet;
 
-use super::compile_expression::UnboundIndex;
 use super::convert_constants::convert_constants;
-use super::execute_ddl::alike;
 use super::indexes::{unique_key, without_repeats};
 use super::translate_columns::{Constraints, UniqueKey};
+use crate::catalog::column_of;
 use crate::errors::SqlError;
-use crate::transaction::{Executor, column_of};
+use crate::text::alike;
+use crate::transaction::Executor;
+use crate::values::UnboundIndex;
 use ddb_model::{Alteration, CheckConstraint, Constraint, Failure, ForeignKey, Reason, Refusal, Table, Write};
 
 impl Executor<'_> {
@@ -22,7 +23,7 @@ impl Executor<'_> {
         if table.is_temporary()
             && changes.iter().any(|change| matches!(change, Alteration::Constrain(Constraint::AddForeignKey(_))))
         {
-            return Err(crate::parse::refused("a temporary table has no foreign keys", "leave REFERENCES out").into());
+            return Err(crate::errors::refused("a temporary table has no foreign keys", "leave REFERENCES out").into());
         }
         self.change_names(&table, Write::alter_table(name.into(), changes))?;
         let is_checking = !self.is_single_statement && self.altered(name)?.is_checking_rows();

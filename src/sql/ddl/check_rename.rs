@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
-use super::execute_ddl::alike;
 use crate::catalog::Scratch;
 use crate::catalog::generate::table_sql;
 use crate::limits::{Budget, QueryCancellation};
-use crate::text::{lex, unquote};
-use crate::trigger::{alter_statements, alterations, binds_views, outline, used_tables};
+use crate::query::used_tables;
+use crate::text::{alike, lex, unquote};
+use crate::trigger::{alter_statements, alterations, binds_views, outline};
 use crate::{SqlError, TableReferences};
 use ddb_model::{Alteration, Code, Failure, Table, Write};
 use ddb_store::View;

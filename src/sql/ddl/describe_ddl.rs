@@ -1,7 +1,7 @@
 //! What a declaration does, in words, for the person who has to confirm it after a dry run.
 
-use super::TableSetting;
 use super::translate_ddl::Declared;
+use crate::catalog::TableSetting;
 use ddb_model::{Alteration, Constraint};
 
 impl Declared {

@@ -4,17 +4,15 @@ use sqlite3_parser::ast::{
     ColumnConstraint, ColumnDefinition, NamedTableConstraint, SortOrder, TabFlags, TableConstraint,
 };
 
-use super::execute_ddl::alike;
 use super::translate_ddl::{Declared, NewTable};
-use super::type_names::type_name;
 use crate::SqlError;
 use crate::catalog::Scratch;
 use crate::catalog::generate::table_sql;
 use crate::errors::{bad, said};
-use crate::files::quoted;
 use crate::parse::ColumnText;
-use crate::text::Tokens;
+use crate::text::{Tokens, alike, quoted};
 use crate::transaction::Executor;
+use crate::values::type_name;
 use ddb_model::{Alteration, ColumnSpec, ColumnType, Constraint, ExactOptions, ExactType, Failure, Table, TableFlags};
 
 /// Completes a table whose columns and constraints are translated.

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use super::exact_table::{begins_with_digit, needs_sql_names};
 use super::translate_columns::Constraints;
 use super::translate_ddl::{Declared, NewTable};
+use crate::catalog::column_of;
 use crate::errors::{SqlError, bad};
-use crate::transaction::{Executor, column_of};
+use crate::text::alike;
+use crate::transaction::Executor;
 use crate::values::convert_value;
 use ddb_model::{
     Alteration, Cell, Column, ColumnDefault, ColumnSpec, ColumnType, Constraint, Definition, Failure, Need,
@@ -157,7 +159,7 @@ impl Executor<'_> {
             ));
         }
         if table.flags.is_none()
-            && !crate::Dump::begins(&self.statements.text)
+            && !crate::text::is_dump(&self.statements.text)
             && table.columns.iter().any(|column| column.name == "id" && column.kind == ColumnType::Any)
         {
             let warning = "has no type, so it keeps numbers as text, which no number in another such column equals";
@@ -341,11 +343,6 @@ impl Executor<'_> {
     pub(crate) fn altered(&self, name: &str) -> Result<Arc<Table>, SqlError> {
         self.table(TableRight::Schema, name)
     }
-}
-
-/// Whether SQL takes two names for the same.
-pub(crate) fn alike(one: &str, other: &str) -> bool {
-    one.eq_ignore_ascii_case(other)
 }
 
 /// A change with the names of columns as the table has them. So a new name that differs from another one only in case is

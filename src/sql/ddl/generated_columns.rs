@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use super::convert_constants::convert_constants;
 use super::translate_columns::Constraints;
 use crate::SqlError;
+use crate::catalog::column_of;
 use crate::dml::put;
 use crate::errors::bad;
-use crate::transaction::{Executor, column_of};
+use crate::transaction::Executor;
 use ddb_model::{Alteration, Constraint, Failure, GeneratedColumn, PutMode, Table};
 
 impl Executor<'_> {

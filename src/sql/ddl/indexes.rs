@@ -3,14 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::compile_expression::UnboundIndex;
 use super::convert_constants::convert_index;
-use super::execute_ddl::alike;
 use crate::catalog::Scope;
 use crate::catalog::generate::{is_constraint, is_copy};
-use crate::errors::SqlError;
-use crate::parse::refused;
+use crate::errors::{SqlError, refused};
+use crate::text::alike;
 use crate::transaction::Executor;
+use crate::values::UnboundIndex;
 use ddb_model::{
     Alteration, Code, Constraint, Expression, Failure, Index, IndexExpression, IndexSpec, IndexState, IndexTerm,
     MAX_INDEX_COLUMNS, Node, Reason, Refusal, Table, Write, excerpt, suggestion,

@@ -1,13 +1,11 @@
 //! `CREATE`, `ALTER` and `DROP` of tables, indexes and views.
 //!
-//! `translate_ddl` translates a declaration with `translate_columns`, `type_names` and `compile_expression`.
+//! `translate_ddl` translates a declaration with `translate_columns`.
 //! `execute_ddl`, `add_constraints` and `indexes` write it to the draft. `source_text` keeps what `sqlite_master`
 //! shows.
 
 mod add_constraints;
 mod check_rename;
-mod comparison_rules;
-mod compile_expression;
 mod convert_constants;
 mod create_table_as;
 mod describe_ddl;
@@ -23,7 +21,6 @@ mod table_setting;
 mod temporary;
 mod translate_columns;
 pub(crate) mod translate_ddl;
-mod type_names;
 mod unenforced_keys;
 mod vector_index;
 
@@ -34,14 +31,9 @@ mod declare_tests;
 
 pub use check_rename::check_rename;
 
-pub(crate) use compile_expression::UnboundIndex;
 pub(crate) use convert_constants::convert_index;
 pub(crate) use create_table_as::parse;
-pub(crate) use execute_ddl::alike;
 pub(crate) use generated_columns::check_settable;
 pub(crate) use indexes::IndexOwners;
-pub(crate) use table_setting::TableSetting;
 pub(crate) use temporary::names_temp_schema;
 pub(crate) use translate_columns::{Constraints, column_default};
-pub(crate) use type_names::exact_type;
-pub(crate) use type_names::strict_name;

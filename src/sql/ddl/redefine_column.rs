@@ -3,24 +3,23 @@
 
 use std::sync::Arc;
 
-use ddb_model::{
-    Alteration, ColumnDefault, ColumnSpec, Constraint, Failure, PutMode, Table, Value, Write, sql_literal,
-};
-
 use super::convert_constants::convert_constants;
-use super::execute_ddl::alike;
 use super::source_text::{add_types, current_source};
 use super::translate_columns::Constraints;
 use super::translate_ddl::Declared;
 use super::vector_index::check_keeps_type;
 use crate::ClusterCatalog;
+use crate::catalog::column_of;
 use crate::catalog::generate::{index_sql, recreating_sql, separate_indexes};
 use crate::dml::{put, row_id};
-use crate::errors::{SqlError, bad};
-use crate::parse::{ColumnText, Original, refused};
-use crate::text::Tokens;
-use crate::transaction::{Executor, column_of};
+use crate::errors::{SqlError, bad, refused};
+use crate::parse::{ColumnText, Original};
+use crate::text::{Tokens, alike};
+use crate::transaction::Executor;
 use crate::values::{convert_value, value};
+use ddb_model::{
+    Alteration, ColumnDefault, ColumnSpec, Constraint, Failure, PutMode, Table, Value, Write, sql_literal,
+};
 
 fn default_of(spec: &ColumnSpec) -> ColumnDefault {
     let special = spec
@@ -145,7 +144,7 @@ impl Executor<'_> {
             return Ok(());
         };
         let (head, rest) = sql.split_at(tokens.bytes(column.range.end - 1).end);
-        self.rebuild(&table, &format!("{head} CONSTRAINT \"{}\" NULL{rest}", crate::parse::parse_ddl::NOT_ROW_ID), &sql)
+        self.rebuild(&table, &format!("{head} CONSTRAINT \"{}\" NULL{rest}", crate::catalog::NOT_ROW_ID), &sql)
     }
 
     /// Replaces a table by one with this text, and with the same rows, indexes and triggers. The catalog shows `source`.

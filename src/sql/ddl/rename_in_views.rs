@@ -7,8 +7,9 @@ use crate::SqlError;
 use crate::catalog::generate::table_sql;
 use crate::catalog::{LinkedTables, Scratch};
 use crate::errors::{bad, said};
+use crate::query::used_tables;
 use crate::transaction::Executor;
-use crate::trigger::{outline, used_tables};
+use crate::trigger::outline;
 use ddb_model::{Code, Definition, Failure, MAIN, Table, TableKind, Write};
 use ddb_store::View;
 

@@ -2,20 +2,18 @@
 
 use std::sync::Arc;
 
+use sqlite3_parser::dialect::TokenType::TK_AUTOINCR;
+
+use super::translate_ddl::Declared;
+use crate::catalog::generate::{has_autoincrement, is_constraint, table_sql};
+use crate::catalog::{Scratch, column_of};
+use crate::errors::{SqlError, bad};
+use crate::parse::{ColumnText, Original, Statement, cut, parse_ddl};
+use crate::text::{Tokens, alike};
+use crate::transaction::Executor;
 use ddb_model::{
     Alteration, Definition, IndexSource, Need, SqlResult, Table, TableKind, TableRight, TableSource, Write,
 };
-use sqlite3_parser::dialect::TokenType::TK_AUTOINCR;
-
-use super::execute_ddl::alike;
-use super::translate_ddl::Declared;
-use crate::catalog::Scratch;
-use crate::catalog::generate::{has_autoincrement, is_constraint, table_sql};
-use crate::errors::{SqlError, bad};
-use crate::parse::cut;
-use crate::parse::{ColumnText, Original, Statement, parse_ddl};
-use crate::text::Tokens;
-use crate::transaction::{Executor, column_of};
 
 /// A longer text is not stored, as each change of the schema writes it again.
 const MAX_SOURCE_BYTES: usize = 128 << 10;

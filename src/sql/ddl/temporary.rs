@@ -4,7 +4,7 @@ use sqlite3_parser::dialect::TokenType::{TK_AS, TK_DOT, TK_LP};
 
 use super::translate_ddl::{Declared, NewTable};
 use crate::SqlError;
-use crate::parse::refused;
+use crate::errors::refused;
 use crate::text::{lex, unquote};
 use crate::transaction::Executor;
 use ddb_model::{Alteration, Constraint, Definition, Failure, Reason, Refusal, Write};

@@ -5,11 +5,12 @@ use sqlite3_parser::ast::{
     Literal, Name, NamedTableConstraint, RefAct, RefArg, ResolveType, TableConstraint, TypeSize,
 };
 
-use super::compile_expression::{Unbound, UnboundIndex, constant, is_nocase, truth};
-use super::type_names::{column_type, type_name};
-use crate::parse::parse_ddl::{IDENTITY, NOT_ROW_ID, OTHER_IDENTITY, new_name, plain, unquoted};
-use crate::parse::{ColumnText, refused};
-use crate::values::convert_value;
+use crate::catalog::generate::NOT_ROW_ID;
+use crate::errors::refused;
+use crate::parse::ColumnText;
+use crate::parse::parse_ddl::{IDENTITY, OTHER_IDENTITY, new_name};
+use crate::text::{plain, unquoted};
+use crate::values::{Unbound, UnboundIndex, column_type, constant, convert_value, is_nocase, truth, type_name};
 use ddb_model::{
     Action, ColumnDefault, ColumnSpec, ColumnType, ExactType, Failure, ForeignKey, MAX_INDEX_COLUMNS, NowForm,
     Resolution, TableKind, Value, check_name,

@@ -4,13 +4,13 @@ use std::collections::HashMap;
 
 use sqlite3_parser::ast::{AlterTableBody, CreateTableBody, Stmt, TabFlags};
 
-use super::compile_expression::UnboundIndex;
 use super::translate_columns::Constraints;
-use super::type_names::type_name;
 use super::vector_index::UnboundVectorIndex;
-use crate::parse::parse_ddl::{new_name, own_name, plain};
-use crate::parse::{ColumnText, Statement, refused};
-use crate::text::Tokens;
+use crate::errors::refused;
+use crate::parse::parse_ddl::{new_name, own_name};
+use crate::parse::{ColumnText, Statement};
+use crate::text::{Tokens, plain};
+use crate::values::{UnboundIndex, type_name};
 use ddb_model::{
     Alteration, ColumnSpec, ColumnType, Constraint, ExactOptions, Failure, TableFlags, TableKind, ViewDefinition,
     check_name, check_table_name,
@@ -42,7 +42,7 @@ pub(crate) enum Declared {
         definition: String,
     },
     Header(ddb_model::HeaderField, i32),
-    TableSetting(super::TableSetting),
+    TableSetting(crate::catalog::TableSetting),
     Trigger {
         table: String,
         trigger: ddb_model::Trigger,
@@ -138,7 +138,7 @@ pub(crate) fn declared(statement: &Stmt<'_>, tokens: &Tokens<'_>, kind: TableKin
 
 /// Translates `CREATE VIRTUAL TABLE` into the exact table of its documents.
 pub(crate) fn full_text_table(tokens: &Tokens<'_>, line: usize) -> Result<Declared, Failure> {
-    let (name, declaration, if_not_exists) = crate::full_text::parse_create(tokens, line)?;
+    let (name, declaration, if_not_exists) = crate::parse::parse_create(tokens, line)?;
     let columns = crate::full_text::Arguments::of(&declaration)?.columns;
     Ok(Declared::Table(NewTable {
         name: table_name(name, TableKind::Exact)?,

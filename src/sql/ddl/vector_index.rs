@@ -2,12 +2,11 @@
 
 use sqlite3_parser::ast::{Expr, SortedColumn};
 
-use super::execute_ddl::alike;
+use crate::catalog::column_of;
 use crate::catalog::generate::is_constraint;
-use crate::errors::SqlError;
-use crate::parse::parse_ddl::{single_word, unquoted};
-use crate::parse::refused;
-use crate::transaction::{Executor, column_of};
+use crate::errors::{SqlError, refused};
+use crate::text::{alike, single_word, unquoted};
+use crate::transaction::Executor;
 use crate::vector::functions::HINT;
 use crate::vector::{find_vector_indexes, rowid_column};
 use ddb_model::{

@@ -7,10 +7,10 @@ use std::collections::{HashMap, HashSet};
 use super::computed_rows::COMPUTED;
 use super::set_subqueries::has_random;
 use crate::errors::SqlError;
-use crate::files::quoted;
 use crate::parse::{Dml, Insert, Selection, Update};
+use crate::query::used_tables;
+use crate::text::quoted;
 use crate::transaction::{Executor, target};
-use crate::trigger::used_tables;
 use crate::values::row_value::PACK;
 use ddb_model::Table;
 

@@ -1,79 +1,19 @@
-//! Keeps the rows of common tables until their statement ends, and rewrites its WITH to read them through functions.
+//! Computes the rows of common tables once, and rewrites the WITH of their statement to read those.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 
-use parking_lot::{Mutex, MutexGuard};
-use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::types::Value;
-use rusqlite::{Connection, Error};
 use sqlite3_parser::dialect::TokenType::{TK_AS, TK_NOT, TK_RECURSIVE};
 
 use super::new_values::Layout;
 use crate::errors::{SqlError, bad};
-use crate::files::quoted;
-use crate::limits::Reservation;
-use crate::query::{Query, Shared};
-use crate::text::Tokens;
+use crate::query::{CELL, Query, ROW_COUNT, Run};
+use crate::text::{Tokens, quoted};
 use crate::transaction::Executor;
 use crate::values::Marking;
 
 /// The name of computed rows in a plan.
 pub(super) const COMPUTED: &str = "_ddb_computed";
-/// The SQL functions `ROW_COUNT(table)` and `CELL(table, row, column)`. Their arguments count from 0.
-const ROW_COUNT: &str = "_ddb_row_count";
-const CELL: &str = "_ddb_cell";
-
-/// The result of one run of a common table.
-struct Run {
-    rows: Vec<Vec<Value>>,
-    memory: Reservation,
-}
-
-/// The computed tables of the running statement. One with types that SQLite lacks has a run for each `Marking`.
-#[derive(Clone, Default)]
-pub(crate) struct ComputedRows(Arc<Mutex<Vec<Vec<Run>>>>);
-
-impl ComputedRows {
-    fn tables(&self) -> MutexGuard<'_, Vec<Vec<Run>>> {
-        self.0.lock()
-    }
-
-    /// Keeps a table, and returns its number.
-    fn add(&self, runs: Vec<Run>) -> usize {
-        let mut tables = self.tables();
-        tables.push(runs);
-        tables.len() - 1
-    }
-
-    pub(crate) fn clear(&self) {
-        self.tables().clear();
-    }
-
-    /// Registers `ROW_COUNT` and `CELL`.
-    pub(crate) fn register(connection: &Connection, shared: &Arc<Shared>) -> rusqlite::Result<()> {
-        let for_count = shared.clone();
-        let for_cell = shared.clone();
-        connection.create_scalar_function(ROW_COUNT, 1, FunctionFlags::SQLITE_UTF8, move |call| {
-            read(&for_count, call, |run| i64::try_from(run.rows.len()).ok())
-        })?;
-        connection.create_scalar_function(CELL, 3, FunctionFlags::SQLITE_UTF8, move |call| {
-            let row = call.get::<u32>(1)? as usize;
-            let column = call.get::<u32>(2)? as usize;
-            read(&for_cell, call, |run| run.rows.get(row)?.get(column).cloned())
-        })
-    }
-}
-
-/// Reads the table that the first argument names, under the current marking.
-fn read<T>(shared: &Shared, call: &Context<'_>, get: impl FnOnce(&Run) -> Option<T>) -> rusqlite::Result<T> {
-    let missing = || Error::UserFunctionError("no such computed row".into());
-    let notes = shared.request()?.notes;
-    let tables = notes.computed.tables();
-    let runs = tables.get(call.get::<u32>(0)? as usize).ok_or_else(missing)?;
-    notes.probe.choose(runs).and_then(get).ok_or_else(missing)
-}
-
 impl Executor<'_> {
     /// The WITH with the current rows of these tables, except for those that are `NOT MATERIALIZED`.
     pub(super) fn with_rows(&self, with: &str, names: &[String], is_written: bool) -> Result<String, SqlError> {

@@ -10,12 +10,12 @@ use std::ops::Range;
 
 use sqlite3_parser::dialect::TokenType::*;
 
+use crate::catalog::place;
 use crate::errors::SqlError;
 use crate::limits::Budget;
 use crate::parse::Insert;
-use crate::text::Tokens;
-use crate::transaction::{INPUT, place};
-use crate::trigger::used_tables;
+use crate::query::used_tables;
+use crate::text::{INPUT, Tokens};
 use ddb_model::{Failure, Table, TriggerEvent};
 use ddb_store::View;
 

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use super::new_values::{Layout, Rows, Targets, ValueQuery};
-use super::update_delete::{put, text_of};
+use super::update_delete::put;
 use crate::errors::SqlError;
-use crate::files::quoted;
 use crate::full_text::Arguments;
 use crate::parse::Update;
 use crate::query::Session;
-use crate::transaction::{Executor, INPUT};
+use crate::text::{INPUT, quoted};
+use crate::transaction::Executor;
+use crate::values::value::text_of;
 use ddb_model::{ColumnType, KeyRange, PutMode, RowKey, Table, Value};
 
 /// `None` if a query of the content cannot be prepared. Writing documents needs neither the content nor a right on it.

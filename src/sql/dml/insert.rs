@@ -5,17 +5,17 @@ use std::sync::Arc;
 use super::excluded::with_subtypes;
 use super::new_values::{Layout, Rows, Targets, ValueQuery, drain, given_id, places};
 use super::returning::Returning;
-use super::text_of;
 use super::update_delete::{delete, put};
 use super::upsert::Upserts;
 use super::validate::Verdict;
-use crate::ddl::alike;
 use crate::ddl::check_settable;
 use crate::errors::{SqlError, bad};
 use crate::parse::{Insert, OnClash};
 use crate::plan::VtabColumn;
+use crate::text::alike;
 use crate::transaction::Executor;
 use crate::values::convert_value;
+use crate::values::value::text_of;
 use ddb_model::{
     Cell, Column, ColumnDefault, ColumnType, Failure, Ids, Operation, PutMode, Reason, Refusal, RowKey, ScriptStep,
     SqlResult, Table, TableRight, Value, Write,
@@ -101,7 +101,7 @@ impl Executor<'_> {
         let [command, rank] = [&table.name, "rank"].map(|hidden| names.iter().position(|name| alike(name, hidden)));
         let stored = (0..names.len()).rev().filter(|at| ![command, rank].contains(&Some(*at)));
         let places: Vec<_> = stored
-            .map(|at| crate::transaction::place(table, &names[at]).map(|place| (at, place)))
+            .map(|at| crate::catalog::place(table, &names[at]).map(|place| (at, place)))
             .collect::<Result<_, _>>()?;
         let query = self.prepare(&session, rows)?;
         if query.columns.len() != names.len() {

@@ -1,8 +1,8 @@
 //! `INSERT`, `UPDATE` and `DELETE`.
 //!
 //! `validate` first lets SQLite judge the statement as a whole. Its clauses then run as SELECTs: `new_values` for what
-//! is written, `returning` for what is answered. `new_ids` generates row ids, `generated_values` numbers and times, and
-//! `last_write` has the functions that tell about earlier statements. `check_comparisons` refuses rows that were found
+//! is written, `returning` for what is answered. `new_ids` generates row ids, and `generated_values` numbers and times.
+//! `full_text_commands` turns the commands of FTS5 into ordinary writes. `check_comparisons` refuses rows that were found
 //! by mistake. `insert`, `upsert`, `update_delete` and `take_next` write to the draft. `command_defaults` computes
 //! defaults for writes other than SQL. `external_content` has the rules for FTS5 tables that index another table.
 //! `listed_values` and `repeated_insert` are the quick paths for many rows of plain values, and `row_batches` writes them.
@@ -14,9 +14,9 @@ mod computed_rows;
 mod declared_conflicts;
 mod excluded;
 mod external_content;
+mod full_text_commands;
 mod generated_values;
 mod insert;
-mod last_write;
 mod listed_values;
 mod new_ids;
 mod new_values;
@@ -41,13 +41,11 @@ mod update_delete_tests;
 pub use command_defaults::add_defaults;
 pub use new_ids::{NewIds, ReservedIds};
 
-pub(crate) use computed_rows::ComputedRows;
-pub(crate) use last_write::LastWrite;
 pub(crate) use new_ids::{ID_SEQUENCE, UNGUARDED_ID};
 pub(crate) use new_values::Layout;
 pub(crate) use row_order::integer_key;
 pub(crate) use take_next::Taken;
-pub(crate) use update_delete::{RowUpdate, delete, put, row_id, text_of};
+pub(crate) use update_delete::{RowUpdate, delete, put, row_id};
 pub(crate) use validate::check_syntax;
 
 #[cfg(test)]

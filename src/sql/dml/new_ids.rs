@@ -5,10 +5,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::catalog::Scope;
-use crate::errors::SqlError;
-use crate::files::quoted;
-use crate::parse::Delete;
-use crate::parse::{Insert, Update, refused};
+use crate::errors::{SqlError, refused};
+use crate::parse::{Delete, Insert, Update};
+use crate::text::quoted;
 use crate::transaction::Executor;
 use ddb_model::{
     Alteration, Constraint, Failure, Ids, RowKey, ScriptStep, SqlResult, Table, Value, Write, sql_literal,

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, HashMap};
 use rusqlite::types::ValueRef;
 
 use super::excluded::JSON_FLAG;
-use super::update_delete::{row_id, text_of};
-use crate::plan::VtabColumn;
-use crate::transaction::{Executor, Input, place};
-
+use super::update_delete::row_id;
+use crate::catalog::place;
 use crate::errors::SqlError;
 use crate::limits::Reservation;
+use crate::plan::VtabColumn;
 use crate::query::Query;
+use crate::transaction::{Executor, Input};
+use crate::values::value::text_of;
 use crate::values::{Marking, WHOLE_DECIMAL, convert_value, is_ambiguous, is_ambiguous_json, original, row_value};
 use ddb_model::{Cell, ColumnType, ExactType, Failure, Reason, Refusal, RowKey, Table, Value};
 

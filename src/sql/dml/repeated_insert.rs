@@ -9,10 +9,9 @@ use sqlite3_parser::dialect::TokenType::{TK_VALUES, TK_VARIABLE};
 use super::insert::{insert_places, insert_targets};
 use super::listed_values::as_bound;
 use super::new_values::{footprint, given_id};
-use crate::ddl::alike;
 use crate::errors::{SqlError, bad};
-use crate::parse::{Insert, OnClash, position_of};
-use crate::text::{Tokens, words};
+use crate::parse::{Insert, OnClash};
+use crate::text::{Tokens, alike, position_of, words};
 use crate::transaction::Executor;
 use ddb_model::{Failure, SqlResult, Table, TableRight, Value};
 

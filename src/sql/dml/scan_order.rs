@@ -9,14 +9,14 @@ use rusqlite::Connection;
 use rusqlite::functions::FunctionFlags;
 
 use super::new_values::Targets;
-use super::update_delete::text_of;
-use crate::catalog::Scratch;
 use crate::catalog::generate::{free_index_name, index_sql, separate_indexes, table_sql};
+use crate::catalog::{Scratch, place};
 use crate::errors::{SqlError, said};
-use crate::files::quoted;
 use crate::parse::{OnClash, Update};
-use crate::transaction::{Executor, id_of, place, target};
+use crate::text::quoted;
+use crate::transaction::{Executor, id_of, target};
 use crate::values::value;
+use crate::values::value::text_of;
 use ddb_model::{Index, Table, Value};
 
 /// The opcodes with which an UPDATE begins a second pass over the keys that it has found, with and without rowids.

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_FROM, TK_IN, TK_SELECT, TK_WITH};
 
 use crate::SqlError;
-use crate::parse::{Assignments, Dml, Update, refused};
-use crate::query::Query;
+use crate::errors::refused;
+use crate::parse::{Assignments, Dml, Update};
+use crate::query::{Query, used_tables};
 use crate::text::{Tokens, lex};
 use crate::transaction::{Executor, target};
-use crate::trigger::used_tables;
 use crate::values::convert_value;
 use ddb_model::{Table, sql_literal};
 use ddb_store::View;

@@ -5,10 +5,12 @@
 use std::sync::Arc;
 
 use super::new_values::Layout;
-use super::update_delete::{delete, text_of};
+use super::update_delete::delete;
+use crate::catalog::place;
 use crate::errors::SqlError;
 use crate::parse::{Constant, Delete, Next, Statement, Test, Update};
-use crate::transaction::{Executor, id_of, place};
+use crate::transaction::{Executor, id_of};
+use crate::values::value::text_of;
 use ddb_model::{Choice, ColumnType, Failure, Filter, KeyMode, Op, RowKey, SqlResult, Table, TableRight, Value, Write};
 
 /// Rows of a queue to offer.

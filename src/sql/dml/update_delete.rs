@@ -10,15 +10,15 @@ use super::returning::has_rows;
 use super::row_order::{in_key_order, integer_key, key_column};
 use super::set_subqueries::has_random;
 use super::validate::{Verdict, misused_aggregate};
+use crate::catalog::place;
 use crate::ddl::check_settable;
-use crate::parse::{Delete, Dml, Joins, OnClash, Update};
-use crate::transaction::{Executor, by_id, id_of, place, target};
-use crate::values::{DELETED_ID, convert_value};
-
 use crate::errors::{SqlError, bad};
-use crate::files::quoted;
+use crate::parse::{Delete, Dml, Joins, OnClash, Update};
 use crate::query::{Query, Session};
-use crate::text::{Tokens, lex};
+use crate::text::{Tokens, lex, quoted};
+use crate::transaction::{Executor, by_id, id_of, target};
+use crate::values::value::text_of;
+use crate::values::{DELETED_ID, convert_value};
 use ddb_model::{
     Action, Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, RowKey, ScriptStep, SqlColumn, SqlResult,
     Table, TableRight, Value, Write,
@@ -416,18 +416,5 @@ pub(crate) fn row_id(table: &Table, value: Value) -> Option<String> {
         Cell::Exact(value) | Cell::Increment(value) => text_of(&value),
         Cell::Text(text) => Some(text),
         Cell::Default(default) => text_of(&default.value),
-    }
-}
-
-/// A value as text; `None` for null.
-pub(crate) fn text_of(value: &Value) -> Option<String> {
-    match value {
-        Value::Null => None,
-        Value::Text(text) => Some(text.clone()),
-        other => {
-            let mut text = String::new();
-            other.write_json(&mut text);
-            Some(text)
-        }
     }
 }

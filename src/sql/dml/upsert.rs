@@ -11,20 +11,18 @@ use super::new_values::{Layout, Targets, ValueQuery, places};
 use super::set_subqueries::{Subqueries, has_random};
 use super::update_delete::{put, row_id};
 use super::validate::misused_aggregate;
+use crate::catalog::place;
 use crate::ddl::{check_settable, convert_index};
-use crate::errors::SqlError;
-use crate::files::quoted;
-use crate::parse::{Assignments, Dml, Insert, OnClash, UpsertClause, refused};
+use crate::errors::{SqlError, refused};
+use crate::parse::{Assignments, Dml, Insert, OnClash, UpsertClause};
 use crate::plan::VtabColumn;
 use crate::query::{Notes, Query, Session};
 use crate::text::words::spelled;
-use crate::text::{Tokens, lex};
-use crate::transaction::place;
-use crate::transaction::{Executor, INPUT, Input, by_id, id_of, target};
+use crate::text::{INPUT, Tokens, lex, quoted};
+use crate::transaction::{Executor, Input, by_id, id_of, target};
 use crate::values::moment::is_relative;
 use crate::values::row_value::PACK;
-use crate::values::value;
-use crate::values::{COLLATE, ROWID_NAMES};
+use crate::values::{COLLATE, ROWID_NAMES, value};
 use ddb_model::{Cell, ColumnType, Failure, Index, IndexState, IndexTerm, PutMode, RowKey, Table, Value, Write};
 
 /// The `ON CONFLICT` clauses of a running INSERT. Their queries are prepared when a row first needs them.

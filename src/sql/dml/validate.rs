@@ -8,10 +8,9 @@ use parking_lot::Mutex;
 use rusqlite::{Connection, Error};
 
 use crate::errors::{Location, SqlError, bad, located, said};
-use crate::files::quoted;
-use crate::limits::authorizer;
+use crate::limits::sandbox;
 use crate::parse::Dml;
-use crate::text::{Tokens, distinct_names};
+use crate::text::{Tokens, distinct_names, quoted};
 use crate::transaction::Executor;
 use ddb_model::{Failure, IndexState, Table};
 
@@ -71,7 +70,7 @@ fn prepare(schema: String, text: &str) -> Option<Result<(), Error>> {
     };
     let connection = match cached {
         Some((_, connection)) => connection,
-        None => authorizer::open().ok().filter(|connection| connection.execute_batch(&schema).is_ok())?,
+        None => sandbox::open().ok().filter(|connection| connection.execute_batch(&schema).is_ok())?,
     };
     let prepared = connection.prepare(text).map(drop);
     // A long statement may leave a long error message behind.

@@ -1,14 +1,10 @@
 //! Errors of queries, converted from SQLite's.
 
-use std::sync::Arc;
+use rusqlite::{Error, ffi};
 
-use rusqlite::{Connection, Error, ErrorCode, ffi};
-
-use crate::limits::authorizer::{Denied, SCHEMA};
-use crate::limits::{Ended, QueryCancellation, authorizer};
-use crate::query::Notes;
-use ddb_model::{Code, Detail, Failure, Position, SqlErrorKind, Table, suggestion};
-use ddb_store::{StoreError, View};
+use crate::limits::{Ended, QueryCancellation};
+use ddb_model::{Code, Detail, Failure, Position, SqlErrorKind};
+use ddb_store::StoreError;
 
 /// Why a query has no complete answer.
 #[derive(Debug, thiserror::Error)]
@@ -19,99 +15,6 @@ pub enum SqlError {
     /// The store could not be read.
     #[error(transparent)]
     Store(#[from] StoreError),
-}
-
-/// The context of a failed query.
-pub(crate) struct ErrorContext<'a> {
-    pub(crate) view: &'a View,
-    pub(crate) gate: &'a Arc<QueryCancellation>,
-    pub(crate) denied: &'a Denied,
-    pub(crate) notes: &'a Notes,
-    /// The line and column at which the statement begins, if errors should name these.
-    pub(crate) place: Option<(usize, usize)>,
-}
-
-impl ErrorContext<'_> {
-    /// Converts an error of SQLite.
-    pub(crate) fn map_error(&self, error: &Error) -> SqlError {
-        if let Some(error) = self.notes.error.lock().take() {
-            return error.into();
-        }
-        if let Some(failure) = self.notes.failure.lock().take() {
-            return failure.into();
-        }
-        if let Some(what) = self.denied.lock().take() {
-            // SQLite's `dbstat` begins by reading the schema.
-            if what.starts_with(SCHEMA) && self.notes.spelled.iter().any(|word| word.eq_ignore_ascii_case("dbstat")) {
-                return bad("no such table: dbstat").hint("PRAGMA page_count estimates the size of all tables").into();
-            }
-            return only_reading(&what).into();
-        }
-        match error.sqlite_error_code() {
-            Some(ErrorCode::OperationInterrupted) => return ended(self.gate).into(),
-            Some(ErrorCode::OutOfMemory) => return self.notes.budget.pool_exhausted().into(),
-            Some(ErrorCode::TooBig) => return too_long().into(),
-            _ => {}
-        }
-        let (said, exact) = said(error);
-        let said = crate::catalog::without_module_names(&said);
-        let location = self.place.map(Location::Statement).or(exact);
-        if let Some(table) = said.strip_prefix("table ").and_then(|rest| rest.strip_suffix(" may not be modified")) {
-            return only_reading(&format!("change table \"{table}\"")).into();
-        }
-        // As in "virtual tables may not be indexed".
-        if said.starts_with("virtual tables may not be ") {
-            return only_reading("change the schema").into();
-        }
-        if let Some(name) = said.strip_prefix("no such table: ") {
-            // The store knows the tables; a table that exists was used as the name of a schema.
-            return match self.view.table(name.strip_prefix("main.").unwrap_or(name)) {
-                Err(failure) => failure.into(),
-                Ok(_) => located(bad(&said), location).into(),
-            };
-        }
-        if let Some(name) = said.strip_prefix("no such column: ") {
-            return self.no_such_column(name, &said, location).into();
-        }
-        if let Some(name) = said.strip_prefix("no such function: ") {
-            let is_for_vectors = name.to_ascii_lowercase().starts_with("vec");
-            let hint = if is_for_vectors { crate::vector::functions::HINT } else { FUNCTION_HINT };
-            return located(bad(&said), location).hint(hint).into();
-        }
-        if let Some(name) = said.strip_prefix("near \"").and_then(|rest| rest.strip_suffix("\": syntax error"))
-            && self.is_reserved(name)
-        {
-            return located(bad(&said), location)
-                .hint(format!("a name that is also an SQL keyword needs double quotes: \"{name}\""))
-                .into();
-        }
-        located(bad(&said), location).into()
-    }
-
-    /// Whether a table or column has this name, and SQL requires quotes for it.
-    fn is_reserved(&self, name: &str) -> bool {
-        let alike = |own: &str| own.eq_ignore_ascii_case(name);
-        let tables = self.view.tables().unwrap_or_default();
-        let known = |table: &Table| alike(&table.name) || table.columns.iter().any(|column| alike(&column.name));
-        let refused = |empty: Connection| empty.prepare(&format!("SELECT 1 FROM (SELECT 1 AS a) AS {name}")).is_err();
-        tables.iter().any(|(table, _)| known(table)) && authorizer::open().is_ok_and(refused)
-    }
-
-    fn no_such_column(&self, name: &str, said: &str, location: Option<Location>) -> Failure {
-        let failure = located(Failure::new(Code::UnknownColumn, shown(said)), location);
-        let tables = self.notes.tables.lock();
-        let last = name.rsplit('.').next().unwrap_or(name);
-        if rowid_hint(last).is_some() && tables.iter().any(|table| table.kind() == ddb_model::TableKind::Legacy) {
-            return failure.hint(Failure::EXACT_HINT);
-        }
-        match rowid_hint(last).or_else(|| {
-            suggestion(last, tables.iter().flat_map(|table| &table.columns).map(|column| column.name.as_str()))
-        }) {
-            Some(hint) => failure.hint(hint),
-            None if name.starts_with('"') => failure.hint("write text in single quotes: 'Ahmed'"),
-            None => failure,
-        }
-    }
 }
 
 /// Makes an error's offset relative to `text`. rusqlite also prepares what follows the first statement, and then counts
@@ -145,7 +48,7 @@ pub(crate) fn said(error: &Error) -> (String, Option<Location>) {
 }
 
 /// SQLite's message, which may quote the query: shortened, with control characters escaped.
-fn shown(text: &str) -> String {
+pub(crate) fn shown(text: &str) -> String {
     let plain = |c: char| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() };
     text.chars().take(300).map(plain).collect()
 }
@@ -242,8 +145,8 @@ pub fn only_reading(what: &str) -> Failure {
     let unsupported =
         |hint| bad_sql(SqlErrorKind::ReadOnly, format!("ddb cannot {what}; nothing was changed")).hint(hint);
     match what {
-        authorizer::ATTACH => unsupported(ATTACH_HINT),
-        authorizer::LOAD_EXTENSION => unsupported(FUNCTION_HINT),
+        ATTACH => unsupported(ATTACH_HINT),
+        LOAD_EXTENSION => unsupported(FUNCTION_HINT),
         _ => {
             let message = format!("SQL only reads, and the query would {}; nothing was changed", shown(what));
             bad_sql(SqlErrorKind::ReadOnly, message).hint("to write: ddb sql --write '…', or \"write\": true over HTTP")
@@ -278,14 +181,14 @@ pub(crate) fn stopped(code: std::ffi::c_int) -> Error {
     Error::SqliteFailure(ffi::Error::new(code), None)
 }
 
-fn too_long() -> Failure {
-    Failure::new(Code::TooLarge, "a text in the query, or one that it produces, is too long").hint(
-        "a query has 8 MiB at most, a value that it produces 16 MiB, a pattern 1,000 bytes; \
-               for a large JSON document, use fewer paths or a smaller patch in one call",
-    )
-}
-
 pub(crate) const ATTACH_HINT: &str = "a statement uses one database; add the file's tables with: ddb import --all FILE";
 
-const FUNCTION_HINT: &str = "PRAGMA function_list shows the functions; ddb runs none of the client or of extensions, so \
+pub(crate) const FUNCTION_HINT: &str = "PRAGMA function_list shows the functions; ddb runs none of the client or of extensions, so \
                              compute the value in your program";
+
+/// What a query would do that looks for the tables where SQLite has them.
+pub(crate) const SCHEMA: &str = "read SQLite's own, empty table";
+
+pub(crate) const ATTACH: &str = "attach or detach a database";
+
+pub(crate) const LOAD_EXTENSION: &str = "load an extension";

@@ -79,7 +79,7 @@ fn of_refusal(code: Code, reason: &Reason, view: Option<&View>) -> Option<(Code,
 }
 
 /// The message for an index with these terms.
-pub(super) fn not_unique<'t>(
+pub(crate) fn not_unique<'t>(
     name: &str,
     table: Option<&Table>,
     index: &str,

@@ -8,7 +8,3 @@ mod write_sqlite_file;
 pub use dump::{Dump, Skip, StagedDump};
 pub use read_sqlite_file::SqliteFile;
 pub use write_sqlite_file::SqliteTable;
-
-pub(crate) use dump::{is_mangled, without_affinity};
-pub(crate) use read_sqlite_file::quoted;
-pub(crate) use write_sqlite_file::declared;

@@ -1,6 +1,7 @@
 //! Reading tables from SQLite files.
 
-use std::io::{self, Cursor, Read};
+use std::io;
+use std::io::{Cursor, Read};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
@@ -10,6 +11,7 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags};
 
 use super::vector_shadows::vector_shadows;
+use crate::text::quoted;
 use ddb_model::{Code, ColumnType, Failure, excerpt, nearest, shell_option};
 
 /// The size of the pieces, and how many of them are produced in advance.
@@ -185,11 +187,6 @@ fn write(connection: &Connection, query: &str, pieces: &SyncSender<Piece>) -> ru
     out.push(b'\n');
     let _ = pieces.send(Ok(out));
     Ok(())
-}
-
-/// Quotes a name for SQL.
-pub(crate) fn quoted(name: &str) -> String {
-    format!("\"{}\"", name.replace('"', "\"\""))
 }
 
 /// Parts of type names in other databases; the first match counts.

@@ -1,6 +1,5 @@
 //! Writing a table into an SQLite file.
 
-use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -8,8 +7,9 @@ use rusqlite::config::DbConfig;
 use rusqlite::types::ToSqlOutput;
 use rusqlite::{Connection, params_from_iter};
 
-use super::read_sqlite_file::quoted;
-use crate::parse::parse_ddl::NOT_ROW_ID;
+use crate::catalog::generate::NOT_ROW_ID;
+use crate::text::quoted;
+use crate::values::declared;
 use ddb_model::{Code, ColumnType, Failure, Value, decode_base64};
 
 /// How long to wait for a lock that another program holds on the file.
@@ -99,24 +99,6 @@ impl Drop for SqliteTable {
 
 fn failed(path: &Path, error: &rusqlite::Error) -> Failure {
     Failure::new(Code::Internal, format!("\"{}\" cannot be written: {error}", path.display()))
-}
-
-/// The type's name in SQLite. It decides how values are stored, so that numbers in a JSON column stay as written.
-pub(crate) fn declared(kind: ColumnType) -> Cow<'static, str> {
-    Cow::Borrowed(match kind {
-        ColumnType::Any => "",
-        ColumnType::Text => "TEXT",
-        ColumnType::Int => "INTEGER",
-        ColumnType::Float => "REAL",
-        ColumnType::Bool => "BOOLEAN",
-        ColumnType::Json => "JSON TEXT",
-        ColumnType::Timestamp => "TIMESTAMP",
-        ColumnType::Date => "DATE",
-        ColumnType::Bytes => "BLOB",
-        ColumnType::Variant => "VARIANT",
-        ColumnType::Exact(exact) => exact.sql(),
-        ColumnType::Decimal(_) => return kind.to_string().to_ascii_uppercase().into(),
-    })
 }
 
 /// A value as SQLite stores it: a boolean as 1 or 0, JSON as its text.

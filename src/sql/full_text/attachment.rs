@@ -8,17 +8,18 @@ use std::time::Instant;
 
 use rusqlite::limits::Limit;
 
-use super::content::{self, Content};
+use super::content;
+use super::content::Content;
 use super::declaration::check_content;
 use super::index::{Index, is_same_in};
 use super::kept_changes::Difference;
 use super::registry::{SearchIndexes, building};
 use super::usage::SHADOW_SUFFIXES;
 use crate::SqlError;
-use crate::ddl::alike;
 use crate::errors::bad;
 use crate::limits::unsupervised;
 use crate::query::Session;
+use crate::text::alike;
 use ddb_model::{Failure, Reason, Refusal, Table};
 use ddb_store::check_may_block;
 
@@ -102,7 +103,7 @@ impl Session {
         let Some(content) = table.external_content() else { return Ok(()) };
         let view = self.view();
         if view.shard().is_some() {
-            let used = crate::trigger::used_tables(&view, &format!("SELECT 1 FROM {}", crate::files::quoted(content)))?;
+            let used = crate::query::used_tables(&view, &format!("SELECT 1 FROM {}", crate::text::quoted(content)))?;
             // The query itself refuses a hidden table, wherever that is.
             if used.iter().filter(|name| view.may_see(name)).any(|name| {
                 view.view_named(name).is_none() && view.distribution(name) != view.distribution(&table.name)

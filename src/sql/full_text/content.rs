@@ -19,8 +19,8 @@ use super::declaration::Arguments;
 use super::layout::content_module;
 use crate::SqlError;
 use crate::errors::bad;
-use crate::files::quoted;
 use crate::query::{Notes, PoolKey, Purpose, Request, Session, Shared};
+use crate::text::quoted;
 use crate::values::value;
 use crate::vtab::catch_panic;
 use ddb_model::{ExactType, Table, Value};
@@ -172,7 +172,7 @@ unsafe impl VTab<'_> for ContentTable {
     }
 }
 
-pub(super) fn integer(value: Value) -> Option<i64> {
+pub(crate) fn integer(value: Value) -> Option<i64> {
     if let Ok(Value::Int(number)) = ExactType::Integer.store(value) { Some(number) } else { None }
 }
 

@@ -2,20 +2,16 @@
 
 use std::ops::Range;
 
-use sqlite3_parser::dialect::TokenType::{TK_EQ, TK_IF, TK_USING, TK_VIRTUAL};
+use sqlite3_parser::dialect::TokenType::{TK_EQ, TK_USING, TK_VIRTUAL};
 
 use crate::catalog::generate::integer_key;
-use crate::dml::check_syntax;
 use crate::errors::bad;
-use crate::files::quoted;
 use crate::limits::Budget;
-use crate::parse::parse_ddl::check_schema;
-use crate::parse::refused;
-use crate::text::{Tokens, lex, unquote};
-use ddb_model::{Failure, FullText, Table, Value, excerpt, normalize_name, sql_literal};
+use crate::text::{Tokens, lex, quoted, unquote};
+use ddb_model::{Failure, FullText, Table, Value, normalize_name, sql_literal};
 
 /// Each statement that uses the table reads its arguments again.
-pub(super) const MAX_BYTES: usize = 64 << 10;
+pub(crate) const MAX_BYTES: usize = 64 << 10;
 
 /// The options in the order in which FTS5 tries them, as it takes any beginning for a name.
 const OPTIONS: [&str; 10] = [
@@ -40,7 +36,7 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
-    fn parse(tokens: &Tokens<'_>, range: Range<usize>) -> Arguments {
+    pub(crate) fn parse(tokens: &Tokens<'_>, range: Range<usize>) -> Arguments {
         let mut arguments = Arguments::default();
         for item in tokens.items(range).filter(|item| !item.is_empty()) {
             let name = tokens.name(item.start);
@@ -61,11 +57,11 @@ impl Arguments {
             .map(|tokens| Arguments::parse(&tokens, tokens.indexes()))
     }
 
-    pub(super) fn get(&self, option: &str) -> Option<&str> {
+    pub(crate) fn get(&self, option: &str) -> Option<&str> {
         self.options.iter().rfind(|(name, _)| *name == option).map(|(_, value)| value.as_str())
     }
 
-    pub(super) fn is_on(&self, option: &str) -> bool {
+    pub(crate) fn is_on(&self, option: &str) -> bool {
         self.get(option) == Some("1")
     }
 
@@ -103,55 +99,12 @@ pub(crate) fn declared_content(tokens: &Tokens<'_>, mut statement: Range<usize>)
     Arguments::parse(tokens, inside).get("content").filter(|name| !name.is_empty()).map(String::from)
 }
 
-/// Parses a `CREATE VIRTUAL TABLE`: its name, its declaration, and whether it has `IF NOT EXISTS`.
-pub(crate) fn parse_create(tokens: &Tokens<'_>, line: usize) -> Result<(String, FullText, bool), Failure> {
-    check_syntax(tokens.source, line)?;
-    let if_not_exists = tokens.kind(3) == TK_IF;
-    let first = if if_not_exists { 6 } else { 3 };
-    let name = tokens.qualified_end(first);
-    if !is_fts5(tokens.source) {
-        let instead = if tokens.is_any(name + 2, &["fts3", "fts4"]) {
-            "use FTS5 instead: USING fts5(…)"
-        } else if tokens.is_any(name + 2, &["vec0", "vss0"]) {
-            crate::vector::functions::HINT
-        } else {
-            "FTS5 is the only module"
-        };
-        return Err(refused(
-            format!("ddb has no virtual tables of module {}", excerpt(&tokens.name(name + 2), 80)),
-            instead,
-        ));
-    } else if name > first && tokens.is_any(first, &["temp"]) {
-        return Err(refused("ddb has no temporary FTS5 tables", "leave temp out, and drop the table afterwards"));
-    } else if tokens.source.len() > MAX_BYTES {
-        return Err(refused(
-            format!("the declaration of an FTS5 table has at most {} KiB", MAX_BYTES >> 10),
-            "declare fewer columns",
-        ));
-    }
-    (name > first).then(|| check_schema(&tokens.name(first))).transpose()?;
-    let inside = tokens.inside(name + 3).unwrap_or_default();
-    let arguments = Arguments::parse(tokens, inside.clone());
-    if arguments.is_on("locale") {
-        return Err(refused(
-            "ddb has no FTS5 tables with locale=1",
-            "leave it out; the built-in tokenizers ignore locales",
-        ));
-    }
-    let content = arguments.get("content").map(|name| normalize_name(name).into());
-    Ok((
-        normalize_name(&tokens.name(name)).into(),
-        FullText { arguments: tokens.span(inside).into(), content, rank: None },
-        if_not_exists,
-    ))
-}
-
 pub(crate) fn create_statement(name: &str, declaration: &FullText) -> String {
     format!("CREATE VIRTUAL TABLE {} USING fts5({})", quoted(name), declaration.arguments)
 }
 
 /// The statement that runs one of FTS5's commands.
-pub(super) fn command_statement(table: &str, command: &str, argument: &Value) -> String {
+pub(crate) fn command_statement(table: &str, command: &str, argument: &Value) -> String {
     format!(
         "INSERT INTO {0}({0}, rank) VALUES({1}, {2})",
         quoted(table),
@@ -165,7 +118,7 @@ pub(crate) fn rank_statement(table: &str, function: &str) -> String {
 }
 
 /// Refuses a table whose rows have no number as external content.
-pub(super) fn check_content(content: &Table) -> Result<(), Failure> {
+pub(crate) fn check_content(content: &Table) -> Result<(), Failure> {
     if content.view().is_some() || content.is_exact() || integer_key(content).is_some() {
         return Ok(());
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::declaration::Arguments;
 use crate::catalog::generate::integer_key;
-use crate::transaction::place;
-use crate::trigger::used_tables;
+use crate::catalog::place;
+use crate::query::used_tables;
 use crate::values::value;
 use ddb_model::{Failure, Need, Principal, RowKey, Table, TableRight, Value, normalize_name, quote_if_needed};
 use ddb_store::View;

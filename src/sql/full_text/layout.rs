@@ -4,7 +4,7 @@ use rusqlite::types::ToSqlOutput;
 use rusqlite::{Connection, Result};
 
 use super::declaration::{Arguments, rank_statement};
-use crate::files::quoted;
+use crate::text::quoted;
 use crate::values::value;
 use ddb_model::{ColumnType, Failure, Ids, RowKey, Table, Value};
 use ddb_store::RowImages;

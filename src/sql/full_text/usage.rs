@@ -9,10 +9,9 @@ use sqlite3_parser::dialect::TokenType::{TK_AS, TK_DISTINCT, TK_DOT, TK_FROM, TK
 
 use super::declaration::Arguments;
 use super::registry::SearchIndexes;
-use crate::ddl::alike;
 use crate::errors::bad;
 use crate::query::Session;
-use crate::text::Tokens;
+use crate::text::{Tokens, alike};
 use crate::values::Context;
 use crate::{SqlError, TableReferences};
 use ddb_model::{Code, Distribution, Failure, Table};
@@ -133,7 +132,7 @@ impl Session {
             .into());
         }
         for own in views {
-            let used = crate::trigger::used_tables(&view, own.view().map_or("", |definition| &definition.select))?;
+            let used = crate::query::used_tables(&view, own.view().map_or("", |definition| &definition.select))?;
             usage.redirected.extend(
                 tables
                     .iter()

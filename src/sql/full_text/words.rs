@@ -102,7 +102,7 @@ pub fn find_words(
                 {
                     let texts: Vec<String> = positions
                         .iter()
-                        .filter_map(|at| crate::dml::text_of(&row.values[*at]))
+                        .filter_map(|at| crate::values::text_of(&row.values[*at]))
                         .map(|text| text.to_lowercase())
                         .collect();
                     if !substrings.iter().all(|sought| texts.iter().any(|text| text.contains(sought))) {

@@ -9,7 +9,7 @@ use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Result, ToSql, ffi, params_from_iter};
 
 use crate::errors::stopped;
-use crate::limits::{QueryCancellation, authorizer};
+use crate::limits::{QueryCancellation, sandbox};
 
 /// The flags of a function whose result depends only on its arguments.
 pub(crate) const PURE: FunctionFlags = FunctionFlags::SQLITE_UTF8.union(FunctionFlags::SQLITE_DETERMINISTIC);
@@ -77,7 +77,7 @@ impl Builtins {
     pub(super) fn evaluate(&self, expression: &str, arguments: &[ValueRef<'_>]) -> Result<Output> {
         self.check_cancelled()?;
         let mut slot = self.connection.lock();
-        let connection = slot.take().map_or_else(authorizer::open, Ok)?;
+        let connection = slot.take().map_or_else(sandbox::open, Ok)?;
         let mut statement = slot.insert(connection).prepare_cached(&format!("SELECT {expression}"))?;
         let arguments = params_from_iter(arguments.iter().copied().map(ToSqlOutput::Borrowed));
         statement.query_row(arguments, |row| row.get_ref(0).map(Output::from))
@@ -106,7 +106,7 @@ impl Builtins {
                 _ => None,
             },
             ValueRef::Text(bytes) | ValueRef::Blob(bytes) => {
-                if bytes.len() > authorizer::LONG_VALUE {
+                if bytes.len() > sandbox::LONG_VALUE {
                     self.check_cancelled()?;
                 }
                 Some(bytes.into())

@@ -8,8 +8,7 @@ use rusqlite::{Connection, Result, ffi};
 use super::builtins::{Builtins, Output, PURE};
 use super::text::characters;
 use crate::errors::stopped;
-use crate::limits::HeapCharge;
-use crate::limits::authorizer::LENGTH;
+use crate::limits::{HeapCharge, LENGTH};
 
 pub(super) const NAMES: [&str; 4] = ["lpad", "rpad", "repeat", "reverse"];
 

@@ -9,7 +9,7 @@ use rusqlite::functions::Context;
 use rusqlite::{Connection, Error, Result};
 
 use super::builtins::{Builtins, PURE, until_nul};
-use crate::limits::authorizer::PATTERN;
+use crate::limits::PATTERN;
 use crate::text::any_text;
 use ddb_model::SqlParams;
 

@@ -6,15 +6,15 @@ use parking_lot::Mutex;
 use regex_automata::Input;
 use regex_automata::meta::{Cache, Regex};
 use regex_automata::nfa::thompson::WhichCaptures;
-use regex_syntax::ast::{self, ClassSetBinaryOp};
+use regex_syntax::ast;
+use regex_syntax::ast::ClassSetBinaryOp;
 use regex_syntax::hir::translate::Translator;
 use regex_syntax::hir::{Hir, HirKind};
 use rusqlite::functions::Context;
 use rusqlite::{Connection, Error, Result};
 
 use super::builtins::{Builtins, PURE};
-use crate::limits::HeapCharge;
-use crate::limits::authorizer::PATTERN;
+use crate::limits::{HeapCharge, PATTERN};
 
 pub(super) const NAME: &str = "regexp";
 

@@ -10,7 +10,7 @@ use rusqlite::{Connection, Result, ffi};
 
 use super::builtins::{Builtins, Output, PURE, until_nul};
 use crate::errors::stopped;
-use crate::limits::authorizer::LENGTH;
+use crate::limits::LENGTH;
 
 pub(super) const NAMES: [&str; 6] = ["instr", "replace", "trim", "ltrim", "rtrim", "unhex"];
 

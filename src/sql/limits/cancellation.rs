@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::query::{Scan, Scans};
+use super::scans::{Scan, Scans};
 
 /// A new connection needs less than half of this at once.
 const MAX_INLINE_BLOCK_BYTES: usize = 256 << 10;

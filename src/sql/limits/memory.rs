@@ -2,10 +2,10 @@
 //! itself, such as tokens, values, changed rows and answers. Under a cgroup's limit, the node's budget must admit it too.
 
 use std::cell::Cell;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicIsize, AtomicUsize};
+use std::sync::{Arc, OnceLock};
 
 use ddb_memory::Priority;
 use ddb_model::{Code, Failure};
@@ -45,15 +45,19 @@ static RESERVED: AtomicUsize = AtomicUsize::new(0);
 
 /// The part of the heap that idle connections have, and whether they should give it up.
 static IDLE_HEAP: AtomicUsize = AtomicUsize::new(0);
+static FREE_IDLE_HEAP: OnceLock<fn()> = OnceLock::new();
 static IS_SHORT: AtomicBool = AtomicBool::new(false);
 
-pub(crate) fn set_idle_heap(bytes: usize) {
+/// Records how much of the heap idle connections have, and how to `free` that.
+pub(crate) fn set_idle_heap(bytes: usize, free: fn()) {
     IDLE_HEAP.store(bytes, Relaxed);
+    FREE_IDLE_HEAP.get_or_init(|| free);
 }
 
-/// Whether memory has been short since the last call.
-pub(super) fn take_shortage() -> bool {
-    IS_SHORT.load(Relaxed) && IS_SHORT.swap(false, Relaxed)
+/// If memory has been short since the last call, the function that frees the idle heap.
+pub(super) fn take_shortage() -> Option<fn()> {
+    let is_short = IS_SHORT.load(Relaxed) && IS_SHORT.swap(false, Relaxed);
+    if is_short { FREE_IDLE_HEAP.get().copied() } else { None }
 }
 
 /// Records that SQLite's heap has grown or shrunk.

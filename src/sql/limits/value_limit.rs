@@ -8,7 +8,7 @@ use sqlite3_parser::dialect::TokenType::{
     TK_COMMA, TK_FLOAT, TK_INTEGER, TK_LP, TK_NULL, TK_RP, TK_STRING, TK_VARIABLE,
 };
 
-use super::authorizer::LENGTH;
+use super::sandbox::LENGTH;
 use crate::text::Tokens;
 use ddb_model::{Code, Failure};
 

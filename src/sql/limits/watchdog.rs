@@ -161,8 +161,8 @@ pub(crate) fn supervise<T, E: From<Failure>>(
         }));
         // rusqlite panics if SQLite has no memory to hand over a value.
         let result = catch_unwind(AssertUnwindSafe(work));
-        if super::memory::take_shortage() {
-            unsupervised(|| crate::query::close_idle(|_| true));
+        if let Some(free_idle_heap) = super::memory::take_shortage() {
+            unsupervised(free_idle_heap);
         }
 
         match WATCH.replace(outer).and_then(|watch| watch.failure) {

@@ -1,9 +1,9 @@
 //! Statements, cut into clauses. Every clause is the user's own text.
 
 use super::detect_queue::Next;
-use crate::ddl::UnboundIndex;
 use crate::ddl::translate_ddl::Declared;
 use crate::query::KeyCheck;
+use crate::values::UnboundIndex;
 use ddb_model::TableKind;
 
 /// A parsed statement.
@@ -20,7 +20,7 @@ pub(crate) enum Statement {
     Commit,
     Rollback,
     /// A PRAGMA that changes a setting.
-    Set(crate::transaction::Setting, u32),
+    Set(crate::catalog::Setting, u32),
     /// `PRAGMA foreign_key_check`.
     CheckKeys(KeyCheck),
     /// `ANALYZE` and its results, as in dumps, and others that have nothing to do. ddb has its own statistics.

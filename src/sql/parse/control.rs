@@ -1,11 +1,11 @@
 //! Recognizes the statements that control a connection or its transaction, and do not touch tables.
 
-use sqlite3_parser::dialect::TokenType::{self, *};
+use sqlite3_parser::dialect::TokenType;
+use sqlite3_parser::dialect::TokenType::*;
 
-use crate::catalog::Pragma;
+use crate::catalog::{Pragma, Setting};
 use crate::errors::bad;
 use crate::text::{is_word, lex, unquote};
-use crate::transaction::Setting;
 use ddb_model::{Failure, TransactionMode};
 
 /// No such statement has more tokens.

@@ -6,10 +6,10 @@ use super::clauses::Statement;
 use super::split_statements::split;
 use super::statements::Statements;
 use crate::dml::check_syntax;
-use crate::limits::{Budget, QueryCancellation, authorizer};
+use crate::limits::{Budget, QueryCancellation, sandbox};
 use crate::query::Notes;
-use crate::text::{ParameterFlags, Tokens, find_semicolon};
-use crate::values::{Audit, Context};
+use crate::text::{Tokens, find_semicolon};
+use crate::values::{Audit, Context, ParameterFlags};
 use ddb_model::{ColumnSpec, SqlParams, SqlQuery, Table, Value};
 
 pub use crate::vector::fuzz::{vector, vectors};
@@ -68,7 +68,7 @@ fn is_valid(text: &str) -> bool {
         sqlite.execute_batch("CREATE TABLE t (id INTEGER PRIMARY KEY, a, b, at)")?;
         sqlite.prepare(text).map(drop)
     };
-    !text.to_ascii_lowercase().contains("pragma") && authorizer::open().and_then(prepare).is_ok()
+    !text.to_ascii_lowercase().contains("pragma") && sandbox::open().and_then(prepare).is_ok()
 }
 
 /// Each clause of a statement in a SELECT.

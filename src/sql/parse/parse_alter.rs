@@ -3,12 +3,10 @@
 use sqlite3_parser::ast::{ColumnConstraint, CreateTableBody, Stmt};
 use sqlite3_parser::dialect::TokenType::*;
 
-use super::parse_ddl::{check_schema, with_tree};
-use super::unsupported::refused;
 use crate::ddl::translate_ddl::Declared;
 use crate::ddl::{Constraints, column_default};
-use crate::errors::bad;
-use crate::text::Tokens;
+use crate::errors::{bad, refused};
+use crate::text::{Tokens, check_schema, with_tree};
 use ddb_model::{Alteration, ColumnDefault, Constraint, Failure, Value};
 
 /// The statement that begins on this line, if it adds a constraint, redefines a column, or sets or drops a default.

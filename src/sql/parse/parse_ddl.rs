@@ -1,27 +1,19 @@
 //! Parses statements other than queries and changes of rows into a tree, for `translate_ddl`.
 
-use sqlite3_parser::ast::{Cmd, Expr, Literal, Name, QualifiedName, Stmt};
+use sqlite3_parser::ast::{Name, QualifiedName, Stmt};
 use sqlite3_parser::dialect::TokenType::{TK_LP, TK_RP};
-use sqlite3_parser::lexer::sql::{Error, Parser};
-use sqlite3_parser::{Bump, FallibleIterator as _};
 
 use super::clauses::Statement;
 use super::parse_alter;
-use super::unsupported::refused;
-use crate::ddl::UnboundIndex;
 use crate::ddl::translate_ddl;
-use crate::errors::{Location, invalid, located};
-use crate::text::{Tokens, unquote};
-use ddb_model::SqlErrorKind::Syntax;
-use ddb_model::{Failure, Naming, TableKind, check_name, normalize_name};
+use crate::errors::refused;
+use crate::text::{Tokens, check_schema, plain, with_tree};
+use ddb_model::{Failure, Naming, TableKind, check_name};
 
 /// The name of the constraint that replaces `GENERATED … AS IDENTITY`, which SQLite's grammar does not have.
 pub(crate) const IDENTITY: &str = "generated as identity";
 /// The same for one whose options have numbers other than 1.
 pub(crate) const OTHER_IDENTITY: &str = "generated as identity, with options";
-/// The name of the constraint by which a dump says that a column such as `ID` is an ordinary one.
-pub(crate) const NOT_ROW_ID: &str = "not the row id";
-
 /// Limits that bound the tree's memory, and the recursion over it. They allow 40 tokens for each of 1,000 columns.
 const MAX_TOKENS: usize = 40_000;
 const MAX_DEPTH: usize = 500;
@@ -64,30 +56,6 @@ pub(crate) fn parse(tokens: &Tokens<'_>, line: usize, kind: TableKind) -> Result
     })
 }
 
-/// Parses a text that has passed `check_size`, and lets `translate` look at its statement.
-pub(super) fn with_tree<T>(
-    text: &str,
-    line: usize,
-    translate: impl FnOnce(Option<&Stmt<'_>>) -> Result<T, Failure>,
-) -> Result<T, Failure> {
-    let bump = Bump::new();
-    let command = Parser::new(&bump, text.as_bytes()).next().map_err(|error| {
-        let said = error.to_string();
-        // Its column is that of the rewritten text.
-        let offset = if let Error::ParserError(_, Some(place)) = &error { place.line - 1 } else { 0 };
-        located(invalid(Syntax, said.split(" at line: ").next().unwrap_or(&said)), Location::Line(line + offset))
-    })?;
-    translate(if let Some(Cmd::Stmt(statement)) = &command { Some(statement) } else { None })
-}
-
-/// Parses the terms of an index in their parentheses, and its condition. The text must have passed `check_size`.
-pub(crate) fn parse_index(text: &str) -> Result<UnboundIndex, Failure> {
-    with_tree(&format!("CREATE INDEX i ON t {text}"), 1, |statement| match statement {
-        Some(Stmt::CreateIndex { columns, where_clause, .. }) => UnboundIndex::new(columns, where_clause.as_ref()),
-        _ => Err(invalid(Syntax, "near \"(\": syntax error")),
-    })
-}
-
 /// The end of a `GENERATED … AS IDENTITY` that begins at `at`, with its options.
 fn identity_end(tokens: &Tokens<'_>, at: usize) -> Option<usize> {
     let forms: [&[&str]; 2] =
@@ -102,11 +70,6 @@ pub(crate) fn is_statistics(table: &str) -> bool {
     matches!(table.to_ascii_lowercase().strip_prefix("sqlite_stat"), Some("1" | "2" | "3" | "4"))
 }
 
-/// A name without its quotes.
-pub(crate) fn plain(name: &Name<'_>) -> String {
-    normalize_name(&unquote(name.0)).into_owned()
-}
-
 /// The name of something new; `what` is the noun for the message.
 pub(crate) fn new_name(what: &str, name: &Name<'_>, kind: TableKind) -> Result<String, Failure> {
     let name = plain(name);
@@ -119,30 +82,8 @@ pub(crate) fn new_name(what: &str, name: &Name<'_>, kind: TableKind) -> Result<S
     Ok(name)
 }
 
-pub(crate) fn unquoted(name: &str) -> String {
-    unquote(name).into_owned()
-}
-
-/// Besides `temp` there is only one schema, which has SQLite's and PostgreSQL's names.
-pub(crate) fn check_schema(schema: &str) -> Result<(), Failure> {
-    if ["main", "public", "temp"].iter().any(|known| known.eq_ignore_ascii_case(schema)) {
-        return Ok(());
-    }
-    Err(refused(format!("there is no schema \"{schema}\""), "leave the schema out"))
-}
-
 /// The name of a table or index.
 pub(crate) fn own_name(name: &QualifiedName<'_>) -> Result<String, Failure> {
     name.db_name.iter().try_for_each(|schema| check_schema(&plain(schema)))?;
     Ok(plain(&name.name))
-}
-
-/// The text of an expression that is a single name or literal, without quotes.
-pub(crate) fn single_word(expression: &Expr<'_>) -> Option<String> {
-    match expression {
-        Expr::Id(id) => Some(unquoted(id.0)),
-        Expr::Name(name) => Some(plain(name)),
-        Expr::Literal(Literal::String(word) | Literal::Keyword(word) | Literal::Numeric(word)) => Some(unquoted(word)),
-        _ => None,
-    }
 }

@@ -10,18 +10,15 @@ use sqlite3_parser::dialect::TokenType;
 use sqlite3_parser::dialect::TokenType::*;
 
 use super::clauses::{Assignments, Delete, Dml, Insert, Joins, OnClash, Selection, Statement, Update, UpsertClause};
-use super::unsupported::refused;
 use super::value_list::ValueList;
 use super::{detect_queue, parse_ddl, parse_view};
-use crate::catalog::Pragma;
-use crate::ddl::{TableSetting, UnboundIndex, translate_ddl};
+use crate::catalog::{Pragma, Setting, TableSetting};
+use crate::ddl::translate_ddl;
 use crate::dml::check_syntax;
-use crate::errors::bad;
-use crate::files::quoted;
+use crate::errors::{bad, refused};
 use crate::query::KeyCheck;
-use crate::text::Tokens;
-use crate::transaction::Setting;
-use crate::values::row_value;
+use crate::text::{Tokens, quoted};
+use crate::values::{UnboundIndex, row_value};
 use ddb_model::{Failure, HeaderField, TableKind};
 
 /// The most columns or clauses in a list, as in SQLite.
@@ -205,7 +202,7 @@ impl Cutter<'_> {
         let mut table = self.name()?;
         let is_temporary = self.tokens.kind(self.at) == TK_DOT && table.eq_ignore_ascii_case("temp");
         if self.accept(TK_DOT) {
-            parse_ddl::check_schema(&table)?;
+            crate::text::check_schema(&table)?;
             self.omitted.extend(self.at - 2..self.at);
             table = self.name()?;
         }
@@ -281,7 +278,7 @@ impl Cutter<'_> {
     /// The terms and the condition after ON CONFLICT, which are those of an index.
     fn index(&self, range: Range<usize>) -> Result<UnboundIndex, Failure> {
         parse_ddl::check_size(self.tokens, range.clone())?;
-        parse_ddl::parse_index(self.tokens.span(range))
+        crate::values::parse_index(self.tokens.span(range))
     }
 
     fn assignments(&mut self) -> Result<Assignments, Failure> {

@@ -2,12 +2,10 @@
 
 use sqlite3_parser::dialect::TokenType::{TK_AS, TK_EXISTS, TK_IF, TK_NOT, TK_VARIABLE};
 
-use super::parse_ddl::check_schema;
-use super::unsupported::refused;
 use crate::ddl::translate_ddl::Declared;
 use crate::dml::check_syntax;
-use crate::errors::bad;
-use crate::text::Tokens;
+use crate::errors::{bad, refused};
+use crate::text::{Tokens, check_schema};
 use ddb_model::{Failure, ViewDefinition, check_name, normalize_name};
 
 /// The longest view. Each query that names one parses it.

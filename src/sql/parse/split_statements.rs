@@ -5,10 +5,9 @@ use std::collections::{BTreeSet, HashSet};
 
 use sqlite3_parser::dialect::TokenType::{TK_COMMA, TK_SEMI, TK_VARIABLE};
 
-use super::unsupported::refused;
-use crate::errors::{Location, invalid, located};
+use crate::errors::{Location, invalid, located, refused};
 use crate::limits::Reservation;
-use crate::text::{Boundary, Numbering, ParameterCounter, is_word, lex, words};
+use crate::text::{Boundary, Numbering, ParameterCounter, is_word, lex, parameter, words};
 use ddb_model::SqlErrorKind::Syntax;
 use ddb_model::{Failure, Part};
 
@@ -47,16 +46,6 @@ pub(super) struct Split {
     pub(super) parameters: Names,
     /// As `words::spelled`.
     pub(super) words: HashSet<String>,
-}
-
-/// The name of the parameter with that number, from 1.
-pub(super) fn numbered(number: usize) -> String {
-    format!("_p{number}")
-}
-
-/// The inverse of `numbered`.
-pub(crate) fn position_of(name: &str) -> Option<usize> {
-    name.strip_prefix("_p")?.parse().ok()
 }
 
 /// The statements of `text`. It reserves the memory that they need once they are parsed.
@@ -148,11 +137,6 @@ impl Places<'_> {
         self.at = at;
         self.place
     }
-}
-
-/// The text that replaces a parameter.
-pub(crate) fn parameter<'a>(token: &'a str, counter: &mut ParameterCounter<'a>) -> String {
-    counter.number(token).map_or_else(|| token.into(), |number| format!(":{}", numbered(number)))
 }
 
 #[cfg(test)]

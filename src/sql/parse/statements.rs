@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use super::clauses::Statement;
 use super::parse_statement::cut;
-use super::split_statements::{Names, Piece, Split, numbered, position_of, split};
-use super::unsupported::refused_as;
-use crate::catalog::Pragma;
+use super::split_statements::{Names, Piece, Split, split};
+use crate::catalog::{Pragma, Setting};
 use crate::ddl::translate_ddl::Declared;
-use crate::errors::{at_statement, ended};
+use crate::errors::{at_statement, ended, refused_as};
 use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
 use crate::query::{PoolKey, Purpose};
-use crate::text::{ParameterFlags, TextCache, Tokens, with_normalized_names, words};
-use crate::transaction::{Overrides, Setting};
+use crate::text::{TextCache, Tokens, numbered, position_of, with_normalized_names, words};
+use crate::transaction::Overrides;
+use crate::values::ParameterFlags;
 use ddb_model::{Alteration, Failure, Part, SqlAction, SqlContext, SqlErrorKind, SqlParams, SqlQuery, Value};
 
 /// How long parsing may take outside of a request.

@@ -4,17 +4,18 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use parking_lot::Mutex;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
+use super::authorizer::{self, Denied};
 use super::notes::Notes;
 use super::shortcut::Shortcut;
 use crate::functions::Functions;
-use crate::limits::authorizer::Denied;
-use crate::limits::{QueryCancellation, authorizer};
+use crate::limits::{QueryCancellation, sandbox};
 use crate::plan::PlanHints;
 use crate::text::Parameters;
 use crate::values::{Findings, moment};
@@ -157,7 +158,7 @@ pub(crate) struct SqlConnection {
 impl SqlConnection {
     /// A new connection for a request.
     pub(crate) fn open(request: Request) -> rusqlite::Result<SqlConnection> {
-        let (mut sqlite, shared) = (authorizer::open()?, Arc::<Shared>::default());
+        let (mut sqlite, shared) = (sandbox::open()?, Arc::<Shared>::default());
         sqlite.set_prepared_statement_cache_capacity(MAX_STATEMENTS);
         // Otherwise SQLite prepares a statement with `LIMIT ?` again for each request.
         sqlite.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
@@ -198,7 +199,7 @@ impl SqlConnection {
 
     /// Makes it work for a request, which learns what SQLite has told earlier ones.
     pub(super) fn attach(mut self, request: Request) -> rusqlite::Result<SqlConnection> {
-        authorizer::end_by(&mut self.sqlite, request.gate.clone())?;
+        sandbox::end_by(&mut self.sqlite, request.gate.clone())?;
         self.functions.get_mut().end_by(request.gate.clone());
         self.shared.now_ms.store(request.notes.now_ms, Relaxed);
         self.shared.has_warned.store(false, Relaxed);

@@ -1,22 +1,26 @@
 //! Runs a query on an SQLite connection.
 //!
-//! `run` runs it in a `session`, on a `connection` from the `pool`. `shortcut` answers without a scan, and
-//! `foreign_key_check` that PRAGMA. `named_tables` and `views` add what a statement names. `scans` records what was read, for
-//! the log. `notes` is what a request shares with its virtual tables, and `clock` gives SQLite its time.
+//! `run` runs it in a `session`, on a `connection` from the `pool`, whose `authorizer` lets it only read. `shortcut` answers
+//! without a scan, and `foreign_key_check` that PRAGMA. `named_tables` and `views` add what a statement names. `notes` is what
+//! a request shares with its virtual tables. For a write, that includes its `read_set`, `last_write` and `computed_rows`.
 
-mod clock;
+mod authorizer;
+mod computed_rows;
 mod connection;
-mod describe;
+mod error_context;
 mod foreign_key_check;
 mod integrity_check;
+mod last_write;
 mod named_tables;
 mod notes;
 mod past_tables;
 mod pool;
+mod read_ranges;
+mod read_set;
 pub(crate) mod run;
-mod scans;
 mod session;
 mod shortcut;
+mod used_tables;
 mod vector_search;
 mod views;
 
@@ -25,21 +29,21 @@ mod many_tests;
 #[cfg(test)]
 mod tests;
 
-pub use describe::describe;
 pub use integrity_check::{IntegrityChecks, IntegrityProblems, check_shard_integrity};
 pub use run::{Answered, Sink, run};
-pub use scans::Scan;
 
-pub(crate) use clock::clock_vfs;
+pub(crate) use computed_rows::{CELL, ComputedRows, ROW_COUNT, Run};
 pub(crate) use connection::{Request, Shared, SqlConnection, estimate};
 pub(crate) use foreign_key_check::KeyCheck;
 pub(crate) use integrity_check::check_integrity;
+pub(crate) use last_write::LastWrite;
 pub(crate) use notes::Notes;
 pub(crate) use past_tables::{PastSource, PastTables};
 pub(crate) use pool::{PoolKey, Purpose, close_idle};
+pub(crate) use read_set::ReadSet;
 pub(crate) use run::run_with;
-pub(crate) use scans::Scans;
 pub(crate) use session::{Query, Session};
+pub(crate) use used_tables::used_tables;
 pub(crate) use views::create_view;
 
 #[cfg(test)]

@@ -7,14 +7,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 use rusqlite::types::ValueRef;
 
+use super::computed_rows::ComputedRows;
+use super::last_write::LastWrite;
+use super::read_set::ReadSet;
 use crate::SqlError;
-use crate::dml::{ComputedRows, LastWrite};
 use crate::limits::Budget;
 use crate::plan::PlanHints;
 use crate::remote::Remote;
-use crate::text::ParameterFlags;
-use crate::transaction::ReadSet;
-use crate::values::{Audit, TypeProbe};
+use crate::values::{Audit, ParameterFlags, TypeProbe};
 use ddb_model::{ColumnType, Failure, SqlColumn};
 use ddb_store::StoreError;
 
@@ -43,7 +43,7 @@ pub(crate) struct Notes {
     pub(crate) cluster_catalog: Option<Arc<crate::ClusterCatalog>>,
     /// Set if it may read tables of the past.
     pub(crate) past: Option<Arc<super::PastTables>>,
-    pub(crate) deferred_writes: crate::undo::DeferredWrites,
+    pub(crate) deferred_writes: crate::migration::DeferredWrites,
     /// What a script reads, to be checked when it is applied; `None` for a query.
     pub(crate) reads: Option<Arc<ReadSet>>,
     /// The time that `'now'` means, in milliseconds since 1970.

@@ -16,7 +16,7 @@ use super::session::Session;
 use crate::errors::{SqlError, ended};
 use crate::limits::QueryCancellation;
 use crate::plan::with_term_columns;
-use crate::text::{Moment, Tokens, lex, past_names, split_past_name, unquote};
+use crate::text::{Moment, Tokens, lex, split_past_name, unquote};
 use crate::vtab::vtab::{self, Registration};
 use ddb_model::{Code, Failure, Table, TableOption};
 use ddb_store::{PastTable, View, check_may_block};
@@ -39,7 +39,7 @@ pub(crate) struct PastTables {
     /// In the script of an undo, `"users@snapshot"` names a table of that snapshot.
     pub(crate) is_for_undo: bool,
     /// Set when that script has checked its migration.
-    pub(crate) traces: Mutex<crate::undo::Traces>,
+    pub(crate) traces: Mutex<crate::migration::Traces>,
     /// By their names in lower case.
     sources: Mutex<BTreeMap<String, Arc<PastSource>>>,
     /// By revision, the tables that the script of an undo names. They are read together, when the first one is needed.
@@ -54,6 +54,17 @@ fn names_by_revision(text: &str) -> BTreeMap<u64, BTreeSet<String>> {
             names.entry(revision).or_default().insert(table.into());
         }
     }
+    names
+}
+
+/// Those that stand where a statement reads a table.
+fn past_names(tokens: &Tokens<'_>) -> BTreeSet<String> {
+    let is_candidate = |at: usize| tokens.text(at).contains('@') && split_past_name(&tokens.name(at)).is_some();
+    if !tokens.indexes().any(is_candidate) {
+        return BTreeSet::new();
+    }
+    let mut names = crate::TableReferences::read_by(tokens);
+    names.retain(|name| split_past_name(name).is_some());
     names
 }
 

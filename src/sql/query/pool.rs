@@ -4,14 +4,15 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::atomic::AtomicU32;
+use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::Mutex;
 
 use super::connection::SqlConnection;
 use crate::limits::set_idle_heap;
 use crate::text::MAX_CACHED_TEXT_BYTES;
-use crate::text::ParameterFlags;
+use crate::values::ParameterFlags;
 use ddb_store::View;
 
 /// The most memory for idle connections, and for those whose text has only been seen once.
@@ -58,7 +59,7 @@ impl Idle {
 
     fn resize(&mut self, bytes: usize) {
         self.bytes = bytes;
-        set_idle_heap(bytes);
+        set_idle_heap(bytes, || close_idle(|_| true));
     }
 }
 

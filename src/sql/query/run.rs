@@ -13,8 +13,8 @@ use crate::catalog::{Scope, select_for};
 use crate::errors::{SqlError, ended, invalid};
 use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
 use crate::remote::{Remote, RemoteTables};
-use crate::text::{ParameterFlags, TextCache, Tokens, check_dollar_order, with_normalized_names, words};
-use crate::values::value;
+use crate::text::{TextCache, Tokens, check_dollar_order, with_normalized_names, words};
+use crate::values::{ParameterFlags, value};
 use ddb_model::{Failure, SqlColumn, SqlContext, SqlErrorKind, SqlParams, SqlQuery, Value, suggestion};
 use ddb_store::View;
 

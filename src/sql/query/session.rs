@@ -14,8 +14,9 @@ use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{CachedStatement, Error, ErrorCode, Row, Statement, StatementStatus};
 use sqlite3_parser::dialect::TokenType::TK_STRING;
 
-use super::clock::with_time;
+use super::authorizer::Denied;
 use super::connection::{MAX_STATEMENTS, Prepared, Request, SqlConnection};
+use super::error_context::ErrorContext;
 use super::named_tables::check_schemas;
 use super::notes::Notes;
 use super::pool;
@@ -24,9 +25,8 @@ use super::shortcut::Shortcut;
 use super::views::definitions;
 use crate::catalog;
 use crate::catalog::{Relation, with_module_names, without_module_names};
-use crate::errors::{ErrorContext, SqlError, bad, ended, in_whole_text};
-use crate::limits::authorizer::{Denied, LENGTH};
-use crate::limits::{QueryCancellation, supervise, value_limit};
+use crate::errors::{SqlError, bad, ended, in_whole_text};
+use crate::limits::{LENGTH, QueryCancellation, supervise, value_limit, with_time};
 use crate::plan::PlanHints;
 use crate::text::{Parameters, Tokens};
 use crate::values::coercion::RowIdAliases;
@@ -344,7 +344,7 @@ impl Session {
         let SqlConnection { sqlite, shared, relations, .. } = &self.connection;
         for at in tokens.indexes().filter(|at| tokens.is_word(*at) || tokens.kind(*at) == TK_STRING) {
             let Some(relation) = Relation::named(&tokens.name(at)) else { continue };
-            let is_column = || tables.iter().any(|table| crate::transaction::column_of(table, relation.name).is_ok());
+            let is_column = || tables.iter().any(|table| crate::catalog::column_of(table, relation.name).is_ok());
             if !relations.borrow().contains(relation.name)
                 && !is_column()
                 && self.view().readable_ignoring_case(relation.name).is_empty()

@@ -101,7 +101,7 @@ fn is_as_scanned(value: &Value) -> bool {
 /// The position of a column (`None` for the id), and the rows that begin with its minimum or maximum.
 fn path_to_end(table: &Arc<Table>, name: &str, greatest: bool) -> Option<(Option<usize>, RowsToRead, Walk)> {
     let sign = if greatest { "-" } else { "" };
-    if matches!(crate::transaction::place(table, name), Ok(None)) {
+    if matches!(crate::catalog::place(table, name), Ok(None)) {
         let walk = if greatest { Walk::Backward } else { Walk::Forward };
         // Untyped ids that sort as texts may spell numbers, for which a scan gives a warning.
         let may_warn = table.id_type() == Some(ColumnType::Any) && !table.has_numeric_ids();

@@ -132,7 +132,7 @@ pub(crate) const NOW_MS: u64 = 1_000_000_000_000;
 
 /// An empty SQLite with its own functions, and the collation of timestamps.
 pub(crate) fn oracle() -> Connection {
-    let plain = crate::limits::authorizer::open().unwrap();
+    let plain = crate::limits::sandbox::open().unwrap();
     let shared = Arc::<super::connection::Shared>::default();
     shared.now_ms.store(NOW_MS, std::sync::atomic::Ordering::Relaxed);
     crate::values::register_functions(&plain, &shared, false).unwrap();

@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::last_write::LastWrite;
 use super::session::Session;
-use crate::dml::LastWrite;
 use crate::errors::SqlError;
-use crate::files::quoted;
-use crate::text::{Tokens, words};
+use crate::text::{Tokens, quoted, words};
 use crate::values::{Context, NOT_CONVERTED};
 use ddb_model::{Table, ViewDefinition};
 

@@ -5,8 +5,7 @@ use std::ops::Range;
 
 use sqlite3_parser::dialect::TokenType::*;
 
-use crate::parse::{parameter, position_of};
-use crate::text::{Boundary, Numbering, ParameterCounter, Tokens};
+use crate::text::{Boundary, Numbering, ParameterCounter, Tokens, parameter, position_of};
 use ddb_model::{SqlParams, Value};
 
 const ID_NAMES: [&str; 5] = ["id", "row_id", "rowid", "_rowid_", "oid"];
@@ -52,7 +51,7 @@ pub struct IdHint {
 
 impl FirstId {
     /// The candidates of statements whose row ids are in the columns with these names.
-    pub(super) fn in_columns(tokens: &Tokens<'_>, id_names: &[&str]) -> FirstId {
+    pub(crate) fn in_columns(tokens: &Tokens<'_>, id_names: &[&str]) -> FirstId {
         let mut found = FirstId::default();
         let mut boundary = Boundary::default();
         let mut start = 0;

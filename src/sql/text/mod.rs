@@ -1,31 +1,37 @@
-//! The text of SQL: its tokens, and what follows from them before anything runs.
+//! The text of SQL: its tokens, and what follows from them without any schema.
 //!
-//! `lexer` makes the tokens. In them `words` finds what to warn about, and `table_references` the tables.
-//! `ambiguous_names` resolves names that differ only in case.
-//! `parameters` and `driver_statement` bind arguments, by their `numbering`.
+//! `lexer` makes the tokens. In them `words` finds what to warn about, and `trigger_parts` cuts a trigger. `names` quotes
+//! and compares names, and `ambiguous_names` resolves those that differ only in case. `parameters` binds arguments, by their
+//! `numbering`. Declarations are translated from an `ast`.
 
 mod ambiguous_names;
-mod driver_statement;
+mod ast;
+mod dump_start;
 mod lexer;
+mod names;
 mod numbering;
 mod parameters;
 mod past_name;
 mod schema_names;
 mod simple_select;
-mod table_references;
 mod text_cache;
+mod trigger_parts;
 pub(crate) mod words;
 
-pub use driver_statement::DriverStatement;
+pub use dump_start::{DUMP_START, is_dump};
 pub use lexer::{Unterminated, find_semicolon, possible_names, unquoted_tokens};
-pub use table_references::TableReferences;
 
 pub(crate) use ambiguous_names::{distinct_names, resolve};
+pub(crate) use ast::{plain, single_word, with_tree};
 pub(crate) use lexer::{Boundary, Tokens, is_word, lex, unquote, with_normalized_names};
-pub(crate) use numbering::{Numbering, ParameterCounter, ParameterTable, check_dollar_order};
-pub(crate) use parameters::{ParameterFlags, Parameters, any_text};
-pub(crate) use past_name::{Moment, past_names, split_past_name};
+pub(crate) use names::{alike, check_schema, quoted, unquoted};
+pub(crate) use numbering::{
+    INPUT, MAX_PARAMETERS, Numbering, ParameterCounter, ParameterTable, check_dollar_order, numbered, parameter,
+    position_of,
+};
+pub(crate) use parameters::{Parameters, any_text};
+pub(crate) use past_name::{Moment, split_past_name};
 pub(crate) use schema_names::unknown_schema;
-pub(crate) use simple_select::SimpleSelect;
-pub(crate) use table_references::TABLE_FUNCTIONS;
+pub(crate) use simple_select::{IdCondition, SimpleSelect};
 pub(crate) use text_cache::{MAX_CACHED_TEXT_BYTES, TextCache};
+pub(crate) use trigger_parts::{Timing, TriggerParts};

@@ -9,7 +9,7 @@ use crate::errors::invalid;
 use ddb_model::{Failure, SqlErrorKind, SqlParams, SqlQuery, Value};
 
 /// SQLite's limit on the number of parameters.
-pub(super) const MAX_PARAMETERS: usize = 32_766;
+pub(crate) const MAX_PARAMETERS: usize = 32_766;
 
 /// The two ways to number parameters. In both, `?2` is number 2, and `?` follows the highest number before it.
 #[derive(Clone, Copy, Default)]
@@ -53,7 +53,7 @@ impl<'a> ParameterCounter<'a> {
 pub(crate) struct ParameterTable<'a> {
     counter: ParameterCounter<'a>,
     /// The first name of each parameter, with its sign, or else `?`.
-    pub(super) names: Vec<&'a str>,
+    pub(crate) names: Vec<&'a str>,
     /// The position of each use, and its index in `names`.
     pub(crate) uses: Vec<(usize, usize)>,
 }
@@ -69,7 +69,7 @@ impl<'a> ParameterTable<'a> {
     }
 
     /// Adds the next use, and returns its index in `names`; `None` if its number is out of range.
-    pub(super) fn add(&mut self, position: usize, token: &'a str) -> Option<usize> {
+    pub(crate) fn add(&mut self, position: usize, token: &'a str) -> Option<usize> {
         let index = self.counter.number(token).filter(|number| (1..=MAX_PARAMETERS).contains(number))? - 1;
         self.names.resize(self.counter.highest, "?");
         if self.names[index] == "?" {
@@ -111,6 +111,24 @@ pub(crate) fn check_dollar_order(SqlQuery { text, params }: &SqlQuery) -> Result
         }
     }
     Ok(())
+}
+
+/// The beginning of the names of ddb's own parameters, which a number follows.
+pub(crate) const INPUT: &str = "_ddb_";
+
+/// The name of the parameter with that number, from 1.
+pub(crate) fn numbered(number: usize) -> String {
+    format!("_p{number}")
+}
+
+/// The text that replaces a parameter.
+pub(crate) fn parameter<'a>(token: &'a str, counter: &mut ParameterCounter<'a>) -> String {
+    counter.number(token).map_or_else(|| token.into(), |number| format!(":{}", numbered(number)))
+}
+
+/// The inverse of `numbered`.
+pub(crate) fn position_of(name: &str) -> Option<usize> {
+    name.strip_prefix("_p")?.parse().ok()
 }
 
 #[cfg(test)]

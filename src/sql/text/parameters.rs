@@ -8,9 +8,6 @@ use sqlite3_parser::dialect::TokenType::TK_VARIABLE;
 
 use super::lexer::Tokens;
 use super::numbering::{MAX_PARAMETERS, ParameterTable};
-use crate::functions::has_slow_pattern;
-use crate::values::has_ambiguous_number;
-use crate::values::moment::is_relative;
 use ddb_model::{SqlParams, Value};
 
 /// Up to this many uses, parameters stay as they are written.
@@ -19,31 +16,6 @@ const MAX_KEPT: usize = 500;
 /// Whether the value of any parameter is a text that passes `predicate`.
 pub(crate) fn any_text(params: &SqlParams, predicate: fn(&str) -> bool) -> bool {
     params.values().any(|value| matches!(value, Value::Text(text) | Value::Json(text) if predicate(text)))
-}
-
-/// What the values of a request's parameters change about how its statements are prepared.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct ParameterFlags {
-    /// Whether one would be slow as a pattern of LIKE or GLOB.
-    pub(crate) has_slow_pattern: bool,
-    /// Whether one is a time such as `now`.
-    pub(crate) has_relative_time: bool,
-    /// Whether one is a number that may have to be converted to or from a text.
-    pub(crate) has_ambiguous_number: bool,
-    /// Whether one is any number, or spells one.
-    pub(crate) has_number: bool,
-}
-
-impl ParameterFlags {
-    pub(crate) fn of(params: &SqlParams) -> ParameterFlags {
-        let has_ambiguous_number = has_ambiguous_number(params);
-        ParameterFlags {
-            has_slow_pattern: has_slow_pattern(params),
-            has_relative_time: any_text(params, is_relative),
-            has_ambiguous_number,
-            has_number: has_ambiguous_number || params.values().any(|value| matches!(value, Value::Int(_))),
-        }
-    }
 }
 
 /// The parameters as the user wrote them, and as SQLite knows them.

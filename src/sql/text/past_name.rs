@@ -1,10 +1,5 @@
 //! The names of tables in the past, such as `"users@41"`. No table has an `@` in its own name.
 
-use std::collections::BTreeSet;
-
-use super::lexer::Tokens;
-use super::table_references::TableReferences;
-
 /// What follows the `@`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Moment {
@@ -31,15 +26,4 @@ pub(crate) fn split_past_name(name: &str) -> Option<(&str, Moment)> {
         "snapshot" => Some((table, Moment::Snapshot)),
         _ => is_number.then(|| (table, Moment::Revision(suffix.parse().unwrap_or(u64::MAX)))),
     }
-}
-
-/// Those that stand where a statement reads a table.
-pub(crate) fn past_names(tokens: &Tokens<'_>) -> BTreeSet<String> {
-    let is_candidate = |at: usize| tokens.text(at).contains('@') && split_past_name(&tokens.name(at)).is_some();
-    if !tokens.indexes().any(is_candidate) {
-        return BTreeSet::new();
-    }
-    let mut names = TableReferences::read_by(tokens);
-    names.retain(|name| split_past_name(name).is_some());
-    names
 }

@@ -74,7 +74,7 @@ impl SimpleSelect {
 
     /// Of the conditions that all rows pass, the first that compares `id` or `row_id` with one value, or else any column,
     /// which may be the key of an exact table.
-    pub(super) fn id_condition(&self, tokens: &Tokens<'_>) -> Option<IdCondition> {
+    pub(crate) fn id_condition(&self, tokens: &Tokens<'_>) -> Option<IdCondition> {
         let top = || tokens.top_level(self.filter.clone());
         // With these, an AND may be a part of a condition.
         if top().any(|at| matches!(tokens.kind(at), TK_OR | TK_BETWEEN | TK_CASE)) {
@@ -106,7 +106,7 @@ impl SimpleSelect {
 
 /// `column = …`, with the name in lower case.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct IdCondition {
+pub(crate) struct IdCondition {
     column: String,
     value: Operand,
 }
@@ -118,11 +118,11 @@ enum Operand {
 }
 
 impl IdCondition {
-    pub(super) fn names_id(&self) -> bool {
+    pub(crate) fn names_id(&self) -> bool {
         matches!(self.column.as_str(), "id" | "row_id")
     }
 
-    pub(super) fn to_filter(&self, params: Option<&SqlParams>) -> Option<Filter> {
+    pub(crate) fn to_filter(&self, params: Option<&SqlParams>) -> Option<Filter> {
         let text = match &self.value {
             Operand::Literal(text) => text.clone(),
             Operand::Parameter { index, name } => {

@@ -2,7 +2,8 @@
 
 use std::collections::HashSet;
 
-use sqlite3_parser::dialect::TokenType::{self, TK_LP};
+use sqlite3_parser::dialect::TokenType;
+use sqlite3_parser::dialect::TokenType::{TK_CTIME_KW, TK_LP};
 
 use super::lexer::{Tokens, is_word, lex, unquote};
 use crate::limits::Reservation;
@@ -40,6 +41,31 @@ pub(crate) fn add_word(
         words.insert(unquote(token).into_owned());
     }
     Ok(())
+}
+
+/// Their results may differ from run to run, or from shard to shard.
+const VOLATILE_FUNCTIONS: [&str; 11] = [
+    "date",
+    "datetime",
+    "julianday",
+    "last_insert_rowid",
+    "random",
+    "randomblob",
+    "strftime",
+    "time",
+    "timediff",
+    "total_changes",
+    "unixepoch",
+];
+
+pub(crate) fn calls_volatile_function(text: &str) -> bool {
+    let mut follows_function = false;
+    lex(text).any(|(bytes, kind)| {
+        let name = unquote(&text[bytes]).to_ascii_lowercase();
+        let is_call = follows_function && matches!(kind, Ok(TK_LP));
+        follows_function = VOLATILE_FUNCTIONS.contains(&name.as_str());
+        is_call || matches!(kind, Ok(TK_CTIME_KW))
+    })
 }
 
 #[cfg(test)]

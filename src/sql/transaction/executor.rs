@@ -3,35 +3,32 @@
 mod draft_writes;
 mod driver_results;
 
-pub use driver_results::indirect_changes;
-
 use std::rc::Rc;
 use std::sync::Arc;
 
 use rusqlite::functions::FunctionFlags;
 
-use super::read_set::ReadSet;
 use super::write_set::WriteSet;
-use crate::catalog::generate::integer_key;
 use crate::catalog::{Scope, select_for};
 use crate::ddl::IndexOwners;
-use crate::dml::{ComputedRows, LastWrite, NewIds};
+use crate::dml::NewIds;
 use crate::errors::{SqlError, at_statement, mistake};
-use crate::files::quoted;
 use crate::full_text::kept_changes;
 use crate::limits::{Budget, QueryCancellation, Reservation};
 use crate::parse::{Statement, Statements};
 use crate::plan::VtabColumn;
-use crate::query::{KeyCheck, Notes, PastTables, PoolKey, Query, Session, SqlConnection};
-use crate::values::{ROWID_NAMES, row_value, value};
+use crate::query::{
+    ComputedRows, KeyCheck, LastWrite, Notes, PastTables, PoolKey, Query, ReadSet, Session, SqlConnection,
+};
+use crate::text::{INPUT, quoted};
+use crate::values::{row_value, value};
 use ddb_model::{
     Code, ColumnType, EIGHTH_EDITION, Effect, Failure, Part, Reason, Refusal, RowKey, ScriptStep, SqlContext,
     SqlResult, Table, TableKind, TableRight, Value, Write,
 };
 use ddb_store::{Draft, StoreError, View};
 
-/// The beginning of the names of ddb's own parameters, which a number follows.
-pub(crate) const INPUT: &str = "_ddb_";
+pub use driver_results::indirect_changes;
 
 /// The value of such a parameter, after the type of its column.
 pub(crate) type Input<'v> = (ColumnType, &'v Value);
@@ -196,7 +193,7 @@ impl<'a> Executor<'a> {
         {
             results.push(counts);
         } else if statements.is_undo && !self.is_dry_run {
-            results = crate::undo::fit_answer(results);
+            results = crate::migration::fit_answer(results);
         }
         Ok(results)
     }
@@ -428,7 +425,7 @@ pub(crate) fn open(
             .and_then(|()| ComputedRows::register(sqlite, shared))
             .and_then(|()| row_value::register(sqlite))
             .and_then(|()| crate::trigger::register_raise(sqlite, shared))
-            .and_then(|()| if is_for_undo { crate::undo::register(sqlite, shared) } else { Ok(()) })
+            .and_then(|()| if is_for_undo { crate::migration::register(sqlite, shared) } else { Ok(()) })
             .map_err(|error| session.map_error(&error))?;
     }
     let session = Rc::new(session);
@@ -455,34 +452,4 @@ pub(crate) fn id_of(table: &Table) -> String {
     } else {
         table.id_name().into()
     }
-}
-
-/// The position of a column, whose name is case-insensitive.
-pub(crate) fn column_of(table: &Table, name: &str) -> Result<usize, Failure> {
-    let exact = table.column(name);
-    if exact.is_ok() {
-        return Ok(exact?);
-    }
-    let mut alike = (0..table.columns.len()).filter(|place| table.columns[*place].name.eq_ignore_ascii_case(name));
-    match (alike.next(), alike.next()) {
-        (Some(place), None) => Ok(place),
-        _ => Ok(exact?),
-    }
-}
-
-/// The position of a column to write; `None` for the row id.
-pub(crate) fn place(table: &Table, name: &str) -> Result<Option<usize>, Failure> {
-    if name.eq_ignore_ascii_case(VtabColumn::RowId.name(table)) {
-        return Ok(None);
-    }
-    let place = match column_of(table, name) {
-        Err(failure) if ROWID_NAMES.iter().any(|rowid| rowid.eq_ignore_ascii_case(name)) => {
-            if table.has_rowid() {
-                return Ok(None);
-            }
-            integer_key(table).ok_or(failure)?
-        }
-        place => place?,
-    };
-    Ok(Some(place).filter(|place| Some(*place) != table.id_column()))
 }

@@ -2,19 +2,20 @@
 //! here as well.
 //!
 //! An `open_transaction` has its `executor` run the statements in order. The draft follows the rules of the store.
-//! `write_set` collects the changes, and `read_set` what they depend on. An `interactive` transaction gets its
+//! `write_set` collects the changes. An `interactive` transaction gets its
 //! statements one by one, or as `repeated_steps`. Any can become `large`.
 
 mod command;
+mod deferred_writes;
+mod describe;
 mod encoded_steps;
 mod executor;
 mod interactive;
 mod large;
 mod open_transaction;
-mod read_ranges;
-mod read_set;
 mod repeated_steps;
 mod settings;
+mod stable_key;
 mod write_set;
 
 #[cfg(test)]
@@ -31,14 +32,14 @@ mod prepared_commit_tests;
 mod tests;
 
 pub use command::{command_effect, command_footprint, command_remarks};
+pub use describe::describe;
 pub use executor::indirect_changes;
 pub use interactive::InteractiveTransaction;
 pub use large::LargeLimits;
 pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};
-pub use settings::{Overrides, Setting};
+pub use settings::Overrides;
 
-pub(crate) use executor::{Executor, INPUT, Input, by_id, column_of, id_of, open, place, target};
-pub(crate) use read_set::ReadSet;
+pub(crate) use executor::{Executor, Input, by_id, id_of, open, target};
 
 #[cfg(test)]
 pub(crate) use tests::{Tables, school, shown};

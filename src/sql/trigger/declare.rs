@@ -1,47 +1,20 @@
 //! Creates and drops triggers, and makes them follow renames. SQLite checks and rewrites their texts.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::SqlError;
 use crate::catalog::generate::table_sql;
 use crate::catalog::{Kind, Scratch};
-use crate::ddl::{alike, check_rename};
-use crate::errors::{bad, said};
-use crate::files::quoted;
-use crate::parse::refused;
+use crate::ddl::check_rename;
+use crate::errors::{bad, refused, said};
+use crate::query::used_tables;
+use crate::text::{alike, quoted};
 use crate::transaction::Executor;
-use crate::{SqlError, TableReferences};
 use ddb_model::{Alteration, Code, Definition, Effect, Failure, MAIN, Need, Table, Trigger, Write, quote_if_needed};
-use ddb_store::View;
 
 /// The most triggers of a table, and the most bytes of their texts. Each change of its schema writes them again.
 const MAX_TRIGGERS: usize = 200;
 const MAX_BYTES: usize = 512 << 10;
-
-/// The tables and views that a text names, also by their vector indexes.
-fn named_tables(view: &View, sql: &str) -> Result<Vec<String>, Failure> {
-    let references = TableReferences::of(sql)?;
-    let searched = references.searched_indexes.iter().flat_map(|name| crate::find_vector_indexes(view.shown(), name));
-    Ok(references.tables.iter().cloned().chain(searched.map(|index| index.table.name.clone())).collect())
-}
-
-/// The same, also through views and as external content.
-pub(crate) fn used_tables(view: &View, sql: &str) -> Result<BTreeSet<String>, Failure> {
-    let (mut found, mut pending) = (BTreeSet::new(), named_tables(view, sql)?);
-    while let Some(name) = pending.pop() {
-        let name = crate::SearchIndexes::docsize_owner(view, &name).unwrap_or(name);
-        let table = view.named_ignoring_case(&name).into_iter().min_by_key(|table| table.name != name);
-        if found.insert(table.as_ref().map_or(name, |table| table.name.clone()))
-            && let Some(table) = table
-        {
-            pending.extend(table.external_content().map(String::from));
-            if let Some(definition) = table.view() {
-                pending.extend(named_tables(view, &definition.select)?);
-            }
-        }
-    }
-    Ok(found)
-}
 
 pub(crate) fn alterations(write: &Write) -> &[Alteration] {
     match write {

@@ -5,17 +5,16 @@ use std::mem::replace;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::parse::{Timing, TriggerParts};
-use super::program::{Program, RowParameter, Step, with_row_names};
+use super::program::{Program, Step, with_row_names};
 use crate::SqlError;
-use crate::ddl::alike;
 use crate::dml::Layout;
 use crate::errors::bad;
 use crate::limits::supervise;
 use crate::parse::{OnClash, Statement};
 use crate::query::{PoolKey, Purpose, Session};
-use crate::text::Tokens;
+use crate::text::{Timing, Tokens, TriggerParts, alike};
 use crate::transaction::{Executor, Input, open};
+use crate::values::RowParameter;
 use ddb_model::{Code, ColumnType, Failure, Reason, Row, ScriptStep, Table, TriggerEvent, Write};
 
 /// The most triggers that run within each other.

@@ -1,6 +1,6 @@
 //! Triggers. They run here, on the draft, so the log has only the resulting rows.
 //!
-//! `parse` cuts a `CREATE TRIGGER` into its parts, and `declare` stores it and makes it follow renames. A `program` is its
+//! `parse` reads a `CREATE TRIGGER`, and `declare` stores it and makes it follow renames. A `program` is its
 //! statements with parameters for `NEW` and `OLD`. `rows` changes one row at a time, with the actions of foreign keys, and
 //! has `fire` run the programs. `commands` does that for writes other than SQL.
 
@@ -20,7 +20,7 @@ mod tests;
 pub use commands::{CommandOutput, run_with_triggers};
 pub use privileges::{has_raise, is_conditional_insert};
 
-pub(crate) use declare::{alter_statements, alterations, binds_views, outline, used_tables};
+pub(crate) use declare::{alter_statements, alterations, binds_views, outline};
 pub(crate) use fire::Firing;
-pub(crate) use parse::{TriggerParts, parse_create};
-pub(crate) use program::{RowParameter, register_raise};
+pub(crate) use parse::parse_create;
+pub(crate) use program::register_raise;

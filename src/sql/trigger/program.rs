@@ -10,51 +10,21 @@ use std::sync::Arc;
 use rusqlite::functions::FunctionFlags;
 use sqlite3_parser::dialect::TokenType::*;
 
-use super::parse::{Timing, TriggerParts};
 use super::row_names::{is_qualifier, table_columns};
-
-use crate::dml::text_of;
 use crate::errors::{SqlError, rowid_hint};
 use crate::parse::{Statement, cut};
 use crate::query::{Notes, Session, Shared};
-use crate::text::{ParameterFlags, TextCache, Tokens, words};
-use crate::transaction::{Executor, INPUT, place};
-use crate::values::{COLLATE, value};
-use ddb_model::{Code, ColumnType, Failure, Ids, Reason, Refusal, Table, Trigger, TriggerEvent, Value, sql_literal};
+use crate::text::{INPUT, TextCache, Timing, Tokens, TriggerParts, words};
+use crate::transaction::Executor;
+use crate::values::value::text_of;
+use crate::values::{COLLATE, ParameterFlags, RowParameter, value};
+use ddb_model::{Code, ColumnType, Failure, Reason, Refusal, Table, Trigger, TriggerEvent, Value, sql_literal};
 
 const RAISE: &str = "_ddb_raise";
 /// The most characters of its message, which may be stored as an answer.
 const MAX_MESSAGE_CHARS: usize = 2_000;
 
 static PARSED: TextCache<Statement> = TextCache::new();
-
-/// The parameter for a column of `NEW` or `OLD`. Its name has all that a prepared statement depends on.
-pub(crate) struct RowParameter {
-    pub(super) is_new: bool,
-    /// `None` for the row id.
-    pub(crate) place: Option<usize>,
-    /// The type by which it is compared.
-    pub(crate) kind: ColumnType,
-    pub(crate) is_nocase: bool,
-}
-
-impl RowParameter {
-    pub(crate) fn parse(name: &str) -> Option<RowParameter> {
-        let mut parts = name.strip_prefix(INPUT)?.split('_');
-        let (is_new, place) = (parts.next()? == "new", parts.next()?.parse().ok());
-        Some(RowParameter { is_new, place, kind: ColumnType::parse(parts.next()?)?, is_nocase: parts.next().is_some() })
-    }
-
-    fn of(table: &Table, is_new: bool, column: &str) -> Option<RowParameter> {
-        let place = place(table, column).ok()?;
-        let kind = match place.map(|place| table.columns[place].kind) {
-            None if table.ids() == Ids::Int => ColumnType::Int,
-            None | Some(ColumnType::Decimal(_) | ColumnType::Exact(_)) => ColumnType::Variant,
-            Some(kind) => kind,
-        };
-        Some(RowParameter { is_new, place, kind, is_nocase: place.is_some_and(|place| table.is_nocase(place)) })
-    }
-}
 
 impl fmt::Display for RowParameter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use sqlite3_parser::dialect::TokenType::*;
 
-use super::declare::{outline, used_tables};
-use crate::catalog::Scratch;
+use super::declare::outline;
+use crate::catalog::{Scratch, place};
 use crate::errors::SqlError;
 use crate::limits::{Budget, QueryCancellation};
+use crate::query::used_tables;
 use crate::text::Tokens;
-use crate::transaction::place;
 use ddb_model::Table;
 use ddb_store::View;
 

@@ -8,14 +8,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::fire::RowEvent;
-use super::parse::Timing;
 use crate::SqlError;
-use crate::dml::{RowUpdate, delete, integer_key, text_of};
+use crate::dml::{RowUpdate, delete, integer_key};
 use crate::errors::bad;
 use crate::limits::supervise;
 use crate::parse::OnClash;
 use crate::plan::VtabColumn;
+use crate::text::Timing;
 use crate::transaction::Executor;
+use crate::values::value::text_of;
 use ddb_model::{Action, Cell, Failure, Ids, MAX_SCRIPT_ROWS, Reason, Row, RowKey, Table, Value, Write};
 use ddb_store::ParentChange;
 

@@ -207,6 +207,6 @@ fn results_that_are_too_large_to_store_are_added_up() {
         rows: vec![vec![Value::Text(name(number)), Value::Int(2)]],
         changed: None,
     };
-    let results = super::fit_answer((0..5_000).map(result).collect());
-    assert_eq!((results.len(), super::UndoCounts::of(&results).tables["all tables"].deleted), (1, 10_000));
+    let results = crate::migration::fit_answer((0..5_000).map(result).collect());
+    assert_eq!((results.len(), crate::UndoCounts::of(&results).tables["all tables"].deleted), (1, 10_000));
 }

@@ -4,15 +4,14 @@
 //! A kept row gets back each value that nobody has changed since. An inserted row goes, unless somebody has changed it. A
 //! later row stays. The rows that the migration deleted come back.
 
-use super::functions::{Cause, affinity_name};
-use super::migration::Pair;
 use super::row_match::{State, any, chain, differ, key_of, same};
 use super::rows::{
     RowStatements, checked, count, count_if, insert, insert_original, is_written_since, refuse, refuse_any,
     refuse_with, row_values, stored, text,
 };
 use super::script::UndoOptions;
-use crate::files::quoted;
+use crate::migration::{Cause, Pair, affinity_name};
+use crate::text::quoted;
 use ddb_model::{ColumnDefault, quote_if_needed, sql_literal};
 
 pub(super) struct Merge<'p> {

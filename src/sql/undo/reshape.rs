@@ -7,14 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::definition::{is_same_declaration, is_same_text};
-use super::migration::{Migration, Pair};
-use super::names::{Move, in_order, unused};
 use crate::SqlError;
 use crate::catalog::Scratch;
 use crate::catalog::generate::table_sql;
-use crate::ddl::alike;
 use crate::limits::{Budget, QueryCancellation, supervise};
+use crate::migration::{Migration, Move, Pair, in_order, is_same_declaration, is_same_text, unused};
+use crate::text::alike;
 use ddb_model::{Failure, Table, quote_if_needed};
 use ddb_store::View;
 

@@ -4,10 +4,9 @@
 //! column. `ddb_earlier` and `ddb_later` tell that. Only a rebuild needs the primary key. Values are equal only if their
 //! types and bytes are, so `=` merely finds a row through its index, and `ddb_same` decides.
 
-use super::migration::{Migration, Pair};
 use super::rows::text;
-use crate::files::quoted;
-use crate::text::Moment;
+use crate::migration::{Migration, Pair};
+use crate::text::{Moment, quoted};
 use crate::transaction::id_of;
 use ddb_model::{Table, quote_if_needed};
 

@@ -2,11 +2,10 @@
 //!
 //! The checks run before any statement writes. Each is a `CASE`, which alone has an order of evaluation.
 
-use super::functions::Cause;
 use super::merge::Merge;
-use super::migration::{Migration, Pair};
 use super::row_match::{State, any, differ};
 use super::script::UndoOptions;
+use crate::migration::{Cause, Migration, Pair};
 use ddb_model::{Table, Value, quote_if_needed, sql_literal};
 
 /// The statements for a table's rows.

@@ -5,18 +5,16 @@
 
 use std::sync::Arc;
 
-use super::definition::{has_same_index, index_name, index_text, is_same_text};
-use super::migration::{Migration, Pair};
-use super::preconditions::refusal;
 use super::reshape::Reshape;
 use super::row_match::State;
 use super::rows::{row_statements, text};
 use crate::SqlError;
 use crate::catalog::generate::{separate_indexes, table_sql};
-use crate::ddl::alike;
 use crate::full_text::{content_tables, has_restricted_readers, rank_statement};
 use crate::limits::QueryCancellation;
-use crate::trigger::used_tables;
+use crate::migration::{Migration, Pair, has_same_index, index_name, index_text, is_same_text, refusal};
+use crate::query::used_tables;
+use crate::text::alike;
 use ddb_model::{Code, Failure, ForeignKey, Index, Table, quote_if_needed, utc_ms};
 use ddb_store::{ChangedObject, RowChanges, View};
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Migration, UndoCounts, UndoOptions, explain_undo_failure};
+use super::UndoOptions;
+use crate::migration::{Migration, UndoCounts, explain_undo_failure};
 use crate::transaction::Tables;
 use crate::{QueryCancellation, SqlError};
 use ddb_model::{Alteration, Code, Constraint, Failure, Write};

@@ -5,7 +5,7 @@
 
 use rusqlite::types::ValueRef;
 
-use crate::parse::refused;
+use crate::errors::refused;
 use ddb_model::{Cell, Code, ColumnType, Decimal, Failure, Table, Value, parse_vector, spelling};
 
 /// Converts an SQL value to a `Value`.

@@ -6,7 +6,7 @@ use rusqlite::{Connection, Error, Result, ffi};
 use serde::{Deserialize, Serialize};
 
 use crate::errors::stopped;
-use crate::limits::authorizer::LENGTH;
+use crate::limits::LENGTH;
 
 /// The SQL function that packs its arguments.
 pub(crate) const PACK: &str = "_ddb_pack";

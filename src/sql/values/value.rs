@@ -167,3 +167,16 @@ pub(crate) fn answered(value: ValueRef<'_>) -> Value {
         }
     }
 }
+
+/// A value as text; `None` for null.
+pub(crate) fn text_of(value: &Value) -> Option<String> {
+    match value {
+        Value::Null => None,
+        Value::Text(text) => Some(text.clone()),
+        other => {
+            let mut text = String::new();
+            other.write_json(&mut text);
+            Some(text)
+        }
+    }
+}

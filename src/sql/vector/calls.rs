@@ -5,8 +5,7 @@
 use sqlite3_parser::dialect::TokenType::{TK_AS, TK_LP, TK_MATERIALIZED, TK_NOT, TK_SEMI, TK_STRING, TK_VARIABLE};
 
 use crate::errors::bad;
-use crate::text::{Numbering, ParameterCounter, Tokens};
-use crate::transaction::INPUT;
+use crate::text::{INPUT, Numbering, ParameterCounter, Tokens};
 use ddb_model::{Failure, SqlParams, Value};
 
 pub(crate) const TOP_K: &str = "vector_top_k";

@@ -11,8 +11,7 @@ use rusqlite::{Connection, Error, Result};
 use super::distance::distance;
 use super::print::vector_text;
 use crate::functions::PURE;
-use crate::limits::HeapCharge;
-use crate::limits::authorizer::LONG_VALUE;
+use crate::limits::{HeapCharge, LONG_VALUE};
 use ddb_model::{self as model, DIMENSION_BYTES, Metric, VECTOR_INDEX_MARKER, VectorError, parse_vector, vector_blob};
 
 pub(crate) const NAMES: [&str; 5] =

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use crate::catalog::generate::integer_key;
-use crate::ddl::alike;
 use crate::plan::VtabColumn;
+use crate::text::alike;
 use ddb_model::{Table, VectorIndex, normalize_name};
 
 /// A vector index with its table.

@@ -122,6 +122,6 @@ fn scan(
         rows += 1;
         visit(&cursor)?;
     }
-    gate.scans.note(table, &ReadPlan::default(), rows);
+    ReadPlan::default().note(&gate.scans, table, rows);
     Ok(())
 }

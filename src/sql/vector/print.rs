@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn numbers_are_printed_as_by_sqlite() {
-        let sqlite = crate::limits::authorizer::open().unwrap();
+        let sqlite = crate::limits::sandbox::open().unwrap();
         let mut printf = sqlite.prepare("SELECT printf('%g', ?)").unwrap();
         let edges =
             [0.0, -0.0, 1e5, 1e6, 999_999.5, 100_000.5, 1_234_565.0, 1e-4, 9.999_999e-5, f32::MAX, f32::INFINITY];

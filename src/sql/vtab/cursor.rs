@@ -11,19 +11,19 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use ordered_groups::Group;
 use rusqlite::fallible_iterator::FallibleIterator as _;
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::vtab::{Context, Filters, VTabCursor, sqlite3_vtab_cursor};
 use rusqlite::{Error, Result, ffi};
+use temporary_index::HashIndex;
 
-use super::exact_bounds::ExactBound;
-use super::exact_bounds::tight_range;
+use super::exact_bounds::{ExactBound, tight_range};
 use super::grouped::Grouped;
 use super::pushdown::Test;
 use super::vtab::Source;
 use crate::errors::stopped;
-use crate::limits::authorizer::LONG_VALUE;
-use crate::limits::{Reservation, spare_next_allocation};
+use crate::limits::{LONG_VALUE, Reservation, spare_next_allocation};
 use crate::plan::{
     BYTES_PER_VALUE, ReadPlan, RowsToRead, Sign, Sought, VtabColumn, combined_bytes, keeps_order, ordered_ranges, reach,
 };
@@ -32,8 +32,6 @@ use crate::values::value;
 use ddb_model::{Failure, RowIdPlan, Value, Walk, covered_columns};
 use ddb_mutants::{Mutant, on};
 use ddb_store::{RowCursor, StoreError, View};
-use ordered_groups::Group;
-use temporary_index::HashIndex;
 
 /// The number of skipped rows between checks whether the query has to end: SQLite does not check while it gets no rows.
 const LOOK: u32 = 1_000;
@@ -89,7 +87,7 @@ impl Drop for Cursor {
         self.note_reads();
         // Without a plan it was never used.
         if self.plan.is_some() {
-            self.source.gate.scans.note(&self.source.table, &self.current, self.examined);
+            self.current.note(&self.source.gate.scans, &self.source.table, self.examined);
         }
     }
 }
@@ -398,7 +396,7 @@ unsafe impl VTabCursor for Cursor {
             if let Some((_, plan)) =
                 self.plan.as_ref().filter(|(_, plan)| plan.bounds.is_empty() && plan.alternatives.is_empty())
             {
-                self.source.gate.scans.note(&self.source.table, plan, 0);
+                plan.note(&self.source.gate.scans, &self.source.table, 0);
             }
         }
 

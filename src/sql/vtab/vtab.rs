@@ -18,12 +18,10 @@ use rusqlite::vtab::{IndexInfo, Module, VTab, VTabConnection, sqlite3_vtab};
 use rusqlite::{Connection, Error, Result};
 
 use super::cursor::{Cursor, catch_panic};
-use crate::files::quoted;
 use crate::limits::QueryCancellation;
 use crate::plan::{IndexDirections, ReadPlan, VtabColumn};
-use crate::query::{Notes, PastSource, Request, Shared};
-use crate::text::distinct_names;
-use crate::transaction::ReadSet;
+use crate::query::{Notes, PastSource, ReadSet, Request, Shared};
+use crate::text::{distinct_names, quoted};
 use crate::values::untyped::ID_COLLATION;
 use ddb_model::{ColumnType, ExactType, Table};
 use ddb_store::View;
@@ -176,7 +174,7 @@ pub(crate) fn parse_type(declared: &str) -> (ColumnType, Option<String>) {
     let source = words.next_if(|word| word.starts_with('_')).and_then(decode);
     if words.next_if_eq(&"exact").is_some() {
         let name = words.next().filter(|word| *word != "untyped").unwrap_or_default();
-        return (ColumnType::Exact(crate::ddl::exact_type(name)), source);
+        return (ColumnType::Exact(crate::values::exact_type(name)), source);
     }
     (
         words

@@ -285,6 +285,39 @@ fn the_service_has_no_import_cycle() {
     assert_eq!((cyclic(imports), cyclic(folders)), (Vec::new(), Vec::new()));
 }
 
+/// The folders of the crate `sql`, from the lowest layer up.
+const SQL_LAYERS: [&[&str]; 4] = [
+    &["text", "errors", "limits"],
+    &["values", "functions", "plan", "vtab", "catalog", "vector", "full_text", "remote", "migration", "query"],
+    &["parse", "ddl", "dml", "trigger", "transaction"],
+    &["files", "undo"],
+];
+
+#[test]
+fn no_layer_of_sql_imports_from_a_higher_one() {
+    let layer = |folder: &str| SQL_LAYERS.iter().position(|folders| folders.contains(&folder));
+    let root = read("src/sql/lib.rs");
+    let exports = root.split("pub use ").skip(1).filter_map(|rest| rest.split(';').next()?.split_once("::"));
+    let exported: BTreeMap<&str, &str> =
+        exports.flat_map(|(folder, names)| identifiers(names).map(move |name| (name, folder))).collect();
+    let mut upwards = Vec::new();
+    for (file, text) in product_code("src/sql") {
+        let Some((folder, _)) = file.trim_start_matches("src/sql/").split_once('/') else {
+            continue;
+        };
+        let own = layer(folder).unwrap_or_else(|| panic!("the folder {folder} is in no layer"));
+        for rest in text.split("crate::").skip(1) {
+            let names: Vec<&str> = match rest.strip_prefix('{') {
+                Some(group) => identifiers(group.split(';').next().unwrap()).collect(),
+                None => identifiers(rest).take(1).collect(),
+            };
+            let higher = names.into_iter().filter(|name| layer(exported.get(name).unwrap_or(name)) > Some(own));
+            upwards.extend(higher.map(|name| format!("{file}: {name}")));
+        }
+    }
+    assert_eq!(upwards, Vec::<String>::new());
+}
+
 #[test]
 fn only_the_model_looks_into_the_message_of_a_failure() {
     for (name, text) in product_code("src").into_iter().filter(|(name, _)| !name.starts_with("src/model/error/failure"))
@@ -344,7 +377,7 @@ fn only_the_interfaces_to_sqlite_are_unsafe() {
         "sql/full_text/content.rs",
         "sql/full_text/snippet.rs",
         "sql/limits/allocator.rs",
-        "sql/query/clock.rs",
+        "sql/limits/clock.rs",
     ];
     let unsafe_word = |line: &&str| line.contains("unsafe ") || line.contains("unsafe_code");
     let mut wrong = Vec::new();

@@ -95,7 +95,7 @@ fn in_directory(directory: &Path) -> Result<Vec<Fixture>, CliError> {
 /// Whether SQL begins as the dumps of ddb and of sqlite3 do.
 pub(super) fn is_dump(text: &str) -> bool {
     let lines = text.lines().skip_while(|line| line.starts_with("/* WARNING"));
-    ddb_sql::Dump::begins(text) || lines.take(2).eq(["PRAGMA foreign_keys=OFF;", "BEGIN TRANSACTION;"])
+    ddb_sql::is_dump(text) || lines.take(2).eq(["PRAGMA foreign_keys=OFF;", "BEGIN TRANSACTION;"])
 }
 
 /// Whether a file is a dump with rows, and is not numbered like a migration.

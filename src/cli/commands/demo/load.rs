@@ -22,7 +22,7 @@ use crate::print::escape;
 use crate::process::code_of;
 use crate::terminal::output;
 use ddb_model::{file_text, with_line_ends};
-use ddb_sql::{Dump, Skip, unquoted_tokens};
+use ddb_sql::{Skip, unquoted_tokens};
 
 /// A script may take a minute to turn out large, and then has the five minutes of a large transaction.
 const RUN_SCRIPT: [&str; 5] = ["sql", "--write", "--yes", "--timeout=6m", "--file"];
@@ -221,7 +221,7 @@ impl Loader<'_> {
     /// Runs a command that reads `text` from stdin.
     async fn pipe(&self, words: &[&str], text: &str) -> Result<Output, CliError> {
         let mut command = self.command(words)?;
-        if Dump::begins(text) {
+        if ddb_sql::is_dump(text) {
             // It names the kinds of its tables itself, and an import refuses `off`.
             command.env_remove(SQLITE_TYPES_VARIABLE);
         }

@@ -6,10 +6,10 @@ use rusqlite::config::DbConfig;
 use super::stage::{Skip, StagedDump, bad};
 use super::unsupported::has_shadow;
 use crate::errors::said;
-use crate::files::quoted;
-use crate::full_text::{Arguments, parse_create};
+use crate::full_text::Arguments;
 use crate::limits::Budget;
-use crate::text::Tokens;
+use crate::parse::parse_create;
+use crate::text::{Tokens, quoted};
 use ddb_model::{Code, Failure, FullText, excerpt};
 
 /// Where a staged FTS5 table has its data.

@@ -8,14 +8,13 @@ use sqlite3_parser::dialect::TokenType::TK_ON;
 use super::column_types::NO_AFFINITY;
 use super::documents::Origin;
 use super::stage::{Skip, StagedDump, TRIGGER, VIEW, VIRTUAL_TABLE, bad};
-use crate::ddl::TableSetting;
+use crate::catalog::{TableSetting, column_of};
 use crate::dml::ID_SEQUENCE;
-use crate::files::read_sqlite_file::{prisma_warning, quoted};
+use crate::files::read_sqlite_file::prisma_warning;
 use crate::files::vector_shadows::vector_shadows;
-use crate::text::lex;
-use crate::transaction::column_of;
+use crate::text::{lex, quoted};
 use crate::values::convert_value;
-use crate::{Dump, ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
+use crate::{ExecutionContext, NewIds, QueryCancellation, SqlError, Statements, Transaction};
 use ddb_model::{
     Alteration, Code, ColumnType, Constraint, Definition, Failure, ForeignKey, HeaderField, HistoryLimits, OnConflict,
     Proposal, PutRow, Script, SqlParams, SqlQuery, Table, Value, Write, excerpt, normalize_name, sql_literal,
@@ -126,7 +125,7 @@ impl StagedDump {
                 let kind = self.kind_of(&table.name).as_str();
                 // Only a dump can name every kind.
                 let sql = table.sql.replace(NO_AFFINITY, "");
-                table.sql = format!("{}\nPRAGMA sqlite_types = {kind}; {sql}", Dump::START);
+                table.sql = format!("{}\nPRAGMA sqlite_types = {kind}; {sql}", crate::DUMP_START);
             }
         }
         loader.apply(Write::RaiseEdition { to: self.edition })?;

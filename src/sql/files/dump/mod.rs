@@ -23,5 +23,3 @@ mod tests;
 
 pub use stage::{Skip, StagedDump};
 pub use write::Dump;
-
-pub(crate) use shell_text::{is_mangled, without_affinity};

@@ -3,17 +3,13 @@
 //! That program reads lines. It ends a line at a NUL, drops a carriage return before a line feed, and ends a statement at
 //! a line with only `/` or `go`. After that, it would run a line that begins with `.` as a command.
 
-use sqlite3_parser::dialect::TokenType::{TK_AS, TK_BLOB, TK_CAST, TK_FLOAT, TK_INTEGER, TK_STRING};
+use sqlite3_parser::dialect::TokenType::{TK_FLOAT, TK_INTEGER, TK_STRING};
 use sqlite3_parser::lexer::sql::Parser;
 use sqlite3_parser::{Bump, FallibleIterator as _};
 
+use crate::catalog::is_mangled;
 use crate::text::{lex, unquote};
 use ddb_model::{Value, sql_literal};
-
-/// Whether the program would change a text between quotes.
-pub(crate) fn is_mangled(text: &str) -> bool {
-    text.contains('\0') || text.contains("\r\n")
-}
 
 /// A statement with the same meaning, which the program reads whole.
 pub(crate) fn escape(statement: &str) -> String {
@@ -54,19 +50,4 @@ fn rewrite(statement: &str, replace: impl Fn(&str) -> String) -> String {
         copied = range.end;
     }
     out
-}
-
-/// The SQL of a check or an index, in which `CAST(X'..' AS TEXT)` spells a constant. A `+` removes the affinity that it
-/// adds. Other casts keep theirs.
-pub(crate) fn without_affinity(expression: &str) -> String {
-    let (mut out, mut copied) = (String::new(), 0);
-    for tokens in lex(expression).collect::<Vec<_>>().windows(5) {
-        if let [(cast, Ok(TK_CAST)), _, (_, Ok(TK_BLOB)), (_, Ok(TK_AS)), (name, _)] = tokens
-            && &expression[name.clone()] == "TEXT"
-        {
-            out.extend([&expression[copied..cast.start], "+"]);
-            copied = cast.start;
-        }
-    }
-    out + &expression[copied..]
 }

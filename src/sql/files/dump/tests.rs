@@ -23,7 +23,7 @@ const SCHEMA: &str = r#"
 fn dump(view: &View) -> String {
     let all: Vec<_> = view.tables_and_views().unwrap().into_iter().map(|(table, _)| table).collect();
     let bytes: Vec<u8> = Dump::new(view.clone(), &all, false).flat_map(Result::unwrap).collect();
-    format!("{}\n{}", Dump::START, String::from_utf8(bytes).unwrap().split_once('\n').unwrap().1)
+    format!("{}\n{}", crate::DUMP_START, String::from_utf8(bytes).unwrap().split_once('\n').unwrap().1)
 }
 
 fn load(text: &str) -> Result<View, Failure> {

@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use super::references::References;
 use super::shell_text::{can_escape, escape};
-use crate::catalog::generate;
 use crate::catalog::generate::{Layout, free_index_name, is_integer_key, is_reserved, literal, separate_indexes};
-use crate::ddl::TableSetting;
+use crate::catalog::{TableSetting, generate};
 use crate::dml::ID_SEQUENCE;
 use crate::query::create_view;
 use crate::text::unknown_schema;
@@ -29,20 +28,8 @@ const SAME_IN_SQL: &str = "differs from another only in case, which SQL ignores"
 pub struct Dump(Box<dyn Iterator<Item = Result<String, StoreError>> + Send>);
 
 impl Dump {
-    /// How every dump begins. `Overrides` has the rule for the kinds of its tables.
-    pub const START: &str = "-- ddb dump";
-
     /// The line before each vector index.
     pub const VECTOR_INDEX_REMARK: &str = "-- sqlite3 refuses the next statement; ddb and libSQL load it\n";
-
-    /// Whether a script is a dump. Commands put their PRAGMAs in front of its first line.
-    pub fn begins(mut script: &str) -> bool {
-        while let Some((_, rest)) = script.strip_prefix("PRAGMA ").and_then(|pragma| pragma.split_once(';')) {
-            script = rest.trim_start_matches(' ');
-        }
-        let rest = script.trim_start_matches('\u{feff}').strip_prefix(Dump::START);
-        rest.is_some_and(|rest| rest.starts_with([' ', '\r', '\n']))
-    }
 
     /// The dump of these tables and views.
     pub fn new(view: View, all: &[Arc<Table>], schema_only: bool) -> Dump {
@@ -120,8 +107,10 @@ impl Dump {
         };
         let settled: Vec<Table> = tables.iter().map(|table| without_source(table.without_unchecked())).collect();
         let of_revision = revision.map(|revision| format!(" of revision {revision}")).unwrap_or_default();
-        let mut head =
-            format!("{}{of_revision}\nPRAGMA foreign_keys = OFF;\nBEGIN;\nPRAGMA sqlite_types = OFF;\n", Dump::START);
+        let mut head = format!(
+            "{}{of_revision}\nPRAGMA foreign_keys = OFF;\nBEGIN;\nPRAGMA sqlite_types = OFF;\n",
+            crate::DUMP_START
+        );
         let references = References::new(all);
         head.extend(settled.iter().map(|table| create_table(table, &references)));
         // In SQLite, indexes and tables share their names.

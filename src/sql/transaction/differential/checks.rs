@@ -7,7 +7,7 @@ use rand::{Rng as _, SeedableRng as _};
 use rusqlite::types::ValueRef;
 
 use super::harness::seeds;
-use crate::files::without_affinity;
+use crate::catalog::without_affinity;
 use crate::query::oracle;
 use crate::transaction::tests::Tables;
 use ddb_model::{Code, RowKey, Value};

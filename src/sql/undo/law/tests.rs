@@ -6,9 +6,10 @@ use super::generator::{Generator, Schema, TableSpec};
 use super::judge::{Judge, Verdict};
 use super::state::{State, query};
 use super::twin::{Snapshot, Twin, for_ddb};
+use crate::migration::Migration;
 use crate::transaction::Tables;
+use crate::undo::UndoOptions;
 use crate::undo::tests::{EXACT, script};
-use crate::undo::{Migration, UndoOptions};
 use ddb_model::{Code, Failure};
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,14 +2,15 @@
 
 use std::ops::Range;
 
-use sqlite3_parser::dialect::TokenType::{self, *};
+use sqlite3_parser::dialect::TokenType;
+use sqlite3_parser::dialect::TokenType::*;
 
 use super::analyzer::{Analyzer, Step, Stop};
 use super::comparison::Operator;
 use super::convert::{DECIMAL_AS_TEXT, is_converted, parse_number};
 use super::select::{Output, Usage};
 use super::types::{Collation, Kind, Operand, Reference, Type, result_kind};
-use crate::transaction::INPUT;
+use crate::text::INPUT;
 use crate::values::moment::COLLATION;
 use ddb_model::ColumnType;
 

@@ -7,10 +7,9 @@ use sqlite3_parser::lexer::sql::TokenType::{TK_COLLATE, TK_DOT, TK_ID, TK_LP, TK
 use super::analyzer::{Analyzer, Step};
 use super::scope::{Relation, Source, find};
 use super::types::{ColumnRef, Kind, Operand, Type};
-use crate::files::quoted;
-use crate::parse::parse_index;
 use crate::plan::{VtabColumn, hidden_terms, term_column_name};
-use crate::text::Tokens;
+use crate::text::{Tokens, quoted};
+use crate::values::compile_expression::parse_index;
 use ddb_model::{Function, IndexTerm, Node, Operator, RowKey, Table, Value};
 
 /// Longer operands are not compared with the indexes, nor those of a longer statement.

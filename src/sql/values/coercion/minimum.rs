@@ -6,8 +6,7 @@ use std::ops::Range;
 use sqlite3_parser::dialect::TokenType::*;
 
 use super::analyzer::{Analyzer, Step};
-use crate::files::quoted;
-use crate::text::Tokens;
+use crate::text::{Tokens, quoted};
 use ddb_model::{ColumnType, Table};
 
 /// The tokens of the column, if the results are only `min(column)` or `coalesce(min(column), constant)`.

@@ -13,7 +13,7 @@ use sqlite3_parser::dialect::TokenType::*;
 use super::analyzer::{Analyzer, Step};
 use super::scope::{ROWID_NAMES, Relation, RowIdAlias, Source, ambiguous, find};
 use super::types::Type;
-use crate::files::quoted;
+use crate::text::quoted;
 
 /// The alias of the first result in the query of a DELETE. The others are those of RETURNING, which its WHERE cannot name.
 pub(crate) const DELETED_ID: &str = "_ddb_deleted";

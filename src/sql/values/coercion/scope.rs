@@ -3,14 +3,13 @@
 use std::collections::{BTreeMap, HashSet};
 use std::rc::Rc;
 
-use ddb_model::{Failure, Table};
-
 use super::analyzer::{Analyzer, Step};
 use super::types::{Operand, Type};
 use crate::catalog::generate::integer_key;
 use crate::errors::bad;
-use crate::files::quoted;
 use crate::plan::VtabColumn;
+use crate::text::quoted;
+use ddb_model::{Failure, Table};
 
 pub(crate) const ROWID_NAMES: [&str; 3] = ["rowid", "_rowid_", "oid"];
 

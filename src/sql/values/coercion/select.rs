@@ -4,13 +4,14 @@ use std::collections::HashMap;
 use std::ops::Range;
 use std::rc::Rc;
 
-use sqlite3_parser::dialect::TokenType::{self, *};
+use sqlite3_parser::dialect::TokenType;
+use sqlite3_parser::dialect::TokenType::*;
 
 use super::analyzer::{Analyzer, Step, Stop};
 use super::row_id::{DELETED_ID, RowIdAliases};
 use super::scope::{Column, Columns, ROWID_NAMES, Relation, RowIdAlias, Scope, Source};
 use super::types::{Collation, Operand, Type};
-use crate::files::quoted;
+use crate::text::quoted;
 
 /// SQLite's limit on the columns of a result.
 pub(super) const MAX_COLUMNS: usize = 2_000;

@@ -5,7 +5,7 @@ use sqlite3_parser::dialect::TokenType::{TK_AS, TK_CAST, TK_LP, TK_PLUS};
 use super::analyzer::{Analyzer, Step};
 use super::types::{Collation, Kind, Operand, Type};
 use crate::plan::VtabColumn;
-use crate::trigger::RowParameter;
+use crate::values::row_parameter::RowParameter;
 use ddb_model::ColumnType;
 
 /// The type of one of ddb's own parameters.

@@ -10,7 +10,7 @@ use super::analyzer::{Analyzer, Step};
 use super::scope::Column;
 use super::types::{Collation, Kind, Operand, Type};
 use super::untyped_comparison::UNTYPED;
-use crate::files::quoted;
+use crate::text::quoted;
 use crate::values::untyped::{DECODE, ENCODE, ID_COLLATION, NORMALIZE, Rule, UNTYPED_COLLATION};
 
 impl Type {

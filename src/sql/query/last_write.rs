@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, Error, Result};
 
-use crate::query::Shared;
+use super::connection::Shared;
 use ddb_model::{SqlContext, SqlResult, Value};
 
 /// What the previous statements have written.

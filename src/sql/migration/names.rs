@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::ddl::alike;
+use crate::text::alike;
 use ddb_store::Rename;
 
 /// A table or column on one side of a migration: its id and its name.
-pub(super) type Named<'n> = (Option<u32>, &'n str);
+pub(crate) type Named<'n> = (Option<u32>, &'n str);
 
 /// For each old table or column, the position of the new one that is the same.
 ///
 /// What has kept its id was at most renamed. One that has not, as in a rebuild, is followed through the renames. Only for
 /// what is then left on both sides does an equal name decide.
-pub(super) fn match_names(old: &[Named<'_>], new: &[Named<'_>], renames: &[&Rename]) -> Vec<Option<usize>> {
+pub(crate) fn match_names(old: &[Named<'_>], new: &[Named<'_>], renames: &[&Rename]) -> Vec<Option<usize>> {
     let by_id: BTreeMap<u32, usize> =
         new.iter().zip(0..).filter_map(|((id, _), place)| Some(((*id)?, place))).collect();
     let mut matches: Vec<Option<usize>> = old.iter().map(|(id, _)| by_id.get(&(*id)?).copied()).collect();
@@ -37,14 +37,14 @@ pub(super) fn match_names(old: &[Named<'_>], new: &[Named<'_>], renames: &[&Rena
 }
 
 /// A rename of the table or column with this number.
-pub(super) struct Move {
-    pub(super) number: usize,
-    pub(super) from: String,
-    pub(super) to: String,
+pub(crate) struct Move {
+    pub(crate) number: usize,
+    pub(crate) from: String,
+    pub(crate) to: String,
 }
 
 /// Orders renames so that each new name is free. A cycle goes through a `spare` name.
-pub(super) fn in_order(moves: impl IntoIterator<Item = Move>, spare: &str) -> Vec<Move> {
+pub(crate) fn in_order(moves: impl IntoIterator<Item = Move>, spare: &str) -> Vec<Move> {
     let mut pending: BTreeMap<String, Move> =
         moves.into_iter().map(|own| (own.from.to_ascii_lowercase(), own)).collect();
     let mut ordered = Vec::new();
@@ -63,7 +63,7 @@ pub(super) fn in_order(moves: impl IntoIterator<Item = Move>, spare: &str) -> Ve
 }
 
 /// This name, or a longer one that is not in use.
-pub(super) fn unused(name: &str, is_used: impl Fn(&str) -> bool) -> String {
+pub(crate) fn unused(name: &str, is_used: impl Fn(&str) -> bool) -> String {
     let mut name = name.to_string();
     while is_used(&name) {
         name.push('_');

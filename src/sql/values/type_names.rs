@@ -1,11 +1,12 @@
 //! The column types that the type names of SQL stand for.
 
+use std::borrow::Cow;
+
 use sqlite3_parser::ast::{Expr, Type, TypeSize};
 
 use super::compile_expression::constant;
-use crate::files::declared;
-use crate::parse::parse_ddl::unquoted;
-use crate::parse::refused;
+use crate::errors::refused;
+use crate::text::unquoted;
 use ddb_model::{ColumnType, ExactType, Failure, Precision, TableKind, Value};
 
 /// The SQL names of column types that SQLite's rules do not give.
@@ -51,7 +52,7 @@ pub(crate) fn strict_name(kind: ColumnType) -> String {
 }
 
 /// The type's words in upper case, without quotes.
-pub(super) fn type_name(declared: Option<&Type<'_>>) -> String {
+pub(crate) fn type_name(declared: Option<&Type<'_>>) -> String {
     let words = declared.map_or("", |declared| declared.name).split_whitespace();
     words.map(unquoted).collect::<Vec<_>>().join(" ").to_ascii_uppercase()
 }
@@ -67,7 +68,7 @@ pub(crate) fn exact_type(name: &str) -> ExactType {
 }
 
 /// The type of a column that is declared so.
-pub(super) fn column_type(column: &str, declared: Option<&Type<'_>>, kind: TableKind) -> Result<ColumnType, Failure> {
+pub(crate) fn column_type(column: &str, declared: Option<&Type<'_>>, kind: TableKind) -> Result<ColumnType, Failure> {
     let name = type_name(declared);
     if kind == TableKind::Exact {
         return Ok(ColumnType::Exact(exact_type(&name)));
@@ -95,4 +96,22 @@ pub(super) fn column_type(column: &str, declared: Option<&Type<'_>>, kind: Table
     };
     let instead = "types are INTEGER, REAL, DECIMAL, TEXT, BLOB, BOOLEAN, TIMESTAMP, DATE and JSON; an exact table takes any name";
     kind.ok_or_else(|| refused(format!("ddb has no type {name}, which column \"{column}\" is to have"), instead))
+}
+
+/// The type's name in SQLite. It decides how values are stored, so that numbers in a JSON column stay as written.
+pub(crate) fn declared(kind: ColumnType) -> Cow<'static, str> {
+    Cow::Borrowed(match kind {
+        ColumnType::Any => "",
+        ColumnType::Text => "TEXT",
+        ColumnType::Int => "INTEGER",
+        ColumnType::Float => "REAL",
+        ColumnType::Bool => "BOOLEAN",
+        ColumnType::Json => "JSON TEXT",
+        ColumnType::Timestamp => "TIMESTAMP",
+        ColumnType::Date => "DATE",
+        ColumnType::Bytes => "BLOB",
+        ColumnType::Variant => "VARIANT",
+        ColumnType::Exact(exact) => exact.sql(),
+        ColumnType::Decimal(_) => return kind.to_string().to_ascii_uppercase().into(),
+    })
 }

@@ -3,13 +3,15 @@
 //! The syntax tree first becomes an `Unbound` expression. Once its table is known, `bind` resolves the names, and makes
 //! explicit how each comparison converts and orders its operands, by SQLite's `comparison_rules`.
 
-use sqlite3_parser::ast::{self, Expr, LikeOperator, Literal, SortedColumn, UnaryOperator};
+use sqlite3_parser::ast::{Expr, LikeOperator, Literal, SortedColumn, Stmt, UnaryOperator};
+use sqlite3_parser::{FallibleIterator as _, ast};
 
 use super::comparison_rules::{OperandRule, with_rules};
-use crate::parse::parse_ddl::{plain, single_word, unquoted};
-use crate::parse::refused;
-use crate::transaction::column_of;
-use crate::values::moment::is_relative;
+use super::moment::is_relative;
+use crate::catalog::column_of;
+use crate::errors::{invalid, refused};
+use crate::text::{plain, single_word, unquoted, with_tree};
+use ddb_model::SqlErrorKind::Syntax;
 use ddb_model::{
     Collation, ColumnType, Comparison, Expression, Failure, Function, IndexExpression, IndexTerm, Node, Operator, Rule,
     Table, Value,
@@ -44,7 +46,7 @@ fn unsupported(what: &str) -> Failure {
 }
 
 /// Whether a collation ignores case.
-pub(super) fn is_nocase(collation: &str) -> Result<bool, Failure> {
+pub(crate) fn is_nocase(collation: &str) -> Result<bool, Failure> {
     match unquoted(collation).to_ascii_uppercase().as_str() {
         "NOCASE" => Ok(true),
         "BINARY" => Ok(false),
@@ -53,7 +55,7 @@ pub(super) fn is_nocase(collation: &str) -> Result<bool, Failure> {
 }
 
 /// The value of a literal, with any signs and parentheses; `None` for anything else.
-pub(super) fn constant(mut value: &Expr<'_>) -> Option<Value> {
+pub(crate) fn constant(mut value: &Expr<'_>) -> Option<Value> {
     // A loop, as there may be any number of signs.
     let (mut is_signed, mut is_negative) = (false, false);
     loop {
@@ -98,7 +100,7 @@ pub(super) fn constant(mut value: &Expr<'_>) -> Option<Value> {
 }
 
 /// The value of the word `true` or `false`.
-pub(super) fn truth(word: &str) -> Option<Value> {
+pub(crate) fn truth(word: &str) -> Option<Value> {
     word.to_ascii_lowercase().parse::<bool>().ok().map(|truth| Value::Int(truth.into()))
 }
 
@@ -114,12 +116,12 @@ fn truth_literal(mut value: &Expr<'_>) -> Option<Value> {
 }
 
 impl Unbound {
-    pub(super) fn new(expression: &Expr<'_>) -> Result<Unbound, Failure> {
+    pub(crate) fn new(expression: &Expr<'_>) -> Result<Unbound, Failure> {
         let mut unbound = Unbound::default();
         unbound.push(expression, 0).map(|()| unbound)
     }
 
-    pub(super) fn column(name: &str) -> Unbound {
+    pub(crate) fn column(name: &str) -> Unbound {
         Unbound(vec![Item::Name(name.into(), None)])
     }
 
@@ -212,7 +214,7 @@ impl Unbound {
     }
 
     /// The expression over the columns of `table`.
-    pub(super) fn bind(&self, table: &Table) -> Result<Expression, Failure> {
+    pub(crate) fn bind(&self, table: &Table) -> Result<Expression, Failure> {
         let (mut nodes, mut operands): (Vec<Node>, Vec<OperandRule>) = Default::default();
         for item in &self.0 {
             let (node, rule) = match item {
@@ -372,4 +374,12 @@ impl UnboundIndex {
         let terms = self.terms.iter().map(term).collect::<Result<_, Failure>>()?;
         Ok(IndexExpression { terms, filter: self.filter.as_ref().map(|filter| filter.bind(table)).transpose()? })
     }
+}
+
+/// Parses the terms of an index in their parentheses, and its condition. The text must have passed `check_size`.
+pub(crate) fn parse_index(text: &str) -> Result<UnboundIndex, Failure> {
+    with_tree(&format!("CREATE INDEX i ON t {text}"), 1, |statement| match statement {
+        Some(Stmt::CreateIndex { columns, where_clause, .. }) => UnboundIndex::new(columns, where_clause.as_ref()),
+        _ => Err(invalid(Syntax, "near \"(\": syntax error")),
+    })
 }

@@ -2,17 +2,15 @@
 
 use std::sync::Arc;
 
-use super::content::integer;
-use super::declaration::{Arguments, MAX_BYTES, check_content, command_statement, create_statement};
+use super::update_delete::delete;
 use crate::SqlError;
 use crate::catalog::Scratch;
-use crate::ddl::alike;
-use crate::dml::{delete, text_of};
 use crate::errors::{bad, said};
-use crate::files::quoted;
+use crate::full_text::{Arguments, MAX_BYTES, check_content, command_statement, create_statement, integer};
 use crate::parse::{Statement, cut};
-use crate::text::Tokens;
+use crate::text::{Tokens, alike, quoted};
 use crate::transaction::Executor;
+use crate::values::value::text_of;
 use ddb_model::{Alteration, Code, Constraint, Failure, FullText, Need, RowKey, Table, TableRight, Value, Write};
 
 /// The condition under which the document `d` has the values of the content's row `c` in these columns.

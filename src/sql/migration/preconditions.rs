@@ -7,12 +7,12 @@ use std::sync::Arc;
 use super::definition::{index_name, is_same_declaration, is_same_definition, is_same_text};
 use super::migration::{Migration, Pair};
 use crate::catalog::generate::separate_indexes;
-use crate::ddl::alike;
+use crate::text::alike;
 use crate::{SqlError, TableReferences};
 use ddb_model::{Code, Failure, ForeignKey, Need, Table, TableRight};
 use ddb_store::{Ancestry, ChangedObject, View};
 
-pub(super) fn refusal(code: Code, why: &str, hint: impl Into<String>) -> Failure {
+pub(crate) fn refusal(code: Code, why: &str, hint: impl Into<String>) -> Failure {
     Failure::new(code, format!("{why}; nothing was changed")).hint(hint)
 }
 
@@ -31,7 +31,7 @@ struct Preconditions<'a> {
 
 impl Migration {
     /// Checks the sender's rights, and then the schemas.
-    pub(super) fn check(&self, view: &View) -> Result<(), SqlError> {
+    pub(crate) fn check(&self, view: &View) -> Result<(), SqlError> {
         self.check_rights(view)?;
         let checks = Preconditions::new(self, view)?;
         self.pairs().try_for_each(|pair| checks.check_definition(pair))?;

@@ -2,10 +2,10 @@
 
 use sqlite3_parser::dialect::TokenType::TK_ID;
 
-use super::error::rowid_hint;
-use super::sqlite_messages::{in_sqlite_words, not_unique};
+use super::clauses::Statement;
+use super::statements::Syntax;
 use crate::ddl::translate_ddl::Declared;
-use crate::parse::{Statement, Syntax};
+use crate::errors::{in_sqlite_words, not_unique, rowid_hint};
 use crate::text::{lex, unquote};
 use ddb_model::{Alteration, Code, Detail, Failure, Reason, TableKind};
 use ddb_store::View;

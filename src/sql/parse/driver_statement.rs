@@ -3,24 +3,21 @@
 //! A call of `total_changes()` becomes one more parameter. Its value cannot change within a statement, and only the
 //! driver's connection knows it.
 
-use super::lexer::Boundary;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use sqlite3_parser::dialect::TokenType;
 use sqlite3_parser::dialect::TokenType::{
-    self, TK_DELETE, TK_INSERT, TK_LP, TK_REPLACE, TK_RP, TK_SELECT, TK_SEMI, TK_UPDATE, TK_VALUES, TK_VARIABLE,
-    TK_WITH,
+    TK_DELETE, TK_INSERT, TK_LP, TK_REPLACE, TK_RP, TK_SELECT, TK_SEMI, TK_UPDATE, TK_VALUES, TK_VARIABLE, TK_WITH,
 };
 
-use super::lexer::{Tokens, lex, unquote};
-use super::numbering::{MAX_PARAMETERS, ParameterTable};
-use super::text_cache::TextCache;
-use super::words::ask_for_last_write;
+use super::control::Control;
 use crate::catalog::{Kind, Relation};
 use crate::errors::{bad, invalid};
 use crate::limits::Budget;
-use crate::parse::Control;
+use crate::text::words::ask_for_last_write;
+use crate::text::{Boundary, MAX_PARAMETERS, ParameterTable, TextCache, Tokens, lex, unquote};
 use ddb_model::{Failure, SqlColumn, SqlErrorKind, SqlParams, SqlQuery, Value};
 
 static CACHE: TextCache<DriverStatement> = TextCache::new();
@@ -108,7 +105,7 @@ impl DriverStatement {
         for (token, kind) in own {
             let start = token.start;
             if text[start..].starts_with(['"', '`', '[', '\'']) && has_parameter_sign(&text[token.clone()]) {
-                quoted_names.push(crate::parse::parse_ddl::unquoted(&text[token.clone()]).to_string());
+                quoted_names.push(crate::text::unquoted(&text[token.clone()]).to_string());
             }
             let (source, end) = if kind == Some(TK_VARIABLE) {
                 let Some(index) = table.add(start, &text[token.clone()]) else {
@@ -199,7 +196,7 @@ mod tests {
 
     #[test]
     fn numbers_parameters_as_sqlite_does() {
-        let sqlite = crate::limits::authorizer::open().unwrap();
+        let sqlite = crate::limits::sandbox::open().unwrap();
         for text in ["SELECT ?, ?", "SELECT ?3, ?, :a, @a, :a, ?1", "SELECT $2, $1, '?'", "SELECT :a, ?1;"] {
             let (own, mut expected) = (DriverStatement::parse(text).unwrap(), sqlite.prepare(text).unwrap());
             let numbers = 1..=expected.parameter_count();

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::foreign_key_check::KeyCheck;
+use super::open_transaction::Transaction;
 use crate::catalog::select_for;
 use crate::dml::NewIds;
 use crate::errors::SqlError;
 use crate::limits::QueryCancellation;
 use crate::parse::{Statement, Statements};
-use crate::transaction::Transaction;
+use crate::query::KeyCheck;
 use ddb_model::{SqlColumn, TableRight};
 use ddb_store::View;
 

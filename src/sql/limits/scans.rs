@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 
-use crate::plan::ReadPlan;
 use ddb_model::Table;
 
 /// How a query reads a table.
@@ -33,18 +32,13 @@ impl Scans {
         filtered.insert((table.name.clone(), column.into()));
     }
 
-    /// Records that `rows` rows were read by `plan`.
-    pub(crate) fn note(&self, table: &Table, plan: &ReadPlan, rows: u64) {
+    /// Records that `rows` rows were read by an access path that compares these columns.
+    pub(crate) fn note(&self, table: &Table, access: String, columns: impl Iterator<Item = String>, rows: u64) {
         let mut scans = self.scans.lock();
         let scan = scans.entry(table.name.clone()).or_default();
         scan.rows += rows;
-        scan.access.insert(match plan.index {
-            Some(index) => format!("index {}", table.indexes[index].name),
-            None if plan.bounds.is_empty() => "scan".into(),
-            None if plan.bounds.iter().any(|(_, sign)| sign.is_equal()) => "point".into(),
-            None => "range".into(),
-        });
-        scan.columns.extend(plan.bounds.iter().chain(&plan.tests).map(|(column, _)| column.name(table).to_string()));
+        scan.access.insert(access);
+        scan.columns.extend(columns);
     }
 
     /// A column that the largest full scan compared, for a message.

@@ -1,6 +1,6 @@
 //! The error for SQL that ddb does not support.
 
-use crate::errors::bad_sql;
+use super::error::bad_sql;
 use ddb_model::{Failure, SqlErrorKind};
 
 /// The error for a statement; `instead` is the hint, which names an alternative.
@@ -9,6 +9,6 @@ pub(crate) fn refused(what: impl std::fmt::Display, instead: &str) -> Failure {
 }
 
 /// The same for a statement that is wrong in another way.
-pub(super) fn refused_as(kind: SqlErrorKind, what: impl std::fmt::Display, instead: &str) -> Failure {
+pub(crate) fn refused_as(kind: SqlErrorKind, what: impl std::fmt::Display, instead: &str) -> Failure {
     bad_sql(kind, format!("{what}; nothing was written")).hint(instead)
 }

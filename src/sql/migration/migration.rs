@@ -10,25 +10,25 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::definition::is_same_definition;
 use super::names::{Named, match_names};
-use crate::ddl::alike;
+use crate::text::alike;
 use crate::values::ROWID_NAMES;
 use ddb_model::{HeaderField, MIGRATIONS_TABLE, Table};
 use ddb_store::{Ancestry, ChangeSummary, ChangedObject, Rename, RowChanges, StoreError, View};
 
 /// A table or view before the migration and after it. At least one of the two exists.
 #[derive(Clone)]
-pub(super) struct Pair {
-    pub(super) old: Option<Arc<Table>>,
-    pub(super) new: Option<Arc<Table>>,
+pub(crate) struct Pair {
+    pub(crate) old: Option<Arc<Table>>,
+    pub(crate) new: Option<Arc<Table>>,
     /// For each column of `old`, its position in `new`.
-    pub(super) columns: Vec<Option<usize>>,
-    pub(super) rows: RowChanges,
+    pub(crate) columns: Vec<Option<usize>>,
+    pub(crate) rows: RowChanges,
     /// The revision at which `old` lost its name.
-    pub(super) unnamed_at: Option<u64>,
+    pub(crate) unnamed_at: Option<u64>,
     /// Whether more than its rows has changed.
-    pub(super) is_redefined: bool,
+    pub(crate) is_redefined: bool,
     /// Whether the rowids of `new` may have belonged to other rows in `old`.
-    pub(super) reuses_rowids: bool,
+    pub(crate) reuses_rowids: bool,
     /// Whether the schema of `old` or its rows have changed before it was dropped.
     was_changed_before_drop: bool,
 }
@@ -57,32 +57,32 @@ impl Pair {
         pair
     }
 
-    pub(super) fn both(&self) -> Option<(&Table, &Table)> {
+    pub(crate) fn both(&self) -> Option<(&Table, &Table)> {
         self.old.as_deref().zip(self.new.as_deref())
     }
 
     /// Its states, the later one first.
-    pub(super) fn states(&self) -> impl Iterator<Item = &Table> {
+    pub(crate) fn states(&self) -> impl Iterator<Item = &Table> {
         self.new.as_deref().into_iter().chain(self.old.as_deref())
     }
 
-    pub(super) fn has_name(&self, name: &str) -> bool {
+    pub(crate) fn has_name(&self, name: &str) -> bool {
         self.states().any(|table| alike(&table.name, name))
     }
 
     /// The field and its earlier value, if this is the view that stores one.
-    pub(super) fn old_header_value(&self) -> Option<(HeaderField, i32)> {
+    pub(crate) fn old_header_value(&self) -> Option<(HeaderField, i32)> {
         let field = HeaderField::stored_in(&self.states().next()?.name)?;
         Some((field, self.old.as_ref().and_then(|view| view.header_value()).unwrap_or(0)))
     }
 
     /// Whether another table has taken the place of the old one.
-    pub(super) fn is_rebuilt(&self) -> bool {
+    pub(crate) fn is_rebuilt(&self) -> bool {
         self.both().is_some_and(|(old, new)| old.id != new.id)
     }
 
     /// Whether any value may differ without a recorded change of its row, as another table or column has its name.
-    pub(super) fn is_rewritten(&self) -> bool {
+    pub(crate) fn is_rewritten(&self) -> bool {
         let Some((old, new)) = self.both() else { return false };
         let is_other =
             |(column, place): (_, &Option<usize>)| place.is_some_and(|place| new.columns[place].id != column);
@@ -90,7 +90,7 @@ impl Pair {
     }
 
     /// Whether the name of an old column has gone to another one.
-    pub(super) fn has_moved_columns(&self) -> bool {
+    pub(crate) fn has_moved_columns(&self) -> bool {
         let Some((old, new)) = self.both() else { return false };
         old.columns.iter().zip(&self.columns).any(|(column, place)| {
             let has_name = |place: usize| alike(&new.columns[place].name, &column.name);
@@ -99,7 +99,7 @@ impl Pair {
     }
 
     /// Whether only the history tells which rows of `old` and `new` are the same, and neither rowids nor keys do.
-    pub(super) fn is_traced_across(&self) -> bool {
+    pub(crate) fn is_traced_across(&self) -> bool {
         let RowChanges { has_inserts, has_deletes, has_replacements, .. } = self.rows;
         self.both().is_some_and(|(old, new)| old.is_exact() && new.is_exact())
             && match self.is_rebuilt() {
@@ -109,7 +109,7 @@ impl Pair {
     }
 
     /// Whether the migration may have changed what a query of the table returns.
-    pub(super) fn has_other_content(&self) -> bool {
+    pub(crate) fn has_other_content(&self) -> bool {
         self.both().is_none()
             || self.is_rewritten()
             || self.rows != RowChanges::default()
@@ -117,12 +117,12 @@ impl Pair {
     }
 
     /// The positions of the columns that only `new` has.
-    pub(super) fn added_columns(&self) -> impl DoubleEndedIterator<Item = usize> {
+    pub(crate) fn added_columns(&self) -> impl DoubleEndedIterator<Item = usize> {
         (0..self.new.as_ref().map_or(0, |new| new.columns.len())).filter(|place| !self.columns.contains(&Some(*place)))
     }
 
     /// A name for the rowid that no column hides.
-    pub(super) fn rowid_name(&self) -> Option<&'static str> {
+    pub(crate) fn rowid_name(&self) -> Option<&'static str> {
         let is_hidden =
             |name: &str| self.states().flat_map(|table| &table.columns).any(|column| alike(&column.name, name));
         ROWID_NAMES.iter().copied().find(|name| !is_hidden(name))
@@ -192,18 +192,18 @@ fn match_tables(summary: &ChangeSummary) -> Vec<Pair> {
 #[derive(Clone)]
 pub struct Migration {
     /// The revision before it.
-    pub(super) start: u64,
+    pub(crate) start: u64,
     /// Its last revision.
-    pub(super) end: u64,
+    pub(crate) end: u64,
     /// The time and the user of its first write.
     pub first_write: (u64, String),
-    pub(super) tables: Vec<Pair>,
+    pub(crate) tables: Vec<Pair>,
     /// Also the views that store `user_version` and `application_id`.
-    pub(super) views: Vec<Pair>,
+    pub(crate) views: Vec<Pair>,
     /// By each name in lower case, the positions among `pairs` of those that had it before or after.
     positions: BTreeMap<String, Vec<usize>>,
     /// A name through which tables can exchange theirs. If the migration used one, its user has the right to it.
-    pub(super) spare_name: String,
+    pub(crate) spare_name: String,
     unsupported: Option<&'static str>,
 }
 
@@ -291,40 +291,40 @@ impl Migration {
         self.tables.iter().flat_map(|pair| &pair.old).all(|old| live.contains(&old.id))
     }
 
-    pub(super) fn pairs(&self) -> impl Iterator<Item = &Pair> {
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = &Pair> {
         self.tables.iter().chain(&self.views)
     }
 
     /// The positions among `pairs` of those that had this name before or after it.
-    pub(super) fn positions_of(&self, name: &str) -> &[usize] {
+    pub(crate) fn positions_of(&self, name: &str) -> &[usize] {
         self.positions.get(&name.to_ascii_lowercase()).map_or(&[], Vec::as_slice)
     }
 
-    pub(super) fn tables_named(&self, name: &str) -> impl Iterator<Item = &Pair> + use<'_> {
+    pub(crate) fn tables_named(&self, name: &str) -> impl Iterator<Item = &Pair> + use<'_> {
         self.positions_of(name).iter().filter_map(|position| self.tables.get(*position))
     }
 
-    pub(super) fn has_view(&self, name: &str) -> bool {
+    pub(crate) fn has_view(&self, name: &str) -> bool {
         self.positions_of(name).iter().any(|position| *position >= self.tables.len())
     }
 
     /// Whether one of its tables or views had this name before or after it.
-    pub(super) fn has_name(&self, name: &str) -> bool {
+    pub(crate) fn has_name(&self, name: &str) -> bool {
         !self.positions_of(name).is_empty()
     }
 
     /// The same for those that it has redefined.
-    pub(super) fn redefines(&self, name: &str) -> bool {
+    pub(crate) fn redefines(&self, name: &str) -> bool {
         self.has_view(name) || self.tables_named(name).any(|pair| pair.is_redefined)
     }
 
     /// The fields of the header that it has changed, with their earlier values.
-    pub(super) fn old_header(&self) -> impl Iterator<Item = (HeaderField, i32)> {
+    pub(crate) fn old_header(&self) -> impl Iterator<Item = (HeaderField, i32)> {
         self.views.iter().filter_map(Pair::old_header_value)
     }
 
     /// Its revisions, for a message.
-    pub(super) fn label(&self) -> String {
+    pub(crate) fn label(&self) -> String {
         match self.start + 1 {
             first if first == self.end => format!("revision {first}"),
             first => format!("revisions {first}..{}", self.end),
@@ -332,7 +332,7 @@ impl Migration {
     }
 
     /// Tells it from the same revisions of another cluster or database.
-    pub(super) fn fingerprint(&self, view: &View) -> String {
+    pub(crate) fn fingerprint(&self, view: &View) -> String {
         let names: Vec<&str> = self.pairs().flat_map(Pair::states).map(|table| table.name.as_str()).collect();
         let identity = format!("{:?}", (&self.first_write, view.access().database(), names));
         format!("{:016x}", xxh3_64(identity.as_bytes()))

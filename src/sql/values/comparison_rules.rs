@@ -3,7 +3,7 @@
 //! An affinity comes from a column or a cast. A collation comes from a `COLLATE` anywhere within an operand, or else from an
 //! operand that is a column. Among equals, the left one decides.
 
-use crate::parse::refused;
+use crate::errors::refused;
 use ddb_model::{Affinity, Collation, ColumnType, Failure, Function, Operator, Rule, Table};
 
 /// What an operand contributes to a comparison. The default is that of a constant.

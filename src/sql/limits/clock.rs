@@ -9,7 +9,8 @@ use std::cell::Cell;
 use std::ffi::{CStr, c_int};
 use std::sync::Once;
 
-use rusqlite::ffi::{self, sqlite3_vfs};
+use rusqlite::ffi;
+use rusqlite::ffi::sqlite3_vfs;
 
 const VFS_NAME: &CStr = c"ddb-clock";
 
@@ -22,7 +23,7 @@ thread_local! {
 }
 
 /// Runs `work`, in which `'now'` is `now_ms`.
-pub(super) fn with_time<T>(now_ms: u64, work: impl FnOnce() -> T) -> T {
+pub(crate) fn with_time<T>(now_ms: u64, work: impl FnOnce() -> T) -> T {
     let outer = STATEMENT_TIME.replace(now_ms);
     let result = work();
     STATEMENT_TIME.set(outer);

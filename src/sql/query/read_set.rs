@@ -29,8 +29,8 @@ pub(crate) struct ReadSet {
     /// Whether the revision of a row was read.
     pub(crate) has_revision: AtomicBool,
     /// Whether it has read the catalog, and `user_version`.
-    pub(super) has_catalog: AtomicBool,
-    pub(super) has_user_version: AtomicBool,
+    pub(crate) has_catalog: AtomicBool,
+    pub(crate) has_user_version: AtomicBool,
     /// Whether it has run the actions of foreign keys itself.
     pub(crate) has_actions: AtomicBool,
     /// In a cluster with shards.
@@ -111,7 +111,7 @@ impl ReadSet {
     }
 
     /// Records the tables through which actions have reached further tables.
-    pub(super) fn add_intermediate(&self, tables: impl Iterator<Item = Arc<Table>>) {
+    pub(crate) fn add_intermediate(&self, tables: impl Iterator<Item = Arc<Table>>) {
         self.intermediate.lock().extend(tables);
     }
 
@@ -150,7 +150,7 @@ impl ReadSet {
     }
 
     /// Forgets the tables that `view` does not have, because the script has created them.
-    pub(super) fn forget_new_tables(&self, view: &View) {
+    pub(crate) fn forget_new_tables(&self, view: &View) {
         self.depend_on_actions();
         let exists = |name: &str, id: u32| view.named_ignoring_case(name).iter().any(|table| table.id == id);
         self.tables().retain(|name, own| exists(name, own.id));

@@ -3,29 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use sqlite3_parser::dialect::TokenType::{TK_CTIME_KW, TK_LP};
-
-use super::first_id::FirstId;
 use crate::limits::Budget;
 use crate::parse::Statements;
-use crate::text::{TableReferences, Tokens, lex, unquote};
+use crate::remote::{FirstId, TableReferences};
+use crate::text::words::calls_volatile_function;
+use crate::text::{Tokens, lex, unquote};
 use ddb_model::Distribution;
 use ddb_store::View;
-
-/// Their results may differ from run to run, or from shard to shard.
-const VOLATILE_FUNCTIONS: [&str; 11] = [
-    "date",
-    "datetime",
-    "julianday",
-    "last_insert_rowid",
-    "random",
-    "randomblob",
-    "strftime",
-    "time",
-    "timediff",
-    "total_changes",
-    "unixepoch",
-];
 
 impl Statements {
     /// Whether the key is that of their first constant id, or they have nothing volatile to compute it from.
@@ -60,14 +44,4 @@ fn is_volatile(text: &str, view: &View) -> bool {
     let views: BTreeSet<String> = view.all_views().map(|own| own.name.to_ascii_lowercase()).collect();
     calls_volatile_function(text)
         || lex(text).any(|(bytes, _)| views.contains(&unquote(&text[bytes]).to_ascii_lowercase()))
-}
-
-pub(crate) fn calls_volatile_function(text: &str) -> bool {
-    let mut follows_function = false;
-    lex(text).any(|(bytes, kind)| {
-        let name = unquote(&text[bytes]).to_ascii_lowercase();
-        let is_call = follows_function && matches!(kind, Ok(TK_LP));
-        follows_function = VOLATILE_FUNCTIONS.contains(&name.as_str());
-        is_call || matches!(kind, Ok(TK_CTIME_KW))
-    })
 }

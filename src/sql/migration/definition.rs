@@ -14,21 +14,21 @@ fn words(text: &str) -> impl Iterator<Item = (bool, Cow<'_, str>)> {
     lex(text).map(|(range, kind)| (kind.is_ok_and(|kind| kind == TK_STRING), unquote(&text[range])))
 }
 
-pub(super) fn is_same_text(one: &str, other: &str) -> bool {
+pub(crate) fn is_same_text(one: &str, other: &str) -> bool {
     words(one).eq(words(other))
 }
 
 /// The name of an index in SQL.
-pub(super) fn index_name<'t>(table: &'t Table, index: &'t Index) -> &'t str {
+pub(crate) fn index_name<'t>(table: &'t Table, index: &'t Index) -> &'t str {
     table.declared_index_name(index).unwrap_or(&index.name)
 }
 
-pub(super) fn index_text(table: &Table, index: &Index) -> String {
+pub(crate) fn index_text(table: &Table, index: &Index) -> String {
     index_sql(table, index, index_name(table, index))
 }
 
 /// Whether their own declarations are the same. A change of a setting discards the user's text, and so does not count.
-pub(super) fn is_same_declaration(one: &Table, other: &Table) -> bool {
+pub(crate) fn is_same_declaration(one: &Table, other: &Table) -> bool {
     if let Some((first, second)) = one.view().zip(other.view()) {
         return is_same_text(
             &create_view(&one.name, first, &first.select),
@@ -42,7 +42,7 @@ pub(super) fn is_same_declaration(one: &Table, other: &Table) -> bool {
 }
 
 /// Whether the second table has this index of the first.
-pub(super) fn has_same_index(one: &Table, index: &Index, other: &Table) -> bool {
+pub(crate) fn has_same_index(one: &Table, index: &Index, other: &Table) -> bool {
     let name = index_name(one, index);
     separate_indexes(other).filter(|own| index_name(other, own) == name).any(|own| {
         is_same_text(&index_text(one, index), &index_text(other, own))
@@ -52,7 +52,7 @@ pub(super) fn has_same_index(one: &Table, index: &Index, other: &Table) -> bool 
 }
 
 /// Whether they have the same declarations, indexes and triggers.
-pub(super) fn is_same_definition(one: &Table, other: &Table) -> bool {
+pub(crate) fn is_same_definition(one: &Table, other: &Table) -> bool {
     is_same_declaration(one, other)
         && separate_indexes(one).count() == separate_indexes(other).count()
         && separate_indexes(one).all(|index| has_same_index(one, index, other))

@@ -4,16 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType::{self, *};
+use sqlite3_parser::dialect::TokenType;
+use sqlite3_parser::dialect::TokenType::*;
 
-use super::lexer::{Boundary, Tokens, with_normalized_names};
-use super::past_name::split_past_name;
-use super::simple_select::{IdCondition, SimpleSelect};
-use super::text_cache::TextCache;
+use super::first_id::{FirstId, IdHint};
 use crate::catalog::{Kind, Measure, Pragma, Relation};
 use crate::limits::Budget;
 use crate::query::IntegrityChecks;
-use crate::remote::{FirstId, IdHint, calls_volatile_function};
+use crate::text::words::calls_volatile_function;
+use crate::text::{Boundary, IdCondition, SimpleSelect, TextCache, Tokens, split_past_name, with_normalized_names};
 use crate::vector::{bound_index_names, index_argument, is_complete_search};
 use ddb_model::{Failure, Filter, HeaderField, SqlParams, placement_key};
 
@@ -259,7 +258,7 @@ impl TableReferences {
             }
             (TK_PRAGMA, _)
                 if let Some(pragma) = Pragma::parse(tokens.span(start..end))
-                    && let Ok(Some(setting)) = crate::ddl::TableSetting::parse(&pragma) =>
+                    && let Ok(Some(setting)) = crate::catalog::TableSetting::parse(&pragma) =>
             {
                 self.defines = true;
                 self.tables.insert(setting.table().clone());
@@ -306,7 +305,7 @@ impl TableReferences {
 
     fn add_trigger(&mut self, tokens: &Tokens<'_>, start: usize, end: usize) {
         let mut inner = TableReferences::default();
-        if let Ok(parts) = crate::trigger::TriggerParts::parse(tokens, start..end) {
+        if let Ok(parts) = crate::text::TriggerParts::parse(tokens, start..end) {
             inner.tables.insert(parts.table);
             parts.condition.into_iter().for_each(|range| inner.add_reads(tokens, range.start, range.end));
             parts.body.into_iter().for_each(|range| inner.add_statement(tokens, range.start, range.end));
@@ -317,7 +316,7 @@ impl TableReferences {
     }
 
     /// The names that stand where one statement reads a table.
-    pub(super) fn read_by(tokens: &Tokens<'_>) -> BTreeSet<String> {
+    pub(crate) fn read_by(tokens: &Tokens<'_>) -> BTreeSet<String> {
         let mut found = TableReferences::default();
         found.add_reads(tokens, 0, tokens.len());
         found.tables

@@ -12,14 +12,13 @@ use super::preconditions::refusal;
 use crate::catalog::Kind;
 use crate::errors::{SqlError, bad};
 use crate::query::{PastTables, Request, Shared};
-use crate::transaction::Executor;
 use crate::values::value;
-use ddb_model::{Code, ColumnType, ExactType, Failure, ScriptStep, Value, Write, excerpt, sql_literal};
+use ddb_model::{Code, ColumnType, ExactType, Failure, ScriptStep, Value, excerpt, sql_literal};
 use ddb_store::{Replacement, RowTrace};
 
 /// Why a row prevents an undo.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cause {
+pub(crate) enum Cause {
     Overwritten,
     Deleted,
     Reused,
@@ -45,10 +44,10 @@ const CAUSES: [(Cause, &str); 10] = [
     (Cause::Null, "null"),
 ];
 
-pub(super) const CORRECT_OR_EDIT: &str = "correct the row, or edit the script that --sql prints";
+pub(crate) const CORRECT_OR_EDIT: &str = "correct the row, or edit the script that --sql prints";
 
 impl Cause {
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         CAUSES[self as usize].1
     }
 
@@ -91,7 +90,7 @@ const AFFINITIES: [(ExactType, &str); 5] = [
 ];
 
 /// The affinity of a column, as `ddb_stored` takes it.
-pub(super) fn affinity_name(kind: ColumnType) -> &'static str {
+pub(crate) fn affinity_name(kind: ColumnType) -> &'static str {
     match kind {
         // A column that is the rowid.
         ColumnType::Int => "INTEGER",
@@ -101,7 +100,7 @@ pub(super) fn affinity_name(kind: ColumnType) -> &'static str {
 }
 
 /// What a function has asked for. It cannot write, so this happens when its statement ends.
-enum DeferredWrite {
+pub(crate) enum DeferredWrite {
     /// The number of the key begins at 1.
     TurnOffKey {
         table: String,
@@ -115,20 +114,8 @@ enum DeferredWrite {
 pub(crate) struct DeferredWrites(Mutex<Vec<DeferredWrite>>);
 
 impl DeferredWrites {
-    fn lock(&self) -> MutexGuard<'_, Vec<DeferredWrite>> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Vec<DeferredWrite>> {
         self.0.lock()
-    }
-}
-
-impl Executor<'_> {
-    pub(crate) fn apply_deferred_writes(&mut self) -> Result<(), SqlError> {
-        let writes = std::mem::take(&mut *self.notes.deferred_writes.lock());
-        writes.into_iter().try_for_each(|write| match write {
-            DeferredWrite::TurnOffKey { table, number } => {
-                self.stop_enforcing(&*self.altered(&table)?, number.wrapping_sub(1))
-            }
-            DeferredWrite::Step(step) => self.step("", Write::Step(step)),
-        })
     }
 }
 
