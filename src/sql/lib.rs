@@ -61,8 +61,8 @@ pub use remote::{Fetch, Groups, IdHint, OrderedSearch, RemoteRows, RemoteTables,
 pub use text::{DUMP_START, Unterminated, find_semicolon, is_dump, possible_names, unquoted_tokens};
 pub use transaction::describe;
 pub use transaction::{
-    ExecutionContext, InteractiveTransaction, LargeLimits, Overrides, ScriptOutput, Transaction, command_effect,
-    command_footprint, command_remarks, indirect_changes,
+    Command, CommandResult, DriverCounts, ExecutionContext, InteractiveTransaction, LargeLimits, Overrides,
+    ScriptOutput, Transaction, Work, WorkResult,
 };
 pub use trigger::{CommandOutput, has_raise, is_conditional_insert, run_with_triggers};
 pub use undo::{UndoOptions, UndoScript};

@@ -108,7 +108,7 @@ pub(super) fn execute(view: View, text: &str, large: Option<LargeLimits>) -> Scr
     let context = ExecutionContext { cancellation: &cancellation, choices: 4 };
     let mut transaction = Transaction::begin(view, ids, 1_000_000_000_000).unwrap();
     large.into_iter().for_each(|limits| transaction.make_large(limits));
-    transaction.execute_all(&statements, context).unwrap().0
+    transaction.execute_all(&statements.into(), context).unwrap().0
 }
 
 /// The writes of SQL scripts that are separated by empty lines.

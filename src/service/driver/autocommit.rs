@@ -82,7 +82,7 @@ impl Session {
         deadline: Instant,
     ) -> Result<Committed, Failure> {
         // Another node may run it and fail before it answers. Then only a stored answer tells the result, which must be small.
-        let may_run_elsewhere = self.is_sharded() || self.is_contended_follower(statements);
+        let may_run_elsewhere = self.is_sharded() || self.is_contended_follower(&statements.changed_tables());
         let key = (may_run_elsewhere && !statements.returns_rows()).then(ddb_world::random_uuid);
         let options = RequestOptions { key: key.as_deref(), deadline, ..RequestOptions::new(STATEMENT_TIMEOUT) };
         let (busy_deadline, mut is_in_doubt) = (Instant::now() + statements.context.busy_timeout(), false);

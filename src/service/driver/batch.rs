@@ -12,8 +12,8 @@ use crate::routing::Target;
 use crate::session::Session;
 use crate::sql::TextHash;
 use crate::transactions::{COMMIT_MARGIN, Committed};
-use ddb_model::{Code, Failure, SqlQuery, SqlResult, Value, WriteOutcome};
-use ddb_sql::{DriverStatement, Reservation, Statements, TableReferences, in_sqlite_words};
+use ddb_model::{Code, Failure, SqlQuery, SqlResult, WriteOutcome};
+use ddb_sql::{DriverCounts, DriverStatement, Reservation, Statements, TableReferences, Work, in_sqlite_words};
 
 /// Other requests get a turn after this many statements are parsed.
 const STATEMENTS_PER_TURN: usize = 32;
@@ -68,16 +68,16 @@ impl Connection {
             // `total_changes()` is only known once the statements before it have run.
             let statement = DriverStatement::parse(&text).ok().filter(|statement| !statement.counts_changes)?;
             let query = statement.bind(&text, listed, &named, self.baton.total_changes).ok()?;
-            parts.push(Statements::parse(&query).ok()?);
+            let mut part = Statements::parse(&query).ok()?;
+            part.context = self.baton.context;
+            parts.push(part);
             parsed.push(statement);
             bound.push(query);
             if parts.len().is_multiple_of(STATEMENTS_PER_TURN) {
                 tokio::task::yield_now().await;
             }
         }
-        let batch = Arc::new(
-            Statements::batch(parts, self.baton.context).filter(|batch| !session.is_contended_follower(batch))?,
-        );
+        let batch = Work::batch(parts).filter(|batch| !session.is_contended_follower(&batch.changed_tables()))?;
         let session = if session.needs_route() { session.routed_here(&bound, self.deadline()).await? } else { session };
         self.confirmed = None;
         let busy_deadline = Instant::now() + self.baton.context.busy_timeout();
@@ -92,34 +92,35 @@ impl Connection {
                 }
                 result => result,
             };
-        session.audit_statements(&batch, result.is_ok());
+        session.audit_work(&batch, result.is_ok());
         session.finish_statement(result.as_ref().map(|committed| Some(committed.revision)), status);
         self.end_transaction();
         Some(match result {
-            Ok(committed) => Ok(self.batch_results(&batch, &parsed, committed)),
+            Ok(committed) => Ok(self.batch_results(&parsed, committed)),
             Err(failure) => Err(in_sqlite_words(failure, None)),
         })
     }
 
-    fn batch_results(
-        &mut self,
-        batch: &Statements,
-        parsed: &[Arc<DriverStatement>],
-        committed: Committed,
-    ) -> Vec<BatchResult> {
-        let mut results = committed.results.into_iter();
-        let next = |statement: &Arc<DriverStatement>| {
-            let pair: Vec<SqlResult> = results.by_ref().take(2).collect();
-            let counts = pair.last().and_then(|counts| counts.rows.first()?.last());
-            let rows_read = if let Some(Value::Int(rows)) = counts { rows.unsigned_abs() } else { 0 };
-            let mut result = self.record_write(batch, pair);
-            statement.restore_names(&mut result.columns);
-            BatchResult { result, rows_read, last_insert_rowid: self.last_insert_rowid(), memory: None }
-        };
-        let mut all: Vec<BatchResult> = parsed.iter().map(next).collect();
-        if let Some(last) = all.last_mut() {
+    fn batch_results(&mut self, parsed: &[Arc<DriverStatement>], committed: Committed) -> Vec<BatchResult> {
+        let mut steps = self.record_steps(committed.results, committed.counts);
+        for (step, statement) in steps.iter_mut().zip(parsed) {
+            statement.restore_names(&mut step.result.columns);
+        }
+        if let Some(last) = steps.last_mut() {
             last.memory = committed.memory;
         }
-        all
+        steps
+    }
+
+    /// Takes over the counts of steps that have run, and returns their results.
+    pub(super) fn record_steps(&mut self, results: Vec<SqlResult>, counts: Vec<DriverCounts>) -> Vec<BatchResult> {
+        debug_assert_eq!(results.len(), counts.len());
+        let mut steps = Vec::with_capacity(results.len());
+        for (result, counts) in results.into_iter().zip(counts) {
+            self.record_counts(&result, Some(counts));
+            let last_insert_rowid = self.last_insert_rowid();
+            steps.push(BatchResult { result, rows_read: counts.rows_read, last_insert_rowid, memory: None });
+        }
+        steps
     }
 }

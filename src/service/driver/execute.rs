@@ -15,7 +15,7 @@ use crate::transactions::{
 };
 use ddb_model::{Code, ColumnType, Failure, SqlColumn, SqlResult, TableKind, TransactionMode, Value, WriteOutcome};
 use ddb_mutants::{Mutant, on};
-use ddb_sql::{Control, DriverStatement, Setting, Statements, in_sqlite_words, indirect_changes};
+use ddb_sql::{Control, DriverCounts, DriverStatement, Setting, Statements, in_sqlite_words};
 
 /// How long the queries of a request share one question to the quorum. A long request must notice revocations.
 const MAX_ROUND_AGE: Duration = Duration::from_millis(500);
@@ -126,7 +126,11 @@ impl Connection {
             }
         };
         self.baton.context.key_mode.is_deferred &= !self.is_autocommit();
-        let mut result = self.record_write(&statements, results.0);
+        let counts = DriverCounts::decode(&results.0);
+        let mut result = results.0.into_iter().next().unwrap_or_default();
+        if !statements.declare() {
+            self.record_counts(&result, counts);
+        }
         statement.restore_names(&mut result.columns);
         Ok((StatementOutput::Values(result), Some(revision)))
     }
@@ -138,19 +142,17 @@ impl Connection {
         }
     }
 
-    /// Updates `changes()`, `total_changes()` and `last_insert_rowid()`, and returns the statement's own result.
-    pub(super) fn record_write(&mut self, statements: &Statements, results: Vec<SqlResult>) -> SqlResult {
-        self.baton.total_changes = self.baton.total_changes.saturating_add(indirect_changes(&results));
-        let (context, mut results) = (&mut self.baton.context, results.into_iter());
-        let result = results.next().unwrap_or_default();
-        if let Some(changed) = result.changed.filter(|_| !statements.declare()) {
+    /// Updates `changes()`, `total_changes()` and `last_insert_rowid()` after a statement that has changed no schema.
+    pub(super) fn record_counts(&mut self, result: &SqlResult, counts: Option<DriverCounts>) {
+        let Baton { context, total_changes, .. } = &mut self.baton;
+        if let Some(changed) = result.changed {
             context.changes = u32::try_from(changed).unwrap_or(u32::MAX);
-            self.baton.total_changes = self.baton.total_changes.saturating_add_unsigned(changed);
+            *total_changes = total_changes.saturating_add_unsigned(changed);
         }
-        if let Some(id) = results.flat_map(|result| result.rows).flatten().next() {
-            context.last_insert_rowid = if let Value::Int(id) = id { Some(id) } else { None };
+        if let Some(counts) = counts {
+            context.last_insert_rowid = counts.last_insert_rowid;
+            *total_changes = total_changes.saturating_add_unsigned(counts.indirect_changes);
         }
-        result
     }
 
     #[crate::boxed]

@@ -7,7 +7,7 @@ use super::baton::Attachment;
 use super::connection::Connection;
 use super::execute::DriverQuery;
 use crate::transactions::Request;
-use ddb_model::{Code, Failure, SqlParams, SqlResult, Value};
+use ddb_model::{Code, Failure, SqlParams};
 use ddb_sql::{DriverStatement, Statements, in_sqlite_words};
 
 impl Connection {
@@ -42,26 +42,10 @@ impl Connection {
             reply => reply.map(|reply| reply.into_executed()),
         };
         session.finish_statement(executed.as_ref().map(|executed| Some(executed.revision)), status);
-        let counts = match executed {
-            Ok(executed) => executed.results.0.into_iter().next().unwrap_or_default().rows,
-            Err(failure) => return Some(Err(in_sqlite_words(failure, None))),
-        };
-        let results: Vec<BatchResult> =
-            counts.iter().map_while(|counts| self.record_step(&statements, counts)).collect();
-        (!results.is_empty()).then_some(Ok(results))
-    }
-
-    /// Takes over the counts of a step that has run.
-    fn record_step(&mut self, statements: &Statements, counts: &[Value]) -> Option<BatchResult> {
-        let [Value::Int(changed), rowid, Value::Int(read), indirect] = counts else { return None };
-        let own = SqlResult { changed: Some(changed.unsigned_abs()), ..SqlResult::default() };
-        let last_write = SqlResult { rows: vec![vec![rowid.clone(), indirect.clone()]], ..SqlResult::default() };
-        let result = self.record_write(statements, vec![own, last_write]);
-        Some(BatchResult {
-            result,
-            rows_read: read.unsigned_abs(),
-            last_insert_rowid: self.last_insert_rowid(),
-            memory: None,
-        })
+        match executed {
+            Ok(executed) if executed.counts.is_empty() => None,
+            Ok(executed) => Some(Ok(self.record_steps(executed.results.0, executed.counts))),
+            Err(failure) => Some(Err(in_sqlite_words(failure, None))),
+        }
     }
 }

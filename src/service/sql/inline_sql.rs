@@ -2,13 +2,14 @@
 //! more than the statement. One that takes long there, or would wait for the disk, is stopped and run again on a thread of
 //! its own.
 
+use std::hash::Hash;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
-use ddb_model::{SqlQuery, Value};
+use ddb_model::{SqlAction, SqlQuery, Value};
 use ddb_sql::QueryCancellation;
 use ddb_store::try_nonblocking;
 use ddb_world::{random_u64, simulated};
@@ -56,13 +57,26 @@ impl TextHash {
             .map(|_| TextHash(hash() << 2))
     }
 
-    /// `None` for a large request. A simulation also takes every third for one, so that it tries both ways.
+    /// As `of`, for a command, which has no text but these actions.
+    pub(crate) fn of_actions(actions: &[SqlAction]) -> Option<TextHash> {
+        let mut hasher = Xxh3Default::new();
+        for action in actions {
+            (action.action, &action.name).hash(&mut hasher);
+        }
+        may_run_inline().then(|| TextHash(hasher.digest() << 2))
+    }
+
+    /// `None` for a large request.
     pub(crate) fn of(query: &SqlQuery) -> Option<TextHash> {
         let parameter_bytes: usize = query.params.values().map(Value::size).sum();
         let is_small = query.text.len() <= MAX_TEXT_BYTES && parameter_bytes <= MAX_PARAMETER_BYTES;
-        (is_small && !(simulated() && random_u64().is_multiple_of(3)))
-            .then(|| TextHash(xxh3_64(query.text.as_bytes()) << 2))
+        (is_small && may_run_inline()).then(|| TextHash(xxh3_64(query.text.as_bytes()) << 2))
     }
+}
+
+/// A simulation runs every third small request on another thread, so that it tries both ways.
+fn may_run_inline() -> bool {
+    !(simulated() && random_u64().is_multiple_of(3))
 }
 
 /// The behaviors of recent texts. A wrong one only costs time.

@@ -9,7 +9,7 @@ use crate::session::Session;
 use ddb_model::{
     Applied, Code, Effect, Failure, IdempotencyKey, MAX_KEPT_ANSWER, Script, SqlResult, TypedResults, Write,
 };
-use ddb_sql::{Reservation, ScriptOutput};
+use ddb_sql::{DriverCounts, Reservation, ScriptOutput};
 
 /// The end of a transaction that has succeeded.
 #[derive(Debug, Default)]
@@ -18,6 +18,8 @@ pub struct Committed {
     pub revision: u64,
     /// The result of each statement, unless `Transaction::execute` has returned them.
     pub results: Vec<SqlResult>,
+    /// For a driver's batch, the counts that belong to each result.
+    pub(crate) counts: Vec<DriverCounts>,
     /// Warnings about the statements and their writes.
     pub warnings: Vec<String>,
     /// Whether the statements are known to write nothing. A result from another node or a stored one does not tell.
@@ -57,8 +59,9 @@ impl Prepared {
 
     /// With an idempotency key the write carries its answer, and is proposed even if it changes nothing.
     pub(super) fn new(output: ScriptOutput, has_key: bool, may_write: bool) -> Result<Prepared, Failure> {
-        let ScriptOutput { results, mut script, choices, filters, reads, guards, warnings, memory, pieces, .. } =
-            output;
+        let ScriptOutput {
+            results, counts, mut script, choices, filters, reads, guards, warnings, memory, pieces, ..
+        } = output;
         if has_key && may_write {
             store_answer(&mut script, &results, &choices)?;
         }
@@ -66,7 +69,7 @@ impl Prepared {
         let tables = script.seen.iter().map(|seen| seen.table.to_lowercase()).collect();
         let write = script.into_checked_write(filters, reads, guards);
         let changes_nothing = write.changes_nothing();
-        let committed = Committed { revision, results, warnings, changes_nothing, memory: Some(memory) };
+        let committed = Committed { revision, results, counts, warnings, changes_nothing, memory: Some(memory) };
         let write = Some(write).filter(|_| may_write && (has_key || !changes_nothing));
         Ok(Prepared { write, choices, pieces: pieces.map(Box::new), committed, tables, ..Prepared::empty(0) })
     }

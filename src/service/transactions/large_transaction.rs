@@ -16,7 +16,7 @@ use crate::request::RequestOptions;
 use crate::session::Session;
 use ddb_model::{Code, Failure, IdempotencyKey, LARGE_TIMEOUT, SqlQuery, WriteOutcome};
 use ddb_replication::{WriteLock, enter_large_stage};
-use ddb_sql::{LargeLimits, Statements, TableReferences};
+use ddb_sql::{LargeLimits, Statements, TableReferences, Work};
 
 impl Session {
     /// Whether statements that have failed so can run again as a large transaction.
@@ -66,17 +66,18 @@ impl Session {
             self.analyze(text.len(), deadline, move || TableReferences::of_query(&text, Some(&params))).await?;
         let busy_deadline =
             || if context.is_driver { deadline.min(Instant::now() + context.busy_timeout()) } else { deadline };
+        let work = Work::Sql(statements.clone());
         loop {
             let mut lock = self.acquire_write_lock(busy_deadline()).await?;
             self.acquire_large_permit(&mut lock, busy_deadline()).await?;
-            let tables = self.tables_to_lock(&self.read_latest(deadline).await?, &references, statements)?;
+            let tables = self.tables_to_lock(&self.read_latest(deadline).await?, &references, &work)?;
             lock.extend(tables.iter(), deadline).await.then_some(()).ok_or_else(busy)?;
             // The snapshot comes second, so that it does not keep the previous large transaction in memory.
             let limits = self.large_limits(None, deadline).await;
             let mut transaction =
                 self.with_leader(deadline.min(Instant::now() + PIECE_TIMEOUT), || self.begin(deadline)).await?;
             transaction.large = Some(limits);
-            let prepared = transaction.prepare(self, statements, key, dry_run, deadline).await?;
+            let prepared = transaction.prepare(self, &work, key, dry_run, deadline).await?;
             let result = if context.is_driver && key.is_none() {
                 let key = IdempotencyKey::for_fence(self.group().now_ms(), new_secret());
                 lock.pass(prepared.commit_fenced(self, key, busy_deadline(), deadline)).await

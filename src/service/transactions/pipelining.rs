@@ -10,7 +10,7 @@ use super::commit::Prepared;
 use crate::session::Session;
 use crate::sql::{Behavior, TextHash};
 use ddb_model::IdempotencyKey;
-use ddb_sql::{ExecutionContext, NewIds, QueryCancellation, ScriptOutput, Statements, Transaction};
+use ddb_sql::{ExecutionContext, NewIds, QueryCancellation, ScriptOutput, Transaction, Work};
 use ddb_store::{Ticket, View, try_nonblocking};
 use ddb_world::time_uuids;
 
@@ -34,7 +34,7 @@ impl Session {
     pub(super) fn prepare_pipelined(
         &self,
         text: TextHash,
-        statements: &Statements,
+        work: &Work,
         key: Option<&IdempotencyKey>,
     ) -> Option<(Prepared, InFlight<'_>)> {
         let (behaviors, behavior) = (&self.service.behaviors, self.service.behaviors.get(text));
@@ -42,9 +42,8 @@ impl Session {
         let mut pipeline = self.service.pipeline.lock();
         let latest = self.group().local();
         self.route.check_served(&latest).ok()?;
-        let run = |view: &View| {
-            behaviors.run_inline(text, |cancellation| self.run_on(view.clone(), statements, cancellation))
-        };
+        let run =
+            |view: &View| behaviors.run_inline(text, |cancellation| self.run_on(view.clone(), work, cancellation));
         let view = match behavior {
             Some(Behavior::QuickWithRanges) => latest.clone(),
             _ => try_nonblocking(|| pipeline.view(latest.clone()))?.ok()?,
@@ -59,18 +58,12 @@ impl Session {
         Some((prepared, InFlight { session: self, ticket, revision: None }))
     }
 
-    fn run_on(
-        &self,
-        view: View,
-        statements: &Statements,
-        cancellation: &Arc<QueryCancellation>,
-    ) -> Option<ScriptOutput> {
+    fn run_on(&self, view: View, work: &Work, cancellation: &Arc<QueryCancellation>) -> Option<ScriptOutput> {
         let (guard, now_ms) = (view.schema_guard(), self.group().now_ms());
         let ids = NewIds::new(time_uuids(now_ms));
         let transaction = Transaction::begin(view.seen_by(&self.requester).ok()?, ids, now_ms).ok()?;
         let lacks_shard_key = transaction.lacks_shard_key();
-        let (mut output, _) =
-            transaction.execute_all(statements, ExecutionContext { cancellation, choices: 0 }).ok()?;
+        let (mut output, _) = transaction.execute_all(work, ExecutionContext { cancellation, choices: 0 }).ok()?;
         if lacks_shard_key() && self.route.retry_shard.is_some() {
             return None;
         }

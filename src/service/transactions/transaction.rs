@@ -17,7 +17,7 @@ use crate::routing::is_stored_error;
 use crate::session::Session;
 use crate::sql::{sql_failure, wait_for_index, wait_for_memory};
 use ddb_model::{Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, SqlAction, SqlErrorKind, SqlResult};
-use ddb_sql::{self as sql, ExecutionContext, NewIds, QueryCancellation, ScriptOutput, SqlError, Statements};
+use ddb_sql::{self as sql, ExecutionContext, NewIds, QueryCancellation, ScriptOutput, SqlError, Statements, Work};
 use ddb_store::View;
 use ddb_world::time_uuids;
 
@@ -92,6 +92,11 @@ impl Session {
         self.audit_actions(|| statements.actions(), statements.declare(), is_committed);
     }
 
+    /// As `audit_statements`, for any work.
+    pub(crate) fn audit_work(&self, work: &Work, is_committed: bool) {
+        self.audit_actions(|| work.actions(), work.changes_schema(), is_committed);
+    }
+
     fn audit_actions(&self, actions: impl FnOnce() -> Vec<SqlAction>, changes_schema: bool, is_committed: bool) {
         let level = if changes_schema { AuditLevel::Changes } else { AuditLevel::Writes };
         let mut notes = self.trace.audit.lock();
@@ -162,11 +167,11 @@ impl Transaction {
         Ok(committed)
     }
 
-    /// Runs the only statements of a new transaction and prepares its commit, with one change of threads.
+    /// Runs the only work of a new transaction and prepares its commit, with one change of threads.
     pub(crate) async fn prepare(
         mut self,
         session: &Session,
-        statements: &Arc<Statements>,
+        work: &Work,
         key: Option<&IdempotencyKey>,
         dry_run: bool,
         deadline: Instant,
@@ -174,20 +179,20 @@ impl Transaction {
         // If logins are required, a stored answer is only returned when the write is applied, which checks the sender's
         // rights.
         let replayable = key.filter(|_| session.group().auth_mode() != AuthMode::On);
-        let (text_bytes, may_write) = (statements.text_bytes(), !dry_run && !statements.writes_nothing());
+        let (text_bytes, may_write) = (work.text_bytes(), !dry_run && !work.writes_nothing());
         // Another attempt with this key may be in progress, and must get the same answer.
         let stores_errors = key.is_some() && may_write;
         let is_stored = move |failure: &Failure| stores_errors && !failure.retryable && failure.code != Code::Forbidden;
-        let may_be_elsewhere = may_write && session.route.hashed_over.is_some() && !statements.declare();
+        let may_be_elsewhere = may_write && session.route.hashed_over.is_some() && !work.changes_schema();
         let redirect = session.route.retry_shard.map_or(Ok(()), |shard| Err(redirect_to(shard)));
         let memory_deadline = self.large.map_or(deadline, |_| deadline.min(Instant::now() + LARGE_MEMORY_WAIT));
         let mut retry_turn = None;
         let execution = loop {
             self.state = State::New;
-            let (open, statements, key) = (self.take_open(session)?, statements.clone(), replayable.cloned());
+            let (open, work, key) = (self.take_open(session)?, work.clone(), replayable.cloned());
             let choices = (CHOICES_PER_WORKER * Arc::strong_count(&session.service.queue_workers)).min(MAX_CHOICES);
             let redirect = redirect.clone();
-            let work = move |cancellation: &Arc<QueryCancellation>| {
+            let run = move |cancellation: &Arc<QueryCancellation>| {
                 let (began, mut open) = (sql::thread_cpu_time(), open()?);
                 let stored = key.map(|key| open.stored_answer(&key)).transpose()?.flatten();
                 // An error may be a copy from `broadcast_refusal`. What counts is the answer in the shard of the rows.
@@ -198,7 +203,7 @@ impl Transaction {
                 }
                 open.set_dry_run(dry_run);
                 let lacks_shard_key = open.lacks_shard_key();
-                let result = open.execute_all(&statements, ExecutionContext { cancellation, choices });
+                let result = open.execute_all(&work, ExecutionContext { cancellation, choices });
                 let is_unrouted = may_be_elsewhere && lacks_shard_key();
                 let (output, _) = match result {
                     Err(SqlError::Refused(failure))
@@ -211,7 +216,7 @@ impl Transaction {
                 };
                 Ok(Execution::Finished(Box::new(output), sql::thread_cpu_time().saturating_sub(began)))
             };
-            let execution = run_blocking(session, text_bytes, deadline, work).await?;
+            let execution = run_blocking(session, text_bytes, deadline, run).await?;
             // A turn is for one attempt, or a transaction that never finds memory would keep it from all others.
             drop(retry_turn.take());
             match execution {

@@ -24,7 +24,7 @@ use crate::sql::{Behavior, TextHash};
 use ddb_model::{Code, Failure, IdempotencyKey, Reason, SqlQuery, WriteOutcome};
 use ddb_protocol::sql_key;
 use ddb_replication::{Group, HoldScope};
-use ddb_sql::Statements;
+use ddb_sql::{Statements, Work};
 
 /// After a conflict, nothing is proposed any more this long before the deadline.
 pub(crate) const COMMIT_MARGIN: Duration = Duration::from_millis(100);
@@ -146,7 +146,7 @@ impl Session {
             return self.execute_in(shard, query, statements.context, options).await;
         }
         let is_quick = |text| self.service.behaviors.get(text) != Some(Behavior::Slow);
-        let is_delegated = self.is_contended_follower(statements)
+        let is_delegated = self.is_contended_follower(&statements.changed_tables())
             && (options.key.is_some() || !statements.context.is_driver)
             && self.pipelined_text(query, statements, options).is_some_and(is_quick);
         let delegated =
@@ -163,8 +163,8 @@ impl Session {
         result.map_err(|failure| unknown.filter(|_| !failure.settled).unwrap_or(failure))
     }
 
-    pub(crate) fn is_contended_follower(&self, statements: &Statements) -> bool {
-        self.service.contention.is_any_contended(&statements.changed_tables()) && !self.group().is_leader()
+    pub(crate) fn is_contended_follower(&self, changed_tables: &[String]) -> bool {
+        self.service.contention.is_any_contended(changed_tables) && !self.group().is_leader()
     }
 
     /// The text of statements that `pipelining` may run.
@@ -192,7 +192,8 @@ impl Session {
         let key = options.key.map(|key| sql_key(key.as_bytes(), query, user().as_deref())).transpose()?;
         let busy_deadline = statements.context.is_driver.then(|| Instant::now() + statements.context.busy_timeout());
         let runs = Runs { text: self.pipelined_text(query, statements, options), busy_deadline, ..Runs::default() };
-        let run = self.run_until_committed(statements, key.as_ref(), runs, options);
+        let work = Work::Sql(statements.clone());
+        let run = self.run_until_committed(&work, key.as_ref(), runs, options);
         let mut committed = match Group::with_busy_deadline(busy_deadline.unwrap_or(deadline), run).await {
             Err(failure) if self.may_become_large(&failure) => {
                 deadline = self.large_deadline(deadline)?;
@@ -222,7 +223,7 @@ impl Session {
     /// Runs a driver's batch on this node, unless it becomes large or keeps conflicting.
     pub(crate) async fn commit_batch(
         &self,
-        batch: &Arc<Statements>,
+        batch: &Work,
         text: Option<TextHash>,
         busy_deadline: Instant,
         deadline: Instant,
@@ -236,22 +237,22 @@ impl Session {
     /// Runs the statements until they are committed without a conflict.
     async fn run_until_committed(
         &self,
-        statements: &Arc<Statements>,
+        work: &Work,
         key: Option<&IdempotencyKey>,
         mut runs: Runs,
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
-        let (service, deadline, tables) = (&self.service, options.deadline, statements.changed_tables());
+        let (service, deadline, tables) = (&self.service, options.deadline, work.changed_tables());
         // A pipelined run reads without a barrier.
         self.group().await_raise("nothing was written", deadline).await?;
-        let _worker = statements.takes_next().then(|| service.queue_workers.clone());
+        let _worker = work.takes_next().then(|| service.queue_workers.clone());
         loop {
-            let pipelined = self.attempt_pipelined(statements, &tables, key, &mut runs, deadline).await;
+            let pipelined = self.attempt_pipelined(work, &tables, key, &mut runs, deadline).await;
             let is_pipelined = pipelined.is_some();
             let result = match pipelined {
                 Some(result) => result,
                 // Boxed, here and below, because it would make the future of every request larger.
-                None => self.attempt_on_thread(statements, &tables, key, &mut runs, options).await,
+                None => self.attempt_on_thread(work, &tables, key, &mut runs, options).await,
             };
             match result {
                 Err(failure) if failure.fate == WriteOutcome::Unknown => return Err(failure),
@@ -276,7 +277,7 @@ impl Session {
     /// Runs the statements once by `pipelining`, and commits them. `None` if they need an ordinary run.
     async fn attempt_pipelined(
         &self,
-        statements: &Statements,
+        work: &Work,
         tables: &[String],
         key: Option<&IdempotencyKey>,
         runs: &mut Runs,
@@ -298,7 +299,7 @@ impl Session {
             return Some(Err(failure));
         }
         self.group().yield_to_batch().await;
-        let (mut prepared, mut in_flight) = self.prepare_pipelined(text, statements, key)?;
+        let (mut prepared, mut in_flight) = self.prepare_pipelined(text, work, key)?;
         runs.tables.extend(std::mem::take(&mut prepared.tables));
         let result = self.commit_run(prepared, key, runs.conflicts, runs.busy_deadline, deadline).await;
         in_flight.revision = result.as_ref().ok().map(|committed| committed.revision);
@@ -309,7 +310,7 @@ impl Session {
     #[crate::boxed]
     async fn attempt_on_thread(
         &self,
-        statements: &Arc<Statements>,
+        work: &Work,
         tables: &[String],
         key: Option<&IdempotencyKey>,
         runs: &mut Runs,
@@ -321,7 +322,7 @@ impl Session {
         // Boxed, because each future around it would have a copy.
         let run = Box::pin(async {
             let transaction = self.begin(deadline).await?;
-            let mut prepared = transaction.prepare(self, statements, key, dry_run, deadline).await?;
+            let mut prepared = transaction.prepare(self, work, key, dry_run, deadline).await?;
             if let Some(text) = text.filter(|text| service.behaviors.get(*text) == Some(Behavior::Slow)) {
                 service.behaviors.set(text, Behavior::of(prepared.cpu_time));
             }

@@ -23,9 +23,7 @@ use ddb_model::{
 
 impl Executor<'_> {
     pub(crate) fn insert(&mut self, own: &Insert) -> Result<SqlResult, SqlError> {
-        if !self.statements.repeats.is_empty() {
-            return self.insert_repeated(own);
-        } else if own.dml.is_numbering() {
+        if own.dml.is_numbering() {
             return self.raise_ids(own);
         }
         let table = self.table(TableRight::Insert, &own.dml.table)?;

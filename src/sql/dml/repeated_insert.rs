@@ -10,9 +10,9 @@ use super::insert::{insert_places, insert_targets};
 use super::listed_values::as_bound;
 use super::new_values::{footprint, given_id};
 use crate::errors::{SqlError, bad};
-use crate::parse::{Insert, OnClash};
+use crate::parse::{Insert, OnClash, Statement};
 use crate::text::{Tokens, alike, position_of, words};
-use crate::transaction::Executor;
+use crate::transaction::{DriverCounts, Executor, WorkResult};
 use ddb_model::{Failure, SqlResult, Table, TableRight, Value};
 
 fn needs_single_steps() -> Failure {
@@ -30,8 +30,27 @@ fn argument_indexes(tokens: &Tokens<'_>) -> Option<Vec<usize>> {
 }
 
 impl Executor<'_> {
-    /// Inserts a row for each of `Statements::repeats`, with the result of `run_repeats`.
-    pub(super) fn insert_repeated(&mut self, own: &Insert) -> Result<SqlResult, SqlError> {
+    /// Runs its only statement as one insert, with a row for each list of arguments.
+    pub(crate) fn insert_repeated(&mut self, steps: &[Vec<Value>]) -> Result<WorkResult, SqlError> {
+        let statements = self.statements;
+        let [statement @ Statement::Insert(insert)] = &statements.all[..] else {
+            return Err(needs_single_steps().into());
+        };
+        self.enter_statement(statement, statements.settings(0))?;
+        let rowids = self.insert_steps(insert, steps)?;
+        self.leave_statement(&SqlResult { changed: Some(rowids.len() as u64), ..SqlResult::default() })?;
+
+        let result = SqlResult { changed: Some(1), ..SqlResult::default() };
+        let counts = |last_insert_rowid| DriverCounts { last_insert_rowid, ..DriverCounts::default() };
+        Ok(WorkResult {
+            results: vec![result; rowids.len()],
+            counts: rowids.into_iter().map(counts).collect(),
+            command: None,
+        })
+    }
+
+    /// Returns `last_insert_rowid()` after each step.
+    fn insert_steps(&mut self, own: &Insert, steps: &[Vec<Value>]) -> Result<Vec<Option<i64>>, SqlError> {
         let table = self.table(TableRight::Insert, &own.dml.table)?;
         let places = insert_places(&table, own)?;
         let indexes = argument_indexes(&Tokens::new(own.rows.as_deref().unwrap_or_default(), &self.notes.budget)?);
@@ -41,8 +60,8 @@ impl Executor<'_> {
         }
 
         let mut memory = self.notes.budget.empty();
-        let mut rows = Vec::with_capacity(self.statements.repeats.len());
-        for arguments in &*self.statements.repeats {
+        let mut rows = Vec::with_capacity(steps.len());
+        for arguments in steps {
             let value = |index: &usize| as_bound(arguments.get(*index).ok_or_else(needs_single_steps)?);
             let row: Vec<Value> = indexes.iter().map(value).collect::<Result<_, _>>()?;
             memory.grow(row.iter().map(footprint).sum())?;
@@ -59,9 +78,8 @@ impl Executor<'_> {
         }
         let ids = self.with_ids(&table, given)?;
         self.write_new_rows(&table, &targets, &ids, (rows, memory))?;
-        let rows =
-            ids.iter().map(|id| vec![Value::Int(1), table.ids().value(id), Value::Int(0), Value::Int(0)]).collect();
-        Ok(SqlResult { rows, changed: Some(ids.len() as u64), ..SqlResult::default() })
+        let rowid = |id: &String| if let Value::Int(rowid) = table.ids().value(id) { Some(rowid) } else { None };
+        Ok(ids.iter().map(rowid).collect())
     }
 
     /// Whether a new row of this table has a rowid, and neither its values nor its parents can depend on the rows before it.

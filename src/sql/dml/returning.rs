@@ -122,7 +122,8 @@ impl Executor<'_> {
         has_ids: bool,
     ) -> Result<Vec<Vec<Value>>, SqlError> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
-        let is_open_read = self.is_interactive && self.statements.writes_nothing();
+        let is_command = self.statements.all.is_empty();
+        let is_open_read = self.is_interactive && !is_command && self.statements.writes_nothing();
         let limit =
             if is_open_read { ddb_memory::scaled(MAX_READ_BYTES).max(MAX_ANSWER_BYTES) } else { MAX_ANSWER_BYTES };
         self.bind(query, inputs)?;

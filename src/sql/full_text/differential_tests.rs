@@ -87,9 +87,9 @@ pub(super) fn rows_in(sqlite: &Connection, query: &str) -> Vec<Vec<Value>> {
 /// The rows of the last statement.
 fn execute(open: &mut InteractiveTransaction, text: &str) -> Vec<Vec<Value>> {
     let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) }).unwrap();
-    let result = open.execute(&statements, (0, String::new), &QueryCancellation::new(LONG).into());
+    let result = open.execute(&statements.into(), (0, String::new), &QueryCancellation::new(LONG).into());
     open.keep_statement();
-    result.unwrap_or_else(|error| panic!("{text}: {error}")).0.pop().unwrap().rows
+    result.unwrap_or_else(|error| panic!("{text}: {error}")).0.results.pop().unwrap().rows
 }
 
 fn compare(declaration: &str, seed: u64) {

@@ -49,6 +49,11 @@ impl Scans {
         Some(format!("column \"{column}\" of table \"{table}\""))
     }
 
+    /// The number of rows read so far.
+    pub(crate) fn rows(&self) -> u64 {
+        self.scans.lock().values().map(|scan| scan.rows).sum()
+    }
+
     /// All scans so far.
     pub(crate) fn all(&self) -> BTreeMap<String, Scan> {
         let mut scans = self.scans.lock().clone();

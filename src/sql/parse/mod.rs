@@ -5,7 +5,6 @@
 //! and `parse_view` parse changes of the schema. Every clause stays the user's own text: nothing is printed from a
 //! syntax tree. `driver_statement` binds the arguments of a driver, and `driver_errors` words its errors.
 
-mod batch;
 mod clauses;
 mod column_text;
 mod control;

@@ -27,16 +27,12 @@ const PARAMETER_BYTES: usize = 128;
 /// Statements that run as one transaction.
 pub struct Statements {
     syntax: Arc<Syntax>,
-    /// That of their connection, if they have one.
+    /// The settings of the connection that sent these statements.
     pub context: SqlContext,
     /// With shards, if they read the catalog.
     pub cluster_catalog: Option<Arc<crate::ClusterCatalog>>,
     /// With shards, if they `need_remote_schemas`.
     pub remote_schemas: Option<Arc<crate::RemoteSchemas>>,
-    /// The command that runs in their place, if they are its footprint.
-    pub command: Option<Arc<ddb_model::Write>>,
-    /// If there are any, their only statement runs once with each of these lists of arguments (`transaction/repeated_steps`).
-    pub repeats: Arc<[Vec<Value>]>,
     /// The values of the parameters, by the names in the statements.
     pub(crate) given: HashMap<String, Value>,
     pub(crate) flags: ParameterFlags,
@@ -45,8 +41,6 @@ pub struct Statements {
     /// The request's budget, and the part of it that these statements take.
     pub(crate) budget: Budget,
     _memory: Reservation,
-    /// In a driver's batch, the statements that run in their place.
-    pub(crate) parts: Vec<Statements>,
 }
 
 impl Deref for Statements {
@@ -131,15 +125,29 @@ impl Statements {
             context: SqlContext::default(),
             cluster_catalog: None,
             remote_schemas: None,
-            command: None,
-            repeats: Arc::default(),
             given,
             flags,
             pool_key,
             budget,
             _memory: memory,
-            parts: Vec::new(),
         })
+    }
+
+    /// No statements, for the executor of a command, which needs SQLite only for triggers.
+    pub(crate) fn empty(context: SqlContext) -> Statements {
+        let budget = Budget::default();
+        let flags = ParameterFlags::default();
+        Statements {
+            syntax: Arc::default(),
+            context,
+            cluster_catalog: None,
+            remote_schemas: None,
+            given: HashMap::new(),
+            flags,
+            pool_key: PoolKey::new("", Purpose::Script, flags),
+            _memory: budget.empty(),
+            budget,
+        }
     }
 
     /// The settings under which a statement runs.

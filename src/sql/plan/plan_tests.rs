@@ -105,7 +105,7 @@ fn writes_and_later_statements_of_a_transaction_use_the_same_access_paths() {
         let cancellation = &Arc::new(QueryCancellation::new(LONG));
         let transaction = Transaction::begin(tables.store.view(), NewIds::new(String::new), NOW_MS).unwrap();
         transaction
-            .execute_all(&Statements::parse(&query).unwrap(), ExecutionContext { cancellation, choices: 1 })
+            .execute_all(&Statements::parse(&query).unwrap().into(), ExecutionContext { cancellation, choices: 1 })
             .unwrap();
         let read: u64 = cancellation.scans().values().map(|scan| scan.rows).sum();
         assert!((1..=most).contains(&read), "{text}: {read} rows");

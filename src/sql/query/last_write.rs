@@ -7,7 +7,7 @@ use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, Error, Result};
 
 use super::connection::Shared;
-use ddb_model::{SqlContext, SqlResult, Value};
+use ddb_model::{SqlContext, Value};
 
 /// What the previous statements have written.
 #[derive(Clone, Debug, Default)]
@@ -17,11 +17,6 @@ impl LastWrite {
     /// Continues where a driver's connection has left off.
     pub(crate) fn resume(&self, context: &SqlContext) {
         *self.0.lock() = (context.last_insert_rowid, Some(context.changes.into()));
-    }
-
-    /// A result whose only value is `last_insert_rowid()`.
-    pub(crate) fn to_result(&self) -> SqlResult {
-        SqlResult { rows: vec![vec![self.rowid().map_or(Value::Null, Value::Int)]], ..SqlResult::default() }
     }
 
     pub(crate) fn rowid(&self) -> Option<i64> {

@@ -28,7 +28,7 @@ use ddb_model::{
 };
 use ddb_store::{Draft, StoreError, View};
 
-pub use driver_results::indirect_changes;
+pub use driver_results::DriverCounts;
 
 /// The value of such a parameter, after the type of its column.
 pub(crate) type Input<'v> = (ColumnType, &'v Value);
@@ -170,11 +170,12 @@ impl<'a> Executor<'a> {
 
     /// Runs the statements in order.
     pub(crate) fn run(&mut self) -> Result<Vec<SqlResult>, SqlError> {
-        let (statements, mut results) = (self.statements, Vec::new());
-        if let Some(write) = &statements.command {
-            return Ok(vec![self.command(Write::clone(write))?]);
-        }
-        let action_rows = self.draft.action_rows();
+        if self.statements.context.is_driver { self.run_for_driver() } else { self.run_statements() }
+    }
+
+    fn run_statements(&mut self) -> Result<Vec<SqlResult>, SqlError> {
+        let statements = self.statements;
+        let mut results = Vec::new();
         for (index, (statement, place)) in statements.all.iter().zip(&statements.places).enumerate() {
             // What SQLite runs was put together anew, so its own positions mean nothing to users.
             self.session.position.set(Some(*place));
@@ -188,11 +189,7 @@ impl<'a> Executor<'a> {
             })?;
             results.extend(statement.has_result().then_some(result));
         }
-        if statements.context.is_driver
-            && let Some(counts) = self.connection_counts(action_rows)
-        {
-            results.push(counts);
-        } else if statements.is_undo && !self.is_dry_run {
+        if statements.is_undo && !self.is_dry_run {
             results = crate::migration::fit_answer(results);
         }
         Ok(results)
@@ -216,11 +213,15 @@ impl<'a> Executor<'a> {
         Ok(())
     }
 
-    fn statement(&mut self, statement: &Statement, settings: SqlContext) -> Result<SqlResult, SqlError> {
+    pub(crate) fn enter_statement(&mut self, statement: &Statement, settings: SqlContext) -> Result<(), SqlError> {
         self.use_settings(settings)?;
         *self.notes.settings() = settings;
         self.notes.set_exact(settings.is_exact_driver());
-        self.begin_statement(statement)?;
+        self.begin_statement(statement)
+    }
+
+    fn statement(&mut self, statement: &Statement, settings: SqlContext) -> Result<SqlResult, SqlError> {
+        self.enter_statement(statement, settings)?;
         let result = match statement {
             Statement::Read(text) => {
                 let session = self.session.clone();
@@ -247,6 +248,12 @@ impl<'a> Executor<'a> {
                 SqlResult::default()
             }
         };
+        self.leave_statement(&result)?;
+        Ok(result)
+    }
+
+    /// Checks the foreign keys after a statement, and counts its result.
+    pub(crate) fn leave_statement(&mut self, result: &SqlResult) -> Result<(), SqlError> {
         self.notes.computed.clear();
         if self.statements.is_undo {
             self.apply_deferred_writes()?;
@@ -255,7 +262,7 @@ impl<'a> Executor<'a> {
         result.changed.iter().for_each(|rows| self.last.changed(*rows));
         let columns = result.columns.iter().map(|column| RESULT_BYTES + 2 * column.name.len());
         self.answers.grow(RESULT_BYTES + columns.sum::<usize>())?;
-        self.session.check_cancelled().map(|()| result)
+        self.session.check_cancelled()
     }
 
     /// The result of `PRAGMA foreign_key_check`.

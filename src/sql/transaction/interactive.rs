@@ -6,14 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::executor::Executor;
 use super::open_transaction::{ScriptOutput, Transaction};
+use super::work::{Work, WorkResult};
 use super::write_set::WriteSetMark;
 use crate::dml::NewIds;
 use crate::errors::SqlError;
 use crate::limits::QueryCancellation;
-use crate::parse::Statements;
-use ddb_model::{Code, Failure, Need, Reason, Refusal, Script, SqlResult, TableRight};
+use ddb_model::{Code, Failure, Need, Reason, Refusal, Script, TableRight};
 use ddb_mutants::{Mutant, on};
 use ddb_store::{Draft, DraftMark, StoreError, View, try_nonblocking};
 
@@ -104,21 +103,22 @@ impl InteractiveTransaction {
             .try_for_each(|name| latest.check(Need::Table(TableRight::Read, name)))
     }
 
-    /// Runs statements at the time `now_ms`. `keep_statement` or `undo_statement` has to follow, whatever the result.
+    /// Runs work at the time `now_ms`. `keep_statement` or `undo_statement` has to follow, whatever the result.
     pub fn execute(
         &mut self,
-        statements: &Statements,
+        work: &Work,
         (now_ms, text_ids): (u64, impl Fn() -> String + Send + 'static),
         cancellation: &Arc<QueryCancellation>,
-    ) -> Result<(Vec<SqlResult>, Vec<String>), SqlError> {
+    ) -> Result<(WorkResult, Vec<String>), SqlError> {
         self.savepoint();
         self.is_in_statement = true;
         (self.inner.workspace.now_ms, self.inner.ids.text) = (now_ms, Box::new(text_ids));
-        statements.check_stays_open()?;
-        let results = if statements.repeats.is_empty() {
-            self.inner.with_executor(statements, cancellation, Executor::run)
-        } else {
-            self.run_repeats(statements, cancellation)
+        for statements in work.statements() {
+            statements.check_stays_open()?;
+        }
+        let results = match work {
+            Work::Repeated { statement, arguments } => self.run_repeated(statement, arguments, cancellation),
+            _ => self.inner.run(work, cancellation),
         };
         let inner = &mut self.inner;
         inner.workspace.result_memory.shrink_to(0);
@@ -128,7 +128,7 @@ impl InteractiveTransaction {
         if let Err(SqlError::Refused(Failure { code, .. })) = &results
             && matches!(code, RowExists | UniqueViolation | ForeignKeyViolation | CheckViolation | TriggerViolation)
         {
-            self.depend_on(statements.actions().into_iter().filter_map(|action| action.name).collect())?;
+            self.depend_on(work.actions().into_iter().filter_map(|action| action.name).collect())?;
         }
         Ok((results?, warnings))
     }

@@ -299,6 +299,6 @@ fn a_scan_that_fails_after_its_first_rows_ends_with_the_error() {
     let transaction = Transaction::begin(tables.store.view(), NewIds::new(String::new), 0).unwrap();
     let context = ExecutionContext { cancellation: &cancellation, choices: 4 };
     let statements = Statements::parse(&query).unwrap();
-    let run = || assert!(matches!(transaction.execute_all(&statements, context), Err(SqlError::Store(_))));
+    let run = || assert!(matches!(transaction.execute_all(&statements.into(), context), Err(SqlError::Store(_))));
     assert!(try_nonblocking(run).is_none());
 }

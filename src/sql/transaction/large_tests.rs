@@ -12,12 +12,12 @@ use ddb_model::{Answer, Code, Failure, SqlParams, SqlQuery, Thresholds};
 
 impl Tables {
     pub(super) fn run_large(&self, text: &str, bytes: usize) -> Result<ScriptOutput, Failure> {
-        let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) })?;
+        let work = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) })?.into();
         let ids = NewIds::new(|| rand::random::<u64>().to_string());
         let mut transaction = Transaction::begin(self.store.view(), ids, NOW_MS).unwrap();
         transaction.make_large(LargeLimits { bytes, transaction: rand::random() });
         let cancellation = &Arc::new(QueryCancellation::new(Duration::from_secs(300)));
-        match transaction.execute_all(&statements, ExecutionContext { cancellation, choices: 0 }) {
+        match transaction.execute_all(&work, ExecutionContext { cancellation, choices: 0 }) {
             Err(SqlError::Refused(failure)) => Err(failure),
             result => Ok(result.unwrap().0),
         }

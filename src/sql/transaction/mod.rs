@@ -1,7 +1,7 @@
 //! Runs statements over a draft of the tables, and turns their changes into one write for the log. SQLite only reads
 //! here as well.
 //!
-//! An `open_transaction` has its `executor` run the statements in order. The draft follows the rules of the store.
+//! An `open_transaction` has its `executor` run its `work`. The draft follows the rules of the store.
 //! `write_set` collects the changes. An `interactive` transaction gets its
 //! statements one by one, or as `repeated_steps`. Any can become `large`.
 
@@ -16,6 +16,7 @@ mod open_transaction;
 mod repeated_steps;
 mod settings;
 mod stable_key;
+mod work;
 mod write_set;
 
 #[cfg(test)]
@@ -31,13 +32,14 @@ mod prepared_commit_tests;
 #[cfg(test)]
 mod tests;
 
-pub use command::{command_effect, command_footprint, command_remarks};
+pub use command::{Command, CommandResult};
 pub use describe::describe;
-pub use executor::indirect_changes;
+pub use executor::DriverCounts;
 pub use interactive::InteractiveTransaction;
 pub use large::LargeLimits;
 pub use open_transaction::{ExecutionContext, ScriptOutput, Transaction};
 pub use settings::Overrides;
+pub use work::{Work, WorkResult};
 
 pub(crate) use executor::{Executor, Input, by_id, id_of, open, target};
 

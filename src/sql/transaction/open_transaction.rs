@@ -4,7 +4,8 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::executor::{Executor, Workspace};
+use super::executor::{DriverCounts, Executor, Workspace};
+use super::work::{Work, WorkResult};
 use crate::dml::UNGUARDED_ID;
 use crate::dml::{NewIds, Taken};
 use crate::errors::SqlError;
@@ -19,6 +20,8 @@ use ddb_store::{SideEffects, StoreError, View};
 pub struct ScriptOutput {
     /// The result of each statement, if `execute_all` ran them.
     pub results: Vec<SqlResult>,
+    /// For a batch, the counts that belong to each result.
+    pub counts: Vec<DriverCounts>,
     /// The script to apply, without its answer.
     pub script: Script,
     /// The results for each of the script's choices.
@@ -118,16 +121,17 @@ impl Transaction {
         Ok((self, results))
     }
 
-    /// Runs the only statements of a new transaction, and finishes it. Returns the generator of ids as well.
+    /// Runs the only work of a new transaction, and finishes it. Returns the generator of ids as well.
     ///
     /// # Errors
     /// As for `execute`.
     pub fn execute_all(
         mut self,
-        statements: &Statements,
+        work: &Work,
         ExecutionContext { cancellation, choices }: ExecutionContext<'_>,
     ) -> Result<(ScriptOutput, NewIds), SqlError> {
-        if statements.takes_next()
+        if let Work::Sql(statements) = work
+            && statements.takes_next()
             && self.budget.limit().is_none()
             && !statements.rolls_back
             && statements.context.key_mode == Default::default()
@@ -143,62 +147,74 @@ impl Transaction {
             self.workspace = Workspace::new(&self.view, &self.budget, self.now_ms)?;
             self.warnings.clear();
         }
-        let results = if statements.parts.is_empty() {
-            self.with_executor(statements, cancellation, |executor| {
-                executor.is_single_statement = statements.count() == 1;
-                executor.run()
-            })?
-        } else {
-            self.run_batch(statements, cancellation)?
-        };
-        if !statements.rolls_back {
+        let WorkResult { results, counts, .. } = self.run(work, cancellation)?;
+        if !work.rolls_back() {
             self.workspace.check_deferred_keys(false)?;
         }
         if self.is_dry_run {
-            self.warn_of_side_effects(statements, &results);
+            self.warn_of_side_effects(work, &results);
         }
         let (mut output, ids) = self.into_output(results, Taken::default())?;
-        if statements.rolls_back {
+        output.counts = counts;
+        if work.rolls_back() {
             (output.script.steps, output.pieces) = (Vec::new(), None);
         }
         Ok((output, ids))
     }
 
-    fn run_batch(
-        &mut self,
-        batch: &Statements,
-        cancellation: &Arc<QueryCancellation>,
-    ) -> Result<Vec<SqlResult>, SqlError> {
-        let (last, mut results, mut rows_read) = (self.workspace.last.clone(), Vec::new(), 0);
-        last.resume(&batch.context);
-        for part in &batch.parts {
-            // An executor begins with the counts that the connection had before the batch.
-            let restore = last.checkpoint();
-            let own = self.with_executor(part, cancellation, |executor| {
-                restore();
-                executor.run()
-            })?;
-            let (mut counts, total) =
-                (last.to_result(), cancellation.scans().values().map(|scan| scan.rows as i64).sum::<i64>());
-            let own_rows_read = total - std::mem::replace(&mut rows_read, total);
-            counts.rows[0].extend([super::indirect_changes(&own), own_rows_read].map(ddb_model::Value::Int));
-            results.extend([own.into_iter().next().unwrap_or_default(), counts]);
+    /// Runs work over the draft. Repeated steps are refused unless they can be one insert.
+    pub(super) fn run(&mut self, work: &Work, cancellation: &Arc<QueryCancellation>) -> Result<WorkResult, SqlError> {
+        match work {
+            Work::Sql(statements) => self.with_executor(statements, cancellation, |executor| {
+                executor.is_single_statement = !executor.is_interactive && statements.count() == 1;
+                executor.run().map(WorkResult::from)
+            }),
+            Work::Command(command) => {
+                let statements = Statements::empty(command.context);
+                let result = self.with_executor(&statements, cancellation, |executor| executor.command(command))?;
+                Ok(WorkResult { command: Some(result), ..WorkResult::default() })
+            }
+            Work::Batch(parts) => self.run_batch(parts, cancellation),
+            Work::Repeated { statement, arguments } => {
+                self.with_executor(statement, cancellation, |executor| executor.insert_repeated(arguments))
+            }
         }
-        Ok(results)
     }
 
-    fn warn_of_side_effects(&mut self, statements: &Statements, results: &[SqlResult]) {
+    fn run_batch(
+        &mut self,
+        parts: &[Statements],
+        cancellation: &Arc<QueryCancellation>,
+    ) -> Result<WorkResult, SqlError> {
+        let last = self.workspace.last.clone();
+        if let Some(first) = parts.first() {
+            last.resume(&first.context);
+        }
+        let mut batch = WorkResult::default();
+        for part in parts {
+            // An executor begins with the counts that the connection had before the batch.
+            let restore = last.checkpoint();
+            let (result, counts) = self.with_executor(part, cancellation, |executor| {
+                restore();
+                executor.run_counted()
+            })?;
+            batch.results.push(result);
+            batch.counts.push(counts);
+        }
+        Ok(batch)
+    }
+
+    fn warn_of_side_effects(&mut self, work: &Work, results: &[SqlResult]) {
         let mut effects = SideEffects::default();
         effects.add_draft(&self.workspace.draft);
-        for (action, result) in statements.actions().iter().zip(results) {
+        for (action, result) in work.actions().iter().zip(results) {
             action
                 .name
                 .iter()
                 .for_each(|table| effects.subtract(table, action.action == "delete", result.changed.unwrap_or(0)));
         }
         let is_indirect = self.workspace.draft.has_key_work() || self.workspace.write_set.is_privileged;
-        self.warnings
-            .extend(effects.warning().filter(|_| is_indirect && !statements.declare() && !statements.rolls_back));
+        self.warnings.extend(effects.warning().filter(|_| is_indirect && !work.changes_schema() && !work.rolls_back()));
     }
 
     /// Ends the transaction with the script that commits it.
@@ -303,6 +319,7 @@ impl Transaction {
         Ok((
             ScriptOutput {
                 results,
+                counts: Vec::new(),
                 script,
                 choices: answers,
                 filters,

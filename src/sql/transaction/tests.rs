@@ -67,12 +67,14 @@ impl Tables {
         let mut ids = NewIds::new(move || format!("new{}", made.fetch_add(1, Ordering::Relaxed) + 1));
         ids.reserved.clone_from(&self.reserved.borrow());
         let context = ExecutionContext { cancellation: &gate, choices: 4 };
-        Transaction::begin(view, ids, NOW_MS).unwrap().execute_all(&all, context).map(|(output, _)| output).map_err(
-            |error| match error {
+        Transaction::begin(view, ids, NOW_MS)
+            .unwrap()
+            .execute_all(&all.into(), context)
+            .map(|(output, _)| output)
+            .map_err(|error| match error {
                 SqlError::Refused(failure) => failure,
                 SqlError::Store(error) => panic!("{error}"),
-            },
-        )
+            })
     }
 
     /// Runs statements and applies their writes.

@@ -10,7 +10,7 @@ use crate::{NewIds, QueryCancellation, SqlError, Statements, Transaction};
 use ddb_model::{
     Cell, Change, Code, Counts, Effect, Failure, Ids, MAX_SCRIPT_ROWS, MAX_TRANSACTION_BYTES, OnConflict, Operation,
     OperationEffect, Part, PutMode, PutRow, Reason, Refusal, RowKey, RowLocator, Script, ScriptHeader, ScriptStep,
-    SqlParams, SqlQuery, Table, TableRight, Value, Write,
+    SqlContext, Table, TableRight, Value, Write,
 };
 use ddb_store::{IntendedRow, KeyedExecutor, View};
 
@@ -65,8 +65,7 @@ pub fn run_with_triggers(
 ) -> Result<CommandOutput, SqlError> {
     let (command, write) =
         if let Write::Continue { command, write } = write { (Some(*command), &**write) } else { (None, write) };
-    let mut statements =
-        Statements::parse(&SqlQuery { text: "-- command".into(), params: SqlParams::Listed(Vec::new()) })?;
+    let mut statements = Statements::empty(SqlContext::default());
     statements.remote_schemas = remote_schemas;
     let mut transaction = Transaction::begin(view.clone(), ids, now_ms)?;
     transaction.workspace.write_set.max_rows = MAX_SCRIPT_ROWS;
@@ -377,7 +376,6 @@ impl KeyedExecutor for Runner<'_, '_> {
 impl Executor<'_> {
     /// Runs a command whose rights are checked, as a statement of an open transaction.
     pub(crate) fn run_command(&mut self, write: &Write) -> Result<Effect, SqlError> {
-        (!self.statements.writes_nothing()).then(|| self.set_triggers_handled(true)).transpose()?;
         let result =
             Runner { executor: self, command: None, done: 0, overdue: Vec::new(), has_generated_id: false }.run(write);
         self.draft.set_part(None);

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::messages::{
     CallTransaction, CommitReport, Executed, ROLLBACK_TIMEOUT, Reply, Request, TransactionId, already_committed,
-    outcome_unknown, wrong_state,
+    decode_command, no_command_result, outcome_unknown, wrong_state,
 };
 use super::open_transactions::lost;
 use crate::observe::AuditLevel;
@@ -19,7 +19,7 @@ use crate::transactions::fenced_commit::{may_be_committed, new_secret};
 use ddb_model::{Code, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults, Write};
 use ddb_protocol::Transacted;
 use ddb_shards::NodeId;
-use ddb_sql::{Control, Setting};
+use ddb_sql::{CommandResult, Control, Setting};
 
 /// How long after its deadline a call waits for the reply. A commit may need that long to learn its outcome.
 const GRACE: Duration = Duration::from_secs(11);
@@ -131,9 +131,10 @@ impl Session {
         self.check_generated_input(&mut write, deadline).await?;
         let targets = targets(&write);
         match self.send(id, Request::Command(Arc::new(write)), self.context_until(deadline), deadline).await? {
-            Reply::Done(Executed { revision, results, warnings, .. }) => {
-                self.trace.remarks().extend(ddb_sql::command_remarks(&results.0));
-                Ok((transacted(targets, ddb_sql::command_effect(&results.0)?, revision)?, warnings))
+            Reply::Done(Executed { revision, command, warnings, .. }) => {
+                let CommandResult { effect, remarks } = *command.ok_or_else(no_command_result)?;
+                self.trace.remarks().extend(remarks);
+                Ok((transacted(targets, effect, revision)?, warnings))
             }
             _ => self.settle(id).await.and(Err(already_committed())),
         }
@@ -251,7 +252,7 @@ impl Session {
 
     pub(super) async fn send_to(&self, node: NodeId, mut call: CallTransaction) -> Result<Reply, Failure> {
         let mut deadline = Instant::now() + call.timeout;
-        let reply = loop {
+        let mut reply = loop {
             match self.service.shards.call_member_in(self.service.name(), node, &call, deadline + GRACE).await {
                 Ok(reply) => match reply.map_err(Failure::from) {
                     Err(failure) if failure.is_deferred() && call.large_timeout.is_none() => {
@@ -265,8 +266,11 @@ impl Session {
                 Err(_) => break Reply::Missing,
             }
         };
-        if let Reply::Done(executed) = &reply {
+        if let Reply::Done(executed) = &mut reply {
             self.trace.add_rows(executed.rows_read, 0);
+            if let Request::Command(_) = call.request {
+                executed.command = Some(Box::new(decode_command(std::mem::take(&mut executed.results))?));
+            }
         }
         Ok(reply)
     }

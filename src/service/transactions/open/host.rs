@@ -5,10 +5,11 @@ use std::sync::Arc;
 use tokio::time::{Instant, timeout_at};
 
 use super::messages::{
-    CallTransaction, CommitReport, Executed, Reply, Request, TransactionId, outcome_unknown, wrong_state,
+    CallTransaction, CommitReport, Executed, Reply, Request, TransactionId, encode_command, outcome_unknown,
+    wrong_state,
 };
 use super::open_transactions::{OpenTransaction, busy, lost};
-use super::statement::{LeaseUse, Placed, Turn};
+use super::statement::{LeaseUse, Placed, Source, Turn};
 use crate::request::Route;
 use crate::session::Session;
 use ddb_model::{
@@ -52,7 +53,13 @@ impl Session {
             self.caller.filter(|_| is_relayed).map(|caller| Caller { version: call.catalog_version, ..caller });
         session.await_catalog().await?;
         let reply = session.serve_transaction(call.id, call.request, call.context, Instant::now() + call.timeout);
-        Ok(reply.await.map_err(DetailedFailure::from))
+        let mut reply = reply.await;
+        if let Ok(Reply::Done(executed)) = &mut reply
+            && let Some(command) = executed.command.take()
+        {
+            executed.results = encode_command(&command)?;
+        }
+        Ok(reply.map_err(DetailedFailure::from))
     }
 
     #[crate::boxed]
@@ -233,7 +240,7 @@ impl Turn<'_> {
         let lacks_other_shards = view.is_some() && self.session.is_sharded();
         let columns = self.session.describe_columns(query, view, self.context, self.deadline).await;
         if lacks_other_shards && columns.as_ref().is_err_and(|failure| failure.code == Code::TableNotFound) {
-            let route = self.route(query).await?;
+            let route = self.route(&Source::Query(query.clone())).await?;
             if let Some(shard) = route.remote_shard()
                 && let Placed::Restart(restart) = self.elsewhere(shard, &route).await?
             {

@@ -2,7 +2,7 @@
 
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::messages::{Executed, Outcome, Step};
+use super::messages::{Executed, Outcome, Step, encode_command};
 use ddb_model::{Code, Failure, SqlResult, TypedResults};
 
 /// The limit for all requests together, and for the results of each.
@@ -47,11 +47,15 @@ pub(super) fn digest_of(results: &TypedResults) -> Option<u128> {
 
 /// What the client learns from a statement; `None` if that is too large to compare.
 pub(super) fn outcome_of(result: &Result<Executed, Failure>) -> Option<Outcome> {
-    match result {
-        Ok(Executed { results, .. }) if results.0.iter().map(SqlResult::bytes).sum::<usize>() > MAX_BYTES => None,
-        Ok(Executed { results, .. }) => digest_of(results).map(Ok),
-        Err(failure) => Some(Err(failure.code)),
+    let results = match result {
+        Ok(Executed { command: Some(command), .. }) => &encode_command(command).ok()?,
+        Ok(Executed { results, .. }) => results,
+        Err(failure) => return Some(Err(failure.code)),
+    };
+    if results.0.iter().map(SqlResult::bytes).sum::<usize>() > MAX_BYTES {
+        return None;
     }
+    digest_of(results).map(Ok)
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use ddb_model::{Code, Failure, Need, TableRight, TransactionMode, check_table_na
 use ddb_mutants::{Mutant, on};
 use ddb_protocol::LockStatus;
 use ddb_replication::WriteLock;
-use ddb_sql::{SqlError, Statements, TableReferences};
+use ddb_sql::{SqlError, TableReferences, Work};
 use ddb_store::{View, VisibleSchemas};
 
 /// Each renewal of the lock carries the names of its tables.
@@ -45,12 +45,12 @@ impl Session {
         self.group().write_lock(user, deadline).await.ok_or_else(|| self.group().name_lock_holder(busy()))
     }
 
-    /// The tables that statements use, or can reach through foreign keys and triggers.
+    /// The tables that work uses, or can reach through foreign keys and triggers.
     pub(crate) fn tables_to_lock(
         &self,
         view: &View,
         references: &TableReferences,
-        statements: &Statements,
+        work: &Work,
     ) -> Result<BTreeSet<String>, Failure> {
         let (group, requester) = (self.group(), &self.requester);
         // Nobody can block the writers of a table on which they have no right.
@@ -60,7 +60,7 @@ impl Session {
                     && (requester.trial.is_some() || view.check(Need::Table(right, name)).is_ok())
         };
         let mut tables: BTreeSet<String> =
-            statements.written_tables().filter(|name| is_permitted(name, TableRight::Insert)).collect();
+            work.written_tables().into_iter().filter(|name| is_permitted(name, TableRight::Insert)).collect();
         view.add_descendants(&mut tables).map_err(read_error(group))?;
         let used = expand_names(view, references, true)?;
         let searched = if on(Mutant::SearchNotLocked) { Vec::new() } else { searched_in(view, &used.indexes) };
@@ -100,19 +100,19 @@ impl Turn<'_> {
             .inspect(|_| self.entry.activity.lock().lock = LockStatus::Held)
     }
 
-    /// Leaves the transaction with a draft on which the statements can run.
+    /// Leaves the transaction with a draft on which the work can run.
     pub(super) async fn prepare(
         &mut self,
         references: &TableReferences,
-        statements: &Statements,
+        work: &Work,
         route: &Route,
     ) -> Result<(), Failure> {
         let may_write = self.session.may_write_any();
-        let writes = may_write && !statements.writes_nothing();
+        let writes = may_write && !work.writes_nothing();
         let locks = writes || may_write && self.open.mode == TransactionMode::Immediate;
         let uses_tables =
             writes || references.reads_catalog || references.names_tables() || !references.defined_views.is_empty();
-        let (mut tables, mut schemas) = self.new_tables(references, statements)?;
+        let (mut tables, mut schemas) = self.new_tables(references, work)?;
         loop {
             let latest = self.synchronize(tables, locks, uses_tables).await?;
             route.check_served(&latest)?;
@@ -120,7 +120,7 @@ impl Turn<'_> {
                 return Ok(());
             }
             // The new snapshot may have other views and foreign keys.
-            (tables, schemas) = self.new_tables(references, statements)?;
+            (tables, schemas) = self.new_tables(references, work)?;
             if tables.is_empty() {
                 return Ok(());
             }
@@ -137,10 +137,10 @@ impl Turn<'_> {
     fn new_tables(
         &self,
         references: &TableReferences,
-        statements: &Statements,
+        work: &Work,
     ) -> Result<(BTreeSet<String>, VisibleSchemas), Failure> {
         let view = self.view()?;
-        let mut tables = self.session.tables_to_lock(&view, references, statements)?;
+        let mut tables = self.session.tables_to_lock(&view, references, work)?;
         tables.retain(|name| !self.open.tables.contains(name));
         if tables.len() + self.open.tables.len() > MAX_TABLES {
             return Err(Failure::new(Code::TooLarge, format!("a transaction can name at most {MAX_TABLES} tables")));

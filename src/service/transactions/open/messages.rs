@@ -8,11 +8,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use ddb_model::{
-    Actor, Code, Detail, Failure, IdempotencyKey, ShardId, SqlContext, SqlErrorKind, SqlQuery, TransactionMode,
-    TypedResults,
+    Actor, Code, Detail, Failure, IdempotencyKey, ShardId, SqlContext, SqlErrorKind, SqlQuery, SqlResult,
+    TransactionMode, TypedResults, Value,
 };
 use ddb_replication::DetailedFailure;
 use ddb_shards::{NodeId, calls};
+use ddb_sql::{CommandResult, DriverCounts};
 
 /// The most time for a statement, besides its wait for the lock.
 pub(crate) const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -79,7 +80,7 @@ pub(crate) enum Request {
     Replay(Arc<Restart>),
     /// A write with a list of arguments for each step. It is never sent to another node, and so has to stay the last.
     #[serde(skip)]
-    Repeat(Arc<SqlQuery>, Arc<[Vec<ddb_model::Value>]>),
+    Repeat(Arc<SqlQuery>, Arc<[Vec<Value>]>),
 }
 
 /// What it takes to begin a transaction again in another shard.
@@ -126,7 +127,7 @@ impl Reply {
     }
 }
 
-/// The results of statements.
+/// The result of work.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Executed {
     /// That of the snapshot.
@@ -134,6 +135,33 @@ pub(crate) struct Executed {
     pub(crate) results: TypedResults,
     pub(crate) warnings: Vec<String>,
     pub(crate) rows_read: u64,
+    /// For repeated steps, which never leave their node, the counts that belong to each result.
+    #[serde(skip)]
+    pub(crate) counts: Vec<DriverCounts>,
+    /// Between nodes it takes the place of the `results`, by `encode_command`.
+    #[serde(skip)]
+    pub(crate) command: Option<Box<CommandResult>>,
+}
+
+/// A command's result as nodes send and compare it: one row, with the encoded effect and then the remarks.
+pub(super) fn encode_command(command: &CommandResult) -> Result<TypedResults, Failure> {
+    let effect =
+        postcard::to_extend(&command.effect, Vec::new()).map_err(|error| Failure::internal(error.to_string()))?;
+    let mut row = vec![Value::Bytes(effect)];
+    row.extend(command.remarks.iter().cloned().map(Value::Text));
+    Ok(TypedResults(vec![SqlResult { rows: vec![row], ..SqlResult::default() }]))
+}
+
+pub(super) fn decode_command(TypedResults(results): TypedResults) -> Result<CommandResult, Failure> {
+    let mut values = results.into_iter().flat_map(|result| result.rows).flatten();
+    let Some(Value::Bytes(effect)) = values.next() else { return Err(no_command_result()) };
+    let effect = postcard::from_bytes(&effect).map_err(|_| no_command_result())?;
+    let remarks = values.filter_map(|value| if let Value::Text(remark) = value { Some(remark) } else { None });
+    Ok(CommandResult { effect, remarks: remarks.collect() })
+}
+
+pub(super) fn no_command_result() -> Failure {
+    Failure::internal("a command has no result")
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -171,6 +199,18 @@ pub(crate) fn already_committed() -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn command_result_keeps_its_form_between_nodes() {
+        let effect = ddb_model::Effect::Scripted { answer: None, choice: 3 };
+        let row = vec![Value::Bytes(postcard::to_stdvec(&effect).unwrap()), Value::Text("remark".into())];
+        let encoded =
+            encode_command(&CommandResult { effect: effect.clone(), remarks: vec!["remark".into()] }).unwrap();
+        assert_eq!(encoded.0, [SqlResult { rows: vec![row], ..SqlResult::default() }]);
+        let decoded = decode_command(encoded).unwrap();
+        assert_eq!(decoded.effect, effect);
+        assert_eq!(decoded.remarks, ["remark"]);
+    }
 
     #[test]
     fn restart_keeps_its_bytes() {

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::messages::Restart;
-use super::statement::{Placed, Turn};
+use super::statement::{Placed, Source, Turn};
 use crate::request::Route;
 use crate::routing::Target;
-use ddb_model::{Code, Failure, MAIN, ShardId, SqlQuery};
+use ddb_model::{Code, Failure, MAIN, ShardId};
 use ddb_sql::TableReferences;
 use ddb_store::View;
 
@@ -33,17 +33,23 @@ impl Turn<'_> {
     }
 
     #[crate::boxed]
-    pub(super) async fn route(&mut self, query: &Arc<SqlQuery>) -> Result<Route, Failure> {
+    pub(super) async fn route(&mut self, source: &Source) -> Result<Route, Failure> {
         let Turn { session, deadline, busy_deadline, .. } = *self;
-        let shared = query.clone();
-        let parse = move || TableReferences::in_transaction(&shared.text, &shared.params);
-        let mut references = session.analyze(query.text.len(), deadline, parse).await?;
+        let (mut references, hint) = match source {
+            Source::Query(query) => {
+                let shared = query.clone();
+                let parse = move || TableReferences::in_transaction(&shared.text, &shared.params);
+                let references = session.analyze(query.text.len(), deadline, parse).await?;
+                let hint = references.id_hint(&query.params).filter(|_| self.open.draft.is_none());
+                (references, hint)
+            }
+            Source::Command(command) => (Arc::new(command.references()), None),
+        };
         if (self.open.draft.is_some() || self.is_replay)
             && let Some(references) = Arc::get_mut(&mut references)
         {
             self.keep_existing(references).await?;
         }
-        let hint = references.id_hint(&query.params).filter(|_| self.open.draft.is_none());
         let target = Target::Sql(references.clone(), Vec::new(), hint);
         let mut failure = match session.with_leader(busy_deadline, || session.routed(&target, None, deadline)).await {
             Ok(routed) => return Ok(routed.route),

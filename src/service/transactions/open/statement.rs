@@ -12,10 +12,9 @@ use crate::sql::{Behavior, TextHash, sql_failure};
 use crate::transactions::commit::changed_rows;
 use crate::transactions::transaction::MAX_ACTIONS;
 use ddb_model::{
-    Code, Detail, Failure, Reason, ShardId, SqlContext, SqlErrorKind, SqlQuery, SqlResult, TransactionMode,
-    TypedResults,
+    Code, Detail, Failure, Reason, ShardId, SqlContext, SqlErrorKind, SqlQuery, TransactionMode, TypedResults,
 };
-use ddb_sql::{InteractiveTransaction, QueryCancellation, SqlError, Statements, TableReferences, command_footprint};
+use ddb_sql::{Command, InteractiveTransaction, QueryCancellation, SqlError, TableReferences, Work, WorkResult};
 use ddb_store::View;
 use ddb_world::time_uuids;
 
@@ -57,37 +56,52 @@ pub(super) enum Placed {
     Restart(Arc<Restart>),
 }
 
+/// What the client has sent.
+pub(super) enum Source {
+    Query(Arc<SqlQuery>),
+    Command(Arc<Command>),
+}
+
 impl Turn<'_> {
-    async fn parse(&mut self, request: &Request) -> Result<(Arc<SqlQuery>, Arc<Statements>), Failure> {
+    async fn parse(&mut self, request: &Request) -> Result<(Source, Work), Failure> {
         match request {
             Request::Execute(query) => {
-                Ok((query.clone(), self.session.parse_in(query, self.context, self.deadline).await?))
+                let statements = self.session.parse_in(query, self.context, self.deadline).await?;
+                Ok((Source::Query(query.clone()), Work::Sql(statements)))
             }
-            Request::Repeat(query, repeats) => {
-                let mut statements = self.session.parse_text(query, self.deadline).await?;
-                statements.context = self.context;
-                statements.repeats = repeats.clone();
-                Ok((query.clone(), Arc::new(statements)))
+            Request::Repeat(query, arguments) => {
+                let mut statement = self.session.parse_text(query, self.deadline).await?;
+                statement.context = self.context;
+                let work = Work::Repeated { statement: Arc::new(statement), arguments: arguments.clone() };
+                Ok((Source::Query(query.clone()), work))
             }
             Request::Command(write) => {
-                let query = Arc::new(command_footprint(write)?);
-                let mut statements = self.session.parse_text(&query, self.deadline).await?;
-                (statements.context, statements.command) = (self.context, Some(write.clone()));
-                Ok((query, Arc::new(statements)))
+                let command = Arc::new(Command::new(write.clone(), self.context)?);
+                Ok((Source::Command(command.clone()), Work::Command(command)))
             }
             _ => Err(Failure::internal("the request has no statements")),
         }
     }
 
+    async fn references(&mut self, source: &Source) -> Result<Arc<TableReferences>, Failure> {
+        match source {
+            Source::Query(query) => {
+                let shared = query.clone();
+                let parse = move || TableReferences::of_query(&shared.text, Some(&shared.params));
+                self.session.analyze(query.text.len(), self.deadline, parse).await
+            }
+            Source::Command(command) => Ok(Arc::new(command.references())),
+        }
+    }
+
     pub(super) async fn execute(&mut self, request: &Request) -> Result<Placed, Failure> {
-        let (ref query, statements) = self.parse(request).await?;
-        if self.open.mode == TransactionMode::ReadOnly && !statements.writes_nothing() {
+        let (source, work) = self.parse(request).await?;
+        if self.open.mode == TransactionMode::ReadOnly && !work.writes_nothing() {
             let failure = Failure::new(Code::BadSql, "attempt to write a readonly database");
             return Err(failure.with_detail(Detail::Sql(SqlErrorKind::ReadOnly)).hint("the transaction is READONLY"));
         }
-        let (shared, is_sharded) = (query.clone(), self.session.is_sharded());
-        let parse = move || TableReferences::of_query(&shared.text, Some(&shared.params));
-        let references = self.session.analyze(query.text.len(), self.deadline, parse).await?;
+        let is_sharded = self.session.is_sharded();
+        let references = self.references(&source).await?;
         if references.reads_catalog && self.session.group().access().is_on() {
             self.lease = LeaseUse::Refused;
         }
@@ -95,22 +109,22 @@ impl Turn<'_> {
         loop {
             self.check_not_moved(&self.session.group().local(), &self.open.tables)?;
             let route = match is_sharded {
-                true => self.route(query).await?,
+                true => self.route(&source).await?,
                 false => Route::default(),
             };
             if let Destination::Remote(shard) = route.destination {
                 return self.elsewhere(shard, &route).await;
             }
-            let result = match self.prepare(&references, &statements, &route).await {
+            let result = match self.prepare(&references, &work, &route).await {
                 Ok(()) => {
-                    let result = self.run(query, &statements).await;
+                    let result = self.run(&source, &work).await;
                     self.record_statement(request, &references, &route, &result);
-                    match result {
-                        Ok(executed) if references.reads_catalog => self
-                            .record_catalog_read(request, &references, &statements, &executed)
+                    match (result, &work) {
+                        (Ok(executed), Work::Sql(statements)) if references.reads_catalog => self
+                            .record_catalog_read(request, &references, statements, &executed)
                             .await
                             .map(|()| executed),
-                        result => result,
+                        (result, _) => result,
                     }
                 }
                 Err(failure) => Err(failure),
@@ -149,24 +163,28 @@ impl Turn<'_> {
         Ok(())
     }
 
-    async fn run(&mut self, query: &SqlQuery, statements: &Arc<Statements>) -> Result<Executed, Failure> {
-        let output = match self.run_inline(query, statements) {
+    async fn run(&mut self, source: &Source, work: &Work) -> Result<Executed, Failure> {
+        let text = match source {
+            Source::Query(query) => TextHash::of(query),
+            Source::Command(_) => TextHash::of_actions(&work.actions()),
+        };
+        let output = match self.run_inline(text, work) {
             Some(output) => Ok(output),
-            None => self.run_at_any_size(query, statements).await,
+            None => self.run_at_any_size(text, work).await,
         };
         // The draft does not shrink when a statement is undone.
         if let Err(failure) = self.account() {
             self.leave_pool(failure).await?;
         }
-        let (results, warnings) = output?;
+        let (WorkResult { results, counts, command }, warnings) = output?;
         let open = &mut *self.open;
         open.draft.iter_mut().for_each(|draft| draft.keep_statement());
-        for action in statements.actions() {
+        for action in work.actions() {
             if open.actions.len() < MAX_ACTIONS && !open.actions.contains(&action) {
                 open.actions.push(action);
             }
         }
-        open.changes_schema |= statements.declare();
+        open.changes_schema |= work.changes_schema();
         open.changed_rows += changed_rows(&results);
         let revision = open.draft.as_ref().map_or(0, |draft| draft.snapshot().revision());
         Ok(Executed {
@@ -174,6 +192,8 @@ impl Turn<'_> {
             results: TypedResults(results),
             warnings,
             rows_read: self.session.trace.rows_examined(),
+            counts,
+            command: command.map(Box::new),
         })
     }
 
@@ -181,14 +201,13 @@ impl Turn<'_> {
         *self.now_ms.get_or_insert_with(|| self.session.group().now_ms())
     }
 
-    fn run_inline(&mut self, query: &SqlQuery, statements: &Statements) -> Option<(Vec<SqlResult>, Vec<String>)> {
+    fn run_inline(&mut self, text: Option<TextHash>, work: &Work) -> Option<(WorkResult, Vec<String>)> {
         let now_ms = self.statement_time();
         let behaviors = &self.session.service.behaviors;
-        let may_be_quick = !statements.declare() && statements.repeats.is_empty();
-        let text = TextHash::of(query).filter(|text| may_be_quick && behaviors.get(*text) != Some(Behavior::Slow))?;
+        let may_be_quick = !work.changes_schema() && !matches!(work, Work::Repeated { .. });
+        let text = text.filter(|text| may_be_quick && behaviors.get(*text) != Some(Behavior::Slow))?;
         behaviors.run_inline(text, |cancellation| {
-            let output =
-                self.open.draft.as_mut()?.execute(statements, (now_ms, time_uuids(now_ms)), cancellation).ok()?;
+            let output = self.open.draft.as_mut()?.execute(work, (now_ms, time_uuids(now_ms)), cancellation).ok()?;
             self.session.trace.record_scans(&cancellation.scans());
             Some(output)
         })
@@ -197,12 +216,12 @@ impl Turn<'_> {
     #[crate::boxed]
     async fn run_at_any_size(
         &mut self,
-        query: &SqlQuery,
-        statements: &Arc<Statements>,
-    ) -> Result<(Vec<SqlResult>, Vec<String>), Failure> {
+        text: Option<TextHash>,
+        work: &Work,
+    ) -> Result<(WorkResult, Vec<String>), Failure> {
         let until = self.deadline.min(Instant::now() + STATEMENT_TIMEOUT);
         let result = loop {
-            match self.run_on_thread(query, statements.clone()).await {
+            match self.run_on_thread(text, work.clone()).await {
                 Err(failure) if crate::sql::wait_for_index(&failure, until).await => {}
                 result => break result,
             }
@@ -212,7 +231,7 @@ impl Turn<'_> {
         }
         self.deadline = self.session.large_deadline(self.deadline)?;
         self.make_large().await?;
-        self.run_on_thread(query, statements.clone()).await
+        self.run_on_thread(text, work.clone()).await
     }
 
     pub(super) async fn make_large(&mut self) -> Result<(), Failure> {
@@ -245,24 +264,24 @@ impl Turn<'_> {
 
     async fn run_on_thread(
         &mut self,
-        query: &SqlQuery,
-        statements: Arc<Statements>,
-    ) -> Result<(Vec<SqlResult>, Vec<String>), Failure> {
+        text: Option<TextHash>,
+        work: Work,
+    ) -> Result<(WorkResult, Vec<String>), Failure> {
         let session = self.session;
         let now_ms = self.statement_time();
-        let work = self.on_thread(query.text.len(), move |draft, cancellation| {
+        let run = self.on_thread(work.text_bytes(), move |draft, cancellation| {
             // An inline run may have stopped half way.
             draft.undo_statement()?;
             let began = ddb_sql::thread_cpu_time();
-            let result = draft.execute(&statements, (now_ms, time_uuids(now_ms)), cancellation);
+            let result = draft.execute(&work, (now_ms, time_uuids(now_ms)), cancellation);
             if result.is_err() {
                 draft.undo_statement()?;
             }
             Ok((result, ddb_sql::thread_cpu_time().saturating_sub(began)))
         });
-        let (result, cpu_time) = work.await?.map_err(|error| self.broken(error))?;
+        let (result, cpu_time) = run.await?.map_err(|error| self.broken(error))?;
         let behaviors = &session.service.behaviors;
-        if let Some(text) = TextHash::of(query).filter(|text| behaviors.get(*text) == Some(Behavior::Slow)) {
+        if let Some(text) = text.filter(|text| behaviors.get(*text) == Some(Behavior::Slow)) {
             behaviors.set(text, Behavior::of(cpu_time));
         }
         result.map_err(|error| sql_failure(error, session.group()))

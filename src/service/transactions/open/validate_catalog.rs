@@ -129,9 +129,12 @@ impl Turn<'_> {
         statements.cluster_catalog = catalog;
         let now_ms = session.group().now_ms();
         let run = run_blocking(session, query.text.len(), deadline, move |cancellation| {
-            let (results, _) =
-                InteractiveTransaction::begin(view)?.execute(&statements, (now_ms, String::new), cancellation)?;
-            Ok::<_, SqlError>(digest_of(&TypedResults(results)))
+            let (done, _) = InteractiveTransaction::begin(view)?.execute(
+                &statements.into(),
+                (now_ms, String::new),
+                cancellation,
+            )?;
+            Ok::<_, SqlError>(digest_of(&TypedResults(done.results)))
         });
         match run.await?.map_err(|error| sql_failure(error, session.group())) {
             Ok(digest) => Ok(digest.map(Ok)),

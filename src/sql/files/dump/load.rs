@@ -318,8 +318,8 @@ impl Loader<'_> {
         let statements = Statements::parse(&SqlQuery { text: text.into(), params: SqlParams::Listed(Vec::new()) })?;
         let cancellation = Arc::new(QueryCancellation::new(Duration::from_secs(600)));
         let transaction = Transaction::begin(self.store.view(), NewIds::new(String::new), self.now_ms)?;
-        let (mut output, _) =
-            transaction.execute_all(&statements, ExecutionContext { cancellation: &cancellation, choices: 1 })?;
+        let (mut output, _) = transaction
+            .execute_all(&statements.into(), ExecutionContext { cancellation: &cancellation, choices: 1 })?;
         output.script.steps.iter_mut().for_each(postpone_keys);
         Ok((output.script.into_write(Vec::new()), output.warnings))
     }

@@ -108,13 +108,13 @@ pub(super) fn run_in_transaction(
     let mut statements = Statements::parse(query)?;
     statements.context = context;
     let cancellation = Arc::new(QueryCancellation::new(LONG));
-    let result = transaction.execute(&statements, (NOW_MS, || rand::random::<u64>().to_string()), &cancellation);
+    let result = transaction.execute(&statements.into(), (NOW_MS, || rand::random::<u64>().to_string()), &cancellation);
     if result.is_ok() {
         transaction.keep_statement();
     } else {
         transaction.undo_statement().unwrap();
     }
-    result.map(|(results, _)| results.into_iter().next().unwrap_or_default().rows)
+    result.map(|(done, _)| done.results.into_iter().next().unwrap_or_default().rows)
 }
 
 pub(super) fn sqlite_rows(sqlite: &Connection, text: &str) -> Outcome {

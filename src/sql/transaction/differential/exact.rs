@@ -105,7 +105,8 @@ impl Pair {
             }
             statements.context = driver_context();
             let transaction = Transaction::begin(view.clone(), NewIds::new(String::new), 0)?;
-            let (output, _) = transaction.execute_all(&statements, ExecutionContext { cancellation, choices: 0 })?;
+            let (output, _) =
+                transaction.execute_all(&statements.into(), ExecutionContext { cancellation, choices: 0 })?;
             self.apply(output.script.into_checked_write(Vec::new(), output.reads, output.guards));
             Ok(output.results.into_iter().next().unwrap_or_default().rows)
         };
