@@ -4,12 +4,13 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_FROM, TK_IN, TK_SELECT, TK_WITH};
+use sqlite3_parser::dialect::TokenType::{TK_IN, TK_VALUES};
 
 use crate::SqlError;
 use crate::errors::refused;
 use crate::parse::{Assignments, Dml, Update};
 use crate::query::{Query, used_tables};
+use crate::text::tree::{self, Arena, Source};
 use crate::text::{Tokens, lex};
 use crate::transaction::{Executor, target};
 use crate::values::convert_value;
@@ -68,6 +69,8 @@ impl Executor<'_> {
     ) -> Result<Subqueries, SqlError> {
         let fires = self.may_fire(table)?;
         let tokens = Tokens::new(&set.values, &self.notes.budget)?;
+        let arena = Arena::new(&self.notes.budget);
+        let tree = arena.expressions(&tokens, tokens.indexes())?;
         let with = &dml.with;
         let view = self.draft.view();
         let in_statement = |query: &Range<usize>| {
@@ -78,12 +81,14 @@ impl Executor<'_> {
         let mut reads_changes = false;
         // The latest subquery that is not within another.
         let mut outer = 0..0;
-        let mut at = 0;
-        while at < tokens.len() {
-            let query = tokens.inside(at).filter(|inner| matches!(tokens.kind(inner.start), TK_SELECT | TK_WITH));
-            at += 1;
-            let Some(query) = query else { continue };
-            let is_nested = outer.contains(&at);
+        // Those before this token need no look of their own.
+        let mut skipped_until = 0;
+        for subquery in selects(&tokens, &tree) {
+            let query = subquery.range.clone();
+            if query.start < skipped_until {
+                continue;
+            }
+            let is_nested = outer.contains(&query.start);
             if !is_nested {
                 outer = query.clone();
             }
@@ -92,15 +97,15 @@ impl Executor<'_> {
             let reads_table = used.contains(&table.name);
             let mut is_indirect = false;
             if !fires && !reads_table && !has_random(&text) {
-                at = query.end;
+                skipped_until = query.end;
             } else if self.is_correlated(&text, &in_statement(&outer))? {
                 found.is_row_by_row |= fires || reads_table;
-                reads_changes |= reads_columns(&tokens, query, table, &set.columns);
+                reads_changes |= reads_columns(&tokens, subquery, table, &set.columns);
                 is_indirect = !is_nested && reads_indirectly(&view, table, with, &text)?;
-            } else if is_nested && tokens.is_derived_table(at - 1) {
+            } else if is_nested && subquery.is_table {
                 is_indirect = reads_table;
             } else if table.is_exact() || used.is_empty() && has_random(&text) {
-                at = query.end;
+                skipped_until = query.end;
                 found.constants.push(query);
             } else if !is_nested {
                 return Ok(Subqueries::default());
@@ -120,23 +125,25 @@ impl Executor<'_> {
         table: &Table,
         dml: &Dml,
         tokens: &Tokens<'_>,
-        repeated: impl Fn(Range<usize>) -> bool,
+        repeated: impl Fn(&tree::Query<'_>) -> bool,
     ) -> Result<Subqueries, SqlError> {
         let with = &dml.with;
         let mut found = Subqueries::default();
         let mut end = 0;
         let whole = format!("{with} SELECT {} FROM {}", tokens.source, target(table, &dml.alias));
-        for query in tokens.indexes().filter_map(|at| tokens.inside(at)) {
-            if query.start < end || !matches!(tokens.kind(query.start), TK_SELECT | TK_WITH) {
+        let arena = Arena::new(&self.notes.budget);
+        let tree = arena.expressions(tokens, tokens.indexes())?;
+        for subquery in selects(tokens, &tree) {
+            let query = subquery.range.clone();
+            if query.start < end {
                 continue;
             }
             let text = format!("{with} SELECT EXISTS ({})", tokens.span(query.clone()));
             self.session.check_cancelled()?;
-            let is_value = !tokens.is_derived_table(query.start - 1);
-            if is_value && has_random(&text) && !repeated(query.clone()) && !self.is_correlated(&text, &whole)? {
+            if !subquery.is_table && has_random(&text) && !repeated(subquery) && !self.is_correlated(&text, &whole)? {
                 end = query.end;
                 found.constants.push(query);
-            } else if tokens.kind(query.start) == TK_WITH {
+            } else if !subquery.with.is_empty() {
                 // Its subqueries may mean other tables when they stand alone.
                 end = query.end;
             }
@@ -224,15 +231,19 @@ fn reads_indirectly(view: &View, table: &Table, with: &str, query: &str) -> Resu
     Ok(used_tables(view, &format!("{with} SELECT 1"))?.contains(&table.name))
 }
 
+/// The subqueries that do not begin with `VALUES`.
+fn selects<'t>(tokens: &Tokens<'_>, tree: &tree::Tree<'t>) -> impl Iterator<Item = &'t tree::Query<'t>> {
+    tree.queries.iter().copied().filter(|query| tokens.kind(query.range.start) != TK_VALUES)
+}
+
 /// Whether a subquery has `table` in its own FROM.
-pub(super) fn selects_from(tokens: &Tokens<'_>, query: Range<usize>, table: &Table) -> bool {
-    tokens.top_level(query).any(|at| {
-        tokens.is_any(at, &[table.name.as_str()]) && tokens.kind(at + 1) != TK_DOT && tokens.clause(at) == Some(TK_FROM)
-    })
+pub(super) fn selects_from(tokens: &Tokens<'_>, query: &tree::Query<'_>, table: &Table) -> bool {
+    let mut joins = query.selects().flat_map(|select| select.from);
+    joins.any(|join| matches!(join.source, Source::Table(own) if tokens.is_any(own.name, &[table.name.as_str()])))
 }
 
 /// Whether a subquery selects from `table`, and names one of these columns.
-fn reads_columns(tokens: &Tokens<'_>, mut query: Range<usize>, table: &Table, columns: &[String]) -> bool {
-    selects_from(tokens, query.clone(), table)
-        && query.any(|at| columns.iter().any(|column| tokens.is_any(at, &[column.as_str()])))
+fn reads_columns(tokens: &Tokens<'_>, query: &tree::Query<'_>, table: &Table, columns: &[String]) -> bool {
+    selects_from(tokens, query, table)
+        && query.range.clone().any(|at| columns.iter().any(|column| tokens.is_any(at, &[column.as_str()])))
 }

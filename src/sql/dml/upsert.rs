@@ -271,8 +271,8 @@ impl<'s> Upserts<'s> {
             if self.has_several_rows && has_random(&set.values) {
                 let tokens = Tokens::new(&set.values, &run.notes.budget)?;
                 // As a literal, a value from a table could lose its JSON type.
-                state.subqueries = run.random_subqueries(self.table, &self.dml, &tokens, |mut query| {
-                    query.any(|at| tokens.kind(at) == TK_FROM)
+                state.subqueries = run.random_subqueries(self.table, &self.dml, &tokens, |query| {
+                    query.range.clone().any(|at| tokens.kind(at) == TK_FROM)
                 })?;
             }
             return Ok(state);
@@ -316,7 +316,7 @@ impl<'s> Upserts<'s> {
         let head = format!("{} SELECT (SELECT {PACK}({values}) FROM {from}{filter} AND ({condition}))", dml.with);
         let head = if table.is_exact() {
             let first_flag = FIRST_COLUMN + table.columns.len();
-            as_new_values(&Tokens::new(&head, &run.notes.budget)?, table, &self.subtyped, first_flag)
+            as_new_values(&head, table, &self.subtyped, first_flag, &run.notes.budget)?
         } else {
             head
         };

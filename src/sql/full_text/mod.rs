@@ -36,4 +36,4 @@ pub(crate) use content::integer;
 pub(crate) use declaration::{
     Arguments, MAX_BYTES, check_content, command_statement, create_statement, declared_content, is_fts5, rank_statement,
 };
-pub(crate) use usage::{SHADOW_SUFFIXES, Usage};
+pub(crate) use usage::{SHADOW_SUFFIXES, Usage, check_calls};

@@ -5,12 +5,13 @@
 
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType::{TK_AS, TK_DISTINCT, TK_DOT, TK_FROM, TK_JOIN};
+use sqlite3_parser::dialect::TokenType::{TK_AS, TK_DOT};
 
 use super::declaration::Arguments;
 use super::registry::SearchIndexes;
 use crate::errors::bad;
 use crate::query::Session;
+use crate::text::tree::TableName;
 use crate::text::{Tokens, alike};
 use crate::values::Context;
 use crate::{SqlError, TableReferences};
@@ -64,15 +65,15 @@ fn is_main(tokens: &Tokens<'_>, at: usize) -> bool {
 }
 
 /// Refuses `FROM t(…)` for other tables. SQLite would compare the argument with a hidden column, and find nothing.
-fn check_calls(tokens: &Tokens<'_>, tables: &[Arc<Table>]) -> Result<(), Failure> {
-    let mut calls = tokens.indexes().filter(|at| {
-        tokens.inside(at + 1).is_some_and(|arguments| !arguments.is_empty())
-            && matches!(tokens.previous(*at), TK_FROM | TK_JOIN)
-            && tokens.previous(at - 1) != TK_DISTINCT
-    });
-    if let Some(table) = calls
-        .find_map(|at| tables.iter().find(|table| table.full_text().is_none() && alike(&table.name, &tokens.name(at))))
-    {
+pub(crate) fn check_calls(
+    tokens: &Tokens<'_>,
+    called: &[&TableName<'_>],
+    tables: &[Arc<Table>],
+) -> Result<(), Failure> {
+    let calls = called.iter().filter(|call| call.arguments.is_some_and(|arguments| !arguments.is_empty()));
+    let mut names = calls.map(|call| tokens.name(call.name));
+    let without_search = || tables.iter().filter(|table| table.full_text().is_none());
+    if let Some(table) = names.find_map(|name| without_search().find(|table| alike(&table.name, &name))) {
         return Err(bad(&format!("'{}' is not a function", table.name)).hint("it is not an FTS5 table"));
     }
     Ok(())
@@ -89,7 +90,6 @@ impl Session {
         is_query: bool,
     ) -> Result<Usage, SqlError> {
         let (mut usage, attachments) = (Usage::default(), &self.connection.attachments);
-        check_calls(tokens, tables)?;
         if tables.iter().all(|table| table.full_text().is_none()) && attachments.is_empty() {
             return Ok(usage);
         }

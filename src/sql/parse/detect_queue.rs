@@ -1,14 +1,13 @@
 //! Recognizes a statement that takes the next row of a queue: `WHERE id = (SELECT id FROM t … LIMIT 1)`.
 
-use std::ops::Range;
-
 use sqlite3_parser::dialect::TokenType::*;
 
-use crate::text::Tokens;
+use crate::text::tree::{Expr, ExprKind, Predicate, ResultColumn, Right, Source, Tree};
+use crate::text::{Tokens, alike};
 use ddb_model::{Op, Value};
 
-/// The most conditions that are looked at, which is the most filters of a write.
-const MAX_CONJUNCTS: usize = 100;
+/// The most filters of a write.
+const MAX_TESTS: usize = 100;
 
 /// The search for the next row, in the condition of an UPDATE or a DELETE of the same table.
 #[derive(Debug)]
@@ -37,97 +36,68 @@ pub(crate) enum Constant {
 }
 
 /// The search, if the statement's condition consists of it, and the statement reads no other rows.
-pub(super) fn next(tokens: &Tokens<'_>, condition: Range<usize>, table: &str) -> Option<Next> {
-    let (outer, equals) = column(tokens, condition.start)?;
-    let select =
-        tokens.inside(equals + 1).filter(|select| tokens.kind(equals) == TK_EQ && select.end + 1 == condition.end)?;
-    let (inner, from) = column(tokens, select.start + 1)?;
-    let (source, after_source) = column(tokens, from + 1)?;
-    let limit = select.end - 2;
-    let is_first_row = [select.start, from, limit].map(|at| tokens.kind(at)) == [TK_SELECT, TK_FROM, TK_LIMIT]
-        && tokens.text(limit + 1) == "1"
-        && source.eq_ignore_ascii_case(table);
-    let reads_more = |at: usize| match tokens.kind(at) {
-        TK_SELECT => at != select.start,
-        TK_IN => tokens.kind(at + 1) != TK_LP,
-        TK_OVER => tokens.previous(at) == TK_RP,
-        kind => matches!(kind, TK_VALUES | TK_JOIN | TK_GROUP | TK_HAVING),
+pub(super) fn next(tokens: &Tokens<'_>, tree: &Tree<'_>, condition: &Expr<'_>, table: &str) -> Option<Next> {
+    let ExprKind::Predicate(predicate @ Predicate { operator: TK_EQ, .. }) = condition.kind else { return None };
+    let ExprKind::Subquery(query) = predicate.operand()?.kind else { return None };
+    let select = query.only_select()?;
+    let ([ResultColumn { value: Some(result), alias: None, .. }], [from], [limit]) =
+        (select.results, select.from, query.limit)
+    else {
+        return None;
     };
-    if !is_first_row || tokens.indexes().any(reads_more) {
+    let is_first_row = tokens.span(limit.range.clone()) == "1"
+        && matches!(from.source, Source::Table(own) if own.arguments.is_none() && alike(&tokens.name(own.name), table));
+    let reads_more = tree.queries.len() > 1
+        || tree.tables.len() > 1
+        || tree.calls.iter().any(|call| call.window.is_some())
+        || select.is_distinct
+        || !select.group_by.is_empty()
+        || select.having.is_some();
+    if !is_first_row || reads_more {
         return None;
     }
-    let find = |kind| tokens.top_level(after_source..limit).find(|at| tokens.kind(*at) == kind);
-    let order = find(TK_ORDER).unwrap_or(limit);
-    let filter = find(TK_WHERE).unwrap_or(order);
-    let tests = conjuncts(tokens, filter + 1..order).into_iter().filter_map(|range| test(tokens, range)).collect();
-    let is_alone = (after_source..filter).all(|at| tokens.is_word(at));
-    is_alone.then(|| Next { columns: [outer, inner], rows: tokens.span(select.start..limit).into(), tests })
-}
-
-/// Whether a condition requires the row id to equal one value.
-pub(super) fn is_by_id(tokens: &Tokens<'_>, condition: Range<usize>) -> bool {
-    let is_id = |at: usize| tokens.is_any(at, &["id", "row_id"]);
-    conjuncts(tokens, condition).into_iter().any(|Range { start, end }| {
-        let first = tokens.qualified_end(start);
-        let has_one_value = match tokens.kind(first + 1) {
-            TK_IN => tokens.inside(first + 2).is_some_and(|list| list.len() == 1),
-            TK_IS => !matches!(tokens.kind(first + 2), TK_NOT | TK_DISTINCT),
-            kind => kind == TK_EQ,
-        };
-        is_id(first) && has_one_value || is_id(end - 1) && tokens.previous(tokens.qualified_start(end - 1)) == TK_EQ
+    let required = select.filter.iter().flat_map(Expr::required_predicates);
+    Some(Next {
+        columns: [predicate.left.column()?, result.column()?].map(|name| tokens.name(name).into()),
+        rows: tokens.span(query.range.start..limit.range.start - 1).into(),
+        tests: required.filter_map(|predicate| test(tokens, predicate)).take(MAX_TESTS).collect(),
     })
 }
 
-/// The last part of the name that begins at `at`, and the token after it.
-fn column(tokens: &Tokens<'_>, at: usize) -> Option<(String, usize)> {
-    let last = tokens.qualified_end(at);
-    tokens.is_word(last).then(|| (tokens.name(last).into_owned(), last + 1))
+/// Whether a condition requires the row id to equal one value.
+pub(super) fn is_by_id(tokens: &Tokens<'_>, condition: &Expr<'_>) -> bool {
+    let is_id = |expr: &Expr<'_>| expr.column().is_some_and(|name| tokens.is_any(name, &["id", "row_id"]));
+    condition.required_predicates().into_iter().any(|predicate| match (predicate.operator, predicate.right) {
+        _ if predicate.is_negated => false,
+        (TK_EQ, Right::Operands([right])) => is_id(&predicate.left) || is_id(right),
+        (TK_IS, _) | (TK_IN, Right::List([_])) => is_id(&predicate.left),
+        _ => false,
+    })
 }
 
-/// Some of the conditions that must all be true for this one to be true.
-fn conjuncts(tokens: &Tokens<'_>, condition: Range<usize>) -> Vec<Range<usize>> {
-    let (mut found, mut pending) = (Vec::new(), vec![condition]);
-    while let Some(range) = pending.pop().filter(|_| found.len() < MAX_CONJUNCTS) {
-        let range = tokens.without_parentheses(range);
-        if range.is_empty() || tokens.top_level(range.clone()).any(|at| matches!(tokens.kind(at), TK_OR | TK_SELECT)) {
-            continue;
-        }
-        let (mut start, mut betweens) = (range.start, 0);
-        // END may be a name, so the end of a CASE is not known.
-        for at in tokens.top_level(range.clone()).take_while(|at| tokens.kind(*at) != TK_CASE) {
-            match tokens.kind(at) {
-                TK_BETWEEN => betweens += 1,
-                TK_AND if betweens > 0 => betweens -= 1,
-                TK_AND => pending.push(std::mem::replace(&mut start, at + 1)..at),
-                _ => {}
-            }
-        }
-        if start == range.start { found.push(range) } else { pending.push(start..range.end) }
-    }
-    found
-}
-
-/// The comparison of a column with a constant, if the condition is one.
-fn test(tokens: &Tokens<'_>, condition: Range<usize>) -> Option<Test> {
-    let (column, operator) = column(tokens, condition.start)?;
-    let kinds: Vec<_> = (operator..condition.end).take(4).map(|at| tokens.kind(at)).collect();
+/// The comparison of a column with a constant, if the predicate is one.
+fn test(tokens: &Tokens<'_>, predicate: &Predicate<'_>) -> Option<Test> {
+    let column = tokens.name(predicate.left.column()?).into_owned();
+    let operand = predicate.operand().map_or(0..0, |operand| operand.range.clone());
+    let kinds: Vec<_> = operand.clone().take(3).map(|at| tokens.kind(at)).collect();
     let is_null =
         |truth| Some(Test { column: column.clone(), op: Op::Null, value: Constant::Value(Value::Bool(truth)) });
-    let op = match kinds[..] {
-        [TK_ISNULL] | [TK_IS, TK_NULL] => return is_null(true),
-        [TK_NOTNULL] | [TK_NOT, TK_NULL] | [TK_IS, TK_NOT, TK_NULL] => return is_null(false),
-        [TK_EQ, ..] => Op::Eq,
-        [TK_NE, ..] => Op::Ne,
-        [TK_LT, ..] => Op::Lt,
-        [TK_LE, ..] => Op::Le,
-        [TK_GT, ..] => Op::Gt,
-        [TK_GE, ..] => Op::Ge,
+    let op = match predicate.operator {
+        TK_ISNULL => return is_null(true),
+        TK_NOTNULL | TK_NULL => return is_null(false),
+        TK_IS if kinds == [TK_NULL] => return is_null(!predicate.is_negated),
+        TK_EQ => Op::Eq,
+        TK_NE => Op::Ne,
+        TK_LT => Op::Lt,
+        TK_LE => Op::Le,
+        TK_GT => Op::Gt,
+        TK_GE => Op::Ge,
         _ => return None,
     };
-    let text = tokens.span(operator + 1..condition.end);
-    let value = match kinds[1..] {
+    let text = tokens.span(operand.clone());
+    let value = match kinds[..] {
         [TK_VARIABLE] => return Some(Test { column, op, value: Constant::Parameter(text[1..].into()) }),
-        [TK_STRING] => Value::Text(tokens.name(operator + 1).into_owned()),
+        [TK_STRING] => Value::Text(tokens.name(operand.start).into_owned()),
         [TK_INTEGER] | [TK_MINUS | TK_PLUS, TK_INTEGER] => Value::Int(text.parse().ok()?),
         [TK_FLOAT] | [TK_MINUS | TK_PLUS, TK_FLOAT] => Value::Float(text.parse().ok().filter(|x: &f64| x.is_finite())?),
         [TK_ID] => Value::Int(text.to_ascii_lowercase().parse::<bool>().ok()?.into()),

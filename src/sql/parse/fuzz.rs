@@ -44,7 +44,9 @@ pub fn script(bytes: &[u8]) {
     let notes = Notes { audit: Some(Audit::default()), parameters, ..Notes::default() };
     let cancellation = QueryCancellation::new(Duration::from_secs(1));
     let mut analysis = Context::new((&tables, &[]), &notes, &cancellation);
-    let _ = analysis.rewrite(&tokens);
+    let arena = crate::text::tree::Arena::new(&notes.budget);
+    let Ok(tree) = arena.statement(&tokens, tokens.indexes()) else { return };
+    let _ = analysis.rewrite(&tokens, &tree);
     analysis.take_hints();
     assert!(find_semicolon(&text).ok().is_none_or(|at| text[at..].starts_with(';')));
     let Ok(names) = split(&text, &mut budget.empty()).map(|split| split.parameters) else { return };

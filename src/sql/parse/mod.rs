@@ -1,6 +1,7 @@
 //! Parses the statements of a request that may write.
 //!
-//! `split_statements` splits a text into `statements`, and `parse_statement` cuts each into `clauses`. `detect_queue`
+//! `split_statements` splits a text into `statements`, `parse_statement` tells their kinds, and `parse_write` cuts a
+//! write into `clauses`. `detect_queue`
 //! recognizes one that takes the next row of a queue, and `control` those such as `BEGIN`. `parse_ddl`, `parse_alter`
 //! and `parse_view` parse changes of the schema. Every clause stays the user's own text: nothing is printed from a
 //! syntax tree. `driver_statement` binds the arguments of a driver, and `driver_errors` words its errors.
@@ -16,9 +17,9 @@ pub(crate) mod parse_ddl;
 mod parse_full_text;
 mod parse_statement;
 mod parse_view;
+mod parse_write;
 mod split_statements;
 mod statements;
-mod value_list;
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzz;

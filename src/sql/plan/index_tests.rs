@@ -15,7 +15,9 @@ fn same(view: &View, plain: &Connection, query: &str) {
     let tables: Vec<_> = ["t", "u"].into_iter().filter_map(|name| view.table(name).ok()).collect();
     let (notes, cancellation) = (Notes::default(), QueryCancellation::new(LONG));
     let tokens = Tokens::new(query, &notes.budget).unwrap();
-    let converted = Context::new((&tables, &[]), &notes, &cancellation).rewrite(&tokens).unwrap();
+    let arena = crate::text::tree::Arena::new(&notes.budget);
+    let tree = arena.statement(&tokens, tokens.indexes()).unwrap();
+    let converted = Context::new((&tables, &[]), &notes, &cancellation).rewrite(&tokens, &tree).unwrap();
     same_as(view, query, plain, converted.as_deref().unwrap_or(query));
 }
 

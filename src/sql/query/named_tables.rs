@@ -11,21 +11,21 @@ use super::session::Session;
 use crate::errors::{ATTACH_HINT, SqlError};
 use crate::full_text::SearchIndexes;
 use crate::plan::with_term_columns;
-use crate::text::{Tokens, check_schema, resolve, unknown_schema};
+use crate::text::tree::Tree;
+use crate::text::{Tokens, check_schema, resolve};
 use crate::vtab::vtab;
 use crate::vtab::vtab::Registration;
 use ddb_model::{Failure, Table};
 
 /// Refuses `other.t`, which would read this database's `t`.
-pub(super) fn check_schemas(text: &str) -> Result<(), Failure> {
-    match text.contains('.').then(|| unknown_schema(text, |schema| check_schema(schema).is_ok())).flatten() {
-        Some(schema) => check_schema(&schema).map_err(|failure| failure.hint(ATTACH_HINT)),
-        None => Ok(()),
-    }
+pub(super) fn check_schemas(tokens: &Tokens<'_>, tree: &Tree<'_>) -> Result<(), Failure> {
+    let mut schemas = tree.tables.iter().filter_map(|table| table.schema);
+    schemas.try_for_each(|schema| check_schema(&tokens.name(schema)).map_err(|failure| failure.hint(ATTACH_HINT)))
 }
 
 impl Session {
-    /// The views and readable tables whose names occur in a statement, each with whether its name is ambiguous.
+    /// The views and readable tables whose names occur in a statement, each with whether its name is ambiguous. It takes
+    /// any word, because SQLite needs the tables also to say what is wrong with an invalid statement.
     pub(crate) fn named_tables(&self, tokens: &Tokens<'_>) -> Result<Vec<(Arc<Table>, bool)>, SqlError> {
         let (view, mut found, mut has_from) = (self.view(), BTreeMap::new(), false);
         for at in tokens.indexes() {

@@ -16,6 +16,7 @@ use super::session::Session;
 use crate::errors::{SqlError, ended};
 use crate::limits::QueryCancellation;
 use crate::plan::with_term_columns;
+use crate::text::tree::{Arena, Tree};
 use crate::text::{Moment, Tokens, lex, split_past_name, unquote};
 use crate::vtab::vtab::{self, Registration};
 use ddb_model::{Code, Failure, Table, TableOption};
@@ -57,15 +58,10 @@ fn names_by_revision(text: &str) -> BTreeMap<u64, BTreeSet<String>> {
     names
 }
 
-/// Those that stand where a statement reads a table.
-fn past_names(tokens: &Tokens<'_>) -> BTreeSet<String> {
-    let is_candidate = |at: usize| tokens.text(at).contains('@') && split_past_name(&tokens.name(at)).is_some();
-    if !tokens.indexes().any(is_candidate) {
-        return BTreeSet::new();
-    }
-    let mut names = crate::TableReferences::read_by(tokens);
-    names.retain(|name| split_past_name(name).is_some());
-    names
+/// The names of tables of the past that a statement reads.
+fn past_names(tokens: &Tokens<'_>, tree: &Tree<'_>) -> BTreeSet<String> {
+    let names = tree.stored_tables().map(|table| tokens.name(table.name));
+    names.filter(|name| split_past_name(name).is_some()).map(String::from).collect()
 }
 
 fn add_source(
@@ -150,15 +146,22 @@ impl PastTables {
 
 impl Session {
     /// Registers the tables of the past that a statement reads, and returns them. Its views must read none.
-    pub(super) fn register_past(&self, tokens: &Tokens<'_>, views: &[Arc<Table>]) -> Result<Vec<Arc<Table>>, SqlError> {
+    pub(super) fn register_past(
+        &self,
+        tokens: &Tokens<'_>,
+        tree: &Tree<'_>,
+        views: &[Arc<Table>],
+    ) -> Result<Vec<Arc<Table>>, SqlError> {
         let Some(past) = &self.notes.past else { return Ok(Vec::new()) };
         for definition in views.iter().filter_map(|view| view.view()) {
-            for name in past_names(&Tokens::new(&definition.select, &self.notes.budget)?) {
+            let tokens = Tokens::new(&definition.select, &self.notes.budget)?;
+            let arena = Arena::new(&self.notes.budget);
+            for name in past_names(&tokens, &arena.statement(&tokens, tokens.indexes())?) {
                 self.view().table(&name)?;
             }
         }
         let mut tables = Vec::<Arc<Table>>::new();
-        for name in past_names(tokens) {
+        for name in past_names(tokens, tree) {
             let Some(source) = past.get(&name, &self.notes, self.cancellation())? else { continue };
             let table = source.alias.clone();
             self.connection.shared.is_single_use.store(true, Ordering::Relaxed);

@@ -26,8 +26,10 @@ use super::views::definitions;
 use crate::catalog;
 use crate::catalog::{Relation, with_module_names, without_module_names};
 use crate::errors::{SqlError, bad, ended, in_whole_text};
+use crate::full_text::check_calls;
 use crate::limits::{LENGTH, QueryCancellation, supervise, value_limit, with_time};
 use crate::plan::PlanHints;
+use crate::text::tree::{Arena, Root};
 use crate::text::{Parameters, Tokens};
 use crate::values::coercion::RowIdAliases;
 use crate::values::value::answer_bytes;
@@ -240,7 +242,6 @@ impl Session {
     }
 
     fn prepare_anew(&self, text: &str, is_query: bool) -> Result<(Handle<'_>, Prepared), SqlError> {
-        check_schemas(text)?;
         match self.prepare_converted(text, is_query, RowIdAliases::Allowed)? {
             (statement, prepared) if prepared.findings.has_rejected_row_id_alias => {
                 drop(statement);
@@ -257,7 +258,10 @@ impl Session {
         row_id_aliases: RowIdAliases,
     ) -> Result<(Handle<'_>, Prepared), SqlError> {
         let tokens = Tokens::new(text, &self.notes.budget)?;
-        let shortcut = Shortcut::parse(&tokens);
+        let arena = Arena::new(&self.notes.budget);
+        let tree = arena.statement(&tokens, tokens.indexes())?;
+        check_schemas(&tokens, &tree)?;
+        let shortcut = Shortcut::of(&tokens, &tree);
         let mut named = self.named_tables(&tokens)?;
         let views = self.find_views(&named)?;
         // What is registered and planned for a statement has to suit its views as well.
@@ -267,17 +271,29 @@ impl Session {
             named = self.named_tables(expanded_tokens)?;
         }
         let (mut tables, whole) = (self.register_tables(named)?, expanded_tokens.as_ref().unwrap_or(&tokens));
-        tables.extend(self.register_past(&tokens, &views)?);
+        tables.extend(self.register_past(&tokens, &tree, &views)?);
         self.register_catalog(whole, &tables)?;
-        let searches_vectors = self.register_top_k(whole)?;
+        let mut called = Vec::new();
+        match &expanded_tokens {
+            None => called.extend(tree.called_tables()),
+            Some(tokens) => {
+                for statement in tokens.statements() {
+                    called.extend(arena.statement(tokens, statement)?.called_tables());
+                }
+            }
+        }
+        let searches_vectors = self.register_top_k(whole, &called)?;
         let mut analysis = coercion::Context::new((&tables, &views), &self.notes, &self.cancellation);
         analysis.row_id_aliases = row_id_aliases;
-        let rewritten = analysis.rewrite(&tokens)?;
+        let rewritten = analysis.rewrite(&tokens, &tree)?;
+        check_calls(whole, &called, &tables)?;
         let usage = self.attach_indexes(whole, (&tables, &views), &analysis, is_query)?;
         self.register_functions(whole, &tables, analysis.has_edits).map_err(|error| self.map_error(&error))?;
         let hints = Arc::new(PlanHints { is_query, searches_vectors, ..analysis.take_hints() });
         self.notes.set_hints(&hints);
         let (is_complex, expanded_bytes) = (value_limit::is_complex(whole), expanded.as_ref().map(String::len));
+        let is_parsed = !matches!(tree.root, Root::Invalid(_)) || !tokens.is_reliable;
+        drop(arena);
         drop(expanded_tokens);
         let (anonymous, parameters) = match &rewritten {
             Some(rewritten) => Parameters::anonymize(Tokens::new(rewritten, &self.notes.budget)?).unzip(),
@@ -298,6 +314,7 @@ impl Session {
             let adapted = anonymous.as_ref().or(rewritten.as_ref()).and_then(|adapted| prepare(adapted).ok());
             Ok((adapted.is_some(), adapted.map_or_else(|| prepare(text), Ok).map_err(|error| self.map_error(&error))?))
         })?;
+        debug_assert!(is_parsed || text.contains('\0'), "SQLite takes what the tree lacks: {text}");
         let findings = analysis.into_findings(rewritten.is_some() && !is_adapted);
         let mut columns = self.result_columns(statement.get())?;
         if is_adapted || !views.is_empty() {

@@ -4,11 +4,10 @@
 
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType::{TK_AS, TK_COMMA, TK_FROM, TK_LP, TK_RP, TK_SELECT, TK_SEMI, TK_STAR};
-
 use super::notes::Notes;
 use crate::plan::RowsToRead;
 use crate::text::Tokens;
+use crate::text::tree::{ExprKind, ResultColumn, Tree};
 use crate::values::value;
 use ddb_model::{ColumnType, IndexPlan, MAX_INDEXED_BYTES, Order, RowIdPlan, Table, Value, Walk};
 use ddb_mutants::{Mutant, on};
@@ -32,25 +31,25 @@ pub(super) struct Shortcut {
 }
 
 impl Shortcut {
-    pub(super) fn parse(tokens: &Tokens<'_>) -> Option<Shortcut> {
-        let mut asked = Vec::new();
-        let mut at = 0;
-        while tokens.kind(at) == if at == 0 { TK_SELECT } else { TK_COMMA } {
-            let argument = tokens.qualified_end(at + 3);
-            if tokens.kind(at + 2) != TK_LP || tokens.kind(argument + 1) != TK_RP {
-                return None;
-            }
-            asked.push(match tokens.name(at + 1).to_ascii_lowercase().as_str() {
-                "count" if tokens.kind(argument) == TK_STAR => Asked::Count,
-                name @ ("min" | "max") if tokens.is_word(argument) => {
-                    Asked::End { column: tokens.name(argument).to_ascii_lowercase(), greatest: name == "max" }
-                }
-                _ => return None,
-            });
-            at = argument + if tokens.kind(argument + 2) == TK_AS { 4 } else { 2 };
+    pub(super) fn of(tokens: &Tokens<'_>, tree: &Tree<'_>) -> Option<Shortcut> {
+        let (query, select, table) = tree.simple_select()?;
+        if query.range.end != select.from[0].range.end {
+            return None;
         }
-        let ends = (at + 2..tokens.len()).all(|rest| tokens.kind(rest) == TK_SEMI);
-        (tokens.kind(at) == TK_FROM && ends).then(|| Shortcut { asked, table: tokens.name(at + 1).into() })
+        let asked = |result: &ResultColumn<'_>| {
+            let ExprKind::Call(call) = result.value.as_ref()?.kind else { return None };
+            match (tokens.name(call.range.start).to_ascii_lowercase().as_str(), call.arguments) {
+                _ if !call.is_plain() => None,
+                ("count", []) => Some(Asked::Count),
+                (name @ ("min" | "max"), [argument]) => Some(Asked::End {
+                    column: tokens.name(argument.column()?).to_ascii_lowercase(),
+                    greatest: name == "max",
+                }),
+                _ => None,
+            }
+        };
+        let asked = select.results.iter().map(asked).collect::<Option<_>>()?;
+        Some(Shortcut { asked, table: tokens.name(table.name).into() })
     }
 
     /// The only row of the answer, if all its values are known without a scan.
@@ -172,7 +171,9 @@ mod tests {
             same(&view, &plain, &query);
             let scanned = format!("SELECT * FROM ({})", query.trim_end_matches(';'));
             assert_eq!(ask(&view, &query).unwrap().rows, ask(&view, &scanned).unwrap().rows);
-            let shortcut = Shortcut::parse(&Tokens::new(&query, &Default::default()).unwrap());
+            let tokens = Tokens::new(&query, &Default::default()).unwrap();
+            let arena = crate::text::tree::Arena::new(&Default::default());
+            let shortcut = Shortcut::of(&tokens, &arena.statement(&tokens, tokens.indexes()).unwrap());
             let answer = shortcut.and_then(|shortcut| shortcut.answer(&view, &Notes::default()).unwrap());
             assert_eq!(answer.is_some(), known, "{query}");
         }

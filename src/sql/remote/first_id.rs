@@ -1,12 +1,14 @@
-//! Finds the first row id that statements name, from their tokens alone. In a hashed table it tells their shard before they
+//! Finds the first row id that statements name, from their text alone. In a hashed table it tells their shard before they
 //! run, and is the same in every retry.
 
 use std::ops::Range;
 
 use sqlite3_parser::dialect::TokenType::*;
 
-use crate::text::{Boundary, Numbering, ParameterCounter, Tokens, parameter, position_of};
-use ddb_model::{SqlParams, Value};
+use crate::limits::Budget;
+use crate::text::tree::{Action, Arena, Expr, ExprKind, Predicate, Root, Tree};
+use crate::text::{Numbering, ParameterCounter, Tokens, parameter, position_of};
+use ddb_model::{Failure, SqlParams, Value};
 
 const ID_NAMES: [&str; 5] = ["id", "row_id", "rowid", "_rowid_", "oid"];
 
@@ -51,31 +53,29 @@ pub struct IdHint {
 
 impl FirstId {
     /// The candidates of statements whose row ids are in the columns with these names.
-    pub(crate) fn in_columns(tokens: &Tokens<'_>, id_names: &[&str]) -> FirstId {
+    pub(crate) fn in_columns(tokens: &Tokens<'_>, id_names: &[&str]) -> Result<FirstId, Failure> {
         let mut found = FirstId::default();
-        let mut boundary = Boundary::default();
-        let mut start = 0;
-        for end in tokens.indexes().filter(|at| boundary.advance(tokens.kind(*at))).chain([tokens.len()]) {
-            found.add_candidates(tokens, start..end, id_names);
-            start = end + 1;
+        for statement in tokens.statements() {
+            let arena = Arena::new(&Budget::default());
+            found.add_candidates(tokens, statement.clone(), &arena.statement(tokens, statement)?, id_names);
         }
-        found
+        Ok(found)
     }
 
     /// Adds the candidates of the next statement.
-    pub(crate) fn add_statement(&mut self, tokens: &Tokens<'_>, range: Range<usize>) {
-        self.add_candidates(tokens, range, &ID_NAMES);
+    pub(super) fn add_statement(&mut self, tokens: &Tokens<'_>, range: Range<usize>, tree: &Tree<'_>) {
+        self.add_candidates(tokens, range, tree, &ID_NAMES);
     }
 
-    fn add_candidates(&mut self, tokens: &Tokens<'_>, range: Range<usize>, id_names: &[&str]) {
+    fn add_candidates(&mut self, tokens: &Tokens<'_>, range: Range<usize>, tree: &Tree<'_>, id_names: &[&str]) {
         if self.is_complete() {
             return;
         }
         let mut counter = ParameterCounter::new(Numbering::Postgres);
-        let variables = range.clone().filter(|at| tokens.kind(*at) == TK_VARIABLE).take(MAX_EXPRESSIONS);
+        let variables = range.filter(|at| tokens.kind(*at) == TK_VARIABLE).take(MAX_EXPRESSIONS);
         let parameters = variables.map(|at| (at, parameter(tokens.text(at), &mut counter))).collect();
-        let statement = Statement { tokens, range, id_names, parameters };
-        for candidate in statement.inserted().chain(statement.compared().map(Candidate::Id)) {
+        let statement = Statement { tokens, tree, id_names, parameters };
+        for candidate in statement.inserted().into_iter().flatten().chain(statement.compared().map(Candidate::Id)) {
             self.expressions += if let Candidate::Row(_, values) = &candidate { values.len().max(1) } else { 1 };
             self.candidates.push(candidate);
             if self.is_complete() {
@@ -126,49 +126,44 @@ impl FirstId {
 
 struct Statement<'t> {
     tokens: &'t Tokens<'t>,
-    range: Range<usize>,
+    tree: &'t Tree<'t>,
     id_names: &'t [&'t str],
     /// The name of each parameter, with its sign, by token.
     parameters: Vec<(usize, String)>,
 }
 
 impl Statement<'_> {
-    /// The ids of the rows of an INSERT.
-    fn inserted(&self) -> impl Iterator<Item = Candidate> {
-        let (tokens, end) = (self.tokens, self.range.end);
-        let into = tokens.top_level(self.range.clone()).find(|at| tokens.kind(*at) == TK_INTO).unwrap_or(end);
-        let table = tokens.qualified_end(into + 1);
-        let list = table + if tokens.kind(table + 1) == TK_AS { 3 } else { 1 };
-        let id_position = tokens
-            .inside(list)
-            .map(|names| tokens.items(names).position(|name| tokens.is_any(name.start, self.id_names)));
-        let source = tokens.top_level(list..end).find(|at| matches!(tokens.kind(*at), TK_VALUES | TK_SELECT));
-        let rows = source.filter(|_| id_position != Some(None)).into_iter().flat_map(move |source| {
-            let is_clause =
-                |at: &usize| matches!(tokens.kind(*at), TK_FROM | TK_WHERE | TK_ON | TK_UNION | TK_RETURNING);
-            let items = source + 1..tokens.top_level(source..end).find(is_clause).unwrap_or(end);
-            let selected = (tokens.kind(source) == TK_SELECT).then(|| items.clone());
-            let listed = tokens.items(items).take_while(move |_| tokens.kind(source) == TK_VALUES);
-            selected.into_iter().chain(listed.filter_map(|row| tokens.inside(row.start)))
-        });
-        rows.filter_map(move |row| {
-            let mut values = tokens.items(row).take(MAX_EXPRESSIONS).map(|value| self.expression(value.start));
-            match id_position.flatten() {
+    /// The ids of the rows of an INSERT, unless it has no column for them.
+    fn inserted(&self) -> Option<impl Iterator<Item = Candidate>> {
+        let tokens = self.tokens;
+        let Root::Write(write) = self.tree.root else { return None };
+        let Action::Insert { columns, rows, .. } = &write.action else { return None };
+        let id_position = match columns {
+            Some(names) => Some(names.clone().step_by(2).position(|name| tokens.is_any(name, self.id_names))?),
+            None => None,
+        };
+        Some(rows.values(tokens).filter_map(move |row| {
+            let mut values = row.into_iter().take(MAX_EXPRESSIONS).map(|value| self.expression(value.start));
+            match id_position {
                 Some(position) => values.nth(position).map(Candidate::Id),
-                None => Some(Candidate::Row(tokens.name(table).into(), values.collect())),
+                None => Some(Candidate::Row(tokens.name(write.table).into(), values.collect())),
             }
-        })
+        }))
     }
 
     /// The first constant with which a condition compares an id.
     fn compared(&self) -> Option<Expression> {
-        let tokens = self.tokens;
-        let conditions = self.range.clone().skip_while(|at| !matches!(tokens.kind(*at), TK_WHERE | TK_ON));
-        conditions.filter(|at| tokens.kind(*at) != TK_STRING && tokens.is_any(*at, self.id_names)).find_map(|name| {
-            let start = tokens.qualified_start(name);
-            let operand = match (tokens.previous(start), tokens.kind(name + 1)) {
-                (_, TK_EQ | TK_IS | TK_IN | TK_GE | TK_GT | TK_BETWEEN | TK_LIKE_KW) => name + 2,
-                (TK_EQ, _) => start.checked_sub(2)?,
+        let start = self.tree.conditions.first()?.start;
+        let is_id = |expr: &Expr<'_>| {
+            // A plus only keeps SQLite from using an index.
+            let column = if let ExprKind::Unary(operand) = expr.kind { operand } else { expr };
+            column.column().is_some_and(|name| self.tokens.is_any(name, self.id_names))
+        };
+        let mut predicates = self.tree.predicates.iter().filter(|own| own.left.range.start >= start && !own.is_negated);
+        predicates.find_map(|predicate @ Predicate { left, operator, .. }| {
+            let operand = match operator {
+                TK_EQ | TK_IS | TK_IN | TK_GE | TK_GT | TK_BETWEEN | TK_LIKE_KW if is_id(left) => left.range.end + 1,
+                TK_EQ if is_id(predicate.operand()?) => left.range.start,
                 _ => return None,
             };
             Some(self.expression(operand)).filter(|constants| !constants.is_empty())

@@ -1,9 +1,11 @@
 //! SQL on tables in other shards.
 //!
 //! `table_references` finds the tables of a text, and so its shard. `remote` fetches their rows, and `remote_aggregates` their
-//! groups, by the queries of `split_aggregates`. `first_id` and `shard_keys` keep a write to a hashed table within one shard.
+//! groups, by the queries of `split_aggregates`. With an `id_condition` a query needs only one shard of a hashed table.
+//! `first_id` and `shard_keys` keep a write to one within one shard.
 
 mod first_id;
+mod id_condition;
 mod remote;
 mod remote_aggregates;
 mod shard_keys;

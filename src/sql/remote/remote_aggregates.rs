@@ -3,12 +3,14 @@
 
 use std::sync::Arc;
 
+use super::id_condition::MAX_TOKENS;
 use super::remote::{Fetch, Groups, RemoteRows, RemoteTables};
 use super::split_aggregates::{PARTIAL, Split};
 use crate::errors::SqlError;
 use crate::limits::{Budget, QueryCancellation, Reservation};
 use crate::query::{Answered, Sink, run, run_with};
-use crate::text::{SimpleSelect, Tokens, with_normalized_names};
+use crate::text::tree::Arena;
+use crate::text::{Tokens, with_normalized_names};
 use ddb_model::{Code, ColumnType, Failure, Row, RowKey, SqlColumn, SqlQuery, Table, Value};
 use ddb_store::View;
 
@@ -106,11 +108,14 @@ impl Sink for Renamed<'_> {
 fn split(view: &View, query: &SqlQuery) -> Option<Split> {
     let text = with_normalized_names(&query.text);
     let tokens = Tokens::new(&text, &Budget::default()).ok()?;
-    let select = SimpleSelect::parse(&tokens)?;
-    let [table] = &view.readable_ignoring_case(&tokens.name(select.from.start).to_ascii_lowercase())[..] else {
+    let arena = Arena::new(&Budget::default());
+    let statement = tokens.statements().next().filter(|first| first.end + 1 >= tokens.len())?;
+    let tree = arena.statement(&tokens, statement).ok().filter(|_| tokens.is_reliable && tokens.len() <= MAX_TOKENS)?;
+    let (_, _, source) = tree.simple_select()?;
+    let [table] = &view.readable_ignoring_case(&tokens.name(source.name).to_ascii_lowercase())[..] else {
         return None;
     };
-    Split::new(&tokens, &select, Some(&**table).filter(|table| table.view().is_none())?, &query.params)
+    Split::new(&tokens, &tree, Some(&**table).filter(|table| table.view().is_none())?, &query.params)
 }
 
 /// As `run`, on a view that only has the schemas of the tables and their numbers of rows.

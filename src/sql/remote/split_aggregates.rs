@@ -4,10 +4,12 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use sqlite3_parser::dialect::TokenType::*;
+use sqlite3_parser::dialect::TokenType::TK_ID;
 
+use super::id_condition::has_row_id_alias;
 use crate::functions::PARTIAL_SUM;
-use crate::text::{ParameterTable, SimpleSelect, Tokens};
+use crate::text::tree::{Call, Expr, Query, Select, Tree};
+use crate::text::{ParameterTable, Tokens};
 use ddb_model::{Column, ColumnType, ExactType, Ids, SqlParams, SqlQuery, Table, Value};
 
 /// The beginning of the names of partial aggregates.
@@ -23,6 +25,8 @@ const SCALARS: [&str; 19] = [
     "abs", "ceil", "coalesce", "date", "datetime", "floor", "format", "ifnull", "iif", "length", "lower", "nullif",
     "printf", "round", "sqrt", "strftime", "substr", "trim", "upper",
 ];
+
+const HIDDEN_COLUMNS: [&str; 5] = ["row_id", "_revision", "rowid", "_rowid_", "oid"];
 
 pub(super) struct Split {
     pub(super) partial: SqlQuery,
@@ -56,25 +60,30 @@ impl Fragment {
 
 struct Splitter<'a> {
     tokens: &'a Tokens<'a>,
-    select: &'a SimpleSelect,
+    query: &'a Query<'a>,
+    select: &'a Select<'a>,
     table: &'a Table,
     /// The token and the value of each parameter.
     parameters: Vec<(usize, &'a Value)>,
     /// The result columns of the partial query: first the grouping ones.
     columns: Vec<(Column, Fragment)>,
-    /// What the final query has in place of each aggregate, by its first token.
-    merged: BTreeMap<usize, String>,
+    /// What the final query has in place of each aggregate, and the end of that, by its first token.
+    merged: BTreeMap<usize, (String, usize)>,
 }
 
 impl Split {
     /// `None` if the query needs the rows. It must be valid.
-    pub(super) fn new(tokens: &Tokens<'_>, select: &SimpleSelect, table: &Table, params: &SqlParams) -> Option<Split> {
+    pub(super) fn new(tokens: &Tokens<'_>, tree: &Tree<'_>, table: &Table, params: &SqlParams) -> Option<Split> {
+        let (query, select, _) = tree.simple_select()?;
+        let from = select.from.first().filter(|from| from.index_hint.is_empty())?.range.clone();
+        let filter = select.filter.as_ref().map_or(from.end..from.end, |filter| filter.range.clone());
         // Without the results, a partial query refuses any other alias in its condition.
         let has_truth =
-            |range: &Range<usize>| range.clone().any(|at| tokens.name(at).to_ascii_lowercase().parse::<bool>().is_ok());
+            |mut range: Range<usize>| range.any(|at| tokens.name(at).to_ascii_lowercase().parse::<bool>().is_ok());
         if tokens.indexes().any(|at| tokens.name(at).to_ascii_lowercase().starts_with(PARTIAL))
-            || has_truth(&select.items) && has_truth(&select.filter)
-            || table.is_exact() && select.has_row_id_alias(tokens)
+            || has_truth(0..from.start) && has_truth(filter.clone())
+            || table.is_exact() && has_row_id_alias(tokens, select)
+            || select.results.iter().any(|result| result.value.is_none())
         {
             return None;
         }
@@ -82,22 +91,28 @@ impl Split {
         if tokens.source.len() + parameters.iter().map(|(_, value)| value.size()).sum::<usize>() > MAX_BYTES {
             return None;
         }
-        let mut splitter = Splitter { tokens, select, table, parameters, columns: Vec::new(), merged: BTreeMap::new() };
-        for term in tokens.items(select.group.clone()).filter(|term| !term.is_empty()) {
+        let (columns, merged) = Default::default();
+        let mut splitter = Splitter { tokens, query, select, table, parameters, columns, merged };
+        for term in select.group_by {
             splitter.add_grouping(term)?;
         }
         let grouping: Vec<String> = (1..=splitter.columns.len()).map(|number| number.to_string()).collect();
-        splitter.replace_aggregates(select.items.clone())?;
-        splitter.replace_aggregates(select.rest.clone())?;
+        for call in tree.calls.iter().filter(|call| !filter.contains(&call.range.start)) {
+            splitter.add_call(call)?;
+        }
+        let mut merged_columns = tree.columns.iter().filter(|column| !filter.contains(&column.start));
+        if merged_columns.any(|column| !splitter.is_in_aggregate(column.start) && splitter.is_other_column(column)) {
+            return None;
+        }
         let results = splitter.columns.iter().map(|(_, own)| own.clone()).reduce(|all, own| all.then(", ", own))?;
-        let mut partial = Fragment::new("SELECT").then(" ", results).then(" FROM ", splitter.copy(select.from.clone()));
-        if !select.filter.is_empty() {
-            partial = partial.then(" WHERE ", splitter.copy(select.filter.clone()));
+        let mut partial = Fragment::new("SELECT").then(" ", results).then(" FROM ", splitter.copy(from.clone()));
+        if !filter.is_empty() {
+            partial = partial.then(" WHERE ", splitter.copy(filter.clone()));
         }
         if !grouping.is_empty() {
             partial = partial.then(" GROUP BY ", Fragment::new(grouping.join(", ")));
         }
-        let merge = splitter.copy(0..select.from.end).then(" ", splitter.copy(select.rest.clone()));
+        let merge = splitter.copy(0..from.end).then(" ", splitter.copy(filter.end..query.range.end));
         let mut table = table.clone();
         (table.columns, table.indexes, table.ttl) =
             (splitter.columns.into_iter().map(|own| own.0).collect(), Vec::new(), None);
@@ -105,16 +120,19 @@ impl Split {
     }
 }
 
-impl Splitter<'_> {
+impl<'a> Splitter<'a> {
     /// These tokens, with the aggregates that were found replaced.
     fn copy(&self, range: Range<usize>) -> Fragment {
         let (mut fragment, mut at) = (Fragment::default(), range.start);
         while at < range.end {
             let parameter = self.parameters.iter().find(|(token, _)| *token == at).map(|(_, value)| *value);
             fragment.values.extend(parameter.cloned());
-            let merged = self.merged.get(&at).map(String::as_str);
-            fragment.text.extend([merged.or(parameter.map(|_| "?")).unwrap_or(self.tokens.text(at)), " "]);
-            at = if merged.is_some() { self.tokens.after(at + 1) } else { at + 1 };
+            let merged = self.merged.get(&at);
+            fragment.text.extend([
+                merged.map(|(text, _)| text.as_str()).or(parameter.map(|_| "?")).unwrap_or(self.tokens.text(at)),
+                " ",
+            ]);
+            at = merged.map_or(at + 1, |(_, end)| *end);
         }
         fragment
     }
@@ -124,101 +142,87 @@ impl Splitter<'_> {
         (0..self.table.columns.len()).filter(move |place| self.table.columns[*place].name.eq_ignore_ascii_case(&name))
     }
 
-    /// The column that these tokens name, if its equal values look the same.
-    fn column(&self, range: Range<usize>) -> Option<&Column> {
-        let name = self.tokens.qualified_end(range.start);
-        let mut places = self.named(name).filter(|_| name + 1 == range.end && self.tokens.is_word(name));
+    /// The column that an expression is, if its equal values look the same.
+    fn column(&self, expr: &Expr<'_>) -> Option<&Column> {
+        let mut places = self.named(expr.column()?);
         let place = places.next().filter(|place| places.next().is_none() && !self.table.is_nocase(*place))?;
         // Without an affinity, 1 and 1.0 stay as they are.
         Some(&self.table.columns[place]).filter(|column| column.kind != ColumnType::Exact(ExactType::Untyped))
     }
 
-    /// The result columns, each without its `AS`, and the token of the name after that.
-    fn items(&self) -> impl Iterator<Item = (Range<usize>, Option<usize>)> {
-        self.tokens.items(self.select.items.clone()).map(|item| match self.tokens.previous(item.end - 1) {
-            TK_AS if self.tokens.kind(item.end - 1) != TK_RP => (item.start..item.end - 2, Some(item.end - 1)),
-            _ => (item, None),
-        })
-    }
-
-    fn item_named(&self, at: usize) -> Option<Range<usize>> {
+    /// The result that has this token for its alias.
+    fn result_named(&self, at: usize) -> Option<&'a Expr<'a>> {
         let is_same = |alias: usize| self.tokens.name(alias).eq_ignore_ascii_case(&self.tokens.name(at));
-        self.items().find(|(_, alias)| alias.is_some_and(is_same)).map(|(item, _)| item)
+        self.select.results.iter().find(|result| result.alias.is_some_and(is_same))?.value.as_ref()
     }
 
-    fn add_grouping(&mut self, term: Range<usize>) -> Option<()> {
-        let term = match self.tokens.text(term.start).parse::<usize>() {
-            _ if term.len() > 1 || self.named(term.start).next().is_some() && self.tokens.is_word(term.start) => term,
-            Ok(number) => self.items().nth(number.checked_sub(1)?)?.0,
-            Err(_) => self.item_named(term.start).filter(|_| self.tokens.is_word(term.start))?,
+    fn add_grouping(&mut self, term: &'a Expr<'a>) -> Option<()> {
+        let first = term.range.start;
+        let term = match self.tokens.text(first).parse::<usize>() {
+            _ if term.range.len() > 1 || term.column().is_some() && self.named(first).next().is_some() => term,
+            Ok(number) => self.select.results.get(number.checked_sub(1)?)?.value.as_ref()?,
+            Err(_) => self.result_named(term.column()?)?,
         };
-        let column = self.column(term.clone()).filter(|column| !self.table.is_id_column(&column.name))?.clone();
+        let column = self.column(term).filter(|column| !self.table.is_id_column(&column.name))?.clone();
         if self.columns.iter().all(|(own, _)| own.id != column.id) {
-            self.columns.push((column, self.copy(term)));
+            self.columns.push((column, self.copy(term.range.clone())));
         }
         Some(())
     }
 
-    /// Fails at anything that needs more than the groups.
-    fn replace_aggregates(&mut self, range: Range<usize>) -> Option<()> {
-        let (tokens, mut at) = (self.tokens, range.start);
-        while at < range.end {
-            match (tokens.inside(at + 1), tokens.kind(at)) {
-                (Some(argument), _) if tokens.is_any(at, &AGGREGATES) => {
-                    let merged = self.split_aggregate(&tokens.name(at).to_ascii_lowercase(), argument)?;
-                    self.merged.insert(at, merged);
-                    at = tokens.after(at + 1) - 1;
-                }
-                (Some(_), TK_ID) if !tokens.is_any(at, &SCALARS) => return None,
-                (_, TK_STAR) if matches!(tokens.previous(at), TK_SELECT | TK_DISTINCT | TK_ALL | TK_COMMA | TK_DOT) => {
-                    return None;
-                }
-                (None, _) if self.is_other_column(at) => return None,
-                _ => {}
-            }
-            at += 1;
+    fn is_in_aggregate(&self, at: usize) -> bool {
+        self.merged.range(..at).next_back().is_some_and(|(_, (_, end))| at < *end)
+    }
+
+    /// Takes the next call of the final query. Fails if that may need more than the groups.
+    fn add_call(&mut self, call: &Call<'_>) -> Option<()> {
+        let name = call.range.start;
+        if self.is_in_aggregate(name) {
+            return Some(());
         }
+        if !self.tokens.is_any(name, &AGGREGATES) {
+            return (self.tokens.kind(name) != TK_ID || self.tokens.is_any(name, &SCALARS)).then_some(());
+        }
+        let merged = self.split_aggregate(&self.tokens.name(name).to_ascii_lowercase(), call)?;
+        self.merged.insert(name, (merged, call.range.end));
         Some(())
     }
 
-    /// Whether a token may stand for a column that the rows are not grouped by.
-    fn is_other_column(&self, at: usize) -> bool {
-        let (tokens, is_grouped) = (self.tokens, |id: u32| self.columns.iter().any(|(own, _)| own.id == id));
+    /// Whether a name may stand for a column that the rows are not grouped by.
+    fn is_other_column(&self, column: &Range<usize>) -> bool {
+        let name = column.end - 1;
+        let is_grouped = |id: u32| self.columns.iter().any(|(own, _)| own.id == id);
         // A term of ORDER BY is first of all the name of a result.
-        let is_result = tokens.items(self.select.order.clone()).any(|term| term.start == at)
-            && (at + 1 == self.select.order.end
-                || matches!(tokens.kind(at + 1), TK_COMMA | TK_ASC | TK_DESC | TK_NULLS))
-            && self.item_named(at).is_some();
-        (tokens.is_word(at) || tokens.previous(at) == TK_DOT)
-            && !(is_result || tokens.previous(at) == TK_AS || tokens.kind(at + 1) == TK_DOT)
-            && (["row_id", "_revision", "rowid", "_rowid_", "oid"]
-                .iter()
-                .any(|name| tokens.name(at).eq_ignore_ascii_case(name))
-                || self.named(at).any(|place| !is_grouped(self.table.columns[place].id)))
+        let is_result = column.len() == 1
+            && self.query.order_by.iter().any(|term| term.range == *column)
+            && self.result_named(name).is_some();
+        let is_hidden = HIDDEN_COLUMNS.iter().any(|hidden| self.tokens.name(name).eq_ignore_ascii_case(hidden));
+        !is_result && (is_hidden || self.named(name).any(|place| !is_grouped(self.table.columns[place].id)))
     }
 
     /// Adds the partial aggregates for one of the query, and returns the expression that merges them.
-    fn split_aggregate(&mut self, function: &str, argument: Range<usize>) -> Option<String> {
-        let tokens = self.tokens;
-        if tokens.top_level(argument.clone()).any(|at| matches!(tokens.kind(at), TK_DISTINCT | TK_ORDER | TK_COMMA)) {
+    fn split_aggregate(&mut self, function: &str, call: &Call<'_>) -> Option<String> {
+        if !call.is_plain() || call.arguments.len() > 1 {
             return None;
         }
+        let argument = call.arguments.first();
+        let column = argument.and_then(|argument| self.column(argument));
         let decimal =
             self.table.columns.iter().map(|column| column.kind).find(|kind| matches!(kind, ColumnType::Decimal(_)));
-        let is_row_id = argument.len() == 1 && tokens.is_any(argument.start, &["row_id"]);
-        let is_id =
-            is_row_id || self.column(argument.clone()).is_some_and(|column| self.table.is_id_column(&column.name));
+        let is_row_id =
+            argument.is_some_and(|own| own.range.len() == 1 && self.tokens.is_any(own.range.start, &["row_id"]));
+        let is_id = is_row_id || column.is_some_and(|column| self.table.is_id_column(&column.name));
         let kind = match function {
             // No other column has their order.
             "min" | "max" if is_id && self.table.has_numeric_ids() => return None,
             "min" | "max" if is_id && self.table.ids() == Ids::Text || is_row_id && !self.table.is_exact() => {
                 ColumnType::Text
             }
-            "min" | "max" => self.column(argument.clone())?.kind,
+            "min" | "max" => column?.kind,
             // A table with decimals has exact sums. Any other type would convert the values.
             _ => decimal.unwrap_or(ColumnType::Any),
         };
-        let argument = self.copy(argument);
+        let argument = self.copy(call.range.start + 2..call.range.end - 1);
         let mut add = |function: &str| {
             let (name, id) = (format!("{PARTIAL}{}", self.columns.len()), u32::MAX - self.columns.len() as u32);
             let column = Column { id, name: name.clone(), kind, not_null: false, default: None, since: 0 };

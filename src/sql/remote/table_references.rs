@@ -1,23 +1,24 @@
-//! Finds the tables that SQL names, from its tokens alone, so that a node without those tables can tell which shard has to
+//! Finds the tables that SQL names, from its text alone, so that a node without those tables can tell which shard has to
 //! run it. Columns, aliases and the names of a WITH do not count.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType;
 use sqlite3_parser::dialect::TokenType::*;
 
 use super::first_id::{FirstId, IdHint};
+use super::id_condition::IdCondition;
 use crate::catalog::{Kind, Measure, Pragma, Relation};
 use crate::limits::Budget;
 use crate::query::IntegrityChecks;
+use crate::text::tree::{Arena, Root, Tree};
 use crate::text::words::calls_volatile_function;
-use crate::text::{Boundary, IdCondition, SimpleSelect, TextCache, Tokens, split_past_name, with_normalized_names};
-use crate::vector::{bound_index_names, index_argument, is_complete_search};
+use crate::text::{TextCache, Tokens, TriggerParts, split_past_name, with_normalized_names};
+use crate::vector::{ARGUMENTS, bound_index_names, index_argument, search_arguments};
 use ddb_model::{Failure, Filter, HeaderField, SqlParams, placement_key};
 
-/// SQLite refuses a statement with more open parentheses, and no cluster has this many tables.
-const MAX_DEPTH: usize = 2_000;
+/// No cluster has this many tables.
 const MAX_NAMES: usize = 200_000;
 
 pub(crate) const TABLE_FUNCTIONS: [&str; 4] = ["json_each", "json_tree", "jsonb_each", "jsonb_tree"];
@@ -37,7 +38,10 @@ pub struct TableReferences {
     pub dropped_indexes: BTreeSet<String>,
     /// The vector indexes that they search. Those of parameters are only known to `of_query` and `in_transaction`.
     pub searched_indexes: BTreeSet<String>,
-    has_index_parameter: bool,
+    /// The tokens of the parameters that name such indexes.
+    index_parameters: Vec<usize>,
+    /// Whether they call `vector_top_k` with all its arguments.
+    pub(crate) has_searches: bool,
     /// The triggers that they drop.
     pub dropped_triggers: BTreeSet<String>,
     /// The triggers that they create without `IF NOT EXISTS`.
@@ -77,46 +81,6 @@ pub struct TableReferences {
     pub(crate) first_id: FirstId,
 }
 
-/// The state within a pair of parentheses, or outside of all.
-#[derive(Default)]
-struct Scope {
-    /// The clause in which a comma is followed by a table, or by a name of a WITH.
-    clause: Option<TokenType>,
-    /// The names of its WITH, by `placement_key`.
-    ctes: BTreeSet<String>,
-    /// The names that it reads, which may be those of a WITH: their spellings, by `placement_key`.
-    read: BTreeMap<String, BTreeSet<String>>,
-}
-
-impl Scope {
-    fn unresolved(mut self) -> BTreeMap<String, BTreeSet<String>> {
-        self.ctes.iter().for_each(|key| drop(self.read.remove(key)));
-        self.read
-    }
-
-    /// Takes over the names of an inner scope. The fewer are moved, or the time would grow with names times depth.
-    fn merge(&mut self, inner: Scope) {
-        let mut other = inner.unresolved();
-        if other.len() > self.read.len() {
-            std::mem::swap(&mut other, &mut self.read);
-        }
-        for (key, mut spellings) in other {
-            let known = self.read.entry(key).or_default();
-            if spellings.len() > known.len() {
-                std::mem::swap(&mut spellings, known);
-            }
-            known.extend(spellings);
-        }
-    }
-}
-
-/// Whether a `WITH` begins a clause. It may also be a name.
-fn begins_cte(tokens: &Tokens<'_>, with: usize) -> bool {
-    let after_name = with + 2 + usize::from(tokens.kind(with + 1) == TK_RECURSIVE);
-    let at = if tokens.kind(after_name) == TK_LP { tokens.after(after_name) } else { after_name };
-    tokens.kind(at) == TK_AS && matches!(tokens.kind(at + 1), TK_LP | TK_NOT | TK_MATERIALIZED)
-}
-
 impl TableReferences {
     /// Whether a statement creates an FTS5 table with external content.
     pub fn declares_content(&self) -> bool {
@@ -134,7 +98,7 @@ impl TableReferences {
     /// As `of`, with the indexes that its parameters name.
     pub fn of_query(text: &str, params: Option<&SqlParams>) -> Result<Arc<TableReferences>, Failure> {
         let found = TableReferences::of(text)?;
-        if found.has_index_parameter { TableReferences::parse(text, params).map(Arc::new) } else { Ok(found) }
+        if found.index_parameters.is_empty() { Ok(found) } else { TableReferences::parse(text, params).map(Arc::new) }
     }
 
     /// Those of a text that is routed like one of several statements.
@@ -148,18 +112,17 @@ impl TableReferences {
         !self.tables.is_empty()
             || !self.past_tables.is_empty()
             || !self.searched_indexes.is_empty()
-            || self.has_index_parameter
+            || !self.index_parameters.is_empty()
     }
 
     fn parse(text: &str, params: Option<&SqlParams>) -> Result<TableReferences, Failure> {
         let (normalized, mut found) = (with_normalized_names(text), TableReferences::default());
-        let (tokens, mut start) = (Tokens::new(&normalized, &Budget::default())?, 0);
-        let mut boundary = Boundary::default();
-        for end in tokens.indexes().filter(|at| boundary.advance(tokens.kind(*at))).chain([tokens.len()]) {
-            found.add_statement(&tokens, std::mem::replace(&mut start, end + 1), end);
+        let tokens = Tokens::new(&normalized, &Budget::default())?;
+        for statement in tokens.statements() {
+            found.add_statement(&tokens, statement)?;
         }
-        if let Some(params) = params.filter(|_| found.has_index_parameter) {
-            found.searched_indexes.extend(bound_index_names(&tokens, params));
+        if let Some(params) = params.filter(|_| !found.index_parameters.is_empty()) {
+            found.searched_indexes.extend(bound_index_names(&tokens, &found.index_parameters, params));
         }
         found.reads_only_data_version = found.is_query() && found.tables.iter().eq(["pragma_data_version"]);
         let is_about_schemas = |name: &String| {
@@ -196,7 +159,6 @@ impl TableReferences {
             && !found.names_tables()
             && found.defined_views.is_empty()
             && !(found.defines || found.writes || found.checks_all_keys || calls_volatile_function(text));
-        found.id_condition = SimpleSelect::parse(&tokens).and_then(|select| select.id_condition(&tokens));
         Ok(found)
     }
 
@@ -224,19 +186,19 @@ impl TableReferences {
         self.statements <= 1 && !(self.defines || self.writes || self.checks_all_keys)
     }
 
-    fn add_statement(&mut self, tokens: &Tokens<'_>, start: usize, end: usize) {
+    fn add_statement(&mut self, tokens: &Tokens<'_>, Range { start, end }: Range<usize>) -> Result<(), Failure> {
         // The name at this place, after `IF NOT EXISTS` and a schema.
         let object = |at: usize| {
             let skipped = (at..end).take_while(|at| matches!(tokens.kind(*at), TK_IF | TK_NOT | TK_EXISTS)).count();
             tokens.name(tokens.qualified_end(at + skipped)).into_owned()
         };
         match (tokens.kind(start), tokens.kind(start + 1)) {
-            (TK_SEMI | TK_EOF | TK_BEGIN | TK_COMMIT | TK_END | TK_ROLLBACK, _) => return,
+            (TK_SEMI | TK_EOF | TK_BEGIN | TK_COMMIT | TK_END | TK_ROLLBACK, _) => return Ok(()),
             (TK_DROP, TK_TABLE | TK_VIEW) if self.temporary.contains(&placement_key(&object(start + 2))) => {}
             (TK_CREATE | TK_DROP, TK_VIEW) => _ = self.defined_views.insert(object(start + 2)),
             (TK_CREATE, TK_TRIGGER) => {
                 self.created_triggers.extend((tokens.kind(start + 2) != TK_IF).then(|| object(start + 2)));
-                return self.add_trigger(tokens, start, end);
+                return self.add_trigger(tokens, start..end);
             }
             (TK_CREATE, TK_VIRTUAL) => {
                 let content = crate::full_text::declared_content(tokens, start..end);
@@ -246,9 +208,8 @@ impl TableReferences {
             (TK_DROP, TK_TRIGGER) => _ = self.dropped_triggers.insert(object(start + 2)),
             (TK_CREATE, TK_TEMP) => {
                 self.temporary.insert(placement_key(&object(start + 3)));
-                self.add_reads(tokens, start, end);
+                self.add_parsed(tokens, start..end)?;
             }
-
             (TK_DROP, TK_INDEX) => _ = self.dropped_indexes.insert(object(start + 2)),
             (TK_PRAGMA, _)
                 if let Some(pragma) = Pragma::parse(tokens.span(start..end))
@@ -266,30 +227,42 @@ impl TableReferences {
             (TK_PRAGMA, _) => match (start..end).find(|at| tokens.is_any(*at, &["foreign_key_check"])) {
                 Some(at) if at + 1 == end => self.checks_all_keys = true,
                 Some(at) => _ = self.tables.insert(object(at + 2)),
-                None => return,
+                None => return Ok(()),
             },
-            (first, second) => {
-                let is_index = first == TK_CREATE && matches!(second, TK_INDEX | TK_UNIQUE);
-                for at in start..end {
-                    let written = match (tokens.previous(at), tokens.kind(at)) {
-                        (TK_DO | TK_ON, TK_UPDATE) => continue,
-                        (_, TK_UPDATE) if tokens.kind(at + 1) == TK_OR => at + 3,
-                        (_, TK_TABLE | TK_INTO | TK_UPDATE | TK_REFERENCES) | (TK_DELETE, TK_FROM) => at + 1,
-                        (_, TK_ON) if is_index => at + 1,
-                        _ => continue,
-                    };
-                    self.tables.extend((self.tables.len() < MAX_NAMES).then(|| object(written)));
-                }
-                self.add_reads(tokens, start, end);
+            (TK_CREATE | TK_ALTER | TK_DROP, second) => {
+                let is_index = matches!(second, TK_INDEX | TK_UNIQUE);
+                let precedes_table = |at: &usize| match tokens.kind(*at) {
+                    TK_TABLE | TK_REFERENCES => true,
+                    kind => kind == TK_ON && is_index,
+                };
+                self.tables.extend((start..end).filter(precedes_table).take(MAX_NAMES).map(|at| object(at + 1)));
+                self.add_parsed(tokens, start..end)?;
             }
+            _ => self.add_parsed(tokens, start..end)?,
         }
         self.creates |= tokens.kind(start) == TK_CREATE;
         self.defines |= matches!(tokens.kind(start), TK_CREATE | TK_ALTER | TK_DROP);
         self.writes |= (start..end).any(|at| matches!(tokens.kind(at), TK_INTO | TK_UPDATE | TK_DELETE));
         self.returns_rows |= !matches!(tokens.kind(start), TK_INSERT | TK_REPLACE | TK_UPDATE | TK_DELETE)
             || (start..end).any(|at| tokens.kind(at) == TK_RETURNING);
-        self.first_id.add_statement(tokens, start..end);
         self.statements += 1;
+        Ok(())
+    }
+
+    /// Adds what the tree of a statement shows.
+    fn add_parsed(&mut self, tokens: &Tokens<'_>, statement: Range<usize>) -> Result<(), Failure> {
+        let arena = Arena::new(&Budget::default());
+        let tree = arena.statement(tokens, statement.clone())?;
+        if let Root::Write(write) = tree.root {
+            self.tables.insert(tokens.name(write.table).into());
+        }
+        self.add_reads(tokens, &tree);
+        let is_whole_text = statement.start == 0 && statement.end + 1 >= tokens.len();
+        if is_whole_text {
+            self.id_condition = IdCondition::of(tokens, &tree);
+        }
+        self.first_id.add_statement(tokens, statement, &tree);
+        Ok(())
     }
 
     fn add_pragma(&mut self, pragma: &Pragma) {
@@ -303,77 +276,39 @@ impl TableReferences {
         }
     }
 
-    fn add_trigger(&mut self, tokens: &Tokens<'_>, start: usize, end: usize) {
+    fn add_trigger(&mut self, tokens: &Tokens<'_>, statement: Range<usize>) -> Result<(), Failure> {
         let mut inner = TableReferences::default();
-        if let Ok(parts) = crate::text::TriggerParts::parse(tokens, start..end) {
+        if let Ok(parts) = TriggerParts::parse(tokens, statement) {
             inner.tables.insert(parts.table);
-            parts.condition.into_iter().for_each(|range| inner.add_reads(tokens, range.start, range.end));
-            parts.body.into_iter().for_each(|range| inner.add_statement(tokens, range.start, range.end));
+            if let Some(condition) = parts.condition {
+                inner.add_reads(tokens, &Arena::new(&Budget::default()).expressions(tokens, condition)?);
+            }
+            parts.body.into_iter().try_for_each(|step| inner.add_statement(tokens, step))?;
         }
         self.tables.extend(inner.tables.into_iter().filter(|name| Relation::named(name).is_none()));
         self.searched_indexes.extend(inner.searched_indexes);
-        (self.defines, self.statements) = (true, self.statements + 1);
+        self.has_searches |= inner.has_searches;
+        self.defines = true;
+        self.statements += 1;
+        Ok(())
     }
 
-    /// The names that stand where one statement reads a table.
-    pub(crate) fn read_by(tokens: &Tokens<'_>) -> BTreeSet<String> {
-        let mut found = TableReferences::default();
-        found.add_reads(tokens, 0, tokens.len());
-        found.tables
-    }
-
-    /// Adds the tables of each FROM, JOIN and IN.
-    fn add_reads(&mut self, tokens: &Tokens<'_>, start: usize, end: usize) {
-        let (mut scope, mut outer, mut expects_table) = (Scope::default(), Vec::new(), false);
-        for at in start..end {
-            let (kind, previous) = (tokens.kind(at), tokens.previous(at));
-            let is_table = std::mem::take(&mut expects_table);
-            match kind {
-                _ if outer.len() > MAX_DEPTH || scope.read.len() + self.tables.len() > MAX_NAMES => break,
-                TK_LP => {
-                    expects_table = is_table && previous != TK_IN;
-                    let inner = Scope { clause: expects_table.then_some(TK_FROM), ..Scope::default() };
-                    outer.push(std::mem::replace(&mut scope, inner));
+    fn add_reads(&mut self, tokens: &Tokens<'_>, tree: &Tree<'_>) {
+        for table in tree.stored_tables() {
+            if let Some(arguments) = search_arguments(tokens, table).filter(|arguments| arguments.len() == ARGUMENTS) {
+                self.has_searches = true;
+                match index_argument(tokens, arguments) {
+                    Some(index) if tokens.kind(index) == TK_VARIABLE => self.index_parameters.push(index),
+                    index => self.searched_indexes.extend(index.map(|index| tokens.name(index).into())),
                 }
-                TK_RP => {
-                    let inner = std::mem::replace(&mut scope, outer.pop().unwrap_or_default());
-                    scope.merge(inner);
-                }
-                TK_FROM if previous == TK_DISTINCT => {}
-                TK_FROM | TK_JOIN => (scope.clause, expects_table) = (Some(TK_FROM), true),
-                TK_IN => expects_table = true,
-                TK_COMMA => expects_table = scope.clause == Some(TK_FROM),
-                TK_WITH if begins_cte(tokens, at) => scope.clause = Some(TK_WITH),
-                TK_RECURSIVE if previous == TK_WITH => {}
-                _ if scope.clause == Some(TK_WITH) && matches!(previous, TK_WITH | TK_RECURSIVE | TK_COMMA) => {
-                    scope.ctes.insert(placement_key(&tokens.name(at)));
-                }
-                TK_SELECT | TK_VALUES | TK_WHERE | TK_GROUP | TK_HAVING | TK_ORDER | TK_LIMIT | TK_SET
-                | TK_RETURNING | TK_INTO | TK_UPDATE => scope.clause = None,
-                TK_WINDOW if tokens.kind(at + 2) == TK_AS => scope.clause = None,
-                _ if is_table && is_complete_search(tokens, tokens.qualified_end(at)) => {
-                    let Some(index) = index_argument(tokens, tokens.qualified_end(at)) else { continue };
-                    self.has_index_parameter |= tokens.kind(index) == TK_VARIABLE;
-                    self.searched_indexes.extend((tokens.kind(index) == TK_STRING).then(|| tokens.name(index).into()));
-                }
-                _ if is_table => {
-                    let last = tokens.qualified_end(at);
-                    // A name with a schema is none of a WITH. Any table takes arguments for its hidden columns.
-                    let is_function = tokens.kind(last + 1) == TK_LP && tokens.is_any(last, &TABLE_FUNCTIONS);
-                    if !is_function {
-                        let name = tokens.name(last).into_owned();
-                        let names = if last > at {
-                            &mut self.tables
-                        } else {
-                            scope.read.entry(placement_key(&name)).or_default()
-                        };
-                        names.insert(name);
-                    }
-                }
-                _ => {}
+                continue;
+            }
+            // Any table takes arguments for its hidden columns.
+            let is_function = table.arguments.is_some() && tokens.is_any(table.name, &TABLE_FUNCTIONS);
+            if !is_function && self.tables.len() < MAX_NAMES {
+                self.tables.insert(tokens.name(table.name).into());
             }
         }
-        self.tables.extend(scope.unresolved().into_values().flatten());
     }
 }
 

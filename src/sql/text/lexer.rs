@@ -244,6 +244,10 @@ impl<'a> Tokens<'a> {
         is_word(self.text(at), self.kind(at))
     }
 
+    pub(crate) fn begins_query(&self, at: usize) -> bool {
+        matches!(self.kind(at), TokenType::TK_SELECT | TokenType::TK_VALUES | TokenType::TK_WITH)
+    }
+
     /// Whether a token is one of these words, quoted or not, in any case.
     pub(crate) fn is_any(&self, at: usize, words: &[&str]) -> bool {
         self.is_word(at) && {
@@ -289,34 +293,11 @@ impl<'a> Tokens<'a> {
         std::iter::successors(Some(range.start), |at| Some(self.after(*at))).take_while(move |at| *at < range.end)
     }
 
-    /// The keyword of the clause that has a token other than `(`, if both are directly within the same parentheses.
-    pub(crate) fn clause(&self, at: usize) -> Option<TokenType> {
-        use TokenType::{TK_DISTINCT, TK_FROM, TK_GROUP, TK_LIMIT, TK_ORDER, TK_SELECT, TK_VALUES};
-        let start = self.enclosing(at).map_or(0, |open| open + 1);
-        self.top_level(start..at + 1).fold(None, |clause, at| match self.kind(at) {
-            TK_FROM if self.previous(at) == TK_DISTINCT => clause,
-            kind @ (TK_SELECT | TK_VALUES | TK_FROM | TK_GROUP | TK_ORDER | TK_LIMIT) => Some(kind),
-            _ => clause,
-        })
-    }
-
-    /// Whether the subquery that this `(` opens is an item of a FROM or a common table, rather than a value.
-    pub(crate) fn is_derived_table(&self, open: usize) -> bool {
-        use TokenType::{TK_AS, TK_DISTINCT, TK_FROM, TK_JOIN, TK_MATERIALIZED};
-        (0..open).rfind(|at| self.kind(*at) != TK_LP).is_some_and(|at| match self.kind(at) {
-            TK_FROM => self.previous(at) != TK_DISTINCT,
-            TK_COMMA => self.clause(at) == Some(TK_FROM),
-            kind => matches!(kind, TK_JOIN | TK_AS | TK_MATERIALIZED),
-        })
-    }
-
-    /// Whether the `row.x` at `at` is a whole result of a derived table, which then has a column `x`.
-    pub(crate) fn names_derived_column(&self, at: usize) -> bool {
-        use TokenType::{TK_ALL, TK_DISTINCT, TK_EXCEPT, TK_FROM, TK_INTERSECT, TK_SELECT, TK_UNION, TK_WHERE};
-        matches!(self.previous(at), TK_SELECT | TK_DISTINCT | TK_ALL | TK_COMMA)
-            && matches!(self.kind(at + 3), TK_COMMA | TK_RP | TK_FROM | TK_WHERE | TK_UNION | TK_EXCEPT | TK_INTERSECT)
-            && self.enclosing(at).is_some_and(|open| self.is_derived_table(open))
-            && self.clause(at) == Some(TK_SELECT)
+    /// The tokens of each statement, without its semicolon.
+    pub(crate) fn statements(&self) -> impl Iterator<Item = Range<usize>> {
+        let (mut boundary, mut start) = (Boundary::default(), 0);
+        let ends = self.indexes().filter(move |at| boundary.advance(self.kind(*at))).chain([self.len()]);
+        ends.map(move |end| std::mem::replace(&mut start, end + 1)..end)
     }
 
     /// The items of a list with commas.

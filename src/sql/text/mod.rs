@@ -1,6 +1,6 @@
 //! The text of SQL: its tokens, and what follows from them without any schema.
 //!
-//! `lexer` makes the tokens. In them `words` finds what to warn about, and `trigger_parts` cuts a trigger. `names` quotes
+//! `lexer` makes the tokens, and `tree` parses queries and writes. In the tokens `words` finds what to warn about, and `trigger_parts` cuts a trigger. `names` quotes
 //! and compares names, and `ambiguous_names` resolves those that differ only in case. `parameters` binds arguments, by their
 //! `numbering`. Declarations are translated from an `ast`.
 
@@ -12,9 +12,8 @@ mod names;
 mod numbering;
 mod parameters;
 mod past_name;
-mod schema_names;
-mod simple_select;
 mod text_cache;
+pub(crate) mod tree;
 mod trigger_parts;
 pub(crate) mod words;
 
@@ -31,7 +30,5 @@ pub(crate) use numbering::{
 };
 pub(crate) use parameters::{Parameters, any_text};
 pub(crate) use past_name::{Moment, split_past_name};
-pub(crate) use schema_names::unknown_schema;
-pub(crate) use simple_select::{IdCondition, SimpleSelect};
 pub(crate) use text_cache::{MAX_CACHED_TEXT_BYTES, TextCache};
 pub(crate) use trigger_parts::{Timing, TriggerParts};

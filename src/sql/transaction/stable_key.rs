@@ -36,7 +36,7 @@ fn first_declared_key(text: &str, view: &View) -> Option<FirstId> {
     let references = TableReferences::of(text).ok()?;
     let tables: Vec<_> = references.tables.iter().flat_map(|name| view.named_ignoring_case(name)).collect();
     let names: Vec<&str> = tables.iter().map(|table| table.id_name()).collect();
-    Some(FirstId::in_columns(&Tokens::new(text, &Budget::default()).ok()?, &names))
+    FirstId::in_columns(&Tokens::new(text, &Budget::default()).ok()?, &names).ok()
 }
 
 /// Whether a text calls a volatile function, or names a view, which might.

@@ -1,16 +1,15 @@
 //! Keeps the sender of a write from using the rights of its triggers.
 
-use sqlite3_parser::dialect::TokenType::TK_RAISE;
+use sqlite3_parser::dialect::TokenType::{TK_RAISE, TK_WHEN, TK_WHERE};
 
 use super::program::Program;
 use crate::catalog::Relation;
 use crate::errors::bad;
-use crate::limits::Budget;
-use crate::remote::TABLE_FUNCTIONS;
-use crate::text::{Tokens, lex};
+use crate::remote::{TABLE_FUNCTIONS, TableReferences};
+use crate::text::lex;
 use crate::transaction::Executor;
-use crate::vector::{TOP_K, is_complete_search};
-use ddb_model::{Failure, Reason, Refusal, TableRight, Trigger};
+use crate::vector::TOP_K;
+use ddb_model::{Failure, Reason, Refusal, TableRight, Trigger, TriggerEvent};
 use ddb_store::View;
 
 /// Whether a trigger can refuse or skip a write.
@@ -20,24 +19,23 @@ pub fn has_raise(trigger: &Trigger) -> bool {
 
 /// Whether a trigger follows inserts, but may do nothing for some rows.
 pub fn is_conditional_insert(trigger: &Trigger) -> bool {
-    use sqlite3_parser::dialect::TokenType::{TK_WHEN, TK_WHERE};
-    trigger.event == ddb_model::TriggerEvent::Insert
-        && lex(&trigger.sql).any(|(_, kind)| matches!(kind, Ok(TK_WHEN | TK_WHERE)))
+    trigger.event == TriggerEvent::Insert && lex(&trigger.sql).any(|(_, kind)| matches!(kind, Ok(TK_WHEN | TK_WHERE)))
 }
 
 /// Refuses a trigger that would read a table or view instead of a built-in one, since anyone may have created that.
 fn check_builtins(view: &View, trigger: &Trigger) -> Result<(), Failure> {
     let exists = |name: &str| !view.named_ignoring_case(name).is_empty();
-    let mut text = trigger.sql.clone();
-    for table in trigger.tables.iter().flat_map(|table| view.named_ignoring_case(table)) {
-        text.extend(table.view().map(|own| own.select.as_str()));
-    }
-    text.make_ascii_lowercase();
+    let views: Vec<_> = trigger.tables.iter().flat_map(|table| view.named_ignoring_case(table)).collect();
+    let selects = views.iter().filter_map(|table| Some(table.view()?.select.as_str()));
+    let texts: Vec<&str> = [trigger.sql.as_str()].into_iter().chain(selects).collect();
+    let text = texts.concat().to_ascii_lowercase();
     // Earlier releases let a trigger use a table of this name, which then has no such arguments.
-    let hides_search = exists(TOP_K) && {
-        let tokens = Tokens::new(&text, &Budget::default())?;
-        tokens.indexes().any(|at| is_complete_search(&tokens, at))
-    };
+    let mut hides_search = false;
+    if exists(TOP_K) {
+        for text in texts {
+            hides_search |= TableReferences::of(text)?.has_searches;
+        }
+    }
     let builtins =
         Relation::all().map(|relation| relation.name).chain(TABLE_FUNCTIONS).chain(hides_search.then_some(TOP_K));
     for name in builtins.filter(|name| text.contains(name)) {

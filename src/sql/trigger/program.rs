@@ -14,6 +14,7 @@ use super::row_names::{is_qualifier, table_columns};
 use crate::errors::{SqlError, rowid_hint};
 use crate::parse::{Statement, cut};
 use crate::query::{Notes, Session, Shared};
+use crate::text::tree::{Arena, Tree};
 use crate::text::{INPUT, TextCache, Timing, Tokens, TriggerParts, words};
 use crate::transaction::Executor;
 use crate::values::value::text_of;
@@ -84,22 +85,28 @@ impl Program {
         let outer = &run.notes;
         let tokens = Tokens::new(&trigger.sql, &outer.budget)?;
         let TriggerParts { timing, columns, condition, body, .. } = TriggerParts::parse(&tokens, tokens.indexes())?;
-        let step = |tokens: &Tokens<'_>, columns: &HashSet<usize>, is_condition: bool| -> Result<Step, Failure> {
-            let text = substitute(tokens, table, trigger.event, columns)?;
-            let text = if is_condition { format!("SELECT 1 WHERE ({text})") } else { text };
-            let statement = match PARSED.get(&text) {
-                Some(known) => known,
-                None => PARSED.insert(&text, cut(&Tokens::new(&text, &outer.budget)?, 1)?),
+        let step =
+            |tokens: &Tokens<'_>, tree: &Tree<'_>, columns: &HashSet<usize>, is_condition| -> Result<Step, Failure> {
+                let text = substitute(tokens, tree, table, trigger.event, columns)?;
+                let statement = match PARSED.get(&text) {
+                    Some(known) => known,
+                    None => PARSED.insert(&text, cut(&Tokens::new(&text, &outer.budget)?, 1)?),
+                };
+                Ok(Step { text, statement, is_condition, session: OnceCell::new() })
             };
-            Ok(Step { text, statement, is_condition, session: OnceCell::new() })
-        };
         let view = run.draft.view();
         let mut steps = Vec::new();
         let condition = condition.into_iter().map(|range| (range, true));
         for (range, is_condition) in condition.chain(body.into_iter().map(|range| (range, false))) {
-            let tokens = Tokens::new(tokens.span(range), &outer.budget)?;
-            let columns = table_columns(&tokens, table, &view, (run.cancellation, &outer.budget))?;
-            steps.push(step(&tokens, &columns, is_condition));
+            let text = match is_condition {
+                true => format!("SELECT 1 WHERE ({})", tokens.span(range)),
+                false => tokens.span(range).into(),
+            };
+            let tokens = Tokens::new(&text, &outer.budget)?;
+            let arena = Arena::new(&outer.budget);
+            let tree = arena.statement(&tokens, tokens.indexes())?;
+            let columns = table_columns(&tokens, &tree, table, &view, (run.cancellation, &outer.budget))?;
+            steps.push(step(&tokens, &tree, &columns, is_condition));
         }
         let notes = Arc::new(Notes {
             spelled: Arc::new(words::spelled(&trigger.sql, &mut outer.budget.empty())?),
@@ -121,11 +128,13 @@ impl Program {
 /// A statement with parameters for the trigger's row. The names at the positions in `columns` belong to its own tables.
 fn substitute(
     tokens: &Tokens<'_>,
+    tree: &Tree<'_>,
     table: &Table,
     event: TriggerEvent,
     columns: &HashSet<usize>,
 ) -> Result<String, Failure> {
     let (mut replaced_until, mut unknown) = (0, None);
+    let derived = tree.derived_columns();
     let is_raise = |at: usize| tokens.kind(at) == TK_RAISE && tokens.kind(at + 1) == TK_LP;
     let text = tokens.rewrite(tokens.len(), |at| {
         let is_new = tokens.is_any(at, &["new"]);
@@ -136,8 +145,7 @@ fn substitute(
             replaced_until = at + 3;
             let parameter = RowParameter::of(table, is_new, &tokens.name(at + 2));
             unknown = unknown.or(parameter.is_none().then_some(at));
-            let alias =
-                if tokens.names_derived_column(at) { format!("AS {} ", tokens.text(at + 2)) } else { String::new() };
+            let alias = if derived.contains(&at) { format!("AS {} ", tokens.text(at + 2)) } else { String::new() };
             // In SQLite the rowid has an affinity here, and other columns have none.
             parameter.map(|parameter| match parameter.place {
                 None if table.has_rowid() => format!(" CAST({parameter}AS INTEGER) {alias}"),

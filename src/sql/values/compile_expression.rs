@@ -3,8 +3,8 @@
 //! The syntax tree first becomes an `Unbound` expression. Once its table is known, `bind` resolves the names, and makes
 //! explicit how each comparison converts and orders its operands, by SQLite's `comparison_rules`.
 
+use sqlite3_parser::ast;
 use sqlite3_parser::ast::{Expr, LikeOperator, Literal, SortedColumn, Stmt, UnaryOperator};
-use sqlite3_parser::{FallibleIterator as _, ast};
 
 use super::comparison_rules::{OperandRule, with_rules};
 use super::moment::is_relative;

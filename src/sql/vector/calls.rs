@@ -2,40 +2,26 @@
 //!
 //! Routing and locks have to know a statement's tables before it runs. So such a name must be a literal or a parameter.
 
-use sqlite3_parser::dialect::TokenType::{TK_AS, TK_LP, TK_MATERIALIZED, TK_NOT, TK_SEMI, TK_STRING, TK_VARIABLE};
+use sqlite3_parser::dialect::TokenType::{TK_SEMI, TK_STRING, TK_VARIABLE};
 
 use crate::errors::bad;
+use crate::text::tree::{Expr, TableName};
 use crate::text::{INPUT, Numbering, ParameterCounter, Tokens};
 use ddb_model::{Failure, SqlParams, Value};
 
 pub(crate) const TOP_K: &str = "vector_top_k";
 
 /// The index, the vector and `k`.
-pub(super) const ARGUMENTS: usize = 3;
+pub(crate) const ARGUMENTS: usize = 3;
 
-/// Whether a call begins at this token, and no `WITH` defines that name here.
-pub(crate) fn is_search(tokens: &Tokens<'_>, at: usize) -> bool {
-    tokens.kind(at + 1) == TK_LP && tokens.is_any(at, &[TOP_K]) && {
-        let end = tokens.after(at + 1);
-        !(tokens.kind(end) == TK_AS && matches!(tokens.kind(end + 1), TK_LP | TK_NOT | TK_MATERIALIZED))
-    }
+/// The arguments of a table, if it is a call of the function. An FTS5 table of that name takes fewer than `ARGUMENTS`.
+pub(crate) fn search_arguments<'t>(tokens: &Tokens<'_>, table: &TableName<'t>) -> Option<&'t [Expr<'t>]> {
+    table.arguments.filter(|_| tokens.is_any(table.name, &[TOP_K]))
 }
 
-fn count_arguments(tokens: &Tokens<'_>, call: usize) -> usize {
-    tokens.inside(call + 1).filter(|list| !list.is_empty()).map_or(0, |list| tokens.items(list).count())
-}
-
-/// Whether a call with all arguments begins at this token. An FTS5 table of that name takes fewer.
-pub(crate) fn is_complete_search(tokens: &Tokens<'_>, at: usize) -> bool {
-    is_search(tokens, at) && count_arguments(tokens, at) == ARGUMENTS
-}
-
-/// The token that names the index, if a valid call begins at this one.
-pub(crate) fn index_argument(tokens: &Tokens<'_>, call: usize) -> Option<usize> {
-    if !is_complete_search(tokens, call) {
-        return None;
-    }
-    let first = tokens.without_parentheses(tokens.items(tokens.inside(call + 1)?).next()?);
+/// The token that names the index, if these are the arguments of a valid call.
+pub(crate) fn index_argument(tokens: &Tokens<'_>, arguments: &[Expr<'_>]) -> Option<usize> {
+    let first = &arguments.first().filter(|_| arguments.len() == ARGUMENTS)?.without_parentheses().range;
     let is_known = match tokens.kind(first.start) {
         TK_STRING => true,
         // ddb's own parameters stand for the columns of a row, as in a trigger.
@@ -46,22 +32,18 @@ pub(crate) fn index_argument(tokens: &Tokens<'_>, call: usize) -> Option<usize> 
 }
 
 /// Refuses a call that has no `index_argument`.
-pub(crate) fn check_searches(tokens: &Tokens<'_>) -> Result<(), Failure> {
-    let is_invalid = |at: &usize| is_search(tokens, *at) && index_argument(tokens, *at).is_none();
-    match tokens.indexes().find(is_invalid).map(|call| count_arguments(tokens, call)) {
-        None => Ok(()),
-        Some(ARGUMENTS) => {
-            Err(bad("vector index(search): first parameter (index) must be a string literal or a parameter"))
-        }
-        Some(count) => Err(bad(&format!("vector index(search): got {count} parameters, expected {ARGUMENTS}"))
+pub(crate) fn check_search(tokens: &Tokens<'_>, arguments: &[Expr<'_>]) -> Result<(), Failure> {
+    match arguments.len() {
+        _ if index_argument(tokens, arguments).is_some() => Ok(()),
+        ARGUMENTS => Err(bad("vector index(search): first parameter (index) must be a string literal or a parameter")),
+        count => Err(bad(&format!("vector index(search): got {count} parameters, expected {ARGUMENTS}"))
             .hint("write vector_top_k('INDEX', VECTOR, K)")),
     }
 }
 
-/// The names that parameters give to the calls in some statements. It is not known here how those are numbered, so a
+/// The values of the parameters at these tokens, which are in order. It is not known here how those are numbered, so a
 /// parameter such as `$2` may give two.
-pub(crate) fn bound_index_names(tokens: &Tokens<'_>, params: &SqlParams) -> Vec<String> {
-    let arguments: Vec<usize> = tokens.indexes().filter_map(|call| index_argument(tokens, call)).collect();
+pub(crate) fn bound_index_names(tokens: &Tokens<'_>, arguments: &[usize], params: &SqlParams) -> Vec<String> {
     let mut names = Vec::new();
     for numbering in [Numbering::Sqlite, Numbering::Postgres] {
         let mut counter = ParameterCounter::new(numbering);

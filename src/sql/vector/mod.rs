@@ -23,5 +23,5 @@ mod search_tests;
 
 pub use lookup::{FoundIndex, find_vector_indexes};
 
-pub(crate) use calls::{TOP_K, bound_index_names, check_searches, index_argument, is_complete_search, is_search};
+pub(crate) use calls::{ARGUMENTS, TOP_K, bound_index_names, check_search, index_argument, search_arguments};
 pub(crate) use lookup::rowid_column;

@@ -9,8 +9,10 @@ use super::shell_text::{can_escape, escape};
 use crate::catalog::generate::{Layout, free_index_name, is_integer_key, is_reserved, literal, separate_indexes};
 use crate::catalog::{TableSetting, generate};
 use crate::dml::ID_SEQUENCE;
+use crate::limits::Budget;
 use crate::query::create_view;
-use crate::text::unknown_schema;
+use crate::text::Tokens;
+use crate::text::tree::Arena;
 use crate::vector::find_vector_indexes;
 use ddb_model::{
     Code, ColumnType, Failure, HeaderField, Ids, Index, KeyRange, Row, Table, Value, excerpt, quote_if_needed,
@@ -166,6 +168,15 @@ impl Iterator for Dump {
     }
 }
 
+/// The first schema other than `main` in which a query names a table.
+fn other_schema(select: &str) -> Option<String> {
+    let tokens = Tokens::new(select, &Budget::default()).ok()?;
+    let arena = Arena::new(&Budget::default());
+    let tree = arena.statement(&tokens, tokens.indexes()).ok()?;
+    let mut schemas = tree.tables.iter().filter_map(|table| Some(tokens.name(table.schema?)));
+    schemas.find(|schema| !schema.eq_ignore_ascii_case("main")).map(String::from)
+}
+
 /// Why SQLite cannot have the names of a table or view.
 fn bad_name(table: &Table, references: &References) -> Option<String> {
     let name = &table.name;
@@ -174,7 +185,7 @@ fn bad_name(table: &Table, references: &References) -> Option<String> {
     }
     if let Some(view) = table.view() {
         // SQLite refuses to create such a view.
-        if let Some(schema) = unknown_schema(&view.select, |schema| schema.eq_ignore_ascii_case("main")) {
+        if let Some(schema) = other_schema(&view.select) {
             return Some(format!(
                 "view \"{name}\" reads from schema \"{}\", which does not exist",
                 excerpt(&schema, 80)

@@ -97,7 +97,8 @@ fn a_table_is_searched_if_the_query_says_so_or_the_analysis_stops() {
         ("SELECT DISTINCT a FROM f WHERE a > $name(x)", [true, true]),
     ] {
         let mut analysis = Context::new((&both, &[]), &notes, &cancellation);
-        analysis.rewrite(&Tokens::new(text, &notes.budget).unwrap()).unwrap();
+        let (tokens, arena) = (Tokens::new(text, &notes.budget).unwrap(), crate::text::tree::Arena::new(&notes.budget));
+        analysis.rewrite(&tokens, &arena.statement(&tokens, tokens.indexes()).unwrap()).unwrap();
         assert_eq!(both.each_ref().map(|table| analysis.searches(table, false)), expected, "{text}");
         let hints = analysis.take_hints();
         let is_cautious = hints.compared.with_numeric_columns.contains(&(both[0].id, VtabColumn::Column(0)));

@@ -1,11 +1,11 @@
-//! The state of the analysis: what a query shares with its views, and the position in one text.
+//! The state of the analysis: what a query shares with its views, and the scopes of one text.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use sqlite3_parser::dialect::TokenType::{self, TK_EOF, TK_OR, TK_SELECT, TK_SEMI, TK_VALUES, TK_WITH};
+use sqlite3_parser::dialect::TokenType::TK_OR;
 
 use super::access::Access;
 use super::collation::COMPARED_AS_TEXT;
@@ -15,18 +15,12 @@ use super::row_id::RowIdAliases;
 use super::scope::{Columns, Scope};
 use super::select::{CommonTable, Usage, renamed};
 use super::types::{ColumnRef, Kind};
-use crate::errors::{bad, ended};
+use crate::errors::ended;
 use crate::limits::{QueryCancellation, Reservation};
 use crate::query::Notes;
 use crate::text::Tokens;
+use crate::text::tree::{Arena, Root, Tree, deeper};
 use ddb_model::{ColumnType, Failure, Table, ViewDefinition};
-
-/// The most levels of expressions, subqueries and views together. SQLite accepts fewer.
-const MAX_DEPTH: usize = 6_000;
-
-/// The stack that one level may need, and the size of each further piece of stack.
-const STACK_RED_ZONE: usize = 64 << 10;
-const STACK_SEGMENT: usize = 1 << 20;
 
 /// The number of steps between two checks whether the request has ended.
 const CHECK_INTERVAL: usize = 256;
@@ -79,8 +73,8 @@ pub(crate) struct Findings {
 
 /// Why the analysis of a text ends early.
 pub(super) enum Stop {
-    /// The text is no valid query.
-    Syntax,
+    /// SQLite will refuse the query.
+    Invalid,
     Failed(Box<Failure>),
 }
 
@@ -166,12 +160,12 @@ impl<'a> Context<'a> {
     ///
     /// # Errors
     /// The request has no time or memory left, or the query is nested too deeply.
-    pub(crate) fn rewrite(&mut self, tokens: &Tokens<'_>) -> Result<Option<String>, Failure> {
+    pub(crate) fn rewrite(&mut self, tokens: &Tokens<'_>, tree: &Tree<'_>) -> Result<Option<String>, Failure> {
         let has_columns = !self.by_name.is_empty() || self.notes.is_trigger;
         if !has_columns && !self.converts_parameters() {
             return Ok(None);
         }
-        let (text, columns) = self.analyze(tokens, Usage::Statement)?;
+        let (text, columns) = self.analyze(tokens, tree, Usage::Statement)?;
         for (position, (_, ty)) in columns.iter().enumerate() {
             let kind = match ty.kind {
                 Kind::Stored(ColumnType::Timestamp) => (!ty.is_mixed).then_some(ColumnType::Timestamp),
@@ -198,24 +192,30 @@ impl<'a> Context<'a> {
         self.findings
     }
 
-    fn analyze(&mut self, tokens: &Tokens<'_>, usage: Usage) -> Result<(Option<String>, Columns), Failure> {
+    fn analyze(
+        &mut self,
+        tokens: &Tokens<'_>,
+        tree: &Tree<'_>,
+        usage: Usage,
+    ) -> Result<(Option<String>, Columns), Failure> {
         let memory = self.notes.budget.empty();
         self.access.has_or |= tokens.indexes().any(|at| tokens.kind(at) == TK_OR);
-        // After `EXPLAIN QUERY PLAN`.
-        let start = tokens.indexes().find(|at| matches!(tokens.kind(*at), TK_SELECT | TK_WITH | TK_VALUES));
         let mut analyzer = Analyzer {
             is_audit: self.notes.audit.is_some(),
             context: self,
             tokens,
-            at: start.unwrap_or_default(),
             edits: Edits::new(tokens, memory),
             scopes: Vec::new(),
             common_tables: Vec::new(),
             is_negated: false,
         };
-        let columns = match analyzer.select(usage, None) {
-            Ok(output) if tokens.is_reliable && matches!(analyzer.peek(), TK_SEMI | TK_EOF) => output.columns.into(),
-            Ok(_) | Err(Stop::Syntax) => {
+        let output = match tree.root {
+            Root::Query(query) => analyzer.query(query, usage, None),
+            _ => Err(Stop::Invalid),
+        };
+        let columns = match output {
+            Ok(output) if tokens.is_reliable => output.columns.into(),
+            Ok(_) | Err(Stop::Invalid) => {
                 analyzer.context.access.is_incomplete = true;
                 analyzer.warn(NOT_CONVERTED);
                 let tables = analyzer.context.tables;
@@ -243,7 +243,9 @@ impl<'a> Context<'a> {
         // SQLite reports a view that reads itself.
         self.view_columns.insert(id, Columns::default());
         let tokens = Tokens::new(&view.select, &self.notes.budget)?;
-        let (text, columns) = self.analyze(&tokens, Usage::Table)?;
+        let arena = Arena::new(&self.notes.budget);
+        let tree = arena.statement(&tokens, tokens.indexes())?;
+        let (text, columns) = self.analyze(&tokens, &tree, Usage::Table)?;
         let columns = renamed(&columns, view.columns.iter().map(|name| Rc::from(name.as_str())));
         self.view_texts.extend(text.map(|text| (id, text)));
         self.view_columns.insert(id, columns.clone());
@@ -255,12 +257,10 @@ impl<'a> Context<'a> {
 pub(super) struct Analyzer<'a, 'c> {
     pub(super) context: &'a mut Context<'c>,
     pub(super) tokens: &'a Tokens<'a>,
-    /// The next token.
-    pub(super) at: usize,
     pub(super) edits: Edits<'a>,
     /// The enclosing SELECTs and WITH clauses, the innermost last.
     pub(super) scopes: Vec<Scope<'c>>,
-    pub(super) common_tables: Vec<HashMap<String, CommonTable>>,
+    pub(super) common_tables: Vec<HashMap<String, CommonTable<'a>>>,
     /// Whether it is inside a `NOT`, where a comparison that fails selects rows.
     pub(super) is_negated: bool,
     /// Whether it writes the query of an audit.
@@ -268,21 +268,6 @@ pub(super) struct Analyzer<'a, 'c> {
 }
 
 impl Analyzer<'_, '_> {
-    pub(super) fn peek(&self) -> TokenType {
-        self.tokens.kind(self.at)
-    }
-
-    /// Consumes the next token if it is of this kind.
-    pub(super) fn accept(&mut self, kind: TokenType) -> bool {
-        let is_next = self.peek() == kind;
-        self.at += usize::from(is_next);
-        is_next
-    }
-
-    pub(super) fn expect(&mut self, kind: TokenType) -> Step {
-        if self.accept(kind) { Ok(()) } else { Err(Stop::Syntax) }
-    }
-
     /// The beginning of these tokens in one line, for a message.
     pub(super) fn quote(&self, range: Range<usize>) -> String {
         self.tokens.span(range).chars().take(80).map(|c| if c.is_control() { ' ' } else { c }).collect()
@@ -296,15 +281,14 @@ impl Analyzer<'_, '_> {
     pub(super) fn descend<T>(&mut self, level: impl FnOnce(&mut Self) -> Step<T>) -> Step<T> {
         let Context { depth, steps, cancellation, .. } = &mut *self.context;
         *steps += 1;
-        if *depth == MAX_DEPTH {
-            return Err(bad("it is nested too deeply").hint("split it into several statements").into());
-        } else if steps.is_multiple_of(CHECK_INTERVAL) && cancellation.ended().is_some() {
+        if steps.is_multiple_of(CHECK_INTERVAL) && cancellation.ended().is_some() {
             return Err(ended(cancellation).into());
         }
+        let outer = *depth;
         *depth += 1;
-        let result = stacker::maybe_grow(STACK_RED_ZONE, STACK_SEGMENT, || level(self));
-        self.context.depth -= 1;
-        result
+        let result = deeper(outer, || level(self));
+        self.context.depth = outer;
+        result?
     }
 
     /// Analyzes what a `NOT` applies to, if `is_negated` says that there is one.

@@ -19,6 +19,7 @@ use super::types::{Kind, Operand, Type};
 use crate::errors::{SqlError, stopped};
 use crate::functions::PURE;
 use crate::query::{Request, Shared};
+use crate::text::tree::Expr;
 use ddb_model::{Code, ColumnType, Failure, KeyRange, Value, sql_literal};
 
 /// `f(as_written, numeric, operand, table)` is the numeric result. With a table, only if all its ids are integers.
@@ -76,19 +77,19 @@ fn may_be_number_as_text(text: Type, other: Type, is_equality: bool) -> bool {
     }
 }
 
-impl Analyzer<'_, '_> {
+impl<'a> Analyzer<'a, '_> {
     /// The condition of a WHERE. With `keeps_plan` an audit also requires it as it was written: it then uses the same
     /// indexes, and under a LIMIT finds the same rows unless one of them is wrong.
-    pub(super) fn condition(&mut self, keeps_plan: bool) -> Step<Type> {
+    pub(super) fn condition(&mut self, expr: &'a Expr<'a>, keeps_plan: bool) -> Step<Type> {
         if !(self.is_audit && keeps_plan) || self.context.notes.audit.as_ref().is_some_and(|audit| audit.mixes_bytes) {
-            return Ok(self.expression()?.ty);
+            return Ok(self.expression(expr)?.ty);
         }
         self.is_audit = false;
-        let range = self.expression()?.range;
+        let range = self.expression(expr)?.range;
         let as_written = self.edits.copy(&range)?;
         self.edits.clear(range.clone());
-        (self.at, self.is_audit) = (range.start, true);
-        let condition = self.expression()?;
+        self.is_audit = true;
+        let condition = self.expression(expr)?;
         self.edits.wrap(&range, &format!("({as_written}) AND ("), ")")?;
         Ok(condition.ty)
     }

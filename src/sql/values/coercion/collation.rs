@@ -83,7 +83,7 @@ impl Analyzer<'_, '_> {
         let mut at = operand.range.start;
         while at < operand.range.end {
             self.edits.collated.remove(&at);
-            let is_subquery = self.tokens.kind(at) == TK_LP && self.is_select(at + 1);
+            let is_subquery = self.tokens.kind(at) == TK_LP && self.tokens.begins_query(at + 1);
             at = if is_subquery { (self.tokens.after(at) - 1).max(at + 1) } else { at + 1 };
         }
     }

@@ -1,8 +1,7 @@
-//! Follows an expression by the precedence of its operators, infers its type, and hands its comparisons on.
+//! Infers the type of an expression, and hands its comparisons on.
 
 use std::ops::Range;
 
-use sqlite3_parser::dialect::TokenType;
 use sqlite3_parser::dialect::TokenType::*;
 
 use super::analyzer::{Analyzer, Step, Stop};
@@ -11,6 +10,7 @@ use super::convert::{DECIMAL_AS_TEXT, is_converted, parse_number};
 use super::select::{Output, Usage};
 use super::types::{Collation, Kind, Operand, Reference, Type, result_kind};
 use crate::text::INPUT;
+use crate::text::tree::{Call, Case, Expr, ExprKind, Predicate, Query, Right};
 use crate::values::moment::COLLATION;
 use ddb_model::ColumnType;
 
@@ -22,42 +22,6 @@ pub(crate) const TIME_AS_NUMBER: &str = "a timestamp or date is used as a number
 
 /// The functions that return one of their arguments.
 const SELECTORS: &str = "min max coalesce ifnull nullif iif if lag lead first_value last_value nth_value";
-
-/// How tightly an operator binds, from the loosest.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Precedence {
-    None,
-    Or,
-    And,
-    Not,
-    Equality,
-    Order,
-    Bits,
-    Sum,
-    Product,
-    Concat,
-    Collate,
-}
-
-impl Precedence {
-    /// The precedence of a token that follows an operand.
-    fn of(token: TokenType) -> Precedence {
-        match token {
-            TK_OR => Precedence::Or,
-            TK_AND => Precedence::And,
-            TK_EQ | TK_NE | TK_IS | TK_IN | TK_BETWEEN | TK_LIKE_KW | TK_MATCH | TK_ISNULL | TK_NOTNULL | TK_NOT => {
-                Precedence::Equality
-            }
-            TK_LT | TK_LE | TK_GT | TK_GE => Precedence::Order,
-            TK_BITAND | TK_BITOR | TK_LSHIFT | TK_RSHIFT => Precedence::Bits,
-            TK_PLUS | TK_MINUS => Precedence::Sum,
-            TK_STAR | TK_SLASH | TK_REM => Precedence::Product,
-            TK_CONCAT | TK_PTR => Precedence::Concat,
-            TK_COLLATE => Precedence::Collate,
-            _ => Precedence::None,
-        }
-    }
-}
 
 /// The type of a value of this kind that is computed from these operands.
 fn computed<'o>(kind: Kind, operands: impl IntoIterator<Item = &'o Operand>) -> Type {
@@ -77,41 +41,58 @@ fn computed<'o>(kind: Kind, operands: impl IntoIterator<Item = &'o Operand>) -> 
     result
 }
 
-impl Analyzer<'_, '_> {
-    pub(super) fn expression(&mut self) -> Step<Operand> {
-        self.operand(Precedence::None)
+/// The first operand of an expression whose operator follows that.
+fn left_operand<'t>(expr: &Expr<'t>) -> Option<&'t Expr<'t>> {
+    match expr.kind {
+        ExprKind::And([left, _]) | ExprKind::Or([left, _]) | ExprKind::Binary([left, _]) => Some(left),
+        ExprKind::Collate(left) | ExprKind::Predicate(Predicate { left, .. }) => Some(left),
+        _ => None,
     }
+}
 
-    /// Expressions with commas between them.
-    pub(super) fn expressions(&mut self) -> Step<Vec<Operand>> {
-        let mut list = vec![self.expression()?];
-        while list.len() <= MAX_EXPRESSIONS && self.accept(TK_COMMA) {
-            list.push(self.expression()?);
-        }
-        Ok(list)
-    }
-
-    /// An expression whose operators all bind more tightly than `outer`.
-    fn operand(&mut self, outer: Precedence) -> Step<Operand> {
+impl<'a> Analyzer<'a, '_> {
+    pub(super) fn expression(&mut self, expr: &'a Expr<'a>) -> Step<Operand> {
         self.descend(|this| {
-            let mut left = this.primary()?;
-            loop {
-                let (start, precedence) = (left.range.start, Precedence::of(this.peek()));
-                let ty = match precedence {
-                    _ if precedence <= outer => return Ok(left),
-                    Precedence::Equality | Precedence::Order => this.predicate(&left, precedence)?,
-                    Precedence::Collate => this.collated(&left),
-                    _ => this.binary(&left, precedence)?,
-                };
-                left = Operand::new(start..this.at.min(this.tokens.len()), ty);
+            // A chain such as `a OR b OR …` may be of any length, so it is followed without recursion.
+            let mut chain = Vec::new();
+            let mut first = expr;
+            while let Some(left) = left_operand(first) {
+                chain.push(first);
+                first = left;
             }
+            let mut left = this.primary(first)?;
+            for operation in chain.into_iter().rev() {
+                left = Operand::new(operation.range.clone(), this.operation(operation, &left)?);
+            }
+            Ok(left)
         })
     }
 
-    /// `COLLATE` and its name. The user has chosen how the operand compares, but SQLite still applies its affinity.
-    fn collated(&mut self, operand: &Operand) -> Type {
-        let is_instant = self.tokens.is_any(self.at + 1, &[COLLATION]);
-        self.at += 2;
+    pub(super) fn expressions(&mut self, list: &'a [Expr<'a>]) -> Step<Vec<Operand>> {
+        if list.len() > MAX_EXPRESSIONS {
+            return Err(Stop::Invalid);
+        }
+        list.iter().map(|expr| self.expression(expr)).collect()
+    }
+
+    /// The type of an expression whose `left_operand` is known.
+    fn operation(&mut self, expr: &'a Expr<'a>, left: &Operand) -> Step<Type> {
+        match expr.kind {
+            ExprKind::Predicate(predicate) => self.predicate(expr.range.clone(), predicate, left),
+            ExprKind::Binary([_, right]) => self.binary(left, right),
+            ExprKind::And([_, right]) => {
+                let right = self.expression(right)?;
+                let rejects_matches = left.ty.rejects_matches || right.ty.rejects_matches;
+                Ok(Type { rejects_matches, ..computed(Kind::Number, [left, &right]) })
+            }
+            ExprKind::Or([_, right]) => Ok(computed(Kind::Number, [left, &self.expression(right)?])),
+            _ => Ok(self.collated(left, expr.range.end - 1)),
+        }
+    }
+
+    /// The user has chosen how the operand compares, but SQLite still applies its affinity.
+    fn collated(&self, operand: &Operand, collation: usize) -> Type {
+        let is_instant = self.tokens.is_any(collation, &[COLLATION]);
         Type {
             collation: if is_instant { Collation::Explicit } else { Collation::Chosen },
             reference: operand.ty.reference,
@@ -120,15 +101,13 @@ impl Analyzer<'_, '_> {
         }
     }
 
-    fn binary(&mut self, left: &Operand, precedence: Precedence) -> Step<Type> {
-        let operator = self.tokens.text(self.at);
-        self.at += 1;
-        let right = self.operand(precedence)?;
+    fn binary(&mut self, left: &Operand, right: &'a Expr<'a>) -> Step<Type> {
+        let operator = self.tokens.text(left.range.end);
+        let right = self.expression(right)?;
         let kind = match operator {
             "->>" => Kind::Dynamic,
             "->" => Kind::Text,
             "||" => self.use_as_text(left).and_then(|()| self.use_as_text(&right)).map(|()| Kind::Text)?,
-            _ if precedence <= Precedence::And => Kind::Number,
             _ => {
                 // `t + 0`, `2026 - t` and `date('now') - t` are ways to ask for years.
                 let means_years = |operand: &Operand| {
@@ -146,8 +125,7 @@ impl Analyzer<'_, '_> {
                 if is_deliberate { Kind::Number } else { kind }
             }
         };
-        let rejects_matches = precedence == Precedence::And && (left.ty.rejects_matches || right.ty.rejects_matches);
-        Ok(Type { rejects_matches, ..computed(kind, [left, &right]) })
+        Ok(computed(kind, [left, &right]))
     }
 
     /// Warns about times among the operands of arithmetic; returns the kind of its result.
@@ -170,26 +148,18 @@ impl Analyzer<'_, '_> {
         Ok(())
     }
 
-    /// A comparison or another test, from its operator on.
-    fn predicate(&mut self, left: &Operand, precedence: Precedence) -> Step<Type> {
-        let (mut is_negated, token) = (self.accept(TK_NOT), self.peek());
-        self.at += 1;
-        if token == TK_IS {
-            is_negated = self.accept(TK_NOT) != (self.accept(TK_DISTINCT) && self.accept(TK_FROM));
-        }
-        let is_list = token == TK_IN && self.peek() == TK_LP && !self.is_select(self.at + 1);
-        let is_listed = is_list || self.tokens.kind(self.at + 1) == TK_VALUES;
-        let right = match token {
-            TK_NULL | TK_ISNULL | TK_NOTNULL => Vec::new(),
-            TK_IN => self.negated(is_negated, |this| this.list(left))?,
-            TK_BETWEEN => {
-                vec![self.operand(Precedence::And)?, self.expect(TK_AND).and_then(|()| self.operand(precedence))?]
-            }
-            _ => vec![self.operand(precedence)?],
+    fn predicate(&mut self, range: Range<usize>, predicate: &'a Predicate<'a>, left: &Operand) -> Step<Type> {
+        let token = predicate.operator;
+        let right = match predicate.right {
+            Right::Operands(operands) => self.expressions(operands)?,
+            set => self.negated(predicate.is_negated, |this| this.set(left, set))?,
         };
+        let is_list = matches!(predicate.right, Right::List(_));
+        let is_listed = is_list
+            || matches!(predicate.right, Right::Query(query) if self.tokens.kind(query.range.start) == TK_VALUES);
         // `IS TRUE` compares nothing.
-        let is_truth_test = token == TK_IS && self.tokens.is_any(self.at - 1, &["true", "false", "null"]);
-        let (range, is_negated) = (left.range.start..self.at, is_negated || token == TK_NE);
+        let is_truth_test = token == TK_IS && self.tokens.is_any(range.end - 1, &["true", "false", "null"]);
+        let is_negated = predicate.is_negated || token == TK_NE;
         // To look in the values of a REAL column, SQLite rounds an expression's integer, but not a column's.
         let may_round = token == TK_IN && right.iter().any(|other| other.ty.is_numeric_column);
         if !matches!(token, TK_LIKE_KW | TK_MATCH) && !is_negated && !may_round {
@@ -211,7 +181,7 @@ impl Analyzer<'_, '_> {
             _ => {}
         }
         match token {
-            TK_LIKE_KW | TK_MATCH if self.accept(TK_ESCAPE) => drop(self.operand(precedence)?),
+            _ if let Some(escape) = predicate.escape => drop(self.expression(escape)?),
             TK_EQ | TK_NE | TK_IS | TK_IN if !is_truth_test => {
                 self.compare(Operator::Equality { range, is_negated, is_list }, left, &right)?;
             }
@@ -224,96 +194,105 @@ impl Analyzer<'_, '_> {
     }
 
     /// What follows `IN`.
-    fn list(&mut self, left: &Operand) -> Step<Vec<Operand>> {
-        if !self.accept(TK_LP) {
-            let ty = self.table_operand()?;
-            return Ok(vec![Operand::new(0..0, Type { collation: ty.collation.outside(Collation::Declared), ..ty })]);
-        }
-        let mut items = if self.is_select(self.at) { self.select(Usage::Operand, None)?.rows } else { Vec::new() };
+    fn set(&mut self, left: &Operand, set: Right<'a>) -> Step<Vec<Operand>> {
+        let list = match set {
+            Right::Table(table) => {
+                let ty = self.table_operand(table)?;
+                let collation = ty.collation.outside(Collation::Declared);
+                return Ok(vec![Operand::new(0..0, Type { collation, ..ty })]);
+            }
+            Right::Query(query) => return Ok(self.query(query, Usage::Operand, None)?.rows),
+            Right::List(list) | Right::Operands(list) => list,
+        };
         let converts_literals = self.is_audit
             || matches!(left.ty.kind, Kind::Stored(kind) if is_converted(kind) || kind == ColumnType::Any)
             || left.ty.kind == Kind::NumericId && !left.ty.has_affinity;
-        while !self.accept(TK_RP) {
-            let (is_literal, item) = (matches!(self.peek(), TK_INTEGER | TK_STRING), self.expression()?);
+        let mut items: Vec<Operand> = Vec::new();
+        for expr in list {
+            let item = self.expression(expr)?;
+            let is_literal = matches!(self.tokens.kind(expr.range.start), TK_INTEGER | TK_STRING);
             // In a long list of literals, one stands for its like.
             let is_repeated = items.last().is_some_and(|last| last.ty.kind == item.ty.kind);
             if converts_literals || !(is_literal && item.range.len() == 1 && is_repeated) {
                 self.edits.memory.grow((item.elements.len() + 1) * size_of::<Operand>())?;
                 items.push(item);
             }
-            self.accept(TK_COMMA);
         }
         Ok(items)
     }
 
-    fn primary(&mut self) -> Step<Operand> {
-        let (tokens, start) = (self.tokens, self.at);
-        self.at += 1;
-        let ty = match tokens.kind(start) {
-            TK_LP => {
-                let is_tested = matches!(tokens.kind(tokens.after(start)), TK_IS | TK_EQ | TK_NE);
-                return self.negated(is_tested, |this| this.parenthesized(start));
+    /// An expression without a `left_operand`.
+    fn primary(&mut self, expr: &'a Expr<'a>) -> Step<Operand> {
+        let range = expr.range.clone();
+        let is_tested = matches!(self.tokens.kind(range.end), TK_IS | TK_EQ | TK_NE);
+        let ty = match expr.kind {
+            ExprKind::Parenthesized(list) => {
+                return Ok(in_parentheses(range, self.negated(is_tested, |this| this.expressions(list))?));
             }
+            ExprKind::Subquery(query) => {
+                return Ok(in_parentheses(range, self.negated(is_tested, |this| this.subquery(query))?));
+            }
+            ExprKind::Column => self.column(range.start, range.end - 1)?,
+            ExprKind::Unary(operand) => self.unary(range.start, operand)?,
+            ExprKind::Case(case) => self.negated(true, |this| this.case(case))?,
+            ExprKind::Cast(operand) => self.cast(operand, range.end - 1)?,
+            ExprKind::Call(call) => {
+                let name = self.tokens.name(range.start).to_ascii_lowercase();
+                self.negated(matches!(&*name, "iif" | "if"), |this| this.call(&name, call))?
+            }
+            _ => self.constant(range.start),
+        };
+        Ok(Operand::new(range, ty))
+    }
+
+    /// The type of a literal or a parameter.
+    fn constant(&self, token: usize) -> Type {
+        let tokens = self.tokens;
+        match tokens.kind(token) {
             TK_NULL => Type::new(Kind::Null),
-            TK_INTEGER | TK_FLOAT => Type::new(Kind::Number),
             TK_BLOB => Type::new(Kind::Stored(ColumnType::Bytes)),
-            TK_CTIME_KW => Type { is_date: tokens.is_any(start, &["current_date"]), ..Type::new(Kind::TimeText) },
-            TK_STRING if self.peek() == TK_DOT => self.column(start)?,
+            TK_CTIME_KW => Type { is_date: tokens.is_any(token, &["current_date"]), ..Type::new(Kind::TimeText) },
             TK_STRING => {
-                let kind = if parse_number(&tokens.name(start)).is_some() { Kind::Digits } else { Kind::Text };
-                let is_date = ddb_model::is_date(&tokens.name(start));
+                let kind = if parse_number(&tokens.name(token)).is_some() { Kind::Digits } else { Kind::Text };
+                let is_date = ddb_model::is_date(&tokens.name(token));
                 Type { may_be_literal: true, is_date, ..Type::new(kind) }
             }
-            TK_VARIABLE if tokens.text(start)[1..].starts_with(INPUT) => {
-                super::trigger_row::input_type(tokens.text(start))
+            TK_VARIABLE if tokens.text(token)[1..].starts_with(INPUT) => {
+                super::trigger_row::input_type(tokens.text(token))
             }
             TK_VARIABLE => Type::new(Kind::Parameter),
-            TK_NOT => computed(Kind::Number, [&self.negated(true, |this| this.operand(Precedence::Not))?]),
-            TK_EXISTS => self.operand(Precedence::Collate).map(|_| Type::new(Kind::Number))?,
-            TK_PLUS => {
-                Type { has_affinity: false, reference: Reference::None, ..self.operand(Precedence::Collate)?.ty }
-            }
-            TK_MINUS | TK_BITNOT => {
-                let operand = self.operand(Precedence::Collate)?;
-                computed(self.use_as_numbers([&operand]), [&operand])
-            }
-            TK_CASE => self.negated(true, Self::case)?,
-            TK_CAST => self.cast()?,
-            _ if !tokens.is_word(start) => return Err(Stop::Syntax),
-            _ if self.accept(TK_LP) => {
-                let name = tokens.name(start).to_ascii_lowercase();
-                self.negated(matches!(&*name, "iif" | "if"), |this| this.call(&name))?
-            }
-            _ => self.column(start)?,
-        };
-        Ok(Operand::new(start..self.at.min(tokens.len()), ty))
+            _ => Type::new(Kind::Number),
+        }
     }
 
-    fn parenthesized(&mut self, start: usize) -> Step<Operand> {
-        let mut elements = if self.is_select(self.at) {
-            let Output { columns, mut rows } = self.select(Usage::Operand, None)?;
-            if columns.len() > 1 && rows.len() == 1 {
-                rows.remove(0).elements
-            } else {
-                let scalar = |ty: Type| Type {
-                    is_nocase: false,
-                    reference: Reference::None,
-                    collation: ty.collation.outside(Collation::Lost),
-                    ..ty
-                };
-                columns.into_iter().map(|(_, ty)| Operand::new(0..0, scalar(ty))).collect()
-            }
-        } else {
-            self.expressions()?
-        };
-        self.expect(TK_RP)?;
-        let inner = if elements.len() == 1 { elements.remove(0) } else { Operand { elements, ..Operand::default() } };
-        Ok(Operand { range: start..self.at, ..inner })
+    fn unary(&mut self, operator: usize, operand: &'a Expr<'a>) -> Step<Type> {
+        let operator = self.tokens.kind(operator);
+        let operand = self.negated(operator == TK_NOT, |this| this.expression(operand))?;
+        Ok(match operator {
+            TK_NOT => computed(Kind::Number, [&operand]),
+            TK_EXISTS => Type::new(Kind::Number),
+            TK_PLUS => Type { has_affinity: false, reference: Reference::None, ..operand.ty },
+            _ => computed(self.use_as_numbers([&operand]), [&operand]),
+        })
     }
 
-    fn column(&mut self, start: usize) -> Step<Type> {
-        let (tokens, last) = (self.tokens, self.tokens.qualified_end(start));
-        self.at = last + 1;
+    /// The values of a subquery.
+    fn subquery(&mut self, query: &'a Query<'a>) -> Step<Vec<Operand>> {
+        let Output { columns, mut rows } = self.query(query, Usage::Operand, None)?;
+        if columns.len() > 1 && rows.len() == 1 {
+            return Ok(rows.remove(0).elements);
+        }
+        let scalar = |ty: Type| Type {
+            is_nocase: false,
+            reference: Reference::None,
+            collation: ty.collation.outside(Collation::Lost),
+            ..ty
+        };
+        Ok(columns.into_iter().map(|(_, ty)| Operand::new(0..0, scalar(ty))).collect())
+    }
+
+    fn column(&mut self, start: usize, last: usize) -> Step<Type> {
+        let tokens = self.tokens;
         if let Some(column_tokens) = self.scopes.last_mut().and_then(|scope| scope.column_tokens.as_mut()) {
             column_tokens.push(start);
         }
@@ -343,20 +322,18 @@ impl Analyzer<'_, '_> {
         })
     }
 
-    fn case(&mut self) -> Step<Type> {
-        let base = if self.peek() == TK_WHEN { None } else { Some(self.expression()?) };
+    fn case(&mut self, case: &'a Case<'a>) -> Step<Type> {
+        let base = case.base.as_ref().map(|base| self.expression(base)).transpose()?;
         let mut tests = Vec::new();
         let mut branches = Vec::new();
-        while self.accept(TK_WHEN) {
+        for [test, branch] in case.branches {
             self.edits.memory.grow(2 * size_of::<Operand>())?;
-            tests.push(self.expression()?);
-            self.expect(TK_THEN)?;
-            branches.push(self.expression()?);
+            tests.push(self.expression(test)?);
+            branches.push(self.expression(branch)?);
         }
-        if self.accept(TK_ELSE) {
-            branches.push(self.expression()?);
+        if let Some(otherwise) = &case.otherwise {
+            branches.push(self.expression(otherwise)?);
         }
-        self.expect(TK_END)?;
         let collation = self.collate_choices(&mut branches)?;
         let mut result = Type { collation, ..Type::one_of(&branches) };
         base.iter().try_for_each(|base| self.compare(Operator::Implicit, base, &tests))?;
@@ -365,36 +342,27 @@ impl Analyzer<'_, '_> {
         Ok(result)
     }
 
-    fn cast(&mut self) -> Step<Type> {
-        let inside = self.tokens.inside(self.at).ok_or(Stop::Syntax)?;
-        self.at = inside.start;
-        let operand = self.expression()?;
-        self.expect(TK_AS)?;
+    /// `close` is the parenthesis after the name of the type.
+    fn cast(&mut self, operand: &'a Expr<'a>, close: usize) -> Step<Type> {
+        let operand = self.expression(operand)?;
         self.context.access.hints.casts_constants |= !operand.ty.is_variable;
-        let name = self.tokens.span(self.at..inside.end).to_ascii_uppercase();
-        self.at = inside.end + 1;
+        let name = self.tokens.span(operand.range.end + 1..close).to_ascii_uppercase();
         let is_text = !name.contains("INT") && ["CHAR", "CLOB", "TEXT", "BLOB"].iter().any(|part| name.contains(part));
         let kind =
             if is_text { self.use_as_text(&operand).map(|()| Kind::Text)? } else { self.use_as_numbers([&operand]) };
         Ok(Type { has_affinity: true, ..computed(kind, [&operand]) })
     }
 
-    /// A call of the function with this name in lower case, after its `(`.
-    fn call(&mut self, name: &str) -> Step<Type> {
-        let start = self.at - 2;
-        let _ = self.accept(TK_DISTINCT) || self.accept(TK_ALL) || self.accept(TK_STAR);
-        let mut arguments = if matches!(self.peek(), TK_RP | TK_ORDER) { Vec::new() } else { self.expressions()? };
-        self.inner_order_by()?;
-        self.expect(TK_RP)?;
-        if self.peek() == TK_FILTER && self.tokens.kind(self.at + 1) == TK_LP {
-            self.at += 3;
-            self.expression()?;
-            self.expect(TK_RP)?;
+    /// A call of the function with this name in lower case.
+    fn call(&mut self, name: &str, call: &'a Call<'a>) -> Step<Type> {
+        let mut arguments = self.expressions(call.arguments)?;
+        self.inner_order_by(call.order_by)?;
+        if let Some(filter) = &call.filter {
+            self.expression(filter)?;
         }
-        match (self.peek(), self.tokens.kind(self.at + 1)) {
-            (TK_OVER, TK_LP) => self.expect(TK_OVER).and_then(|()| self.window())?,
-            (TK_OVER, next) if next != TK_FROM && self.tokens.is_word(self.at + 1) => self.at += 2,
-            _ => self.note_aggregate(name, arguments.len()),
+        match &call.window {
+            Some(window) => self.window(window)?,
+            None => self.note_aggregate(name, arguments.len()),
         }
         self.context.access.has_call = true;
         let mut inherited = computed(Kind::Opaque, &arguments);
@@ -410,10 +378,10 @@ impl Analyzer<'_, '_> {
         if SELECTORS.split(' ').any(|selector| selector == name) {
             inherited.collation = self.collate_choices(&mut arguments)?;
         }
-        let result = self.result_type(name, &arguments)?;
+        let result = self.result_type(name, &arguments, call.range.end)?;
         match name {
-            "min" | "max" => self.choose_extreme(start..self.at, &arguments)?,
-            "nullif" => self.compare_in_nullif(start, &arguments)?,
+            "min" | "max" => self.choose_extreme(call.range.clone(), &arguments)?,
+            "nullif" => self.compare_in_nullif(call.range.start, &arguments)?,
             _ => {}
         }
         Ok(Type {
@@ -425,7 +393,8 @@ impl Analyzer<'_, '_> {
         })
     }
 
-    fn result_type(&mut self, function: &str, arguments: &[Operand]) -> Step<Type> {
+    /// `end` is the token after the call.
+    fn result_type(&mut self, function: &str, arguments: &[Operand], end: usize) -> Step<Type> {
         let Some((first, others)) = arguments.split_first() else { return Ok(Type::new(result_kind(function))) };
         Ok(match function {
             "min" | "max" => {
@@ -443,7 +412,7 @@ impl Analyzer<'_, '_> {
                     &Operand::new(0..0, Type { has_affinity: false, ..first.ty }),
                     others,
                 )?;
-                self.collate_nullif(first)?;
+                self.collate_nullif(first, end)?;
                 Type::one_of([first])
             }
             "date" => Type { is_date: true, ..computed(Kind::TimeText, arguments) },
@@ -476,6 +445,12 @@ impl Analyzer<'_, '_> {
             _ => computed(result_kind(function), arguments),
         })
     }
+}
+
+/// One operand, or else a row value, with the range of its parentheses.
+fn in_parentheses(range: Range<usize>, mut elements: Vec<Operand>) -> Operand {
+    let inner = if elements.len() == 1 { elements.remove(0) } else { Operand { elements, ..Operand::default() } };
+    Operand { range, ..inner }
 }
 
 /// Whether a format of `strftime` gives only digits.

@@ -1,39 +1,40 @@
 //! Lets `min` use an index. SQLite offers a virtual table the order for `max`, but not that for `min`, in which nulls
 //! come last. So the table is replaced by a subquery for its first value.
 
-use std::ops::Range;
-
 use sqlite3_parser::dialect::TokenType::*;
 
 use super::analyzer::{Analyzer, Step};
+use crate::text::tree::{Expr, ExprKind, ResultColumn, Select};
 use crate::text::{Tokens, quoted};
 use ddb_model::{ColumnType, Table};
 
-/// The tokens of the column, if the results are only `min(column)` or `coalesce(min(column), constant)`.
-fn minimized_column(tokens: &Tokens<'_>, results: Range<usize>) -> Option<Range<usize>> {
-    let mut arguments = tokens.inside(results.start + 1)?;
-    let after = arguments.end + 1..results.end;
-    if !(after.is_empty() || after.len() == 2 && tokens.kind(after.start) == TK_AS) {
-        return None;
-    }
-    if tokens.is_any(results.start, &["coalesce", "ifnull"]) {
-        let inner = tokens.inside(arguments.start + 1)?;
-        let is_constant = matches!(tokens.kind(inner.end + 2), TK_INTEGER | TK_FLOAT | TK_STRING | TK_VARIABLE);
-        arguments = (tokens.kind(inner.end + 1) == TK_COMMA && is_constant && inner.end + 3 == arguments.end)
-            .then_some(inner)?;
-    }
-    let is_column = matches!(arguments.len(), 1 | 3)
-        && tokens.qualified_end(arguments.start) + 1 == arguments.end
-        && tokens.kind(arguments.end - 1) == TK_ID;
-    (tokens.is_any(arguments.start - 2, &["min"]) && is_column).then_some(arguments)
+/// The arguments of an expression that only calls one of these functions.
+fn arguments_of<'t>(tokens: &Tokens<'_>, expr: &Expr<'t>, functions: &[&str]) -> Option<&'t [Expr<'t>]> {
+    let ExprKind::Call(call) = expr.kind else { return None };
+    (call.is_plain() && tokens.is_any(call.range.start, functions)).then_some(call.arguments)
+}
+
+/// The column, if the results are only `min(column)` or `coalesce(min(column), constant)`.
+fn minimized_column<'t>(tokens: &Tokens<'_>, select: &Select<'t>) -> Option<&'t Expr<'t>> {
+    let [ResultColumn { value: Some(result), .. }] = select.results else { return None };
+    let is_constant = |expr: &Expr<'_>| {
+        expr.range.len() == 1
+            && matches!(tokens.kind(expr.range.start), TK_INTEGER | TK_FLOAT | TK_STRING | TK_VARIABLE)
+    };
+    let minimum = match arguments_of(tokens, result, &["coalesce", "ifnull"]) {
+        Some([minimum, fallback]) if is_constant(fallback) => minimum,
+        _ => result,
+    };
+    let [column] = arguments_of(tokens, minimum, &["min"])? else { return None };
+    (column.range.len() <= 3 && tokens.kind(column.column()?) == TK_ID).then_some(column)
 }
 
 impl Analyzer<'_, '_> {
-    /// Rewrites the SELECT that ends here, if it asks only for the least value of an indexed column. `from` has the tokens
-    /// of its one table, and any WHERE follows them.
-    pub(super) fn seek_minimum(&mut self, (table, alias): (&Table, &str), results: usize, from: Range<usize>) -> Step {
+    /// Rewrites a SELECT from one table, if it asks only for the least value of an indexed column.
+    pub(super) fn seek_minimum(&mut self, (table, alias): (&Table, &str), select: &Select<'_>) -> Step {
         let tokens = self.tokens;
-        let Some(column) = minimized_column(tokens, results..from.start - 1) else { return Ok(()) };
+        let (Some(column), [from]) = (minimized_column(tokens, select), select.from) else { return Ok(()) };
+        let column = &column.range;
         let name = tokens.name(column.end - 1);
         let is_indexed = table.columns.iter().any(|column| {
             column.name.eq_ignore_ascii_case(&name)
@@ -41,12 +42,16 @@ impl Analyzer<'_, '_> {
                 && table.indexes.iter().any(|index| index.columns.contains(&column.id))
         });
         let is_local = column.len() == 1 || tokens.name(column.start).eq_ignore_ascii_case(alias);
-        if !(is_indexed && is_local && matches!(self.peek(), TK_EOF | TK_SEMI | TK_RP | TK_LIMIT)) {
+        let end = select.filter.as_ref().map_or(from.range.end, |filter| filter.range.end);
+        let is_last = matches!(tokens.kind(end), TK_EOF | TK_SEMI | TK_RP | TK_LIMIT);
+        if !(is_indexed && is_local && is_last) {
             return Ok(());
         }
-        let (name, conjunction) = (quoted(&name), if self.at > from.end { "AND" } else { "WHERE" });
-        self.edits.wrap(&(from.end + 1..self.at), "(", ")")?;
+        let (name, conjunction) = (quoted(&name), if select.filter.is_some() { "AND" } else { "WHERE" });
+        if let Some(filter) = &select.filter {
+            self.edits.wrap(&filter.range, "(", ")")?;
+        }
         let suffix = format!(" {conjunction} {name} IS NOT NULL ORDER BY {name} LIMIT 1) AS {}", quoted(alias));
-        Ok(self.edits.wrap(&(from.start..self.at), &format!("(SELECT {name} FROM "), &suffix)?)
+        Ok(self.edits.wrap(&(from.range.start..end), &format!("(SELECT {name} FROM "), &suffix)?)
     }
 }

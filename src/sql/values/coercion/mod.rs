@@ -1,7 +1,7 @@
 //! Type coercion in comparisons: a value means the same beside a column as it does when it is written to that column.
 //!
 //! SQLite knows neither ddb's types, nor that every argument from a shell is a text. So before it prepares a query, the
-//! `analyzer` infers the `types` of all operands, by following the tokens of each `select` and `expression`, also through
+//! `analyzer` infers the `types` of all operands, in the tree of each `select` and `expression`, also through
 //! views. `comparison` decides which operands have to be converted, and `edits` puts that into the user's text: a literal
 //! is replaced, and anything else is passed through a function of `convert`. `mismatch` and `misfit` find what cannot
 //! be converted.
@@ -12,8 +12,7 @@
 //!
 //! The same pass adds the `collation` of timestamps, and records in `access` what plans and full-text indexes need.
 //!
-//! The analysis reads tokens because the parser's syntax tree has no positions. It reports no errors in the query, which
-//! are left to SQLite. Not here: checks and indexes (`convert_constants`).
+//! The analysis reports no errors in the query, which are left to SQLite. Not here: checks and indexes (`convert_constants`).
 
 mod access;
 mod analyzer;

@@ -131,7 +131,11 @@ impl Analyzer<'_, '_> {
     fn qualified_columns(&mut self, level: usize, alias: &RowIdAlias) -> Step<Vec<(usize, String)>> {
         let tokens = self.tokens;
         let is_call = |at| tokens.is_word(at) && tokens.kind(at + 1) == TK_LP;
-        if alias.expression.range.clone().any(|at| self.is_select(at) || self.scopes[level].is_aggregate && is_call(at))
+        if alias
+            .expression
+            .range
+            .clone()
+            .any(|at| tokens.begins_query(at) || self.scopes[level].is_aggregate && is_call(at))
         {
             return Err(ambiguous("row_id").hint("give the result another name").into());
         }

@@ -50,11 +50,7 @@ pub(super) struct Scope<'c> {
     pub(super) row_id_alias: Option<RowIdAlias>,
     /// While a result is being analyzed: the first token of each of its columns so far.
     pub(super) column_tokens: Option<Vec<usize>>,
-    /// The first token of each `ON` condition, which may use all these names.
-    pub(super) join_conditions: Vec<usize>,
-    /// That of the last join, if it is a `LEFT JOIN`.
-    pub(super) left_join: Option<usize>,
-    /// The table and the column by which that join looks for matches.
+    /// The table and the column by which its last join looks for matches, if that is a `LEFT JOIN`.
     pub(super) left_join_column: Option<(u32, usize)>,
     /// Whether its `WHERE` is being analyzed.
     pub(super) is_filtering: bool,

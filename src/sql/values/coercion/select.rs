@@ -1,10 +1,9 @@
-//! Follows the clauses of a SELECT, and resolves the names of columns by SQLite's rules of scope.
+//! Analyzes the clauses of a query, and resolves the names of columns by SQLite's rules of scope.
 
 use std::collections::HashMap;
 use std::ops::Range;
 use std::rc::Rc;
 
-use sqlite3_parser::dialect::TokenType;
 use sqlite3_parser::dialect::TokenType::*;
 
 use super::analyzer::{Analyzer, Step, Stop};
@@ -12,6 +11,7 @@ use super::row_id::{DELETED_ID, RowIdAliases};
 use super::scope::{Column, Columns, ROWID_NAMES, Relation, RowIdAlias, Scope, Source};
 use super::types::{Collation, Operand, Type};
 use crate::text::quoted;
+use crate::text::tree::{self, Core, Expr, Query, ResultColumn, Select, SetOperator, Window};
 
 /// SQLite's limit on the columns of a result.
 pub(super) const MAX_COLUMNS: usize = 2_000;
@@ -35,11 +35,10 @@ pub(super) struct Output {
 }
 
 /// A table of a WITH.
-pub(super) struct CommonTable {
-    /// The tokens of its list of columns.
-    names: Range<usize>,
-    /// The first token of its query, until the analysis of that begins.
-    pending: Option<usize>,
+pub(super) struct CommonTable<'a> {
+    definition: &'a tree::CommonTable<'a>,
+    /// Whether its analysis has yet to begin.
+    is_pending: bool,
     columns: Columns,
 }
 
@@ -51,54 +50,34 @@ pub(super) fn renamed(columns: &[Column], mut names: impl Iterator<Item = Rc<str
     columns.iter().map(|(name, ty)| (names.next().unwrap_or_else(|| name.clone()), *ty)).collect()
 }
 
-pub(super) fn begins_clause(kind: TokenType) -> bool {
-    matches!(kind, TK_WHERE | TK_GROUP | TK_HAVING | TK_ORDER | TK_LIMIT | TK_UNION | TK_EXCEPT | TK_INTERSECT)
-}
-
-impl<'c> Analyzer<'_, 'c> {
+impl<'a, 'c> Analyzer<'a, 'c> {
     pub(super) fn scope(&mut self) -> Step<&mut Scope<'c>> {
-        self.scopes.last_mut().ok_or(Stop::Syntax)
-    }
-
-    pub(super) fn is_select(&self, at: usize) -> bool {
-        matches!(self.tokens.kind(at), TK_SELECT | TK_VALUES | TK_WITH)
+        self.scopes.last_mut().ok_or(Stop::Invalid)
     }
 
     /// A whole query, which may be that of the common table `defined`.
-    pub(super) fn select(&mut self, usage: Usage, defined: Option<CommonTableKey<'_>>) -> Step<Output> {
+    pub(super) fn query(
+        &mut self,
+        query: &'a Query<'a>,
+        usage: Usage,
+        defined: Option<CommonTableKey<'_>>,
+    ) -> Step<Output> {
         self.descend(|this| {
-            let (outer, mut output, mut is_subtracted) = (this.common_tables.len(), Output::default(), false);
-            let mut first_scope = None;
-            let is_set = usage == Usage::Operand && matches!(this.tokens.previous(this.at - 1), TK_EXISTS | TK_IN);
-            if this.accept(TK_WITH) {
-                this.with()?;
+            let outer = this.common_tables.len();
+            this.with(query.with)?;
+            let output = this.parts(query, usage, defined)?;
+            let terms = this.order_by(query.order_by, true)?;
+            if let [first, .., last] = query.parts {
+                // A recursive query has to stay a compound, and the results of an operand may still be edited.
+                let may_enclose = defined.is_none() && usage != Usage::Operand;
+                this.sort_compound(&terms, &output.columns, may_enclose.then_some(first.range.start..last.range.end))?;
+            } else {
+                this.sort_select(&terms, &output.columns)?;
             }
-            let (start, mut is_compound) = (this.at, false);
-            loop {
-                this.scopes.push(Scope::default());
-                this.negated(is_subtracted, |this| this.select_core(usage, &mut output))?;
-                this.note_row_order(is_set && this.peek() == TK_RP);
-                first_scope = first_scope.or(this.scopes.pop());
-                // A recursive query reads the rows of its first part.
-                if let Some(table) = defined.and_then(|(level, name)| this.common_tables[level].get_mut(name)) {
-                    let names = table.names.clone().step_by(2).map(|at| this.tokens.name(at).into());
-                    table.columns = renamed(&output.columns, names);
-                }
-                is_subtracted = this.accept(TK_EXCEPT);
-                if !(is_subtracted || this.accept(TK_UNION) || this.accept(TK_INTERSECT)) {
-                    break;
-                }
-                this.accept(TK_ALL);
-                is_compound = true;
+            if !query.limit.is_empty() {
+                let terms = this.expressions(query.limit)?;
+                this.note_limit(&terms)?;
             }
-            this.scopes.extend(first_scope);
-            // A recursive query has to stay a compound, and the results of an operand may still be edited.
-            let selects = Some(start..this.at).filter(|_| defined.is_none() && usage != Usage::Operand);
-            match this.order_by(true)? {
-                terms if is_compound => this.sort_compound(&terms, &output.columns, selects)?,
-                terms => this.sort_select(&terms, &output.columns)?,
-            }
-            this.limit()?;
             this.scopes.pop();
             this.common_tables.truncate(outer);
             this.edits.memory.grow(2 * size_of_val(&output.columns[..]))?;
@@ -106,24 +85,46 @@ impl<'c> Analyzer<'_, 'c> {
         })
     }
 
-    fn with(&mut self) -> Step {
-        let (tokens, mut tables, mut order) = (self.tokens, HashMap::new(), Vec::new());
-        self.accept(TK_RECURSIVE);
-        while order.is_empty() || self.accept(TK_COMMA) {
-            let (name, names) = (tokens.name(self.at).to_ascii_lowercase(), tokens.inside(self.at + 1));
-            self.at = names.as_ref().map_or(self.at, |names| names.end) + 1;
-            self.expect(TK_AS)?;
-            self.accept(TK_NOT);
-            self.accept(TK_MATERIALIZED);
-            let query = tokens.inside(self.at).ok_or(Stop::Syntax)?;
-            self.at = query.end + 1;
-            self.edits.memory.grow(4 * size_of::<CommonTable>() + 2 * name.len())?;
-            let names = names.unwrap_or_default();
-            tables.insert(name.clone(), CommonTable { names, pending: Some(query.start), columns: Columns::default() });
-            order.push(name);
+    /// The parts of a query. The scope of the first stays open, for `ORDER BY`.
+    fn parts(&mut self, query: &'a Query<'a>, usage: Usage, defined: Option<CommonTableKey<'_>>) -> Step<Output> {
+        let tokens = self.tokens;
+        let is_set = usage == Usage::Operand && matches!(tokens.previous(query.range.start - 1), TK_EXISTS | TK_IN);
+        let mut output = Output::default();
+        let mut first_scope = None;
+        for (number, part) in (1..).zip(query.parts) {
+            self.scopes.push(Scope::default());
+            self.context.access.selects += 1;
+            let ending = Some(query).filter(|_| number == query.parts.len());
+            self.negated(part.operator == SetOperator::Except, |this| match part.core {
+                Core::Select(select) => this.select(select, ending, usage, &mut output),
+                Core::Values(rows) => this.values(rows, usage, &mut output),
+            })?;
+            self.note_row_order(is_set && tokens.kind(part.range.end) == TK_RP);
+            first_scope = first_scope.or(self.scopes.pop());
+            // A recursive query reads the rows of its first part.
+            if let Some(table) = defined.and_then(|(level, name)| self.common_tables[level].get_mut(name)) {
+                let names = table.definition.columns.clone().step_by(2).map(|at| tokens.name(at).into());
+                table.columns = renamed(&output.columns, names);
+            }
+        }
+        self.scopes.extend(first_scope);
+        Ok(output)
+    }
+
+    fn with(&mut self, definitions: &'a [tree::CommonTable<'a>]) -> Step {
+        if definitions.is_empty() {
+            return Ok(());
+        }
+        let tokens = self.tokens;
+        let name = |definition: &tree::CommonTable<'_>| tokens.name(definition.name).to_ascii_lowercase();
+        let mut tables = HashMap::new();
+        for definition in definitions {
+            let name = name(definition);
+            self.edits.memory.grow(4 * size_of::<CommonTable<'_>>() + 2 * name.len())?;
+            tables.insert(name, CommonTable { definition, is_pending: true, columns: Columns::default() });
         }
         self.common_tables.push(tables);
-        order.iter().try_for_each(|name| self.common_table(name).map(drop))
+        definitions.iter().try_for_each(|definition| self.common_table(&name(definition)).map(drop))
     }
 
     /// The columns of the common table with this name, if there is one. An earlier one may read it.
@@ -131,95 +132,66 @@ impl<'c> Analyzer<'_, 'c> {
         let Some(level) = self.common_tables.iter().rposition(|tables| tables.contains_key(name)) else {
             return Ok(None);
         };
-        if let Some(start) = self.common_tables[level].get_mut(name).and_then(|table| table.pending.take()) {
-            let (resume, inner) = (std::mem::replace(&mut self.at, start), self.common_tables.split_off(level + 1));
-            self.select(Usage::Table, Some((level, name)))?;
-            self.expect(TK_RP)?;
+        if let Some(table) = self.common_tables[level].get_mut(name).filter(|table| table.is_pending) {
+            table.is_pending = false;
+            let query = table.definition.query;
+            let inner = self.common_tables.split_off(level + 1);
+            self.query(query, Usage::Table, Some((level, name)))?;
             self.common_tables.extend(inner);
-            self.at = resume;
         }
         Ok(self.common_tables[level].get(name).map(|table| table.columns.clone()))
     }
 
-    /// One part of a compound query.
-    fn select_core(&mut self, usage: Usage, output: &mut Output) -> Step {
-        self.context.access.selects += 1;
-        if self.accept(TK_VALUES) {
-            return self.values(usage, output);
-        }
-        self.expect(TK_SELECT)?;
-        self.context.access.hints.has_distinct |= self.peek() == TK_DISTINCT;
-        let _ = self.accept(TK_DISTINCT) || self.accept(TK_ALL);
-        let (tokens, results) = (self.tokens, self.at);
-        let clause = |keyword| {
-            let is_within = |at: &usize| !matches!(tokens.kind(*at), TK_RP | TK_UNION | TK_EXCEPT | TK_INTERSECT);
-            let mut own_tokens = tokens.top_level(results..tokens.len()).take_while(is_within);
-            own_tokens.find(|at| tokens.kind(*at) == keyword && tokens.previous(*at) != TK_DISTINCT)
-        };
-        let from = clause(TK_FROM);
-        if let Some(from) = from {
-            self.at = from + 1;
-            self.joins()?;
-        }
-        let after_from = std::mem::replace(&mut self.at, results);
-        let (names, row): (Vec<_>, Vec<_>) = self.results(usage, clause(TK_ORDER).is_some())?.into_iter().unzip();
+    /// One part of a query. If it is the last, `ending` is that query, whose `ORDER BY` and `LIMIT` follow it.
+    fn select(
+        &mut self,
+        select: &'a Select<'a>,
+        ending: Option<&Query<'_>>,
+        usage: Usage,
+        output: &mut Output,
+    ) -> Step {
+        self.context.access.hints.has_distinct |= select.is_distinct;
+        let mut join_conditions = Vec::new();
+        self.joins(select.from, &mut join_conditions)?;
+        let is_ordered = ending.is_some_and(|query| !query.order_by.is_empty());
+        let (names, row): (Vec<_>, Vec<_>) = self.results(select.results, usage, is_ordered)?.into_iter().unzip();
         self.scope()?.results = names.iter().cloned().zip(row.iter().map(|operand| operand.ty)).collect();
         self.add_row(output, usage, names.into_iter(), row)?;
-        if self.peek() == TK_FROM {
-            for start in std::mem::take(&mut self.scope()?.join_conditions) {
-                self.at = start;
-                let condition = self.expression()?;
-                if self.scope()?.left_join == Some(start) {
-                    self.scope()?.left_join_column = self.left_join_column(condition.range);
-                }
-            }
-            self.at = after_from;
+        // These may use the names of all tables and results.
+        for condition in join_conditions {
+            self.expression(condition)?;
         }
-        let has_limit = clause(TK_LIMIT).is_some();
-        if self.accept(TK_WHERE) {
+        if let Some(condition) =
+            select.from.last().filter(|join| join.operator.is_left).and_then(|join| join.on.as_ref())
+        {
+            self.scope()?.left_join_column = self.left_join_column(condition.range.clone());
+        }
+        if let Some(filter) = &select.filter {
+            let has_limit = ending.is_some_and(|query| !query.limit.is_empty());
             self.scope()?.is_filtering = true;
-            let condition = self.condition(!self.is_negated && (usage == Usage::Statement || has_limit))?;
+            let condition = self.condition(filter, !self.is_negated && (usage == Usage::Statement || has_limit))?;
             self.context.access.hints.anti_join = self.scope()?.left_join_column.filter(|_| condition.rejects_matches);
             self.scope()?.is_filtering = false;
         }
-        if let (Some(from), [Relation { name, source: Source::Table(table), .. }]) =
-            (from, &self.scope()?.relations[..])
-        {
+        if let [Relation { name, source: Source::Table(table), .. }] = &self.scope()?.relations[..] {
             let (table, alias) = (*table, name.clone());
-            self.seek_minimum((table, &alias), results, from + 1..after_from)?;
+            self.seek_minimum((table, &alias), select)?;
         }
-        if self.accept(TK_GROUP) && self.accept(TK_BY) {
+        if !select.group_by.is_empty() {
             self.context.access.has_groups = true;
             self.scope()?.is_aggregate = true;
-            self.expressions()?;
+            self.expressions(select.group_by)?;
         }
-        if self.accept(TK_HAVING) {
-            self.expression()?;
+        if let Some(having) = &select.having {
+            self.expression(having)?;
         }
-        while self.accept(TK_WINDOW) || self.accept(TK_COMMA) {
-            self.at += 2;
-            self.window()?;
-        }
-        Ok(())
+        select.windows.iter().try_for_each(|window| self.window(window))
     }
 
-    fn limit(&mut self) -> Step {
-        if self.accept(TK_LIMIT) {
-            let mut terms = self.expressions()?;
-            if self.accept(TK_OFFSET) {
-                terms.push(self.expression()?);
-            }
-            self.note_limit(&terms)?;
-        }
-        Ok(())
-    }
-
-    fn values(&mut self, usage: Usage, output: &mut Output) -> Step {
-        while self.accept(TK_LP) {
-            let row = self.expressions()?;
+    fn values(&mut self, rows: &'a [&'a [Expr<'a>]], usage: Usage, output: &mut Output) -> Step {
+        for row in rows {
+            let row = self.expressions(row)?;
             self.add_row(output, usage, (1..=MAX_COLUMNS).map(|number| format!("column{number}").into()), row)?;
-            self.expect(TK_RP)?;
-            self.accept(TK_COMMA);
         }
         Ok(())
     }
@@ -250,21 +222,19 @@ impl<'c> Analyzer<'_, 'c> {
         Ok(())
     }
 
-    fn results(&mut self, usage: Usage, is_ordered: bool) -> Step<Vec<(Rc<str>, Operand)>> {
-        let tokens = self.tokens;
+    fn results(
+        &mut self,
+        columns: &'a [ResultColumn<'a>],
+        usage: Usage,
+        is_ordered: bool,
+    ) -> Step<Vec<(Rc<str>, Operand)>> {
         let mut results: Vec<(Rc<str>, Operand)> = Vec::new();
         let mut row_id_alias = None;
-        loop {
-            let last = tokens.qualified_end(self.at);
-            if tokens.kind(last) == TK_STAR {
-                self.context.access.has_star = true;
-                let qualifier = (last > self.at).then(|| tokens.name(last - 2));
-                self.expand_star(qualifier.as_deref(), is_ordered, &mut results)?;
-                self.at = last + 1;
-            } else {
+        for ResultColumn { range, value, alias } in columns {
+            if let Some(value) = value {
                 let earlier_uses = self.context.hidden_row_id_uses;
                 self.scope()?.column_tokens = Some(Vec::new());
-                let operand = self.expression()?;
+                let operand = self.expression(value)?;
                 let column_tokens = self.scope()?.column_tokens.take().unwrap_or_default();
                 // SQLite has no such result, and so says nothing about its alias.
                 let reads_hidden_row_id = operand.ty.is_hidden_row_id || self.context.hidden_row_id_uses > earlier_uses;
@@ -275,21 +245,27 @@ impl<'c> Analyzer<'_, 'c> {
                     let copy = self.edits.copy(&operand.range)?;
                     self.scope()?.sortable.insert(results.len(), copy);
                 }
-                let name = self.result_name(&operand.range, usage)?;
-                if self.at > operand.range.end && name.eq_ignore_ascii_case("row_id") && !reads_hidden_row_id {
+                let name: Rc<str> = match alias {
+                    Some(alias) => self.tokens.name(*alias).into(),
+                    None => self.result_name(&operand.range, usage)?,
+                };
+                if alias.is_some() && name.eq_ignore_ascii_case("row_id") && !reads_hidden_row_id {
                     row_id_alias.get_or_insert_with(|| RowIdAlias { expression: operand.clone(), column_tokens });
                 }
                 results.push((name, operand));
+            } else {
+                self.context.access.has_star = true;
+                let qualifier = (range.len() > 1).then(|| self.tokens.name(range.end - 3));
+                self.expand_star(qualifier.as_deref(), is_ordered, &mut results)?;
             }
             if results.len() > MAX_COLUMNS {
-                return Err(Stop::Syntax);
-            } else if !self.accept(TK_COMMA) {
-                let is_returning = results.first().is_some_and(|(name, _)| **name == *DELETED_ID);
-                let is_ignored = self.context.row_id_aliases == RowIdAliases::Ignored;
-                self.scope()?.row_id_alias = row_id_alias.filter(|_| !is_returning && !is_ignored);
-                return Ok(results);
+                return Err(Stop::Invalid);
             }
         }
+        let is_returning = results.first().is_some_and(|(name, _)| **name == *DELETED_ID);
+        let is_ignored = self.context.row_id_aliases == RowIdAliases::Ignored;
+        self.scope()?.row_id_alias = row_id_alias.filter(|_| !is_returning && !is_ignored);
+        Ok(results)
     }
 
     /// Adds the results of a `*`.
@@ -320,13 +296,10 @@ impl<'c> Analyzer<'_, 'c> {
         Ok(())
     }
 
-    /// The name of the result column with these tokens. Without an alias SQLite takes its text, so an edited one gets an
-    /// alias.
+    /// The name of the result column with these tokens, which has no alias. SQLite takes its text, so an edited one gets
+    /// an alias.
     fn result_name(&mut self, range: &Range<usize>, usage: Usage) -> Step<Rc<str>> {
         let (tokens, inner) = (self.tokens, self.tokens.without_parentheses(range.clone()));
-        if let Some(alias) = self.alias() {
-            return Ok(alias.into());
-        }
         // A statement's `rowid` has the name of its key.
         let last = tokens.qualified_end(inner.start);
         if last + 1 == inner.end && tokens.is_any(last, &ROWID_NAMES) {
@@ -348,52 +321,32 @@ impl<'c> Analyzer<'_, 'c> {
         Ok(if last + 1 == inner.end && tokens.is_word(last) { tokens.name(last).into() } else { Rc::default() })
     }
 
-    pub(super) fn alias(&mut self) -> Option<String> {
-        let is_alias = self.accept(TK_AS)
-            || match self.peek() {
-                TK_FROM | TK_JOIN | TK_JOIN_KW | TK_ON | TK_USING | TK_INDEXED | TK_NOT => false,
-                TK_WINDOW => self.tokens.kind(self.at + 2) != TK_AS,
-                kind => kind == TK_STRING || self.tokens.is_word(self.at) && !begins_clause(kind),
-            };
-        self.at += usize::from(is_alias);
-        is_alias.then(|| self.tokens.name(self.at - 1).into_owned())
+    pub(super) fn window(&mut self, window: &'a Window<'a>) -> Step {
+        self.expressions(window.partition_by)?;
+        self.inner_order_by(window.order_by)
     }
 
-    /// The definition of a window, in its parentheses.
-    pub(super) fn window(&mut self) -> Step {
-        let inside = self.tokens.inside(self.at).ok_or(Stop::Syntax)?;
-        // The name of another window may come first, and a frame has only constants.
-        self.at = inside.start + usize::from(self.tokens.kind(inside.start + 2) == TK_BY && inside.len() > 2);
-        if self.accept(TK_PARTITION) && self.accept(TK_BY) {
-            self.expressions()?;
+    /// The `ORDER BY` of a window or an aggregate.
+    pub(super) fn inner_order_by(&mut self, terms: &'a [Expr<'a>]) -> Step {
+        self.order_by(terms, false)?.iter().try_for_each(|term| self.sort_by_expression(term))
+    }
+
+    fn order_by(&mut self, terms: &'a [Expr<'a>], is_of_select: bool) -> Step<Vec<Operand>> {
+        if terms.len() > MAX_COLUMNS {
+            return Err(Stop::Invalid);
         }
-        self.inner_order_by()?;
-        self.at = inside.end + 1;
-        Ok(())
-    }
-
-    /// The `ORDER BY` of a window or an aggregate, if one follows.
-    pub(super) fn inner_order_by(&mut self) -> Step {
-        self.order_by(false)?.iter().try_for_each(|term| self.sort_by_expression(term))
-    }
-
-    /// The terms of an `ORDER BY`, if one follows.
-    fn order_by(&mut self, is_of_select: bool) -> Step<Vec<Operand>> {
-        let (mut terms, mut has_term) = (Vec::new(), self.accept(TK_ORDER) && self.accept(TK_BY));
-        self.context.access.hints.has_order_by |= has_term;
-        while has_term && terms.len() <= MAX_COLUMNS {
-            let term = self.expression()?;
-            if is_of_select && self.is_row_id_result(&term.range) {
-                self.edits.clear(term.range.clone());
-            }
+        self.context.access.hints.has_order_by |= !terms.is_empty();
+        let mut operands = Vec::new();
+        for term in terms {
+            let term = self.expression(term)?;
             if is_of_select {
+                if self.is_row_id_result(&term.range) {
+                    self.edits.clear(term.range.clone());
+                }
                 self.order_by_index(&term)?;
             }
-            terms.push(term);
-            let _ = self.accept(TK_ASC) || self.accept(TK_DESC);
-            self.at += if self.peek() == TK_NULLS { 2 } else { 0 };
-            has_term = self.accept(TK_COMMA);
+            operands.push(term);
         }
-        Ok(terms)
+        Ok(operands)
     }
 }

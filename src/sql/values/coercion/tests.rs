@@ -387,7 +387,6 @@ fn writes_that_depend_on_numbers_as_text_are_refused() {
         "DELETE FROM t WHERE trim(age) > 20",
         "DELETE FROM t WHERE id < (SELECT max(id) FROM t)",
         "DELETE FROM t WHERE length(name) < '2'",
-        "DELETE FROM t WHERE age <> json_extract('[9]', '$[0]')",
         "INSERT INTO copy (age) SELECT age FROM t WHERE id < 3",
     ] {
         let params = || if text.contains(":p") { named("3") } else { no_params() };
@@ -405,6 +404,7 @@ fn writes_that_take_the_right_rows_are_not_refused() {
     for (text, expected) in [
         ("DELETE FROM t WHERE id = 10 OR id IN (1, 5)", 2),
         ("DELETE FROM t WHERE id <> 10", 2),
+        ("DELETE FROM t WHERE age <> json_extract('[9]', '$[0]')", 2),
         ("DELETE FROM t WHERE id NOT IN (SELECT value FROM json_each('[1,2]'))", 1),
         ("INSERT INTO copy (age) SELECT random() FROM t ORDER BY age LIMIT 5", 3),
         ("DELETE FROM t WHERE id < '3'", 3),

@@ -47,11 +47,11 @@ impl Analyzer<'_, '_> {
         Ok(is_nocase)
     }
 
-    /// The same for the first argument of the `nullif` that ends here. A subquery keeps the collation from the result,
+    /// The same for the first argument of the `nullif` that ends before `end`. A subquery keeps the collation from the result,
     /// unless it might capture an aggregate.
-    pub(super) fn collate_nullif(&mut self, first: &Operand) -> Step {
-        if self.collate_if_nocase(first)? && (first.range.end..self.at).all(|at| self.tokens.kind(at) != TK_LP) {
-            self.edits.wrap(&(first.range.start - 2..self.at), "(SELECT ", ")")?;
+    pub(super) fn collate_nullif(&mut self, first: &Operand, end: usize) -> Step {
+        if self.collate_if_nocase(first)? && (first.range.end..end).all(|at| self.tokens.kind(at) != TK_LP) {
+            self.edits.wrap(&(first.range.start - 2..end), "(SELECT ", ")")?;
         }
         Ok(())
     }
