@@ -306,7 +306,8 @@ async fn an_unsettled_error_beside_a_silent_node_is_unknown() {
 async fn statement_in_a_transaction_is_sent_once() {
     let (first, heads) = node(&[Step::Answer(200, "ok"), Step::HangUp]).await;
     let query = ddb_model::SqlQuery { text: "DELETE FROM t".into(), params: ddb_model::SqlParams::Listed(Vec::new()) };
-    let result = client(&[first, nobody().await], 20_000).sql_in_transaction("id", &query, true).await;
+    let result =
+        client(&[first, nobody().await], 20_000).sql_in_transaction("id", &query, Default::default(), true).await;
     assert_eq!(failure(result.map(|_| 0)), (Code::Timeout, WriteOutcome::Unknown));
     assert_eq!(heads.lock().len(), 2);
 }

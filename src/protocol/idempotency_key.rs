@@ -1,6 +1,6 @@
 //! Idempotency keys: their syntax, and the digest that tells a retry from a reuse.
 
-use super::encode_sql;
+use super::{SqlSettings, encode_sql};
 use ddb_model::{Code, Failure, IdempotencyKey, SqlQuery, Write};
 
 /// The longest key, in bytes.
@@ -25,13 +25,13 @@ pub fn idempotency_key(text: &[u8], write: &Write) -> Result<IdempotencyKey, Fai
     Ok(IdempotencyKey { key: key_text(text)?.into(), digest: digest(write)? })
 }
 
-/// The idempotency key `text` for SQL statements. Its digest covers the request and the user, but not the writes, which
+/// The idempotency key `text` for SQL statements. Its digest covers the query and the user, but not the writes, which
 /// may differ from one attempt to the next.
 ///
 /// # Errors
 /// `bad_request`, as `key_text`.
 pub fn sql_key(text: &[u8], query: &SqlQuery, user: Option<&str>) -> Result<IdempotencyKey, Failure> {
-    let mut asked = encode_sql(query, true);
+    let mut asked = encode_sql(query, true, SqlSettings::default());
     asked.extend_from_slice(user.unwrap_or_default().as_bytes());
     let digest = xxhash_rust::xxh3::xxh3_128(&asked);
     Ok(IdempotencyKey { key: key_text(text)?.into(), digest })

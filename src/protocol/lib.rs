@@ -60,9 +60,9 @@ pub use schema::{
     encode_create_index, encode_rename_table, index_path, parse_alter_table, parse_create_index,
 };
 pub use sql::{
-    DryRun, LockStatus, SqlLine, SqlResults, SqlShape, StatementResult, TransactionInfo, TransactionList,
-    TransactionNode, decode_sql_line, decode_sql_results, encode_sql, encode_sql_answer, encode_sql_results, parse_sql,
-    parse_sql_params,
+    DryRun, LockStatus, SqlLine, SqlRequest, SqlResults, SqlSettings, SqlShape, SqliteTypesSetting, StatementResult,
+    TransactionInfo, TransactionList, TransactionNode, decode_sql_line, decode_sql_results, encode_sql,
+    encode_sql_answer, encode_sql_results, parse_sql, parse_sql_params,
 };
 pub use url::{
     ReadLevel, decode_segment, encode_segment, format_duration, level_name, parse_duration, parse_level,

@@ -292,7 +292,9 @@ async fn a_command_with_triggers_frees_its_locks_while_an_open_transaction_block
         "CREATE TABLE log (n INT); CREATE TRIGGER logs AFTER UPDATE ON accounts BEGIN INSERT INTO log VALUES (1); END";
     execute(root, schema).await.unwrap();
     let open = root.begin_transaction(TransactionMode::Immediate, deadline()).await.unwrap();
-    root.execute_in_transaction(open, query("DELETE FROM accounts WHERE id = 2"), true, deadline()).await.unwrap();
+    let query = Arc::unwrap_or_clone(query("DELETE FROM accounts WHERE id = 2"));
+    let request = ddb_protocol::SqlRequest { query, may_write: true, settings: Default::default() };
+    root.execute_in_transaction(open, request, deadline()).await.unwrap();
 
     // The command finds the table locked, and is the next to lock it.
     let tables = ["accounts".to_string()];

@@ -23,5 +23,5 @@ pub(crate) use local_time::{local, moment, resolve_local, time_of_day};
 pub(crate) use pasted::{CURLY, is_curly, is_no_break, plain_query};
 pub(crate) use session_options::Options;
 pub(crate) use skip::SkipUnsupported;
-pub(crate) use sql_settings::{Preamble, SQLITE_TYPES_VARIABLE, SqliteTypes, read_setting};
+pub(crate) use sql_settings::{SQLITE_TYPES_VARIABLE, SqliteTypes, read_setting, request_settings};
 pub(crate) use usage::refusal;

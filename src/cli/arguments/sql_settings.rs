@@ -1,6 +1,7 @@
-//! `--sqlite-types`, and the PRAGMAs of a shell. A request has no connection, so they go in front of its statements.
+//! `--sqlite-types`, and the PRAGMAs of a shell. A request has no connection, so each one carries them.
 
 use ddb_model::{SqlContext, TableKind};
+use ddb_protocol::{SqlSettings, SqliteTypesSetting};
 use ddb_sql::{Control, Setting};
 
 use crate::context::Context;
@@ -53,31 +54,17 @@ pub(crate) fn read_setting(text: &str, settings: &SqlContext) -> Option<String> 
     is_unknown_to_node(setting, settings).then(answer)
 }
 
-/// The PRAGMAs in front of a script. They share its first line, so that errors have the lines of the script.
-pub(crate) struct Preamble(String);
-
-impl Preamble {
-    /// Puts the settings that the node does not know in front of `script`, which may change a schema.
-    pub(crate) fn insert(script: &mut String, settings: SqlContext, changes_schema: bool) -> Preamble {
-        // Nodes of release 0.7 need `EXACT` in `default`, `OFF` for a dump, and `enforce_keys` for ddb's own tables.
-        let mut pragmas = String::from(match settings.table_kind {
-            kind if kind == TableKind::Ddb || ddb_sql::is_dump(script) => {
-                "PRAGMA sqlite_types = OFF; PRAGMA enforce_keys; "
-            }
-            _ if changes_schema => "PRAGMA sqlite_types = EXACT; ",
-            _ => "",
-        });
-        for setting in [Setting::LegacyAlterTable, Setting::DeferForeignKeys] {
-            if setting.get(&settings) != 0 {
-                pragmas += &format!("PRAGMA {} = ON; ", setting.name());
-            }
-        }
-        script.insert_str(0, &pragmas);
-        Preamble(pragmas)
-    }
-
-    /// Corrects the column of an error in the first line.
-    pub(crate) fn relocate(&self, error: CliError) -> CliError {
-        error.map_failure(|failure| failure.shift_column_left(1, self.0.len()))
+/// The settings that a request has to name, for a script that may change a schema.
+pub(crate) fn request_settings(settings: &SqlContext, changes_schema: bool) -> SqlSettings {
+    let sqlite_types = match settings.table_kind {
+        TableKind::Ddb => Some(SqliteTypesSetting::Off),
+        // A node of release 0.7 would make ddb's own tables in `default`. It refuses a request with settings.
+        _ => changes_schema.then_some(SqliteTypesSetting::Exact),
+    };
+    SqlSettings {
+        sqlite_types,
+        legacy_alter_table: settings.legacy_alter_table.then_some(true),
+        defer_foreign_keys: settings.key_mode.is_deferred.then_some(true),
+        ..SqlSettings::default()
     }
 }

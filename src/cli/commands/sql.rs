@@ -4,13 +4,16 @@ use std::collections::HashSet;
 
 use super::history::as_of;
 use super::sql_write;
-use crate::arguments::{Assertions, CURLY, Preamble, SqliteTypes, plain_query, read_setting, text_file, values};
+use crate::arguments::{
+    Assertions, CURLY, SqliteTypes, plain_query, read_setting, request_settings, text_file, values,
+};
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::offline_backup::{self, Rows};
 use crate::print::{Format, Printer};
 use crate::terminal::Pages;
 use ddb_model::{Cell, SqlParams, SqlQuery, Value};
+use ddb_protocol::SqlSettings;
 use ddb_sql::{Control, Statements, find_semicolon};
 
 const AFTER: &str = "\
@@ -132,7 +135,7 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
     });
     let given: Vec<(String, Value)> = given.collect();
     let params = if given.is_empty() { SqlParams::Listed(Vec::new()) } else { SqlParams::Named(given) };
-    let mut query = SqlQuery { text, params };
+    let query = SqlQuery { text, params };
     if let Some(transaction) = context.transaction.as_ref().filter(|_| args.backup.is_none()) {
         if args.dry_run || args.at.is_some() || args.shard.is_some() {
             return Err(usage("--dry-run, --at and --shard cannot be used in a transaction", "run it on its own"));
@@ -145,7 +148,7 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
                 ));
             }
             Some(Control::Empty | Control::Pragma(_, None)) | None => {}
-            Some(_) => return transaction.execute(&query, true, context).await.map(|_| 0),
+            Some(_) => return transaction.execute(&query, SqlSettings::default(), true, context).await.map(|_| 0),
         }
     }
     if args.write {
@@ -154,17 +157,14 @@ async fn execute(mut args: Args, context: &Context) -> Result<u64, CliError> {
             if args.at.is_some() {
                 return Err(usage("--at is for queries: the past cannot be changed", "leave --at out"));
             }
-            let preamble = Preamble::insert(&mut query.text, settings, all.declare());
-            return sql_write::run(&query, &all, (args.yes, args.dry_run), context)
-                .await
-                .map_err(|error| preamble.relocate(error));
+            let settings = request_settings(&settings, all.declare());
+            return sql_write::run(&query, &all, settings, (args.yes, args.dry_run), context).await;
         }
     } else if has_several_queries(&query) {
         if args.explain || args.backup.is_some() || args.at.is_some() || args.shard.is_some() {
             return Err(usage("--explain, --backup, --at and --shard take one query", "run each query on its own"));
         }
-        let preamble = Preamble::insert(&mut query.text, settings, false);
-        return sql_write::run_queries(&query, context).await.map_err(|error| preamble.relocate(error));
+        return sql_write::run_queries(&query, request_settings(&settings, false), context).await;
     }
     show_query(&query, &args, context).await
 }
@@ -182,7 +182,7 @@ async fn show_query(query: &SqlQuery, args: &Args, context: &Context) -> Result<
     let warnings = match (&args.backup, &context.transaction) {
         (Some(file), _) => offline_backup::sql(file, query, context, &mut shown)?,
         (None, Some(transaction)) => {
-            let (mut answer, _) = transaction.execute(query, false, context).await?;
+            let (mut answer, _) = transaction.execute(query, SqlSettings::default(), false, context).await?;
             let result = answer.results.pop().unwrap_or_default();
             shown.columns(result.columns)?;
             shown.rows(result.rows)?;

@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::{Layout, View, number, plural};
 use ddb_model::{SqlQuery, Value};
-use ddb_protocol::{SqlResults, StatementResult};
+use ddb_protocol::{SqlResults, SqlSettings, StatementResult};
 use ddb_sql::Statements;
 
 /// Runs the statements, after a confirmation if they require one, and shows their results. `flags` are --yes and
@@ -13,6 +13,7 @@ use ddb_sql::Statements;
 pub(super) async fn run(
     query: &SqlQuery,
     all: &Statements,
+    settings: SqlSettings,
     (yes, dry_run): (bool, bool),
     context: &Context,
 ) -> Result<u64, CliError> {
@@ -24,7 +25,7 @@ pub(super) async fn run(
     } else if let Some((table, column)) = all.dropped_column().filter(|_| !dry_run) {
         context.confirm_if_interactive(&format!("drop column {column} of {table} with its values"), yes)?;
     }
-    let (SqlResults { results, revision, warnings }, json) = send(query, dry_run, context).await?;
+    let (SqlResults { results, revision, warnings }, json) = send(query, settings, dry_run, context).await?;
     warnings.iter().for_each(|warning| context.warn(warning));
     let changed: u64 = results.iter().filter_map(|result| result.changed).sum();
     let revision = Some(revision).filter(|_| context.transaction.is_none());
@@ -57,21 +58,26 @@ pub(super) async fn run(
 }
 
 /// Runs several queries at one revision, and returns the number of their rows. As a dry run, they cannot write.
-pub(super) async fn run_queries(query: &SqlQuery, context: &Context) -> Result<u64, CliError> {
-    let (SqlResults { results, warnings, .. }, json) = send(query, true, context).await?;
+pub(super) async fn run_queries(query: &SqlQuery, settings: SqlSettings, context: &Context) -> Result<u64, CliError> {
+    let (SqlResults { results, warnings, .. }, json) = send(query, settings, true, context).await?;
     warnings.iter().for_each(|warning| context.warn(warning));
     show_results(results, json, context)
 }
 
 /// Sends statements to the open transaction, or else as one of their own.
-async fn send(query: &SqlQuery, read_only: bool, context: &Context) -> Result<(SqlResults, String), CliError> {
+async fn send(
+    query: &SqlQuery,
+    settings: SqlSettings,
+    read_only: bool,
+    context: &Context,
+) -> Result<(SqlResults, String), CliError> {
     let Some(transaction) = &context.transaction else {
-        return Ok(context.client()?.sql_write(query, read_only).await?);
+        return Ok(context.client()?.sql_write_with(query, settings, read_only).await?);
     };
     if !read_only {
         context.check_writable()?;
     }
-    transaction.execute(query, !read_only, context).await
+    transaction.execute(query, settings, !read_only, context).await
 }
 
 /// Shows the rows of all statements, and returns their number.

@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use ddb_client::{Client, ClientError};
 use ddb_model::{Code, Failure, SqlQuery, WriteOutcome};
-use ddb_protocol::SqlResults;
+use ddb_protocol::{SqlResults, SqlSettings};
 
 pub(crate) const ID_VARIABLE: &str = "DDB_TRANSACTION";
 
@@ -48,10 +48,11 @@ impl Transaction {
     pub(crate) async fn execute(
         &self,
         query: &SqlQuery,
+        settings: SqlSettings,
         write: bool,
         context: &Context,
     ) -> Result<(SqlResults, String), CliError> {
-        self.run(async |client| client.sql_in_transaction(&self.id, query, write).await, context).await
+        self.run(async |client| client.sql_in_transaction(&self.id, query, settings, write).await, context).await
     }
 
     /// Makes one request to the transaction.

@@ -12,7 +12,7 @@ use crate::methods::read;
 use crate::transport::{AttemptResult, Request, attempt};
 use crate::{Client, Endpoint};
 use ddb_model::{Code, Failure, SqlQuery, TransactionMode, WriteOutcome};
-use ddb_protocol::{SqlResults, TransactionList, decode_sql_results, encode_segment, encode_sql};
+use ddb_protocol::{SqlResults, SqlSettings, TransactionList, decode_sql_results, encode_segment, encode_sql};
 
 const TRANSACTIONS: &str = "/v1/sql/transactions";
 
@@ -89,10 +89,11 @@ impl Client {
         &self,
         id: &str,
         query: &SqlQuery,
+        settings: SqlSettings,
         write: bool,
     ) -> Result<(SqlResults, String), ClientError> {
         let decode = |body: &[u8]| Ok((decode_sql_results(body)?, String::from_utf8_lossy(body).into_owned()));
-        self.send_once(id, Request::read(Method::POST, "/v1/sql"), encode_sql(query, write), decode).await
+        self.send_once(id, Request::read(Method::POST, "/v1/sql"), encode_sql(query, write, settings), decode).await
     }
 
     /// Sends a request to a transaction, at most once.

@@ -9,7 +9,7 @@ use crate::bulk::Export;
 use crate::error::ClientError;
 use crate::transport::{MAX_NODE_TIMEOUT, Request};
 use ddb_model::{Code, ColumnType, Failure, SqlQuery, Value};
-use ddb_protocol::{SqlLine, SqlResults, decode_sql_line, decode_sql_results, encode_sql};
+use ddb_protocol::{SqlLine, SqlResults, SqlSettings, decode_sql_line, decode_sql_results, encode_sql};
 
 /// The hint for a query that takes too long.
 const MORE_TIME: &str = "ask for less, or give it more time: --timeout 60s";
@@ -39,7 +39,7 @@ impl Client {
         let read = Request::read(Method::POST, "/v1/sql").param("format", "jsonl");
         let mut request =
             self.past(self.at_level(self.filter_shard(read))).header("content-type", "application/json".into());
-        request.body = encode_sql(query, false).into();
+        request.body = encode_sql(query, false, SqlSettings::default()).into();
         if self.endpoints.all().len() > 1 {
             // A query may need all the time, so first make sure that the node is not silent.
             self.call(&Request::read(Method::GET, "/livez")).await?;
@@ -64,7 +64,18 @@ impl Client {
     /// # Errors
     /// As every call.
     pub async fn sql_write(&self, query: &SqlQuery, dry_run: bool) -> Result<(SqlResults, String), ClientError> {
-        let request = Request::write(Method::POST, "/v1/sql", encode_sql(query, true));
+        self.sql_write_with(query, SqlSettings::default(), dry_run).await
+    }
+
+    /// As `sql_write`, under these settings.
+    #[doc(hidden)]
+    pub async fn sql_write_with(
+        &self,
+        query: &SqlQuery,
+        settings: SqlSettings,
+        dry_run: bool,
+    ) -> Result<(SqlResults, String), ClientError> {
+        let request = Request::write(Method::POST, "/v1/sql", encode_sql(query, true, settings));
         let request = if dry_run { request.param("dry_run", "true") } else { request };
         let answer = self.call_transaction(&request).await?;
         let results = decode_sql_results(&answer.body).map_err(ClientError::from)?;

@@ -7,6 +7,7 @@
 use serde::de::{Deserialize, Deserializer, Error as _, IgnoredAny};
 use serde_json::value::RawValue;
 
+use super::SqlSettings;
 use crate::error::{decode_failure, encode_failure};
 use crate::json::{read_object, write_number, write_text, write_value};
 use crate::lines::{LineFormat, write_csv_field, write_csv_text, write_excel_head, write_excel_row};
@@ -20,6 +21,19 @@ struct Body {
     params: Option<Params>,
     #[serde(default)]
     write: bool,
+    #[serde(default)]
+    settings: SqlSettings,
+}
+
+/// The body of `POST /v1/sql`.
+#[derive(Debug, PartialEq)]
+pub struct SqlRequest {
+    /// The text and its parameters.
+    pub query: SqlQuery,
+    /// Whether the statements may write.
+    pub may_write: bool,
+    /// The settings under which they begin.
+    pub settings: SqlSettings,
 }
 
 /// More parameters than this do not fit into a request together with their names.
@@ -51,14 +65,14 @@ impl<'de> Deserialize<'de> for Params {
     }
 }
 
-/// `POST /v1/sql`: `{"query","params"?,"write"?}`; the parameters are an array, or an object by name. The second result
-/// is whether the query may write.
+/// `POST /v1/sql`: `{"query","params"?,"write"?,"settings"?}`; the parameters are an array, or an object by name.
 ///
 /// # Errors
 /// `bad_json`.
-pub fn parse_sql(body: &[u8]) -> Result<(SqlQuery, bool), Failure> {
-    let Body { query, params, write } = read_object(body)?;
-    Ok((SqlQuery { text: query, params: params.map_or(SqlParams::Listed(Vec::new()), |params| params.0) }, write))
+pub fn parse_sql(body: &[u8]) -> Result<SqlRequest, Failure> {
+    let Body { query, params, write, settings } = read_object(body)?;
+    let params = params.map_or(SqlParams::Listed(Vec::new()), |params| params.0);
+    Ok(SqlRequest { query: SqlQuery { text: query, params }, may_write: write, settings })
 }
 
 /// `GET /v1/sql?query=&params=`: the parameters are the same JSON as in a body.
@@ -74,7 +88,7 @@ pub fn parse_sql_params(text: &str) -> Result<SqlParams, Failure> {
 }
 
 /// The body that `parse_sql` reads.
-pub fn encode_sql(query: &SqlQuery, write: bool) -> Vec<u8> {
+pub fn encode_sql(query: &SqlQuery, write: bool, settings: SqlSettings) -> Vec<u8> {
     let mut out = b"{\"query\":".to_vec();
     write_text(&mut out, &query.text);
     out.extend_from_slice(b",\"params\":");
@@ -92,6 +106,11 @@ pub fn encode_sql(query: &SqlQuery, write: bool) -> Vec<u8> {
             }
             out.push(b'}');
         }
+    }
+    if !settings.is_empty() {
+        out.extend_from_slice(b",\"settings\":");
+        // Bools and an enum always serialize.
+        out.extend(serde_json::to_vec(&settings).unwrap_or_default());
     }
     out.extend_from_slice(if write { b",\"write\":true}" } else { b"}" });
     out
@@ -300,8 +319,10 @@ mod tests {
         let named = [("a".to_string(), Value::Bool(true)), ("b".to_string(), Value::Json("[1,2.50]".into()))];
         for params in [SqlParams::Listed(values.to_vec()), SqlParams::Named(named.to_vec())] {
             let query = SqlQuery { text: "SELECT\n?".into(), params };
-            for write in [false, true] {
-                assert_eq!(parse_sql(&encode_sql(&query, write)), Ok((query.clone(), write)));
+            let chosen = SqlSettings { defer_foreign_keys: Some(false), quoted_text: true, ..SqlSettings::default() };
+            for (may_write, settings) in [(false, SqlSettings::default()), (true, chosen)] {
+                let request = SqlRequest { query: query.clone(), may_write, settings };
+                assert_eq!(parse_sql(&encode_sql(&query, may_write, settings)), Ok(request));
             }
         }
         for (body, said) in [

@@ -7,21 +7,24 @@ use warp::reply::Response;
 use crate::request::{RequestContext, bad};
 use crate::response::reply::{self, at_revision, bytes};
 use ddb_model::{Failure, SqlColumn, SqlParams, SqlQuery, Value};
-use ddb_protocol::{DryRun, SqlShape, encode_sql_answer, parse_sql, parse_sql_params};
+use ddb_protocol::{DryRun, SqlRequest, SqlShape, encode_sql_answer, parse_sql, parse_sql_params};
 use ddb_service::{RowEncoder, Session, Statements};
 
 /// `POST /v1/sql?format=&dry_run=&at=&transaction=`.
 pub(crate) async fn sql(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let (query, may_write) = parse_sql(&request.body)?;
-    let query = Arc::new(query);
+    let sql = parse_sql(&request.body)?;
+    let SqlRequest { may_write, settings, .. } = sql;
     if let Some(id) = request.params.get("transaction") {
-        let answer = Box::pin(in_transaction(session, &request, id, query, may_write)).await;
+        let answer = Box::pin(in_transaction(session, &request, id, sql)).await;
         return Ok(answer.unwrap_or_else(|failure| reply::failure(&failure, may_write)));
     }
+    let query = Arc::new(sql.query);
     if may_write {
-        let answer = match session.parse(&query, request.deadline).await {
+        let answer = match session.parse_with_settings(&query, settings, request.deadline).await {
             // It streams its rows.
-            Ok(statements) if statements.is_query() => return read(session, &request, query).await,
+            Ok(statements) if statements.is_query() && settings.is_empty() => {
+                return read(session, &request, query).await;
+            }
             Ok(_) if request.params.get("at").is_some() => return Err(bad("parameter \"at\" goes with queries only")),
             Ok(_) if session.shard_filter().is_some() => return Err(bad("parameter \"shard\" goes with queries only")),
             Ok(statements) => write(session, &request, &query, &statements).await,
@@ -32,6 +35,9 @@ pub(crate) async fn sql(session: &Session, request: RequestContext) -> Result<Re
     }
     if request.params.get("dry_run").is_some() {
         return Err(bad("parameter \"dry_run\" goes with \"write\":true"));
+    }
+    if !settings.is_empty() {
+        return Err(bad("field \"settings\" goes with \"write\":true"));
     }
     read(session, &request, query).await
 }
@@ -81,16 +87,17 @@ async fn in_transaction(
     session: &Session,
     request: &RequestContext,
     id: &str,
-    query: Arc<SqlQuery>,
-    may_write: bool,
+    sql: SqlRequest,
 ) -> Result<Response, Failure> {
     super::transactions::check_in_transaction(request)?;
     let shape = shape(request)?;
-    if shape.is_csv() && session.parse(&query, request.deadline).await.is_ok_and(|statements| statements.count() > 1) {
+    if shape.is_csv()
+        && let Ok(statements) = session.parse(&Arc::new(sql.query.clone()), request.deadline).await
+        && statements.count() > 1
+    {
         return Err(several_as_csv());
     }
-    let done =
-        session.execute_in_transaction(session.parse_transaction_id(id)?, query, may_write, request.deadline).await?;
+    let done = session.execute_in_transaction(session.parse_transaction_id(id)?, sql, request.deadline).await?;
     let body = encode_sql_answer(&done.results, DryRun::default(), &done.warnings, done.revision, shape);
     Ok(at_revision(bytes(200, shape.content_type(), session.hold_regardless(body)), done.revision))
 }

@@ -22,10 +22,12 @@ fn is_for_one_row(endpoint: Endpoint) -> bool {
 }
 
 /// Whether a typed call can carry all of a request.
-fn is_plain(request: &RequestContext) -> bool {
+fn is_plain(endpoint: Endpoint, request: &RequestContext) -> bool {
+    let describes_text = || ddb_protocol::parse_sql(&request.body).is_ok_and(|sql| sql.settings.describes_text());
     request.body.len() <= MAX_PLAIN_BYTES
         && ["at", "dry_run"].iter().all(|name| request.params.get(name).is_none())
         && !request.headers.contains_key(DDB_COMMAND)
+        && !(matches!(endpoint, Endpoint::Sql) && describes_text())
 }
 
 /// Whether the shard has to get the whole request after such a call, to wait for a catalog or to find its leader.
@@ -105,7 +107,7 @@ impl App {
                         // In a trial, the shard records what it would refuse.
                         _ => is_for_one_row(endpoint) && !session.is_on_trial(),
                     };
-                    if has_call && is_plain(request) {
+                    if has_call && is_plain(endpoint, request) {
                         let answer = self.route(endpoint, &session, request.attempt()).await;
                         let failure = answer.as_ref().map_or_else(Some, failure_of);
                         if !failure.is_some_and(|failure| needs_forwarding(failure, is_write)) {

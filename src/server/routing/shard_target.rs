@@ -61,8 +61,8 @@ pub(crate) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
         BeginTransaction | KeepTransaction | CommitTransaction | RollBackTransaction => Target::Statements,
         Sql | Transaction if request.params.get("transaction").is_some() => Target::Statements,
         Sql => {
-            return parse_sql(body)
-                .and_then(|(query, may_write)| Ok((Target::sql(&query.text, Some(&query.params))?, may_write)));
+            let sql = parse_sql(body)?;
+            return Ok((Target::sql(&sql.query.text, Some(&sql.query.params))?, sql.may_write));
         }
         QuerySql => {
             let params = request.params.get("params").and_then(|text| parse_sql_params(text).ok());

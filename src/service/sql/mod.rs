@@ -6,6 +6,7 @@ mod memory_backoff;
 mod query_permit;
 mod remote_integrity;
 mod remote_schemas;
+mod request_settings;
 mod schema_cache;
 mod sql;
 
@@ -15,5 +16,6 @@ pub(crate) use cluster_catalog::GetUsage;
 pub(crate) use inline_sql::{Behavior, Behaviors, TextHash};
 pub(crate) use memory_backoff::{wait_for_index, wait_for_memory};
 pub(crate) use remote_integrity::CheckIntegrity;
+pub(crate) use request_settings::pragmas_of;
 pub(crate) use schema_cache::{ListSchemas, SchemaCache};
 pub(crate) use sql::{CancelOnDrop, sql_failure};

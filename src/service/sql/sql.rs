@@ -20,6 +20,7 @@ use crate::routing::{Dispatch, Target};
 use crate::session::Session;
 use crate::state::Service;
 use ddb_model::{Code, Failure, SqlColumn, SqlContext, SqlQuery, Value};
+use ddb_protocol::SqlSettings;
 use ddb_replication::Group;
 use ddb_sql::{
     Answered, QueryCancellation, RemoteTables, Sink, SqlError, Statements, late, run, run_remote, thread_cpu_time,
@@ -83,9 +84,7 @@ impl Session {
     /// # Errors
     /// `bad_sql`; or there is no time or memory left.
     pub async fn parse(&self, query: &Arc<SqlQuery>, deadline: Instant) -> Result<Arc<Statements>, Failure> {
-        // The context also goes to nodes of release 0.7, which do not tell a dump by its text.
-        let context = ddb_sql::Overrides::at_start_of(&query.text).apply(SqlContext::default());
-        self.parse_in(query, context, deadline).await
+        self.parse_with_settings(query, SqlSettings::default(), deadline).await
     }
 
     pub(crate) async fn parse_text(&self, query: &Arc<SqlQuery>, deadline: Instant) -> Result<Statements, Failure> {
@@ -114,12 +113,21 @@ impl Session {
         context: SqlContext,
         deadline: Instant,
     ) -> Result<Arc<Statements>, Failure> {
+        self.parse_with_context(query, context, deadline).await.map(Arc::new)
+    }
+
+    pub(super) async fn parse_with_context(
+        &self,
+        query: &Arc<SqlQuery>,
+        context: SqlContext,
+        deadline: Instant,
+    ) -> Result<Statements, Failure> {
         let mut statements = self.parse_text(query, deadline).await?;
         (statements.context, statements.cluster_catalog) = (context, self.cluster_catalog(query, deadline).await?);
         if self.is_sharded() && statements.need_remote_schemas() {
             statements.remote_schemas = self.remote_schemas(deadline).await?;
         }
-        Ok(Arc::new(statements))
+        Ok(statements)
     }
 
     /// Runs work whose time grows with the length of a text, on a thread for SQL if that is long.

@@ -142,11 +142,15 @@ impl Session {
         statements: &Arc<Statements>,
         options: &RequestOptions<'_>,
     ) -> Result<Committed, Failure> {
+        // Another node gets only the text and the context.
+        let can_be_sent = !statements.quoted_text && !statements.first_is_inserted;
         if let Some(shard) = self.route.remote_shard() {
+            debug_assert!(can_be_sent, "such a request is forwarded whole");
             return self.execute_in(shard, query, statements.context, options).await;
         }
         let is_quick = |text| self.service.behaviors.get(text) != Some(Behavior::Slow);
-        let is_delegated = self.is_contended_follower(&statements.changed_tables())
+        let is_delegated = can_be_sent
+            && self.is_contended_follower(&statements.changed_tables())
             && (options.key.is_some() || !statements.context.is_driver)
             && self.pipelined_text(query, statements, options).is_some_and(is_quick);
         let delegated =

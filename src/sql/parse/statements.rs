@@ -33,6 +33,10 @@ pub struct Statements {
     pub cluster_catalog: Option<Arc<crate::ClusterCatalog>>,
     /// With shards, if they `need_remote_schemas`.
     pub remote_schemas: Option<Arc<crate::RemoteSchemas>>,
+    /// Whether an unknown name in double quotes is a text.
+    pub quoted_text: bool,
+    /// Whether a client has inserted the first of them into its user's text.
+    pub first_is_inserted: bool,
     /// The values of the parameters, by the names in the statements.
     pub(crate) given: HashMap<String, Value>,
     pub(crate) flags: ParameterFlags,
@@ -125,6 +129,8 @@ impl Statements {
             context: SqlContext::default(),
             cluster_catalog: None,
             remote_schemas: None,
+            quoted_text: false,
+            first_is_inserted: false,
             given,
             flags,
             pool_key,
@@ -142,6 +148,8 @@ impl Statements {
             context,
             cluster_catalog: None,
             remote_schemas: None,
+            quoted_text: false,
+            first_is_inserted: false,
             given: HashMap::new(),
             flags,
             pool_key: PoolKey::new("", Purpose::Script, flags),
@@ -171,7 +179,7 @@ impl Syntax {
                 return Err(ended(cancellation));
             }
             let (place, tokens) = (Part::Statement(self.all.len()), Tokens::new(&piece.text, budget)?);
-            // Commands send `enforce_keys` for nodes of release 0.7. Here all new keys are enforced.
+            // Clients of release 0.7 send `enforce_keys` and `migration`. Here all new keys are enforced.
             if tokens.len() == 2
                 && tokens.is_any(0, &["pragma"])
                 && tokens.is_any(1, &["enforce_keys", "migration", "undo_migration"])

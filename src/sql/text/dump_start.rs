@@ -3,7 +3,7 @@
 /// How every dump begins. `Overrides` has the rule for the kinds of its tables.
 pub const DUMP_START: &str = "-- ddb dump";
 
-/// Whether a script is a dump. Commands put their PRAGMAs in front of its first line.
+/// Whether a script is a dump. Commands of release 0.7 put their PRAGMAs in front of its first line.
 pub fn is_dump(mut script: &str) -> bool {
     while let Some((_, rest)) = script.strip_prefix("PRAGMA ").and_then(|pragma| pragma.split_once(';')) {
         script = rest.trim_start_matches(' ');

@@ -139,7 +139,9 @@ impl<'a> Executor<'a> {
             cluster_catalog: statements.cluster_catalog.clone(),
             is_strict: statements.context.is_driver,
             is_driver: statements.context.is_driver,
-            allows_quoted_text: statements.is_migration || statements.context.is_exact_driver(),
+            allows_quoted_text: statements.quoted_text
+                || statements.is_migration
+                || statements.context.is_exact_driver(),
             ..Notes::default()
         });
         Ok(Executor {
@@ -176,14 +178,15 @@ impl<'a> Executor<'a> {
     fn run_statements(&mut self) -> Result<Vec<SqlResult>, SqlError> {
         let statements = self.statements;
         let mut results = Vec::new();
-        for (index, (statement, place)) in statements.all.iter().zip(&statements.places).enumerate() {
+        for (index, statement) in statements.all.iter().enumerate() {
+            let place = place_in_user_text(statements, index);
             // What SQLite runs was put together anew, so its own positions mean nothing to users.
-            self.session.position.set(Some(*place));
+            self.session.position.set(Some(place));
             let result = self.statement(statement, statements.settings(index)).map_err(|error| match error {
                 // Few users of an undo see its script.
                 SqlError::Refused(failure) if statements.is_undo && !is_about_text(&failure) => failure.into(),
                 SqlError::Refused(failure) if statements.count() > 1 => {
-                    Part::Statement(results.len()).says(at_statement(failure, *place)).into()
+                    Part::Statement(results.len()).says(at_statement(failure, place)).into()
                 }
                 error => error,
             })?;
@@ -395,6 +398,20 @@ impl<'a> Executor<'a> {
         self.session = open(self.draft, self.cancellation, &self.notes, None)?;
         Ok(())
     }
+}
+
+/// The line and column at which a statement begins in the text that the user has written.
+fn place_in_user_text(statements: &Statements, index: usize) -> (usize, usize) {
+    let places = &statements.places;
+    let (line, column) = places[index];
+    if statements.first_is_inserted
+        && let Some(inserted) = statements.all[..index].iter().position(Statement::has_result)
+        && places[inserted].0 == line
+    {
+        let width = places[inserted + 1].1 - places[inserted].1;
+        return (line, column - width);
+    }
+    (line, column)
 }
 
 fn is_about_text(failure: &Failure) -> bool {

@@ -5,6 +5,7 @@ mod driver_parameters;
 mod isolation;
 mod large_transaction_faults;
 pub(crate) mod large_transactions;
+mod settings;
 mod sql;
 mod sql_writes;
 mod trigger_rights;

@@ -9,7 +9,7 @@ use super::files::Migration;
 use super::sections::unmarked_rollback;
 use super::transactions::as_one_transaction;
 use super::unsupported;
-use crate::arguments::Preamble;
+use crate::arguments::request_settings;
 use crate::commands::own_tables::create_if_missing;
 use crate::commands::watch::wait_for_change;
 use crate::complete::escape;
@@ -21,16 +21,13 @@ use ddb_model::{
     Cell, Code, Failure, Filter, MIGRATIONS_TABLE, Op, Part, Precondition, PutMode, SqlContext, SqlParams, SqlQuery,
     TableKind, WriteOutcome, utc_ms,
 };
-use ddb_protocol::SqlResults;
+use ddb_protocol::{SqlResults, SqlSettings};
 use ddb_sql::{Skip, Statements};
 
 const COLUMNS: [&str; 4] = ["id:text", "sha256:text", "applied_at:timestamp", "state:text:not-null:default=done"];
 
 /// The same for an exact table, which only SQL creates.
 const SQL_COLUMNS: &str = "id TEXT PRIMARY KEY, sha256 TEXT, applied_at TIMESTAMP, state TEXT NOT NULL DEFAULT 'done'";
-
-/// Makes an unknown name in double quotes a text.
-const QUOTED_TEXT: &str = "PRAGMA migration; ";
 
 /// The state of a file that a job has claimed, and may have sent.
 const STARTED: &str = "started";
@@ -176,10 +173,10 @@ impl Migrator<'_> {
             return Err(usage(format!("{} ends with ROLLBACK, so it cannot be applied", file.path), "write COMMIT"));
         }
         self.check_rebuilds(file, &statements).await?;
-        let (text, (line, width)) = with_record(file, &statements);
-        let error = match self.send_with(text, self.settings_for(file)).await {
+        let settings = SqlSettings { first_is_inserted: true, ..self.settings_for(file) };
+        let error = match self.send_with(with_record(file, &statements), settings).await {
             Ok(results) => return Ok(Some(results.revision)),
-            Err(error) => error.map_failure(|failure| failure.shift_column_left(line, width)),
+            Err(error) => error,
         };
         if self.has_lost_race(file, &error).await {
             return Ok(None);
@@ -268,26 +265,21 @@ impl Migrator<'_> {
         }
     }
 
-    fn settings(&self) -> SqlContext {
-        SqlContext { table_kind: self.kind, ..SqlContext::default() }
+    fn settings(&self) -> SqlSettings {
+        let settings = request_settings(&SqlContext { table_kind: self.kind, ..SqlContext::default() }, true);
+        SqlSettings { quoted_text: self.kind == TableKind::Exact, ..settings }
     }
 
-    fn settings_for(&self, file: &Migration) -> SqlContext {
-        SqlContext { legacy_alter_table: file.legacy_alter_table, ..self.settings() }
+    fn settings_for(&self, file: &Migration) -> SqlSettings {
+        SqlSettings { legacy_alter_table: file.legacy_alter_table.then_some(true), ..self.settings() }
     }
 
     async fn send(&self, text: String) -> Result<u64, CliError> {
         Ok(self.send_with(text, self.settings()).await?.revision)
     }
 
-    async fn send_with(&self, mut text: String, settings: SqlContext) -> Result<SqlResults, CliError> {
-        let prefix = if self.kind == TableKind::Exact { QUOTED_TEXT } else { "" };
-        let preamble = Preamble::insert(&mut text, settings, true);
-        text.insert_str(0, prefix);
-        let relocate =
-            |error| preamble.relocate(error).map_failure(|failure| failure.shift_column_left(1, prefix.len()));
-        let (results, _) =
-            self.client().sql_write(&query(text), false).await.map_err(|error| relocate(error.into()))?;
+    async fn send_with(&self, text: String, settings: SqlSettings) -> Result<SqlResults, CliError> {
+        let (results, _) = self.client().sql_write_with(&query(text), settings, false).await?;
         results.warnings.iter().for_each(|warning| self.context.warn(warning));
         Ok(results)
     }
@@ -311,13 +303,13 @@ fn record_statement(verb: &str, file: &Migration) -> String {
 }
 
 /// The text of a file with the insert of its row before the first statement: after BEGIN, and on the same line, so that
-/// errors have the lines of the file. Also returns that line, and the width of the insert.
-fn with_record(file: &Migration, statements: &Statements) -> (String, (usize, usize)) {
+/// errors have the lines of the file.
+fn with_record(file: &Migration, statements: &Statements) -> String {
     let insert = record_statement("INSERT", file);
-    let Some((line, column)) = statements.start_of(0) else { return (insert, (1, 0)) };
+    let Some((line, column)) = statements.start_of(0) else { return insert };
     let start: usize = file.text.split_inclusive('\n').take(line - 1).map(str::len).sum();
     let at = start + file.text[start..].chars().take(column - 1).map(char::len_utf8).sum::<usize>();
-    ([&file.text[..at], &insert, &file.text[at..]].concat(), (line, insert.chars().count()))
+    [&file.text[..at], &insert, &file.text[at..]].concat()
 }
 
 /// An error with the file and the line that it concerns.

@@ -61,16 +61,6 @@ impl Failure {
         &self.message[..start.unwrap_or(self.message.len())]
     }
 
-    /// Corrects the message for SQL in which `width` characters were inserted into a line, before the error.
-    pub fn shift_column_left(&mut self, line: usize, width: usize) {
-        let place = format!("at line {line} column ");
-        let Some((before, after)) = self.message.rsplit_once(&place) else { return };
-        let (digits, rest) = after.split_at(after.bytes().take_while(u8::is_ascii_digit).count());
-        if let Some(column) = digits.parse::<usize>().ok().and_then(|column| column.checked_sub(width)) {
-            self.message = format!("{before}{place}{column}{rest}");
-        }
-    }
-
     /// The same error with another cause, and its own consequence.
     #[must_use]
     pub fn with_cause(mut self, cause: &str) -> Failure {

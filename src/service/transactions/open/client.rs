@@ -14,10 +14,11 @@ use super::open_transactions::lost;
 use crate::observe::AuditLevel;
 use crate::request::{targets, transacted};
 use crate::session::Session;
+use crate::sql::pragmas_of;
 use crate::transactions::commit::Committed;
 use crate::transactions::fenced_commit::{may_be_committed, new_secret};
-use ddb_model::{Code, Failure, MAIN, SqlContext, SqlQuery, SqlResult, TransactionMode, TypedResults, Write};
-use ddb_protocol::Transacted;
+use ddb_model::{Code, Failure, MAIN, SqlContext, SqlResult, TransactionMode, TypedResults, Write};
+use ddb_protocol::{SqlRequest, Transacted};
 use ddb_shards::NodeId;
 use ddb_sql::{CommandResult, Control, Setting};
 
@@ -79,15 +80,20 @@ impl Session {
         self.send(id, begin, context, deadline).await.map(|_| id)
     }
 
-    /// Runs statements in a transaction. If one fails, all are undone, and the transaction stays open.
+    /// Runs statements in a transaction. If one fails, all are undone, and the transaction stays open. Their settings last
+    /// until its end, like PRAGMAs.
     #[crate::boxed]
     pub async fn execute_in_transaction(
         &self,
         id: TransactionId,
-        query: Arc<SqlQuery>,
-        may_write: bool,
+        SqlRequest { query, may_write, settings }: SqlRequest,
         deadline: Instant,
     ) -> Result<Committed, Failure> {
+        if settings.describes_text() {
+            let message = "settings \"quoted_text\" and \"first_is_inserted\" cannot be used in an open transaction";
+            return Err(Failure::new(Code::BadRequest, message));
+        }
+        let query = Arc::new(query);
         let request = match Control::parse(&query.text)? {
             Some(Control::Savepoint(name)) => Request::Savepoint(name),
             Some(Control::Release(name)) => Request::Release(name),
@@ -110,6 +116,13 @@ impl Session {
                 Request::Execute(query)
             }
         };
+        for (setting, value) in pragmas_of(settings) {
+            let Reply::Done(_) =
+                self.send(id, Request::Set(setting, value), self.context_until(deadline), deadline).await?
+            else {
+                return self.settle(id).await.and(Err(already_committed()));
+            };
+        }
         match self.send(id, request, self.context_until(deadline), deadline).await? {
             Reply::Done(Executed { revision, results: TypedResults(mut results), warnings, .. }) => {
                 results.resize_with(results.len().max(1), || SqlResult { changed: Some(0), ..SqlResult::default() });
