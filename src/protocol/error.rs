@@ -1,8 +1,11 @@
-//! The JSON of errors: `{"error":{"code","message","hint","outcome","retryable","settled"}}`.
+//! The JSON of errors: `{"error":{"code","message","hint","outcome","retryable","settled","detail","position"}}`.
+//!
+//! `detail` and `position` have only what a stored error has too, so that a retry gets the answer of the first attempt.
 
-use serde::{Deserialize, Serialize};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize};
 
-use ddb_model::{Code, Failure, WriteOutcome};
+use ddb_model::{Code, ColumnType, Detail, Failure, Part, Position, WriteOutcome};
 
 #[derive(Serialize, Deserialize)]
 struct Body {
@@ -21,6 +24,91 @@ struct Inner {
     retryable: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     settled: Option<bool>,
+    #[serde(default, deserialize_with = "if_known", skip_serializing_if = "Option::is_none")]
+    detail: Option<JsonDetail>,
+    #[serde(default, deserialize_with = "if_known", skip_serializing_if = "Option::is_none")]
+    position: Option<JsonPosition>,
+}
+
+/// The details that clients get. The others stay among the nodes, and may tell of tables that a client cannot read.
+#[derive(Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+enum JsonDetail {
+    RetryAfter {
+        seconds: u64,
+    },
+    MissingRight {
+        right: String,
+    },
+    TypeMismatch {
+        column_type: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        text: Option<String>,
+    },
+    UnknownPath,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum JsonPosition {
+    Line(u64),
+    Condition(usize),
+    Operation(usize),
+    Statement(usize),
+}
+
+/// Reads a field to which a later release may have added variants.
+fn if_known<'de, D: Deserializer<'de>, T: DeserializeOwned>(reader: D) -> Result<Option<T>, D::Error> {
+    Ok(serde_json::from_value(serde_json::Value::deserialize(reader)?).ok())
+}
+
+impl JsonDetail {
+    fn of(detail: &Detail) -> Option<JsonDetail> {
+        match detail {
+            Detail::RetryAfter { seconds } => Some(JsonDetail::RetryAfter { seconds: *seconds }),
+            Detail::MissingRight { right } => Some(JsonDetail::MissingRight { right: right.clone() }),
+            Detail::TypeMismatch { column_type, text } => {
+                Some(JsonDetail::TypeMismatch { column_type: column_type.as_str().into(), text: text.clone() })
+            }
+            Detail::UnknownPath => Some(JsonDetail::UnknownPath),
+            _ => None,
+        }
+    }
+
+    fn into_detail(self) -> Option<Detail> {
+        match self {
+            JsonDetail::RetryAfter { seconds } => Some(Detail::RetryAfter { seconds }),
+            JsonDetail::MissingRight { right } => Some(Detail::MissingRight { right }),
+            JsonDetail::TypeMismatch { column_type, text } => {
+                let &(_, column_type) = ColumnType::NAMES.iter().find(|(name, _)| *name == column_type)?;
+                Some(Detail::TypeMismatch { column_type, text })
+            }
+            JsonDetail::UnknownPath => Some(Detail::UnknownPath),
+        }
+    }
+}
+
+impl From<Part> for JsonPosition {
+    fn from(part: Part) -> JsonPosition {
+        match part {
+            Part::Line(line) => JsonPosition::Line(line),
+            Part::Condition(index) => JsonPosition::Condition(index),
+            Part::Operation(index) => JsonPosition::Operation(index),
+            Part::Statement(index) => JsonPosition::Statement(index),
+        }
+    }
+}
+
+impl From<JsonPosition> for Position {
+    fn from(position: JsonPosition) -> Position {
+        let part = match position {
+            JsonPosition::Line(line) => Part::Line(line),
+            JsonPosition::Condition(index) => Part::Condition(index),
+            JsonPosition::Operation(index) => Part::Operation(index),
+            JsonPosition::Statement(index) => Part::Statement(index),
+        };
+        Position { part: Some(part), ..Position::default() }
+    }
 }
 
 /// The body for a failure; it includes `outcome` and `settled` if the request was a write.
@@ -32,8 +120,10 @@ pub fn encode_failure(failure: &Failure, write: bool) -> Vec<u8> {
         outcome: write.then_some(failure.fate),
         retryable: failure.retryable,
         settled: write.then_some(failure.settled && failure.fate == WriteOutcome::NotApplied),
+        detail: failure.detail().and_then(JsonDetail::of),
+        position: failure.position().part.map(JsonPosition::from),
     };
-    // Strings, a bool and an enum always serialize.
+    // Strings, numbers, bools and enums always serialize.
     serde_json::to_vec(&Body { error }).unwrap_or_default()
 }
 
@@ -47,7 +137,9 @@ pub fn decode_failure(body: &[u8]) -> Option<Failure> {
         hint: error.hint,
         fate: error.outcome.unwrap_or(WriteOutcome::NotApplied),
         retryable: error.retryable,
-        ..Failure::from_message(Code::parse(&error.code).unwrap_or(Code::Internal), error.message)
+        detail: error.detail.and_then(JsonDetail::into_detail).map(Box::new),
+        position: error.position.map(|position| Box::new(position.into())),
+        ..Failure::new(Code::parse(&error.code).unwrap_or(Code::Internal), error.message)
     };
     Some(Failure { settled: error.settled.unwrap_or_else(|| failure.is_presumed_settled()), ..failure })
 }
@@ -66,6 +158,19 @@ mod tests {
     }
 
     #[test]
+    fn detail_and_position_do_not_depend_on_the_message() {
+        let detail = Detail::TypeMismatch { column_type: ColumnType::Int, text: Some("a\"b".into()) };
+        let mut failure = Part::Operation(2).says(Failure::new(Code::TypeMismatch, "").with_detail(detail.clone()));
+        failure.message = "reworded".into();
+        let decoded = decode_failure(&encode_failure(&failure, true)).unwrap();
+        assert_eq!((decoded.detail(), decoded.position().part), (Some(&detail), Some(Part::Operation(2))));
+
+        let worded = Failure::new(Code::Forbidden, "line 7: user lacks admin");
+        let decoded = decode_failure(&encode_failure(&worded, true)).unwrap();
+        assert_eq!((decoded.detail(), decoded.position().part), (None, None));
+    }
+
+    #[test]
     fn a_read_tells_no_outcome_and_a_stranger_no_failure() {
         let failure = Failure::new(Code::RowNotFound, "gone");
         let body = encode_failure(&failure, false);
@@ -75,7 +180,7 @@ mod tests {
         );
         assert_eq!(decode_failure(&body), Some(failure));
         assert_eq!(decode_failure(b"<html>"), None);
-        let newer = br#"{"error":{"code":"new","message":"m","more":1}}"#;
+        let newer = br#"{"error":{"code":"new","message":"m","more":1,"detail":{"kind":"new"},"position":{"new":1}}}"#;
         assert_eq!(decode_failure(newer).map(|f| (f.code, f.message)), Some((Code::Internal, "m".into())));
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A write that is refused when applied gives a `Refusal`, which becomes a `Failure` in the answer. Code acts on the
 //! fields of a failure (`detail`), never on its message. Only `message` knows how a message is put together, and only
-//! `stored` finds fields in one, where nothing else was kept or sent.
+//! `stored` finds fields in one, where nothing else was kept.
 
 use serde::{Deserialize, Serialize};
 
@@ -240,7 +240,7 @@ impl Failure {
         Failure { code, message, hint: None, fate, retryable, settled, detail: None, position: None }
     }
 
-    /// A node has no route for the path. Clients recognize the message, so it stays as release 0.1 has it.
+    /// A node has no route for the path. Clients of release 0.7 recognize the message, so it stays as release 0.1 has it.
     pub fn unknown_path(path: &str) -> Failure {
         Failure::new(Code::NotFound, format!("{UNKNOWN_PATH}{path}")).with_detail(Detail::UnknownPath)
     }

@@ -1,5 +1,5 @@
-//! An error as it is in the log, in the store, in the messages of protocols 3 and 4, and in the answers over HTTP. It has
-//! neither detail nor position, so those that code acts on are found again in its message. No other file does that.
+//! An error as it is in the log, in the store, and in some messages between nodes. It has neither detail nor position,
+//! so those that code acts on are found again in its message. No other file does that.
 
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +24,10 @@ impl From<Failure> for StoredFailure {
 
 impl From<StoredFailure> for Failure {
     fn from(StoredFailure { code, message, hint, fate, retryable }: StoredFailure) -> Failure {
-        Failure { hint, fate, retryable, ..Failure::from_message(code, message) }
+        let detail = parse_detail(code, &message).map(Box::new);
+        let position =
+            Part::of_message(&message).map(|(part, _)| Box::new(Position { part: Some(part), ..Position::default() }));
+        Failure { hint, fate, retryable, detail, position, ..Failure::new(code, message) }
     }
 }
 
@@ -37,14 +40,6 @@ impl StoredFailure {
 }
 
 impl Failure {
-    /// An error of which only the code and the message have arrived.
-    pub fn from_message(code: Code, message: String) -> Failure {
-        let detail = parse_detail(code, &message).map(Box::new);
-        let position =
-            Part::of_message(&message).map(|(part, _)| Box::new(Position { part: Some(part), ..Position::default() }));
-        Failure { detail, position, ..Failure::new(code, message) }
-    }
-
     /// Whether it is SQLite's error for a duplicate hidden rowid. Only the message says so, which SQLite prescribes.
     pub fn is_duplicate_rowid(&self) -> bool {
         self.code == Code::RowExists && self.message.ends_with(".rowid")
@@ -127,7 +122,7 @@ mod tests {
         }
     }
 
-    /// Released clients read these wordings in the answers of later nodes, so none may change.
+    /// Stored errors have these wordings, and clients of release 0.7 read them, so none may change.
     #[test]
     fn the_wordings_that_are_parsed_are_pinned() {
         let kind = ColumnType::Int;
