@@ -408,7 +408,7 @@ impl Context {
     /// The text of an error.
     pub(crate) fn report(&self, error: &CliError) -> String {
         let said = error.report(self.format, self.verbose);
-        if self.format.is_json() { said } else { painted(with_cluster_options(&said), self.color) }
+        if self.format.is_json() { said } else { painted(said, self.color) }
     }
 
     /// Prints the number of rows, for a person who sees a table.

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::json;
 
 use super::print::{Format, escape};
-use crate::connect::with_database_option;
+use crate::connect::{with_cluster_options, with_database_option};
 use ddb_archive::ArchiveError;
 use ddb_client::{ClientError, Endpoint, FailedAttempt};
 use ddb_config::ConfigError;
@@ -247,7 +247,7 @@ impl CliError {
             out += &format!("  {endpoint}: {}\n", escape(reason));
         }
         if let Some(hint) = self.hint() {
-            out += &format!("hint: {}\n", escape(&hint));
+            out += &format!("hint: {}\n", escape(&with_cluster_options(&hint)));
         }
         out
     }

@@ -1,15 +1,18 @@
-//! Makes a command that a message tells the user to run name the cluster and the database that the message is about.
+//! Makes a command that a hint or a warning suggests name the cluster and the database that it is about.
 //!
 //! Hints are written all over the program and the nodes, by code that knows of neither. So the options are added here,
-//! just before a message is printed.
+//! just before a hint is printed. An error's message may quote the user's data, and is never changed.
 
 use std::cell::RefCell;
 
 use parking_lot::Mutex;
 
-/// What precedes the arguments of any command, and those of one that is suggested for a cluster.
+/// What precedes the arguments of any command.
 const PROGRAM: &str = "ddb ";
-const LEAD: &str = "run: ddb ";
+
+/// What precedes a command that is suggested for a cluster, and those that follow it.
+const LEAD: &str = "run: ";
+const CONTINUATIONS: [&str; 2] = [" && ", ", then "];
 
 /// The commands that act on the selected database.
 const DATABASE_COMMANDS: [&str; 19] = [
@@ -55,27 +58,22 @@ pub(crate) fn hints_name_a_database() -> bool {
     DATABASE.with_borrow(Option::is_some)
 }
 
-/// Adds those options to the commands in a message, which would otherwise change the default cluster.
-pub(crate) fn with_cluster_options(message: &str) -> String {
-    let Some((reason, commands)) = message.split_once(LEAD) else { return message.into() };
-    let options = OPTIONS.lock().clone();
-    let mut commands = commands.to_string();
-    for next in [" && ddb ", ", then ddb "] {
-        commands = commands.replace(next, &format!("{next}{options}"));
-    }
-    format!("{reason}{LEAD}{options}{commands}")
+/// Adds those options to the commands in a hint, which would otherwise change the default cluster.
+pub(crate) fn with_cluster_options(hint: &str) -> String {
+    insert_options(hint, &OPTIONS.lock(), is_cluster_command)
 }
 
 /// Adds `--database` to the commands in a hint, which would otherwise act on `default`.
 pub(crate) fn with_database_option(hint: &str) -> String {
     match DATABASE.with_borrow(Clone::clone).filter(|_| !hint.contains("--all-databases")) {
-        Some(name) => insert_option(hint, &format!("--database {name} ")),
+        Some(name) => insert_options(hint, &format!("--database {name} "), is_database_command),
         None => hint.into(),
     }
 }
 
-/// Inserts an option into each of the `DATABASE_COMMANDS`. Text in quotes is the user's data, and stays as it is.
-fn insert_option(hint: &str, option: &str) -> String {
+/// Inserts options into each command that `needs_them`, by the text before it and its arguments. Text in quotes is the
+/// user's data, and stays as it is.
+fn insert_options(hint: &str, options: &str, needs_them: fn(&str, &str) -> bool) -> String {
     let (mut result, mut copied) = (String::new(), 0);
     let (mut quote, mut previous) = (None, ' ');
     for (at, character) in hint.char_indices() {
@@ -83,9 +81,13 @@ fn insert_option(hint: &str, option: &str) -> String {
             (Some(open), _) if open == character => quote = None,
             // An apostrophe follows a letter.
             (None, '\'' | '"') if !previous.is_alphanumeric() && previous != '\\' => quote = Some(character),
-            (None, _) if matches!(previous, ' ' | '(') && is_database_command(&hint[at..]) => {
+            (None, _)
+                if matches!(previous, ' ' | '(')
+                    && let Some(arguments) = hint[at..].strip_prefix(PROGRAM)
+                    && needs_them(&hint[..at], arguments) =>
+            {
                 result += &hint[copied..at + PROGRAM.len()];
-                result += option;
+                result += options;
                 copied = at + PROGRAM.len();
             }
             _ => {}
@@ -95,11 +97,16 @@ fn insert_option(hint: &str, option: &str) -> String {
     result + &hint[copied..]
 }
 
-/// Whether a text begins with such a command. Punctuation after its name shows that it is only mentioned.
-fn is_database_command(text: &str) -> bool {
-    let Some(words) = text.strip_prefix(PROGRAM) else { return false };
-    let mut arguments = DATABASE_COMMANDS.iter().filter_map(|name| words.strip_prefix(name));
-    arguments.any(|rest| rest.is_empty() || rest.starts_with(' '))
+/// Whether the user is told to run a command that names no node itself.
+fn is_cluster_command(before: &str, arguments: &str) -> bool {
+    let continues = before.contains(LEAD) && CONTINUATIONS.iter().any(|word| before.ends_with(word));
+    (before.ends_with(LEAD) || continues) && !arguments.starts_with("-e ")
+}
+
+/// Whether it is one of the `DATABASE_COMMANDS`. Punctuation after its name shows that it is only mentioned.
+fn is_database_command(_before: &str, arguments: &str) -> bool {
+    let mut rests = DATABASE_COMMANDS.iter().filter_map(|name| arguments.strip_prefix(name));
+    rests.any(|rest| rest.is_empty() || rest.starts_with(' '))
 }
 
 #[cfg(test)]
@@ -117,7 +124,18 @@ mod tests {
             "ddb user grant sara shop/read, ddb database undrop shop, ddb status, ddb tables",
             "run it outside of ddb txn, or see node-1.ddb backup",
         ] {
-            assert_eq!(insert_option(&wanted.replace("-D ", ""), "-D "), wanted);
+            assert_eq!(insert_options(&wanted.replace("-D ", ""), "-D ", is_database_command), wanted);
+        }
+    }
+
+    #[test]
+    fn only_commands_to_run_name_the_cluster() {
+        for wanted in [
+            "first run: ddb -C table move a && ddb -C table move b, then ddb -C status; ddb help says more",
+            "did you mean \"run: ddb status\"?",
+            "on its machine run: ddb -e node-2 config pull",
+        ] {
+            assert_eq!(insert_options(&wanted.replace("-C ", ""), "-C ", is_cluster_command), wanted);
         }
     }
 }
