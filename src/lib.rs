@@ -70,8 +70,9 @@ pub mod protocol {
     pub use ddb_protocol::{
         AuthBody, AuthInfo, BadLine, Changed, Command, CommandList, CreatedTable, CreatedToken, DatabaseInfo, Explain,
         ForeignKeyInfo, HistoryInfo, Imported, IndexInfo, Led, LineFormat, LoggedIn, Login, MoveRequest, NamedSql,
-        NewShard, Outcome, Page, PlainInfo, RefusalInfo, Replaced, RowObject, RowVersion, ShardsChanged, SlowRequest,
-        SlowRequests, SqlResults, StatementResult, TableInfo, TableList, TokenBody, TokenInfo, TokenList, Transacted,
-        TypeChange, Undo, UndoProgress, Undone, UserBody, UserInfo, UserList, VersionList, Whoami, Written,
+        NewShard, Outcome, Page, PlainInfo, ProfileInfo, RefusalInfo, Replaced, RevertedTable, RowObject, RowVersion,
+        ShardsChanged, SlowRequest, SlowRequests, SqlResults, StatementResult, TableInfo, TableList, TokenBody,
+        TokenInfo, TokenList, Transacted, TypeChange, Undo, UndoPreview, UndoProgress, Undone, UserBody, UserInfo,
+        UserList, VersionList, Whoami, Written,
     };
 }

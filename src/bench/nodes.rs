@@ -58,16 +58,10 @@ impl Nodes {
             given_hosts: Vec::new(),
             prefix: String::new(),
             table: table.into(),
-            level: if level == Level::Stale { "stale" } else { "linearizable" },
+            level: level.name(),
             streams: 1,
             trunks,
         })
-    }
-
-    /// The same nodes, read at the level of this name.
-    #[must_use]
-    pub fn with_level(self, level: &'static str) -> Nodes {
-        Nodes { level, ..self }
     }
 
     /// The same nodes, with the table in this named database.

@@ -18,14 +18,13 @@ use crate::terminal::{Pages, output, painted, style};
 use ddb_client::{Client, Credential, Endpoint, Warnings};
 use ddb_config::Config;
 use ddb_model::{Code, DEFAULT_DATABASE, Level, Value};
-use ddb_protocol::ReadLevel;
 
 /// The default timeout of a command.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The client of the previous command, and its parameters.
 pub(crate) type Pool = Rc<RefCell<Option<(PoolKey, Client)>>>;
-type PoolKey = (Vec<Endpoint>, Option<String>, ReadLevel, Option<SavedContext>);
+type PoolKey = (Vec<Endpoint>, Option<String>, Level, Option<SavedContext>);
 
 /// The context of a command.
 #[derive(Clone)]
@@ -41,7 +40,7 @@ pub(crate) struct Context {
     /// Whether to print less.
     pub(crate) quiet: bool,
     /// The read level.
-    pub(crate) level: ReadLevel,
+    pub(crate) level: Level,
     /// Whether the format was given on the command line.
     pub(crate) format_given: bool,
     /// How many words of the command line come after `--`.
@@ -178,22 +177,17 @@ impl Context {
     /// As `reach`.
     pub(crate) async fn reach_members(&self, source: &Client, members: &[Endpoint]) -> Result<Client, CliError> {
         let login = self.login(members)?;
-        Ok(self.client_of(members, login, source.timeout(), Level::Stale.into())?.learned_from(source).await)
+        Ok(self.client_of(members, login, source.timeout(), Level::Stale)?.learned_from(source).await)
     }
 
     /// A client of the selected database at these nodes, with their login.
     ///
     /// # Errors
     /// The token cannot be read, or would cross a network without TLS.
-    pub(crate) fn reach(
-        &self,
-        endpoints: &[Endpoint],
-        timeout: Duration,
-        level: impl Into<ReadLevel>,
-    ) -> Result<Client, CliError> {
+    pub(crate) fn reach(&self, endpoints: &[Endpoint], timeout: Duration, level: Level) -> Result<Client, CliError> {
         let login = self.login(endpoints)?;
         self.check_private(login.as_ref(), endpoints)?;
-        self.client_of(endpoints, login, timeout, level.into())
+        self.client_of(endpoints, login, timeout, level)
     }
 
     fn client_of(
@@ -201,14 +195,14 @@ impl Context {
         endpoints: &[Endpoint],
         login: Option<Credential>,
         timeout: Duration,
-        level: ReadLevel,
+        level: Level,
     ) -> Result<Client, CliError> {
         let trusted = self.trusted(endpoints)?;
         let read_only = self.cluster.context()?.filter(|context| context.read_only);
         let database = self.cluster.database()?.filter(|name| name != DEFAULT_DATABASE);
         let endpoints: Vec<Endpoint> = endpoints.iter().map(|node| node.with_database(database.as_deref())).collect();
-        let client = Client::trusting(trusted.as_deref(), &endpoints, timeout, Level::default())?;
-        let client = client.with_level(level).with_login(login).insecure(self.is_insecure());
+        let client = Client::trusting(trusted.as_deref(), &endpoints, timeout, level)?;
+        let client = client.with_login(login).insecure(self.is_insecure());
         let client = if self.has_cluster_option() { client } else { learned_endpoints::inherit(client) };
         Ok(client.read_only(read_only.map(|context| context.name.as_str())))
     }

@@ -16,7 +16,7 @@ use ddb_model::{
     Reloaded, Upgrade, VerifyReport, WriteOutcome,
 };
 use ddb_protocol::{
-    CreatedTable, ReadLevel, RowObject, TableInfo, TableList, Written, decode, encode_alter_table, encode_create_index,
+    CreatedTable, RowObject, TableInfo, TableList, Written, decode, encode_alter_table, encode_create_index,
     encode_create_table, encode_finish_upgrade, encode_insert, encode_row_body, index_path, row_path, table_path,
 };
 use ddb_tls::client_config;
@@ -42,7 +42,7 @@ pub struct Client {
     pub(super) is_timeout_default: bool,
     pub(super) deadline: Instant,
     pub(super) patience: Duration,
-    pub(super) level: ReadLevel,
+    pub(super) level: Level,
     /// Called once if a call takes long, with the reason.
     pub(super) tell: Option<fn(&str)>,
     /// Called with each remark on what a write has converted.
@@ -115,7 +115,7 @@ impl Client {
             is_timeout_default: false,
             deadline,
             patience,
-            level: level.into(),
+            level,
             tell: None,
             remark: None,
             warn: None,
@@ -196,14 +196,7 @@ impl Client {
     #[doc(hidden)]
     #[must_use]
     pub fn linearizable(&self) -> Client {
-        self.clone().with_level(ReadLevel::Linearizable)
-    }
-
-    /// The same client with another level.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_level(self, level: ReadLevel) -> Client {
-        Client { level, ..self }
+        Client { level: Level::Linearizable, ..self.clone() }
     }
 
     /// The time from its creation to its deadline.
@@ -463,7 +456,7 @@ impl Client {
     /// A request with the client's level.
     pub(super) fn at_level(&self, request: Request) -> Request {
         match self.level {
-            ReadLevel::Linearizable => request,
+            Level::Linearizable => request,
             level => request.param("level", level.name()),
         }
     }

@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::json::{write_number, write_text, write_value};
 use crate::rows::Exact;
 use crate::schema::{
-    ForeignKeyInfo, IndexInfo, NamedSql, TypeChange, checks, column_json, generated_columns, primary_key, triggers,
+    ForeignKeyInfo, IndexInfo, NamedSql, ProfileInfo, TypeChange, checks, column_json, generated_columns, primary_key,
+    triggers,
 };
 use ddb_model::{Code, ColumnSpec, ColumnType, Counts, Failure, ShardId, Table, Value};
 
@@ -222,6 +223,9 @@ pub struct TableInfo {
     pub bytes: Option<u64>,
     /// The revision of the last change to its schema.
     pub revision: u64,
+    /// How commands read its columns, in their order, if that was asked for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub profiles: Option<Vec<ProfileInfo>>,
 }
 
 mod row_count {
@@ -265,6 +269,7 @@ impl TableInfo {
             rows,
             bytes,
             revision: 0,
+            profiles: None,
         }
     }
 
@@ -294,6 +299,7 @@ impl TableInfo {
             rows,
             bytes: None,
             revision: table.revision,
+            profiles: None,
         }
     }
 

@@ -25,20 +25,20 @@ mod warnings;
 
 pub use admin::{
     AuthBody, AuthInfo, CreatedToken, DatabaseInfo, DatabaseInfoList, Led, LoggedIn, Login, MoveRequest, NewShard,
-    PlainInfo, RefusalInfo, ShardsChanged, SlowEntries, SlowEntry, SlowRequest, SlowRequests, TokenBody, TokenInfo,
-    TokenList, UserBody, UserInfo, UserList, Whoami, check_password, digest_text, encode_body, encode_finish_upgrade,
-    encode_request, login_end, mode_name, moment, parse_archive_confirmation, parse_digest, parse_finish_upgrade,
-    parse_leader_request, parse_members_request, parse_mode, parse_move, parse_new_database, parse_new_shard,
-    parse_secret, parse_shard_list, parse_undrop, token_end,
+    PlainInfo, RefusalInfo, ShardsChanged, SlowRequest, SlowRequests, TokenBody, TokenInfo, TokenList, UserBody,
+    UserInfo, UserList, Whoami, check_password, digest_text, encode_body, encode_finish_upgrade, encode_request,
+    login_end, mode_name, moment, parse_archive_confirmation, parse_digest, parse_finish_upgrade, parse_leader_request,
+    parse_members_request, parse_mode, parse_move, parse_new_database, parse_new_shard, parse_secret, parse_shard_list,
+    parse_undrop, token_end,
 };
 pub use answer::{BadLine, Changed, CreatedTable, Imported, Replaced, TableInfo, TableList, Written, decode};
 pub use error::{decode_failure, encode_failure};
 pub use history::{
-    ChangeLine, Command, CommandList, DroppedTable, FeedLine, HistoryAnswer, HistoryInfo, MigrationOptions, Moment,
-    RevertedTable, RevisionLine, RowVersion, ToldRow, Undo, UndoAnswer, UndoPreview, UndoProgress, UndoReport,
-    UndoRequest, Undone, VersionList, Why, bookmark, close_changes, close_rows, decode_feed_line, decode_versions,
-    feed_end, feed_failure, open_changes, open_rows, parse_history_limits, span_text, write_altered_table,
-    write_changed_row, write_changed_table, write_table_row, write_version,
+    ChangeLine, Command, CommandList, DroppedTable, FeedLine, HistoryInfo, Moment, RevertedTable, RevisionLine,
+    RowVersion, ToldRow, Undo, UndoPreview, UndoProgress, Undone, VersionList, Why, bookmark, close_changes,
+    close_rows, decode_feed_line, decode_versions, feed_end, feed_failure, open_changes, open_rows,
+    parse_history_limits, span_text, write_altered_table, write_changed_row, write_changed_table, write_table_row,
+    write_version,
 };
 pub use idempotency_key::{idempotency_key, key_text, sql_key};
 pub use lines::{
@@ -56,8 +56,8 @@ pub use rows::{
     parse_transaction_line, write_row,
 };
 pub use schema::{
-    ForeignKeyInfo, IndexInfo, NamedSql, ProfileInfo, ProfiledTable, TypeChange, decode_profiles, encode_alter_table,
-    encode_create_index, encode_rename_table, index_path, parse_alter_table, parse_create_index,
+    ForeignKeyInfo, IndexInfo, NamedSql, ProfileInfo, TypeChange, encode_alter_table, encode_create_index,
+    encode_rename_table, index_path, parse_alter_table, parse_create_index,
 };
 pub use sql::{
     DryRun, LockStatus, SqlLine, SqlRequest, SqlResults, SqlSettings, SqlShape, SqliteTypesSetting, StatementResult,
@@ -65,7 +65,7 @@ pub use sql::{
     encode_sql_answer, encode_sql_results, parse_sql, parse_sql_params,
 };
 pub use url::{
-    ReadLevel, decode_segment, encode_segment, format_duration, level_name, parse_duration, parse_level,
-    replacement_path, row_path, table_path,
+    decode_segment, encode_segment, format_duration, parse_duration, parse_level, replacement_path, row_path,
+    table_path,
 };
 pub use warnings::{Notices, append_warnings, decode_warnings};

@@ -34,72 +34,15 @@ pub fn format_duration(duration: Duration) -> String {
     format!("{}ms", duration.as_millis())
 }
 
-/// Parses a level: `linearizable` or `stale`.
+/// Parses the name of a level.
 ///
 /// # Errors
 /// `bad_request` for anything else.
 pub fn parse_level(text: &str) -> Result<Level, Failure> {
-    match text {
-        "linearizable" => Ok(Level::Linearizable),
-        "stale" => Ok(Level::Stale),
-        _ => Err(not_a_level(text).hint("levels are linearizable and stale")),
-    }
-}
-
-/// The name of a level.
-pub fn level_name(level: Level) -> &'static str {
-    match level {
-        Level::Linearizable => "linearizable",
-        Level::Stale => "stale",
-    }
-}
-
-/// A level that a client can choose. `Level` is released, and so cannot get a variant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReadLevel {
-    /// `Level::Linearizable`.
-    Linearizable,
-    /// The same, except that the leader does not ask a quorum while it has its lease.
-    Leader,
-    /// `Level::Stale`.
-    Stale,
-}
-
-impl ReadLevel {
-    /// All, the strongest first.
-    pub const ALL: [ReadLevel; 3] = [ReadLevel::Linearizable, ReadLevel::Leader, ReadLevel::Stale];
-
-    /// Parses its name.
-    ///
-    /// # Errors
-    /// `bad_request` for anything else.
-    pub fn parse(text: &str) -> Result<ReadLevel, Failure> {
-        let level = ReadLevel::ALL.into_iter().find(|level| level.name() == text);
-        level.ok_or_else(|| not_a_level(text).hint("levels are linearizable, leader and stale"))
-    }
-
-    /// Its name.
-    pub fn name(self) -> &'static str {
-        if self == ReadLevel::Leader { "leader" } else { level_name(self.without_lease()) }
-    }
-
-    /// The level of the reads for which the leader's lease does not count.
-    pub fn without_lease(self) -> Level {
-        if self == ReadLevel::Stale { Level::Stale } else { Level::Linearizable }
-    }
-}
-
-impl From<Level> for ReadLevel {
-    fn from(level: Level) -> ReadLevel {
-        match level {
-            Level::Linearizable => ReadLevel::Linearizable,
-            Level::Stale => ReadLevel::Stale,
-        }
-    }
-}
-
-fn not_a_level(text: &str) -> Failure {
-    Failure::new(Code::BadRequest, format!("\"{}\" is not a level", excerpt(text, 40)))
+    Level::ALL.into_iter().find(|level| level.name() == text).ok_or_else(|| {
+        Failure::new(Code::BadRequest, format!("\"{}\" is not a level", excerpt(text, 40)))
+            .hint("levels are linearizable, leader and stale")
+    })
 }
 
 /// Percent-encodes a name for a path or a query value.
@@ -189,11 +132,8 @@ mod tests {
 
     #[test]
     fn levels_come_back() {
-        for level in [Level::Linearizable, Level::Stale] {
-            assert_eq!(parse_level(level_name(level)), Ok(level));
-        }
-        for level in ReadLevel::ALL {
-            assert_eq!(ReadLevel::parse(level.name()), Ok(level));
+        for level in Level::ALL {
+            assert_eq!(parse_level(level.name()), Ok(level));
         }
         assert_eq!(parse_level("strong").map_err(|f| f.code), Err(Code::BadRequest));
     }

@@ -10,7 +10,9 @@ use super::access::Credentials;
 use super::observe::{AuditEvent, AuditLevel, Operation, Trace, Wait, auth_method};
 use super::request::{Destination, Route, store_failure};
 use super::state::Service;
-use ddb_model::{Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Requester, ShardId, Token, Write};
+use ddb_model::{
+    Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Level, Requester, ShardId, Token, Write,
+};
 use ddb_replication::{Group, ReadWant};
 use ddb_secrets::digest_of;
 use ddb_shards::{Caller, Freshness, Propose};
@@ -29,10 +31,8 @@ pub struct Session {
     pub(super) requester: Requester,
     /// Its token when the operation was admitted. The operation itself may revoke it.
     token: Option<Arc<Token>>,
-    /// How fresh its reads must be.
+    /// How fresh its reads must be. The level `leader` counts only for queries; other reads are then linearizable.
     pub consistency: ReadWant,
-    /// Whether its queries have the level `leader`. All other reads follow `consistency`.
-    pub uses_leader_lease: bool,
     /// The time for an operation that becomes a large transaction, if its deadline gives less. With `None` it is deferred:
     /// its sender does not expect a long wait, and is told to ask again.
     pub large_timeout: Option<Duration>,
@@ -89,7 +89,6 @@ impl Session {
             requester: Requester::default(),
             token: None,
             consistency: ReadWant::default(),
-            uses_leader_lease: false,
             large_timeout: Some(Duration::ZERO),
             refuses_misfits: false,
             refuses_generated: false,
@@ -224,7 +223,7 @@ impl Session {
 
     /// Whether its reads need no quorum.
     pub(super) fn is_stale(&self) -> bool {
-        self.consistency.level == ddb_model::Level::Stale && self.consistency.min_revision.is_none()
+        self.consistency.level == Level::Stale && self.consistency.min_revision.is_none()
     }
 
     pub(super) fn group(&self) -> &Group {
@@ -255,7 +254,7 @@ impl Session {
     pub(super) async fn read_for_query(&self, deadline: Instant) -> Result<View, Failure> {
         let spans_shards = self.service.is_sharded()
             && (self.consistency.min_revision.is_some() || !matches!(self.route.destination, Destination::Local));
-        if !self.uses_leader_lease || spans_shards {
+        if self.consistency.level != Level::Leader || spans_shards {
             return self.read_unfiltered(self.consistency, deadline).await;
         }
         let read = self.group().read_at_leader_level(&self.requester, self.consistency, deadline);

@@ -9,7 +9,8 @@ use clap::{ArgMatches, Args, FromArgMatches as _, ValueEnum};
 
 use crate::print::Format;
 use ddb_ingest::decimal;
-use ddb_protocol::{ReadLevel, parse_duration};
+use ddb_model::Level;
+use ddb_protocol::{parse_duration, parse_level};
 
 /// When to use colours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -79,7 +80,7 @@ pub(crate) struct Global {
     /// How fresh reads are: linearizable (they see every acknowledged write), leader or stale
     #[arg(long, global = true, env = "DDB_LEVEL", hide_env_values = true)]
     #[arg(value_name = "LEVEL", value_parser = level, default_value = "linearizable")]
-    pub(crate) level: ReadLevel,
+    pub(crate) level: Level,
 
     /// The configuration file [default: ./config.json; for client commands then /etc/ddb/config.json]
     #[arg(long, global = true, env = "DDB_CONFIG", hide_env_values = true, value_name = "FILE")]
@@ -196,8 +197,8 @@ pub(crate) fn passing_over_empty(command: clap::Command) -> clap::Command {
     })
 }
 
-fn level(text: &str) -> Result<ReadLevel, String> {
-    ReadLevel::parse(text).map_err(|failure| failure.hint.unwrap_or(failure.message))
+fn level(text: &str) -> Result<Level, String> {
+    parse_level(text).map_err(|failure| failure.hint.unwrap_or(failure.message))
 }
 
 /// Parses a duration, also in hours or days.

@@ -20,8 +20,7 @@ use crate::terminal::output;
 use ddb_bench as bench;
 use ddb_bench::{Access, Nodes, Outcome, Plan, Process, Progress, Spread, Stop, Via, Workload};
 use ddb_client::{Client, Endpoint};
-use ddb_model::{ClusterStatus, Code, ColumnSpec, IndexSpec, NodeStatus, Value, shell_word};
-use ddb_protocol::ReadLevel;
+use ddb_model::{ClusterStatus, Code, ColumnSpec, IndexSpec, Level, NodeStatus, Value, shell_word};
 use ddb_tls::{Connector, client_config};
 
 /// The timeout of requests besides the load, such as creating the table.
@@ -139,9 +138,8 @@ async fn begin(args: &Args, context: &Context) -> Result<Run, CliError> {
     let mut status = with_nodes_of(&args.shards, client.status().await?);
     let unused = retain_verified(&mut status, &client, context).await?;
     let access = access(&status, args.streams > 1, context)?;
-    let nodes = Nodes::of(&status, args.to, &args.table, context.level.without_lease());
-    let nodes =
-        nodes.map_err(|why| no_nodes(&[&[why], &unused[..]].concat().join("; ")))?.with_level(context.level.name());
+    let nodes = Nodes::of(&status, args.to, &args.table, context.level);
+    let nodes = nodes.map_err(|why| no_nodes(&[&[why], &unused[..]].concat().join("; ")))?;
     unused.iter().for_each(|reason| context.warn(reason));
     let endpoints: Vec<Endpoint> = client.endpoints().iter().map(|endpoint| endpoint.with_database(None)).collect();
     let given = endpoints.iter().filter(|endpoint| client.is_given(endpoint)).map(Endpoint::as_str);
@@ -250,7 +248,7 @@ fn plan(args: &Args, context: &Context) -> Plan {
         keys: args.keys,
         spread: args.spread,
         value_bytes: args.value_size as usize,
-        level: context.level.without_lease(),
+        level: context.level,
         seed: args.seed,
     }
 }
@@ -312,7 +310,7 @@ async fn watch(progress: &Progress, context: &Context) {
     }
 }
 
-fn view(args: &Args, plan: &Plan, level: ReadLevel, outcome: &Outcome, nodes_cpu: Option<f64>) -> View {
+fn view(args: &Args, plan: &Plan, level: Level, outcome: &Outcome, nodes_cpu: Option<f64>) -> View {
     let per_10k = |seconds: f64| seconds * 10_000.0 / (outcome.requests.max(1) as f64);
     let latency = outcome.latency;
     let document = json!({

@@ -226,12 +226,12 @@ pub(crate) async fn as_of(client: Client, at: Option<&str>, context: &Context) -
     let Some(at) = at else { return Ok(client) };
     let at = moment(at)?;
     let parsed = Moment::parse(&at)?;
-    let answer = client.history_answer(Some(at.as_str())).await;
+    let answer = client.history(Some(at.as_str())).await;
     let sharded_now_ms = match &answer {
         Ok(answer) => answer.sharded_now_ms,
         // The history of another shard may reach further back than that of shard 0.
         Err(ClientError::Failed { failure, .. }) if failure.code == Code::Compacted => {
-            client.history_answer(None).await?.sharded_now_ms
+            client.history(None).await?.sharded_now_ms
         }
         Err(_) => None,
     };
@@ -243,7 +243,7 @@ pub(crate) async fn as_of(client: Client, at: Option<&str>, context: &Context) -
         context.note(&format!("as of {}", local(&time)));
         return Ok(client.at(Some(time)));
     }
-    let info = answer?.info;
+    let info = answer?;
     let time = info.time.as_deref().map(|time| format!(", written at {}", local(time))).unwrap_or_default();
     context.note(&format!("as of revision {}{time}", info.revision));
     Ok(client.at(Some(info.revision.to_string())).collecting(context.deferred_warnings.clone()))

@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Layout, View, number, text};
 use ddb_model::Value;
-use ddb_protocol::{SlowEntries, SlowRequest};
+use ddb_protocol::{SlowRequest, SlowRequests};
 
 const EXAMPLES: &str = "\
 Each node remembers its last 100 requests that took longer than slow_ms in its
@@ -43,15 +43,15 @@ const COLUMNS: [&str; 13] = [
 const SPARE: [&str; 8] = ["status", "body_ms", "quorum_ms", "write_ms", "columns", "shown", "access", "node"];
 
 pub(crate) async fn run(context: &Context) -> Result<(), CliError> {
-    let nodes =
-        each_node::ask(each_node::all(context).await?, context, async |client| client.slow_entries().await).await?;
-    let entries = SlowEntries::merge(nodes);
-    let title = if entries.is_empty() { "no request took long" } else { "requests that took long, the last one first" };
-    let mut view = View::list(&COLUMNS, entries.iter().map(|entry| row(&entry.request)).collect());
-    if entries.iter().any(|entry| entry.database.is_some()) {
+    let nodes = each_node::ask(each_node::all(context).await?, context, async |client| client.slow().await).await?;
+    let requests = SlowRequests::merge(nodes);
+    let title =
+        if requests.is_empty() { "no request took long" } else { "requests that took long, the last one first" };
+    let mut view = View::list(&COLUMNS, requests.iter().map(row).collect());
+    if requests.iter().any(|request| request.database.is_some()) {
         view.columns.push("database".into());
-        for (row, entry) in view.rows.iter_mut().zip(entries) {
-            row.push(entry.database.map_or(Value::Null, text));
+        for (row, request) in view.rows.iter_mut().zip(requests) {
+            row.push(request.database.map_or(Value::Null, text));
         }
     }
     context.show(&view.layout(Layout::Titled(title.into())).sparing(&SPARE))

@@ -18,10 +18,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Format, Layout, View, bytes, escape, number, plural, text, value_text};
 use ddb_model::{Code, ColumnSpec, ColumnType, Value};
-use ddb_protocol::{
-    CreatedTable, DroppedTable, ForeignKeyInfo, ProfileInfo, ProfiledTable, TableInfo, TableList, decode,
-    decode_profiles,
-};
+use ddb_protocol::{CreatedTable, DroppedTable, ForeignKeyInfo, ProfileInfo, TableInfo, TableList, decode};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -294,9 +291,9 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
     } else {
         client.table_json(Some(name)).await?
     };
-    let profiles = decode_profiles(body.get().as_bytes())?.filter(|profiles| !profiles.is_empty());
-    let (table, json): (TableInfo, serde_json::Value) =
-        (decode(body.get().as_bytes())?, decode(body.get().as_bytes())?);
+    let json: serde_json::Value = decode(body.get().as_bytes())?;
+    let mut table: TableInfo = decode(body.get().as_bytes())?;
+    table.profiles.take_if(|profiles| profiles.is_empty());
     let rows = table.columns.iter().enumerate().map(|(index, column)| {
         let kind = unknown_type(&json, index).map_or_else(|| column.kind.to_string(), String::from);
         let declared = column
@@ -314,11 +311,10 @@ async fn show(name: &str, context: &Context) -> Result<(), CliError> {
         vec![text(&column.name), text(kind), text(constraints.trim_start())]
     });
     let mut view = View::list(&["column", "type", "constraints"], rows.collect()).layout(Layout::Titled(title(&table)));
-    if let Some(profiles) = profiles.as_ref().filter(|_| context.format == Format::Table) {
+    if let Some(profiles) = table.profiles.as_ref().filter(|_| context.format == Format::Table) {
         add_descriptions(&mut view, &table, profiles);
     }
-    let profiled = ProfiledTable { table: &table, profiles };
-    context.show(&if has_unknown_type(&table, &json) { view.json(&body) } else { view.json(&profiled) })
+    context.show(&if has_unknown_type(&table, &json) { view.json(&body) } else { view.json(&table) })
 }
 
 /// Adds to the list of a table's columns how commands read each of them.

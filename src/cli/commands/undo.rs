@@ -8,7 +8,7 @@ use crate::error::{CliError, usage};
 use crate::print::{Layout, View, escape, number, plural};
 use crate::process::signals::Signals;
 use crate::terminal::Progress;
-use ddb_protocol::{MigrationOptions, Undo, UndoAnswer, UndoPreview, UndoProgress, UndoReport, UndoRequest};
+use ddb_protocol::{Undo, UndoPreview, UndoProgress, Undone};
 
 /// How long a finished command waits to learn whether it can be undone.
 const SUGGESTION_TIMEOUT: Duration = Duration::from_secs(2);
@@ -75,41 +75,47 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         let bad = || usage(format!("\"{word}\" is not a revision"), "write ddb undo 42, or ddb undo 42..57");
         word.parse::<u64>().ok().filter(|revision| *revision > 0).ok_or_else(bad)
     };
-    let mut undo =
-        Undo { table: args.table, by: args.by, on_conflict: Some(args.on_conflict), dry_run: true, ..Undo::default() };
+    let mut undo = Undo {
+        table: args.table,
+        by: args.by,
+        on_conflict: Some(args.on_conflict),
+        dry_run: true,
+        schema: true,
+        sql: args.sql,
+        discard_new: args.discard_new,
+        migration: args.migration,
+        ..Undo::default()
+    };
     match args.revision.split_once("..") {
         Some((from, to)) => (undo.from, undo.to) = (Some(number_of(from)?), Some(number_of(to)?)),
         None => undo.revision = Some(number_of(&args.revision)?),
     }
-    let options =
-        MigrationOptions { schema: true, sql: args.sql, discard_new: args.discard_new, migration: args.migration };
-    let mut request = UndoRequest { undo, options };
     if args.sql {
-        return print_script(send(&request, context).await?, context);
+        return print_script(send(&undo, context).await?, context);
     } else if !args.dry_run && !context.is_confirmed(args.yes) {
-        let planned = send(&request, context).await?;
+        let planned = send(&undo, context).await?;
         if context.is_interactive() {
             show_preview(&planned, context);
         }
-        context.confirm(&describe_report(&planned, false), args.yes)?;
+        context.confirm(&describe(&planned, false), args.yes)?;
     }
-    request.undo.dry_run = args.dry_run;
-    let report = send(&request, context).await?;
+    undo.dry_run = args.dry_run;
+    let report = send(&undo, context).await?;
     show_preview(&report, context);
-    if report.answer.done.rows == 0 && report.answer.tables.is_empty() && report.schema_changes.is_none() {
+    if report.rows == 0 && report.tables.is_empty() && report.schema_changes.is_none() {
         context
             .warn("no rows to revert; undo does not revert settings, or constraints and indexes of ddb's own tables");
     }
-    let (done, would) = (report.answer.done, if args.dry_run { "would " } else { "" });
-    let sentence = format!("{would}{} (revision {})", describe_report(&report, !args.dry_run), done.revision);
+    let would = if args.dry_run { "would " } else { "" };
+    let sentence = format!("{would}{} (revision {})", describe(&report, !args.dry_run), report.revision);
     let mut columns = vec!["rows", "transactions", "revision"];
-    let mut row = vec![number(done.rows), number(done.transactions), number(done.revision)];
+    let mut row = vec![number(report.rows), number(report.transactions), number(report.revision)];
     columns.extend(report.schema_changes.map(|_| "schema_changes"));
     row.extend(report.schema_changes.map(number));
     context.done(&View::single(&columns, row).layout(Layout::Sentence(sentence)))
 }
 
-fn print_script(report: UndoReport, context: &Context) -> Result<(), CliError> {
+fn print_script(report: Undone, context: &Context) -> Result<(), CliError> {
     let script = report.sql.unwrap_or_default();
     if context.wants_plain_values() {
         return crate::terminal::output::result(&script);
@@ -121,7 +127,7 @@ fn print_script(report: UndoReport, context: &Context) -> Result<(), CliError> {
 pub(super) async fn suggest(revision: u64, context: &Context) {
     let undo = Undo { revision: Some(revision), dry_run: true, ..Undo::default() };
     if let Ok(client) = context.client().map(|client| client.warning(|_| {}))
-        && let Ok(Ok(answer)) = tokio::time::timeout(SUGGESTION_TIMEOUT, client.undo_with_tables(&undo, drop)).await
+        && let Ok(Ok(answer)) = tokio::time::timeout(SUGGESTION_TIMEOUT, client.undo_reporting(&undo, drop)).await
         && !answer.tables.is_empty()
     {
         context.note(&format!("to {}: ddb undo {revision}", describe(&answer, false)));
@@ -129,45 +135,40 @@ pub(super) async fn suggest(revision: u64, context: &Context) {
 }
 
 /// Shows on stderr when the changes were written, their tables, and the first rows.
-fn show_preview(UndoReport { answer, schema_changes, .. }: &UndoReport, context: &Context) {
-    let Some(UndoPreview { time, by, tables, rows }) = &answer.preview else { return };
+fn show_preview(report: &Undone, context: &Context) {
+    let Some(UndoPreview { time, by, tables, rows }) = &report.preview else { return };
     let by = by.as_ref().map_or(String::new(), |user| format!(" by {user}"));
-    if schema_changes.is_some() {
+    if report.schema_changes.is_some() {
         context.note(&format!("migrated at {}{by}; to revert that:", crate::arguments::local(time)));
         return rows.iter().for_each(|line| context.note(&format!("  {}", escape(line))));
-    } else if answer.done.rows == 0 {
+    } else if report.rows == 0 {
         return;
     }
     let tables: Vec<String> =
         tables.iter().map(|(table, rows)| format!("{} of {table}", plural(*rows, "row"))).collect();
     context.note(&format!("written at {}{by}: {}", crate::arguments::local(time), tables.join(", ")));
     rows.iter().for_each(|row| context.note(&format!("  {row}")));
-    if let more @ 1.. = answer.done.rows.saturating_sub(rows.len() as u64) {
+    if let more @ 1.. = report.rows.saturating_sub(rows.len() as u64) {
         context.note(&format!("  and {more} more"));
     }
 }
 
-/// As `describe`, also for a migration.
-fn describe_report(report: &UndoReport, is_done: bool) -> String {
-    let Some(changes) = report.schema_changes else { return describe(&report.answer, is_done) };
-    let revert = if is_done { "reverted" } else { "revert" };
-    format!("{revert} {} and {}", plural(changes, "schema change"), plural(report.answer.done.rows, "row"))
-}
-
 /// What an undo does, or has done.
-fn describe(UndoAnswer { done, tables, .. }: &UndoAnswer, is_done: bool) -> String {
-    let rows = plural(done.rows, "row");
+fn describe(report: &Undone, is_done: bool) -> String {
+    let rows = plural(report.rows, "row");
     let (revert, bring) = if is_done { ("reverted", "brought") } else { ("revert", "bring") };
-    match tables.as_slice() {
+    if let Some(changes) = report.schema_changes {
+        return format!("{revert} {} and {rows}", plural(changes, "schema change"));
+    }
+    match report.tables.as_slice() {
         [] => format!("{revert} {rows}"),
         [table] => format!("{bring} back table {table} with {rows}"),
-        _ => format!("{bring} back tables {} with {rows}", tables.join(", ")),
+        tables => format!("{bring} back tables {} with {rows}", tables.join(", ")),
     }
 }
 
 /// Sends the request, with its progress on a terminal. If a signal ends it, it says how far it came.
-async fn send(request: &UndoRequest, context: &Context) -> Result<UndoReport, CliError> {
-    let undo = &request.undo;
+async fn send(undo: &Undo, context: &Context) -> Result<Undone, CliError> {
     let (client, mut progress) = (context.client()?, Progress::new(context, None));
     let last = Cell::new(0);
     let show = |UndoProgress { reverted, total }| {
@@ -184,7 +185,7 @@ async fn send(request: &UndoRequest, context: &Context) -> Result<UndoReport, Cl
         }
     };
     let done = tokio::select! {
-        done = client.undo_with_schema(request, show) => done.map_err(CliError::from),
+        done = client.undo_reporting(undo, show) => done.map_err(CliError::from),
         exit = interrupted => {
             let message = format!("interrupted after at least {}; run it again to continue", plural(last.get(), "row"));
             Err(CliError::Result { exit, message })

@@ -177,7 +177,7 @@ fn values(place: &CursorContext<'_>, arg: &Arg, current: &str, cluster: &dyn Clu
         }
         (_, "endpoints") => databases::addresses(current, cluster).unwrap_or_else(|| endpoints(current, cluster)),
         ("wait", "conditions") => conditions(current, cluster),
-        (_, "level") => ddb_protocol::ReadLevel::ALL.map(|level| Candidate::new(level.name(), "")).into(),
+        (_, "level") => ddb_model::Level::ALL.map(|level| Candidate::new(level.name(), "")).into(),
         ("help", "topic") => help_topics(place),
         _ => match arg.get_value_names() {
             Some([name]) if matches!(name.as_str(), "FILE" | "DEST" | "DIR" | "CMD") => files(current),

@@ -126,7 +126,7 @@ impl Cluster {
         let mut context = Context::new(self.global.as_ref()?);
         context.timeout = Some(TIMEOUT);
         // A stale read is sufficient, and works without a leader.
-        context.level = Level::Stale.into();
+        context.level = Level::Stale;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
         let answer = runtime.block_on(async {
             let client = context.client().ok()?;

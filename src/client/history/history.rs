@@ -7,8 +7,8 @@ use crate::error::ClientError;
 use crate::transport::{Request, Warnings};
 use ddb_model::{Code, Failure, WriteOutcome};
 use ddb_protocol::{
-    CommandList, DroppedTable, HistoryAnswer, HistoryInfo, MigrationOptions, TableInfo, Undo, UndoAnswer, UndoProgress,
-    UndoReport, UndoRequest, Undone, VersionList, decode, decode_failure, decode_versions, row_path, table_path,
+    CommandList, DroppedTable, HistoryInfo, TableInfo, Undo, UndoProgress, Undone, VersionList, decode, decode_failure,
+    decode_versions, row_path, table_path,
 };
 
 /// How often in a row an undo is sent again although it has not come further.
@@ -96,12 +96,6 @@ impl Client {
     /// # Errors
     /// As for every call.
     pub async fn history(&self, at: Option<&str>) -> Result<HistoryInfo, ClientError> {
-        self.history_answer(at).await.map(|answer| answer.info)
-    }
-
-    /// As `history`, with the rest of the answer.
-    #[doc(hidden)]
-    pub async fn history_answer(&self, at: Option<&str>) -> Result<HistoryAnswer, ClientError> {
         let request = self.get("/v1/history");
         self.ask(&if let Some(at) = at { request.param("at", at) } else { request }).await
     }
@@ -142,31 +136,12 @@ impl Client {
     ///
     /// # Errors
     /// As every call.
-    pub async fn undo_reporting(&self, undo: &Undo, report: impl FnMut(UndoProgress)) -> Result<Undone, ClientError> {
-        Ok(self.undo_with_tables(undo, report).await?.done)
-    }
-
-    /// As `undo_reporting`, with the names of the tables that it has brought back.
-    #[doc(hidden)]
-    pub async fn undo_with_tables(
+    pub async fn undo_reporting(
         &self,
         undo: &Undo,
-        report: impl FnMut(UndoProgress),
-    ) -> Result<UndoAnswer, ClientError> {
-        let undo = UndoRequest { undo: undo.clone(), options: MigrationOptions::default() };
-        Ok(self.undo_with_schema(&undo, report).await?.answer)
-    }
-
-    /// As `undo_with_tables`, for an undo that may revert a migration.
-    #[doc(hidden)]
-    pub async fn undo_with_schema(
-        &self,
-        whole @ UndoRequest { undo, options }: &UndoRequest,
         mut report: impl FnMut(UndoProgress),
-    ) -> Result<UndoReport, ClientError> {
+    ) -> Result<Undone, ClientError> {
         let mut request = undo_request(undo).header("accept", "application/x-ndjson".into());
-        request.body = serde_json::to_vec(whole).unwrap_or_default().into();
-        request.is_dry_run |= options.sql;
         // Any of its steps may be a large transaction.
         (request.is_large, request.omits_timeout) = (true, self.is_timeout_default);
         // The most rows that were reverted, and how many attempts have not come further.
@@ -240,6 +215,6 @@ fn unfinished(failure: Failure, reverted: u64) -> ClientError {
 
 fn undo_request(undo: &Undo) -> Request {
     let mut request = Request::write(Method::POST, "/v1/undo", serde_json::to_vec(undo).unwrap_or_default());
-    request.is_dry_run = undo.dry_run;
+    request.is_dry_run = undo.dry_run || undo.sql;
     request
 }

@@ -8,7 +8,7 @@ use crate::Client;
 use crate::error::ClientError;
 use crate::transport::Request;
 use ddb_model::{Failure, StoredFormat};
-use ddb_protocol::{ProfileInfo, TableInfo, decode, decode_profiles, table_path};
+use ddb_protocol::{ProfileInfo, TableInfo, decode, table_path};
 
 /// How long an endpoint may scan a table before another is tried in parallel.
 const HEDGE_AFTER: Duration = Duration::from_secs(10);
@@ -36,10 +36,10 @@ impl Client {
         whole: bool,
     ) -> Result<(TableInfo, Vec<(String, StoredFormat)>), ClientError> {
         let json = self.ask_with_profiles(self.schema_request(table)?, whole).await?;
-        let body = json.get().as_bytes();
+        let mut table: TableInfo = decode(json.get().as_bytes())?;
         let named = |profile: ProfileInfo| Some((profile.column, StoredFormat::parse(&profile.format?)?));
-        let profiles = decode_profiles(body)?.ok_or_else(|| Failure::internal("the node has sent no profiles"))?;
-        Ok((decode(body)?, profiles.into_iter().filter_map(named).collect()))
+        let profiles = table.profiles.take().ok_or_else(|| Failure::internal("the node has sent no profiles"))?;
+        Ok((table, profiles.into_iter().filter_map(named).collect()))
     }
 
     /// The same client, whose writes ask the nodes to refuse misfits instead of warning of them.

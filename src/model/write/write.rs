@@ -403,10 +403,27 @@ pub struct Proposal {
 
 /// How fresh a read has to be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[non_exhaustive]
 pub enum Level {
     /// It sees every write that was acknowledged before it began, on any node.
     #[default]
     Linearizable,
+    /// The same, except that the leader answers a query without asking a quorum while it has its lease.
+    Leader,
     /// It sees the current state of this node, without waiting, even without a quorum.
     Stale,
+}
+
+impl Level {
+    /// All, the strongest first.
+    pub const ALL: [Level; 3] = [Level::Linearizable, Level::Leader, Level::Stale];
+
+    /// Its name in requests.
+    pub fn name(self) -> &'static str {
+        match self {
+            Level::Linearizable => "linearizable",
+            Level::Leader => "leader",
+            Level::Stale => "stale",
+        }
+    }
 }

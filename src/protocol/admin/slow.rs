@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 /// A slow request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlowRequest {
+    /// Its database; `None` for `default`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database: Option<String>,
     /// The node that answered it.
     pub node: u64,
     /// When it ended: a timestamp in UTC.
@@ -54,34 +57,12 @@ pub struct SlowRequests {
     pub requests: Vec<SlowRequest>,
 }
 
-/// A slow request with its database.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SlowEntry {
-    /// `None` for `default`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub database: Option<String>,
-    /// The request.
-    #[serde(flatten)]
-    pub request: SlowRequest,
-}
-
-/// The same JSON as `SlowRequests`, with the databases.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SlowEntries {
-    /// The node.
-    pub node: u64,
-    /// The duration in milliseconds from which a request counts as slow; 0 if this is off.
-    pub slow_ms: u64,
-    /// The requests, the latest first.
-    pub requests: Vec<SlowEntry>,
-}
-
-impl SlowEntries {
+impl SlowRequests {
     /// The requests of several nodes, the last one first.
-    pub fn merge(nodes: Vec<SlowEntries>) -> Vec<SlowEntry> {
-        let mut entries: Vec<SlowEntry> = nodes.into_iter().flat_map(|node| node.requests).collect();
-        entries.sort_by_cached_key(|entry| Reverse(ddb_model::instant(&entry.request.time)));
-        entries
+    pub fn merge(nodes: Vec<SlowRequests>) -> Vec<SlowRequest> {
+        let mut requests: Vec<SlowRequest> = nodes.into_iter().flat_map(|node| node.requests).collect();
+        requests.sort_by_cached_key(|request| Reverse(ddb_model::instant(&request.time)));
+        requests
     }
 }
 
@@ -100,10 +81,10 @@ mod tests {
     fn requests_are_merged_by_their_instants_whatever_their_digits() {
         let node = |seconds: &str| {
             let request = SlowRequest { time: format!("2027-01-05T10:00:{seconds}Z"), ..SlowRequest::default() };
-            SlowEntries { node: 1, slow_ms: 1, requests: vec![SlowEntry { database: None, request }] }
+            SlowRequests { node: 1, slow_ms: 1, requests: vec![request] }
         };
-        let merged = SlowEntries::merge(["55", "55.65", "55.6"].map(node).into());
-        let seconds: Vec<&str> = merged.iter().map(|entry| &entry.request.time[17..]).collect();
+        let merged = SlowRequests::merge(["55", "55.65", "55.6"].map(node).into());
+        let seconds: Vec<&str> = merged.iter().map(|request| &request.time[17..]).collect();
         assert_eq!(seconds, ["55.65Z", "55.6Z", "55Z"]);
     }
 }

@@ -1,4 +1,4 @@
-//! The JSON of the history: commands, versions of a row, limits, and undo.
+//! The JSON of the history: commands, versions of a row, and limits.
 
 use serde::{Deserialize, Serialize};
 
@@ -108,14 +108,28 @@ pub struct HistoryInfo {
     /// The time of the last change up to that revision, if it is known. It differs in another history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<String>,
+    /// Whether dropped and replaced tables are retained, unless they are hashed.
+    pub retains_tables: bool,
+    /// The cluster's time in milliseconds since 1970, if it has shards. A time then has another revision in each shard.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sharded_now_ms: Option<u64>,
 }
 
 impl HistoryInfo {
     /// The limits and extent of a history; times are in milliseconds since 1970.
     pub fn new(limits: HistoryLimits, oldest: u64, since_ms: Option<u64>, bytes: u64) -> HistoryInfo {
-        let (keep, max_mb) = (span_text(limits.keep_ms), limits.max_bytes >> 20);
-        let since = since_ms.map(utc_ms);
-        HistoryInfo { keep, max_mb, oldest, since, bytes, revision: oldest, time: None, identity: None }
+        HistoryInfo {
+            keep: span_text(limits.keep_ms),
+            max_mb: limits.max_bytes >> 20,
+            oldest,
+            since: since_ms.map(utc_ms),
+            bytes,
+            revision: oldest,
+            time: None,
+            identity: None,
+            retains_tables: true,
+            sharded_now_ms: None,
+        }
     }
 
     /// The same, for a moment.
@@ -158,103 +172,6 @@ pub fn parse_history_limits(body: &[u8], now: HistoryLimits) -> Result<HistoryLi
     Ok(HistoryLimits { keep_ms, max_bytes })
 }
 
-/// What to revert.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Undo {
-    /// The whole command that wrote this revision.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub revision: Option<u64>,
-    /// The first revision to revert.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub from: Option<u64>,
-    /// The last revision to revert.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub to: Option<u64>,
-    /// Only changes of this table.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub table: Option<String>,
-    /// Only changes by this user.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub by: Option<String>,
-    /// For rows that have changed since: `error`, `skip` to leave them as they are, `update` to revert only the changed
-    /// columns, or `update,skip`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub on_conflict: Option<String>,
-    /// Whether to change nothing and only count.
-    #[serde(default)]
-    pub dry_run: bool,
-}
-
-impl Undo {
-    /// Parses the body of a request.
-    ///
-    /// # Errors
-    /// `bad_json`, or `bad_request` if it does not say what to revert.
-    pub fn parse(body: &[u8]) -> Result<Undo, Failure> {
-        let undo: Undo = read_object(body)?;
-        let bad = |message: &str| Err(Failure::new(Code::BadRequest, message.to_string()));
-        match (undo.revision, undo.from, undo.to) {
-            (Some(_), None, None) => {}
-            (None, Some(from), Some(to)) if 0 < from && from <= to => {}
-            _ => return bad("give \"revision\", or \"from\" and a \"to\" that is not smaller"),
-        }
-        match undo.on_conflict.as_deref() {
-            None | Some("error" | "skip" | "update" | "update,skip") => Ok(undo),
-            Some(_) => bad("\"on_conflict\" must be \"error\", \"skip\", \"update\" or \"update,skip\""),
-        }
-    }
-
-    /// Whether rows with a conflict are left as they are.
-    pub fn skips_conflicts(&self) -> bool {
-        matches!(self.on_conflict.as_deref(), Some("skip" | "update,skip"))
-    }
-
-    /// Whether only the changed columns of updated rows are reverted.
-    pub fn merges_columns(&self) -> bool {
-        matches!(self.on_conflict.as_deref(), Some("update" | "update,skip"))
-    }
-}
-
-/// The result of an undo.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Undone {
-    /// The number of reverted rows.
-    pub rows: u64,
-    /// The number of transactions.
-    pub transactions: u64,
-    /// The revision of the last transaction, or the current one if there was none.
-    pub revision: u64,
-}
-
-/// The answer to an undo.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UndoAnswer {
-    /// What it has done.
-    #[serde(flatten)]
-    pub done: Undone,
-    /// The dropped or replaced tables that it has brought back.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub tables: Vec<String>,
-    /// What a dry run would revert.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub preview: Option<UndoPreview>,
-}
-
-/// The changes that an undo would revert.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UndoPreview {
-    /// When the first one was written, a timestamp in UTC.
-    pub time: String,
-    /// Its user, if logins are used.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub by: Option<String>,
-    /// The number of rows by table.
-    pub tables: std::collections::BTreeMap<String, u64>,
-    /// What would happen to the first rows, as lines for people.
-    pub rows: Vec<String>,
-}
-
 /// The answer to the drop of a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DroppedTable {
@@ -267,34 +184,12 @@ pub struct DroppedTable {
     pub undoable: bool,
 }
 
-/// The answer to `GET /v1/history`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HistoryAnswer {
-    /// The limits and the extent.
-    #[serde(flatten)]
-    pub info: HistoryInfo,
-    /// Whether dropped and replaced tables are retained, unless they are hashed.
-    pub retains_tables: bool,
-    /// The cluster's time in milliseconds since 1970, if it has shards. A time then has another revision in each shard.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sharded_now_ms: Option<u64>,
-}
-
-/// How far a long undo has come.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UndoProgress {
-    /// The number of rows reverted so far.
-    pub reverted: u64,
-    /// The number of all rows; `None` while they are checked.
-    pub total: Option<u64>,
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn limits_and_what_to_take_back_are_read() {
+    fn limits_are_read() {
         let now = HistoryLimits::default();
         let limits = parse_history_limits(br#"{"keep":"24h"}"#, now).unwrap();
         assert_eq!(limits, HistoryLimits { keep_ms: 86_400_000, ..now });
@@ -302,10 +197,6 @@ mod tests {
         assert_eq!([604_800_000, 5_400_000, 1_500].map(span_text), ["168h", "90m", "1500ms"]);
         for bad in [r#"{"max_mb":0}"#, r#"{"keep":"long"}"#, r#"{"kept":"1h"}"#] {
             assert!(parse_history_limits(bad.as_bytes(), now).is_err(), "{bad}");
-        }
-        assert_eq!(Undo::parse(br#"{"revision":4}"#).unwrap().revision, Some(4));
-        for bad in ["{}", r#"{"from":4}"#, r#"{"from":4,"to":3}"#, r#"{"revision":4,"on_conflict":"x"}"#] {
-            assert!(Undo::parse(bad.as_bytes()).is_err(), "{bad}");
         }
     }
 }

@@ -3,7 +3,7 @@
 mod change_feed;
 mod history;
 mod moment;
-mod undo_migration;
+mod undo;
 
 pub use change_feed::{
     ChangeLine, FeedLine, RevisionLine, ToldRow, Why, bookmark, close_changes, close_rows, decode_feed_line, feed_end,
@@ -11,8 +11,8 @@ pub use change_feed::{
     write_table_row, write_version,
 };
 pub use history::{
-    Command, CommandList, DroppedTable, HistoryAnswer, HistoryInfo, RowVersion, Undo, UndoAnswer, UndoPreview,
-    UndoProgress, Undone, VersionList, decode_versions, parse_history_limits, span_text,
+    Command, CommandList, DroppedTable, HistoryInfo, RowVersion, VersionList, decode_versions, parse_history_limits,
+    span_text,
 };
 pub use moment::Moment;
-pub use undo_migration::{MigrationOptions, RevertedTable, UndoReport, UndoRequest};
+pub use undo::{RevertedTable, Undo, UndoPreview, UndoProgress, Undone};

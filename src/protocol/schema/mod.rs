@@ -7,7 +7,7 @@ mod schema;
 
 pub use constraints::{ForeignKeyInfo, NamedSql};
 pub(crate) use constraints::{checks, generated_columns, primary_key, triggers};
-pub use profiles::{ProfileInfo, ProfiledTable, decode_profiles};
+pub use profiles::ProfileInfo;
 pub use schema::{
     IndexInfo, TypeChange, encode_alter_table, encode_create_index, encode_rename_table, index_path, parse_alter_table,
     parse_create_index,

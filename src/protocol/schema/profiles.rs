@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{TableInfo, decode};
-use ddb_model::{ColumnProfile, Failure};
+use ddb_model::ColumnProfile;
 
 /// How commands read a column.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,27 +25,4 @@ impl ProfileInfo {
             format: profile.format.map(|format| format.to_string()),
         })
     }
-}
-
-/// The description of a table with its profiles.
-#[derive(Debug, Serialize)]
-pub struct ProfiledTable<'a> {
-    /// The other fields.
-    #[serde(flatten)]
-    pub table: &'a TableInfo,
-    /// The profiles, in the order of the columns.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub profiles: Option<Vec<ProfileInfo>>,
-}
-
-/// The profiles in the description of a table; `None` unless they were asked for.
-///
-/// # Errors
-/// The body is something else.
-pub fn decode_profiles(body: &[u8]) -> Result<Option<Vec<ProfileInfo>>, Failure> {
-    #[derive(Deserialize)]
-    struct Profiled {
-        profiles: Option<Vec<ProfileInfo>>,
-    }
-    Ok(decode::<Profiled>(body)?.profiles)
 }

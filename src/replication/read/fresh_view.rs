@@ -26,7 +26,7 @@ impl Group {
         deadline: Instant,
     ) -> Result<View, Failure> {
         self.core.check_split(false)?;
-        if want.level == Level::Linearizable && !on(Mutant::LocalRead) {
+        if want.level != Level::Stale && !on(Mutant::LocalRead) {
             self.core.check_fence("nothing was read")?;
             let until = self.leader_until(deadline);
             match self.read_barrier(barrier, until, deadline).await {

@@ -15,7 +15,7 @@ use crate::observe::{Load, NodeLoad, STEP_S};
 use crate::request::RequestContext;
 use crate::response::reply;
 use ddb_model::{Code, Failure, NODES_PER_SHARD, excerpt};
-use ddb_protocol::{LockStatus, SlowEntries, TransactionList};
+use ddb_protocol::{LockStatus, SlowRequests, TransactionList};
 use ddb_replication::{Group, Responder};
 use ddb_service::{Service, Session};
 
@@ -125,7 +125,7 @@ pub(crate) async fn logs(app: &App, ask: RequestContext) -> Result<Response, Fai
 pub(crate) async fn slow(app: &App, ask: RequestContext) -> Result<Response, Failure> {
     let mut told = app.service.slow_log().latest();
     if ask.params.flag("all")? {
-        told.requests = SlowEntries::merge(ask_nodes(app, &Question::Slow).await?);
+        told.requests = SlowRequests::merge(ask_nodes(app, &Question::Slow).await?);
     }
     reply::encoded(200, &told)
 }

@@ -5,7 +5,7 @@ use warp::reply::Response;
 use crate::request::RequestContext;
 use crate::response::reply::{at_revision, encoded, json};
 use ddb_model::Failure;
-use ddb_protocol::{HistoryAnswer, parse_history_limits, span_text};
+use ddb_protocol::{parse_history_limits, span_text};
 use ddb_service::{PageRequest, Revisioned, Session};
 
 /// The default number of commands or versions.
@@ -39,8 +39,7 @@ pub(crate) async fn versions(session: &Session, request: RequestContext) -> Resu
 /// `GET /v1/history?at=`.
 pub(crate) async fn info(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let info = session.history_info(&request.read_options()).await?;
-    let answer = HistoryAnswer { info: info.value, retains_tables: true, sharded_now_ms: session.sharded_now_ms() };
-    Ok(request.read_at(encoded(200, &answer)?, info.revision))
+    Ok(request.read_at(encoded(200, &info.value)?, info.revision))
 }
 
 /// `PUT /v1/history`.

@@ -7,7 +7,7 @@ use crate::request::{EntityTags, RequestContext, prefers};
 use crate::response::reply::{encoded, json, tagged};
 use crate::routing::profiles_in_shards;
 use ddb_model::{Code, Failure};
-use ddb_protocol::{ProfileInfo, ProfiledTable, TableInfo};
+use ddb_protocol::{ProfileInfo, TableInfo};
 use ddb_service::{Destination, Revisioned, Session};
 
 /// `GET /v1/tables/{table}/rows/{id}`.
@@ -39,9 +39,9 @@ pub(crate) async fn tables(session: &Session, request: RequestContext) -> Result
 
 /// `GET /v1/tables/{table}`.
 pub(crate) async fn table(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let info = session.describe_table(&request.table, &request.read_options()).await?;
-    let profiles = Box::pin(profiles(session, &info.value, &request)).await?;
-    Ok(request.read_at(encoded(200, &ProfiledTable { table: &info.value, profiles })?, info.revision))
+    let mut info = session.describe_table(&request.table, &request.read_options()).await?;
+    info.value.profiles = Box::pin(profiles(session, &info.value, &request)).await?;
+    Ok(request.read_at(encoded(200, &info.value)?, info.revision))
 }
 
 /// The profiles of a current table, if the request asks for them.

@@ -13,7 +13,7 @@ use warp::reply::Response;
 use crate::request::RequestContext;
 use crate::response::reply::{self, at_revision, encoded_with, failure_with_rows, with_warnings};
 use ddb_model::{Code, Failure};
-use ddb_protocol::{UndoProgress, UndoRequest, encode_failure};
+use ddb_protocol::{Undo, UndoProgress, encode_failure};
 use ddb_service::{Session, UndoOutcome};
 
 /// The type of an answer with lines of progress.
@@ -24,7 +24,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// `POST /v1/undo`.
 pub(crate) async fn undo(session: &Session, request: RequestContext) -> Result<Response, Failure> {
-    let (work, reported) = session.undo(UndoRequest::parse(&request.body)?, &request.keyed_options()?).await?;
+    let (work, reported) = session.undo(Undo::parse(&request.body)?, &request.keyed_options()?).await?;
     if request.headers.get(ACCEPT).is_none_or(|kind| kind != LINES) {
         return answer(work.await);
     }
@@ -37,9 +37,9 @@ pub(crate) async fn undo(session: &Session, request: RequestContext) -> Result<R
     }
 }
 
-fn answer((done, result): UndoOutcome) -> Result<Response, Failure> {
+fn answer(UndoOutcome { done, result }: UndoOutcome) -> Result<Response, Failure> {
     match result {
-        Ok((answer, warnings)) => Ok(at_revision(encoded_with(200, &answer, &warnings)?, done.revision)),
+        Ok(warnings) => Ok(at_revision(encoded_with(200, &done, &warnings)?, done.revision)),
         Err(failure) if done.rows > 0 || failure.code != Code::Compacted => Ok(failure_with_rows(&failure, done.rows)),
         Err(failure) => Err(failure),
     }
@@ -51,8 +51,10 @@ fn with_progress(running: RemoteHandle<UndoOutcome>, reported: watch::Receiver<U
         let (mut running, reported) = state?;
         let ended = timeout(PROGRESS_INTERVAL, &mut running).await;
         let mut line = match &ended {
-            Ok((_, Ok((answer, warnings)))) => with_warnings(serde_json::to_vec(&answer).unwrap_or_default(), warnings),
-            Ok((_, Err(failure))) => encode_failure(failure, true),
+            Ok(UndoOutcome { done, result: Ok(warnings) }) => {
+                with_warnings(serde_json::to_vec(done).unwrap_or_default(), warnings)
+            }
+            Ok(UndoOutcome { result: Err(failure), .. }) => encode_failure(failure, true),
             Err(_) => serde_json::to_vec(&*reported.borrow()).unwrap_or_default(),
         };
         line.push(b'\n');

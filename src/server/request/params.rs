@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
 
-use ddb_model::{Code, Failure, Filter, excerpt, suggestion};
-use ddb_protocol::{ReadLevel, parse_duration};
+use ddb_model::{Code, Failure, Filter, Level, excerpt, suggestion};
+use ddb_protocol::{parse_duration, parse_level};
 use ddb_replication::ReadWant;
 
 /// The default timeout of a request.
@@ -26,7 +26,7 @@ pub(crate) struct Params {
     /// How fresh a read must be.
     pub(crate) want: ReadWant,
     /// The level, if one was given.
-    pub(crate) level: Option<ReadLevel>,
+    pub(crate) level: Option<Level>,
     /// How long the request may take.
     pub(crate) timeout: Duration,
     /// How long it may take as a large transaction, if a timeout was given.
@@ -60,8 +60,8 @@ impl Params {
                 // Log lines have levels of their own.
                 name if own.contains(&name) => params.own.push((name, value)),
                 "level" => {
-                    let level = ReadLevel::parse(&value)?;
-                    params.want.level = level.without_lease();
+                    let level = parse_level(&value)?;
+                    params.want.level = level;
                     params.level = Some(level);
                 }
                 "min_revision" => params.want.min_revision = Some(number(name, &value)?),
@@ -175,7 +175,6 @@ fn decode(text: &str) -> Result<String, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ddb_model::Level;
 
     const OWN: &[&str] = &["filter", "limit", "cursor"];
 

@@ -11,8 +11,7 @@ use warp::Reply as _;
 use warp::reply::Response;
 
 use super::status_codes::status;
-use ddb_model::{Code, Detail, Failure, excerpt};
-use ddb_protocol::ReadLevel;
+use ddb_model::{Code, Detail, Failure, Level, excerpt};
 use ddb_protocol::encode_failure;
 use ddb_service::{BulkError, ByteStream, Payload, Revisioned};
 
@@ -114,8 +113,8 @@ pub(crate) fn at_revision(mut response: Response, revision: u64) -> Response {
 }
 
 /// Adds the read level, if it is not the default.
-pub(crate) fn at_level(mut response: Response, level: Option<ReadLevel>) -> Response {
-    if let Some(level) = level.filter(|level| *level != ReadLevel::Linearizable) {
+pub(crate) fn at_level(mut response: Response, level: Option<Level>) -> Response {
+    if let Some(level) = level.filter(|level| *level != Level::Linearizable) {
         response.headers_mut().insert(DDB_LEVEL, HeaderValue::from_static(level.name()));
     }
     response

@@ -29,7 +29,7 @@ use crate::request::{
 };
 use crate::response::{reply, until_revoked};
 use ddb_model::{Code, Failure, check_row_id, check_table_name, excerpt, normalize_name};
-use ddb_protocol::{ReadLevel, decode_segment};
+use ddb_protocol::decode_segment;
 use ddb_service::{Destination, Disconnected, Outcome, SHARD_HEADER, Session};
 use ddb_tls::Shown;
 
@@ -278,7 +278,7 @@ async fn authenticate(
 /// Sets the options of a session from the parameters, path and headers of its request.
 fn configure(session: &mut Session, params: &Params, path: &str, headers: &HeaderMap) {
     session.consistency = params.want;
-    session.uses_leader_lease = params.level.or_else(|| level_prefix::level(path)) == Some(ReadLevel::Leader);
+    session.consistency.level = params.level.or_else(|| level_prefix::level(path)).unwrap_or_default();
     session.refuse_misfits(prefers(headers, "handling=strict"));
     session.refuse_generated(prefers(headers, "generated=refuse"));
     if prefers(headers, "small-transaction") {

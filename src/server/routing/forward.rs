@@ -16,7 +16,7 @@ use warp::reply::Response;
 use crate::request::{DDB_COMMAND, DDB_FORMATS, IDEMPOTENCY_KEY, PREFER, RequestContext};
 use crate::response::reply;
 use ddb_model::{Code, Distribution, Failure, IdBound, Level, ShardId, WriteOutcome};
-use ddb_protocol::{Changed, Notices, ProfileInfo, decode_failure, decode_profiles, decode_warnings, table_path};
+use ddb_protocol::{Changed, Notices, ProfileInfo, TableInfo, decode, decode_failure, decode_warnings, table_path};
 use ddb_service::{Body, BulkError, Exchange, Head, MAX_HOPS, Session, Upload};
 
 /// Within this time, a request that has met a node which has just ended is sent to another one.
@@ -175,7 +175,7 @@ pub(crate) async fn profiles_in_shards(
         if let Some(failure) = decode_failure(&body) {
             return Err(failure);
         }
-        profiles = decode_profiles(&body)?;
+        profiles = decode::<TableInfo>(&body)?.profiles;
         if profiles.iter().flatten().any(|profile| profile.format.is_some()) {
             break;
         }

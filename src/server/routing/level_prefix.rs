@@ -5,8 +5,7 @@ use warp::reply::Response;
 
 use super::routes::{Endpoint, ROUTES};
 use crate::response::reply;
-use ddb_model::{Failure, excerpt};
-use ddb_protocol::ReadLevel;
+use ddb_model::{Failure, Level, excerpt};
 
 const PREFIX: &str = "/level/leader/";
 
@@ -19,8 +18,8 @@ pub(super) fn strip(path: &str) -> Option<&'static str> {
 }
 
 /// The level that a path chooses.
-pub(super) fn level(path: &str) -> Option<ReadLevel> {
-    strip(path).map(|_| ReadLevel::Leader)
+pub(super) fn level(path: &str) -> Option<Level> {
+    strip(path).map(|_| Level::Leader)
 }
 
 /// The answer for an unknown path that looks like a mistake in the prefix, in the form that drivers can show. Without

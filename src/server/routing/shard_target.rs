@@ -5,9 +5,9 @@ use crate::handlers::write::given_id;
 use crate::request::{RequestContext, prefers};
 use ddb_model::{Distribution, Failure, Need, Write};
 use ddb_protocol::{
-    Moment, Undo, UndoRequest, parse_alter_table, parse_create_table, parse_create_table_v0, parse_delete,
-    parse_insert, parse_leader_request, parse_members_request, parse_row_body, parse_sql, parse_sql_params,
-    parse_table_shards, parse_transaction_by, parse_update,
+    Moment, Undo, parse_alter_table, parse_create_table, parse_create_table_v0, parse_delete, parse_insert,
+    parse_leader_request, parse_members_request, parse_row_body, parse_sql, parse_sql_params, parse_table_shards,
+    parse_transaction_by, parse_update,
 };
 use ddb_service::{TableUse, Target};
 
@@ -30,9 +30,8 @@ fn tables(write: &Write) -> Vec<String> {
 }
 
 fn undo(body: &[u8]) -> Result<Target, Failure> {
-    let UndoRequest { undo, options } = UndoRequest::parse(body)?;
-    Ok(match undo {
-        Undo { from: Some(first), .. } if options.migration => Target::Revision(first),
+    Ok(match Undo::parse(body)? {
+        Undo { from: Some(first), migration: true, .. } => Target::Revision(first),
         Undo { table: Some(table), revision, .. } => Target::Table(table, TableUse::Undo(revision)),
         Undo { revision: Some(revision), .. } => Target::Revision(revision),
         _ => Target::AllTables("name one with --table"),

@@ -154,12 +154,13 @@ impl Session {
             let size = view.history_size().map_err(read_error(&group))?;
             let at_ms = view.time_of(revision).map_err(read_error(&group))?;
             let identity = view.last_change_time(revision).map_err(read_error(&group))?.map(utc_ms);
-            Ok(HistoryInfo {
-                identity,
-                ..HistoryInfo::new(limits, oldest, size.since_ms, size.bytes).at(revision, at_ms)
-            })
+            let mut info = HistoryInfo::new(limits, oldest, size.since_ms, size.bytes).at(revision, at_ms);
+            info.identity = identity;
+            Ok(info)
         });
-        Ok(Revisioned { value: info.await?, revision })
+        let mut info = info.await?;
+        info.sharded_now_ms = self.sharded_now_ms();
+        Ok(Revisioned { value: info, revision })
     }
 
     /// Changes how much history is kept.

@@ -45,7 +45,7 @@ impl Session {
     }
 
     /// The cluster's time in milliseconds since 1970, if it has shards.
-    pub fn sharded_now_ms(&self) -> Option<u64> {
+    pub(super) fn sharded_now_ms(&self) -> Option<u64> {
         self.is_sharded().then(|| self.group().leaders_time_ms())
     }
 

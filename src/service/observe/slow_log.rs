@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use ddb_protocol::{SlowEntries, SlowEntry, SlowRequest};
+use ddb_protocol::{SlowRequest, SlowRequests};
 
 /// How many are remembered.
 const MAX_REQUESTS: usize = 100;
@@ -17,7 +17,7 @@ pub struct SlowLog {
     pub(crate) node: u64,
     /// The duration in milliseconds from which a request is slow; 0 turns this off.
     limit: AtomicU64,
-    last: Mutex<VecDeque<SlowEntry>>,
+    last: Mutex<VecDeque<SlowRequest>>,
     /// The wall clock, in milliseconds since 1970.
     now_ms: Box<dyn Fn() -> u64 + Send + Sync>,
 }
@@ -44,20 +44,20 @@ impl SlowLog {
     }
 
     /// The remembered requests.
-    pub fn latest(&self) -> SlowEntries {
+    pub fn latest(&self) -> SlowRequests {
         let last = self.last.lock();
         let requests = last.iter().rev().cloned().collect();
-        SlowEntries { node: self.node, slow_ms: self.limit.load(Ordering::Relaxed), requests }
+        SlowRequests { node: self.node, slow_ms: self.limit.load(Ordering::Relaxed), requests }
     }
 
-    pub(crate) fn record(&self, entry: SlowEntry) {
-        let place = entry.database.as_ref().map_or(String::new(), |name| format!(" in database \"{name}\""));
-        tracing::warn!("slow request{place}: {}", log_line(&entry.request));
+    pub(crate) fn record(&self, request: SlowRequest) {
+        let place = request.database.as_ref().map_or(String::new(), |name| format!(" in database \"{name}\""));
+        tracing::warn!("slow request{place}: {}", log_line(&request));
         let mut last = self.last.lock();
         if last.len() == MAX_REQUESTS {
             last.pop_front();
         }
-        last.push_back(entry);
+        last.push_back(request);
     }
 }
 
@@ -96,11 +96,11 @@ mod tests {
     fn the_last_hundred_are_remembered() {
         let log = SlowLog::new(1, 1, || 0);
         for took_ms in 0..=MAX_REQUESTS as u64 {
-            log.record(SlowEntry { request: SlowRequest { took_ms, ..SlowRequest::default() }, database: None });
+            log.record(SlowRequest { took_ms, ..SlowRequest::default() });
         }
         let requests = log.latest().requests;
         assert_eq!(
-            (requests.len(), requests[0].request.took_ms, requests[MAX_REQUESTS - 1].request.took_ms),
+            (requests.len(), requests[0].took_ms, requests[MAX_REQUESTS - 1].took_ms),
             (MAX_REQUESTS, MAX_REQUESTS as u64, 1)
         );
     }

@@ -16,7 +16,7 @@ use super::audit_log::AuditNotes;
 use super::operation::Operation;
 use super::slow_log::SlowLog;
 use ddb_model::{Filter, Table, utc};
-use ddb_protocol::{SlowEntry, SlowRequest};
+use ddb_protocol::SlowRequest;
 use ddb_sql::Scan;
 
 /// What a request waits for besides its own work.
@@ -216,6 +216,7 @@ impl Trace {
         let rows =
             |count: &AtomicU64| Some(count.load(Ordering::Relaxed)).filter(|count| search.is_some() || *count > 0);
         SlowRequest {
+            database: self.database.get().cloned(),
             node: self.log.node,
             time: utc(i128::from(self.log.now_ms()) * 1_000_000).unwrap_or_default(),
             method: self.operation.verb.into(),
@@ -240,7 +241,7 @@ impl Drop for Trace {
     fn drop(&mut self) {
         let took = self.took();
         if self.log.is_slow(took) {
-            self.log.record(SlowEntry { request: self.summary(took), database: self.database.take() });
+            self.log.record(self.summary(took));
         }
     }
 }
@@ -272,7 +273,7 @@ mod tests {
         slow.record_table(|| Some("t".into()));
         slow.record_status(200);
         drop(slow);
-        let logged = log.latest().requests.remove(0).request;
+        let logged = log.latest().requests.remove(0);
         assert_eq!((logged.took_ms, logged.body_ms, logged.write_ms, logged.work_ms()), (1_007, 100, 900, 7));
         assert_eq!(
             log_line(&logged),

@@ -1,18 +1,7 @@
-//! What an undo finds of changes of schemas, and what it reports of them.
+//! What an undo finds of changes of schemas.
 
-use std::collections::BTreeMap;
-
-use ddb_protocol::RevertedTable;
 use ddb_sql::Migration;
 use ddb_store::View;
-
-/// What an undo reports only for a migration.
-#[derive(Default)]
-pub(super) struct MigrationReport {
-    pub(super) schema_changes: Option<u64>,
-    pub(super) tables: BTreeMap<String, RevertedTable>,
-    pub(super) sql: Option<String>,
-}
 
 /// The change of schemas that an undo selects.
 pub(super) enum SchemaChanges {

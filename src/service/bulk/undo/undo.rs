@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::large_revert::{Revert, TOO_LARGE_HINT, next_revert};
-use super::schema_changes::{MigrationReport, SchemaChanges};
+use super::schema_changes::SchemaChanges;
 use super::triggers::{DocumentPlan, check_guards};
 use crate::bulk::batch_writer::BatchWriter;
 use crate::history::{admit_undo, plan_memory};
@@ -21,9 +21,7 @@ use ddb_model::{
     Applied, Code, Effect, Failure, LARGE_TIMEOUT, Reason, Refusal, Script, ScriptHeader, ShardId, Write, shell_word,
     utc_ms,
 };
-use ddb_protocol::{
-    MigrationOptions, Undo, UndoAnswer, UndoPreview, UndoProgress, UndoReport, UndoRequest, Undone, idempotency_key,
-};
+use ddb_protocol::{Undo, UndoPreview, UndoProgress, Undone, idempotency_key};
 use ddb_store::{Reverts, SelectedCommand, UndoError, UndoPlan, UndoScope, View};
 
 /// How often a request plans at most.
@@ -36,15 +34,19 @@ pub(super) const LAST: &str = "last";
 const UNORDERED_RANGE: &str = "revisions of a hashed table are not in the order of time, so the range may miss writes \
                                near its ends, or include others; compare it with ddb history";
 
-/// The end of an undo: what it has done, and its answer and warnings, or the reason why it
-/// stopped.
-pub type UndoOutcome = (Undone, Result<(UndoReport, Vec<String>), Failure>);
+/// The end of an undo.
+pub struct UndoOutcome {
+    /// What it has done, also if it has failed.
+    pub done: Undone,
+    /// Its warnings, or the reason why it stopped.
+    pub result: Result<Vec<String>, Failure>,
+}
 
 impl Session {
     /// Returns the work of an undo, which can outlive the session, and its progress.
     pub async fn undo(
         &self,
-        UndoRequest { undo, options: migration_options }: UndoRequest,
+        undo: Undo,
         options: &RequestOptions<'_>,
     ) -> Result<(impl Future<Output = UndoOutcome> + use<>, watch::Receiver<UndoProgress>), Failure> {
         self.require_history(options.deadline).await?;
@@ -52,8 +54,7 @@ impl Session {
             // It may be one of another shard.
             self.service.shards.catch_up(undo.revision.or(undo.from).unwrap_or(0), options.deadline).await?;
         }
-        let mut task = UndoTask::new(BatchWriter::new(self, options), undo);
-        task.options = migration_options;
+        let task = UndoTask::new(BatchWriter::new(self, options), undo);
         let reported = task.progress.subscribe();
         Ok((task.run(), reported))
     }
@@ -85,45 +86,40 @@ impl Findings {
     }
 }
 
+/// The request without its options for migrations. Other shards get this text, and stored idempotency keys have its hash.
+pub(super) fn json_for_rows(undo: &Undo) -> String {
+    let undo = Undo { schema: false, sql: false, discard_new: false, migration: false, ..undo.clone() };
+    serde_json::to_string(&undo).unwrap_or_default()
+}
+
 /// An undo in progress.
 pub(super) struct UndoTask {
     pub(super) writer: BatchWriter,
     pub(super) undo: Undo,
-    pub(super) options: MigrationOptions,
-    pub(super) migration: MigrationReport,
     /// Set if it is the part of one shard.
     pub(super) part: Option<SelectedCommand>,
     /// Whether it ends after its plan.
     pub(super) only_plans: bool,
     pub(super) request_hash: u64,
     pub(super) done: Undone,
-    /// The tables that it has brought back, and the warnings about them.
-    pub(super) tables: Vec<String>,
     pub(super) warnings: Vec<String>,
     /// The tables that it writes in place of triggers, and so without a right.
     pub(super) written_for_triggers: BTreeSet<String>,
-    pub(super) preview: Option<UndoPreview>,
     pub(super) progress: watch::Sender<UndoProgress>,
 }
 
 impl UndoTask {
     pub(super) fn new(writer: BatchWriter, undo: Undo) -> UndoTask {
-        let (request_hash, progress) = (xxh3_64(&serde_json::to_vec(&undo).unwrap_or_default()), Default::default());
-        let done = Undone { rows: 0, transactions: 0, revision: 0 };
         UndoTask {
             writer,
+            request_hash: xxh3_64(json_for_rows(&undo).as_bytes()),
             undo,
-            options: MigrationOptions::default(),
-            migration: MigrationReport::default(),
             part: None,
             only_plans: false,
-            request_hash,
-            done,
-            tables: Vec::new(),
+            done: Undone::default(),
             warnings: Vec::new(),
             written_for_triggers: BTreeSet::new(),
-            preview: None,
-            progress,
+            progress: watch::Sender::default(),
         }
     }
 
@@ -141,10 +137,15 @@ impl UndoTask {
             failure
         });
         self.warnings.extend(migration);
-        let answer = UndoAnswer { done: self.done, tables: self.tables, preview: self.preview };
-        let MigrationReport { schema_changes, tables: reverted_tables, sql } = self.migration;
-        let report = UndoReport { answer, schema_changes, reverted_tables, sql };
-        (self.done, result.map(|findings| (report, [self.warnings, findings.warnings()].concat())))
+        let result = result.map(|findings| [self.warnings, findings.warnings()].concat());
+        UndoOutcome { done: self.done, result }
+    }
+
+    /// Counts a transaction that has reverted `rows` more.
+    fn count_transaction(&mut self, rows: u64, revision: u64) {
+        self.done.rows += rows;
+        self.done.transactions += 1;
+        self.done.revision = revision;
     }
 
     pub(super) async fn revert(&mut self) -> Result<Findings, Failure> {
@@ -173,8 +174,10 @@ impl UndoTask {
     async fn preview_part(&mut self, command: SelectedCommand) {
         (self.part, self.only_plans) = (Some(command), true);
         let is_planned = self.attempt().await.is_ok();
-        self.preview.take_if(|preview| !is_planned || preview.tables.len() != 1);
-        self.preview.iter_mut().flat_map(|preview| preview.tables.values_mut()).for_each(|rows| *rows = self.done.rows);
+        self.done.preview.take_if(|preview| !is_planned || preview.tables.len() != 1);
+        if let Some(preview) = &mut self.done.preview {
+            preview.tables.values_mut().for_each(|rows| *rows = self.done.rows);
+        }
     }
 
     /// Plans what is left, and writes it.
@@ -229,7 +232,7 @@ impl UndoTask {
         self.written_for_triggers = written_for_triggers;
         self.warnings.extend(warnings);
         drop(view);
-        self.preview = sample.first_write.filter(|_| dry_run).map(|(at_ms, by)| UndoPreview {
+        self.done.preview = sample.first_write.filter(|_| dry_run).map(|(at_ms, by)| UndoPreview {
             time: utc_ms(at_ms),
             by: Some(by).filter(|by| !by.is_empty()),
             tables: sample.tables,
@@ -259,7 +262,8 @@ impl UndoTask {
 
     /// Builds the transactions of a dry run, to find those that are too large.
     async fn count_batches(&mut self, mut reverts: Reverts) -> Result<(), Failure> {
-        let mut done = self.done;
+        // If it fails, its error must report no rows.
+        let mut done = self.done.clone();
         while let (Some((_, rows)), rest) = next_revert(&self.writer.session, reverts).await? {
             done.rows += rows;
             done.transactions += 1;
@@ -294,7 +298,7 @@ impl UndoTask {
     pub(super) async fn write_revert(&mut self, revert: Revert, rows: u64, total: u64) -> Result<(), Stop> {
         let reverted = self.done.rows + rows;
         let revision = self.propose_revert(revert, rows, reverted == total).await?;
-        self.done = Undone { rows: reverted, transactions: self.done.transactions + 1, revision };
+        self.count_transaction(rows, revision);
         self.progress.send_replace(UndoProgress { reverted, total: Some(total) });
         Ok(())
     }
@@ -316,12 +320,12 @@ impl UndoTask {
                 Effect::Changed { rows, .. } => rows,
                 Effect::Transacted(results) => results.len() as u64,
                 Effect::Undropped { tables, rows } => {
-                    self.tables = tables;
+                    self.done.tables = tables;
                     rows
                 }
                 _ => 0,
             };
-            self.done = Undone { rows: self.done.rows + rows, transactions: self.done.transactions + 1, revision };
+            self.count_transaction(rows, revision);
             self.writer.command.get_or_insert(revision);
         }
         Ok(is_complete)
@@ -401,5 +405,16 @@ impl From<UndoError> for Stop {
             UndoError::Spread(command, shards) => Stop::Spread(command, shards),
             UndoError::Store(error) => Stop::Failed(store_failure(error)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shards_and_stored_keys_get_no_options_for_migrations() {
+        let body = br#"{"from":4,"to":6,"schema":true,"sql":true,"discard_new":true,"migration":true}"#;
+        assert_eq!(json_for_rows(&Undo::parse(body).unwrap()), r#"{"from":4,"to":6,"dry_run":false}"#);
     }
 }

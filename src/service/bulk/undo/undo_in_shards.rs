@@ -8,13 +8,13 @@ use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::undo::{Findings, LAST, UndoTask};
+use super::undo::{Findings, LAST, UndoTask, json_for_rows};
 use crate::bulk::batch_writer::BatchWriter;
 use crate::bulk::earlier_attempt::denies_effect;
 use crate::request::{RequestOptions, store_failure};
 use crate::session::Session;
 use ddb_model::{Actor, Code, Failure, MAX_SHARD, ShardId, WriteOutcome};
-use ddb_protocol::{Undo, UndoProgress, Undone};
+use ddb_protocol::{Undo, UndoProgress};
 use ddb_shards::calls;
 use ddb_store::SelectedCommand;
 
@@ -28,10 +28,18 @@ calls! {
     } -> PartOutcome;
 }
 
+/// The numbers of an `Undone`, whose optional fields postcard cannot encode.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+struct PartCounts {
+    rows: u64,
+    transactions: u64,
+    revision: u64,
+}
+
 #[derive(Serialize, Deserialize)]
 pub(crate) struct PartOutcome {
     /// What it has written under its key, also for an earlier request.
-    done: Undone,
+    done: PartCounts,
     /// The command that those writes belong to.
     command: Option<u64>,
     result: Result<Findings, Failure>,
@@ -47,7 +55,9 @@ impl Session {
         let mut task = UndoTask::new(writer, Undo::parse(undo.as_bytes())?);
         (task.part, task.only_plans) = (Some(command), only_plans);
         let result = task.revert().await;
-        Ok(PartOutcome { done: task.done, command: task.writer.command, result })
+        let done =
+            PartCounts { rows: task.done.rows, transactions: task.done.transactions, revision: task.done.revision };
+        Ok(PartOutcome { done, command: task.writer.command, result })
     }
 }
 
@@ -78,7 +88,7 @@ impl UndoTask {
         let BatchWriter { session, key, timeout, command: continued, .. } = &self.writer;
         let call = UndoPart {
             actor: session.requester.actor.clone(),
-            undo: serde_json::to_string(&self.undo).unwrap_or_default(),
+            undo: json_for_rows(&self.undo),
             command: command.clone(),
             key: key.clone(),
             timeout: *timeout,
@@ -95,11 +105,9 @@ impl UndoTask {
         let written =
             || parts.values().map(|part| part.done).filter(|done| done.transactions > 0 && !self.undo.dry_run);
         let revision = written().map(|done| done.revision).max();
-        self.done = Undone {
-            rows: parts.values().map(|part| part.done.rows).sum(),
-            transactions: parts.values().map(|part| part.done.transactions).sum(),
-            revision: revision.unwrap_or_else(|| self.writer.session.group().local().revision()),
-        };
+        self.done.rows = parts.values().map(|part| part.done.rows).sum();
+        self.done.transactions = parts.values().map(|part| part.done.transactions).sum();
+        self.done.revision = revision.unwrap_or_else(|| self.writer.session.group().local().revision());
         self.writer.command = self.writer.command.or(parts.values().find_map(|part| part.command));
     }
 

@@ -14,15 +14,15 @@ use crate::request::{RequestOptions, blocking, store_failure};
 use crate::sql::sql_failure;
 use crate::transactions::run_blocking;
 use ddb_model::{Applied, Code, Effect, Failure, LARGE_TIMEOUT, SqlParams, SqlQuery, SqlResult, utc_ms};
-use ddb_protocol::{RevertedTable, Undo, UndoPreview, Undone};
+use ddb_protocol::{RevertedTable, Undo, UndoPreview};
 use ddb_sql::{Migration, RevertedRows, UndoCounts, UndoOptions, UndoScript, explain_undo_failure};
 use ddb_store::View;
 
 impl UndoTask {
     /// Reads what the selected revisions have done to schemas.
     pub(super) async fn schema_changes(&self, view: &View) -> Result<SchemaChanges, Failure> {
-        let Undo { revision, from, to, table, by, .. } = self.undo.clone();
-        let options = self.options;
+        let undo = &self.undo;
+        let Undo { revision, from, to, .. } = *undo;
         let first = revision.or(from).unwrap_or(0);
         let planned = view.clone();
         let read = move || {
@@ -33,12 +33,12 @@ impl UndoTask {
         let migration = if self.part.is_none() { blocking(move || read().map_err(store_failure)).await? } else { None };
         let changes = migration.map_or(SchemaChanges::None, |migration| {
             let reason = match () {
-                () if table.is_some() || by.is_some() => Some("--table and --by revert only rows"),
+                () if undo.table.is_some() || undo.by.is_some() => Some("--table and --by revert only rows"),
                 () if migration.unsupported().is_some() => migration.unsupported(),
-                () if !options.schema && !options.sql => {
+                () if !undo.schema && !undo.sql => {
                     Some("the request lacks \"schema\": true, which ddb sends since 0.7")
                 }
-                () if to.is_some() && !options.migration => Some("a range needs --migration for that"),
+                () if to.is_some() && !undo.migration => Some("a range needs --migration for that"),
                 () => None,
             };
             match reason {
@@ -47,9 +47,9 @@ impl UndoTask {
             }
         });
         let reason = match &changes {
-            SchemaChanges::Unscripted(_, reason) if options.needs_migration() => reason,
+            SchemaChanges::Unscripted(_, reason) if undo.needs_migration() => reason,
             // The plan for rows tells why the history lacks a revision.
-            SchemaChanges::None if options.needs_migration() && view.has_in_history(first) => {
+            SchemaChanges::None if undo.needs_migration() && view.has_in_history(first) => {
                 "it redefines no table or view"
             }
             _ => return Ok(changes),
@@ -58,8 +58,11 @@ impl UndoTask {
         Err(Failure::new(Code::BadRequest, message).hint("leave out --sql, --discard-new and --migration"))
     }
 
+    /// Stored keys have the hash of this text, so its wording must not change.
     fn script_key(&self) -> String {
-        let request = format!("{} {:x} {:?}", self.writer.key, self.request_hash, self.options);
+        let Undo { schema, sql, discard_new, migration, .. } = self.undo;
+        let options = format!("schema: {schema}, sql: {sql}, discard_new: {discard_new}, migration: {migration}");
+        let request = format!("{} {:x} MigrationOptions {{ {options} }}", self.writer.key, self.request_hash);
         format!("undo-{:032x}", xxh3_128(request.as_bytes()))
     }
 
@@ -77,8 +80,10 @@ impl UndoTask {
 
     fn take_results(&mut self, revision: u64, results: &[SqlResult]) -> UndoCounts {
         let counts = UndoCounts::of(results);
-        self.done = Undone { rows: counts.tables.values().map(RevertedRows::total).sum(), transactions: 1, revision };
-        self.migration.schema_changes = Some(counts.schema_changes);
+        self.done.rows = counts.tables.values().map(RevertedRows::total).sum();
+        self.done.transactions = 1;
+        self.done.revision = revision;
+        self.done.schema_changes = Some(counts.schema_changes);
         counts
     }
 
@@ -88,15 +93,14 @@ impl UndoTask {
         let mut session = self.writer.session.clone();
         let revision = view.revision();
         let (at_ms, by) = migration.first_write.clone();
-        let options =
-            UndoOptions { skips_conflicts: self.undo.skips_conflicts(), discards_new: self.options.discard_new };
+        let options = UndoOptions { skips_conflicts: self.undo.skips_conflicts(), discards_new: self.undo.discard_new };
         let write = move |cancellation: &_| migration.script(&view, options, cancellation);
         let script = run_blocking(&session, 0, self.writer.deadline(), write).await?;
         let script = script.map_err(|error| sql_failure(error, session.group()))?;
-        if self.options.sql {
+        if self.undo.sql {
             self.done.revision = revision;
-            self.migration.schema_changes = Some(script.schema_changes.len() as u64);
-            self.migration.sql = Some(script.text);
+            self.done.schema_changes = Some(script.schema_changes.len() as u64);
+            self.done.sql = Some(script.text);
             return Ok(());
         }
         // Nobody can tell beforehand whether it is large, and its sender gets lines of progress meanwhile.
@@ -139,8 +143,8 @@ impl UndoTask {
             let returning = if columns.is_empty() { String::new() } else { format!("; values return in {columns}") };
             preview.rows.push(format!("table \"{name}\": {}{returning}", parts.join(", ")));
             preview.tables.insert(name.clone(), rows.total());
-            self.migration.tables.insert(name, RevertedTable { copied, changed, deleted, restored, defaulted });
+            self.done.reverted_tables.insert(name, RevertedTable { copied, changed, deleted, restored, defaulted });
         }
-        self.preview = Some(preview);
+        self.done.preview = Some(preview);
     }
 }

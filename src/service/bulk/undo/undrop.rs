@@ -7,7 +7,6 @@ use crate::history::plan_memory;
 use crate::request::blocking;
 use crate::sql::sql_failure;
 use ddb_model::{Code, Detail, Distribution, Effect, Failure, Reason, Write, WriteOutcome};
-use ddb_protocol::Undone;
 use ddb_store::{UndoScope, UndropPlan, View};
 
 impl UndoTask {
@@ -19,7 +18,7 @@ impl UndoTask {
         changes: &SchemaChanges,
     ) -> Result<bool, Stop> {
         let SchemaChanges::Scripted(migration) = changes else { return self.undrop(view, scope, changes).await };
-        if self.options.sql || !migration.has_only_drops() {
+        if self.undo.sql || !migration.has_only_drops() {
             return Ok(false);
         }
         let (checked, present) = (migration.clone(), view.clone());
@@ -81,7 +80,11 @@ impl UndoTask {
             };
             revision = self.propose(write, true).await?;
         }
-        (self.done, self.tables, self.warnings) = (Undone { rows, transactions: 1, revision }, names, warnings);
+        self.done.rows = rows;
+        self.done.transactions = 1;
+        self.done.revision = revision;
+        self.done.tables = names;
+        self.warnings = warnings;
         Ok(true)
     }
 
