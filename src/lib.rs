@@ -1,7 +1,8 @@
 //! ddb: a replicated SQL database for the command line.
 //!
 //! A Rust program talks to a cluster through [`client`], which is all that this crate offers. The other modules have
-//! the types in its signatures.
+//! the types in its signatures. A release may add fields to them, so end a pattern with `..`, and a literal with
+//! `..Default::default()` where the type has that.
 //!
 //! This example needs a running node, for instance from `ddb serve`:
 //!

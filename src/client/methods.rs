@@ -69,6 +69,7 @@ pub struct Client {
 
 /// The answer to a put.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Put {
     /// The row and its revision.
     pub written: Written,

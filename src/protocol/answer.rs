@@ -49,6 +49,7 @@ fn some_id<'de, D: Deserializer<'de>>(reader: D) -> Result<Option<Value>, D::Err
 
 /// The answer to an import: `{"table","rows","inserted","replaced","skipped","rejected","revision"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Imported {
     /// The table's name.
     pub table: String,
@@ -137,6 +138,7 @@ pub struct Replaced {
 /// The answer to the creation of a table, or to a change of its schema:
 /// `{"table","columns":[{"name","type"}],"indexes"?,"revision"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct CreatedTable {
     /// The table's name.
     pub table: String,
@@ -167,6 +169,7 @@ impl CreatedTable {
 
 /// The description of a table: `{"name","columns","indexes"?,"rows","bytes"?,"revision"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct TableInfo {
     /// The table's name.
     pub name: String,
@@ -374,6 +377,7 @@ impl TableInfo {
 
 /// All tables: `{"tables":[…],"count","revision"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct TableList {
     /// The tables, by name.
     pub tables: Vec<TableInfo>,

@@ -109,8 +109,10 @@ impl Client {
         request = request.header("content-type", kind.into());
         request.body = piece.body.clone();
         let answer = self.patient(HEDGE_AFTER).call(&request).await;
-        match answer.and_then(|answer| Ok(Imported { command: answer.command, ..read(&request, &answer)? })) {
-            Ok(mut imported) => {
+        match answer {
+            Ok(answer) => {
+                let mut imported: Imported = read(&request, &answer)?;
+                imported.command = answer.command;
                 for bad in &mut imported.rejected {
                     explain(bad, &piece.refused);
                 }

@@ -6,6 +6,7 @@ use crate::{Code, Edition, Failure, NodeStatus, OLDEST_EDITION, brought_by, utc}
 
 /// The state of an upgrade, as the answering node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Upgrade {
     /// The edition that the cluster uses.
     pub edition: u32,
@@ -25,6 +26,7 @@ pub struct Upgrade {
 
 /// A node's release.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct UpgradeNode {
     /// The node's id.
     pub id: u64,

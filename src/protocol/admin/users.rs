@@ -100,6 +100,7 @@ pub struct Whoami {
 
 /// A user in answers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct UserInfo {
     /// The name.
     pub name: String,
@@ -118,6 +119,7 @@ pub struct UserList {
 
 /// A token in answers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct TokenInfo {
     /// The name.
     pub name: String,

@@ -40,6 +40,7 @@ pub struct CommandList {
 
 /// A row as written by a revision.
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct RowVersion {
     /// The revision.
     pub revision: u64,
@@ -53,6 +54,7 @@ pub struct RowVersion {
 
 /// The versions of a row, newest first.
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct VersionList {
     /// The versions.
     pub versions: Vec<RowVersion>,
@@ -90,6 +92,7 @@ pub fn decode_versions(body: &[u8]) -> Result<VersionList, Failure> {
 
 /// The limits and the extent of the history, and a moment of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct HistoryInfo {
     /// How long changes are kept: `168h`.
     pub keep: String,

@@ -95,6 +95,7 @@ impl Undo {
 
 /// The result of an undo.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Undone {
     /// The number of reverted rows.
     pub rows: u64,

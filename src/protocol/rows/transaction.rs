@@ -240,6 +240,7 @@ fn write_place(out: &mut Vec<u8>, table: &str, row_id: &str) {
 
 /// The answer to a transaction: `{"results":[{"table","row_id","effect","row"?}…],"revision"}`.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
+#[non_exhaustive]
 pub struct Transacted {
     /// One per operation, in order.
     pub results: Vec<Outcome>,

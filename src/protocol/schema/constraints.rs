@@ -15,6 +15,7 @@ pub struct NamedSql {
 
 /// A foreign key: `{"name","columns","table","references","on_delete","on_update","enforced","deferred"?}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct ForeignKeyInfo {
     /// Its name.
     pub name: String,

@@ -6,6 +6,7 @@ use ddb_model::ColumnProfile;
 
 /// How commands read a column.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct ProfileInfo {
     /// The column's name.
     pub column: String,

@@ -142,6 +142,7 @@ pub fn encode_create_index(index: &IndexSpec) -> Vec<u8> {
 
 /// An index in an answer: `{"name","columns","unique","state"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct IndexInfo {
     /// Its name.
     pub name: String,
@@ -205,6 +206,7 @@ impl IndexInfo {
 
 /// A change of column types or constraints that has to check many rows first: `{"state","rows_checked"?,"code"?,"error"?}`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct TypeChange {
     /// `checking` or `failed`.
     pub state: String,

@@ -77,7 +77,8 @@ impl Session {
         all.tables.sort_by(|a, b| a.name.cmp(&b.name));
         all.tables
             .dedup_by(|part, table| (part.name == table.name).then(|| merge_parts(table, part.clone())).is_some());
-        Ok(TableList { count: all.tables.len() as u64, ..all })
+        all.count = all.tables.len() as u64;
+        Ok(all)
     }
 
     /// Each shard, with its status or why there is none.

@@ -38,7 +38,9 @@ impl Session {
         let describe = |profile: &ColumnProfile| {
             // Only an import of dates asks for the whole table.
             let portable = profile.format.filter(|_| whole).map(StoredFormat::to_portable_text);
-            ProfileInfo::new(profile).map(|info| ProfileInfo { format: portable.or(info.format), ..info })
+            let mut info = ProfileInfo::new(profile)?;
+            info.format = portable.or(info.format);
+            Some(info)
         };
         Ok(profiles.iter().filter_map(describe).collect())
     }

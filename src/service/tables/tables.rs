@@ -58,9 +58,12 @@ impl Session {
         let view = self.snapshot(Scope::Table(name), options).await?;
         let is_part = view.distribution(name).is_hashed();
         let (table, revision, group) = (view.table(name)?, view.revision(), self.group().clone());
-        let info = blocking(move || describe(&view, &table).map_err(read_error(&group))).await?;
-        let value = if is_part { TableInfo { rows: TableInfo::UNKNOWN_ROWS, bytes: None, ..info } } else { info };
-        Ok(Revisioned { value, revision })
+        let mut info = blocking(move || describe(&view, &table).map_err(read_error(&group))).await?;
+        if is_part {
+            info.rows = TableInfo::UNKNOWN_ROWS;
+            info.bytes = None;
+        }
+        Ok(Revisioned { value: info, revision })
     }
 
     /// Whether a value for `id` names the row in a table of this shard. A missing table is left to the write.
@@ -100,9 +103,11 @@ impl Session {
             Effect::Altering(table) => (table, Some(TypeChange::checking())),
             other => return Err(Failure::internal(format!("a change of a schema was answered with {other:?}"))),
         };
-        let shards =
+        let mut created = CreatedTable::new(&table, revision);
+        created.type_change = type_change;
+        created.shards =
             self.service.shards.local().iter().flat_map(|local| local.map.distribution(&table.name).shards()).collect();
-        Ok((CreatedTable { type_change, shards, ..CreatedTable::new(&table, revision) }, warnings))
+        Ok((created, warnings))
     }
 
     /// Gives a new table numeric ids if the cluster's edition has them. The digest of a key covers the write without.
@@ -136,7 +141,9 @@ impl Session {
             Effect::Defined(table, options) => table.with_options(options),
             other => return Err(Failure::internal(format!("a new table was answered with {other:?}"))),
         };
-        Ok(CreatedTable { shards: target.shards().collect(), ..CreatedTable::new(&table, revision) })
+        let mut created = CreatedTable::new(&table, revision);
+        created.shards = target.shards().collect();
+        Ok(created)
     }
 }
 

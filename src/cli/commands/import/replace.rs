@@ -65,7 +65,7 @@ pub(super) async fn end(
     dry_run: bool,
 ) -> Result<Imported, CliError> {
     let client = client.until(PIECE_TIME);
-    let imported = match imported {
+    let mut imported = match imported {
         Ok(imported) => imported,
         Err(error) => {
             // The first error is reported. If this fails as well, the leader removes the replacement after a while.
@@ -84,7 +84,8 @@ pub(super) async fn end(
             ended => ended?,
         },
     };
-    Ok(Imported { revision: done.revision, ..imported })
+    imported.revision = done.revision;
+    Ok(imported)
 }
 
 /// Warns if a pipe has left less than half of the rows. Its reader cannot tell a cut from the end.

@@ -78,7 +78,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if altered.type_change.is_some() {
         let still = format!("the rows of table {} are still being checked; it changes if all fit", args.table);
         let TableInfo { columns, indexes, revision, .. } = work::ended(context, &args.table, still, checked).await?;
-        altered = CreatedTable { columns, indexes, revision, type_change: None, ..altered };
+        altered.columns = columns;
+        altered.indexes = indexes;
+        altered.revision = revision;
+        altered.type_change = None;
     }
     let words = altered.columns.iter().map(ColumnSpec::to_string).collect::<Vec<_>>().join(" ");
     let sentence = format!("altered table {} (revision {})", altered.table, altered.revision);

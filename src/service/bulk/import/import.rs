@@ -118,8 +118,10 @@ impl Session {
             return Err(importer.stopped(self.redact(import.table, failure)));
         }
         remarks.extend(importer.converter.into_warnings());
-        let imported = Imported::new(import.table, importer.counts, importer.rejected, importer.revision);
-        Ok(Imported { remarks, command: importer.writer.command, ..imported })
+        let mut imported = Imported::new(import.table, importer.counts, importer.rejected, importer.revision);
+        imported.remarks = remarks;
+        imported.command = importer.writer.command;
+        Ok(imported)
     }
 }
 
