@@ -29,7 +29,7 @@ fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 fn the_man_pages_are_those_of_the_commands() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     // Obsolete pages must be removed.
-    std::fs::write(dir.path().join("ddb-old.1"), "old").expect("a file");
+    std::fs::copy(project().join("man/ddb-get.1"), dir.path().join("ddb-old.1")).expect("a file");
     assert_eq!(ddb(&["generate", "."], dir.path()).0, 0);
     let (committed, generated) = (files(&project().join("man")), files(dir.path()));
     let names = |pages: &BTreeMap<PathBuf, Vec<u8>>| pages.keys().cloned().collect::<Vec<_>>();
@@ -39,6 +39,19 @@ fn the_man_pages_are_those_of_the_commands() {
     }
     for name in ["ddb.1", "ddb-table-create.1", "ddb-config.5"] {
         assert!(generated.contains_key(Path::new(name)), "{name}");
+    }
+}
+
+#[test]
+fn generating_keeps_the_pages_of_other_programs() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let others = ["ls.1", "passwd.5", "ddb-other.1"].map(|name| dir.path().join(name));
+    for page in &others {
+        std::fs::write(page, ".TH OTHER 1").expect("a file");
+    }
+    assert_eq!(ddb(&["generate", "."], dir.path()).0, 0);
+    for page in &others {
+        assert!(page.exists(), "{}", page.display());
     }
 }
 
