@@ -341,3 +341,11 @@ async fn a_command_with_triggers_holds_all_writes_if_its_reads_cannot_be_checked
     answer.unwrap();
     assert_eq!(node.balances().await, [7, 100]);
 }
+
+#[tokio::test]
+async fn a_large_write_warns_if_the_history_cannot_be_read() {
+    let node = Node::start().await;
+    let unapplied = node.service.group.local().revision() + 1;
+    let warning = request::history_lost(&node.root, unapplied, 1_000_000, Instant::now()).await.unwrap();
+    assert!(warning.starts_with(&format!("could not tell whether revision {unapplied} fits")), "{warning}");
+}

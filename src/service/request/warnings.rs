@@ -2,7 +2,7 @@
 
 use tokio::time::Instant;
 
-use super::blocking::{blocking, read_error};
+use super::blocking::{blocking, read_error, store_failure};
 use crate::session::Session;
 use ddb_model::{AlterContext, Alteration, Failure, Level, Naming, RowMigration, shell_word};
 use ddb_replication::ReadWant;
@@ -11,33 +11,53 @@ use ddb_replication::ReadWant;
 const MAX_CHANGE_BYTES: u64 = (2 << 20) + 1_024;
 
 /// The warning if the write of `revision`, which changed this many rows, was larger than the whole history may be,
-/// by its limit or by the room on the disks.
+/// by its limit or by the room on the disks. If the history cannot be read, the warning says that.
 pub(crate) async fn history_lost(session: &Session, revision: u64, rows: u64, deadline: Instant) -> Option<String> {
     // A single row is mostly far smaller than the smallest limit, and must not wait for this node to apply it.
-    let max_bytes = Some(rows).filter(|rows| *rows > 1).map(|_| session.group().local().max_change_bytes())?;
+    if rows <= 1 {
+        return None;
+    }
+    let max_bytes = session.group().local().max_change_bytes();
     // Storing the write takes so much of the free space that the room shrinks by about half of its size.
     let room = session.group().history_room() / 2;
     if rows.saturating_mul(MAX_CHANGE_BYTES) <= max_bytes.min(room) {
         return None;
     }
-    let applied = ReadWant { level: Level::Stale, min_revision: Some(revision) };
-    let view = session.read(applied, deadline).await.ok()?;
-    let oldest = view.history()?.oldest;
-    if room < max_bytes {
-        let dropped = blocking(move || Ok(view.revision_before_last(room))).await.ok()?.ok()?;
-        let risk = format!("revision {revision} may leave it at once, and then cannot be undone");
-        return (dropped.unwrap_or(oldest) >= revision)
-            .then(|| format!("the disks have little room for the history: {risk}"));
-    }
-    (oldest == revision).then(|| {
-        let warning = format!(
-            "revision {revision} changed more than the {} MiB that the history keeps: it cannot be undone, and the \
-             history of all tables begins after it",
-            max_bytes >> 20
-        );
-        tracing::warn!("{warning}");
-        warning
+    check_history(session, revision, max_bytes, room, deadline).await.unwrap_or_else(|failure| {
+        Some(format!(
+            "could not tell whether revision {revision} fits into the history and can be undone: {}",
+            failure.message
+        ))
     })
+}
+
+/// Looks up what the history has kept of `revision`, and returns the warning of `history_lost`.
+async fn check_history(
+    session: &Session,
+    revision: u64,
+    max_bytes: u64,
+    room: u64,
+    deadline: Instant,
+) -> Result<Option<String>, Failure> {
+    let applied = ReadWant { level: Level::Stale, min_revision: Some(revision) };
+    let view = session.read(applied, deadline).await?;
+    let Some(oldest) = view.history().map(|history| history.oldest) else { return Ok(None) };
+    if room < max_bytes {
+        let dropped = blocking(move || view.revision_before_last(room).map_err(store_failure)).await?;
+        let risk = format!("revision {revision} may leave it at once, and then cannot be undone");
+        let is_at_risk = dropped.unwrap_or(oldest) >= revision;
+        return Ok(is_at_risk.then(|| format!("the disks have little room for the history: {risk}")));
+    }
+    if oldest != revision {
+        return Ok(None);
+    }
+    let warning = format!(
+        "revision {revision} changed more than the {} MiB that the history keeps: it cannot be undone, and the \
+         history of all tables begins after it",
+        max_bytes >> 20
+    );
+    tracing::warn!("{warning}");
+    Ok(Some(warning))
 }
 
 /// The warning that this many rows of a table have expired, and are deleted once they are written.
