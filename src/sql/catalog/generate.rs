@@ -1,6 +1,6 @@
 //! Writes the declarations of tables and indexes, for dumps and where the catalog has no text of the user.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::iter::once;
 
 use super::literals::{is_mangled, without_affinity};
@@ -236,6 +236,32 @@ pub(crate) fn separate_indexes(table: &Table) -> impl Iterator<Item = &Index> {
 /// Whether a table was declared under another name, as after `restore --as`. The names of its indexes are the original's.
 pub(crate) fn is_copy(table: &Table) -> bool {
     table.source().is_some_and(|source| source.name != table.name)
+}
+
+/// The names that the catalog and dumps show for indexes, by the name of the table and the id of the index.
+pub(crate) type ShownNames = HashMap<String, BTreeMap<u32, String>>;
+
+/// Gives each index a name that no other has, and that is not `taken`, which is in lower case.
+///
+/// In SQLite all indexes and tables have different names. In ddb only the indexes of one table do, so some are shown with
+/// their table's name in front.
+pub(crate) fn name_indexes(mut indexes: Vec<(&Table, &Index)>, mut taken: HashSet<String>) -> ShownNames {
+    // Those that a search names keep their names, and then those of applications.
+    indexes.sort_by_key(|&(table, index)| {
+        (
+            table.vector_index(index).is_none(),
+            table.declared_index_name(index).is_none(),
+            !table.has_sqlite_types(),
+            is_copy(table),
+            &table.name,
+        )
+    });
+    let mut names = ShownNames::new();
+    for (table, index) in indexes {
+        let name = free_index_name(table, index, &mut taken);
+        names.entry(table.name.clone()).or_default().insert(index.id, name);
+    }
+    names
 }
 
 /// Takes a name for an index; `taken` has those so far, in lower case.

@@ -1,7 +1,7 @@
 //! The tables, views and indexes that a reader of the catalog sees.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use ddb_model::{Distribution, Index, KeyRange, Row, Table, Value};
 use ddb_store::{StoreError, View, VisibleSchemas};
 
-use super::generate::{free_index_name, has_autoincrement, is_copy, separate_indexes};
+use super::generate::{ShownNames, has_autoincrement, name_indexes, separate_indexes};
 use super::usage::{Measure, ShardUsage};
 use crate::query::{IntegrityProblems, Notes};
 
@@ -65,14 +65,11 @@ impl ClusterCatalog {
     }
 }
 
-/// In SQLite all indexes and tables have different names. In ddb only the indexes of one table do, so some are shown with
-/// their table's name in front.
-#[derive(Default)]
+/// The names of indexes in the catalog, in both directions.
 struct IndexNames {
     /// By the name in the catalog, in lower case: the table, and the name there.
     owners: HashMap<String, (Arc<Table>, String)>,
-    /// By table and index id.
-    names: HashMap<String, BTreeMap<u32, String>>,
+    names: ShownNames,
 }
 
 /// ORMs ask about one table after another, which must not take the time of all each time.
@@ -80,26 +77,17 @@ static LATEST: Mutex<Option<(VisibleSchemas, Arc<IndexNames>)>> = Mutex::new(Non
 
 impl IndexNames {
     fn new(tables: &[Arc<Table>]) -> IndexNames {
-        let mut taken: HashSet<String> = tables.iter().map(|table| table.name.to_ascii_lowercase()).collect();
-        let mut indexes: Vec<_> =
-            tables.iter().flat_map(|table| separate_indexes(table).map(move |index| (table, index))).collect();
-        // Those that a search names keep their names, and then those of applications.
-        indexes.sort_by_key(|&(table, index)| {
-            (
-                table.vector_index(index).is_none(),
-                table.declared_index_name(index).is_none(),
-                !table.has_sqlite_types(),
-                is_copy(table),
-                &table.name,
-            )
-        });
-        let mut all = IndexNames::default();
-        for (table, index) in indexes {
-            let name = free_index_name(table, index, &mut taken);
-            all.owners.insert(name.to_ascii_lowercase(), (table.clone(), index.name.clone()));
-            all.names.entry(table.name.clone()).or_default().insert(index.id, name);
+        let taken = tables.iter().map(|table| table.name.to_ascii_lowercase()).collect();
+        let indexes = tables.iter().flat_map(|table| separate_indexes(table).map(move |index| (&**table, index)));
+        let names = name_indexes(indexes.collect(), taken);
+        let mut owners = HashMap::new();
+        for table in tables {
+            for index in separate_indexes(table) {
+                let name = names[&table.name][&index.id].to_ascii_lowercase();
+                owners.insert(name, (table.clone(), index.name.clone()));
+            }
         }
-        all
+        IndexNames { owners, names }
     }
 }
 

@@ -5,7 +5,7 @@ use super::write::Dump;
 use crate::SqlError;
 use crate::query::ask;
 use crate::transaction::{Tables, shown};
-use ddb_model::{Code, Failure, TableKind};
+use ddb_model::{Code, Failure, IndexSpec, TableKind, Write};
 use ddb_store::{Store, View};
 
 const SCHEMA: &str = r#"
@@ -97,6 +97,17 @@ fn an_index_may_have_the_name_of_a_unique_column() {
     let view =
         load("PRAGMA sqlite_types = OFF; CREATE TABLE t (name TEXT UNIQUE, n); CREATE INDEX name ON t (n);").unwrap();
     assert!(dump(&view).contains("CREATE INDEX name_index ON t (n);"));
+}
+
+#[test]
+fn a_dump_and_the_catalog_rename_the_same_one_of_two_indexes() {
+    let tables =
+        Tables::with("PRAGMA sqlite_types = EXACT; CREATE TABLE a (n); CREATE TABLE b (n); CREATE INDEX n ON b (n)");
+    let by_command = IndexSpec { name: None, columns: vec!["n".into()], unique: false };
+    tables.apply(Write::create_index("a".into(), by_command), None).unwrap();
+    assert_eq!(tables.line("SELECT name FROM sqlite_master WHERE type = 'index' ORDER BY tbl_name"), "a_n n");
+    let text = dump(&tables.store.view());
+    assert!(text.contains("CREATE INDEX a_n ON a") && text.contains("CREATE INDEX n ON b"), "{text}");
 }
 
 #[test]

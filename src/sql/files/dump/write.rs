@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::references::References;
 use super::shell_text::{can_escape, escape};
-use crate::catalog::generate::{Layout, free_index_name, is_integer_key, is_reserved, literal, separate_indexes};
+use crate::catalog::generate::{Layout, is_integer_key, is_reserved, literal, name_indexes, separate_indexes};
 use crate::catalog::{TableSetting, generate};
 use crate::dml::ID_SEQUENCE;
 use crate::limits::Budget;
@@ -115,15 +115,9 @@ impl Dump {
         );
         let references = References::new(all);
         head.extend(settled.iter().map(|table| create_table(table, &references)));
-        // In SQLite, indexes and tables share their names.
-        let mut names: HashSet<String> = all.iter().map(|table| table.name.to_ascii_lowercase()).collect();
+        let names: HashSet<String> = all.iter().map(|table| table.name.to_ascii_lowercase()).collect();
         let mut tail = set_sequences(&tables, &highest_sequences(sequences), &names);
-        let vector_indexes = create_vector_indexes(&tables, &mut names);
-        // Those of applications keep their names.
-        let mut ordered: Vec<&Table> = settled.iter().collect();
-        ordered.sort_by_key(|table| (!table.has_sqlite_types(), generate::is_copy(table)));
-        let mut indexes: Vec<_> = ordered.into_iter().flat_map(|table| create_indexes(table, &mut names)).collect();
-        indexes.extend(vector_indexes);
+        let mut indexes = create_indexes(&tables, &settled, names);
         if revision.is_none() {
             indexes.sort();
         }
@@ -233,32 +227,41 @@ fn create_table(table: &Table, references: &References) -> String {
     format!("PRAGMA sqlite_types = {};\n{statement};\nPRAGMA sqlite_types = OFF;\n{others}", table.kind().as_str())
 }
 
-/// `taken` has the names so far, in lower case.
-fn create_index(table: &Table, index: &Index, taken: &mut HashSet<String>) -> String {
-    let name = free_index_name(table, index, taken);
+fn create_index(table: &Table, index: &Index, name: &str) -> String {
     let source =
-        table.has_sqlite_types().then(|| generate::index_sql(table, index, &name)).filter(|sql| can_escape(sql));
-    source.map_or_else(|| generate::create_index(table, index, &name), |sql| escape(&sql)) + ";\n"
+        table.has_sqlite_types().then(|| generate::index_sql(table, index, name)).filter(|sql| can_escape(sql));
+    let statement = source.map_or_else(|| generate::create_index(table, index, name), |sql| escape(&sql));
+    let remark = if table.vector_index(index).is_some() { Dump::VECTOR_INDEX_REMARK } else { "" };
+    format!("{remark}{statement};\n")
 }
 
-/// The statements for the ordinary indexes of a table.
-fn create_indexes(table: &Table, taken: &mut HashSet<String>) -> Vec<String> {
-    let ordinary = separate_indexes(table).filter(|index| table.vector_index(index).is_none());
-    ordinary.map(|index| create_index(table, index, taken)).collect()
-}
-
-/// Searches name these indexes, so they have to choose their names before all others, and in any kind of table.
-fn create_vector_indexes(tables: &[&Arc<Table>], taken: &mut HashSet<String>) -> Vec<String> {
-    let settled: Vec<Table> =
-        tables.iter().filter(|table| table.has_vector_index()).map(|table| table.without_unchecked()).collect();
-    // A name that no search can use here must not come to mean one of its indexes.
-    for table in &settled {
-        let names = table.vector_indexes().filter_map(|(index, _)| table.declared_index_name(index));
-        let is_ambiguous = |name: &&str| find_vector_indexes(tables.iter().copied(), name).len() > 1;
-        taken.extend(names.filter(is_ambiguous).map(str::to_ascii_lowercase));
+/// The statements for all indexes. `settled` has the `tables` as the dump declares them, and `taken` the names of all
+/// tables and views in lower case.
+fn create_indexes(tables: &[&Arc<Table>], settled: &[Table], mut taken: HashSet<String>) -> Vec<String> {
+    let mut indexes = Vec::new();
+    for table in settled {
+        let ordinary = separate_indexes(table).filter(|index| table.vector_index(index).is_none());
+        indexes.extend(ordinary.map(|index| (table, index)));
     }
-    let indexes = settled.iter().flat_map(|table| table.vector_indexes().map(move |(index, _)| (table, index)));
-    indexes.map(|(table, index)| Dump::VECTOR_INDEX_REMARK.to_string() + &create_index(table, index, taken)).collect()
+    indexes.sort_by_key(|(table, _)| (!table.has_sqlite_types(), generate::is_copy(table)));
+
+    // Searches name vector indexes, so these keep their declared names in any kind of table.
+    let searched: Vec<Table> =
+        tables.iter().filter(|table| table.has_vector_index()).map(|table| table.without_unchecked()).collect();
+    for table in &searched {
+        for (index, _) in table.vector_indexes() {
+            indexes.push((table, index));
+            // A name that no search can use here must not come to mean one of its indexes.
+            if let Some(name) = table.declared_index_name(index)
+                && find_vector_indexes(tables.iter().copied(), name).len() > 1
+            {
+                taken.insert(name.to_ascii_lowercase());
+            }
+        }
+    }
+
+    let names = name_indexes(indexes.clone(), taken);
+    indexes.into_iter().map(|(table, index)| create_index(table, index, &names[&table.name][&index.id])).collect()
 }
 
 /// A name for the rowid of an exact table, if that is no column.
