@@ -100,7 +100,7 @@ pub(crate) struct GroupState {
     pub(crate) met: Mutex<BTreeMap<u64, Instant>>,
     /// The peers that reported their last vote to this leader, the latest first.
     pub(crate) answered: Mutex<Vec<u64>>,
-    pub(crate) disk_space: DiskSpace,
+    pub(crate) disk_space: Arc<DiskSpace>,
     pub(crate) clocks: Clocks,
     pub(crate) alarms: Alarms,
     /// The store's edition when it was last checked. A view for each batch would cost more.

@@ -124,12 +124,15 @@ impl Group {
         let (applied_sender, applied) = watch::channel(at);
         let spare = applied_sender.clone();
         let snapshot_built = Arc::default();
+        let disk_space = Arc::new(DiskSpace::new(directory.disk().clone()));
         let applier = Applier::new(id, stores.clone(), applied_sender, hashes.clone());
-        let applier = applier.for_raft(log.clone(), directory.disk(), world.edition, Arc::clone(&snapshot_built));
+        let applier = applier.for_raft(log.clone(), disk_space.clone(), world.edition, Arc::clone(&snapshot_built));
         let factory = Factory(network.clone());
         let raft = Raft::new(disk, Arc::new(raft_config(&config)?), factory, log.clone(), applier)
             .await
             .map_err(|e| StartError::Raft(e.to_string()))?;
+        // Raft has replayed the log, which may have taken space.
+        disk_space.check();
         dialer.set_waits(waits);
         // A node without data begins with whatever edition the cluster uses.
         let outdated = at > 0 && store.view().edition() < knows.edition;
@@ -147,7 +150,7 @@ impl Group {
             spare: Mutex::new(waits.then_some(spare)),
             beginning: tokio::sync::Mutex::default(),
             stored_members: watch::Sender::default(),
-            disk_space: DiskSpace::new(directory.disk().clone()),
+            disk_space,
             directory,
             stores,
             log,

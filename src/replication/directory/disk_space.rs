@@ -65,7 +65,7 @@ pub fn least_free(size: u64) -> u64 {
 /// The part of `free` that the log and the writes of the next checkpoint may take, if that also needs `set_aside`. Writes leave
 /// enough for deletions, which get a part of whatever is left. Free pages within a file do not count: they may be too
 /// scattered, in use by a view, or in the file of another database.
-pub(crate) fn room_for_writes(free: u64, least: u64, set_aside: u64) -> u64 {
+fn room_for_writes(free: u64, least: u64, set_aside: u64) -> u64 {
     let room = free.saturating_sub(least / 8 * LEFT_BY_WRITES).max((free / 8 * 3).min(RESERVE_STEP));
     room.min(free.saturating_sub(set_aside))
 }
@@ -180,9 +180,17 @@ impl DiskSpace {
 
     /// The `room_for_writes` of these stores, if they can also have `held` bytes of the log.
     pub(crate) fn checkpoint_room(&self, stores: &Stores, held: u64) -> u64 {
-        let free = self.free.load(Ordering::Relaxed);
-        let room = room_for_writes(free, self.least, stores.set_aside(free));
+        let room = self.room_with(stores, self.free.load(Ordering::Relaxed));
         if self.is_checkpoint_failing() { 0 } else { room.saturating_add(held) }
+    }
+
+    /// The `room_for_writes` of these stores by a new measurement, if the disk reports its free space.
+    pub(crate) fn measure_room(&self, stores: &Stores) -> Option<u64> {
+        Some(self.room_with(stores, self.disk.free_space().ok()?))
+    }
+
+    fn room_with(&self, stores: &Stores, free: u64) -> u64 {
+        room_for_writes(free, self.least, stores.set_aside(free))
     }
 
     /// Records the free space of a peer, or that it did not answer; `voters` are the sets of voters.

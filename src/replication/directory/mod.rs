@@ -16,5 +16,5 @@ pub use scratch::Scratch;
 pub(crate) use checksummed_json::write_json;
 pub(crate) use compaction::{compact_if_full, release_free_pages};
 pub(crate) use directory::{Directory, PEERS, STAMP, read_json, sync_directory};
-pub(crate) use disk_space::{DiskSpace, SpaceLeft, room_for_writes};
+pub(crate) use disk_space::{DiskSpace, SpaceLeft};
 pub(crate) use reserve::space_needed;

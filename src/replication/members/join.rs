@@ -167,8 +167,12 @@ impl GroupState {
             return Err(self.cannot_join(format!("cannot note that it joins a cluster: {e}")));
         }
         let applier = Applier::new(self.id, self.stores.clone(), applied, self.hashes.clone());
-        let applier =
-            applier.for_raft(self.log.clone(), self.directory.disk(), self.world.edition, self.snapshot_built.clone());
+        let applier = applier.for_raft(
+            self.log.clone(),
+            self.disk_space.clone(),
+            self.world.edition,
+            self.snapshot_built.clone(),
+        );
         let config = raft_config(&self.config).map_err(|e| self.cannot_join(e.to_string()))?;
         let factory = Factory(self.network.clone());
         let raft = Raft::new(disk, std::sync::Arc::new(config), factory, self.log.clone(), applier).await;

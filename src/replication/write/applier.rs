@@ -18,13 +18,14 @@ use super::apply_memory;
 use super::apply_window::ApplyWindow;
 use super::large_commit::{are_retries, enter_large_stage, is_large_commit};
 use crate::consistency::ReplicaHashes;
+use crate::directory::DiskSpace;
 use crate::log::{LogStore, io_error};
 use crate::raft::encoding::Encoded;
 use crate::raft::{
     Answers, Checkpointer, Item, LogId, Membership, Snapshot, SnapshotData, SnapshotMeta, TypeConfig, install,
     is_newer, read_marks, snapshot_of,
 };
-use ddb_disk::{Disk, fail_point, try_nonblocking};
+use ddb_disk::{fail_point, try_nonblocking};
 use ddb_model::{Actor, Answer, Applied, DEFAULT_DATABASE_ID, DatabaseId, Effect, Proposal, WriteBudget};
 use ddb_mutants::{Mutant, on};
 use ddb_store::{BatchMemory, BatchTarget, RaftMetadata, Store, StoreError, Stores};
@@ -159,11 +160,11 @@ impl Applier {
     pub(crate) fn for_raft(
         self,
         log: LogStore,
-        disk: &Arc<dyn Disk>,
+        disk_space: Arc<DiskSpace>,
         plays: Option<u32>,
         built: Arc<Notify>,
     ) -> Applier {
-        Applier { log: Some(log), window: Some(ApplyWindow::new(disk.clone())), plays, snapshot_built: built, ..self }
+        Applier { log: Some(log), window: Some(ApplyWindow::new(disk_space)), plays, snapshot_built: built, ..self }
     }
 
     fn decode(&self, entry: EntryResponder<TypeConfig>) -> io::Result<PendingEntry> {

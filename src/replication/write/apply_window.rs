@@ -11,8 +11,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::apply_memory::checkpoint;
-use crate::directory::{least_free, room_for_writes};
-use ddb_disk::Disk;
+use crate::directory::DiskSpace;
 use ddb_store::Stores;
 
 /// How long a measurement of the disk is used.
@@ -20,8 +19,7 @@ const MEASURE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The disk window of this node alone.
 pub(super) struct ApplyWindow {
-    disk: Arc<dyn Disk>,
-    least: u64,
+    disk_space: Arc<DiskSpace>,
     /// The limit of the disk cost of all writes, and when it was measured.
     end: Option<(u64, Instant)>,
     /// The durable cost at which a checkpoint has failed. Until one succeeds, the node applies what its memory holds.
@@ -29,8 +27,8 @@ pub(super) struct ApplyWindow {
 }
 
 impl ApplyWindow {
-    pub(super) fn new(disk: Arc<dyn Disk>) -> ApplyWindow {
-        ApplyWindow { least: least_free(disk.size().unwrap_or(u64::MAX)), disk, end: None, failed_at: None }
+    pub(super) fn new(disk_space: Arc<DiskSpace>) -> ApplyWindow {
+        ApplyWindow { disk_space, end: None, failed_at: None }
     }
 
     /// The disk cost that a batch of so many entries may have; `None` if neither a checkpoint nor a smaller batch would help.
@@ -40,8 +38,7 @@ impl ApplyWindow {
             return None;
         }
         if self.end.is_none_or(|(_, measured)| measured.elapsed() >= MEASURE_INTERVAL) {
-            let free = self.disk.free_space().ok()?;
-            let room = room_for_writes(free, self.least, stores.set_aside(free));
+            let room = self.disk_space.measure_room(stores)?;
             self.end = Some((durable.saturating_add(room), Instant::now()));
         }
         self.end.map(|(end, _)| end.saturating_sub(durable + pending))

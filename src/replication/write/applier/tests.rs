@@ -75,7 +75,7 @@ async fn a_node_checkpoints_before_it_applies_more_than_its_disk_has_room_for() 
     let (disk, stores) = (SimDisk::new(), Stores::new(Store::in_memory().unwrap()));
     disk.set_capacity(Some(FREE));
     let applier = Applier::new(1, stores.clone(), watch::Sender::new(0), ReplicaHashes::default());
-    let applier = Applier { window: Some(ApplyWindow::new(Arc::new(disk))), ..applier };
+    let applier = Applier { window: Some(ApplyWindow::new(Arc::new(DiskSpace::new(Arc::new(disk))))), ..applier };
     let view = apply_with(applier, batches.clone()).await.unwrap();
     let (durable, pending) = stores.disk_cost();
     assert!(durable > 2 * FREE && pending < FREE, "{durable} and {pending}");
