@@ -12,7 +12,7 @@ use reqwest::Method;
 use super::attempt::{AttemptResult, whole};
 use super::endpoint::Endpoint;
 use super::http::Http;
-use super::identity::{ID_PAUSE, ID_RETRIES, NO_ID, Pinning, is_serving, shown_id};
+use super::identity::{Pinning, await_id, is_serving};
 use super::request::Request;
 use crate::methods::{Client, read};
 use ddb_model::NodeStatus;
@@ -127,14 +127,9 @@ impl Client {
 
     /// The cluster id of the first node that answers.
     async fn ask_id(&self) -> Option<String> {
-        for _ in 0..ID_RETRIES {
-            let (response, _) = self.begin(&Request::read(Method::GET, "/livez")).await.ok()?;
-            match shown_id(&response)? {
-                NO_ID => tokio::time::sleep(ID_PAUSE).await,
-                id => return Some(id.into()),
-            }
-        }
-        None
+        let request = Request::read(Method::GET, "/livez");
+        let send = || async { self.begin(&request).await.map(|(response, _)| response) };
+        await_id(send).await.ok()?.map(|(id, _)| id)
     }
 
     /// Updates the id and the members, and extends the login of `http` to them. `None` if no node told them.

@@ -10,7 +10,7 @@ use parking_lot::{Mutex, RwLock};
 use reqwest::header::{AUTHORIZATION, HeaderValue};
 use reqwest::{Method, RequestBuilder};
 
-use super::identity::{CLUSTER_ID, ID_PAUSE, ID_RETRIES, NO_ID, OTHER_CLUSTER, Pinning, shown_id};
+use super::identity::{CLUSTER_ID, OTHER_CLUSTER, Pinning, await_id};
 use crate::Endpoint;
 use ddb_model::io_message;
 use ddb_tls::{ClientConfig, explained};
@@ -158,18 +158,14 @@ impl Http {
     }
 
     async fn compare_id(&self, endpoint: &Endpoint, id: &str) -> Result<(), String> {
-        for _ in 0..ID_RETRIES {
-            let response = self.client.get(format!("{}/livez", endpoint.base())).send().await;
-            let response = response.map_err(|error| reason(&error))?;
-            match shown_id(&response) {
-                None => break,
-                Some(NO_ID) => tokio::time::sleep(ID_PAUSE).await,
-                Some(shown) if shown != id => return Err(OTHER_CLUSTER.into()),
-                // Once the body is read, the request can use the same connection.
-                Some(_) => return response.bytes().await.map(drop).map_err(|error| reason(&error)),
-            }
+        let send = || self.client.get(format!("{}/livez", endpoint.base())).send();
+        let shown = await_id(send).await.map_err(|error| reason(&error))?;
+        let (shown, response) = shown.ok_or("the node there shows no cluster id")?;
+        if shown != id {
+            return Err(OTHER_CLUSTER.into());
         }
-        Err("the node there shows no cluster id".into())
+        // Once the body is read, the request can use the same connection.
+        response.bytes().await.map(drop).map_err(|error| reason(&error))
     }
 
     /// A request to an endpoint, with the login if it may be sent there.

@@ -14,12 +14,12 @@ use ddb_model::{Member, NodeStatus};
 pub(super) const CLUSTER_ID: HeaderName = HeaderName::from_static("ddb-cluster-id");
 
 /// The value of that header while a cluster has no id.
-pub(super) const NO_ID: &str = "none";
+const NO_ID: &str = "none";
 
 /// The nodes of a new cluster learn its id one by one, shortly after the first election. A client asks a node without
 /// one again this often, with this pause.
-pub(super) const ID_RETRIES: u32 = 20;
-pub(super) const ID_PAUSE: Duration = Duration::from_millis(50);
+const ID_RETRIES: u32 = 20;
+const ID_PAUSE: Duration = Duration::from_millis(50);
 
 /// Why an address was not used.
 pub(crate) const OTHER_CLUSTER: &str = "the node there belongs to another cluster";
@@ -75,8 +75,25 @@ impl Pinning {
 }
 
 /// The cluster id in a response, which may be `NO_ID`.
-pub(super) fn shown_id(response: &Response) -> Option<&str> {
+fn shown_id(response: &Response) -> Option<&str> {
     response.headers().get(CLUSTER_ID)?.to_str().ok()
+}
+
+/// Repeats a request while its response shows `NO_ID`. Returns the cluster id and the response that has it, or `None` if
+/// none was shown.
+pub(super) async fn await_id<F, E>(send: impl Fn() -> F) -> Result<Option<(String, Response)>, E>
+where
+    F: Future<Output = Result<Response, E>>,
+{
+    for _ in 0..ID_RETRIES {
+        let response = send().await?;
+        match shown_id(&response) {
+            None => break,
+            Some(NO_ID) => tokio::time::sleep(ID_PAUSE).await,
+            Some(id) => return Ok(Some((id.into(), response))),
+        }
+    }
+    Ok(None)
 }
 
 /// Whether a node has refused a request because it names another cluster.
