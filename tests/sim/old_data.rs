@@ -1,13 +1,13 @@
 //! Scenarios that begin with the directories of an older release, whose nodes were killed: the leader raises their edition.
 
 use std::fs;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ddb_disk::Disk;
 use ddb_model::OLDEST_EDITION;
+use ddb_testing::fixtures::read;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
@@ -37,14 +37,8 @@ fn copy(from: &Path, to: &dyn Disk) {
             copy(&path, &*to.directory(name).unwrap());
             continue;
         }
-        let mut bytes = Vec::new();
-        let mut stored = fs::File::open(&path).unwrap();
-        match name.ends_with(".gz") {
-            true => flate2::read::GzDecoder::new(stored).read_to_end(&mut bytes).unwrap(),
-            false => stored.read_to_end(&mut bytes).unwrap(),
-        };
         let file = to.create(name.trim_end_matches(".gz")).unwrap();
-        file.write_at(0, &bytes).unwrap();
+        file.write_at(0, &read(&path)).unwrap();
         file.sync_data().unwrap();
     }
     to.sync_dir().unwrap();

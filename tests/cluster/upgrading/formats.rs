@@ -5,22 +5,8 @@ use std::path::Path;
 
 use crate::harness::{Cluster, eventually};
 use ddb_model::OLDEST_EDITION;
+use ddb_testing::fixtures::{is_packed, read};
 use serde_json::json;
-
-fn is_packed(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "gz")
-}
-
-/// The contents of a file, unpacked if its name ends in `.gz`.
-pub(crate) fn read(path: &Path) -> Vec<u8> {
-    let bytes = fs::read(path).expect("a file");
-    if !is_packed(path) {
-        return bytes;
-    }
-    let mut unpacked = Vec::new();
-    std::io::copy(&mut flate2::read::GzDecoder::new(&bytes[..]), &mut unpacked).expect("unpacked");
-    unpacked
-}
 
 pub(crate) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).expect("a directory");

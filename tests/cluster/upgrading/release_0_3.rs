@@ -3,9 +3,9 @@
 
 use std::fs;
 
+use ddb_testing::fixtures::read;
 use serde_json::json;
 
-use super::formats::read;
 use super::release_fixture::Fixture;
 use crate::harness::Cluster;
 use crate::shards::three_shards;

@@ -3,10 +3,11 @@
 
 use std::fs;
 
-use super::formats::{copy, read};
+use super::formats::copy;
 use super::release_fixture::Fixture;
 use crate::harness::Cluster;
 use crate::shards::three_shards;
+use ddb_testing::fixtures::read;
 
 #[tokio::test]
 #[ignore = "slow"]

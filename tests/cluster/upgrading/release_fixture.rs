@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::formats::{copy, read};
+use super::formats::copy;
 use crate::harness::Cluster;
+use ddb_testing::fixtures::read;
 
 /// A directory with the files of one cluster; `tests/data/README.md` describes them.
 pub(crate) struct Fixture(pub(crate) PathBuf);
