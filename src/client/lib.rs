@@ -26,6 +26,8 @@ pub use error::read_only_failure;
 pub use error::{ClientError, FailedAttempt};
 pub use history::{Feed, Watch};
 pub use methods::{Client, Put};
+#[doc(hidden)]
+pub use rows::ViewRows;
 pub use rows::{ChangeRows, Pages, Search};
 pub use sql::SqlAnswer;
 #[doc(hidden)]

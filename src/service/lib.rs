@@ -31,6 +31,7 @@ mod sql;
 mod state;
 mod tables;
 mod transactions;
+mod views;
 
 #[cfg(test)]
 mod tests;
@@ -55,3 +56,4 @@ pub use session::{Outcome, Session};
 pub use sql::RowEncoder;
 pub use state::Service;
 pub use transactions::{Committed, Transaction, TransactionId};
+pub use views::ViewAnswer;

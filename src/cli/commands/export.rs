@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::history::as_of;
-use super::views::{SqlView, ViewRows};
+use super::sql_view::SqlView;
 use crate::arguments::{filters, warn_of_misfits};
 use crate::context::Context;
 use crate::error::{CliError, usage};
@@ -11,7 +11,7 @@ use crate::offline_backup;
 use crate::print::{Format, Layout, Printer, View, escape, number, plural, text};
 use crate::rows::{JsonColumns, ROW_ID, Shape};
 use crate::terminal::{RowOutput, confirm_locally, output};
-use ddb_client::{Client, Export, Search};
+use ddb_client::{Client, Export, Search, ViewRows};
 use ddb_model::{ColumnType, Failure, Filter, Value};
 use ddb_model::{SqlParams, SqlQuery, quote_if_needed};
 use ddb_protocol::{LineFormat, TableInfo, parse_exported};
@@ -97,7 +97,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let mut export = match client.export(&args.table, &words(&filters), format).await {
         Ok(export) => export,
         Err(error) => {
-            let view = SqlView::instead_of_table(&client, &args.table, error.into(), context).await?;
+            let view = SqlView::instead_of_table(&client, &args.table, error.into()).await?;
             warn_of_blobs_in(&client, &args.table, view.columns.clone(), context).await;
             let source = Source::View(Box::new(view));
             let format = if format == LineFormat::Csv { Format::Csv } else { Format::Jsonl };
@@ -256,9 +256,7 @@ impl Source {
         let client = context.client()?;
         Ok(match client.schema(name).await {
             Ok(table) => Source::Table(Box::new(table)),
-            Err(error) => {
-                Source::View(Box::new(SqlView::instead_of_table(&client, name, error.into(), context).await?))
-            }
+            Err(error) => Source::View(Box::new(SqlView::instead_of_table(&client, name, error.into()).await?)),
         })
     }
 
@@ -270,7 +268,7 @@ impl Source {
                 Rows::Table(Box::new(TableRows { export, columns: columns(table), held: Vec::new() }))
             }
             Source::View(view) => {
-                Rows::View(Box::new(view.search(&Search { filters: filters.into(), ..Search::default() }).await?))
+                Rows::View(Box::new(view.search(Search { filters: filters.into(), ..Search::default() }).await?))
             }
         })
     }
@@ -293,7 +291,7 @@ impl Rows {
     async fn next(&mut self) -> Result<Option<Vec<Vec<Value>>>, CliError> {
         match self {
             Rows::Table(rows) => rows.next().await,
-            Rows::View(rows) => rows.next().await,
+            Rows::View(rows) => Ok(rows.next().await?),
         }
     }
 }

@@ -3,15 +3,15 @@
 use super::export::warn_of_blobs;
 use super::history::as_of;
 use super::rows::show::{ambiguous_row_id, default_shape, has_row_id_column, printed_columns};
-use super::views::{SqlView, ViewRows};
+use super::sql_view::SqlView;
 use crate::arguments::{Assertions, filters};
 use crate::context::Context;
 use crate::error::{CliError, usage};
 use crate::print::{Format, Highlighter, Layout, Printer, View, number, text};
 use crate::rows::{JsonColumns, REVISION, ROW_ID, Shape};
 use crate::terminal::Pages;
-use ddb_client::{Client, Search};
-use ddb_model::{ColumnType, Value, shell_word};
+use ddb_client::{Client, Search, ViewRows};
+use ddb_model::{ColumnType, Failure, Value, shell_word};
 use ddb_protocol::Explain;
 
 const AFTER: &str = "\
@@ -99,32 +99,54 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
     };
     let is_limited = args.at.is_some() || args.shard.is_some() || args.words.is_some();
     let client = as_of(context.client()?.in_shard(args.shard), args.at.as_deref(), context).await?;
-    let found = if args.explain {
-        explain(&client, &search, context).await
-    } else if args.count {
-        count(&client, &search, is_limited, context).await
-    } else if args.keys_only {
-        Listing::new(context, Some(Shape::only(&[ROW_ID.into()])), true).run(&client, &search).await
-    } else {
-        let shape = (!args.columns.is_empty()).then(|| Shape::only(&args.columns));
-        let found = Listing::new(context, shape, false).run(&client, &search).await;
-        // Columns of the past are saved like this in order to import them again.
-        let is_saved = matches!(context.format, Format::Jsonl | Format::Csv) && !args.columns.is_empty();
-        if is_saved && args.at.is_some() && matches!(found, Ok(1..)) {
-            warn_of_blobs(&client, (&args.table, context.format == Format::Jsonl), context).await;
-        }
-        found
+    let mut pages = client.search(&search);
+    // The table's description has the number of its rows.
+    let counts_all = args.count && search.filters.is_empty() && !is_limited;
+    // Whether a view can answer the request that a table gets. It has no `row_id` but a column of that name.
+    let suits_view = !(counts_all || args.explain || args.words.is_some() || args.limit == Some(0))
+        && search.columns == args.columns;
+    let view_rows = if suits_view { pages.view_rows().await.map_err(CliError::from) } else { Ok(None) };
+    let found = match view_rows {
+        Ok(Some(rows)) => show_view(rows, &args, context).await,
+        Ok(None) if counts_all => count_all(&client, &args, context).await,
+        Ok(None) => search_table(&client, &args, pages, context).await,
+        Err(error) => Err(error),
     };
-    if args.words.is_some() && matches!(found, Ok(0)) && !context.format.is_json() {
-        note_ignored_columns(&client, &args.table, context).await;
-    }
     args.assertions.check(match found {
-        Err(error @ CliError::Client(_)) => {
-            let view = SqlView::instead_of_table(&client, &args.table, error, context).await?;
+        Err(error @ CliError::Client(_)) if !suits_view => {
+            let view = SqlView::instead_of_table(&client, &args.table, error).await?;
             search_view(&view, &args, search, context).await
         }
         found => found,
     })
+}
+
+async fn search_table(
+    client: &Client,
+    args: &Args,
+    mut pages: ddb_client::Pages<'_>,
+    context: &Context,
+) -> Result<u64, CliError> {
+    let found = if args.explain {
+        explain(pages, context).await?
+    } else if args.count {
+        show_count(args, pages.next().await?.map_or(0, |page| page.count), context)?
+    } else if args.keys_only {
+        Listing::new(context, Some(Shape::only(&[ROW_ID.into()])), true).run(client, args, pages).await?
+    } else {
+        let shape = (!args.columns.is_empty()).then(|| Shape::only(&args.columns));
+        let found = Listing::new(context, shape, false).run(client, args, pages).await?;
+        // Columns of the past are saved like this in order to import them again.
+        let is_saved = matches!(context.format, Format::Jsonl | Format::Csv) && !args.columns.is_empty();
+        if is_saved && args.at.is_some() && found > 0 {
+            warn_of_blobs(client, (&args.table, context.format == Format::Jsonl), context).await;
+        }
+        found
+    };
+    if args.words.is_some() && found == 0 && !context.format.is_json() {
+        note_ignored_columns(client, &args.table, context).await;
+    }
+    Ok(found)
 }
 
 /// Names the columns that may contain words, but that `--match` does not search.
@@ -153,21 +175,24 @@ async fn search_view(view: &SqlView, args: &Args, search: Search, context: &Cont
     if args.explain {
         return Err(usage("--explain is for tables", "for a view use: ddb sql --explain 'SELECT …'"));
     }
-    if args.count {
-        return show_count(&search, view.count(&search).await?, context);
+    // Nodes refuse a limit of 0.
+    let limit = args.limit.map(|limit| limit.max(1));
+    show_view(view.search(Search { columns: args.columns.clone(), limit, ..search }).await?, args, context).await
+}
+
+/// Prints the answer to the search of a view, and returns the number of rows.
+async fn show_view(mut rows: ViewRows, args: &Args, context: &Context) -> Result<u64, CliError> {
+    if !args.count {
+        return Listing::new(context, None, args.keys_only).run_view(rows, args.limit != Some(0)).await;
     }
-    let mut columns = args.columns.clone();
-    if args.keys_only {
-        let id = ["id", ROW_ID].into_iter().find(|id| view.columns.iter().any(|(name, _)| name == id));
-        columns.push(
-            id.ok_or_else(|| usage("the view has no column id or row_id", "write --columns NAME -o raw"))?.into(),
-        );
+    let mut answer = Vec::new();
+    while let Some(batch) = rows.next().await? {
+        answer.extend(batch.into_iter().flatten());
     }
-    let mut rows = view.search(&Search { columns, ..search }).await?;
-    if args.keys_only {
-        rows.columns[0].0 = ROW_ID.into();
-    }
-    Listing::new(context, None, args.keys_only).run_view(rows).await
+    let [Value::Int(count)] = answer[..] else {
+        return Err(Failure::internal("the node's answer has no count").into());
+    };
+    show_count(args, count.unsigned_abs(), context)
 }
 
 /// Refuses an order in SQL syntax.
@@ -190,27 +215,22 @@ fn check_order(order: &str) -> Result<(), CliError> {
     ))
 }
 
-async fn count(client: &Client, search: &Search, is_limited: bool, context: &Context) -> Result<u64, CliError> {
-    let count = if search.filters.is_empty() && !is_limited {
-        client.table(&search.table).await?.rows.min(search.limit.unwrap_or(u64::MAX))
-    } else {
-        client.search(search).next().await?.map_or(0, |page| page.count)
-    };
-    show_count(search, count, context)
+async fn count_all(client: &Client, args: &Args, context: &Context) -> Result<u64, CliError> {
+    show_count(args, client.table(&args.table).await?.rows, context)
 }
 
-fn show_count(search: &Search, count: u64, context: &Context) -> Result<u64, CliError> {
+fn show_count(args: &Args, count: u64, context: &Context) -> Result<u64, CliError> {
+    let count = count.min(args.limit.unwrap_or(u64::MAX));
     context.show(
-        &View::single(&["table", "count"], vec![text(&search.table), number(count)])
+        &View::single(&["table", "count"], vec![text(&args.table), number(count)])
             .layout(Layout::Value(count.to_string())),
     )?;
     Ok(count)
 }
 
 /// Shows how the rows are found, for all pages together.
-async fn explain(client: &Client, search: &Search, context: &Context) -> Result<u64, CliError> {
+async fn explain(mut pages: ddb_client::Pages<'_>, context: &Context) -> Result<u64, CliError> {
     let mut all: Option<Explain> = None;
-    let mut pages = client.search(search);
     while let Some(page) = pages.next().await? {
         let Some(explain) = page.explain else { continue };
         let (examined, returned) = all.as_ref().map_or((0, 0), |all| (all.rows_examined, all.rows_returned));
@@ -259,25 +279,22 @@ impl<'a> Listing<'a> {
     }
 
     /// Prints the rows of a search page by page, and returns their number.
-    async fn run(mut self, client: &Client, search: &Search) -> Result<u64, CliError> {
+    async fn run(mut self, client: &Client, args: &Args, mut pages: ddb_client::Pages<'_>) -> Result<u64, CliError> {
         self.highlighter =
-            search.words.as_ref().and_then(|words| Highlighter::new(words, self.context.format, self.context.style));
-        let mut pages = client.search(search);
+            args.words.as_ref().and_then(|words| Highlighter::new(words, self.context.format, self.context.style));
         while let Some(page) = pages.next().await? {
             if page.rows.is_empty() {
                 continue;
             }
             let shape = match self.shape.clone() {
                 Some(shape) => shape,
-                None if has_row_id_column(&page.rows)
-                    && !client.schema_then(&search.table).await?.has_name_columns() =>
-                {
-                    return Err(ambiguous_row_id(&search.table));
+                None if has_row_id_column(&page.rows) && !client.schema_then(&args.table).await?.has_name_columns() => {
+                    return Err(ambiguous_row_id(&args.table));
                 }
-                None => self.shape.insert(default_shape(client, &search.table, &page.rows, self.context).await).clone(),
+                None => self.shape.insert(default_shape(client, &args.table, &page.rows, self.context).await).clone(),
             };
             if self.json.is_none() && !self.bare {
-                self.json = Some(JsonColumns::of(client, &search.table, self.context.format, &shape).await?);
+                self.json = Some(JsonColumns::of(client, &args.table, self.context.format, &shape).await?);
             }
             let rows =
                 page.rows.into_iter().map(|row| if self.keys_only { vec![row.id] } else { shape.flat(row) }).collect();
@@ -286,16 +303,28 @@ impl<'a> Listing<'a> {
         let shape = match self.shape.take() {
             Some(shape) => shape,
             // Without a row, the columns are known only from the table.
-            None => Shape::table(&client.schema_then(&search.table).await?),
+            None => Shape::table(&client.schema_then(&args.table).await?),
         };
         self.end(&shape)
     }
 
-    /// The same for the rows of a view.
-    async fn run_view(mut self, mut rows: ViewRows) -> Result<u64, CliError> {
-        let shape = Shape::only(&rows.columns.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>());
-        self.json = Some(JsonColumns::among(&rows.columns, self.context.format));
-        while let Some(batch) = rows.next().await? {
+    /// The same for the rows of a view, or only for its columns.
+    async fn run_view(mut self, mut rows: ViewRows, wants_rows: bool) -> Result<u64, CliError> {
+        let mut columns = rows.columns.clone();
+        let mut id = None;
+        if self.keys_only {
+            let position = ["id", ROW_ID].iter().find_map(|id| columns.iter().position(|(name, _)| name == id));
+            let position =
+                position.ok_or_else(|| usage("the view has no column id or row_id", "write --columns NAME -o raw"))?;
+            columns = vec![(ROW_ID.into(), columns[position].1)];
+            id = Some(position);
+        }
+        let shape = Shape::only(&columns.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>());
+        self.json = Some(JsonColumns::among(&columns, self.context.format));
+        while wants_rows && let Some(mut batch) = rows.next().await? {
+            if let Some(position) = id {
+                batch = batch.into_iter().map(|mut row| vec![row.swap_remove(position)]).collect();
+            }
             self.print(&shape, batch)?;
         }
         self.end(&shape)

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use self::newer_types::{declarations, has_unknown_type, unknown_type};
 use super::shard::{joined, shards_in_words};
-use super::views::SqlView;
+use super::sql_view::SqlView;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::print::{Format, Layout, View, bytes, escape, number, plural, text, value_text};
@@ -168,7 +168,7 @@ pub(crate) async fn run(command: Command, context: &Context) -> Result<(), CliEr
         Command::List { sizes: false, .. } => list(context).await,
         Command::List { sizes: true, .. } => sizes(context).await,
         Command::Show { name } => match show(&name, context).await {
-            Err(error) => SqlView::instead_of_table(&context.client()?, &name, error, context).await?.show(context),
+            Err(error) => SqlView::instead_of_table(&context.client()?, &name, error).await?.show(context),
             shown => shown,
         },
         Command::Alter(args) => alter::run(args, context).await,

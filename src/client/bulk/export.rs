@@ -101,6 +101,11 @@ impl Export {
 }
 
 impl Stream {
+    /// The answer to a query, which may take this long to find a row.
+    pub(crate) fn of_query(response: reqwest::Response, endpoint: Endpoint, time: Duration) -> Stream {
+        Stream { response, endpoint, what: "the answer", progress: time + STALL_TIMEOUT }
+    }
+
     /// Reads the rest in the background, as fast as it arrives.
     pub(crate) fn read_ahead(mut self) -> Export {
         let ((mut writer, spool), mut download) = (spool::channel(), JoinSet::new());

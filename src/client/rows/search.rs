@@ -4,9 +4,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::Client;
+use super::view_rows::ViewRows;
+use crate::bulk::Stream;
 use crate::error::ClientError;
-use crate::transport::{Answer, Request};
+use crate::sql::late;
+use crate::transport::{Answer, MAX_NODE_TIMEOUT, Opened, Request};
+use crate::{Client, SqlAnswer};
 use ddb_model::Filter;
 use ddb_protocol::{Page, table_path};
 
@@ -43,6 +46,8 @@ pub struct Search {
 pub struct Pages<'a> {
     client: &'a Client,
     search: &'a Search,
+    /// The first page, if `view_rows` has received it.
+    first: Option<Page>,
     cursor: Option<String>,
     left: u64,
     size: u64,
@@ -61,6 +66,7 @@ impl Client {
         Pages {
             client: self,
             search,
+            first: None,
             cursor: None,
             left,
             size: FIRST_PAGE,
@@ -77,9 +83,52 @@ impl Pages<'_> {
     /// # Errors
     /// As every call.
     pub async fn next(&mut self) -> Result<Option<Page>, ClientError> {
-        if self.done {
-            return Ok(None);
+        if self.done || self.first.is_some() {
+            return Ok(self.first.take());
         }
+        let request = self.request(self.page_size())?;
+        let mut client = self.client.clone();
+        client.deadline = self.time_left.map_or(client.deadline, |left| Instant::now() + left);
+        let answer = client.call(&request).await?;
+        self.accept_page(&client, &request, &answer).map(Some)
+    }
+
+    /// Sends the first request of a search that may name a view, and returns its rows if it does. The rows of a table come
+    /// from `next`. The limit must not be 0.
+    ///
+    /// # Errors
+    /// As every call.
+    #[doc(hidden)]
+    pub async fn view_rows(&mut self) -> Result<Option<ViewRows>, ClientError> {
+        let client = self.client;
+        let mut request = self.request(self.left)?.header("prefer", "views=read".into());
+        if self.page_size() < self.left {
+            request = request.header("prefer", format!("max-page-size={}", self.page_size()));
+        }
+        let mut query_time = client.timeout;
+        if client.is_timeout_default {
+            request = request.header("prefer", "long-query".into());
+            query_time = MAX_NODE_TIMEOUT;
+        }
+        match client.call_or_begin(&request).await? {
+            Opened::Whole(answer) => {
+                self.first = Some(self.accept_page(client, &request, &answer)?);
+                Ok(None)
+            }
+            Opened::Lines(response, endpoint) => {
+                let answer = SqlAnswer::begin(Stream::of_query(response, endpoint, query_time)).await;
+                Ok(Some(ViewRows::new(answer.map_err(|error| late(error, query_time))?, client.warn)))
+            }
+        }
+    }
+
+    /// The most rows of the next page.
+    fn page_size(&self) -> u64 {
+        let Search { words, order, count, .. } = self.search;
+        if *count || words.is_some() && order.is_none() { self.left } else { self.size.min(self.left) }
+    }
+
+    fn request(&self, limit: u64) -> Result<Request, ClientError> {
         let Search { table, filters, columns, order, explain, count, .. } = self.search;
         let mut request = self.client.get(&format!("{}/rows", table_path(table)?));
         for filter in filters {
@@ -100,20 +149,19 @@ impl Pages<'_> {
         if *count {
             request = request.param("count", "1");
         }
-        let size =
-            if *count || self.search.words.is_some() && order.is_none() { self.left } else { self.size.min(self.left) };
-        if size < u64::MAX {
-            request = request.param("limit", &size.to_string());
+        if limit < u64::MAX {
+            request = request.param("limit", &limit.to_string());
         }
         if let Some(cursor) = &self.cursor {
             request = request.param("cursor", cursor);
         }
-        let request = self.client.past(self.client.filter_shard(request));
-        let mut client = self.client.clone();
-        client.deadline = self.time_left.map_or(client.deadline, |left| Instant::now() + left);
-        let answer = client.call(&request).await?;
+        Ok(self.client.past(self.client.filter_shard(request)))
+    }
+
+    /// Reads a page, and notes where the next one begins.
+    fn accept_page(&mut self, client: &Client, request: &Request, answer: &Answer) -> Result<Page, ClientError> {
         self.time_left = Some(client.deadline.saturating_duration_since(Instant::now()));
-        let page = read_page(&request, &answer)?;
+        let page = read_page(request, answer)?;
         // Only a page with warnings ends in an array, so no other one is parsed twice.
         if !self.has_warned && answer.body.trim_ascii_end().ends_with(b"]}") {
             self.has_warned = true;
@@ -122,8 +170,8 @@ impl Pages<'_> {
         self.left = self.left.saturating_sub(page.count);
         self.size = next_size(page.rows.len() as u64, answer.body.len() as u64);
         self.cursor.clone_from(&page.cursor);
-        self.done = *count || self.cursor.is_none() || self.left == 0;
-        Ok(Some(page))
+        self.done = self.search.count || self.cursor.is_none() || self.left == 0;
+        Ok(page)
     }
 }
 

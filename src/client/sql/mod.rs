@@ -5,3 +5,4 @@ mod open_transaction;
 mod sql;
 
 pub use sql::SqlAnswer;
+pub(crate) use sql::late;

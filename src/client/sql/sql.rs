@@ -5,7 +5,7 @@ use std::time::Duration;
 use reqwest::Method;
 
 use crate::Client;
-use crate::bulk::Export;
+use crate::bulk::{Export, Stream};
 use crate::error::ClientError;
 use crate::transport::{MAX_NODE_TIMEOUT, Request};
 use ddb_model::{Code, ColumnType, Failure, SqlQuery, Value};
@@ -48,12 +48,7 @@ impl Client {
         let mut alone = self.clone();
         alone.patience = self.timeout;
         let stream = alone.stream(&request, "the answer").await.map_err(|error| late(error, self.timeout))?;
-        let (held, head, columns, warnings, rows) = Default::default();
-        let mut answer = SqlAnswer { stream: stream.read_ahead(), held, head, columns, warnings, rows, ended: false };
-        while answer.columns.is_empty() && !answer.ended {
-            answer.take().await?;
-        }
-        Ok(answer)
+        SqlAnswer::begin(stream).await
     }
 }
 
@@ -84,7 +79,7 @@ impl Client {
 }
 
 /// The error of a query that has timed out, with the timeout that the user gave: the node gets slightly less.
-fn late(error: ClientError, time: Duration) -> ClientError {
+pub(crate) fn late(error: ClientError, time: Duration) -> ClientError {
     match error {
         ClientError::Failed { failure, write, mut tried } if failure.code == Code::Timeout => {
             tried.retain(|tried| tried.reason != failure.message);
@@ -97,12 +92,23 @@ fn late(error: ClientError, time: Duration) -> ClientError {
 }
 
 impl SqlAnswer {
-    /// The type of each column; `Any` for a computed one.
+    /// Reads the columns of an answer.
+    pub(crate) async fn begin(stream: Stream) -> Result<SqlAnswer, ClientError> {
+        let (held, head, columns, warnings, rows) = Default::default();
+        let mut answer = SqlAnswer { stream: stream.read_ahead(), held, head, columns, warnings, rows, ended: false };
+        while answer.columns.is_empty() && !answer.ended {
+            answer.take().await?;
+        }
+        Ok(answer)
+    }
+
+    /// The name and type of each column; `Any` for a computed one.
     #[doc(hidden)]
-    pub fn column_types(&self) -> Vec<ColumnType> {
+    pub fn typed_columns(&self) -> Vec<(String, ColumnType)> {
         let head: serde_json::Value = serde_json::from_slice(&self.head).unwrap_or_default();
         let kind = |index: usize| head["columns"][index]["type"].as_str().and_then(ColumnType::parse);
-        (0..self.columns.len()).map(|index| kind(index).unwrap_or(ColumnType::Any)).collect()
+        let typed = |(index, name): (usize, &String)| (name.clone(), kind(index).unwrap_or(ColumnType::Any));
+        self.columns.iter().enumerate().map(typed).collect()
     }
 
     /// The next rows; `None` after the last.

@@ -9,7 +9,7 @@ use super::identity::{OTHER_CLUSTER, is_misdirected};
 use super::request::{Answer, Request};
 use crate::Endpoint;
 use ddb_model::{Code, Failure};
-use ddb_protocol::{decode_failure, format_duration};
+use ddb_protocol::{SqlShape, decode_failure, format_duration};
 
 /// The most time that a client reserves for a node's timeout answer to arrive.
 const ANSWER_MARGIN: Duration = Duration::from_millis(100);
@@ -34,6 +34,25 @@ pub(crate) enum AttemptResult<T> {
     Lost(String),
 }
 
+impl<T> AttemptResult<T> {
+    /// The answer, or else the same result for another type of answer.
+    fn into_done<U>(self) -> Result<T, AttemptResult<U>> {
+        match self {
+            AttemptResult::Done(answer) => Ok(answer),
+            AttemptResult::Refused(failure) => Err(AttemptResult::Refused(failure)),
+            AttemptResult::NotSent(reason) => Err(AttemptResult::NotSent(reason)),
+            AttemptResult::Lost(reason) => Err(AttemptResult::Lost(reason)),
+        }
+    }
+
+    pub(super) fn map<U>(self, convert: impl FnOnce(T) -> U) -> AttemptResult<U> {
+        match self.into_done() {
+            Ok(answer) => AttemptResult::Done(convert(answer)),
+            Err(other) => other,
+        }
+    }
+}
+
 /// Sends `request` to `endpoint`, with the rest of the deadline as its timeout.
 pub(crate) async fn attempt(
     http: &Http,
@@ -41,12 +60,33 @@ pub(crate) async fn attempt(
     endpoint: &Endpoint,
     left: Duration,
 ) -> AttemptResult<Answer> {
-    match open(http, request, endpoint, left).await {
-        AttemptResult::Done(response) => whole(response).await,
-        AttemptResult::Refused(failure) => AttemptResult::Refused(failure),
-        AttemptResult::NotSent(reason) => AttemptResult::NotSent(reason),
-        AttemptResult::Lost(reason) => AttemptResult::Lost(reason),
+    match open(http, request, endpoint, left).await.into_done() {
+        Ok(response) => whole(response).await,
+        Err(other) => other,
     }
+}
+
+/// An answer that is read whole, unless it consists of lines.
+pub(crate) enum Opened {
+    Whole(Answer),
+    Lines(reqwest::Response, Endpoint),
+}
+
+/// As `attempt`, or as `open` if the answer consists of lines.
+pub(crate) async fn attempt_or_open(
+    http: &Http,
+    request: &Request,
+    endpoint: &Endpoint,
+    left: Duration,
+) -> AttemptResult<Opened> {
+    let response = match open(http, request, endpoint, left).await.into_done() {
+        Ok(response) => response,
+        Err(other) => return other,
+    };
+    if response.headers().get("content-type").is_some_and(|kind| kind == SqlShape::Lines.content_type()) {
+        return AttemptResult::Done(Opened::Lines(response, endpoint.clone()));
+    }
+    whole(response).await.map(Opened::Whole)
 }
 
 /// Reads a complete answer.

@@ -9,7 +9,7 @@ mod request;
 mod retry;
 pub(crate) mod spool;
 
-pub(crate) use attempt::{AttemptResult, MAX_NODE_TIMEOUT, attempt, send, whole};
+pub(crate) use attempt::{AttemptResult, MAX_NODE_TIMEOUT, Opened, attempt, send, whole};
 pub(crate) use discovery::Endpoints;
 pub use endpoint::{BadEndpoint, Endpoint, common_database};
 pub(crate) use http::Http;

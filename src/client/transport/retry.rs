@@ -11,7 +11,7 @@ use futures::stream::FuturesUnordered;
 use futures::{Stream, StreamExt as _};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::attempt::{AttemptResult, attempt, open};
+use super::attempt::{AttemptResult, Opened, attempt, attempt_or_open, open};
 use super::request::{Answer, Request};
 use crate::error::{ClientError, FailedAttempt, read_only_failure};
 use crate::{Client, Endpoint};
@@ -83,13 +83,15 @@ impl Client {
     /// As `call`, for an answer that is read as it arrives; it has to begin before the deadline.
     pub(crate) async fn begin(&self, request: &Request) -> Result<(reqwest::Response, Endpoint), ClientError> {
         self.check_allowed(request)?;
-        let open = async |endpoint: &Endpoint, left| match open(&self.http, request, endpoint, left).await {
-            AttemptResult::Done(response) => AttemptResult::Done((response, endpoint.clone())),
-            AttemptResult::Refused(failure) => AttemptResult::Refused(failure),
-            AttemptResult::NotSent(reason) => AttemptResult::NotSent(reason),
-            AttemptResult::Lost(reason) => AttemptResult::Lost(reason),
+        let open = async |endpoint: &Endpoint, left| {
+            open(&self.http, request, endpoint, left).await.map(|response| (response, endpoint.clone()))
         };
         self.each(request, open).await
+    }
+
+    /// As `call` for a read, or as `begin` if its answer consists of lines.
+    pub(crate) async fn call_or_begin(&self, request: &Request) -> Result<Opened, ClientError> {
+        self.each(request, async |endpoint, left| attempt_or_open(&self.http, request, endpoint, left).await).await
     }
 
     /// Refuses a change if the client is read-only.

@@ -13,7 +13,8 @@ pub(crate) use audit_details::audit_details;
 pub(crate) use authorization_header::credentials_for;
 pub(crate) use etags::EntityTags;
 pub(crate) use origin_policy::OriginPolicy;
-pub(crate) use params::Params;
+pub(crate) use params::{MAX_TIMEOUT, Params};
 pub(crate) use request::{
-    DDB_COMMAND, DDB_FORMATS, IDEMPOTENCY_KEY, PREFER, RequestContext, bad, check_headers, host, is_encoded, prefers,
+    DDB_COMMAND, DDB_FORMATS, IDEMPOTENCY_KEY, PREFER, RequestContext, bad, check_headers, host, is_encoded,
+    preferences, prefers,
 };

@@ -12,7 +12,7 @@ use ddb_replication::ReadWant;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The maximum timeout; longer ones are reduced to it.
-const MAX_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const MAX_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The same for a large transaction.
 const MAX_LARGE_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);

@@ -29,8 +29,13 @@ pub(crate) const PREFER: HeaderName = HeaderName::from_static("prefer");
 
 /// Whether a request states a preference, such as `return=minimal`.
 pub(crate) fn prefers(headers: &HeaderMap, preference: &str) -> bool {
+    preferences(headers).any(|own| own == preference)
+}
+
+/// The preferences that a request states.
+pub(crate) fn preferences(headers: &HeaderMap) -> impl Iterator<Item = &str> {
     let lists = headers.get_all(PREFER).into_iter().filter_map(|value| value.to_str().ok());
-    lists.flat_map(|list| list.split(',')).any(|own| own.trim() == preference)
+    lists.flat_map(|list| list.split(',')).map(str::trim)
 }
 
 /// The content types for files, including those of clients that do not set one.
@@ -50,6 +55,8 @@ pub(crate) struct RequestContext {
     pub(crate) database: Option<String>,
     /// The first name in the route's path, usually the table, decoded; empty if the route has none.
     pub(crate) table: String,
+    /// Whether that name was found to be a view's, in a search that may read one.
+    pub(crate) names_view: bool,
     /// The row id in the path, decoded; empty if the route has none.
     pub(crate) row_id: String,
     /// The query.
@@ -226,6 +233,7 @@ mod tests {
         RequestContext {
             database: None,
             table,
+            names_view: false,
             row_id,
             params,
             headers: headers(pairs),

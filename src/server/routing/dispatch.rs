@@ -164,6 +164,7 @@ impl App {
         let context = RequestContext {
             database: request.path.database().filter(|_| route.is_of_cluster()).map(String::from),
             table,
+            names_view: false,
             row_id,
             params,
             headers,
@@ -176,10 +177,10 @@ impl App {
         let (method, path, query) = (&request.method, request.path.route(), &request.query);
         let head = session.is_sharded().then_some(|headers: &HeaderMap| forward::head(method, path, query, headers));
         if !matches!(route.body, BodyKind::Lines | BodyKind::Backup) {
-            return match head {
-                Some(head) => Box::pin(self.route_in_shards(route, session, context, head)).await,
-                None => self.route(route.endpoint, session, context).await,
-            };
+            if route.endpoint == Endpoint::Rows && prefers(&context.headers, "views=read") {
+                return Box::pin(self.search_table_or_view(route, session, context, head)).await;
+            }
+            return self.route_anywhere(route, session, context, head).await;
         }
         let _permit = self.large_body()?;
         let mut upload =

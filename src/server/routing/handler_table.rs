@@ -19,7 +19,7 @@ use ddb_protocol::{parse_create_table_v0, parse_delete, parse_insert, parse_upda
 use ddb_service::Session;
 
 /// The future of a handler.
-type Work<'a> = Pin<Box<dyn Future<Output = Result<Response, Failure>> + Send + 'a>>;
+pub(super) type Work<'a> = Pin<Box<dyn Future<Output = Result<Response, Failure>> + Send + 'a>>;
 
 fn at_once<'a>(answer: Result<Response, Failure>) -> Work<'a> {
     Box::pin(future::ready(answer))

@@ -9,6 +9,7 @@ mod level_prefix;
 mod routes;
 mod shard_dispatch;
 mod shard_target;
+mod view_dispatch;
 
 pub(crate) use database_prefix::RequestPath;
 pub(crate) use dispatch::Request;

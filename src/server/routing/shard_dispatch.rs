@@ -4,6 +4,7 @@ use hyper::HeaderMap;
 use warp::reply::Response;
 
 use super::forward;
+use super::handler_table::Work;
 use super::routes::{Endpoint, Route};
 use super::shard_target::target;
 use crate::app::App;
@@ -43,7 +44,7 @@ fn needs_forwarding(failure: &Failure, is_write: bool) -> bool {
 }
 
 /// The error of an attempt. Some handlers encode theirs.
-fn failure_of(response: &Response) -> Option<&Failure> {
+pub(super) fn failure_of(response: &Response) -> Option<&Failure> {
     response.extensions().get()
 }
 
@@ -68,8 +69,21 @@ async fn unless_foreign_revision(
 }
 
 impl App {
-    /// Answers a request whose body has been read.
-    pub(super) async fn route_in_shards(
+    /// Answers a request whose body has been read. In a cluster with shards, `head` makes the head for forwarding it.
+    pub(super) fn route_anywhere<'a>(
+        &'a self,
+        route: &'a Route,
+        session: &'a Session,
+        request: RequestContext,
+        head: Option<impl Fn(&HeaderMap) -> Head + Copy + Send + Sync + 'a>,
+    ) -> Work<'a> {
+        match head {
+            Some(head) => Box::pin(self.route_in_shards(route, session, request, head)),
+            None => self.route(route.endpoint, session, request),
+        }
+    }
+
+    async fn route_in_shards(
         &self,
         route: &Route,
         session: &Session,

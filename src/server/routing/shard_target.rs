@@ -3,7 +3,7 @@
 use super::routes::Endpoint;
 use crate::handlers::write::given_id;
 use crate::request::{RequestContext, prefers};
-use ddb_model::{Distribution, Failure, Need, Write};
+use ddb_model::{Distribution, Failure, Need, Write, quote_if_needed};
 use ddb_protocol::{
     Moment, Undo, parse_alter_table, parse_create_table, parse_create_table_v0, parse_delete, parse_insert,
     parse_leader_request, parse_members_request, parse_row_body, parse_sql, parse_sql_params, parse_table_shards,
@@ -74,6 +74,7 @@ pub(crate) fn target(endpoint: Endpoint, request: &RequestContext) -> Result<(Ta
             cells if let Some(row_id) = given_id(&cells) => Target::Rows(vec![(request.table.clone(), row_id)]),
             cells => table(TableUse::NewRow(cells)),
         },
+        Rows if request.names_view => Target::sql(&format!("SELECT * FROM {}", quote_if_needed(&request.table)), None)?,
         Rows | Export => table(TableUse::Read(request.params.filters()?)),
         UpdateRows | DeleteRows if request.params.get("limit").is_some() => {
             table(TableUse::Take(request.params.filters()?))

@@ -7,10 +7,11 @@ mod query_permit;
 mod remote_integrity;
 mod remote_schemas;
 mod request_settings;
+mod row_encoder;
 mod schema_cache;
 mod sql;
 
-pub use sql::RowEncoder;
+pub use row_encoder::RowEncoder;
 
 pub(crate) use cluster_catalog::GetUsage;
 pub(crate) use inline_sql::{Behavior, Behaviors, TextHash};

@@ -12,6 +12,7 @@ use tokio::time::{Instant, timeout_at};
 use super::inline_sql::{Behavior, TextHash};
 use super::memory_backoff::wait_for_memory;
 use super::query_permit::QueryPermit;
+use super::row_encoder::RowEncoder;
 use crate::history::Scope;
 use crate::node_state::MAX_SQL_THREADS;
 use crate::observe::Trace;
@@ -42,26 +43,6 @@ type ThreadPermit = [Option<OwnedSemaphorePermit>; 2];
 /// How often a query is tried again under a memory limit, and how long it waits for its turn, keeping its view.
 const MEMORY_RETRIES: usize = 3;
 const RETRY_WAIT: Duration = Duration::from_secs(2);
-
-/// Writes the answer to a query in the format of a front end.
-pub trait RowEncoder: Clone + Send + Sync + 'static {
-    /// Whether it takes values as SQLite has them, and has no place for warnings.
-    const IS_FOR_DRIVER: bool = false;
-
-    /// The settings of the driver's connection.
-    fn driver_context(&self) -> Option<SqlContext> {
-        None
-    }
-
-    /// Writes what precedes the rows.
-    fn begin(&self, out: &mut Vec<u8>, columns: &[SqlColumn], revision: u64);
-    /// Writes one row.
-    fn row(&self, out: &mut Vec<u8>, row: &[Value], is_first: bool);
-    /// Writes what follows the last row.
-    fn end(&self, out: &mut Vec<u8>, rows: u64, revision: u64, warnings: &[String]);
-    /// The end of an answer that failed after some rows; `None` if the format cannot tell that.
-    fn error(&self, failure: &Failure) -> Option<Vec<u8>>;
-}
 
 /// Ends statements when the request that waits for them is dropped.
 pub(crate) struct CancelOnDrop(pub(crate) Arc<QueryCancellation>);
@@ -272,8 +253,14 @@ impl Session {
         let behaviors = &self.service.behaviors;
         behaviors.get(text).filter(|behavior| *behavior == Behavior::Quick)?;
         behaviors.run_inline(text, |cancellation| {
-            let mut sink = BufferSink { encoder, revision: view.revision(), out: Vec::with_capacity(512), rows: 0 };
-            let Answered { rows, warnings } = run(view, query, cancellation, self.group().now_ms(), &mut sink).ok()?;
+            let mut sink = BufferSink {
+                encoder: encoder.clone(),
+                revision: view.revision(),
+                out: Vec::with_capacity(512),
+                rows: 0,
+            };
+            let answered = encoder.run(&mut sink, |sink| run(view, query, cancellation, self.group().now_ms(), sink));
+            let Answered { rows, warnings } = answered.ok()?;
             let tables = cancellation.tables();
             self.check_routed(&tables).ok()?;
             sink.encoder.end(&mut sink.out, rows, view.revision(), &warnings);
@@ -431,10 +418,10 @@ impl<E: RowEncoder> ChunkSink<E> {
         service: &Service,
     ) {
         let (cancellation, group, began) = (self.cancellation.clone(), &service.group, thread_cpu_time());
-        let result = match &remote {
-            Some(remote) => run_remote((&view, remote), &query, &cancellation, group.now_ms(), &mut self),
-            None => run(&view, &query, &cancellation, group.now_ms(), &mut self),
-        };
+        let result = self.buffer.encoder.clone().run(&mut self, |sink| match &remote {
+            Some(remote) => run_remote((&view, remote), &query, &cancellation, group.now_ms(), sink),
+            None => run(&view, &query, &cancellation, group.now_ms(), sink),
+        });
         if let Some(text) = text {
             let is_whole = result.is_ok() && !self.has_sent;
             service.behaviors.set(

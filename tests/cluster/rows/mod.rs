@@ -2,6 +2,7 @@
 
 mod guarantees;
 mod numeric_ids;
+mod one_request;
 mod other_rows;
 mod row_ids;
 mod search;

@@ -4,6 +4,7 @@ mod differential;
 mod hashed;
 mod hashed_exact;
 mod new_tables;
+mod one_request;
 mod open_migrations;
 mod shard_commands;
 mod shard_connections;

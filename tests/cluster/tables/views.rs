@@ -93,3 +93,47 @@ async fn blob_prints_alike_from_a_table_a_view_and_a_backup() {
         ddb search variants -o csv => id,a 1,AP8= 2,"" 3,"#;
     check(&Cluster::start(1).await, "", transcript);
 }
+
+#[tokio::test]
+async fn numeric_ids_filter_and_sort_in_a_view_as_in_their_table() {
+    let prelude = r#"pages() { last=; for page in 1 2 3 4; do
+        ids=$(ddb search $1 --order id --limit 2 --keys-only ${last:+"id.gt=$last"}); echo $ids; last=$(lines $last $ids | tail -1); done; }"#;
+    let transcript = r#"ddb table create t id name; for id in 1 2 10 007 1.5 s7; do ddb insert t $id; done
+        sql 'CREATE VIEW v AS SELECT * FROM t; CREATE VIEW u AS SELECT id FROM t WHERE id < 5 UNION ALL SELECT id FROM t WHERE id >= 5'
+        pages t => 1 2 10 007 1.5 s7
+        pages v => 1 2 10 007 1.5 s7
+        pages u => 1 2 10 007 1.5 s7
+        ddb search v --order -id --keys-only => s7 1.5 007 10 2 1
+        ddb search v id.in=7,1.0,2 --keys-only => 2
+        ddb search v id.prefix=1 id.lt=007 --keys-only => 1 10
+        sql 'CREATE VIEW pairs AS SELECT a.id, b.id AS other FROM t a LEFT JOIN t b ON b.id = a.id AND b.id > 2'
+        ddb search pairs other.ge=10 id.lt=s7 --order -other --keys-only => 1.5 007 10
+        ddb search pairs other.null=true --count => 2"#;
+    check(&Cluster::start(1).await, prelude, transcript);
+}
+
+#[tokio::test]
+async fn large_or_slow_view_is_filtered_sorted_and_counted() {
+    let transcript = r#"sql 'CREATE VIEW v AS WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 30000) SELECT n FROM c'
+        sql 'CREATE VIEW endless AS WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT n FROM c'
+        ddb search v --order -n --limit 2 -o raw => 30000 29999
+        ddb search v --order -n -o raw | sed -n '1p;$p' => 30000 1
+        ddb search v n.gt=10 --count => 29990
+        ddb search v --count --limit 7 => 7
+        ddb search endless n.gt=2500 --limit 2 -o raw => 2501 2502
+        ddb search endless n.lt=0 --timeout 1s ~> 7 did not finish within 1 s"#;
+    check(&Cluster::start(1).await, "", transcript);
+}
+
+#[tokio::test]
+async fn http_reads_a_view_only_if_it_asks_for_that() {
+    let cluster = with_views().await;
+    let path = "/v1/tables/v/rows?filter=id.lt=3&order=-id&columns=id,b";
+    assert_eq!(cluster.get(1, path).await.status, 404);
+    let prefer = [("prefer", "views=read, max-page-size=1")];
+    let view = cluster.send(1, "GET", path, &prefer, None).await.unwrap().text;
+    assert_eq!(view.lines().skip(1).collect::<Vec<_>>(), ["[2,false]", "[1,true]", "{\"count\":2}"]);
+    let table = cluster.send(1, "GET", "/v1/tables/t/rows", &prefer, None).await.unwrap().text;
+    assert!(table.contains("\"count\":1,\"cursor\":\""), "{table}");
+    assert_eq!(cluster.send(1, "GET", "/v1/tables/v/rows?match=a", &prefer, None).await.unwrap().status, 400);
+}
