@@ -340,15 +340,15 @@ impl Client {
         mode: PutMode,
         when: Precondition,
     ) -> Result<Put, ClientError> {
-        self.check_digits(table, cells).await?;
         let row_id = &self.canonical_id(table, row_id).await;
-        match self.put_exactly(table, row_id, cells, mode, when).await {
-            Ok(put) => Ok(put),
-            Err(refusal) => {
-                let cells = self.respelled(table, cells, refusal).await?;
-                self.put_exactly(table, row_id, &cells, mode, when).await
-            }
-        }
+        let request = match mode {
+            PutMode::Insert => Request::write(Method::POST, "/insert", encode_insert(table, row_id, cells)),
+            PutMode::Replace => Request::write(Method::PUT, row_path(table, row_id)?, encode_row_body(cells)),
+            PutMode::Update => Request::write(Method::PATCH, row_path(table, row_id)?, encode_row_body(cells)),
+        };
+        let request = conditional(request.converting(cells), when);
+        let answer = self.call(&request).await?;
+        Ok(Put { created: answer.status == 201, written: read(&request, &answer)? })
     }
 
     /// Inserts a row with an id that the cluster generates.
@@ -356,33 +356,13 @@ impl Client {
     /// # Errors
     /// As every call.
     pub async fn insert_new(&self, table: &str, cells: &[(String, Cell)]) -> Result<Written, ClientError> {
-        let send = async |cells: &[(String, Cell)]| {
-            let path = format!("{}/rows", table_path(table)?);
-            self.ask(&Request::write(Method::POST, path, encode_row_body(cells))).await
-        };
-        self.check_digits(table, cells).await?;
-        match send(cells).await {
-            Ok(written) => Ok(written),
-            Err(refusal) => send(&self.respelled(table, cells, refusal).await?).await,
+        let mut cells = cells.to_vec();
+        // It may become the row id, which chooses the shard.
+        if let Some((_, Cell::Text(id))) = cells.iter_mut().find(|(name, _)| name == "id") {
+            *id = self.canonical_id(table, id).await.into_owned();
         }
-    }
-
-    async fn put_exactly(
-        &self,
-        table: &str,
-        row_id: &str,
-        cells: &[(String, Cell)],
-        mode: PutMode,
-        when: Precondition,
-    ) -> Result<Put, ClientError> {
-        let request = match mode {
-            PutMode::Insert => Request::write(Method::POST, "/insert", encode_insert(table, row_id, cells)),
-            PutMode::Replace => Request::write(Method::PUT, row_path(table, row_id)?, encode_row_body(cells)),
-            PutMode::Update => Request::write(Method::PATCH, row_path(table, row_id)?, encode_row_body(cells)),
-        };
-        let request = conditional(request, when);
-        let answer = self.call(&request).await?;
-        Ok(Put { created: answer.status == 201, written: read(&request, &answer)? })
+        let path = format!("{}/rows", table_path(table)?);
+        self.ask(&Request::write(Method::POST, path, encode_row_body(&cells)).converting(&cells)).await
     }
 
     /// Deletes a row.

@@ -99,7 +99,7 @@ fn parameters(route: &Route, operation: &Value) -> Result<Value, String> {
     let mut all: Vec<Value> = names.map(|(_, name)| common(name)).collect();
     let told: Vec<&str> =
         own.iter().filter(|one| one["in"] == "query").filter_map(|one| one["name"].as_str()).collect();
-    if let Some(name) = route.params.iter().find(|name| !told.contains(name) && **name != "shard") {
+    if let Some(name) = route.params.iter().find(|name| !told.contains(name) && !["shard", "convert"].contains(name)) {
         return Err(format!("{} {}: parameter {name} is not described", route.method, route.path));
     }
     if let Some(name) = told.iter().find(|name| !route.params.contains(name)) {
@@ -107,6 +107,7 @@ fn parameters(route: &Route, operation: &Value) -> Result<Value, String> {
     }
     all.extend(own);
     all.extend(route.params.contains(&"shard").then(|| common("Shard")));
+    all.extend(route.params.contains(&"convert").then(|| common("Convert")));
     let own_level = route.params.contains(&"level");
     all.extend(
         ["Level", "MinRevision", "Timeout"].into_iter().filter(|name| *name != "Level" || !own_level).map(common),

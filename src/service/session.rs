@@ -40,6 +40,8 @@ pub struct Session {
     pub(super) refuses_misfits: bool,
     /// Whether a value for a generated column is refused, instead of ignored with a warning.
     pub(super) refuses_generated: bool,
+    /// Whether the words of a write are read as people type them, instead of strictly.
+    pub(super) reads_typed_words: bool,
     pub(super) trace: Arc<Trace>,
     /// The node of another shard that has sent the operation.
     pub(super) caller: Option<Caller>,
@@ -92,6 +94,7 @@ impl Session {
             large_timeout: Some(Duration::ZERO),
             refuses_misfits: false,
             refuses_generated: false,
+            reads_typed_words: false,
             caller: None,
             shard_filter: None,
             route: Route::default(),

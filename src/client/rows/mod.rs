@@ -1,9 +1,9 @@
 //! Searches, and writes of several rows.
 
-mod normalize_values;
 mod profiles;
 mod search;
 mod transaction;
+mod typed_words;
 mod view_rows;
 
 pub use search::{Pages, Search};

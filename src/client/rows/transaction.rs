@@ -56,38 +56,25 @@ impl Client {
         operations: &[Operation],
         dry_run: bool,
     ) -> Result<Transacted, ClientError> {
-        if let [Operation::Put { table, cells, .. }] | [Operation::Put { table, cells, .. }, Operation::Get { .. }] =
-            operations
-        {
-            self.check_digits(table, cells).await?;
-        }
-        match (self.transact_exactly(checks, operations, dry_run).await, operations) {
-            (Err(refusal), [Operation::Put { table, row_id, cells, mode }, rest @ ..])
-                if matches!(rest, [] | [Operation::Get { .. }]) =>
-            {
-                let (table, row_id) = (table.clone(), row_id.clone());
-                let cells = self.respelled(&table, cells, refusal).await?;
-                let operation = Operation::Put { table, row_id, cells, mode: *mode };
-                self.transact_exactly(checks, &[&[operation], rest].concat(), dry_run).await
-            }
-            (done, _) => done,
-        }
-    }
-
-    async fn transact_exactly(
-        &self,
-        checks: &[Check],
-        operations: &[Operation],
-        dry_run: bool,
-    ) -> Result<Transacted, ClientError> {
         let (path, body) = ("/v1/transactions", encode_transaction(checks, operations));
         if let Some(id) = &self.transaction {
             let decode = |body: &[u8]| ddb_protocol::decode(body).inspect(|_| self.report_warnings(body));
-            return Box::pin(self.send_once(id, self.with_key_flag(Request::read(Method::POST, path)), body, decode))
-                .await;
+            let request = self.with_flags(Request::read(Method::POST, path), operations);
+            return Box::pin(self.send_once(id, request, body, decode)).await;
         }
-        let request = self.with_key_flag(Request::write(Method::POST, path, body));
+        let request = self.with_flags(Request::write(Method::POST, path, body), operations);
         self.ask(&if dry_run { request.param("dry_run", "true") } else { request }).await
+    }
+
+    /// Adds the parameters of a transaction. One that writes a single row is a command, whose words a person has typed.
+    fn with_flags(&self, request: Request, operations: &[Operation]) -> Request {
+        let request = self.with_key_flag(request);
+        match operations {
+            [Operation::Put { cells, .. }] | [Operation::Put { cells, .. }, Operation::Get { .. }] => {
+                request.converting(cells)
+            }
+            _ => request,
+        }
     }
 
     /// Changes all rows that pass the filters.
@@ -95,13 +82,7 @@ impl Client {
     /// # Errors
     /// As every call; some rows may have been changed.
     pub async fn change_rows(&self, rows: &ChangeRows) -> Result<Changed, ClientError> {
-        match (self.change_rows_exactly(rows).await, &rows.change) {
-            (Err(refusal), Change::Update(cells)) => {
-                let change = Change::Update(self.respelled(&rows.table, cells, refusal).await?);
-                self.change_rows_exactly(&ChangeRows { change, ..rows.clone() }).await
-            }
-            (done, _) => done,
-        }
+        self.patient(HEDGE_AFTER).ask(&self.change_request(rows)?).await
     }
 
     /// Takes the first `limit` rows that pass, in this order or by row id: changes them, and answers them.
@@ -109,30 +90,17 @@ impl Client {
     /// # Errors
     /// As every call.
     pub async fn take_rows(&self, rows: &ChangeRows, order: Option<&str>, limit: u64) -> Result<Page, ClientError> {
-        let take = async |rows: &ChangeRows| {
-            let request = self.change_request(rows).await?.param("limit", &limit.to_string());
-            self.ask(&order.map_or(request.clone(), |order| request.param("order", order))).await
-        };
-        match (take(rows).await, &rows.change) {
-            (Err(refusal), Change::Update(cells)) => {
-                let change = Change::Update(self.respelled(&rows.table, cells, refusal).await?);
-                take(&ChangeRows { change, ..rows.clone() }).await
-            }
-            (taken, _) => taken,
+        let mut request = self.change_request(rows)?.param("limit", &limit.to_string());
+        if let Some(order) = order {
+            request = request.param("order", order);
         }
+        self.ask(&request).await
     }
 
-    async fn change_rows_exactly(&self, rows: &ChangeRows) -> Result<Changed, ClientError> {
-        self.patient(HEDGE_AFTER).ask(&self.change_request(rows).await?).await
-    }
-
-    async fn change_request(&self, rows: &ChangeRows) -> Result<Request, ClientError> {
+    fn change_request(&self, rows: &ChangeRows) -> Result<Request, ClientError> {
         let path = format!("{}/rows", table_path(&rows.table)?);
         let mut request = match &rows.change {
-            Change::Update(cells) => {
-                self.check_digits(&rows.table, cells).await?;
-                Request::write(Method::PATCH, path, encode_row_body(cells))
-            }
+            Change::Update(cells) => Request::write(Method::PATCH, path, encode_row_body(cells)).converting(cells),
             Change::Delete => Request::write(Method::DELETE, path, Vec::new()),
         };
         request = self.filter_shard(request);

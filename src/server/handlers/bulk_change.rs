@@ -6,7 +6,7 @@ use crate::request::{DDB_COMMAND, RequestContext, bad};
 use crate::response::reply::{at_revision, bulk_error, changed_rows, json, with_notices};
 use ddb_model::{Change, Failure, MAX_OPERATIONS, PutMode};
 use ddb_protocol::{encode_taken, parse_cells};
-use ddb_service::{BulkChanged, Revisioned, Session, Take};
+use ddb_service::{BulkChanged, BulkError, Revisioned, Session, Take};
 
 /// `PATCH /v1/tables/{table}/rows?filter=&all=&order=&limit=&dry_run=`.
 pub(crate) async fn update(session: &Session, request: RequestContext) -> Result<Response, Failure> {
@@ -41,7 +41,7 @@ async fn change_rows(session: &Session, request: &RequestContext, change: Change
             response.headers_mut().extend(command.map(|command| (DDB_COMMAND, command.into())));
             Ok(response)
         }
-        Err(error) => bulk_error(error),
+        Err(error) => bulk_error(BulkError { failure: session.with_misfit_hint(error.failure), ..error }),
     }
 }
 

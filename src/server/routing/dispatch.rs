@@ -78,7 +78,8 @@ impl App {
                 let mut session =
                     Session::new(self.service.clone(), request.connection.origin, route.operation(), began);
                 let handled = self.handle(route, names, &mut request, &mut session, began, &mut progress);
-                let answer = catch_panic(handled).await.unwrap_or_else(|mut failure| {
+                let answer = catch_panic(handled).await.unwrap_or_else(|failure| {
+                    let mut failure = session.with_misfit_hint(failure);
                     if let Some(table) = table_in(request.path.route(), route) {
                         failure = session.redact(&table, failure);
                     }
@@ -144,7 +145,7 @@ impl App {
         let [table, row_id] = names?;
         let params = Params::parse(&request.query, route.params)?;
         check_headers(route, &request.headers)?;
-        configure(session, &params, request.path.route(), &request.headers);
+        configure(session, &params, request.path.route(), &request.headers)?;
         let received = match route.body {
             BodyKind::Nothing | BodyKind::Lines | BodyKind::Backup => Received::default(),
             BodyKind::Json | BodyKind::JsonOrForm => {
@@ -277,7 +278,8 @@ async fn authenticate(
 }
 
 /// Sets the options of a session from the parameters, path and headers of its request.
-fn configure(session: &mut Session, params: &Params, path: &str, headers: &HeaderMap) {
+fn configure(session: &mut Session, params: &Params, path: &str, headers: &HeaderMap) -> Result<(), Failure> {
+    session.read_typed_words(params.flag("convert")?);
     session.consistency = params.want;
     session.consistency.level = params.level.or_else(|| level_prefix::level(path)).unwrap_or_default();
     session.refuse_misfits(prefers(headers, "handling=strict"));
@@ -287,6 +289,7 @@ fn configure(session: &mut Session, params: &Params, path: &str, headers: &Heade
     } else {
         session.allow_large(params.large_timeout);
     }
+    Ok(())
 }
 
 /// Refuses a client that has to use TLS, or that claims to be a node of another shard.

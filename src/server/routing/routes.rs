@@ -144,7 +144,8 @@ pub(crate) struct Route {
 
 const ROW: &str = "/v1/tables/{table}/rows/{id}";
 const ROWS: &str = "/v1/tables/{table}/rows";
-const CHANGE_PARAMS: &[&str] = &["filter", "all", "order", "limit", "dry_run", "shard"];
+const UPDATE_PARAMS: &[&str] = &["filter", "all", "order", "limit", "dry_run", "shard", "convert"];
+const DELETE_PARAMS: &[&str] = &["filter", "all", "order", "limit", "dry_run", "shard"];
 const IMPORT: &str = "/v1/tables/{table}/import";
 /// The parameters that say how to read a file, after these others.
 macro_rules! with_file_params {
@@ -198,10 +199,10 @@ pub(crate) const RELEASED: usize = 100;
 /// Every route in the order of `Endpoint`, the most frequent first.
 pub(crate) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as usize] = [
     get(READ, Endpoint::GetRow, ROW, &["at"]),
-    write(INSERT, Endpoint::PutRow, "PUT", ROW, BodyKind::Json),
-    write(WRITE, Endpoint::PatchRow, "PATCH", ROW, BodyKind::Json),
+    Route { params: &["convert"], ..write(INSERT, Endpoint::PutRow, "PUT", ROW, BodyKind::Json) },
+    Route { params: &["convert"], ..write(WRITE, Endpoint::PatchRow, "PATCH", ROW, BodyKind::Json) },
     write(WRITE, Endpoint::DeleteRow, "DELETE", ROW, BodyKind::Nothing),
-    write(Access::Named, Endpoint::InsertV0, "POST", "/insert", BodyKind::JsonOrForm),
+    Route { params: &["convert"], ..write(Access::Named, Endpoint::InsertV0, "POST", "/insert", BodyKind::JsonOrForm) },
     write(Access::Named, Endpoint::UpdateV0, "POST", "/update", BodyKind::JsonOrForm),
     write(Access::Named, Endpoint::DeleteV0, "POST", "/delete", BodyKind::JsonOrForm),
     get(Access::Named, Endpoint::SearchV0, "/search", &["table", "column", "value"]),
@@ -212,10 +213,10 @@ pub(crate) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
         ROWS,
         &["filter", "match", "columns", "order", "limit", "cursor", "explain", "count", "at", "shard"],
     ),
-    Route { params: CHANGE_PARAMS, ..write(WRITE, Endpoint::UpdateRows, "PATCH", ROWS, BodyKind::Json) },
-    Route { params: CHANGE_PARAMS, ..write(WRITE, Endpoint::DeleteRows, "DELETE", ROWS, BodyKind::Nothing) },
+    Route { params: UPDATE_PARAMS, ..write(WRITE, Endpoint::UpdateRows, "PATCH", ROWS, BodyKind::Json) },
+    Route { params: DELETE_PARAMS, ..write(WRITE, Endpoint::DeleteRows, "DELETE", ROWS, BodyKind::Nothing) },
     Route {
-        params: &["dry_run", "key", "transaction"],
+        params: &["dry_run", "key", "transaction", "convert"],
         ..write(Access::Named, Endpoint::Transaction, "POST", "/v1/transactions", BodyKind::Json)
     },
     Route { params: IMPORT_PARAMS, ..write(INSERT, Endpoint::Import, "POST", IMPORT, BodyKind::Lines) },
@@ -268,7 +269,7 @@ pub(crate) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
         ..write(Access::Admin, Endpoint::Restore, "POST", "/v1/restore", BodyKind::Backup)
     },
     get(Access::Named, Endpoint::QuerySql, "/v1/sql", &["query", "params", "format", "at", "shard"]),
-    write(INSERT, Endpoint::InsertNew, "POST", ROWS, BodyKind::Json),
+    Route { params: &["convert"], ..write(INSERT, Endpoint::InsertNew, "POST", ROWS, BodyKind::Json) },
     get(Access::Monitor, Endpoint::Slow, "/v1/slow", &["all"]),
     get(Access::Monitor, Endpoint::Load, "/v1/load", &["minutes"]),
     get(Access::Admin, Endpoint::Logs, "/v1/logs", &["node", "level", "since"]),

@@ -26,7 +26,7 @@ fn is_for_one_row(endpoint: Endpoint) -> bool {
 fn is_plain(endpoint: Endpoint, request: &RequestContext) -> bool {
     let describes_text = || ddb_protocol::parse_sql(&request.body).is_ok_and(|sql| sql.settings.describes_text());
     request.body.len() <= MAX_PLAIN_BYTES
-        && ["at", "dry_run"].iter().all(|name| request.params.get(name).is_none())
+        && ["at", "dry_run", "convert"].iter().all(|name| request.params.get(name).is_none())
         && !request.headers.contains_key(DDB_COMMAND)
         && !(matches!(endpoint, Endpoint::Sql) && describes_text())
 }

@@ -10,4 +10,4 @@ pub use operation::{Access, Operation};
 pub use slow_log::SlowLog;
 
 pub(crate) use audit_log::{AuditEvent, auth_method, sql_details};
-pub(crate) use trace::{Trace, Wait};
+pub(crate) use trace::{MisfitHint, Trace, Wait};

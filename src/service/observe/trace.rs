@@ -64,6 +64,14 @@ pub(crate) struct Trace {
     warnings: Mutex<Vec<String>>,
     /// What it has converted.
     remarks: Mutex<Vec<String>>,
+    misfit_hint: Mutex<Option<MisfitHint>>,
+}
+
+/// The hint for a word of a write, in case apply refuses that.
+pub(crate) struct MisfitHint {
+    pub(crate) text: String,
+    /// Whether it replaces a hint of apply.
+    pub(crate) overrides: bool,
 }
 
 impl Trace {
@@ -85,6 +93,7 @@ impl Trace {
             has_written: AtomicBool::new(false),
             warnings: Mutex::default(),
             remarks: Mutex::default(),
+            misfit_hint: Mutex::default(),
         })
     }
 
@@ -106,6 +115,10 @@ impl Trace {
 
     pub(crate) fn remarks(&self) -> MutexGuard<'_, Vec<String>> {
         self.remarks.lock()
+    }
+
+    pub(crate) fn misfit_hint(&self) -> MutexGuard<'_, Option<MisfitHint>> {
+        self.misfit_hint.lock()
     }
 
     pub(crate) fn has_written(&self) -> bool {

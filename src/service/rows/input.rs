@@ -8,6 +8,7 @@ use crate::request::{blocking, store_failure};
 use crate::session::Session;
 use ddb_model::{Answer, Code, Failure, IdempotencyKey, InputWarnings, Reason, Refusal, Write};
 use ddb_protocol::Notices;
+use ddb_replication::ReadWant;
 use ddb_store::{RemoteFormats, View};
 
 /// How long a write waits for the formats of other shards, which it does not need otherwise.
@@ -41,7 +42,8 @@ impl Session {
     /// Refuses a value for a generated column in a write for an open transaction, which is prepared where that runs.
     pub(crate) async fn check_generated_input(&self, write: &mut Write, deadline: Instant) -> Result<(), Failure> {
         if self.refuses_generated
-            && let Some(column) = self.read_latest(deadline).await?.generated_input(write)
+            && let view = self.service.read(&self.requester, ReadWant::default(), deadline).await?
+            && let Some(column) = view.generated_input(write)
         {
             // The refusal describes the table.
             self.service.auth.check_write(&self.requester, write).await?;
@@ -114,6 +116,9 @@ impl Session {
     pub(super) async fn prepare_here(&self, mut write: Write, deadline: Instant) -> Result<Prepared, Failure> {
         if self.route.remote_shard().is_some() {
             return Ok((write, Ok(InputWarnings::default())));
+        }
+        if let Err(refusal) = self.respell_words(&mut write, deadline).await? {
+            return Ok((write, Err(refusal)));
         }
         let now_ms = self.group().leaders_time_ms();
         let (write, outcome) =

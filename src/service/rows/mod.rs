@@ -7,6 +7,7 @@ mod key_warning;
 mod profiles;
 mod rows;
 mod trigger_expansion;
+mod typed_words;
 
 pub(crate) use profiles::SampleFormats;
 pub(crate) use rows::GetRow;

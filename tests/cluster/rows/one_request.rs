@@ -1,6 +1,9 @@
 //! Commands that take one request, because the node does their work.
 
+use serde_json::{Value, json};
+
 use crate::harness::Cluster;
+use crate::start::check;
 
 /// How many requests node 1 has answered, apart from those for its metrics.
 async fn requests(cluster: &Cluster) -> u64 {
@@ -33,4 +36,50 @@ async fn search_of_a_view_is_one_request() {
         ("search v at.lt=now --count", "1\n"),
     ];
     assert_one_request_each(&cluster, &commands).await;
+}
+
+#[tokio::test]
+async fn write_with_typed_words_is_one_request() {
+    let cluster = Cluster::start(1).await;
+    cluster.type_in("table create t id:int paid:bool n:int at:timestamp", 0);
+    let commands = [
+        ("insert t 2 paid=yes", "inserted row 2"),
+        ("insert t --generate-id paid=no n=3.0", "3"),
+        ("update t 2 --if paid=yes at=2024-06-01", "updated row 2"),
+    ];
+    assert_one_request_each(&cluster, &commands).await;
+    assert_eq!(cluster.type_in("search t -o csv --no-header", 0), "2,true,,2024-06-01T00:00:00Z\n3,false,3,\n");
+}
+
+#[tokio::test]
+async fn http_converts_words_only_if_it_asks_for_that() {
+    let cluster = Cluster::start(1).await;
+    cluster.type_in("table create t id:int paid:bool x:float", 0);
+    let put = async |query: &str, key: &str, text: Value| {
+        let path = format!("/v1/tables/t/rows/1{query}");
+        let body = Some(json!({ "text": text }));
+        cluster.send(1, "PUT", &path, &[("idempotency-key", key)], body).await.unwrap()
+    };
+    assert_eq!(put("", "strict", json!({"paid": "yes"})).await.code(), "type_mismatch");
+    let first = put("?convert=true", "typed", json!({"paid": "yes"})).await.expect(201);
+    assert_eq!(put("?convert=true", "typed", json!({"paid": "yes"})).await.text, first.text);
+    // The key stands for the words as they were sent.
+    assert!(put("?convert=true", "typed", json!({"paid": "true"})).await.status >= 400);
+    assert!(put("?convert=true", "long", json!({"x": "9007199254740993"})).await.text.contains("more digits"));
+    assert!(put("?convert=true", "null", json!({"x": "null"})).await.text.contains("x:=null"));
+}
+
+#[tokio::test]
+async fn typed_words_are_converted_in_transactions_databases_and_dry_runs() {
+    let transcript = r#"ddb database create shop
+        @ export DDB_DATABASE=shop
+        ddb table create t id:int paid:bool
+        lines BEGIN\; 'insert t 1 paid=yes' 'insert t 2 paid=N' COMMIT\; | ddb -q shell; rows 'SELECT * FROM t' => 1,1 2,0
+        lines BEGIN\; 'insert t 3 paid=maybe' COMMIT\; | ddb -q shell ~> 8 holds true or false
+        sql 'CREATE TABLE e (id INTEGER PRIMARY KEY, n INTEGER)'; ddb -q insert e id=007 n=3.0; ddb -q insert e 8 id=008
+        rows 'SELECT * FROM e' => 7,3 8,
+        ddb insert e 9 n=x ~> 8 holds a 64-bit integer
+        ddb update t --all paid=y --dry-run; ddb update t --all paid=maybe --yes ~> 8 holds true or false
+        ddb -q update t --where paid=no paid=y --yes; ddb search t paid=yes --count => 2"#;
+    check(&Cluster::start(1).await, "", transcript);
 }

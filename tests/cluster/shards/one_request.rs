@@ -23,3 +23,14 @@ async fn view_is_searched_from_any_shard() {
         via 2; ddb search missing ~> 4 does not exist"#;
     check_via(&three_shards().await, transcript);
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn typed_words_are_converted_from_any_shard() {
+    let transcript = r#"ddb table create far id:int paid:bool --shards 1; ddb table create spread id:int paid:bool --shards 1,2
+        for n in 0 1 2; do via $n; ddb insert far $n paid=yes; ddb insert spread $n paid=yes; done
+        via 2; ddb insert far 3 paid=maybe ~> 8 holds true or false
+        via 2; lines BEGIN\; 'insert far 3 paid=y' COMMIT\; | ddb -q shell; ddb search far paid=true --count => 4
+        ddb -q update spread --all paid=no --yes; ddb search spread paid=false --count => 3"#;
+    check_via(&three_shards().await, transcript);
+}

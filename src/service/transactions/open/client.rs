@@ -141,6 +141,7 @@ impl Session {
         deadline: Instant,
     ) -> Result<(Transacted, Vec<String>), Failure> {
         self.service.node.answers.check()?;
+        self.respell_words(&mut write, deadline).await??;
         self.check_generated_input(&mut write, deadline).await?;
         let targets = targets(&write);
         match self.send(id, Request::Command(Arc::new(write)), self.context_until(deadline), deadline).await? {
