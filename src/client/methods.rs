@@ -59,6 +59,8 @@ pub struct Client {
     pub(super) read_only: Option<Arc<str>>,
     /// Whether `transact` and `versions` take primary keys in place of row ids.
     pub(super) by_key: bool,
+    /// Whether the update in `transact` inserts its row if that is missing.
+    pub(super) upserts: bool,
     /// Whether writes ask the nodes to refuse misfits.
     pub(super) refuses_misfits: bool,
     /// Whether they ask them to refuse a value for a generated column.
@@ -125,6 +127,7 @@ impl Client {
             shard: None,
             read_only: None,
             by_key: false,
+            upserts: false,
             refuses_misfits: false,
             refuses_generated: false,
             transaction: None,

@@ -4,7 +4,6 @@ use super::rows::bulk::RowSelector;
 use super::rows::condition::{If, unmet};
 use super::rows::primary_key::{PrimaryKey, suggest_key};
 use super::rows::show::printed_columns;
-use super::rows::upsert::Upsert;
 use super::rows::written::{self, meant_by};
 use crate::arguments::values;
 use crate::complete::escape;
@@ -84,6 +83,7 @@ pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliErro
         };
     }
     args.which.check_single()?;
+    args.condition.upserts = args.upsert;
     let Some(row_id) = args.row_id.as_deref().filter(|_| !args.values.is_empty()) else { return Err(nothing()) };
     let cells = values::changes(&args.values, &args.table, context).await?;
     hint_at_operators(&args.table, &cells, context).await;
@@ -106,18 +106,13 @@ async fn update_row(
         || condition.has_filters()
         || !which.returning.is_empty()
     {
-        let (key, returning) = (key.as_ref(), &which.returning);
         let operation = Operation::Put {
             table: table.clone(),
             row_id: row_id.into(),
             cells: cells.to_vec(),
             mode: PutMode::Update,
         };
-        let update = async || condition.transact(client, operation.clone(), key, returning, context).await;
-        if !args.upsert {
-            return update().await;
-        }
-        return Upsert { client, table, name: row_id, key, cells, returning }.run(update, context).await;
+        return condition.transact(client, operation, key.as_ref(), &which.returning, context).await;
     }
     let put = client.put(table, row_id, cells, PutMode::Update, condition.when()).await;
     let put = suggest_key(client, table, row_id, put).await;

@@ -35,6 +35,13 @@ impl Client {
         Client { by_key, ..self.clone() }
     }
 
+    /// The same client, whose `transact` takes the update of one row, and inserts that if it is missing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn upserting(&self, upserts: bool) -> Client {
+        Client { upserts, ..self.clone() }
+    }
+
     /// The same client, whose `transact` joins an open transaction, as `sql_in_transaction` does.
     #[doc(hidden)]
     #[must_use]
@@ -68,7 +75,10 @@ impl Client {
 
     /// Adds the parameters of a transaction. One that writes a single row is a command, whose words a person has typed.
     fn with_flags(&self, request: Request, operations: &[Operation]) -> Request {
-        let request = self.with_key_flag(request);
+        let mut request = self.with_key_flag(request);
+        if self.upserts {
+            request = request.param("upsert", "true");
+        }
         match operations {
             [Operation::Put { cells, .. }] | [Operation::Put { cells, .. }, Operation::Get { .. }] => {
                 request.converting(cells)

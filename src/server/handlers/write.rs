@@ -216,21 +216,26 @@ pub(crate) async fn drop_table(session: &Session, request: RequestContext) -> Re
     ))
 }
 
-/// `POST /v1/transactions?dry_run=&key=&transaction=`.
+/// `POST /v1/transactions?dry_run=&key=&transaction=&upsert=`.
 pub(crate) async fn transaction(session: &Session, request: RequestContext) -> Result<Response, Failure> {
     let write = parse_transaction_by(&request.body, request.params.flag("key")?)?;
-    if let Some(id) = request.params.get("transaction") {
-        check_in_transaction(&request)?;
-        let (transacted, warnings) =
-            session.transact_in(session.parse_transaction_id(id)?, write, request.deadline).await?;
-        return Ok(at_revision(
-            json(200, with_notices(transacted.encode(), &session.notices_with(warnings))),
-            transacted.revision,
-        ));
-    }
-    let options = if request.params.flag("dry_run")? { request.keyed_options()? } else { request.write_options()? };
-    let (transacted, warning) = session.transact(write, &options).await?;
-    Ok(at_revision(json(200, with_notices(transacted.encode(), &session.notices_with(warning))), transacted.revision))
+    let (open, options) = match request.params.get("transaction") {
+        Some(id) => {
+            check_in_transaction(&request)?;
+            (Some(session.parse_transaction_id(id)?), request.read_options())
+        }
+        None if request.params.flag("dry_run")? => (None, request.keyed_options()?),
+        None => (None, request.write_options()?),
+    };
+    let (transacted, warnings) = if request.params.flag("upsert")? {
+        session.upsert(write, open, &options).await?
+    } else if let Some(id) = open {
+        session.transact_in(id, write, request.deadline).await?
+    } else {
+        let (transacted, warning) = session.transact(write, &options).await?;
+        (transacted, Vec::from_iter(warning))
+    };
+    Ok(at_revision(json(200, with_notices(transacted.encode(), &session.notices_with(warnings))), transacted.revision))
 }
 
 /// The answer to a write of a row; the id has the type of the table's ids.

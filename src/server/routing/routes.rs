@@ -216,7 +216,7 @@ pub(crate) static ROUTES: [Route; RELEASED + cfg!(feature = "next-edition") as u
     Route { params: UPDATE_PARAMS, ..write(WRITE, Endpoint::UpdateRows, "PATCH", ROWS, BodyKind::Json) },
     Route { params: DELETE_PARAMS, ..write(WRITE, Endpoint::DeleteRows, "DELETE", ROWS, BodyKind::Nothing) },
     Route {
-        params: &["dry_run", "key", "transaction", "convert"],
+        params: &["dry_run", "key", "transaction", "convert", "upsert"],
         ..write(Access::Named, Endpoint::Transaction, "POST", "/v1/transactions", BodyKind::Json)
     },
     Route { params: IMPORT_PARAMS, ..write(INSERT, Endpoint::Import, "POST", IMPORT, BodyKind::Lines) },

@@ -8,6 +8,7 @@ mod profiles;
 mod rows;
 mod trigger_expansion;
 mod typed_words;
+mod upsert;
 
 pub(crate) use profiles::SampleFormats;
 pub(crate) use rows::GetRow;

@@ -12,7 +12,8 @@ use crate::request::{RequestOptions, Revisioned, blocking, history_lost, read_er
 use crate::request::{targets, transacted};
 use crate::session::Session;
 use ddb_model::{
-    Actor, Answer, Applied, Cell, Code, Effect, Failure, Level, Principal, Requester, Row, ShardId, Table, Value, Write,
+    Actor, Answer, Applied, Cell, Code, Effect, Failure, IdempotencyKey, Level, Principal, Requester, Row, ShardId,
+    Table, Value, Write,
 };
 use ddb_protocol::{Transacted, write_row};
 use ddb_replication::ReadWant;
@@ -194,13 +195,25 @@ impl Session {
         write: Write,
         options: &RequestOptions<'_>,
     ) -> Result<(Transacted, Option<String>), Failure> {
+        let key = if options.dry_run { None } else { options.key_for(&write)? };
+        self.transact_with_key(write, key, options).await
+    }
+
+    /// As `transact`, with this idempotency key in place of that of the options.
+    #[crate::boxed]
+    pub(super) async fn transact_with_key(
+        &self,
+        write: Write,
+        key: Option<IdempotencyKey>,
+        options: &RequestOptions<'_>,
+    ) -> Result<(Transacted, Option<String>), Failure> {
         let targets = targets(&write);
         let Applied { revision, effect } = if options.dry_run {
             let write = self.prepare_input(write, options.deadline).await?;
             let view = self.read_latest(options.deadline).await?;
             Applied { revision: view.revision(), ..self.dry_run(view, write, options.deadline).await? }
         } else {
-            self.write(write, options).await?
+            self.propose_input(write, key, self.continued_command(options)?, options.deadline).await?
         };
         let done = transacted(targets, effect, revision)?;
         let changed = if options.dry_run { 0 } else { done.results.len() as u64 };

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::harness::Cluster;
+use crate::security::{closed, saved_token, token};
 use crate::start::check;
 
 /// How many requests node 1 has answered, apart from those for its metrics.
@@ -82,4 +83,64 @@ async fn typed_words_are_converted_in_transactions_databases_and_dry_runs() {
         ddb update t --all paid=y --dry-run; ddb update t --all paid=maybe --yes ~> 8 holds true or false
         ddb -q update t --where paid=no paid=y --yes; ddb search t paid=yes --count => 2"#;
     check(&Cluster::start(1).await, "", transcript);
+}
+
+#[tokio::test]
+async fn upsert_is_one_request() {
+    let cluster = Cluster::start(1).await;
+    cluster.type_in("table create t id:int n:int:default=10 paid:bool", 0);
+    let commands = [
+        ("update t 3 --upsert n=3", "inserted row 3 into t"),
+        ("update t 3 --upsert n+=1", "updated row 3 in t"),
+        ("update t 4 --upsert n+=1 paid=yes", "inserted row 4 into t"),
+    ];
+    assert_one_request_each(&cluster, &commands).await;
+    assert_eq!(cluster.type_in("search t -o csv --no-header", 0), "3,4,\n4,11,true\n");
+}
+
+#[tokio::test]
+async fn repeated_upsert_takes_effect_once() {
+    let cluster = Cluster::start(1).await;
+    cluster.type_in("table create t id:int n:int", 0);
+    let send = async |query: &str, key: &str| {
+        let body = json!({"operations": [{"update": {"table": "t", "row_id": 1, "increment": {"n": 1}}}]});
+        let path = format!("/v1/transactions?{query}");
+        cluster.send(1, "POST", &path, &[("idempotency-key", key)], Some(body)).await.unwrap()
+    };
+    assert_eq!(send("upsert=true&dry_run=true", "a").await.json["results"][0]["effect"], "inserted");
+    assert_eq!(cluster.type_in("search t --count", 0), "0\n");
+    for (key, effect) in [("a", "inserted"), ("b", "updated"), ("a", "inserted"), ("b", "updated")] {
+        assert_eq!(send("upsert=true", key).await.json["results"][0]["effect"], effect, "{key}");
+    }
+    assert!(send("upsert=false", "b").await.status >= 400, "a plain update is another request");
+    assert_eq!(cluster.type_in("search t -o csv", 0), "id,n\n1,2\n");
+}
+
+#[tokio::test]
+async fn upsert_joins_an_open_transaction() {
+    let transcript = r#"ddb database create shop
+        @ export DDB_DATABASE=shop
+        ddb table create t id:int n:int:default=10
+        lines BEGIN\; 'update t 1 n+=1 --upsert' 'update t 1 n+=1 --upsert' COMMIT\; | ddb -q shell; rows 'SELECT * FROM t' => 1,12
+        lines BEGIN\; 'update t 2 n=1 --upsert' ROLLBACK\; | ddb -q shell; rows 'SELECT * FROM t' => 1,12"#;
+    check(&Cluster::start(1).await, "", transcript);
+}
+
+#[tokio::test]
+async fn node_does_the_work_of_a_command_with_the_rights_of_its_user() {
+    let cluster = closed(1).await;
+    let mut prelude = format!("export DDB_TOKEN={}\n", saved_token(&cluster));
+    for (user, rights) in
+        [("writer", "write:t"), ("adder", "insert:t"), ("reader", "read:t read:v"), ("other", "read:x")]
+    {
+        prelude += &format!("{user}() {{ DDB_TOKEN={} ddb \"$@\"; }}\n", token(&cluster, user, rights));
+    }
+    let transcript = r#"ddb table create t id:int paid:bool; sql 'CREATE VIEW v AS SELECT * FROM t'
+        writer update t 1 paid=yes --upsert; adder insert t 2 paid=no
+        adder update t 3 paid=yes --upsert ~> 9
+        reader insert t 3 paid=maybe ~> 9
+        adder insert t 3 paid=maybe 2>&1 | grep -c holds || true => 0
+        reader search v paid=yes --keys-only => 1
+        other search v ~> 9"#;
+    check(&cluster, &prelude, transcript);
 }

@@ -34,3 +34,13 @@ async fn typed_words_are_converted_from_any_shard() {
         ddb -q update spread --all paid=no --yes; ddb search spread paid=false --count => 3"#;
     check_via(&three_shards().await, transcript);
 }
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn upsert_works_from_any_shard() {
+    let transcript = r#"ddb table create far id:int n:int:default=10 --shards 1; ddb table create spread id:int n:int --shards 1,2
+        for n in 0 1 2; do via $n; for id in 1 2 3; do ddb update spread $id n+=1 --upsert; done; ddb update far 1 n+=1 --upsert; done
+        via 2; lines BEGIN\; 'update far 2 n+=1 --upsert' COMMIT\; | ddb -q shell
+        rows 'SELECT * FROM far'; rows 'SELECT * FROM spread ORDER BY id' => 1,13 2,11 1,3 2,3 3,3"#;
+    check_via(&three_shards().await, transcript);
+}

@@ -20,6 +20,9 @@ pub(crate) struct If {
     /// Only if the row's last change has this revision
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     if_revision: Option<u64>,
+    /// Whether an update does not even require that its row exists, and inserts it otherwise.
+    #[arg(skip)]
+    pub(crate) upserts: bool,
 }
 
 impl If {
@@ -71,7 +74,7 @@ impl If {
             revision: self.if_revision,
             filters,
         });
-        let done = match send(client, key, check.as_slice(), &operations, context).await {
+        let done = match self.send(client, key, check.as_slice(), &operations, context).await {
             Err(CliError::Client(error)) if key.is_none() => suggest_key(client, &table, name, Err(error)).await,
             Err(CliError::Client(error)) => Err(error),
             done => Ok(done?),
@@ -108,6 +111,31 @@ impl If {
             context,
         ))
     }
+
+    async fn send(
+        &self,
+        client: &Client,
+        key: Option<&PrimaryKey>,
+        checks: &[Check],
+        operations: &[Operation],
+        context: &Context,
+    ) -> Result<Transacted, CliError> {
+        let Some(transaction) = &context.transaction else {
+            let client = client.by_key(key.is_some()).upserting(self.upserts);
+            return Ok(client.transact(checks, operations, false).await.map_err(bare)?);
+        };
+        if !matches!(operations, [Operation::Get { .. }]) {
+            context.check_writable()?;
+        }
+        // Only such a request can insert a row without an id.
+        let by_key = key.is_some()
+            || matches!(operations, [Operation::Put { row_id, mode: PutMode::Insert, .. }, ..] if row_id.is_empty());
+        let transact = async |client: &Client| {
+            let client = client.by_key(by_key).upserting(self.upserts).refusing_generated();
+            client.transact(checks, operations, false).await.map_err(bare)
+        };
+        transaction.run(transact, context).await
+    }
 }
 
 /// Runs operations on one row, within the open transaction if there is one. With `key`, they name it by that.
@@ -118,23 +146,7 @@ pub(crate) async fn send(
     operations: &[Operation],
     context: &Context,
 ) -> Result<Transacted, CliError> {
-    let Some(transaction) = &context.transaction else {
-        let done = match key {
-            Some(key) => key.transact(client, checks, operations).await,
-            None => client.transact(checks, operations, false).await,
-        };
-        return Ok(done.map_err(bare)?);
-    };
-    if !matches!(operations, [Operation::Get { .. }]) {
-        context.check_writable()?;
-    }
-    // Only such a request can insert a row without an id.
-    let by_key = key.is_some()
-        || matches!(operations, [Operation::Put { row_id, mode: PutMode::Insert, .. }, ..] if row_id.is_empty());
-    let transact = async |client: &Client| {
-        client.by_key(by_key).refusing_generated().transact(checks, operations, false).await.map_err(bare)
-    };
-    transaction.run(transact, context).await
+    If::default().send(client, key, checks, operations, context).await
 }
 
 /// The error of a conditional write. With --quiet, only the exit code says that the condition did not hold.

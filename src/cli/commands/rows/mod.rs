@@ -5,5 +5,4 @@ pub(super) mod condition;
 pub(super) mod primary_key;
 pub(super) mod show;
 mod take;
-pub(super) mod upsert;
 pub(super) mod written;
