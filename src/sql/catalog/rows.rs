@@ -9,7 +9,7 @@ use super::scope::Scope;
 use super::scratch::Scratch;
 use crate::errors::{SqlError, bad, ended};
 use crate::limits::{QueryCancellation, Reservation};
-use crate::query::{KeyCheck, Notes, Request, Session};
+use crate::query::{Environment, KeyCheck, Request, Session};
 use crate::text::{lex, quoted};
 use crate::values::declared;
 use ddb_model::{Code, Failure, Table, Value};
@@ -53,13 +53,13 @@ fn type_of(table: &Table) -> &'static str {
 
 impl Reader {
     pub(super) fn new(request: Request) -> Reader {
-        Reader { scope: Scope::new(request.view.clone(), &request.notes), request }
+        Reader { scope: Scope::new(request.view.clone(), &request.env), request }
     }
 
     pub(super) fn read(&self, relation: &Relation, arguments: &Arguments) -> Result<Rows, SqlError> {
         let (mut rows, name) =
-            (Rows { all: Vec::new(), memory: self.request.notes.budget.empty() }, arguments[0].as_deref());
-        let (view, is_local) = (&self.scope.view, self.request.notes.cluster_catalog.is_none());
+            (Rows { all: Vec::new(), memory: self.request.env.budget.empty() }, arguments[0].as_deref());
+        let (view, is_local) = (&self.scope.view, self.request.env.cluster_catalog.is_none());
         if is_local
             && relation.kind.reads_store()
             && !matches!(relation.kind, Kind::Header(_))
@@ -67,7 +67,7 @@ impl Reader {
         {
             return Err(cross_shard().into());
         }
-        if let Some(reads) = self.request.notes.reads.as_ref().filter(|_| relation.kind.reads_store()) {
+        if let Some(reads) = self.request.env.reads.as_ref().filter(|_| relation.kind.reads_store()) {
             reads.note_catalog(relation.kind);
         }
         match arguments[1].as_ref().filter(|_| !matches!(relation.kind, Kind::Master | Kind::TempMaster)) {
@@ -96,12 +96,12 @@ impl Reader {
             }
             Kind::KeyCheck => {
                 let check = KeyCheck { table: name.map(String::from) };
-                check.run(&self.scope, &self.request.notes, &self.request.gate, |row| rows.push(row))?;
+                check.run(&self.scope, &self.request.env, &self.request.gate, |row| rows.push(row))?;
             }
             Kind::Integrity => {
                 let lines = crate::query::check_integrity(
                     &self.scope,
-                    &self.request.notes,
+                    &self.request.env,
                     name,
                     relation.name == "pragma_integrity_check",
                     &self.request.gate,
@@ -114,9 +114,7 @@ impl Reader {
                 rows.push(vec![Value::Int(self.scope.measure(measure)?.ok_or_else(cross_shard)? as i64)])?
             }
             Kind::Constant(constant) => rows.push(vec![constant.value()])?,
-            Kind::Setting(setting) => {
-                rows.push(vec![Value::Int(setting.get(&self.request.notes.settings()).into())])?
-            }
+            Kind::Setting(setting) => rows.push(vec![Value::Int(setting.get(&self.request.env.settings()).into())])?,
             Kind::Capability(capability) => self.list(capability)?.into_iter().try_for_each(|row| rows.push(row))?,
         }
         Ok(rows)
@@ -124,13 +122,13 @@ impl Reader {
 
     /// SQLite's answer about a table. There is none if it cannot have the table's names.
     fn ask(&self, statements: &[String], query: &str, name: &str) -> Result<Vec<Vec<Value>>, SqlError> {
-        let limits = (&self.request.gate, &self.request.notes.budget);
+        let limits = (&self.request.gate, &self.request.env.budget);
         Ok(Scratch::with(statements, limits, |scratch| scratch.rows(query, name))?.unwrap_or_default())
     }
 
     fn list(&self, capability: Capability) -> Result<Vec<Vec<Value>>, SqlError> {
-        let Request { gate, notes, .. } = &self.request;
-        let rows = Scratch::with(&[] as &[&str], (gate, &notes.budget), |scratch| capability.rows(scratch, gate))?;
+        let Request { gate, env, .. } = &self.request;
+        let rows = Scratch::with(&[] as &[&str], (gate, &env.budget), |scratch| capability.rows(scratch, gate))?;
         rows.map_err(|error| bad(&error.to_string()).into())
     }
 
@@ -155,7 +153,7 @@ impl Reader {
 
     /// For a driver, without the table of `ddb lock`: a migration tool would drop it, and the lock that it runs under.
     fn listed(&self, mut tables: Vec<Arc<Table>>) -> Vec<Arc<Table>> {
-        tables.retain(|table| !self.request.notes.is_strict || table.name != "ddb_locks");
+        tables.retain(|table| !self.request.env.is_strict || table.name != "ddb_locks");
         tables
     }
 
@@ -294,8 +292,8 @@ impl Reader {
     fn view_columns(&self, view: &Table, width: usize) -> Result<Vec<Vec<Value>>, SqlError> {
         // The request does not read the view's tables, and must not be told that it does.
         let cancellation = Arc::new(QueryCancellation::new(self.request.gate.time()));
-        let notes = Arc::new(Notes { budget: self.request.notes.budget.clone(), ..Notes::default() });
-        let session = Session::open(self.scope.schemas()?, &cancellation, &notes, None)?;
+        let env = Arc::new(Environment { budget: self.request.env.budget.clone(), ..Environment::default() });
+        let session = Session::open(self.scope.schemas()?, &cancellation, &env, None)?;
         let columns = match session.prepare(&format!("SELECT * FROM {}", quoted(&view.name))) {
             Err(SqlError::Refused(failure)) if failure.code == Code::Forbidden => Vec::new(),
             query => query?.columns,

@@ -11,7 +11,7 @@ use ddb_store::{StoreError, View, VisibleSchemas};
 
 use super::generate::{ShownNames, has_autoincrement, name_indexes, separate_indexes};
 use super::usage::{Measure, ShardUsage};
-use crate::query::{IntegrityProblems, Notes};
+use crate::query::{Environment, IntegrityProblems};
 
 /// The readable tables of all shards, each with its row in `sqlite_sequence`.
 #[derive(Clone, Default)]
@@ -101,9 +101,9 @@ pub(crate) struct Scope {
 }
 
 impl Scope {
-    pub(crate) fn new(view: View, notes: &Notes) -> Scope {
+    pub(crate) fn new(view: View, env: &Environment) -> Scope {
         let (all, index_names) = Default::default();
-        Scope { view, cluster: notes.cluster_catalog.clone(), is_scattered: notes.remote.is_some(), all, index_names }
+        Scope { view, cluster: env.cluster_catalog.clone(), is_scattered: env.remote.is_some(), all, index_names }
     }
 
     /// Whether the view has all of a table, with the changes of its transaction.

@@ -133,7 +133,7 @@ unsafe impl VTabCursor for CatalogCursor {
                 self.rows = Some(
                     self.reader
                         .read(self.relation, &arguments)
-                        .map_err(|error| self.reader.request.notes.keep_error(error))?,
+                        .map_err(|error| self.reader.request.env.report.keep_error(error))?,
                 );
             }
             (self.arguments, self.position) = (arguments, 0);

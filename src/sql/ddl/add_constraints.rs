@@ -60,7 +60,7 @@ impl Executor<'_> {
             let is_repeated = !names.insert(name.to_ascii_lowercase());
             let check = CheckConstraint {
                 name: if is_repeated { String::new() } else { name.clone() },
-                expression: convert_constants(check.bind(table)?, table, &self.notes),
+                expression: convert_constants(check.bind(table)?, table, &self.env),
             };
             changes.push(Alteration::Constrain(Constraint::AddCheck(check)));
         }

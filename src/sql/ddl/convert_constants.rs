@@ -1,7 +1,7 @@
 //! Converts the constants in a new check or index to the types of the columns that they are compared with, as
 //! `coercion` does for queries. The evaluator is frozen, so that happens before the expression is stored.
 
-use crate::query::Notes;
+use crate::query::Environment;
 use crate::values::{TIME_AS_NUMBER, comparand, is_converted};
 use ddb_model::{ColumnType, Expression, Function, IndexExpression, Node, Operator, Table};
 
@@ -21,7 +21,7 @@ fn union<'s>(operands: impl IntoIterator<Item = &'s Sources>) -> Sources {
     })
 }
 
-pub(super) fn convert_constants(Expression(mut nodes): Expression, table: &Table, notes: &Notes) -> Expression {
+pub(super) fn convert_constants(Expression(mut nodes): Expression, table: &Table, env: &Environment) -> Expression {
     let mut stack: Vec<Sources> = Vec::new();
     for position in 0..nodes.len() {
         let (operator, operands) = match nodes[position] {
@@ -51,7 +51,7 @@ pub(super) fn convert_constants(Expression(mut nodes): Expression, table: &Table
             }
             (Operator::Add | Operator::Subtract | Operator::Multiply | Operator::Divide | Operator::Modulo, all) => {
                 if matches!(union(all).kind, Some(ColumnType::Timestamp | ColumnType::Date)) {
-                    notes.warn(TIME_AS_NUMBER.into());
+                    env.report.warn(TIME_AS_NUMBER.into());
                 }
                 Default::default()
             }
@@ -62,7 +62,7 @@ pub(super) fn convert_constants(Expression(mut nodes): Expression, table: &Table
             match comparand(kind, value) {
                 Ok(Some(converted)) => *value = converted,
                 Ok(None) => {}
-                Err(mismatch) => notes.warn(format!("{}; write the time as '2024-06-01'", mismatch.message)),
+                Err(mismatch) => env.report.warn(format!("{}; write the time as '2024-06-01'", mismatch.message)),
             }
         }
         stack.push(result);
@@ -70,9 +70,9 @@ pub(super) fn convert_constants(Expression(mut nodes): Expression, table: &Table
     Expression(nodes)
 }
 
-pub(crate) fn convert_index(mut index: IndexExpression, table: &Table, notes: &Notes) -> IndexExpression {
+pub(crate) fn convert_index(mut index: IndexExpression, table: &Table, env: &Environment) -> IndexExpression {
     for expression in index.terms.iter_mut().map(|term| &mut term.expression).chain(&mut index.filter) {
-        *expression = convert_constants(expression.clone(), table, notes);
+        *expression = convert_constants(expression.clone(), table, env);
     }
     index
 }

@@ -78,7 +78,7 @@ impl Executor<'_> {
             check_name("column", &name).map_err(|refusal| Failure::from(refusal).hint("name it with AS"))?;
             let time = prepared.findings.times.get(&position).copied().filter(|_| column.kind == ColumnType::Any);
             if time == Some(None) {
-                self.notes.warn(format!(
+                self.env.report.warn(format!(
                     "column \"{name}\" gets no type, so its times will be compared as text; \
                      declare the table first, and fill it with INSERT … SELECT"
                 ));

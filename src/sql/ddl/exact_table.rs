@@ -110,7 +110,7 @@ impl Executor<'_> {
             (Declared::Alter { change: Some(Alteration::Add(spec)), .. }, Some(table))
                 if table.exact().is_some_and(|exact| exact.is_strict) =>
             {
-                let tokens = Tokens::new(text, &self.notes.budget)?;
+                let tokens = Tokens::new(text, &self.env.budget)?;
                 // The only numeric name that SQLite accepts there is ANY.
                 if let (ColumnType::Exact(ExactType::Numeric), Some(column)) =
                     (spec.kind, ColumnText::all(&tokens).first())
@@ -128,7 +128,7 @@ impl Executor<'_> {
                 }
                 let (kind, class) = (ExactType::like(spec.kind), spec.default.as_ref().and_then(ExactType::of_value));
                 if kind != ExactType::Untyped && class.is_some_and(|class| class != kind) {
-                    self.notes.reads.iter().for_each(|reads| reads.add_whole(table));
+                    self.env.reads.iter().for_each(|reads| reads.add_whole(table));
                     if self.draft.view().rows(table)? > 0 || self.draft.view().distribution(&table.name).is_hashed() {
                         return Err(bad("type mismatch on DEFAULT").into());
                     }
@@ -145,7 +145,7 @@ impl Executor<'_> {
             }
             _ => return Ok(()),
         };
-        match Scratch::with(&statements, (self.cancellation, &self.notes.budget), |_| Ok(()))? {
+        match Scratch::with(&statements, (self.cancellation, &self.env.budget), |_| Ok(()))? {
             // ddb has functions that an empty database lacks.
             Err(error) if !said(&error).0.starts_with("no such function") => Err(bad(&said(&error).0).into()),
             _ => Ok(()),

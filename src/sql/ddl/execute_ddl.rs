@@ -86,7 +86,7 @@ impl Executor<'_> {
     fn drop_index(&mut self, name: &str, if_exists: bool) -> Result<(), SqlError> {
         let Some((table, index)) = self.find_index(name, if_exists)? else { return Ok(()) };
         if self.altered(&table)?.primary_key().is_some_and(|key| key.name == index) {
-            self.notes.warn(format!(
+            self.env.report.warn(format!(
                 "index \"{index}\" was the primary key of table \"{table}\", which now takes duplicates"
             ));
         }
@@ -97,7 +97,9 @@ impl Executor<'_> {
         let table = self.altered(name)?;
         let Table { name, ttl, .. } = &*table;
         if ttl.is_some() && self.statements.rename_a_table() {
-            self.notes.warn(format!("the expiry of table \"{name}\" went with it; set it again with ddb table alter"));
+            self.env
+                .report
+                .warn(format!("the expiry of table \"{name}\" went with it; set it again with ddb table alter"));
         }
         self.step(name, Write::DropTable { name: name.clone() })
     }
@@ -152,7 +154,7 @@ impl Executor<'_> {
         self.add_generated(&name, &table.constraints)?;
         self.add_constraints(&name, &table.constraints)?;
         if table.has_implicit_key {
-            self.notes.warn(format!(
+            self.env.report.warn(format!(
                 "column \"id\" of table \"{}\" is the row id, so it is unique although it was not declared so; if its values \
                  may repeat, give it another name",
                 table.name
@@ -163,7 +165,7 @@ impl Executor<'_> {
             && table.columns.iter().any(|column| column.name == "id" && column.kind == ColumnType::Any)
         {
             let warning = "has no type, so it keeps numbers as text, which no number in another such column equals";
-            self.notes.warn(format!("column \"id\" of table \"{name}\" {warning}; declare it INTEGER or TEXT"));
+            self.env.report.warn(format!("column \"id\" of table \"{name}\" {warning}; declare it INTEGER or TEXT"));
         }
         Ok(())
     }
@@ -176,7 +178,7 @@ impl Executor<'_> {
     fn warn_of_other_kind(&self, table: &Table, name: &str) {
         let before = self.draft.before().tables_ignoring_case(name);
         if table.is_exact() && before.iter().any(|old| old.kind() == TableKind::Ddb) {
-            self.notes.warn(format!(
+            self.env.report.warn(format!(
                 "table \"{name}\" had ddb's types, and is now exact; to keep them in a rebuild, begin with PRAGMA sqlite_types = OFF"
             ));
         }
@@ -220,7 +222,7 @@ impl Executor<'_> {
             Alteration::Constrain(Constraint::SetDefault(column, default)) => self.check_default(column, default)?,
             Alteration::Add(spec) if spec.options.default_sql.is_some() => {
                 self.check_column_default(spec)?;
-                self.notes.reads.iter().for_each(|reads| reads.add_whole(&table));
+                self.env.reads.iter().for_each(|reads| reads.add_whole(&table));
                 if self.draft.view().rows(&table)? > 0 || self.draft.view().distribution(name).is_hashed() {
                     return Err(bad("Cannot add a column with non-constant default")
                         .hint("add it without one, then ALTER COLUMN … SET DEFAULT")
@@ -261,7 +263,7 @@ impl Executor<'_> {
         let not_null = (!constraints.generated.is_empty() && std::mem::take(&mut spec.not_null))
             .then(|| Constraint::SetNotNull(spec.name.clone(), true));
         // Replicas must give existing rows the time that later statements see.
-        spec.default = spec.default.or_else(|| spec.options.default_now?.value(spec.kind, self.notes.now_ms));
+        spec.default = spec.default.or_else(|| spec.options.default_now?.value(spec.kind, self.env.now_ms));
         // No row has to be checked for the key of a column without values.
         let keys = if spec.default.is_none() { self.foreign_keys(None, constraints)? } else { Vec::new() };
         let has_keys = !keys.is_empty();
@@ -300,7 +302,7 @@ impl Executor<'_> {
                 }));
             } else if index.unique || columns.len() > 1 {
                 let (kind, columns) = (if index.unique { "unique key" } else { "index" }, columns.join(", "));
-                self.notes.warn(format!(
+                self.env.report.warn(format!(
                     "{kind} \"{}\" ({columns}) of table \"{}\" was dropped with column \"{column}\"",
                     index.name, table.name
                 ));

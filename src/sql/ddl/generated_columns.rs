@@ -19,7 +19,7 @@ impl Executor<'_> {
         }
         let (table, mut pending, mut changes) = (self.altered(name)?, Vec::new(), Vec::new());
         for (column, expression, is_stored) in &constraints.generated {
-            let expression = convert_constants(expression.bind(&table)?, &table, &self.notes);
+            let expression = convert_constants(expression.bind(&table)?, &table, &self.env);
             pending.push(GeneratedColumn {
                 column: table.columns[column_of(&table, column)?].id,
                 expression,
@@ -41,7 +41,7 @@ impl Executor<'_> {
         if view.distribution(name).is_hashed() {
             return Ok(());
         }
-        self.notes.reads.iter().for_each(|reads| reads.add_whole(&table));
+        self.env.reads.iter().for_each(|reads| reads.add_whole(&table));
         self.set_triggers_handled(table.has_triggers())?;
         self.write_each(&table, view.scan(&table, None), |_, row| {
             Ok(put(&table, row?.0.text(&table), Vec::new(), PutMode::Update))

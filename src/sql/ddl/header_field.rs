@@ -11,7 +11,7 @@ impl Executor<'_> {
         let name = field.view();
         let view = self.draft.view();
         view.check(Need::ALL_SCHEMAS)?;
-        self.notes.reads.iter().for_each(|reads| reads.note_catalog(Kind::Header(field)));
+        self.env.reads.iter().for_each(|reads| reads.note_catalog(Kind::Header(field)));
         if view.has_table(name) {
             self.step(name, Write::Define(Definition::DropView { name: name.into() }))?;
         }

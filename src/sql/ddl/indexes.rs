@@ -77,11 +77,8 @@ impl Executor<'_> {
     ) -> Result<(), SqlError> {
         let table = self.altered(table)?;
         self.raise_limits(&table, index.terms.len() > MAX_INDEX_COLUMNS)?;
-        let definition = with_clustered_key(
-            &table,
-            convert_index(without_repeats(index.bind(&table)?), &table, &self.notes),
-            unique,
-        );
+        let definition =
+            with_clustered_key(&table, convert_index(without_repeats(index.bind(&table)?), &table, &self.env), unique);
         let mut same =
             table.indexes.iter().find(|own| alike(table.declared_index_name(own).unwrap_or(&own.name), name));
         let mut name = name.to_string();
@@ -107,7 +104,7 @@ impl Executor<'_> {
         let name = same.map_or(name, |own| own.name.clone());
         let terms: Vec<String> = definition.terms.iter().map(|term| table.term_text(term)).collect();
         if let Some(own) = same.filter(|own| own.unique != unique || table.index_terms(own) != terms) {
-            self.notes.warn(format!(
+            self.env.report.warn(format!(
                 "another index \"{name}\" ({}) already exists, skipping",
                 table.index_terms(own).join(", ")
             ));
@@ -129,7 +126,7 @@ impl Executor<'_> {
             )?;
             let is_building = |index: &Index| index.name == name && index.state == IndexState::Building;
             if !self.is_single_statement && self.altered(&table.name)?.indexes.iter().any(is_building) {
-                self.notes.warn(format!(
+                self.env.report.warn(format!(
                     "index \"{name}\" is built afterwards; ddb table show {} tells when it is ready",
                     ddb_model::shell_word(&table.name)
                 ));
@@ -186,7 +183,7 @@ impl Executor<'_> {
         let is_decidable = self.settings.is_driver && declaring.len() < 2;
         let is_qualified = || name.match_indices('_').any(|(at, _)| view.has_table(&name[..at]));
         if (found.len() > 1 && is_decidable || found.is_empty() && is_qualified())
-            && let Some((table, index)) = Scope::new(view.clone(), &self.notes).find_index(name)
+            && let Some((table, index)) = Scope::new(view.clone(), &self.env).find_index(name)
         {
             return Ok(Some((table.name.clone(), index.clone())));
         }

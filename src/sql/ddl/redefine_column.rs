@@ -35,7 +35,7 @@ impl Executor<'_> {
     pub(super) fn redefine_column(&mut self, table: &str, column: &str, definition: &str) -> Result<(), SqlError> {
         let table = self.altered(table)?;
         let (place, old_sql) = (column_of(&table, column)?, recreating_sql(&table));
-        let tokens = Tokens::new(&old_sql, &self.notes.budget)?;
+        let tokens = Tokens::new(&old_sql, &self.env.budget)?;
         let range =
             ColumnText::all(&tokens).into_iter().find(|text| alike(&text.name(), column)).map(|text| text.range);
         let range = range.ok_or_else(|| bad(&format!("no such column: \"{column}\"")))?;
@@ -48,7 +48,7 @@ impl Executor<'_> {
             return Err(refused("ALTER COLUMN cannot rename a column", "write ALTER TABLE … RENAME COLUMN").into());
         }
         let added = format!("ALTER TABLE t ADD COLUMN {definition}");
-        let added = Tokens::new(&added, &self.notes.budget)?;
+        let added = Tokens::new(&added, &self.env.budget)?;
         check_keeps_type(
             &table,
             place,
@@ -103,7 +103,7 @@ impl Executor<'_> {
     ) -> Result<(), SqlError> {
         let (column, mut changes) = (&table.columns[place], Vec::new());
         for (_, check) in &old.checks {
-            let expression = convert_constants(check.bind(table)?, table, &self.notes);
+            let expression = convert_constants(check.bind(table)?, table, &self.env);
             changes.extend(
                 table
                     .checks()
@@ -139,7 +139,7 @@ impl Executor<'_> {
             return Ok(());
         }
         let sql = recreating_sql(&table);
-        let tokens = Tokens::new(&sql, &self.notes.budget)?;
+        let tokens = Tokens::new(&sql, &self.env.budget)?;
         let Some(column) = ColumnText::all(&tokens).into_iter().find(|text| alike(&text.name(), from)) else {
             return Ok(());
         };
@@ -155,7 +155,7 @@ impl Executor<'_> {
             return Err(refused(what, "use: ddb table alter TABLE type COLUMN:TYPE").into());
         }
         old.check_settled().map_err(Failure::from)?;
-        self.notes.reads.iter().for_each(|reads| reads.add_whole(old));
+        self.env.reads.iter().for_each(|reads| reads.add_whole(old));
         self.step(name, Write::DropTable { name: name.clone() })?;
         let kind = old.kind();
         self.settings.table_kind = kind;

@@ -18,7 +18,7 @@ impl Executor<'_> {
     pub(crate) fn rename_in_views(&mut self, before: &View, table: &Table, changes: &[String]) -> Result<(), SqlError> {
         let may_follow = before.views_follow(&table.name);
         if may_follow {
-            self.notes.reads.iter().for_each(|reads| reads.note_catalog(crate::catalog::Kind::Master));
+            self.env.reads.iter().for_each(|reads| reads.note_catalog(crate::catalog::Kind::Master));
         }
         let remote = self.statements.remote_schemas.clone();
         let mut schemas = before.privileged();
@@ -48,7 +48,7 @@ impl Executor<'_> {
                 used.iter().filter_map(|name| schemas.schema_for_write(name)).map(|table| outline(table)).collect();
             statements.push(format!("PRAGMA legacy_alter_table = {}", self.settings.legacy_alter_table));
             statements.extend_from_slice(changes);
-            match Scratch::with(&statements, (self.cancellation, &self.notes.budget), |scratch| {
+            match Scratch::with(&statements, (self.cancellation, &self.env.budget), |scratch| {
                 scratch.sql_of(&view.name)
             })? {
                 Ok(text) if text == table_sql(view) => {}

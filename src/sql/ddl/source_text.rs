@@ -43,7 +43,7 @@ pub(super) fn add_types(source: &mut TableSource, table: &Table, tokens: &Tokens
 impl Executor<'_> {
     pub(super) fn parse_declaration(&self, text: &str, kind: TableKind) -> Result<Box<Declared>, SqlError> {
         let line = self.session.position.get().map_or(1, |(line, _)| line);
-        let tokens = Tokens::new(text, &self.notes.budget)?;
+        let tokens = Tokens::new(text, &self.env.budget)?;
         match if tokens.is_any(1, &["view"]) { cut(&tokens, line) } else { parse_ddl::parse(&tokens, line, kind) }? {
             Statement::Declare(declared, _) => Ok(declared),
             _ => Err(bad("incomplete input").into()),
@@ -122,7 +122,7 @@ impl Executor<'_> {
             return Ok(None);
         }
         let read = |scratch: &Scratch| names.iter().map(|name| scratch.sql_of(name)).collect();
-        Ok(Scratch::with(statements, (self.cancellation, &self.notes.budget), read)?.ok())
+        Ok(Scratch::with(statements, (self.cancellation, &self.env.budget), read)?.ok())
     }
 
     pub(super) fn set_source(&mut self, source: TableSource) -> Result<(), SqlError> {
@@ -135,7 +135,7 @@ impl Executor<'_> {
     }
 
     fn record_creation(&mut self, table: &Table, text: &str) -> Result<(), SqlError> {
-        let tokens = Tokens::new(text, &self.notes.budget)?;
+        let tokens = Tokens::new(text, &self.env.budget)?;
         // Other tables than exact ones show `row_id` first, wherever it is declared.
         let is_in_order =
             table.is_exact() || ColumnText::all(&tokens).iter().skip(1).all(|column| column.name() != "row_id");
@@ -195,7 +195,7 @@ impl Executor<'_> {
             old.constraints.contains(&index.name) || index.unique && before.index(&index.name).is_err()
         });
         source.constraints = constraints.map(|index| index.name.clone()).collect();
-        add_types(&mut source, &table, &Tokens::new(text, &self.notes.budget)?);
+        add_types(&mut source, &table, &Tokens::new(text, &self.env.budget)?);
         self.set_source(source)
     }
 }

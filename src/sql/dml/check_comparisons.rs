@@ -10,7 +10,7 @@ use rusqlite::types::ValueRef;
 
 use super::new_values::Layout;
 use crate::errors::SqlError;
-use crate::query::{Notes, PoolKey, Purpose, Query, Session};
+use crate::query::{Environment, PoolKey, Purpose, Query, Session};
 use crate::transaction::{Executor, Input, open};
 use crate::values::Audit;
 use ddb_model::Failure;
@@ -41,7 +41,7 @@ impl Executor<'_> {
         layout: Layout,
         inputs: &[Input<'_>],
     ) -> Result<(), SqlError> {
-        let mut mismatch = query.mismatch.clone().or_else(|| self.notes.take_mismatch());
+        let mut mismatch = query.mismatch.clone().or_else(|| self.env.report.take_mismatch());
         if mismatch.is_none()
             && let Some(Audited { difference, rows: numeric, has_unlike }) = self.audit(query, layout, inputs, None)?
         {
@@ -69,7 +69,7 @@ impl Executor<'_> {
 
     /// Whether the running statement is an application's, which gets SQLite's order of any two values.
     pub(super) fn keeps_sqlite_order(&self) -> bool {
-        self.settings.is_driver || self.notes.is_trigger
+        self.settings.is_driver || self.env.is_trigger
     }
 
     fn refuse_write(&self, mismatch: Failure) -> Result<(), SqlError> {
@@ -77,7 +77,7 @@ impl Executor<'_> {
             return Err(Failure { message: format!("{}; nothing was written", mismatch.message), ..mismatch }.into());
         }
         let message = format!("{}, so the write would be refused", mismatch.message);
-        self.notes.warn_of(&Failure { message, ..mismatch });
+        self.env.report.warn_of(&Failure { message, ..mismatch });
         Ok(())
     }
 
@@ -112,29 +112,29 @@ impl Executor<'_> {
         let is_needed = checks_order && findings.may_misorder || findings.needs_audit;
         let Some(text) = query.prepared.audited_text.as_ref().filter(|_| is_needed) else { return Ok(None) };
         // It records no reads, as nothing that it finds is written.
-        let notes = Arc::new(Notes {
+        let env = Arc::new(Environment {
             audit: Some(Audit::new(checks_order, assumed, findings.mixes_bytes)),
-            spelled: self.notes.spelled.clone(),
-            past: self.notes.past.clone(),
-            now_ms: self.notes.now_ms,
-            parameters: self.notes.parameters,
-            budget: self.notes.budget.clone(),
+            spelled: self.env.spelled.clone(),
+            past: self.env.past.clone(),
+            now_ms: self.env.now_ms,
+            parameters: self.env.parameters,
+            budget: self.env.budget.clone(),
             last: self.last.clone(),
-            computed: self.notes.computed.clone(),
-            is_driver: self.notes.is_driver,
-            is_trigger: self.notes.is_trigger,
-            has_own_row: self.notes.has_own_row,
-            is_exact: self.notes.is_exact().into(),
-            allows_quoted_text: self.notes.allows_quoted_text,
-            ..Notes::default()
+            computed: self.env.computed.clone(),
+            is_driver: self.env.is_driver,
+            is_trigger: self.env.is_trigger,
+            has_own_row: self.env.has_own_row,
+            is_exact: self.env.is_exact().into(),
+            allows_quoted_text: self.env.allows_quoted_text,
+            ..Environment::default()
         });
-        let key = PoolKey::new(text, Purpose::Audit, notes.parameters)
-            .filter(|_| !self.statements.declare() && !notes.is_trigger);
-        let session = open(self.draft, self.cancellation, &notes, key)?;
+        let key = PoolKey::new(text, Purpose::Audit, env.parameters)
+            .filter(|_| !self.statements.declare() && !env.is_trigger);
+        let session = open(self.draft, self.cancellation, &env, key)?;
         session.position.set(self.session.position.get());
         let rows = self.count_rows(&mut self.prepare(&session, text)?, layout, inputs)?;
         Rc::into_inner(session).into_iter().for_each(Session::finish);
-        Ok(notes.audit.as_ref().and_then(|audit| {
+        Ok(env.audit.as_ref().and_then(|audit| {
             Some(Audited {
                 difference: audit.difference.get()?.clone(),
                 rows,
@@ -145,7 +145,7 @@ impl Executor<'_> {
 
     /// The rows that a query would write. Existing rows count by their ids alone, and new ones by their values.
     fn count_rows(&self, query: &mut Query<'_>, layout: Layout, inputs: &[Input<'_>]) -> Result<RowCounts, SqlError> {
-        let (mut counts, mut memory) = (RowCounts::new(), self.notes.budget.empty());
+        let (mut counts, mut memory) = (RowCounts::new(), self.env.budget.empty());
         self.bind(query, inputs)?;
         query.for_each(|row, columns| {
             let mut hasher = DefaultHasher::new();

@@ -13,7 +13,7 @@ use super::generated_values::single_value;
 use super::update_delete::row_id;
 use crate::errors::SqlError;
 use crate::limits::{QueryCancellation, supervise};
-use crate::query::{Notes, Query, Session};
+use crate::query::{Environment, Query, Session};
 use crate::values::convert_value;
 
 /// Gives each row that a write may create or replace the computed defaults that it lacks, by the schemas of `view`.
@@ -26,8 +26,8 @@ pub fn add_defaults(
     cancellation: &Arc<QueryCancellation>,
     now_ms: u64,
 ) -> Result<(), SqlError> {
-    let notes = Arc::new(Notes { now_ms, ..Notes::default() });
-    let session = Session::open(view.clone(), cancellation, &notes, None)?;
+    let env = Arc::new(Environment { now_ms, ..Environment::default() });
+    let session = Session::open(view.clone(), cancellation, &env, None)?;
     Evaluator { view, session: &session, cancellation, queries: BTreeMap::new(), bytes: 0 }.fill_write(write)
 }
 
@@ -94,8 +94,8 @@ impl<'a> Evaluator<'a> {
 
     /// The default of the column at `place`, converted as INSERT does.
     fn compute(&mut self, table: &Table, place: usize, sql: &'a str) -> Result<Cell, SqlError> {
-        let (Column { name, kind, .. }, notes) = (&table.columns[place], &self.session.notes);
-        let mut value = supervise(sql.len(), self.cancellation, &notes.budget, || self.evaluate(sql))?;
+        let (Column { name, kind, .. }, env) = (&table.columns[place], &self.session.env);
+        let mut value = supervise(sql.len(), self.cancellation, &env.budget, || self.evaluate(sql))?;
         self.bytes += value.size();
         if self.bytes > MAX_TRANSACTION_BYTES {
             let message =
@@ -108,7 +108,7 @@ impl<'a> Evaluator<'a> {
             row_id(table, value).map_or(Value::Null, Value::Text)
         } else {
             let mut cell = convert_value::constant(*kind, value);
-            cell.set_time(notes.now_ms, || Some(*kind));
+            cell.set_time(env.now_ms, || Some(*kind));
             let unfit = |value| Reason::DefaultUnfit { column: name.clone(), kind: *kind, value };
             cell.fit(*kind).map_err(|value| Failure::from(Refusal::from(unfit(value))))?
         };

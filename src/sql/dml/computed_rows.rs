@@ -18,9 +18,9 @@ impl Executor<'_> {
     /// The WITH with the current rows of these tables, except for those that are `NOT MATERIALIZED`.
     pub(super) fn with_rows(&self, with: &str, names: &[String], is_written: bool) -> Result<String, SqlError> {
         let names: HashSet<&str> = names.iter().map(String::as_str).collect();
-        let tokens = Tokens::new(with, &self.notes.budget)?;
+        let tokens = Tokens::new(with, &self.env.budget)?;
         let start = if tokens.kind(1) == TK_RECURSIVE { 2 } else { 1 };
-        let mut memory = self.notes.budget.empty();
+        let mut memory = self.env.budget.empty();
         let mut result = with.to_string();
         for item in tokens.items(start..tokens.len()).filter(|item| names.contains(&*tokens.name(item.start))) {
             let Some(keyword) = tokens.top_level(item.clone()).find(|at| tokens.kind(*at) == TK_AS) else { continue };
@@ -45,7 +45,7 @@ impl Executor<'_> {
     fn current_rows(&self, with: &str, name: &str, is_written: bool) -> Result<Option<String>, SqlError> {
         let query = self.prepare(&self.session, &format!("{with} SELECT * FROM {name}"));
         let Some(mut query) = self.unless_refused(query)? else { return Ok(None) };
-        let probe = &self.notes.probe;
+        let probe = &self.env.report.probe;
         probe.next_query();
         let mut runs = vec![self.run_common_table(&mut query)?];
         if is_written {
@@ -56,16 +56,16 @@ impl Executor<'_> {
                 probe.run_again(marking);
                 // If the marks make the query fail, they tell nothing.
                 let run = self.unless_refused(self.run_common_table(&mut query))?;
-                runs.push(run.unwrap_or_else(|| Run { rows: Vec::new(), memory: self.notes.budget.empty() }));
+                runs.push(run.unwrap_or_else(|| Run { rows: Vec::new(), memory: self.env.budget.empty() }));
             }
             probe.next_query();
         }
         let width = query.columns.len();
-        Ok(Some(typed_rows(name, width, &untyped_rows(self.notes.computed.add(runs), width))))
+        Ok(Some(typed_rows(name, width, &untyped_rows(self.env.computed.add(runs), width))))
     }
 
     fn run_common_table(&self, query: &mut Query<'_>) -> Result<Run, SqlError> {
-        let mut run = Run { rows: Vec::new(), memory: self.notes.budget.empty() };
+        let mut run = Run { rows: Vec::new(), memory: self.env.budget.empty() };
         self.bind(query, &[])?;
         query.for_each(|row, columns| {
             run.memory.grow(2 * size_of::<Vec<Value>>() + columns.len() * size_of::<Value>())?;

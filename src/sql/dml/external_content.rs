@@ -116,7 +116,7 @@ impl Executor<'_> {
             return Ok(None);
         }
         // The commit cannot check such rowids against the counter.
-        if let Some(reads) = &self.notes.reads {
+        if let Some(reads) = &self.env.reads {
             reads.add_whole(table);
         }
         Ok(Some(next))

@@ -24,7 +24,7 @@ fn is_copy<'c>(key: &str, columns: impl Iterator<Item = &'c (String, bool)>) -> 
 impl Executor<'_> {
     /// Refuses statements that SQLite refuses in an empty database.
     fn check_in_sqlite(&self, statements: &[String]) -> Result<(), SqlError> {
-        Ok(Scratch::with(statements, (self.cancellation, &self.notes.budget), |_| Ok(()))?
+        Ok(Scratch::with(statements, (self.cancellation, &self.env.budget), |_| Ok(()))?
             .map_err(|error| bad(&said(&error).0))?)
     }
 
@@ -109,7 +109,7 @@ impl Executor<'_> {
                 self.reopen()?;
             }
             "secure-delete" => {
-                self.notes.warn("'secure-delete' has no effect: the history and backups keep deleted text".into())
+                self.env.report.warn("'secure-delete' has no effect: the history and backups keep deleted text".into())
             }
             _ => {}
         }
@@ -161,7 +161,7 @@ impl Executor<'_> {
             arguments.column_list(""),
             arguments.column_list("c.")
         );
-        if let Statement::Insert(insert) = cut(&Tokens::new(&copy, &self.notes.budget)?, 1)? {
+        if let Statement::Insert(insert) = cut(&Tokens::new(&copy, &self.env.budget)?, 1)? {
             let restore_last = self.last.checkpoint();
             self.insert(&insert)
                 .map(|_| restore_last())

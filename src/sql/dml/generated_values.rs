@@ -22,7 +22,7 @@ impl Executor<'_> {
     ) -> Result<(), SqlError> {
         for place in (0..table.columns.len()).filter(|_| table.has_rules()) {
             if let Some(ColumnDefault::Now(form)) = table.default_of(place) {
-                let now = form.value(table.columns[place].kind, self.notes.now_ms).unwrap_or(Value::Null);
+                let now = form.value(table.columns[place].kind, self.env.now_ms).unwrap_or(Value::Null);
                 targets.add_if_missing(place, rows, &now);
             }
         }

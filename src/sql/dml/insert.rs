@@ -27,7 +27,7 @@ impl Executor<'_> {
             return self.raise_ids(own);
         }
         let table = self.table(TableRight::Insert, &own.dml.table)?;
-        self.notes.set_exact(table.is_exact());
+        self.env.set_exact(table.is_exact());
         let shared = self.share_in_insert(&table, own);
         let result = shared.and_then(|shared| self.insert_into(table.clone(), shared.as_ref().unwrap_or(own)));
         let result = result.map_err(|error| match error {
@@ -75,13 +75,7 @@ impl Executor<'_> {
                 given_id(&table, &targets, &row),
                 self.cells(&table, &targets, row.clone()),
             )? {
-                self.insert_rows(
-                    &table,
-                    &targets,
-                    (vec![row], self.notes.budget.empty()),
-                    &mut upserts,
-                    &mut returning,
-                )?;
+                self.insert_rows(&table, &targets, (vec![row], self.env.budget.empty()), &mut upserts, &mut returning)?;
             }
         }
         Ok(returning.take())
@@ -121,7 +115,7 @@ impl Executor<'_> {
                 self.run_full_text_command(table, &command, value(targets.id), value(rank))?;
             } else {
                 self.apply_affinities(table, targets, std::slice::from_mut(&mut row))?;
-                self.insert_rows(table, targets, (vec![row], self.notes.budget.empty()), &mut upserts, &mut returning)?;
+                self.insert_rows(table, targets, (vec![row], self.env.budget.empty()), &mut upserts, &mut returning)?;
             }
         }
         Ok(SqlResult { changed, ..returning.take() })
@@ -176,7 +170,7 @@ impl Executor<'_> {
     fn new_rows(&self, table: &Table, own: &Insert, subtyped: &[usize]) -> Result<(Targets, Rows), SqlError> {
         let mut places = insert_places(table, own)?;
         let Some(text) = &own.rows else {
-            return Ok((Targets::new(std::iter::empty()), (vec![Vec::new()], self.notes.budget.empty())));
+            return Ok((Targets::new(std::iter::empty()), (vec![Vec::new()], self.env.budget.empty())));
         };
         // Other kinds of table convert a value by the type of its expression.
         if table.is_exact()
@@ -200,7 +194,7 @@ impl Executor<'_> {
         let mut targets = insert_targets(table, places);
         let (columns, indexes): (Vec<usize>, Vec<usize>) =
             subtyped.iter().filter_map(|place| Some((*place, targets.index_of(*place)?))).unzip();
-        if let Some(text) = with_subtypes(&self.draft.view(), table, own, &indexes, given, &self.notes.budget)?
+        if let Some(text) = with_subtypes(&self.draft.view(), table, own, &indexes, given, &self.env.budget)?
             // The further results may exceed a limit of SQLite.
             && let Some(extended) = self.unless_refused(self.prepare(&self.session, &text))?
         {
@@ -307,7 +301,7 @@ impl Executor<'_> {
     /// Replaces a null for the column at `place` by its default. Returns whether there were both.
     pub(super) fn set_default(&self, table: &Table, place: usize, write: &mut Write) -> bool {
         let default = match table.default_of(place) {
-            Some(ColumnDefault::Now(form)) => form.value(table.columns[place].kind, self.notes.now_ms),
+            Some(ColumnDefault::Now(form)) => form.value(table.columns[place].kind, self.env.now_ms),
             Some(ColumnDefault::Constant(value)) => Some(value),
             Some(ColumnDefault::Computed(sql)) => {
                 let kind = table.columns[place].kind;

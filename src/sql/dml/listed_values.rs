@@ -24,7 +24,7 @@ impl Executor<'_> {
     /// The rows of a list with `width` values each. `None` if it has a parameter that is not the user's.
     pub(super) fn listed_rows(&self, text: &str, width: usize) -> Result<Option<Rows>, SqlError> {
         let mut rows = Vec::new();
-        let mut memory = self.notes.budget.empty();
+        let mut memory = self.env.budget.empty();
         let mut bytes = 0;
         let mut row = Vec::with_capacity(width);
         let mut is_negative = false;

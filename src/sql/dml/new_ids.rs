@@ -92,7 +92,7 @@ impl Executor<'_> {
                 }
             };
             if let Some(keys) =
-                self.notes.reads.as_ref().and_then(|reads| reads.shard_keys.as_ref()).filter(|_| is_generated)
+                self.env.reads.as_ref().and_then(|reads| reads.shard_keys.as_ref()).filter(|_| is_generated)
             {
                 keys.note_generated(table, &row_id);
             }
@@ -154,7 +154,7 @@ impl Executor<'_> {
 
     /// `DELETE FROM sqlite_sequence`. Dumps do that before they fill it.
     pub(crate) fn clear_sequence(&mut self, Delete { dml, selection, .. }: &Delete) -> Result<SqlResult, SqlError> {
-        let scope = Scope::new(self.draft.view(), &self.notes);
+        let scope = Scope::new(self.draft.view(), &self.env);
         let exact = scope.all().iter().filter(|table| table.is_exact());
         // It also reaches the tables without AUTOINCREMENT, whose numbers SQLite would use again anyway.
         let row = |table: &Arc<Table>| {
@@ -188,7 +188,7 @@ impl Executor<'_> {
                     Write::alter_table(table.name.clone(), vec![Alteration::Constrain(Constraint::ResetIds)]),
                 )?;
                 // Ids that follow are no longer above all earlier ones, so the commit checks the whole table instead.
-                self.notes.reads.iter().for_each(|reads| reads.add_whole(&table));
+                self.env.reads.iter().for_each(|reads| reads.add_whole(&table));
                 self.ids.unreserved.entry(table.name.clone()).or_insert(UNGUARDED_ID);
             }
             let claim = Write::Step(ScriptStep::ClaimNumber { table: table.name.clone(), number: *last });
@@ -206,7 +206,8 @@ impl Executor<'_> {
                     }
                     Err(_) if table.auto_column().is_none() => self.step(&table.name, claim)?,
                     Err(_) => self
-                        .notes
+                        .env
+                        .report
                         .warn(format!("new ids of table \"{}\" begin at {next}, far below its last one", table.name)),
                 }
             }

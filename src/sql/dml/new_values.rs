@@ -126,7 +126,7 @@ impl Executor<'_> {
         inputs: &[Input<'_>],
     ) -> Result<Rows, SqlError> {
         self.check_relative_bound(&source.query)?;
-        self.notes.probe.next_query();
+        self.env.report.probe.next_query();
         let (mut rows, memory) = self.collect(source, inputs)?;
         if !rows.is_empty() || source.query.prepared.findings.mixes_bytes {
             self.check_comparisons(&mut source.query, source.layout, inputs)?;
@@ -148,13 +148,13 @@ impl Executor<'_> {
             if matches!((source_kind, kind), (Some(ColumnType::Decimal(_)), ColumnType::Text))
                 && rows.iter().any(is_whole)
             {
-                self.notes.warn(WHOLE_DECIMAL.into());
+                self.env.report.warn(WHOLE_DECIMAL.into());
             }
         }
         source.targets.edits_json = source.query.prepared.findings.edits_json;
-        if self.notes.probe.has_lost_a_type() {
+        if self.env.report.probe.has_lost_a_type() {
             self.restore_types(table, source, inputs, &mut rows)?;
-            self.notes.probe.next_query();
+            self.env.report.probe.next_query();
         }
         Ok((rows, memory))
     }
@@ -190,7 +190,7 @@ impl Executor<'_> {
 
     pub(super) fn collect(&self, source: &mut ValueQuery<'_>, inputs: &[Input<'_>]) -> Result<Rows, SqlError> {
         let ValueQuery { query, layout, widths, .. } = source;
-        let (mut rows, mut memory): Rows = (Vec::new(), self.notes.budget.empty());
+        let (mut rows, mut memory): Rows = (Vec::new(), self.env.budget.empty());
         let (mut positions, mut bytes) = (HashMap::new(), 0);
         self.bind(query, inputs)?;
         query.for_each(|row, _| {
@@ -243,7 +243,7 @@ impl Executor<'_> {
         let is_column: Vec<bool> = source.query.is_table_column().filter(|_| is_plain).collect();
         let is_column = |index: &usize| is_column.get(*index) == Some(&true);
         let mut marked = |marking| {
-            self.notes.probe.run_again(marking);
+            self.env.report.probe.run_again(marking);
             let marked = self.collect(source, inputs);
             match marked {
                 // The marks have changed what the query does, so they tell nothing.
@@ -304,7 +304,7 @@ impl Executor<'_> {
     pub(super) fn take_cell(&self, table: &Table, place: usize, value: &mut Value) -> Cell {
         let kind = table.columns[place].kind;
         let mut cell = convert_value::constant(kind, std::mem::replace(value, Value::Null));
-        cell.set_time(self.notes.now_ms, || Some(kind));
+        cell.set_time(self.env.now_ms, || Some(kind));
         cell
     }
 }

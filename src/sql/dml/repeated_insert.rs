@@ -53,13 +53,13 @@ impl Executor<'_> {
     fn insert_steps(&mut self, own: &Insert, steps: &[Vec<Value>]) -> Result<Vec<Option<i64>>, SqlError> {
         let table = self.table(TableRight::Insert, &own.dml.table)?;
         let places = insert_places(&table, own)?;
-        let indexes = argument_indexes(&Tokens::new(own.rows.as_deref().unwrap_or_default(), &self.notes.budget)?);
+        let indexes = argument_indexes(&Tokens::new(own.rows.as_deref().unwrap_or_default(), &self.env.budget)?);
         let indexes = indexes.filter(|indexes| indexes.len() == places.len()).ok_or_else(needs_single_steps)?;
         if !own.upserts.is_empty() || own.dml.returning.is_some() || !self.has_independent_rows(&table)? {
             return Err(needs_single_steps().into());
         }
 
-        let mut memory = self.notes.budget.empty();
+        let mut memory = self.env.budget.empty();
         let mut rows = Vec::with_capacity(steps.len());
         for arguments in steps {
             let value = |index: &usize| as_bound(arguments.get(*index).ok_or_else(needs_single_steps)?);
@@ -85,7 +85,7 @@ impl Executor<'_> {
     /// Whether a new row of this table has a rowid, and neither its values nor its parents can depend on the rows before it.
     fn has_independent_rows(&self, table: &Table) -> Result<bool, SqlError> {
         for (_, sql) in table.computed_defaults() {
-            if words::ask_for_last_write(&Tokens::new(sql, &self.notes.budget)?) {
+            if words::ask_for_last_write(&Tokens::new(sql, &self.env.budget)?) {
                 return Ok(false);
             }
         }

@@ -85,7 +85,7 @@ impl Executor<'_> {
     /// once, unless it selects from the changed table.
     fn compute_random(&self, table: &Table, dml: Dml) -> Result<Dml, SqlError> {
         let Some(text) = dml.returning.clone() else { return Ok(dml) };
-        let tokens = Tokens::new(&text, &self.notes.budget)?;
+        let tokens = Tokens::new(&text, &self.env.budget)?;
         let found = self.random_subqueries(table, &dml, &tokens, |query| selects_from(&tokens, query, table))?;
         let returning = Some(self.with_constants(&dml.with, &text, &found)?);
         Ok(Dml { returning, ..dml })
@@ -143,7 +143,7 @@ impl Executor<'_> {
                 values.push(if self.statements.context.is_driver {
                     value::verbatim(value)
                 } else {
-                    self.notes.warn_of_text_as_bytes(column, value);
+                    self.env.report.warn_of_text_as_bytes(column, value);
                     value::told(column.kind, value)
                 });
             }

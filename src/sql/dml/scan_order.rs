@@ -87,7 +87,7 @@ impl Executor<'_> {
         }
         let text = without_values(table, update, self.firing.on_clash);
         let given = &self.statements.given;
-        let order = Scratch::with(&schema, (self.cancellation, &self.notes.budget), |scratch| {
+        let order = Scratch::with(&schema, (self.cancellation, &self.env.budget), |scratch| {
             let name = scanned_index(&scratch.0, &text, given)?;
             name.map(|name| order_terms(&scratch.0, table, &name, indexes.get(&name).copied())).transpose()
         })?;

@@ -16,10 +16,10 @@ impl Executor<'_> {
         rows: Vec<Vec<Value>>,
         write: SequenceWrite,
     ) -> Result<Vec<Vec<Value>>, SqlError> {
-        if self.notes.cluster_catalog.is_none() {
+        if self.env.cluster_catalog.is_none() {
             return Ok(rows);
         }
-        let scope = Scope::new(self.draft.view(), &self.notes);
+        let scope = Scope::new(self.draft.view(), &self.env);
         let mut local = Vec::new();
         let mut selected = Vec::new();
         let mut changed = Vec::new();
@@ -61,6 +61,6 @@ impl Executor<'_> {
         let existed = |name: &String| self.draft.before().has_table(name);
         !self.statements.declare()
             && self.statements.changed_tables() == ["sqlite_sequence"]
-            && self.notes.reads.as_ref().is_none_or(|reads| !reads.table_names().iter().any(existed))
+            && self.env.reads.as_ref().is_none_or(|reads| !reads.table_names().iter().any(existed))
     }
 }

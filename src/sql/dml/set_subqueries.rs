@@ -68,8 +68,8 @@ impl Executor<'_> {
         set: &Assignments,
     ) -> Result<Subqueries, SqlError> {
         let fires = self.may_fire(table)?;
-        let tokens = Tokens::new(&set.values, &self.notes.budget)?;
-        let arena = Arena::new(&self.notes.budget);
+        let tokens = Tokens::new(&set.values, &self.env.budget)?;
+        let arena = Arena::new(&self.env.budget);
         let tree = arena.expressions(&tokens, tokens.indexes())?;
         let with = &dml.with;
         let view = self.draft.view();
@@ -131,7 +131,7 @@ impl Executor<'_> {
         let mut found = Subqueries::default();
         let mut end = 0;
         let whole = format!("{with} SELECT {} FROM {}", tokens.source, target(table, &dml.alias));
-        let arena = Arena::new(&self.notes.budget);
+        let arena = Arena::new(&self.env.budget);
         let tree = arena.expressions(tokens, tokens.indexes())?;
         for subquery in selects(tokens, &tree) {
             let query = subquery.range.clone();
@@ -153,7 +153,7 @@ impl Executor<'_> {
 
     /// The expressions with the current results of their uncorrelated subqueries.
     pub(super) fn with_constants(&self, with: &str, text: &str, found: &Subqueries) -> Result<String, SqlError> {
-        let tokens = Tokens::new(text, &self.notes.budget)?;
+        let tokens = Tokens::new(text, &self.env.budget)?;
         let mut values = text.to_string();
         for query in found.constants.iter().rev() {
             let limit = if tokens.previous(query.start - 1) == TK_IN { "" } else { " LIMIT 1" };
@@ -171,7 +171,7 @@ impl Executor<'_> {
     fn is_correlated(&self, subquery: &str, whole: &str) -> Result<bool, SqlError> {
         let resolves = |text: &str, only: Option<&str>| -> Result<bool, SqlError> {
             self.session.check_cancelled()?;
-            let tokens = Tokens::new(text, &self.notes.budget)?;
+            let tokens = Tokens::new(text, &self.env.budget)?;
             let strict = tokens.with_backticks(|at| only.is_none_or(|name| name == tokens.text(at)));
             Ok(self.session.prepare(&strict).is_ok())
         };
@@ -193,7 +193,7 @@ impl Executor<'_> {
     /// A query for the rows that another has now.
     fn as_constant(&self, query: &mut Query<'_>) -> Result<String, SqlError> {
         let mut rows = Vec::new();
-        let mut memory = self.notes.budget.empty();
+        let mut memory = self.env.budget.empty();
         self.bind(query, &[])?;
         query.for_each(|row, columns| {
             let literal = |at: usize| {

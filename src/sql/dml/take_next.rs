@@ -65,7 +65,7 @@ impl Executor<'_> {
             taken.answers.push(vec![result]);
         }
         // The chosen row is checked on its own.
-        self.notes.reads.iter().for_each(|reads| reads.forget(&table));
+        self.env.reads.iter().for_each(|reads| reads.forget(&table));
         Ok(Some(taken).filter(|taken| !taken.choices.is_empty()))
     }
 

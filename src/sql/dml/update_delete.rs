@@ -40,7 +40,7 @@ pub(crate) struct RowUpdate {
 impl Executor<'_> {
     pub(crate) fn update(&mut self, own: &Update) -> Result<SqlResult, SqlError> {
         let table = self.table(TableRight::Write, &own.dml.table)?;
-        self.notes.set_exact(table.is_exact());
+        self.env.set_exact(table.is_exact());
         let shared = self.share_in_update(&table, own)?;
         let shared = shared.as_ref().unwrap_or(own);
         // Before the first change, only random tables differ from their computed rows.
@@ -276,7 +276,7 @@ impl Executor<'_> {
 
     pub(crate) fn delete(&mut self, own: &Delete) -> Result<SqlResult, SqlError> {
         let table = self.table(TableRight::Write, &own.dml.table)?;
-        self.notes.set_exact(table.is_exact());
+        self.env.set_exact(table.is_exact());
         self.check_delete(&table, own)?;
         let (columns, mut rows) = self.deleted_rows(&table, &own.dml, &own.selection.text)?;
         rows.retain(|(row_id, _)| !self.lacks_document(&table, row_id));
@@ -344,7 +344,7 @@ impl Executor<'_> {
 
     /// Refuses a text in double quotes that the query of `deleted_rows` would take for this name of a result.
     fn check_not_quoted_text(&self, query: &str, name: &str) -> Result<(), SqlError> {
-        let tokens = Tokens::new(query, &self.notes.budget)?;
+        let tokens = Tokens::new(query, &self.env.budget)?;
         let strict = tokens.with_backticks(|at| tokens.is_any(at, &[name]));
         self.session.check_cancelled()?;
         if strict == query || self.session.prepare(&strict).is_ok() {

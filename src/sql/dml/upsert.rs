@@ -16,7 +16,7 @@ use crate::ddl::{check_settable, convert_index};
 use crate::errors::{SqlError, refused};
 use crate::parse::{Assignments, Dml, Insert, OnClash, UpsertClause};
 use crate::plan::VtabColumn;
-use crate::query::{Notes, Query, Session};
+use crate::query::{Environment, Query, Session};
 use crate::text::words::spelled;
 use crate::text::{INPUT, Tokens, lex, quoted};
 use crate::transaction::{Executor, Input, by_id, id_of, target};
@@ -85,7 +85,7 @@ impl<'s> Upserts<'s> {
             updates,
             states,
             has_several_rows: false,
-            subtyped: subtyped_columns(table, insert, &session.notes.budget)?,
+            subtyped: subtyped_columns(table, insert, &session.env.budget)?,
         })
     }
 
@@ -111,7 +111,7 @@ impl<'s> Upserts<'s> {
         let names_one = |text: &str| lex(text).any(|(bytes, _)| is_relative(text[bytes].trim_matches('\'')));
         for (set, condition) in self.insert.upserts.iter().filter_map(|clause| clause.update.as_ref()) {
             let condition = condition.as_deref();
-            if (run.notes.parameters.has_relative_time || names_one(&set.values) || condition.is_some_and(names_one))
+            if (run.env.parameters.has_relative_time || names_one(&set.values) || condition.is_some_and(names_one))
                 && let Some(update) = run.unless_refused(self.prepare_update(run, set, condition))?
             {
                 run.check_relative_bound(&update.query)?;
@@ -269,7 +269,7 @@ impl<'s> Upserts<'s> {
         let mut state = UpdateState::default();
         if !self.table.is_exact() {
             if self.has_several_rows && has_random(&set.values) {
-                let tokens = Tokens::new(&set.values, &run.notes.budget)?;
+                let tokens = Tokens::new(&set.values, &run.env.budget)?;
                 // As a literal, a value from a table could lose its JSON type.
                 state.subqueries = run.random_subqueries(self.table, &self.dml, &tokens, |query| {
                     query.range.clone().any(|at| tokens.kind(at) == TK_FROM)
@@ -316,11 +316,11 @@ impl<'s> Upserts<'s> {
         let head = format!("{} SELECT (SELECT {PACK}({values}) FROM {from}{filter} AND ({condition}))", dml.with);
         let head = if table.is_exact() {
             let first_flag = FIRST_COLUMN + table.columns.len();
-            as_new_values(&head, table, &self.subtyped, first_flag, &run.notes.budget)?
+            as_new_values(&head, table, &self.subtyped, first_flag, &run.env.budget)?
         } else {
             head
         };
-        let exact = spelled(&head, &mut run.notes.budget.empty())?;
+        let exact = spelled(&head, &mut run.env.budget.empty())?;
         let words: HashSet<String> = exact.iter().map(|word| word.to_ascii_lowercase()).collect();
         let mut columns: Vec<_> = (FIRST_COLUMN..).zip(&table.columns).collect();
         columns.retain(|(_, column)| {
@@ -391,7 +391,8 @@ fn find_target(table: &Table, clause: &UpsertClause) -> Result<Target, Failure> 
         return Ok(plain);
     }
     // An older index has its constants as they were written.
-    let forms = target.bind(table).map(|written| [convert_index(written.clone(), table, &Notes::default()), written]);
+    let forms =
+        target.bind(table).map(|written| [convert_index(written.clone(), table, &Environment::default()), written]);
     let matching = forms.into_iter().flatten().find_map(|wanted| {
         let has = |terms: &[IndexTerm], (term, (_, nocase)): (&IndexTerm, &(_, Option<bool>))| {
             terms

@@ -110,10 +110,10 @@ impl Executor<'_> {
     }
 
     fn ask_sqlite(&self, dml: &Dml, target: &Table) -> Result<Verdict, SqlError> {
-        let named = self.session.named_tables(&Tokens::new(&dml.text, &self.notes.budget)?)?;
+        let named = self.session.named_tables(&Tokens::new(&dml.text, &self.env.budget)?)?;
         let others =
             named.iter().map(|(table, _)| &**table).filter(|table| table.id != target.id && table.view().is_none());
-        let (mut schema, mut memory) = (String::new(), self.notes.budget.empty());
+        let (mut schema, mut memory) = (String::new(), self.env.budget.empty());
         for table in others.chain([target]) {
             let Some(definition) = self.ordinary_table(table) else { return Ok(Verdict::Undecided) };
             memory.grow(definition.len())?;
@@ -133,7 +133,7 @@ impl Executor<'_> {
         let row_id = (table.id_column().is_none() && !table.hides_ids()).then_some("row_id");
         let names: Vec<&str> = row_id.into_iter().chain(table.columns.iter().map(|column| &*column.name)).collect();
         let mut parts: Vec<String> =
-            distinct_names(&names, &self.notes.spelled).ok()?.iter().map(|name| quoted(name)).collect();
+            distinct_names(&names, &self.env.spelled).ok()?.iter().map(|name| quoted(name)).collect();
         let unique = table
             .indexes
             .iter()

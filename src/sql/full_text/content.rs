@@ -19,7 +19,7 @@ use super::declaration::Arguments;
 use super::layout::content_module;
 use crate::SqlError;
 use crate::errors::bad;
-use crate::query::{Notes, PoolKey, Purpose, Request, Session, Shared};
+use crate::query::{Environment, PoolKey, Purpose, Request, Session, Shared};
 use crate::text::quoted;
 use crate::values::value;
 use crate::vtab::catch_panic;
@@ -83,20 +83,20 @@ impl Content {
         self.session().take().into_iter().for_each(Session::finish);
     }
 
-    fn open(&self, Request { view, gate, notes }: &Request) -> std::result::Result<Session, SqlError> {
-        let Notes { now_ms, is_trigger, .. } = **notes;
-        let notes = Notes {
-            reads: notes.reads.clone(),
-            budget: notes.budget.clone(),
+    fn open(&self, Request { view, gate, env }: &Request) -> std::result::Result<Session, SqlError> {
+        let Environment { now_ms, is_trigger, .. } = **env;
+        let env = Environment {
+            reads: env.reads.clone(),
+            budget: env.budget.clone(),
             now_ms,
             is_trigger,
             is_content: true,
-            ..Notes::default()
+            ..Environment::default()
         };
         let session = Session::open(
             view.clone(),
             gate,
-            &Arc::new(notes),
+            &Arc::new(env),
             PoolKey::new(&self.queries[LOOKUP], Purpose::Content, Default::default()),
         )?;
         session.check_content(&self.table)?;
@@ -181,7 +181,7 @@ impl ContentCursor {
     fn fill(&mut self) -> Result<()> {
         let Some(range) = self.rest.take_if(|_| self.rows.is_empty()) else { return Ok(()) };
         let request = self.content.shared.request()?;
-        self.read_page(&request, range).map_err(|error| request.notes.keep_error(error))
+        self.read_page(&request, range).map_err(|error| request.env.report.keep_error(error))
     }
 
     fn read_page(&mut self, request: &Request, [from, to]: [i64; 2]) -> std::result::Result<(), SqlError> {

@@ -64,7 +64,7 @@ impl Session {
         for table in attachments.iter().map(|attachment| &attachment.index.table) {
             request.view.table(&table.name)?;
             request.note_table(table);
-            self.notes.reads.iter().for_each(|reads| reads.add_whole(table));
+            self.env.reads.iter().for_each(|reads| reads.add_whole(table));
         }
         let differences = self.connection.attachments.kept.take();
         let mut search = Search { session: self, attachments, differences, is_kept: false };
@@ -144,7 +144,7 @@ impl Search<'_> {
 
     fn begin_with_locks(&mut self, view: &View) -> Result<(), SqlError> {
         let session = self.session;
-        let mut memory = session.notes.budget.empty();
+        let mut memory = session.env.budget.empty();
         if !kept_changes::is_registered(session) {
             kept_changes::release();
         }
@@ -210,7 +210,7 @@ impl Search<'_> {
         };
         let external = external.filter(|_| missing.is_none_or(is_document));
         match error.sqlite_error_code() {
-            _ if self.session.notes.has_error() => self.session.map_error(&error),
+            _ if self.session.env.report.has_error() => self.session.map_error(&error),
             Some(ErrorCode::DatabaseCorrupt)
                 if let Some(Attachment { index, .. }) = external
                     && error.sqlite_extended_error_code() == Some(rusqlite::ffi::SQLITE_CORRUPT_VTAB) =>

@@ -51,7 +51,7 @@ impl Usage {
         if self.redirected.is_empty() {
             return Ok(None);
         }
-        let tokens = Tokens::new(text, &session.notes.budget)?;
+        let tokens = Tokens::new(text, &session.env.budget)?;
         let is_schema =
             |at: usize| is_main(&tokens, at) && self.redirected.iter().any(|name| alike(name, &tokens.name(at + 2)));
         Ok(Some(tokens.rewrite(tokens.len(), |at| {
@@ -111,11 +111,11 @@ impl Session {
             let is_needed = docsize.is_some()
                 || analysis.searches(table, Arguments::of(declaration)?.tokenizes_by("trigram"))
                 || (is_query || is_bare) && declaration.content.is_some();
-            if is_needed && self.notes.remote.is_some() {
+            if is_needed && self.env.remote.is_some() {
                 let message =
                     format!("all tables of a statement that searches \"{}\" must be in one shard", table.name);
                 return Err(Failure::new(Code::CrossShard, message).into());
-            } else if is_needed && self.notes.is_content {
+            } else if is_needed && self.env.is_content {
                 return Err(bad("recursively defined fts5 content table").into());
             } else if is_needed {
                 self.attach(table)?;

@@ -6,7 +6,7 @@ use super::attachment::schema_of;
 use super::declaration::Arguments;
 use super::layout::Layout;
 use crate::limits::supervise;
-use crate::query::{Notes, PoolKey, Purpose, Session};
+use crate::query::{Environment, PoolKey, Purpose, Session};
 use crate::{QueryCancellation, SqlError};
 use ddb_model::{Code, Failure, RowKey, Table};
 use ddb_store::View;
@@ -83,12 +83,12 @@ pub fn find_words(
     };
     let rank = if is_ranked { format!("bm25({name}),") } else { String::new() };
     let query = format!("SELECT {key} FROM {schema}.{name}(?1) ORDER BY {rank} 1 LIMIT ?2 -- {}", table.revision);
-    let notes = Arc::new(Notes::default());
-    supervise(query.len(), gate, &notes.budget, || {
+    let env = Arc::new(Environment::default());
+    supervise(query.len(), gate, &env.budget, || {
         let session =
-            Session::open(view.clone(), gate, &notes, PoolKey::new(&query, Purpose::Content, Default::default()))?;
+            Session::open(view.clone(), gate, &env, PoolKey::new(&query, Purpose::Content, Default::default()))?;
         session.attach(table)?;
-        let (mut keys, mut memory) = (Vec::new(), notes.budget.empty());
+        let (mut keys, mut memory) = (Vec::new(), env.budget.empty());
         if let Some(search) = session.begin_search(&[table.id])? {
             let failed = |error| search.map_error(error);
             let mut statement = session.connection.sqlite.prepare_cached(&query).map_err(failed)?;

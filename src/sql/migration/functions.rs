@@ -135,7 +135,7 @@ fn integer(call: &Context<'_>, at: usize) -> u64 {
 }
 
 fn past_of(request: &Request) -> Result<&PastTables, Failure> {
-    request.notes.past.as_deref().ok_or_else(|| bad("only ddb sql can run the script of an undo"))
+    request.env.past.as_deref().ok_or_else(|| bad("only ddb sql can run the script of an undo"))
 }
 
 /// `ddb_stored(value, affinity)`: the value as a column with that affinity stores it.
@@ -163,14 +163,14 @@ fn refuse(_: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
 /// The history then notes what the script reverts, and its rows are traced.
 fn check_migration(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
     let view = &past_of(request)?.snapshot;
-    request.notes.reads.iter().for_each(|reads| reads.note_catalog(Kind::Master));
+    request.env.reads.iter().for_each(|reads| reads.note_catalog(Kind::Master));
     match Migration::read(view, integer(call, 0), integer(call, 1))? {
         Some(migration) if migration.fingerprint(view) == text(call, 2) => {
             migration.check(view)?;
-            let traces = migration.trace_rows(view, &request.notes.budget)?;
+            let traces = migration.trace_rows(view, &request.env.budget)?;
             *past_of(request)?.traces.lock() = traces;
             let note = ScriptStep::NoteUndo { start: migration.start, end: migration.end };
-            request.notes.deferred_writes.lock().push(DeferredWrite::Step(note));
+            request.env.report.deferred_writes.lock().push(DeferredWrite::Step(note));
             Ok(1.into())
         }
         _ => {
@@ -220,7 +220,7 @@ fn changed_keys(request: &Request, call: &Context<'_>) -> Result<SqliteValue, Sq
 fn last_id(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
     let mut highest = 0;
     for name in (0..call.len()).map(|at| text(call, at)) {
-        let source = past_of(request)?.get(name, &request.notes, &request.gate)?;
+        let source = past_of(request)?.get(name, &request.env, &request.gate)?;
         let source = source.ok_or_else(|| bad(&format!("no such table: {name}")))?;
         let last_row = source.view.range_back(&source.stored, &Default::default()).next().transpose()?;
         let last_row = last_row.and_then(|(_, row)| if let Value::Int(id) = row.id { Some(id) } else { None });
@@ -232,7 +232,7 @@ fn last_id(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlErro
 /// `ddb_no_enforce(table, number)`: turns off a foreign key when the statement ends.
 fn no_enforce(request: &Request, call: &Context<'_>) -> Result<SqliteValue, SqlError> {
     let write = DeferredWrite::TurnOffKey { table: text(call, 0).into(), number: integer(call, 1) as usize };
-    request.notes.deferred_writes.lock().push(write);
+    request.env.report.deferred_writes.lock().push(write);
     Ok(SqliteValue::Null)
 }
 
@@ -260,7 +260,7 @@ pub(crate) fn register(connection: &Connection, shared: &Arc<Shared>) -> rusqlit
         let shared = shared.clone();
         connection.create_scalar_function(name, arguments, flags, move |call| {
             let request = shared.request()?;
-            function(&request, call).map_err(|error| request.notes.keep_error(error))
+            function(&request, call).map_err(|error| request.env.report.keep_error(error))
         })?;
     }
     Ok(())

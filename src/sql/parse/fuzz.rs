@@ -7,7 +7,7 @@ use super::split_statements::split;
 use super::statements::Statements;
 use crate::dml::check_syntax;
 use crate::limits::{Budget, QueryCancellation, sandbox};
-use crate::query::Notes;
+use crate::query::Environment;
 use crate::text::{Tokens, find_semicolon};
 use crate::values::{Audit, Context, ParameterFlags};
 use ddb_model::{ColumnSpec, SqlParams, SqlQuery, Table, Value};
@@ -41,10 +41,10 @@ pub fn script(bytes: &[u8]) {
     let (tokens, tables) =
         (Tokens::new(&text, &budget).unwrap(), [Table::declare(1, "t", &columns, 1).unwrap().into()]);
     let parameters = ParameterFlags { has_ambiguous_number: true, has_number: true, ..ParameterFlags::default() };
-    let notes = Notes { audit: Some(Audit::default()), parameters, ..Notes::default() };
+    let env = Environment { audit: Some(Audit::default()), parameters, ..Environment::default() };
     let cancellation = QueryCancellation::new(Duration::from_secs(1));
-    let mut analysis = Context::new((&tables, &[]), &notes, &cancellation);
-    let arena = crate::text::tree::Arena::new(&notes.budget);
+    let mut analysis = Context::new((&tables, &[]), &env, &cancellation);
+    let arena = crate::text::tree::Arena::new(&env.budget);
     let Ok(tree) = arena.statement(&tokens, tokens.indexes()) else { return };
     let _ = analysis.rewrite(&tokens, &tree);
     analysis.take_hints();

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use rusqlite::Connection;
 
 use crate::QueryCancellation;
-use crate::query::{LONG, Notes, QUERIES, Spec, TABLES, ask, same_as, tables_of};
+use crate::query::{Environment, LONG, QUERIES, Spec, TABLES, ask, same_as, tables_of};
 use crate::text::Tokens;
 use crate::values::Context;
 use ddb_store::View;
@@ -13,11 +13,11 @@ use ddb_store::View;
 /// These tests are about access paths, so SQLite compares the same converted values. `coercion` tests the conversion.
 fn same(view: &View, plain: &Connection, query: &str) {
     let tables: Vec<_> = ["t", "u"].into_iter().filter_map(|name| view.table(name).ok()).collect();
-    let (notes, cancellation) = (Notes::default(), QueryCancellation::new(LONG));
-    let tokens = Tokens::new(query, &notes.budget).unwrap();
-    let arena = crate::text::tree::Arena::new(&notes.budget);
+    let (env, cancellation) = (Environment::default(), QueryCancellation::new(LONG));
+    let tokens = Tokens::new(query, &env.budget).unwrap();
+    let arena = crate::text::tree::Arena::new(&env.budget);
     let tree = arena.statement(&tokens, tokens.indexes()).unwrap();
-    let converted = Context::new((&tables, &[]), &notes, &cancellation).rewrite(&tokens, &tree).unwrap();
+    let converted = Context::new((&tables, &[]), &env, &cancellation).rewrite(&tokens, &tree).unwrap();
     same_as(view, query, plain, converted.as_deref().unwrap_or(query));
 }
 

@@ -59,8 +59,8 @@ impl ComputedRows {
 /// Reads the table that the first argument names, under the current marking.
 fn read<T>(shared: &Shared, call: &Context<'_>, get: impl FnOnce(&Run) -> Option<T>) -> rusqlite::Result<T> {
     let missing = || Error::UserFunctionError("no such computed row".into());
-    let notes = shared.request()?.notes;
-    let tables = notes.computed.tables();
+    let env = shared.request()?.env;
+    let tables = env.computed.tables();
     let runs = tables.get(call.get::<u32>(0)? as usize).ok_or_else(missing)?;
-    notes.probe.choose(runs).and_then(get).ok_or_else(missing)
+    env.report.probe.choose(runs).and_then(get).ok_or_else(missing)
 }

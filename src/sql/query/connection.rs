@@ -12,7 +12,7 @@ use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
 use super::authorizer::{self, Denied};
-use super::notes::Notes;
+use super::environment::Environment;
 use super::shortcut::Shortcut;
 use crate::functions::Functions;
 use crate::limits::{QueryCancellation, sandbox};
@@ -35,7 +35,7 @@ pub(crate) struct Request {
     /// Each statement of a script sees the changes of the previous ones.
     pub(crate) view: View,
     pub(crate) gate: Arc<QueryCancellation>,
-    pub(crate) notes: Arc<Notes>,
+    pub(crate) env: Arc<Environment>,
 }
 
 /// What a connection shares with the functions that SQLite calls.
@@ -93,13 +93,13 @@ impl Request {
     /// Records that it reads the past of a table, which no write can change.
     pub(crate) fn note_past_table(&self, table: &Arc<Table>) {
         self.gate.tables.lock().insert(table.name.clone());
-        self.notes.tables.lock().push(table.clone());
+        self.env.report.tables.lock().push(table.clone());
     }
 
     pub(crate) fn note_table(&self, table: &Arc<Table>) {
-        self.gate.tables.lock().extend((!self.notes.is_trigger && !table.is_temporary()).then(|| table.name.clone()));
-        self.notes.reads.iter().for_each(|reads| reads.named(table));
-        self.notes.tables.lock().push(table.clone());
+        self.gate.tables.lock().extend((!self.env.is_trigger && !table.is_temporary()).then(|| table.name.clone()));
+        self.env.reads.iter().for_each(|reads| reads.named(table));
+        self.env.report.tables.lock().push(table.clone());
     }
 }
 
@@ -113,9 +113,9 @@ pub(crate) struct Prepared {
     pub(super) parameters: Parameters,
     pub(super) columns: Vec<SqlColumn>,
     pub(crate) findings: Findings,
-    /// The `Notes::is_exact` under which it was analyzed.
+    /// The `Environment::is_exact` under which it was analyzed.
     pub(super) is_exact: bool,
-    /// And the `Notes::is_driver`.
+    /// And the `Environment::is_driver`.
     pub(super) is_driver: bool,
     /// Its text as it was written, if a write has to audit it.
     pub(crate) audited_text: Option<String>,
@@ -165,7 +165,7 @@ impl SqlConnection {
         moment::add(&sqlite, shared.clone())?;
         crate::values::untyped::register_id_collation(&sqlite)?;
         let denied = authorizer::close_in(&mut sqlite, shared.clone())?;
-        let functions = RefCell::new(Functions::new(request.gate.clone(), request.notes.parameters.has_slow_pattern));
+        let functions = RefCell::new(Functions::new(request.gate.clone(), request.env.parameters.has_slow_pattern));
         let (is_for_scripts, names, schemas, registered, validated, prepared) = Default::default();
         SqlConnection {
             sqlite,
@@ -201,7 +201,7 @@ impl SqlConnection {
     pub(super) fn attach(mut self, request: Request) -> rusqlite::Result<SqlConnection> {
         sandbox::end_by(&mut self.sqlite, request.gate.clone())?;
         self.functions.get_mut().end_by(request.gate.clone());
-        self.shared.now_ms.store(request.notes.now_ms, Relaxed);
+        self.shared.now_ms.store(request.env.now_ms, Relaxed);
         self.shared.has_warned.store(false, Relaxed);
         *self.denied.lock() = None;
         for table in self.shared.used.lock().iter() {

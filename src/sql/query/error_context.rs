@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rusqlite::{Connection, Error, ErrorCode};
 
 use super::authorizer::Denied;
-use super::notes::Notes;
+use super::environment::Environment;
 use crate::errors::{
     FUNCTION_HINT, Location, SCHEMA, SqlError, bad, ended, located, only_reading, rowid_hint, said, shown,
 };
@@ -18,7 +18,7 @@ pub(crate) struct ErrorContext<'a> {
     pub(crate) view: &'a View,
     pub(crate) gate: &'a Arc<QueryCancellation>,
     pub(crate) denied: &'a Denied,
-    pub(crate) notes: &'a Notes,
+    pub(crate) env: &'a Environment,
     /// The line and column at which the statement begins, if errors should name these.
     pub(crate) place: Option<(usize, usize)>,
 }
@@ -26,22 +26,22 @@ pub(crate) struct ErrorContext<'a> {
 impl ErrorContext<'_> {
     /// Converts an error of SQLite.
     pub(crate) fn map_error(&self, error: &Error) -> SqlError {
-        if let Some(error) = self.notes.error.lock().take() {
+        if let Some(error) = self.env.report.error.lock().take() {
             return error.into();
         }
-        if let Some(failure) = self.notes.failure.lock().take() {
+        if let Some(failure) = self.env.report.failure.lock().take() {
             return failure.into();
         }
         if let Some(what) = self.denied.lock().take() {
             // SQLite's `dbstat` begins by reading the schema.
-            if what.starts_with(SCHEMA) && self.notes.spelled.iter().any(|word| word.eq_ignore_ascii_case("dbstat")) {
+            if what.starts_with(SCHEMA) && self.env.spelled.iter().any(|word| word.eq_ignore_ascii_case("dbstat")) {
                 return bad("no such table: dbstat").hint("PRAGMA page_count estimates the size of all tables").into();
             }
             return only_reading(&what).into();
         }
         match error.sqlite_error_code() {
             Some(ErrorCode::OperationInterrupted) => return ended(self.gate).into(),
-            Some(ErrorCode::OutOfMemory) => return self.notes.budget.pool_exhausted().into(),
+            Some(ErrorCode::OutOfMemory) => return self.env.budget.pool_exhausted().into(),
             Some(ErrorCode::TooBig) => return too_long().into(),
             _ => {}
         }
@@ -91,7 +91,7 @@ impl ErrorContext<'_> {
 
     fn no_such_column(&self, name: &str, said: &str, location: Option<Location>) -> Failure {
         let failure = located(Failure::new(Code::UnknownColumn, shown(said)), location);
-        let tables = self.notes.tables.lock();
+        let tables = self.env.report.tables.lock();
         let last = name.rsplit('.').next().unwrap_or(name);
         if rowid_hint(last).is_some() && tables.iter().any(|table| table.kind() == ddb_model::TableKind::Legacy) {
             return failure.hint(Failure::EXACT_HINT);

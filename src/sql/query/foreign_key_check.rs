@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use sqlite3_parser::dialect::TokenType::{TK_EOF, TK_EQ, TK_LP, TK_PRAGMA, TK_RP, TK_SEMI};
 
-use super::Notes;
+use super::Environment;
 use crate::catalog::Scope;
 use crate::errors::{SqlError, ended};
 use crate::limits::QueryCancellation;
@@ -50,7 +50,7 @@ impl KeyCheck {
     pub(crate) fn run(
         &self,
         scope: &Scope,
-        notes: &Notes,
+        env: &Environment,
         cancellation: &QueryCancellation,
         mut each: impl FnMut(Vec<Value>) -> Result<(), SqlError>,
     ) -> Result<(), SqlError> {
@@ -67,7 +67,7 @@ impl KeyCheck {
         };
         for table in tables {
             if !scope.is_local(&table) {
-                skip_remote(&table, notes)?;
+                skip_remote(&table, env)?;
                 continue;
             }
             // SQLite numbers the keys from the last one.
@@ -109,14 +109,14 @@ impl KeyCheck {
 }
 
 /// Leaves out a table of another shard. That is refused if it has a key that is not enforced, and so is likely to have orphans.
-fn skip_remote(table: &ddb_model::Table, notes: &Notes) -> Result<(), Failure> {
+fn skip_remote(table: &ddb_model::Table, env: &Environment) -> Result<(), Failure> {
     let pragma = format!("PRAGMA foreign_key_check({})", ddb_model::quote_if_needed(&table.name));
     let hint = format!("check one table at a time: ddb sql {}", ddb_model::shell_word(&pragma));
     if table.foreign_keys().any(|key| !key.is_enforced) {
         let message = "the request concerns the tables of several shards";
         return Err(Failure::new(ddb_model::Code::CrossShard, message).hint(hint));
     } else if table.foreign_keys().next().is_some() {
-        notes.warn(format!("table \"{}\" is in another shard, and was not checked; {hint}", table.name));
+        env.report.warn(format!("table \"{}\" is in another shard, and was not checked; {hint}", table.name));
     }
     Ok(())
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::Notes;
+use super::Environment;
 use crate::catalog::Scope;
 use crate::errors::ended;
 use crate::{QueryCancellation, SqlError};
@@ -45,7 +45,7 @@ impl IntegrityChecks {
 /// The problems, or else `ok`. The argument is the only table to check, or the most problems.
 pub(crate) fn check_integrity(
     scope: &Scope,
-    notes: &Notes,
+    env: &Environment,
     argument: Option<&str>,
     has_indexes: bool,
     cancellation: &QueryCancellation,
@@ -67,7 +67,7 @@ pub(crate) fn check_integrity(
         }
     }
     if skipped > 0 {
-        notes
+        env.report
             .warn(format!("tables that are hashed or in other shards were not checked: {skipped} of {}", tables.len()));
     }
     Ok(if checker.problems.is_empty() { vec!["ok".into()] } else { checker.problems })

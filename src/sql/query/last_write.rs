@@ -43,7 +43,7 @@ impl LastWrite {
     /// Replaces SQLite's functions, which know only its own tables.
     pub(crate) fn add(connection: &Connection, shared: &Arc<Shared>) -> Result<()> {
         let refused = |why: &str| Error::UserFunctionError(why.into());
-        let get = |shared: &Shared| shared.request().map(|request| *request.notes.last.0.lock());
+        let get = |shared: &Shared| shared.request().map(|request| *request.env.last.0.lock());
         let (last, changed) = (shared.clone(), shared.clone());
         connection.create_scalar_function("last_insert_rowid", 0, FunctionFlags::SQLITE_UTF8, move |_| {
             get(&last)?.0.ok_or_else(|| refused(NO_ID))

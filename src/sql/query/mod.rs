@@ -1,22 +1,25 @@
 //! Runs a query on an SQLite connection.
 //!
 //! `run` runs it in a `session`, on a `connection` from the `pool`, whose `authorizer` lets it only read. `shortcut` answers
-//! without a scan, and `foreign_key_check` that PRAGMA. `named_tables` and `views` add what a statement names. `notes` is what
-//! a request shares with its virtual tables. For a write, that includes its `read_set`, `last_write` and `computed_rows`.
+//! without a scan, and `foreign_key_check` that PRAGMA. `named_tables` and `views` add what a statement names.
+//!
+//! A request gives its statements an `environment`, and they leave their warnings and failures in its `report`. For a
+//! write, the environment includes its `read_set`, `last_write` and `computed_rows`.
 
 mod authorizer;
 mod computed_rows;
 mod connection;
+mod environment;
 mod error_context;
 mod foreign_key_check;
 mod integrity_check;
 mod last_write;
 mod named_tables;
-mod notes;
 mod past_tables;
 mod pool;
 mod read_ranges;
 mod read_set;
+mod report;
 pub(crate) mod run;
 mod session;
 mod shortcut;
@@ -34,10 +37,10 @@ pub use run::{Answered, Sink, run};
 
 pub(crate) use computed_rows::{CELL, ComputedRows, ROW_COUNT, Run};
 pub(crate) use connection::{Request, Shared, SqlConnection, estimate};
+pub(crate) use environment::Environment;
 pub(crate) use foreign_key_check::KeyCheck;
 pub(crate) use integrity_check::check_integrity;
 pub(crate) use last_write::LastWrite;
-pub(crate) use notes::Notes;
 pub(crate) use past_tables::{PastSource, PastTables};
 pub(crate) use pool::{PoolKey, Purpose, close_idle};
 pub(crate) use read_set::ReadSet;

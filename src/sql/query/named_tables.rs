@@ -49,7 +49,7 @@ impl Session {
                     self.connection.names.borrow_mut().entry(name.clone()).or_insert_with(|| alike.clone());
                 }
                 let names: Vec<&str> = alike.iter().map(|table| table.name.as_str()).collect();
-                let meant = resolve(&names, &self.notes.spelled);
+                let meant = resolve(&names, &self.env.spelled);
                 if let Some(table) = alike.iter().find(|table| meant.is_none_or(|meant| meant == table.name)) {
                     found.insert(name, (table.clone(), meant.is_none()));
                 }
@@ -68,7 +68,7 @@ impl Session {
             entry.insert((table.clone(), rows));
             let source = Registration {
                 shared: self.connection.shared.clone(),
-                table: if self.notes.remote.is_none() { with_term_columns(table) } else { table.clone() },
+                table: if self.env.remote.is_none() { with_term_columns(table) } else { table.clone() },
                 stored: table.clone(),
                 past: None,
                 rows,

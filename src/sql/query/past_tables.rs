@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use parking_lot::Mutex;
 
 use super::connection::estimate;
-use super::notes::Notes;
+use super::environment::Environment;
 use super::session::Session;
 use crate::errors::{SqlError, ended};
 use crate::limits::QueryCancellation;
@@ -96,7 +96,7 @@ impl PastTables {
     pub(crate) fn get(
         &self,
         name: &str,
-        notes: &Notes,
+        env: &Environment,
         cancellation: &QueryCancellation,
     ) -> Result<Option<Arc<PastSource>>, SqlError> {
         let mut sources = self.sources.lock();
@@ -105,8 +105,7 @@ impl PastTables {
         {
             let tables: Vec<&str> = tables.iter().map(String::as_str).collect();
             // If one of them fails, each is read alone, and so gets its own error.
-            for (table, past) in
-                tables.iter().zip(self.read(&tables, revision, notes, cancellation).unwrap_or_default())
+            for (table, past) in tables.iter().zip(self.read(&tables, revision, env, cancellation).unwrap_or_default())
             {
                 add_source(&mut sources, &Moment::Revision(revision).name_of(table), past);
             }
@@ -115,10 +114,10 @@ impl PastTables {
             return Ok(Some(source.clone()));
         }
         let past = match split_past_name(name) {
-            Some((table, Moment::Revision(revision))) => self.read(&[table], revision, notes, cancellation)?.pop(),
+            Some((table, Moment::Revision(revision))) => self.read(&[table], revision, env, cancellation)?.pop(),
             Some((table, Moment::Snapshot)) if self.is_for_undo => {
                 let table = self.snapshot.table(table)?;
-                notes.reads.iter().for_each(|reads| reads.add_whole(&table));
+                env.reads.iter().for_each(|reads| reads.add_whole(&table));
                 Some(PastTable { view: self.snapshot.clone(), table })
             }
             _ => None,
@@ -130,15 +129,15 @@ impl PastTables {
         &self,
         tables: &[&str],
         revision: u64,
-        notes: &Notes,
+        env: &Environment,
         cancellation: &QueryCancellation,
     ) -> Result<Vec<PastTable>, SqlError> {
-        if let Some(table) = tables.first().filter(|_| notes.remote.is_some()) {
+        if let Some(table) = tables.first().filter(|_| env.remote.is_some()) {
             let message = format!("the past of table \"{table}\" can only be read beside tables of its own shard");
             return Err(Failure::new(Code::CrossShard, message).hint("read all tables with --at and a time").into());
         }
         check_may_block().map_err(|_| ended(cancellation))?;
-        let memory = Mutex::new(notes.budget.empty());
+        let memory = Mutex::new(env.budget.empty());
         let reserve = move |bytes: usize| memory.lock().grow_to(bytes.next_multiple_of(4_096));
         Ok(self.snapshot.past_tables(tables, revision, reserve)??)
     }
@@ -152,17 +151,17 @@ impl Session {
         tree: &Tree<'_>,
         views: &[Arc<Table>],
     ) -> Result<Vec<Arc<Table>>, SqlError> {
-        let Some(past) = &self.notes.past else { return Ok(Vec::new()) };
+        let Some(past) = &self.env.past else { return Ok(Vec::new()) };
         for definition in views.iter().filter_map(|view| view.view()) {
-            let tokens = Tokens::new(&definition.select, &self.notes.budget)?;
-            let arena = Arena::new(&self.notes.budget);
+            let tokens = Tokens::new(&definition.select, &self.env.budget)?;
+            let arena = Arena::new(&self.env.budget);
             for name in past_names(&tokens, &arena.statement(&tokens, tokens.indexes())?) {
                 self.view().table(&name)?;
             }
         }
         let mut tables = Vec::<Arc<Table>>::new();
         for name in past_names(tokens, tree) {
-            let Some(source) = past.get(&name, &self.notes, self.cancellation())? else { continue };
+            let Some(source) = past.get(&name, &self.env, self.cancellation())? else { continue };
             let table = source.alias.clone();
             self.connection.shared.is_single_use.store(true, Ordering::Relaxed);
             let rows = estimate(source.view.rows(&source.stored)?);

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use super::environment::Environment;
 use super::foreign_key_check::KeyCheck;
-use super::notes::Notes;
 use super::past_tables::PastTables;
 use super::pool::{PoolKey, Purpose};
 use super::session::{Query, Session};
@@ -113,15 +113,15 @@ pub(crate) fn run_with(
     };
     let flags = ParameterFlags::of(&query.params);
     if let Some(check) = &analysis.key_check {
-        let notes = Notes {
+        let env = Environment {
             cluster_catalog: sink.cluster_catalog(),
             remote: remote.cloned().map(Remote::new),
-            ..Notes::default()
+            ..Environment::default()
         };
-        return list_orphans(view, &notes, check, gate, sink);
+        return list_orphans(view, &env, check, gate, sink);
     }
     let is_driver = sink.drops_warnings() || sink.driver_context().is_some();
-    let notes = Arc::new(Notes {
+    let env = Arc::new(Environment {
         spelled: analysis.spelled.clone(),
         cluster_catalog: sink.cluster_catalog(),
         is_strict: sink.drops_warnings(),
@@ -132,13 +132,13 @@ pub(crate) fn run_with(
         parameters: flags,
         budget: budget.clone(),
         remote: remote.cloned().map(Remote::new),
-        ..Notes::default()
+        ..Environment::default()
     });
     check_dollar_order(query)?;
-    warn_about_text(&analysis, &notes);
-    supervise(query.text.len(), gate, &notes.budget, || {
+    warn_about_text(&analysis, &env);
+    supervise(query.text.len(), gate, &env.budget, || {
         let key = PoolKey::new(&query.text, Purpose::Query, flags).filter(|_| remote.is_none());
-        let session = Session::open(view.clone(), gate, &notes, key)?;
+        let session = Session::open(view.clone(), gate, &env, key)?;
         answer(&session, query, gate, sink).inspect(|_| session.finish())
     })
 }
@@ -146,17 +146,17 @@ pub(crate) fn run_with(
 /// Answers `PRAGMA foreign_key_check`.
 fn list_orphans(
     view: &View,
-    notes: &Notes,
+    env: &Environment,
     check: &KeyCheck,
     gate: &QueryCancellation,
     sink: &mut dyn Sink,
 ) -> Result<Answered, SqlError> {
     let (mut rows, is_wanted) = (0, sink.columns(KeyCheck::columns()));
-    check.run(&Scope::new(view.clone(), notes), notes, gate, |row| {
+    check.run(&Scope::new(view.clone(), env), env, gate, |row| {
         rows += 1;
         if is_wanted && sink.row(&row) { Ok(()) } else { Err(ended(gate).into()) }
     })?;
-    Ok(Answered { rows, warnings: notes.take_warnings() })
+    Ok(Answered { rows, warnings: env.report.take_warnings() })
 }
 
 fn answer(
@@ -165,7 +165,7 @@ fn answer(
     gate: &QueryCancellation,
     sink: &mut dyn Sink,
 ) -> Result<Answered, SqlError> {
-    let notes = &session.notes;
+    let env = &session.env;
     let mut statement = session.prepare_as(&query.text, true)?;
     bind(&mut statement, &query.params)?;
     if !sink.columns(statement.columns.clone()) {
@@ -175,10 +175,10 @@ fn answer(
     if let Some(row) = session.shortcut(&statement.prepared)? {
         return if sink.row(&row) { Ok(Answered { rows: 1, warnings: Vec::new() }) } else { Err(ended(gate).into()) };
     }
-    let (mut values, mut number, mut widest_row) = (Vec::new(), 0, notes.budget.empty());
+    let (mut values, mut number, mut widest_row) = (Vec::new(), 0, env.budget.empty());
     let is_verbatim = sink.is_verbatim();
     // The rows that wait until the lock of an index is released.
-    let (mut held, mut held_memory) = (Vec::new(), notes.budget.empty());
+    let (mut held, mut held_memory) = (Vec::new(), env.budget.empty());
     statement.for_each(|row, columns| {
         values.clear();
         // The previous rows may still wait for the client.
@@ -191,7 +191,7 @@ fn answer(
             values.push(if is_verbatim {
                 value::verbatim(own)
             } else {
-                notes.warn_of_text_as_bytes(column, own);
+                env.report.warn_of_text_as_bytes(column, own);
                 value::told(column.kind, own)
             });
         }
@@ -206,15 +206,15 @@ fn answer(
     if !held.into_iter().all(|row| sink.row(&row)) {
         return Err(ended(gate).into());
     }
-    Ok(Answered { rows: number, warnings: notes.take_warnings() })
+    Ok(Answered { rows: number, warnings: env.report.take_warnings() })
 }
 
 /// Warns about functions that do not do what they seem to.
-fn warn_about_text(analysis: &Analysis, notes: &Notes) {
+fn warn_about_text(analysis: &Analysis, env: &Environment) {
     if analysis.asks_for_last_write {
         let alone = "a query knows of no INSERT before it, so last_insert_rowid() and changes() are 0; \
                      write INSERT … RETURNING id";
-        notes.warn(alone.into());
+        env.report.warn(alone.into());
     }
 }
 

@@ -16,9 +16,9 @@ use sqlite3_parser::dialect::TokenType::TK_STRING;
 
 use super::authorizer::Denied;
 use super::connection::{MAX_STATEMENTS, Prepared, Request, SqlConnection};
+use super::environment::Environment;
 use super::error_context::ErrorContext;
 use super::named_tables::check_schemas;
-use super::notes::Notes;
 use super::pool;
 use super::pool::PoolKey;
 use super::shortcut::Shortcut;
@@ -45,7 +45,7 @@ pub(crate) struct Session {
     key: Option<PoolKey>,
     view: RefCell<View>,
     cancellation: Arc<QueryCancellation>,
-    pub(crate) notes: Arc<Notes>,
+    pub(crate) env: Arc<Environment>,
     /// The line and column that errors name, instead of a position in the prepared text.
     pub(crate) position: Cell<Option<(usize, usize)>>,
 }
@@ -90,11 +90,11 @@ impl Session {
     pub(crate) fn open(
         view: View,
         cancellation: &Arc<QueryCancellation>,
-        notes: &Arc<Notes>,
+        env: &Arc<Environment>,
         key: Option<PoolKey>,
     ) -> Result<Self, SqlError> {
-        let context = ErrorContext { view: &view, gate: cancellation, denied: &Denied::default(), notes, place: None };
-        let request = Request { view: view.clone(), gate: cancellation.clone(), notes: notes.clone() };
+        let context = ErrorContext { view: &view, gate: cancellation, denied: &Denied::default(), env, place: None };
+        let request = Request { view: view.clone(), gate: cancellation.clone(), env: env.clone() };
         let key = key.map(|key| key.in_database_of(&view));
         let connection = match key.as_ref().and_then(|key| pool::take(key, &view)) {
             Some(idle) => idle.attach(request),
@@ -106,7 +106,7 @@ impl Session {
             key,
             view: RefCell::new(view),
             cancellation: cancellation.clone(),
-            notes: notes.clone(),
+            env: env.clone(),
             position: Cell::new(None),
         })
     }
@@ -115,7 +115,8 @@ impl Session {
     pub(crate) fn finish(self) {
         self.release_indexes();
         // On a thread that must not wait, plans may have been made without their samples.
-        if let Some(key) = self.key.filter(|_| check_completed().is_ok() && !self.notes.crowded.load(Ordering::Relaxed))
+        if let Some(key) =
+            self.key.filter(|_| check_completed().is_ok() && !self.env.report.crowded.load(Ordering::Relaxed))
         {
             pool::put(key, self.connection);
         }
@@ -142,8 +143,8 @@ impl Session {
 
     /// Converts an error of SQLite.
     pub(crate) fn map_error(&self, error: &Error) -> SqlError {
-        let Session { cancellation, connection: SqlConnection { denied, .. }, notes, position, .. } = self;
-        ErrorContext { view: &self.view(), gate: cancellation, denied, notes, place: position.get() }.map_error(error)
+        let Session { cancellation, connection: SqlConnection { denied, .. }, env, position, .. } = self;
+        ErrorContext { view: &self.view(), gate: cancellation, denied, env, place: position.get() }.map_error(error)
     }
 
     /// Fails if the request has ended.
@@ -159,10 +160,10 @@ impl Session {
     /// As `prepare`; `is_query` says that it is a whole statement of the user, and no part of a write.
     pub(crate) fn prepare_as(&self, text: &str, is_query: bool) -> Result<Query<'_>, SqlError> {
         let known = self.connection.prepared.borrow().get(text).filter(|_| self.keeps_statements()).cloned();
-        let rules = (self.notes.is_exact(), self.notes.is_driver);
+        let rules = (self.env.is_exact(), self.env.is_driver);
         let (statement, prepared) = match known.filter(|known| (known.is_exact, known.is_driver) == rules) {
             Some(prepared) => {
-                self.notes.set_hints(&prepared.hints);
+                self.env.set_hints(&prepared.hints);
                 let compile = || self.compile(&prepared.text).map_err(|error| self.map_error(&error));
                 (self.with_stack(prepared.expanded_bytes, compile)?, prepared)
             }
@@ -177,8 +178,8 @@ impl Session {
                 (statement, prepared)
             }
         };
-        prepared.findings.warnings.iter().for_each(|warning| self.notes.warn((*warning).into()));
-        prepared.findings.mismatch.iter().for_each(|mismatch| self.notes.report(mismatch.clone()));
+        prepared.findings.warnings.iter().for_each(|warning| self.env.report.warn((*warning).into()));
+        prepared.findings.mismatch.iter().for_each(|mismatch| self.env.report.note_mismatch(mismatch.clone()));
         Ok(Query {
             session: self,
             statement,
@@ -193,7 +194,7 @@ impl Session {
     pub(crate) fn shortcut(&self, prepared: &Prepared) -> Result<Option<Vec<Value>>, SqlError> {
         let reads_store = prepared.searched.is_empty() || self.connection.attachments.is_empty();
         let Some(shortcut) = prepared.shortcut.as_ref().filter(|_| reads_store) else { return Ok(None) };
-        Ok(shortcut.answer(&self.view(), &self.notes)?)
+        Ok(shortcut.answer(&self.view(), &self.env)?)
     }
 
     /// Whether the connection may serve later requests.
@@ -222,8 +223,8 @@ impl Session {
         let name = message
             .strip_prefix("no such column: ")
             .and_then(|rest| rest.split_once(" - should this be a string literal"));
-        let Some((name, _)) = name.filter(|_| self.notes.allows_quoted_text) else { return Err(error) };
-        self.notes.warn(format!("there is no column {name}, so it is a text, as in SQLite"));
+        let Some((name, _)) = name.filter(|_| self.env.allows_quoted_text) else { return Err(error) };
+        self.env.report.warn(format!("there is no column {name}, so it is a text, as in SQLite"));
         shared.is_single_use.store(true, Ordering::Relaxed);
         sqlite.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, true)?;
         sqlite.prepare(text)
@@ -236,7 +237,7 @@ impl Session {
         work: impl FnOnce() -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
         match text_bytes {
-            Some(text_bytes) => supervise(text_bytes, &self.cancellation, &self.notes.budget, work),
+            Some(text_bytes) => supervise(text_bytes, &self.cancellation, &self.env.budget, work),
             None => work(),
         }
     }
@@ -257,8 +258,8 @@ impl Session {
         is_query: bool,
         row_id_aliases: RowIdAliases,
     ) -> Result<(Handle<'_>, Prepared), SqlError> {
-        let tokens = Tokens::new(text, &self.notes.budget)?;
-        let arena = Arena::new(&self.notes.budget);
+        let tokens = Tokens::new(text, &self.env.budget)?;
+        let arena = Arena::new(&self.env.budget);
         let tree = arena.statement(&tokens, tokens.indexes())?;
         check_schemas(&tokens, &tree)?;
         let shortcut = Shortcut::of(&tokens, &tree);
@@ -266,7 +267,7 @@ impl Session {
         let views = self.find_views(&named)?;
         // What is registered and planned for a statement has to suit its views as well.
         let expanded = (!views.is_empty()).then(|| definitions(&views) + text);
-        let expanded_tokens = expanded.as_ref().map(|text| Tokens::new(text, &self.notes.budget)).transpose()?;
+        let expanded_tokens = expanded.as_ref().map(|text| Tokens::new(text, &self.env.budget)).transpose()?;
         if let Some(expanded_tokens) = &expanded_tokens {
             named = self.named_tables(expanded_tokens)?;
         }
@@ -283,24 +284,25 @@ impl Session {
             }
         }
         let searches_vectors = self.register_top_k(whole, &called)?;
-        let mut analysis = coercion::Context::new((&tables, &views), &self.notes, &self.cancellation);
+        let mut analysis = coercion::Context::new((&tables, &views), &self.env, &self.cancellation);
         analysis.row_id_aliases = row_id_aliases;
         let rewritten = analysis.rewrite(&tokens, &tree)?;
         check_calls(whole, &called, &tables)?;
         let usage = self.attach_indexes(whole, (&tables, &views), &analysis, is_query)?;
         self.register_functions(whole, &tables, analysis.has_edits).map_err(|error| self.map_error(&error))?;
         let hints = Arc::new(PlanHints { is_query, searches_vectors, ..analysis.take_hints() });
-        self.notes.set_hints(&hints);
+        self.env.set_hints(&hints);
         let (is_complex, expanded_bytes) = (value_limit::is_complex(whole), expanded.as_ref().map(String::len));
         let is_parsed = !matches!(tree.root, Root::Invalid(_)) || !tokens.is_reliable;
         drop(arena);
         drop(expanded_tokens);
         let (anonymous, parameters) = match &rewritten {
-            Some(rewritten) => Parameters::anonymize(Tokens::new(rewritten, &self.notes.budget)?).unzip(),
+            Some(rewritten) => Parameters::anonymize(Tokens::new(rewritten, &self.env.budget)?).unzip(),
             None => Parameters::anonymize(tokens).unzip(),
         };
         let prepare = |text: &str| {
-            let redirected = usage.redirect(text, self).map_err(|failure| self.notes.keep_error(failure.into()))?;
+            let redirected =
+                usage.redirect(text, self).map_err(|failure| self.env.report.keep_error(failure.into()))?;
             let text = &*self.with_catalog(redirected.as_deref().unwrap_or(text));
             let statement = self.compile(text)?;
             let limit =
@@ -325,7 +327,7 @@ impl Session {
             + 4 * text.len()
             + 16 * expanded_bytes.unwrap_or(0);
         let may_be_audited = findings.needs_audit || findings.may_misorder;
-        let audited_text = (may_be_audited && self.notes.reads.is_some()).then(|| text.into());
+        let audited_text = (may_be_audited && self.env.reads.is_some()).then(|| text.into());
         let (text, searched) = (kept, usage.tables);
         let prepared = Prepared {
             text,
@@ -335,8 +337,8 @@ impl Session {
             parameters,
             columns,
             findings,
-            is_exact: self.notes.is_exact(),
-            is_driver: self.notes.is_driver,
+            is_exact: self.env.is_exact(),
+            is_driver: self.env.is_driver,
             audited_text,
             expanded_bytes,
             bytes,
@@ -352,7 +354,7 @@ impl Session {
         }
         let bytes: usize =
             statement.columns().map(|column| answer_bytes(ValueRef::Text(column.name().as_bytes()))).sum();
-        let _memory = self.notes.budget.reserve(2 * bytes)?;
+        let _memory = self.env.budget.reserve(2 * bytes)?;
         Ok(columns(statement))
     }
 
@@ -380,7 +382,7 @@ impl Session {
     fn register_functions(&self, tokens: &Tokens<'_>, tables: &[Arc<Table>], converts: bool) -> Result<(), Error> {
         let SqlConnection { sqlite, shared, functions, has_conversions, .. } = &self.connection;
         if converts && !has_conversions.replace(true) {
-            coercion::register_functions(sqlite, shared, self.notes.audit.is_some())?;
+            coercion::register_functions(sqlite, shared, self.env.audit.is_some())?;
         }
         if tokens.indexes().any(|at| tokens.is_any(at, &["like", "glob"])) {
             // A pattern can only use an index if SQLite looks at its value.
@@ -415,7 +417,7 @@ impl Query<'_> {
                 if let ToSqlOutput::Borrowed(ValueRef::Text(text)) = value {
                     let expectations = &self.prepared.findings.expectations;
                     if let Some(failure) = expectations.misfit(index + 1, text) {
-                        self.session.notes.report(self.mismatch.insert(failure).clone());
+                        self.session.env.report.note_mismatch(self.mismatch.insert(failure).clone());
                     }
                     if let Some(failure) = expectations.relative_bound(index + 1, text) {
                         self.relative_bound = Some(failure);
@@ -441,7 +443,7 @@ impl Query<'_> {
         mut each: impl FnMut(&Row<'_>, &[SqlColumn]) -> Result<(), SqlError>,
     ) -> Result<(), SqlError> {
         // SQLite may plan again with the values of the parameters.
-        self.session.notes.set_hints(&self.prepared.hints);
+        self.session.env.set_hints(&self.prepared.hints);
         let (session, max_bytes) = (self.session, self.prepared.max_value_bytes);
         let search = session.begin_search(&self.prepared.searched)?;
         let map_error = |error: Error| match error.sqlite_error_code() {
@@ -453,14 +455,14 @@ impl Query<'_> {
             |bytes: i32| session.connection.sqlite.set_limit(Limit::SQLITE_LIMIT_LENGTH, bytes).map_err(map_error);
         let (previous, mut rows) = (set_limit(max_bytes)?, self.statement.get_mut().raw_query());
         let run = || {
-            session.notes.may_restart.store(true, Ordering::Relaxed);
+            session.env.report.may_restart.store(true, Ordering::Relaxed);
             while let Some(row) = rows.next().map_err(map_error)? {
                 each(row, &self.columns)?;
-                session.notes.may_restart.store(false, Ordering::Relaxed);
+                session.env.report.may_restart.store(false, Ordering::Relaxed);
             }
             Ok(())
         };
-        let result = session.with_stack(self.prepared.expanded_bytes, || with_time(session.notes.now_ms, run));
+        let result = session.with_stack(self.prepared.expanded_bytes, || with_time(session.env.now_ms, run));
         result.and(set_limit(previous).map(drop))
     }
 }

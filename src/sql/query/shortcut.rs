@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use super::notes::Notes;
+use super::environment::Environment;
 use crate::plan::RowsToRead;
 use crate::text::Tokens;
 use crate::text::tree::{ExprKind, ResultColumn, Tree};
@@ -53,11 +53,11 @@ impl Shortcut {
     }
 
     /// The only row of the answer, if all its values are known without a scan.
-    pub(super) fn answer(&self, view: &View, notes: &Notes) -> Result<Option<Vec<Value>>, StoreError> {
+    pub(super) fn answer(&self, view: &View, env: &Environment) -> Result<Option<Vec<Value>>, StoreError> {
         let [table] = &view.tables_ignoring_case(&self.table)[..] else { return Ok(None) };
         let mut rows = view.cursor(table);
         let record = |reach: RowsToRead, walk: Walk, end: Option<&[u8]>, mutant: Mutant| {
-            if let Some(reads) = notes.reads.as_ref().filter(|_| !on(mutant)) {
+            if let Some(reads) = env.reads.as_ref().filter(|_| !on(mutant)) {
                 reads.begin(table, &reach);
                 reads.note(table, (reach, walk), std::iter::empty(), end);
             }
@@ -67,7 +67,7 @@ impl Shortcut {
                 record(RowsToRead::Rows(RowIdPlan::Scan), Walk::Forward, None, Mutant::CountNotRecorded);
                 return Ok(Some(Value::Int(i64::try_from(view.rows(table)?).unwrap_or(i64::MAX))));
             };
-            let path = path_to_end(table, column, *greatest).filter(|_| notes.remote.is_none());
+            let path = path_to_end(table, column, *greatest).filter(|_| env.remote.is_none());
             let Some((place, reach, walk)) = path else { return Ok(None) };
             reach.clone().open(&mut rows, view, table, walk)?;
             let has_row = rows.advance()?;
@@ -174,7 +174,7 @@ mod tests {
             let tokens = Tokens::new(&query, &Default::default()).unwrap();
             let arena = crate::text::tree::Arena::new(&Default::default());
             let shortcut = Shortcut::of(&tokens, &arena.statement(&tokens, tokens.indexes()).unwrap());
-            let answer = shortcut.and_then(|shortcut| shortcut.answer(&view, &Notes::default()).unwrap());
+            let answer = shortcut.and_then(|shortcut| shortcut.answer(&view, &Environment::default()).unwrap());
             assert_eq!(answer.is_some(), known, "{query}");
         }
     }

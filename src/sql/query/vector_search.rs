@@ -17,7 +17,7 @@ impl Session {
             return Ok(false);
         }
         searches.iter().try_for_each(|arguments| check_search(tokens, arguments))?;
-        if self.notes.remote.is_some() {
+        if self.env.remote.is_some() {
             // Fetching the rows would send all vectors over the network. A driver's query is then sent to their shard.
             let message = "all tables of a statement that calls vector_top_k must be in one shard";
             return Err(Failure::new(Code::CrossShard, message).into());

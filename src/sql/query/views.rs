@@ -28,7 +28,7 @@ impl Session {
         let (mut pending, mut found) = (named.to_vec(), BTreeMap::new());
         while let Some((table, _)) = pending.pop() {
             let Some(view) = table.view().filter(|_| !found.contains_key(&table.id)) else { continue };
-            let tokens = Tokens::new(&view.select, &self.notes.budget)?;
+            let tokens = Tokens::new(&view.select, &self.env.budget)?;
             // A query knows of no write. These functions then fail, where SQLite's would return 0.
             if !self.connection.is_for_scripts.get() && words::ask_for_last_write(&tokens) {
                 LastWrite::add(&self.connection.sqlite, &self.connection.shared)

@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::limits::{Budget, Reservation};
 use crate::plan::{ReadPlan, RowsToRead};
-use crate::query::Notes;
+use crate::query::Environment;
 use crate::vtab::Test;
 use ddb_model::{Failure, Filter, Ids, KeyRange, NumericId, Op, Row, RowIdPlan, RowKey, SqlQuery, Table, Value, Walk};
 use ddb_store::{Examined, RowCursor, StoreError, View};
@@ -246,7 +246,7 @@ impl Remote {
         (table, count): (&Table, u64),
         reach: RowsToRead,
         (tests, plan): (&[Test], &ReadPlan),
-        Notes { budget, now_ms, .. }: &Notes,
+        Environment { budget, now_ms, .. }: &Environment,
     ) -> Result<FoundRows, Failure> {
         let mut usage = self.usage.lock();
         let usage = usage.entry(table.id).or_default();

@@ -90,7 +90,7 @@ impl Executor<'_> {
     pub(super) fn command(&mut self, command: &Command) -> Result<CommandResult, SqlError> {
         let mut write = Write::clone(&command.write);
         let view = self.draft.view();
-        let now_ms = self.notes.now_ms;
+        let now_ms = self.env.now_ms;
         self.draft.check(std::slice::from_ref(&write))?;
         let mut warnings = view.prepare_input(&mut write, now_ms, &RemoteFormats::new(), &self.ids.text)??;
         if let Some(refusal) = warnings.refusal.take() {
@@ -106,7 +106,7 @@ impl Executor<'_> {
         let effect = self.run_command(&write)?;
         check_keys(self.draft)?;
         for warning in warnings.into_vec() {
-            self.notes.warn(warning);
+            self.env.report.warn(warning);
         }
         Ok(CommandResult { effect, remarks })
     }

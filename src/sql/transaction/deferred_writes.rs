@@ -7,7 +7,7 @@ use ddb_model::Write;
 
 impl Executor<'_> {
     pub(crate) fn apply_deferred_writes(&mut self) -> Result<(), SqlError> {
-        let writes = std::mem::take(&mut *self.notes.deferred_writes.lock());
+        let writes = std::mem::take(&mut *self.env.report.deferred_writes.lock());
         writes.into_iter().try_for_each(|write| match write {
             DeferredWrite::TurnOffKey { table, number } => {
                 self.stop_enforcing(&*self.altered(&table)?, number.wrapping_sub(1))

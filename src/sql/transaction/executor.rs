@@ -18,7 +18,7 @@ use crate::limits::{Budget, QueryCancellation, Reservation};
 use crate::parse::{Statement, Statements};
 use crate::plan::VtabColumn;
 use crate::query::{
-    ComputedRows, KeyCheck, LastWrite, Notes, PastTables, PoolKey, Query, ReadSet, Session, SqlConnection,
+    ComputedRows, Environment, KeyCheck, LastWrite, PastTables, PoolKey, Query, ReadSet, Session, SqlConnection,
 };
 use crate::text::{INPUT, quoted};
 use crate::values::{row_value, value};
@@ -105,7 +105,7 @@ pub(crate) struct Executor<'a> {
     pub(crate) draft: &'a mut Draft,
     pub(crate) ids: &'a mut NewIds,
     pub(crate) cancellation: &'a Arc<QueryCancellation>,
-    pub(crate) notes: Arc<Notes>,
+    pub(crate) env: Arc<Environment>,
     pub(crate) last: &'a LastWrite,
     /// It reads the draft. A statement holds a clone while its queries are prepared and the draft changes.
     pub(crate) session: Rc<Session>,
@@ -127,7 +127,7 @@ impl<'a> Executor<'a> {
         if statements.context.is_driver {
             workspace.last.resume(&statements.context);
         }
-        let notes = Arc::new(Notes {
+        let env = Arc::new(Environment {
             spelled: statements.words.clone(),
             reads: Some(workspace.read_set.clone()),
             past: PastTables::of(&statements.text, workspace.draft.before(), statements.is_undo)
@@ -142,10 +142,10 @@ impl<'a> Executor<'a> {
             allows_quoted_text: statements.quoted_text
                 || statements.is_migration
                 || statements.context.is_exact_driver(),
-            ..Notes::default()
+            ..Environment::default()
         });
         Ok(Executor {
-            session: open(&workspace.draft, cancellation, &notes, statements.pool_key.clone())?,
+            session: open(&workspace.draft, cancellation, &env, statements.pool_key.clone())?,
             statements,
             is_single_statement: false,
             is_interactive: false,
@@ -155,7 +155,7 @@ impl<'a> Executor<'a> {
             draft: &mut workspace.draft,
             ids,
             cancellation,
-            notes,
+            env,
             last: &workspace.last,
             steps: &mut workspace.write_set,
             index_owners: &mut workspace.index_owners,
@@ -201,7 +201,7 @@ impl<'a> Executor<'a> {
     pub(super) fn use_settings(&mut self, settings: SqlContext) -> Result<(), SqlError> {
         let key_mode = settings.key_mode;
         self.settings = settings;
-        self.notes.reads.iter().for_each(|reads| reads.depend_on_actions());
+        self.env.reads.iter().for_each(|reads| reads.depend_on_actions());
         if key_mode != self.draft.key_mode() {
             self.step("", Write::Step(ScriptStep::SetKeyMode(key_mode)))?;
         }
@@ -218,8 +218,8 @@ impl<'a> Executor<'a> {
 
     pub(crate) fn enter_statement(&mut self, statement: &Statement, settings: SqlContext) -> Result<(), SqlError> {
         self.use_settings(settings)?;
-        *self.notes.settings() = settings;
-        self.notes.set_exact(settings.is_exact_driver());
+        *self.env.settings() = settings;
+        self.env.set_exact(settings.is_exact_driver());
         self.begin_statement(statement)
     }
 
@@ -257,7 +257,7 @@ impl<'a> Executor<'a> {
 
     /// Checks the foreign keys after a statement, and counts its result.
     pub(crate) fn leave_statement(&mut self, result: &SqlResult) -> Result<(), SqlError> {
-        self.notes.computed.clear();
+        self.env.computed.clear();
         if self.statements.is_undo {
             self.apply_deferred_writes()?;
         }
@@ -271,7 +271,7 @@ impl<'a> Executor<'a> {
     /// The result of `PRAGMA foreign_key_check`.
     fn list_orphans(&mut self, check: &KeyCheck) -> Result<SqlResult, SqlError> {
         let (mut rows, view) = (Vec::new(), self.draft.view());
-        check.run(&Scope::new(view, &self.notes), &self.notes, self.cancellation, |row| {
+        check.run(&Scope::new(view, &self.env), &self.env, self.cancellation, |row| {
             self.answers.grow(row.iter().map(|value| size_of::<Value>() + value.size()).sum())?;
             rows.push(row);
             Ok(())
@@ -315,19 +315,19 @@ impl<'a> Executor<'a> {
     pub(crate) fn bind(&self, query: &mut Query<'_>, inputs: &[Input<'_>]) -> Result<(), SqlError> {
         self.session.check_cancelled()?;
         // That of an earlier query, which only read.
-        self.notes.take_mismatch();
+        self.env.report.take_mismatch();
         query.bind(|_, name| {
             let (kind, value) = match name.strip_prefix(INPUT)?.parse::<usize>() {
                 Ok(number) => *inputs.get(number)?,
                 Err(_) => self.firing.input(name)?,
             };
-            Some(self.notes.probe.shown(kind, value.into()))
+            Some(self.env.report.probe.shown(kind, value.into()))
         })
     }
 
     /// Warns about a mistake that has had no effect yet.
     pub(crate) fn warn_about(&self, consequence: &str, failure: &Failure) {
-        self.notes.warn(format!("{consequence}: {}", mistake(failure)));
+        self.env.report.warn(format!("{consequence}: {}", mistake(failure)));
     }
 
     pub(crate) fn named(&self, name: &str) -> Result<Arc<Table>, SqlError> {
@@ -347,7 +347,7 @@ impl<'a> Executor<'a> {
             [only] => view.table_to(right, name).unwrap_or_else(|_| only.clone()),
             _ => view.table_to(right, name)?,
         };
-        if let Some(reads) = &self.notes.reads {
+        if let Some(reads) = &self.env.reads {
             reads.named(&table);
         }
         Ok(table)
@@ -385,17 +385,17 @@ impl<'a> Executor<'a> {
 
     /// Records that a row was looked up, or will be changed.
     pub(crate) fn note(&self, table: &Table, row_id: &str, changes: bool) {
-        if let (Some(reads), Ok(key)) = (&self.notes.reads, RowKey::new(table, row_id)) {
+        if let (Some(reads), Ok(key)) = (&self.env.reads, RowKey::new(table, row_id)) {
             if changes { reads.changed(table, key) } else { reads.row(table, key) }
         }
     }
 
     /// Reopens SQLite with the current schemas.
     pub(crate) fn reopen(&mut self) -> Result<(), SqlError> {
-        self.notes.tables.lock().clear();
+        self.env.report.tables.lock().clear();
         kept_changes::release();
         self.firing.forget_programs();
-        self.session = open(self.draft, self.cancellation, &self.notes, None)?;
+        self.session = open(self.draft, self.cancellation, &self.env, None)?;
         Ok(())
     }
 }
@@ -432,18 +432,18 @@ fn key_violation(refusal: &Refusal) -> SqlError {
 pub(crate) fn open(
     draft: &Draft,
     cancellation: &Arc<QueryCancellation>,
-    notes: &Arc<Notes>,
+    env: &Arc<Environment>,
     key: Option<PoolKey>,
 ) -> Result<Rc<Session>, SqlError> {
-    let session = Session::open(draft.view(), cancellation, notes, key)?;
+    let session = Session::open(draft.view(), cancellation, env, key)?;
     let SqlConnection { sqlite, shared, is_for_scripts, .. } = &session.connection;
     if !is_for_scripts.replace(true) {
-        let (own, is_for_undo) = (shared.clone(), notes.past.as_ref().is_some_and(|past| past.is_for_undo));
+        let (own, is_for_undo) = (shared.clone(), env.past.as_ref().is_some_and(|past| past.is_for_undo));
         // The same text has no such functions in another script.
         shared.is_single_use.fetch_or(is_for_undo, std::sync::atomic::Ordering::Relaxed);
         sqlite
             .create_scalar_function("random", 0, FunctionFlags::SQLITE_UTF8, move |_| {
-                Ok(own.request()?.notes.probe.random())
+                Ok(own.request()?.env.report.probe.random())
             })
             .and_then(|()| LastWrite::add(sqlite, shared))
             .and_then(|()| ComputedRows::register(sqlite, shared))

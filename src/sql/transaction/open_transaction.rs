@@ -253,7 +253,7 @@ impl Transaction {
                     }
                     error => error,
                 })?;
-                warnings.extend(executor.notes.take_warnings());
+                warnings.extend(executor.env.report.take_warnings());
                 executor.finish();
                 Ok(result)
             })

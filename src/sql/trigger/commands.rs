@@ -279,7 +279,7 @@ impl<'e> Runner<'_, 'e> {
     fn expire(&mut self, name: &str, row_ids: &[String]) -> Result<Effect, Stop> {
         let table = self.with(|executor| executor.named(name))?;
         for row_id in row_ids {
-            let (row, now_ms) = (self.with(|executor| executor.read_row(&table, row_id))?, self.executor.notes.now_ms);
+            let (row, now_ms) = (self.with(|executor| executor.read_row(&table, row_id))?, self.executor.env.now_ms);
             if !row.is_some_and(|row| table.is_expired(&row.values, now_ms)) {
                 continue;
             }
@@ -326,7 +326,7 @@ impl<'e> Runner<'_, 'e> {
         write.each_row(&mut |name, id| {
             view.schema_for_write(name).into_iter().for_each(|table| self.executor.note_name(table, id))
         });
-        Ok(self.with(|executor| Ok(executor.draft.intent(write, command, executor.notes.now_ms)?))??)
+        Ok(self.with(|executor| Ok(executor.draft.intent(write, command, executor.env.now_ms)?))??)
     }
 
     fn one_row(&mut self, write: &Write, part: Option<Part>) -> Result<Effect, Stop> {
@@ -361,7 +361,7 @@ impl KeyedExecutor for Runner<'_, '_> {
             view.table(name).map_err(|_| Refusal::from(Reason::TableNotFound { table: name.into() }).of(part))?;
         let Some(key) = key else { return Ok((table, None)) };
         let row_id = self.with(|_| Ok(view.resolve_key(&table, key)?))?.map_err(|refusal| refusal.of(part))?;
-        if let (None, Some(reads), Some(index)) = (&row_id, &self.executor.notes.reads, table.primary_key()) {
+        if let (None, Some(reads), Some(index)) = (&row_id, &self.executor.env.reads, table.primary_key()) {
             table.key_entries(key)?.into_iter().for_each(|entry| reads.index_prefix(&table, index.id, entry.key));
         }
         row_id.iter().for_each(|row_id| self.executor.note(&table, row_id, false));
@@ -388,8 +388,7 @@ impl Executor<'_> {
     /// Records that a command has looked a row up, by its name or by the id that a search has found.
     fn note_name(&self, table: &Arc<Table>, row_id: &str) {
         self.note(table, row_id, false);
-        let Some((reads, index)) =
-            self.notes.reads.as_ref().zip(table.primary_key()).filter(|_| table.has_named_rows())
+        let Some((reads, index)) = self.env.reads.as_ref().zip(table.primary_key()).filter(|_| table.has_named_rows())
         else {
             return;
         };

@@ -123,7 +123,7 @@ impl Executor<'_> {
     /// Replaces the triggers of a table, and finds out what each uses now.
     pub(crate) fn set_triggers(&mut self, name: &str, mut triggers: Vec<Arc<Trigger>>) -> Result<(), SqlError> {
         self.altered(name)?;
-        self.notes.reads.iter().for_each(|reads| reads.note_catalog(Kind::Master));
+        self.env.reads.iter().for_each(|reads| reads.note_catalog(Kind::Master));
         for trigger in &mut triggers {
             Arc::make_mut(trigger).tables = used_tables(&self.draft.view(), &trigger.sql)?;
             self.check_views_of(trigger)?;
@@ -150,7 +150,7 @@ impl Executor<'_> {
 
     /// The text of the only trigger after these statements.
     fn trigger_text(&self, statements: &[String]) -> Result<String, SqlError> {
-        let text = Scratch::with(statements, (self.cancellation, &self.notes.budget), Scratch::trigger_sql)?;
+        let text = Scratch::with(statements, (self.cancellation, &self.env.budget), Scratch::trigger_sql)?;
         Ok(text.map_err(|error| bad(&said(&error).0))?)
     }
 
@@ -179,7 +179,7 @@ impl Executor<'_> {
         }
         if let Some(to) = &new_name {
             self.steps.rename(&table.name, to);
-            self.notes.reads.iter().for_each(|reads| reads.renamed(table));
+            self.env.reads.iter().for_each(|reads| reads.renamed(table));
         }
         if binds_views(table) {
             self.rename_in_views(&view, table, &changes)?;

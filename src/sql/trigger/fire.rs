@@ -111,7 +111,7 @@ impl Executor<'_> {
     /// Whether the table has a trigger for an UPDATE that sets these columns.
     pub(crate) fn has_update_trigger(&self, table: &Table, set: &[String]) -> Result<bool, SqlError> {
         for trigger in table.triggers().filter(|trigger| trigger.event == TriggerEvent::Update) {
-            let tokens = Tokens::new(&trigger.sql, &self.notes.budget)?;
+            let tokens = Tokens::new(&trigger.sql, &self.env.budget)?;
             let columns = TriggerParts::parse(&tokens, tokens.indexes())?.columns;
             if columns.is_empty() || columns.iter().any(|column| set.iter().any(|name| alike(name, column))) {
                 return Ok(true);
@@ -129,7 +129,7 @@ impl Executor<'_> {
     pub(super) fn fire(&mut self, event: &Rc<RowEvent>, timing: Timing) -> Result<bool, SqlError> {
         let (table, kind) = (&event.table, TriggerEvent::of(event.old.is_some(), event.new.is_some()));
         for (position, trigger) in table.triggers().rev().enumerate().filter(|(_, trigger)| trigger.event == kind) {
-            let (cancellation, budget) = (self.cancellation, self.notes.budget.clone());
+            let (cancellation, budget) = (self.cancellation, self.env.budget.clone());
             let program = match self.firing.programs.get(&(table.id, position)) {
                 Some(known) => known.clone(),
                 None => {
@@ -186,11 +186,11 @@ impl Executor<'_> {
             return Err(bad("too many levels of trigger recursion").into());
         }
         let (steps, restore_last) = (program.steps.as_ref().map_err(Failure::clone)?, self.last.checkpoint());
-        let outer = (self.session.clone(), replace(&mut self.notes, program.notes.clone()), self.firing.on_clash);
+        let outer = (self.session.clone(), replace(&mut self.env, program.env.clone()), self.firing.on_clash);
         let (was_privileged, answer_bytes) = (self.draft.set_privileged(true), self.answers.bytes());
         let is_trusted = self.firing.is_clash_trusted;
         self.firing.stack.push((program.clone(), event.clone()));
-        let result = supervise(program.trigger.sql.len(), self.cancellation, &program.notes.budget, || {
+        let result = supervise(program.trigger.sql.len(), self.cancellation, &program.env.budget, || {
             steps.iter().try_fold(true, |goes_on, step| {
                 Ok::<_, SqlError>(goes_on && self.run_step(program, step, event, is_trusted)?)
             })
@@ -198,16 +198,17 @@ impl Executor<'_> {
         self.firing.stack.pop();
         self.firing.is_clash_trusted = is_trusted;
         self.draft.set_privileged(was_privileged);
-        (self.session, self.notes, self.firing.on_clash) = outer;
+        (self.session, self.env, self.firing.on_clash) = outer;
         self.session.set_view(self.draft.view());
         self.answers.shrink_to(answer_bytes);
         restore_last();
         program
-            .notes
+            .env
+            .report
             .take_warnings()
             .into_iter()
             .filter(|_| self.is_visible(program))
-            .for_each(|warning| self.notes.warn(with_row_names(&warning, &event.table)));
+            .for_each(|warning| self.env.report.warn(with_row_names(&warning, &event.table)));
         result.map(drop)
     }
 
@@ -221,20 +222,20 @@ impl Executor<'_> {
     ) -> Result<bool, SqlError> {
         if let Some(shared) = self.shared_connection(program, step) {
             self.firing.has_shared_connection = true;
-            self.notes = shared.notes.clone();
+            self.env = shared.env.clone();
             // Warnings stay with their trigger, whose tables decide who may see them.
-            let earlier = shared.notes.take_warnings();
+            let earlier = shared.env.report.take_warnings();
             let result = self.run_step_in(&shared, step, event, is_clash_trusted);
-            shared.notes.take_warnings().into_iter().for_each(|warning| program.notes.warn(warning));
-            earlier.into_iter().for_each(|warning| shared.notes.warn(warning));
-            self.notes = program.notes.clone();
+            shared.env.report.take_warnings().into_iter().for_each(|warning| program.env.report.warn(warning));
+            earlier.into_iter().for_each(|warning| shared.env.report.warn(warning));
+            self.env = program.env.clone();
             return result;
         }
         let session = match step.session.get() {
             Some(session) => session,
             None => {
-                let key = PoolKey::new(&step.text, Purpose::Trigger, self.notes.parameters);
-                let session = open(self.draft, self.cancellation, &self.notes, key)?;
+                let key = PoolKey::new(&step.text, Purpose::Trigger, self.env.parameters);
+                let session = open(self.draft, self.cancellation, &self.env, key)?;
                 step.session.get_or_init(|| session)
             }
         };
@@ -264,7 +265,7 @@ impl Executor<'_> {
             Statement::Update(update) => self.update(update)?,
             Statement::Delete(delete) => self.delete(delete)?,
             _ => {
-                self.notes.set_exact(true);
+                self.env.set_exact(true);
                 let (mut query, mut has_row) = (session.prepare(&step.text)?, false);
                 self.bind(&mut query, &[])?;
                 query.for_each(|_, _| {

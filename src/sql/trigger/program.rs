@@ -13,7 +13,7 @@ use sqlite3_parser::dialect::TokenType::*;
 use super::row_names::{is_qualifier, table_columns};
 use crate::errors::{SqlError, rowid_hint};
 use crate::parse::{Statement, cut};
-use crate::query::{Notes, Session, Shared};
+use crate::query::{Environment, Session, Shared};
 use crate::text::tree::{Arena, Tree};
 use crate::text::{INPUT, TextCache, Timing, Tokens, TriggerParts, words};
 use crate::transaction::Executor;
@@ -66,7 +66,7 @@ pub(super) struct Program {
     pub(super) trigger: Arc<Trigger>,
     pub(super) timing: Timing,
     pub(super) columns: Vec<String>,
-    pub(super) notes: Arc<Notes>,
+    pub(super) env: Arc<Environment>,
     /// As in SQLite, a mistake only counts for the writes that reach it.
     pub(super) steps: Result<Vec<Step>, Failure>,
 }
@@ -82,7 +82,7 @@ pub(super) struct Step {
 
 impl Program {
     pub(super) fn new(table: &Table, trigger: &Arc<Trigger>, run: &Executor<'_>) -> Result<Program, SqlError> {
-        let outer = &run.notes;
+        let outer = &run.env;
         let tokens = Tokens::new(&trigger.sql, &outer.budget)?;
         let TriggerParts { timing, columns, condition, body, .. } = TriggerParts::parse(&tokens, tokens.indexes())?;
         let step =
@@ -108,7 +108,7 @@ impl Program {
             let columns = table_columns(&tokens, &tree, table, &view, (run.cancellation, &outer.budget))?;
             steps.push(step(&tokens, &tree, &columns, is_condition));
         }
-        let notes = Arc::new(Notes {
+        let env = Arc::new(Environment {
             spelled: Arc::new(words::spelled(&trigger.sql, &mut outer.budget.empty())?),
             reads: outer.reads.clone(),
             now_ms: outer.now_ms,
@@ -119,9 +119,9 @@ impl Program {
             is_trigger: true,
             has_own_row: !table.is_exact(),
             allows_quoted_text: table.is_exact() || outer.allows_quoted_text,
-            ..Notes::default()
+            ..Environment::default()
         });
-        Ok(Program { trigger: trigger.clone(), timing, columns, notes, steps: steps.into_iter().collect() })
+        Ok(Program { trigger: trigger.clone(), timing, columns, env, steps: steps.into_iter().collect() })
     }
 }
 
@@ -179,7 +179,7 @@ pub(crate) fn register_raise(connection: &rusqlite::Connection, shared: &Arc<Sha
             "rollback" => Reason::TriggerRolledBack { message },
             _ => Reason::TriggerAborted { message },
         };
-        *shared.request()?.notes.failure.lock() = Some(Refusal::from(reason).into());
+        *shared.request()?.env.report.failure.lock() = Some(Refusal::from(reason).into());
         Err::<i64, _>(rusqlite::Error::UserFunctionError("RAISE".into()))
     })
 }

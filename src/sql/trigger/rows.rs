@@ -132,7 +132,7 @@ impl Executor<'_> {
     /// Runs the actions that the last write has left to this code; as in SQLite, that of the newest key first.
     pub(crate) fn run_actions(&mut self) -> Result<(), SqlError> {
         // A key that is added meanwhile would have an action too.
-        self.notes
+        self.env
             .reads
             .iter()
             .filter(|_| self.draft.handles_triggers())
@@ -145,7 +145,7 @@ impl Executor<'_> {
             if self.firing.action_depth == MAX_ACTION_DEPTH {
                 return Err(bad("too many levels of trigger recursion").into());
             }
-            let (was_privileged, budget) = (self.draft.set_privileged(true), self.notes.budget.clone());
+            let (was_privileged, budget) = (self.draft.set_privileged(true), self.env.budget.clone());
             self.firing.action_depth += 1;
             let result = supervise(0, self.cancellation, &budget, || self.run_action(&change));
             self.firing.action_depth -= 1;
@@ -164,14 +164,14 @@ impl Executor<'_> {
 
     fn run_action(&mut self, change: &ParentChange) -> Result<(), SqlError> {
         let (link, table) = (&change.link, &change.link.child);
-        self.notes.reads.iter().for_each(|reads| reads.children(link, &change.old));
+        self.env.reads.iter().for_each(|reads| reads.children(link, &change.old));
         let keys = self
             .draft
             .children(change, 1 + self.steps.large.map_or(MAX_SCRIPT_ROWS, |limits| limits.bytes / CHILD_BYTES))?;
         let Some(first) = keys.first() else { return Ok(()) };
-        let values = change.child_values(Some(first), self.notes.now_ms).map_err(Failure::from)?;
+        let values = change.child_values(Some(first), self.env.now_ms).map_err(Failure::from)?;
         self.steps.check_count(keys.len())?;
-        let (_memory, view) = (self.notes.budget.reserve(keys.len() * CHILD_BYTES)?, self.draft.view());
+        let (_memory, view) = (self.env.budget.reserve(keys.len() * CHILD_BYTES)?, self.draft.view());
         let numbered = keys.into_iter().map(|key| Ok((integer_key(&view, table, &key.text(table))?, key)));
         let mut children = numbered.collect::<Result<Vec<_>, SqlError>>()?;
         children.sort_unstable();

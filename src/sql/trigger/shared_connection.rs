@@ -16,10 +16,10 @@ impl Executor<'_> {
         let own = step.session.get().filter(|own| !own.connection.attachments.is_empty())?;
         kept_changes::owner().filter(|other| {
             !Rc::ptr_eq(own, other)
-                && other.notes.is_trigger
-                && other.notes.audit.is_none()
-                && other.notes.has_own_row == own.notes.has_own_row
-                && other.notes.allows_quoted_text == own.notes.allows_quoted_text
+                && other.env.is_trigger
+                && other.env.audit.is_none()
+                && other.env.has_own_row == own.env.has_own_row
+                && other.env.allows_quoted_text == own.env.allows_quoted_text
                 && other.connection.attachments.has_room_for(&own.connection.attachments)
                 && program.trigger.tables.iter().all(|name| self.is_unambiguous(name))
         })

@@ -29,7 +29,7 @@ pub(crate) fn add(connection: &Connection, shared: Arc<Shared>) -> Result<()> {
         let is_time = |text: &str| is_utc(text) || is_prefix(text) || named(text, now_ms).is_some();
         if !(shared.has_warned.load(Relaxed) || is_time(a) && is_time(b)) {
             shared.has_warned.store(true, Relaxed);
-            shared.request().iter().for_each(|request| request.notes.warn(NO_TIME.into()));
+            shared.request().iter().for_each(|request| request.env.report.warn(NO_TIME.into()));
         }
         compare(a, b, now_ms)
     })

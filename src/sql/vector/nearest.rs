@@ -45,7 +45,7 @@ impl Search {
         let rowid = rowid_column(table).ok_or_else(no_rowid)?;
         let column = table.place_of(definition.column).ok_or_else(|| Failure::internal("an index has no column"))?;
         request.note_table(table);
-        if let Some(reads) = request.notes.reads.as_ref().filter(|_| !on(Mutant::SearchNotRecorded)) {
+        if let Some(reads) = request.env.reads.as_ref().filter(|_| !on(Mutant::SearchNotRecorded)) {
             reads.begin(table, &RowsToRead::Rows(RowIdPlan::Scan));
             reads.add_whole(table);
         }
@@ -110,8 +110,8 @@ fn scan(
     table: &Arc<Table>,
     mut visit: impl FnMut(&RowCursor) -> Result<(), SqlError>,
 ) -> Result<(), SqlError> {
-    let Request { view, gate, notes } = request;
-    debug_assert!(notes.remote.is_none(), "a search runs in the shard of its table");
+    let Request { view, gate, env } = request;
+    debug_assert!(env.remote.is_none(), "a search runs in the shard of its table");
     let mut cursor = view.cursor(table);
     cursor.scan(&KeyRange::default())?;
     let mut rows = 0_u64;

@@ -112,7 +112,7 @@ unsafe impl VTab<'_> for TopK {
 
     fn open(&mut self) -> Result<TopKCursor> {
         let request = catch_panic(|| self.shared.as_ref().ok_or(Error::InvalidQuery)?.request())?;
-        let memory = request.notes.budget.empty();
+        let memory = request.env.budget.empty();
         let base = sqlite3_vtab_cursor::default();
         Ok(TopKCursor { base, request, search: None, rows: Vec::new(), position: 0, memory })
     }
@@ -135,7 +135,7 @@ impl TopKCursor {
 #[expect(unsafe_code, reason = "SQLite accesses the struct through a pointer to its first field")]
 unsafe impl VTabCursor for TopKCursor {
     fn filter(&mut self, _: c_int, _: Option<&str>, arguments: &Filters<'_>) -> Result<()> {
-        catch_panic(|| self.search(arguments).map_err(|error| self.request.notes.keep_error(error)))
+        catch_panic(|| self.search(arguments).map_err(|error| self.request.env.report.keep_error(error)))
     }
 
     fn next(&mut self) -> Result<()> {

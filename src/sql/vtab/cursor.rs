@@ -94,14 +94,14 @@ impl Drop for Cursor {
 
 impl Cursor {
     pub(crate) fn new(source: Source, view: View, places: Arc<[VtabColumn]>) -> Cursor {
-        let hints = source.notes.hints();
+        let hints = source.env.hints();
         let compared = hints.compared.with_numbers.iter().filter(|(table, _)| *table == source.table.id);
         let watched = compared.map(|(_, column)| *column).collect();
-        let is_local_query = source.notes.remote.is_none();
+        let is_local_query = source.env.remote.is_none();
         let anti_join = hints.anti_join.filter(|(table, _)| *table == source.table.id && is_local_query);
         let rows = view.cursor(&source.stored);
         let (base, plan, tests) = (sqlite3_vtab_cursor::default(), None, Vec::new());
-        let memory = source.notes.budget.empty();
+        let memory = source.env.budget.empty();
         let (grouped, there, reach, examined) = (None, false, None, 0);
         Cursor {
             base,
@@ -133,11 +133,11 @@ impl Cursor {
 
     /// Starts reading what a plan needs with these values.
     fn seek(&mut self, plan: &ReadPlan, values: &[Sought]) -> Result<()> {
-        let Source { table, notes, .. } = &self.source;
+        let Source { table, env, .. } = &self.source;
         let (planned, sought) = (plan.partial.as_ref().unwrap_or(table), &values[..plan.bounds.len()]);
-        let unordered = || reach(planned, plan, sought, notes.now_ms);
+        let unordered = || reach(planned, plan, sought, env.now_ms);
         if let Some((index, range)) =
-            plan.unread.and_then(|_| plan.index.zip(tight_range(table, plan, sought, notes.now_ms)))
+            plan.unread.and_then(|_| plan.index.zip(tight_range(table, plan, sought, env.now_ms)))
         {
             let stored = &table.indexes[index];
             self.rows.scan_covering(
@@ -156,7 +156,7 @@ impl Cursor {
                 // A value that is too long to be in order may have been written since the plan was made.
                 let is_sorted = keeps_order(&self.view, &self.source.scanned, index, &plan.order)
                     .map_err(|error| self.noted(error))?;
-                ordered_ranges(planned, index, plan, sought, notes.now_ms)
+                ordered_ranges(planned, index, plan, sought, env.now_ms)
                     .filter(|_| is_sorted)
                     .map(|ranges| RowsToRead::Index(index, ranges))
             }
@@ -175,7 +175,7 @@ impl Cursor {
             }
         };
         match self.probe(&reach, plan, values)? {
-            Some(mut keys) if self.source.notes.remote.is_some() => {
+            Some(mut keys) if self.source.env.remote.is_some() => {
                 keys.sort_unstable();
                 self.begin(RowsToRead::Rows(RowIdPlan::Point(keys)), plan, plan.walk)?;
             }
@@ -195,8 +195,8 @@ impl Cursor {
         }
         self.track(|| reach.clone(), walk);
         self.note_entry_columns(&reach);
-        let Source { table, notes, .. } = &self.source;
-        let Some(remote) = &notes.remote else {
+        let Source { table, env, .. } = &self.source;
+        let Some(remote) = &env.remote else {
             let opened = self.memoized(&reach, plan).and_then(|keys| {
                 let reach = keys.map_or(reach, |keys| RowsToRead::Rows(RowIdPlan::Point(keys)));
                 reach.open(&mut self.rows, &self.view, &self.source.scanned, walk)
@@ -205,7 +205,7 @@ impl Cursor {
         };
         let count = self.view.rows(table).map_err(|error| self.noted(error))?;
         self.fetched = None;
-        let rows = remote.read((table, count), reach, (&self.tests, plan), notes);
+        let rows = remote.read((table, count), reach, (&self.tests, plan), env);
         self.fetched = Some(rows.map_err(|failure| self.failed(failure))?);
         Ok(())
     }
@@ -230,7 +230,7 @@ impl Cursor {
     /// Records what has been read: all of `reach` at its end, otherwise up to the current row.
     fn note_reads(&mut self) {
         if let (Some(reach), Some(reads)) = (self.reach.take(), &self.source.reads) {
-            let Source { stored: table, notes, .. } = &self.source;
+            let Source { stored: table, env, .. } = &self.source;
             if on(Mutant::CoveringNotRecorded) && self.current.covered.is_some()
                 || on(Mutant::TimeRangeNotRecorded) && self.unread.is_some()
                 || on(Mutant::AntiJoinNotRecorded) && self.stops_at_first
@@ -240,7 +240,7 @@ impl Cursor {
             }
             // Rows that are grouped here have all been read.
             let end = if self.there && self.grouped.is_none() { self.rows.position() } else { None };
-            let filters = self.tests.iter().filter_map(|test| test.to_filter(table, notes.now_ms));
+            let filters = self.tests.iter().filter_map(|test| test.to_filter(table, env.now_ms));
             reads.note(table, reach, filters, end);
         }
     }
@@ -280,7 +280,7 @@ impl Cursor {
 
     fn may_match(&self) -> Result<bool, StoreError> {
         for bound in &self.exact_bounds {
-            if !bound.holds(&self.rows, self.source.notes.now_ms)? {
+            if !bound.holds(&self.rows, self.source.env.now_ms)? {
                 return Ok(false);
             }
         }
@@ -289,12 +289,12 @@ impl Cursor {
 
     /// Records the columns that contain a numeric text in this row.
     fn watch(&mut self) -> Result<(), StoreError> {
-        let Source { table, notes, .. } = &self.source;
+        let Source { table, env, .. } = &self.source;
         let mut rest = Vec::new();
         for column in self.watched.drain(..) {
             if value::is_number_as_text(value::of(&self.rows, column)?) {
                 let name = column.name(table).into();
-                notes.texts.lock().insert(name);
+                env.report.texts.lock().insert(name);
             } else {
                 rest.push(column);
             }
@@ -306,14 +306,14 @@ impl Cursor {
     /// Records why a row could not be read, for the result of the query.
     fn noted(&self, error: StoreError) -> Error {
         let said = Error::ModuleError(error.to_string());
-        self.source.notes.error.lock().get_or_insert(error);
+        self.source.env.report.error.lock().get_or_insert(error);
         said
     }
 
     /// The same for rows of another shard.
     fn failed(&self, failure: Failure) -> Error {
         let said = Error::ModuleError(failure.message.clone());
-        self.source.notes.failure.lock().get_or_insert(failure);
+        self.source.env.report.failure.lock().get_or_insert(failure);
         said
     }
 
@@ -327,7 +327,9 @@ impl Cursor {
             None => value::of(&self.rows, *place)?,
         };
         Ok(match place {
-            VtabColumn::Column(column) => self.source.notes.probe.shown(self.source.table.columns[*column].kind, own),
+            VtabColumn::Column(column) => {
+                self.source.env.report.probe.shown(self.source.table.columns[*column].kind, own)
+            }
             VtabColumn::Revision => {
                 self.source.reads.iter().for_each(|reads| reads.has_revision.store(true, Ordering::Relaxed));
                 value::revision(own, self.view.revision())
@@ -408,7 +410,7 @@ unsafe impl VTabCursor for Cursor {
             self.groups.clear();
             self.entry_columns.clear();
             self.rows.compute(&plan.computed);
-            let Source { table, notes, .. } = &self.source;
+            let Source { table, env, .. } = &self.source;
             let mut values = sought_values(&plan, given, &mut self.memory)?;
             let exact = plan.exact.iter().map(|at| {
                 // A value such as infinity is compared, although no index can be searched for it.
@@ -420,7 +422,7 @@ unsafe impl VTabCursor for Cursor {
             let unsearchable = || Error::ModuleError("a random value is infinite, too large or not valid UTF-8".into());
             self.exact_bounds = exact.collect::<Option<_>>().ok_or_else(unsearchable)?;
             self.tests = Test::bind(table, &plan.tests, &values[plan.bounds.len()..]);
-            let grouped = plan.grouping.clone().map(|grouping| Grouped::new(grouping, notes.budget.empty()));
+            let grouped = plan.grouping.clone().map(|grouping| Grouped::new(grouping, env.budget.empty()));
             self.seek(&plan, &values)?;
             // An index finds exactly the rows with an integer, so the first one is a match.
             self.stops_at_first = self.anti_join.is_some_and(|column| plan.bounds == [(column, Sign::Equal)])
@@ -450,14 +452,14 @@ unsafe impl VTabCursor for Cursor {
             self.unread.filter(|unread| self.places.get(at as usize) == Some(unread))
         {
             let row = self.view.row(&self.source.stored, &self.rows.key()).map_err(|error| self.noted(error))?;
-            return context.set_result(self.source.notes.probe.shown(
+            return context.set_result(self.source.env.report.probe.shown(
                 self.source.table.columns[position].kind,
                 row.as_ref().map_or(&Value::Null, |row| &row.values[position]).into(),
             ));
         }
         if let Some((position, value)) = self.entry_value(at) {
             let kind = self.source.table.columns[position].kind;
-            return context.set_result(self.source.notes.probe.shown(kind, (&value).into()));
+            return context.set_result(self.source.env.report.probe.shown(kind, (&value).into()));
         }
         let value = self.shown(at).map_err(|error| self.noted(error))?;
         if matches!(value, ToSqlOutput::Borrowed(ValueRef::Text(text) | ValueRef::Blob(text)) if text.len() > LONG_VALUE)

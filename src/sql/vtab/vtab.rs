@@ -20,7 +20,7 @@ use rusqlite::{Connection, Error, Result};
 use super::cursor::{Cursor, catch_panic};
 use crate::limits::QueryCancellation;
 use crate::plan::{IndexDirections, ReadPlan, VtabColumn};
-use crate::query::{Notes, PastSource, ReadSet, Request, Shared};
+use crate::query::{Environment, PastSource, ReadSet, Request, Shared};
 use crate::text::{distinct_names, quoted};
 use crate::values::untyped::ID_COLLATION;
 use ddb_model::{ColumnType, ExactType, Table};
@@ -58,7 +58,7 @@ pub(super) struct Source {
     /// Where its reads are recorded, if they are.
     pub(crate) reads: Option<Arc<ReadSet>>,
     pub(crate) gate: Arc<QueryCancellation>,
-    pub(crate) notes: Arc<Notes>,
+    pub(crate) env: Arc<Environment>,
     pub(crate) plans: Arc<Mutex<HashMap<String, Arc<ReadPlan>>>>,
 }
 
@@ -210,7 +210,7 @@ unsafe impl VTab<'_> for Tab {
                 None => source.shared.use_table(&request, &source.stored),
             }
             let id = c_int::try_from(table.id_column().unwrap_or(0)).unwrap_or(0);
-            let declared = Cow::Owned(declaration(table, &request.notes.spelled)?);
+            let declared = Cow::Owned(declaration(table, &request.env.spelled)?);
             let places = places(table);
             let directions = IndexDirections::default();
             Ok((declared, Tab { base: sqlite3_vtab::default(), source, places, id, directions }))
@@ -226,10 +226,10 @@ unsafe impl VTab<'_> for Tab {
         let (view, scanned) = self.source.location(&request);
         let (view, scanned) = (view.clone(), scanned.clone());
         let Registration { table, stored, plans, past, .. } = &*self.source;
-        let Request { gate, notes, .. } = request;
-        let reads = notes.reads.clone().filter(|_| past.is_none());
+        let Request { gate, env, .. } = request;
+        let reads = env.reads.clone().filter(|_| past.is_none());
         let source =
-            Source { stored: stored.clone(), table: table.clone(), scanned, reads, gate, notes, plans: plans.clone() };
+            Source { stored: stored.clone(), table: table.clone(), scanned, reads, gate, env, plans: plans.clone() };
         Ok(Cursor::new(source, view, self.places.clone()))
     }
 }

@@ -22,7 +22,7 @@ impl Executor<'_> {
         self.session.check_cancelled()?;
         kept_changes::note_writes(writes);
         let effects = self.draft.apply_to(table, writes)?;
-        if let Some(reads) = &self.notes.reads {
+        if let Some(reads) = &self.env.reads {
             reads.add_intermediate(self.draft.take_intermediate_tables());
             if effects.iter().any(Result::is_err) {
                 // The statement may go on, because an action has deleted the row.
@@ -41,7 +41,7 @@ impl Executor<'_> {
 
     /// As `admit`, and records the shards of the rows.
     fn admit_rows(&mut self, table: &Table, writes: &[Write]) -> Result<(), SqlError> {
-        if let Some(keys) = self.notes.reads.as_ref().and_then(|reads| reads.shard_keys.as_ref()) {
+        if let Some(keys) = self.env.reads.as_ref().and_then(|reads| reads.shard_keys.as_ref()) {
             writes.iter().for_each(|write| write.each_row(&mut |_, id| keys.note_id(table, id)));
         }
         self.admit(&table.name, writes)

@@ -3,7 +3,7 @@
 use super::Context;
 use crate::QueryCancellation;
 use crate::plan::VtabColumn;
-use crate::query::{LONG, Notes, ask, oracle, same};
+use crate::query::{Environment, LONG, ask, oracle, same};
 use crate::text::Tokens;
 use crate::transaction::{Tables, shown};
 
@@ -86,7 +86,7 @@ fn only_the_rowid_has_an_affinity_in_a_trigger() {
 fn a_table_is_searched_if_the_query_says_so_or_the_analysis_stops() {
     let tables = Tables::with("CREATE VIRTUAL TABLE f USING fts5(a); CREATE VIRTUAL TABLE g USING fts5(b)");
     let both = ["f", "g"].map(|name| tables.store.view().table(name).unwrap());
-    let notes = Notes::default();
+    let env = Environment::default();
     let cancellation = QueryCancellation::new(LONG);
     for (text, expected) in [
         ("SELECT a AS rank FROM (SELECT 1) x, (SELECT a FROM f)", [false, false]),
@@ -96,8 +96,8 @@ fn a_table_is_searched_if_the_query_says_so_or_the_analysis_stops() {
         ("SELECT 1 FROM (SELECT 1, f AS x FROM f) WHERE x = 'x'", [true, false]),
         ("SELECT DISTINCT a FROM f WHERE a > $name(x)", [true, true]),
     ] {
-        let mut analysis = Context::new((&both, &[]), &notes, &cancellation);
-        let (tokens, arena) = (Tokens::new(text, &notes.budget).unwrap(), crate::text::tree::Arena::new(&notes.budget));
+        let mut analysis = Context::new((&both, &[]), &env, &cancellation);
+        let (tokens, arena) = (Tokens::new(text, &env.budget).unwrap(), crate::text::tree::Arena::new(&env.budget));
         analysis.rewrite(&tokens, &arena.statement(&tokens, tokens.indexes()).unwrap()).unwrap();
         assert_eq!(both.each_ref().map(|table| analysis.searches(table, false)), expected, "{text}");
         let hints = analysis.take_hints();

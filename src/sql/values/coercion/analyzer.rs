@@ -17,7 +17,7 @@ use super::select::{CommonTable, Usage, renamed};
 use super::types::{ColumnRef, Kind};
 use crate::errors::ended;
 use crate::limits::{QueryCancellation, Reservation};
-use crate::query::Notes;
+use crate::query::Environment;
 use crate::text::Tokens;
 use crate::text::tree::{Arena, Root, Tree, deeper};
 use ddb_model::{ColumnType, Failure, Table, ViewDefinition};
@@ -88,7 +88,7 @@ pub(super) type Step<T = ()> = Result<T, Stop>;
 
 /// The analysis of a query and its views.
 pub(crate) struct Context<'a> {
-    pub(super) notes: &'a Notes,
+    pub(super) env: &'a Environment,
     cancellation: &'a QueryCancellation,
     pub(super) tables: &'a [Arc<Table>],
     views: &'a [Arc<Table>],
@@ -120,11 +120,11 @@ pub(crate) struct Context<'a> {
 impl<'a> Context<'a> {
     pub(crate) fn new(
         (tables, views): (&'a [Arc<Table>], &'a [Arc<Table>]),
-        notes: &'a Notes,
+        env: &'a Environment,
         cancellation: &'a QueryCancellation,
     ) -> Context<'a> {
         Context {
-            notes,
+            env,
             cancellation,
             tables,
             views,
@@ -138,22 +138,22 @@ impl<'a> Context<'a> {
             row_id_aliases: RowIdAliases::Allowed,
             hidden_row_id_uses: 0,
             access: Access::default(),
-            is_exact: (!tables.is_empty() || notes.is_exact())
-                && !notes.has_own_row
+            is_exact: (!tables.is_empty() || env.is_exact())
+                && !env.has_own_row
                 && tables.iter().all(|table| table.is_exact()),
-            is_command: !notes.is_driver && !notes.is_trigger,
-            has_hidden_terms: notes.audit.is_none()
-                && notes.remote.is_none()
+            is_command: !env.is_driver && !env.is_trigger,
+            has_hidden_terms: env.audit.is_none()
+                && env.remote.is_none()
                 && tables.iter().any(|table| !crate::plan::hidden_terms(table).is_empty()),
             depth: 0,
             steps: 0,
-            memory: notes.budget.empty(),
+            memory: env.budget.empty(),
         }
     }
 
     /// Whether a parameter may have to become a number.
     pub(super) fn converts_parameters(&self) -> bool {
-        self.notes.parameters.has_ambiguous_number && (self.is_command || !self.is_exact)
+        self.env.parameters.has_ambiguous_number && (self.is_command || !self.is_exact)
     }
 
     /// The query with its conversions and collations; `None` if it needs neither.
@@ -161,7 +161,7 @@ impl<'a> Context<'a> {
     /// # Errors
     /// The request has no time or memory left, or the query is nested too deeply.
     pub(crate) fn rewrite(&mut self, tokens: &Tokens<'_>, tree: &Tree<'_>) -> Result<Option<String>, Failure> {
-        let has_columns = !self.by_name.is_empty() || self.notes.is_trigger;
+        let has_columns = !self.by_name.is_empty() || self.env.is_trigger;
         if !has_columns && !self.converts_parameters() {
             return Ok(None);
         }
@@ -198,10 +198,10 @@ impl<'a> Context<'a> {
         tree: &Tree<'_>,
         usage: Usage,
     ) -> Result<(Option<String>, Columns), Failure> {
-        let memory = self.notes.budget.empty();
+        let memory = self.env.budget.empty();
         self.access.has_or |= tokens.indexes().any(|at| tokens.kind(at) == TK_OR);
         let mut analyzer = Analyzer {
-            is_audit: self.notes.audit.is_some(),
+            is_audit: self.env.audit.is_some(),
             context: self,
             tokens,
             edits: Edits::new(tokens, memory),
@@ -242,8 +242,8 @@ impl<'a> Context<'a> {
         }
         // SQLite reports a view that reads itself.
         self.view_columns.insert(id, Columns::default());
-        let tokens = Tokens::new(&view.select, &self.notes.budget)?;
-        let arena = Arena::new(&self.notes.budget);
+        let tokens = Tokens::new(&view.select, &self.env.budget)?;
+        let arena = Arena::new(&self.env.budget);
         let tree = arena.statement(&tokens, tokens.indexes())?;
         let (text, columns) = self.analyze(&tokens, &tree, Usage::Table)?;
         let columns = renamed(&columns, view.columns.iter().map(|name| Rc::from(name.as_str())));

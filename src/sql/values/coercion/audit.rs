@@ -81,7 +81,7 @@ impl<'a> Analyzer<'a, '_> {
     /// The condition of a WHERE. With `keeps_plan` an audit also requires it as it was written: it then uses the same
     /// indexes, and under a LIMIT finds the same rows unless one of them is wrong.
     pub(super) fn condition(&mut self, expr: &'a Expr<'a>, keeps_plan: bool) -> Step<Type> {
-        if !(self.is_audit && keeps_plan) || self.context.notes.audit.as_ref().is_some_and(|audit| audit.mixes_bytes) {
+        if !(self.is_audit && keeps_plan) || self.context.env.audit.as_ref().is_some_and(|audit| audit.mixes_bytes) {
             return Ok(self.expression(expr)?.ty);
         }
         self.is_audit = false;
@@ -229,7 +229,7 @@ fn choose_result(call: &Context<'_>, shared: &Shared) -> Result<usize> {
         return Ok(0);
     }
     let (request, table) = (shared.request()?, call.get_raw(3).as_str().ok());
-    match &request.notes.audit {
+    match &request.env.audit {
         Some(audit) if table.map_or(Ok(true), |table| audit.has_integer_ids(table, &request))? => {
             audit.record(call.get_raw(2).as_str().unwrap_or_default(), table.is_some());
             Ok(1)
@@ -246,7 +246,7 @@ pub(super) fn register_functions(connection: &Connection, shared: &Arc<Shared>) 
     })?;
     connection.create_scalar_function(AUDIT_IDS, 2, PURE, move |call| {
         if call.get_raw(0) != call.get_raw(1)
-            && let Some(audit) = &for_ids.request()?.notes.audit
+            && let Some(audit) = &for_ids.request()?.env.audit
         {
             audit.difference.get_or_init(|| {
                 Failure::new(

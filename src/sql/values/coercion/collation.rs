@@ -74,7 +74,7 @@ impl Analyzer<'_, '_> {
         let range = self.tokens.without_parentheses(operand.range.clone());
         match self.tokens.kind(range.start) {
             TK_STRING if range.len() == 1 => is_relative(&self.tokens.name(range.start)),
-            _ => operand.ty.kind == Kind::Parameter && self.context.notes.parameters.has_relative_time,
+            _ => operand.ty.kind == Kind::Parameter && self.context.env.parameters.has_relative_time,
         }
     }
 

@@ -132,12 +132,12 @@ pub(crate) fn register_functions(connection: &Connection, shared: &Arc<Shared>, 
         let kind = call.get_raw(0).as_str().ok().and_then(ColumnType::parse);
         let converted = match kind.zip(value::sought(call.get_raw(1))).map(|(kind, value)| comparand(kind, &value)) {
             Some(Ok(converted)) => converted,
-            Some(Err(mismatch)) if state.request().is_ok_and(|request| request.notes.is_strict) => {
+            Some(Err(mismatch)) if state.request().is_ok_and(|request| request.env.is_strict) => {
                 let message = format!("{}; write the time as text, such as '2024-06-01'", mismatch.message);
                 return Err(rusqlite::Error::UserFunctionError(message.into()));
             }
             Some(Err(mismatch)) => {
-                state.request().iter().for_each(|request| request.notes.report(mismatch.clone()));
+                state.request().iter().for_each(|request| request.env.report.note_mismatch(mismatch.clone()));
                 None
             }
             None => None,
@@ -155,7 +155,7 @@ pub(crate) fn register_functions(connection: &Connection, shared: &Arc<Shared>, 
     let state = shared.clone();
     connection.create_scalar_function(DECIMAL_AS_TEXT, 1, PURE, move |call| {
         if matches!(call.get_raw(0), ValueRef::Real(number) if number.fract() == 0.0) {
-            state.request()?.notes.warn(WHOLE_DECIMAL.into());
+            state.request()?.env.report.warn(WHOLE_DECIMAL.into());
         }
         Ok(converted_or_argument(None, call, 0))
     })?;

@@ -40,7 +40,7 @@ impl Analyzer<'_, '_> {
     /// Writes out `NOCASE` if the operand is such a column, and returns whether it is.
     pub(super) fn collate_if_nocase(&mut self, operand: &Operand) -> Step<bool> {
         let is_nocase =
-            self.context.notes.is_trigger && self.row_parameter(operand).is_some_and(|parameter| parameter.is_nocase);
+            self.context.env.is_trigger && self.row_parameter(operand).is_some_and(|parameter| parameter.is_nocase);
         if is_nocase {
             self.edits.wrap(&operand.range, "(", " COLLATE NOCASE)")?;
         }
@@ -60,7 +60,7 @@ impl Analyzer<'_, '_> {
     /// exact also equals a quoted number.
     pub(super) fn collate_row_parameters(&mut self, left: &Operand, right: &[&Operand]) -> Step {
         let is_explicit = |operand: &&Operand| matches!(operand.ty.collation, Collation::Explicit | Collation::Chosen);
-        if !self.context.notes.is_trigger || right.iter().chain([&left]).any(is_explicit) {
+        if !self.context.env.is_trigger || right.iter().chain([&left]).any(is_explicit) {
             return Ok(());
         }
         if let Some(RowParameter { place, kind, is_nocase, .. }) = self.row_parameter(left) {

@@ -156,7 +156,7 @@ pub(super) fn register_function(connection: &Connection, shared: Arc<Shared>) ->
         let (left, right) = (beginning(call.get_raw(2)), beginning(call.get_raw(3)));
         let operands = Operands::ALL.get(usize::from(call.get::<u8>(1)?));
         if operands.is_some_and(|operands| operands.are_unlike(&left, &right))
-            && let Some(audit) = shared.request()?.notes.audit.as_ref().filter(|audit| audit.checks_order)
+            && let Some(audit) = shared.request()?.env.audit.as_ref().filter(|audit| audit.checks_order)
         {
             audit.difference.get_or_init(|| {
                 let message = format!(

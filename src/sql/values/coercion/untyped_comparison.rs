@@ -65,7 +65,7 @@ impl Analyzer<'_, '_> {
             group.right.iter().any(|right| test(group.left.ty, right.ty) || test(right.ty, group.left.ty))
         };
         // Only a number makes an equality differ.
-        let counts_parameters = is_order || self.context.notes.parameters.has_number;
+        let counts_parameters = is_order || self.context.env.parameters.has_number;
         let is_input = |ty: Type| ty.is_plain_number() || counts_parameters && ty.may_be_any_parameter();
         let has_own_rule = |ty: Type| ty.collation != Collation::Other || ty.kind.is_time();
         if group.operands().any(|operand| has_own_rule(operand.ty)) {

@@ -33,12 +33,12 @@ impl Cursor {
     fn sort_instead(&mut self, values: &[Sought]) -> Result<()> {
         // The rows are read again, and recorded then.
         self.reach = None;
-        let notes = &self.source.notes;
-        if notes.may_restart.load(Relaxed) {
-            notes.crowded.store(true, Relaxed);
+        let env = &self.source.env;
+        if env.report.may_restart.load(Relaxed) {
+            env.report.crowded.store(true, Relaxed);
             // After this error `sqlite3_step` plans the statement again, and restarts it.
             return Err(stopped(ffi::SQLITE_SCHEMA));
-        } else if notes.remote.is_some() {
+        } else if env.remote.is_some() {
             return Err(stopped(ffi::SQLITE_NOMEM));
         }
         let plan = Arc::make_mut(&mut self.current);

@@ -120,14 +120,14 @@ impl Cursor {
     /// Begins to read the first rows of `reach` that follow `after` in the plan's order.
     fn sort_page(&mut self, plan: &ReadPlan, reach: RowsToRead, after: Option<&SortedRow>) -> Result<()> {
         let table = self.source.table.clone();
-        let now_ms = self.source.notes.now_ms;
+        let now_ms = self.source.env.now_ms;
         let compare = |left: &SortedRow, right: &SortedRow| {
             compare_rows(&table, &plan.order, &left.0, &right.0, now_ms).then_with(|| left.1.cmp(&right.1))
         };
-        let may_stop = after.is_none() && self.source.notes.hints().limit.is_some();
+        let may_stop = after.is_none() && self.source.env.hints().limit.is_some();
         let mut max_bytes = if may_stop { FIRST_PAGE_BYTES } else { ddb_memory::scaled(PAGE_BYTES) };
         let mut page = Vec::new();
-        let mut memory = self.source.notes.budget.empty();
+        let mut memory = self.source.env.budget.empty();
         // The first row that is left to a later page.
         let mut end: Option<SortedRow> = None;
         // A covering index need not have the columns that order ties.

@@ -66,7 +66,7 @@ impl Cursor {
         if plan.hashed.is_empty() {
             return Ok(None);
         }
-        let (table, now_ms) = (self.source.table.clone(), self.source.notes.now_ms);
+        let (table, now_ms) = (self.source.table.clone(), self.source.env.now_ms);
         let keys =
             || plan.hashed.iter().map(|(column, argument)| (JoinKey::new(&table, *column, now_ms), &values[*argument]));
         match &self.hash_index {
@@ -91,7 +91,7 @@ impl Cursor {
     }
 
     fn build(&mut self, reach: &RowsToRead, plan: &ReadPlan, keys: &[JoinKey]) -> Result<HashIndex> {
-        let (mut entries, mut memory, mut bytes) = (Vec::new(), self.source.notes.budget.empty(), 0_usize);
+        let (mut entries, mut memory, mut bytes) = (Vec::new(), self.source.env.budget.empty(), 0_usize);
         let fits = self.read_all(reach.clone(), plan, |Cursor { rows, .. }| {
             let hash = keys.iter().try_fold(0, |hash, key| key.of_row(rows).map(|next| combine(hash, next)))?;
             let key = rows.key();

@@ -27,15 +27,15 @@ impl Tab {
     /// The best access path, and the table as it sees it if it has a partial index.
     fn choose(&self, request: &Request, asked: &mut [Asked], needs: Needs<'_>) -> (ScanPlan, Option<Table>) {
         let (table, rows, order) = (&*self.source.table, self.source.rows, needs.order);
-        if let Some(remote) = &request.notes.remote {
-            let rows = if request.notes.hints().has_one_table { ASSUMED_REMOTE_ROWS } else { rows };
+        if let Some(remote) = &request.env.remote {
+            let rows = if request.env.hints().has_one_table { ASSUMED_REMOTE_ROWS } else { rows };
             let can_search = remote.tables.supports_ordered_search() && OrderedSearch::suits(table);
             let plan = remote_plan(table, rows, asked, needs, can_search);
-            let selectivity = |column| remote.selectivity(table, column, &request.notes.budget);
+            let selectivity = |column| remote.selectivity(table, column, &request.env.budget);
             return (most_selective(table, rows, asked, plan, selectivity), None);
         }
         // A write to a hashed table finds its shard by the ids that it reads.
-        if request.notes.reads.is_some() && request.view.distribution(&table.name).is_hashed() {
+        if request.env.reads.is_some() && request.view.distribution(&table.name).is_hashed() {
             let by_id: Vec<Asked> = asked.iter().filter(|asked| asked.place == VtabColumn::RowId).cloned().collect();
             return (best(table, rows, &by_id, Needs { order, ..Needs::default() }), None);
         }
@@ -67,13 +67,13 @@ impl Tab {
     /// The `tie_order` under these conditions, unless the result hides it, or the table is remote or looked up by a join.
     fn ties(&self, (request, info): (&Request, &IndexInfo), asked: &[Asked], needs: Needs<'_>) -> Vec<SortTerm> {
         let table = &*self.source.table;
-        let hints = request.notes.hints();
+        let hints = request.env.hints();
         let is_page = needs.limit.is_some() && !needs.order.is_empty();
         let has_descending_key = table.name_columns().any(|position| table.is_descending(position));
         // A correlated subquery may rely on such an index for the latest row of each parent.
         let is_descending = || has_descending_key || !hints.has_join && self.directions.has_descending(table);
         let is_lookup = asked.iter().any(|asked| asked.is_join) && !is_page && !is_descending();
-        if is_lookup || hints.hides_order.get(&table.id) == Some(&true) || request.notes.remote.is_some() {
+        if is_lookup || hints.hides_order.get(&table.id) == Some(&true) || request.env.remote.is_some() {
             return Vec::new();
         }
         let partial = with_implied_indexes(table, asked);
@@ -97,7 +97,7 @@ impl Tab {
     /// Offers SQLite the best plan.
     pub(super) fn plan(&self, info: &mut IndexInfo) -> Result<()> {
         let request = self.source.shared.request()?;
-        let (table, hints) = (&self.source.table, request.notes.hints());
+        let (table, hints) = (&self.source.table, request.env.hints());
         let mut asked = self.constraints(&request, info, &hints)?;
         let order = self.order(info);
         // SQLite reads all rows for an order that it does not offer.
@@ -112,13 +112,13 @@ impl Tab {
         let (way, partial) = self.choose(&request, &mut asked, needs);
         let mut arguments = Vec::new();
         let (mut plan, cost) = self.read_plan((&request, info), (&way, partial), (&asked, needs), &mut arguments);
-        if !way.one && hints.compared.with_volatile.is_empty() && request.notes.remote.is_none() {
+        if !way.one && hints.compared.with_volatile.is_empty() && request.env.remote.is_none() {
             self.add_alternatives((&request, info), &mut plan, (&asked, needs), &mut arguments);
         }
         if plan.alternatives.is_empty()
             && plan.exact.is_empty()
             && !way.taken.iter().any(|taken| taken.is_join)
-            && request.notes.remote.is_none()
+            && request.env.remote.is_none()
         {
             leave_bounded_unread(table, &mut plan, needs, &hints);
         }
@@ -148,7 +148,7 @@ impl Tab {
         (asked, Needs { order, columns, .. }): (&[Asked], Needs<'_>),
         arguments: &mut Vec<usize>,
     ) -> (ReadPlan, f64) {
-        let (table, hints) = (&self.source.table, request.notes.hints());
+        let (table, hints) = (&self.source.table, request.env.hints());
         let is_volatile = |asked: &Asked| {
             !asked.sign.is_null_test()
                 && hints.compared.with_volatile.contains(&((table.id, asked.place), asked.sign.is_equal()))
@@ -156,7 +156,7 @@ impl Tab {
         let mut tested = pushdown::tested(table, asked, &way.taken);
         tested.retain(|asked| !is_volatile(asked));
         // Shards return the rows with given ids in ascending order only.
-        let is_remote_order = request.notes.remote.is_some() && way.walk == Some(Walk::Backward);
+        let is_remote_order = request.env.remote.is_some() && way.walk == Some(Walk::Backward);
         // The same rows would be read for each row of another table.
         let repeats = !way.one && !is_remote_order && !way.taken.iter().any(|taken| taken.is_join);
         let is_hashed = |asked: &&Asked| {
@@ -172,7 +172,7 @@ impl Tab {
         let may_group = !is_in_order
             && way.indexed_terms.is_none()
             && way.walk.and(way.index).is_none()
-            && !request.notes.crowded.load(std::sync::atomic::Ordering::Relaxed)
+            && !request.env.report.crowded.load(std::sync::atomic::Ordering::Relaxed)
             && !way.one;
         let grouping = (may_group && self.groups(order, &info.distinct(), &hints)).then(|| {
             let by: Vec<VtabColumn> = order.iter().map(|term| term.column).collect();
@@ -205,7 +205,7 @@ impl Tab {
                 .collect(),
             tests: comparisons(&tested),
             grouping,
-            columns: used(request.notes.remote.is_some()).filter_map(VtabColumn::position).collect(),
+            columns: used(request.env.remote.is_some()).filter_map(VtabColumn::position).collect(),
             indexed_terms: way.indexed_terms,
             null_safe: (0..way.taken.len()).filter(|at| way.taken[*at].matches_null).collect(),
             computed: if computes { hidden_terms(table) } else { Vec::new() },
