@@ -16,6 +16,10 @@ pub enum Mutant {
     NoQuorum,
     /// A linearizable read does not ask the leader.
     LocalRead,
+    /// A ReadIndex round also answers the reads that began after it.
+    RoundAnswersLaterReads,
+    /// A fenced node reports its vote, which others take as a sign of life.
+    FencedNodeAnswers,
     /// The lease of a leader for reads at the level `leader` never ends.
     EndlessLeaderLease,
     /// Snapshots omit the answers stored under idempotency keys.
@@ -186,12 +190,14 @@ pub enum Mutant {
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 88] = [
+    pub const ALL: [(&str, Mutant); 90] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
         ("no-quorum", Mutant::NoQuorum),
         ("local-read", Mutant::LocalRead),
+        ("round-answers-later-reads", Mutant::RoundAnswersLaterReads),
+        ("fenced-node-answers", Mutant::FencedNodeAnswers),
         ("endless-leader-lease", Mutant::EndlessLeaderLease),
         ("snapshot-without-keys", Mutant::SnapshotWithoutKeys),
         ("applied-apart", Mutant::AppliedApart),

@@ -69,6 +69,21 @@ fn a_different_checksum_quarantines_a_node_under_load_and_no_snapshot_reaches_it
 }
 
 #[test]
+pub(crate) fn a_quarantined_node_does_not_count_for_a_quorum() {
+    play(3, |scene| {
+        settle(scene);
+        tamper(scene, 3, "extra");
+        scene.write_at_last(1);
+        scene.pass(NOTICED);
+        require_alarm(scene, &[3]);
+        scene.ask("the removal", async {
+            let (status, answer) = ask(1, "POST", "/v1/nodes?yes=true", Some(json!({"remove": [2]}))).await.unwrap();
+            assert_eq!((status, &answer["error"]["code"]), (409, &json!("would_lose_quorum")), "{answer}");
+        });
+    });
+}
+
+#[test]
 fn without_a_majority_that_agrees_nobody_is_quarantined() {
     play(3, |scene| {
         settle(scene);

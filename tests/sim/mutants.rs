@@ -136,6 +136,14 @@ fn run_scenarios(name: &str, mutant: Mutant) {
         crate::transactions::leader_level::a_leader_that_is_cut_off_answers_only_during_its_lease();
         panic!("{name}: no scenario reveals it");
     }
+    if matches!(mutant, Mutant::RoundAnswersLaterReads) {
+        crate::transactions::round_trips::a_read_does_not_use_the_round_in_flight();
+        panic!("{name}: no scenario reveals it");
+    }
+    if matches!(mutant, Mutant::FencedNodeAnswers) {
+        crate::divergence::a_quarantined_node_does_not_count_for_a_quorum();
+        panic!("{name}: no scenario reveals it");
+    }
     if matches!(mutant, Mutant::UnsyncedEntryApplied) {
         crate::databases::no_file_gets_ahead_of_a_slow_leaders_log();
         panic!("{name}: no scenario reveals it");

@@ -1,30 +1,30 @@
 //! The read barrier: finds the log index that must be applied before a linearizable read is answered.
 //!
-//! Waiting reads share one ReadIndex round (`read_index`). A read that arrives during a round joins the next one,
-//! because that round may have started before the read. If many reads are waiting, they are split into two rounds
-//! (`share`). A round needs messages and wake-ups on every node, so tasks that are ready to read run before it.
+//! A read needs a ReadIndex round (`read_index`) that began after it, so it cannot use one that is in flight. Nor does it
+//! wait for that one to end: once the tasks that are ready have run, a round starts for all reads that have none. A busy
+//! node has more such tasks, so its rounds serve more reads each.
+//!
+//! A round that succeeds also answers the reads of all earlier rounds. One that fails answers only its own.
 
+use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::pin;
-use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::{BoxFuture, maybe_done, select};
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep};
 
-use super::overlap::Overlap;
-use crate::write::{Timer, yield_to_ready_tasks};
+use crate::write::yield_to_ready_tasks;
 use ddb_model::{Code, Failure};
+use ddb_mutants::{Mutant, on};
 
 /// The most reads that may arrive before the queue is read again.
 const QUEUE: usize = 16_384;
 
-/// The number of reads that counts as many. It is low in debug builds, so that tests and the simulation reach it.
-const MANY: usize = if cfg!(debug_assertions) { 4 } else { 32 };
-
-/// Assumed CPU time to answer one read; in debug builds, longer than any round.
-const ANSWERED: Duration = if cfg!(debug_assertions) { Duration::from_secs(1) } else { Duration::from_micros(2) };
+/// The most rounds in flight. Further reads share the next round that can start.
+const MAX_ROUNDS: usize = 64;
 
 /// The maximum delay before a read learns that its deadline has passed.
 const LATE: Duration = Duration::from_millis(10);
@@ -58,32 +58,23 @@ struct Waiter {
 #[derive(Clone)]
 pub(crate) struct Barrier {
     queue: mpsc::Sender<Waiter>,
-    overlap: Arc<Overlap>,
-    round: Arc<dyn Fn() -> BoxFuture<'static, Result<u64, Failure>> + Send + Sync>,
 }
 
 impl Barrier {
     /// Starts answering reads; `round` runs one ReadIndex round.
     pub(crate) fn start<R, F>(round: R) -> Barrier
     where
-        R: Fn() -> F + Send + Sync + 'static,
+        R: Fn() -> F + Send + 'static,
         F: Future<Output = Result<u64, Failure>> + Send + 'static,
     {
         let (queue, waiting) = mpsc::channel(QUEUE);
-        let (round, overlap) = (Arc::new(round), Arc::<Overlap>::default());
-        let shared = round.clone();
-        ddb_world::spawn(answer(waiting, overlap.clone(), move || shared()));
-        Barrier { queue, overlap, round: Arc::new(move || Box::pin(round())) }
+        ddb_world::spawn(answer_reads(waiting, round));
+        Barrier { queue }
     }
 
     /// The log index that must be applied before a read that begins now is answered; `ReadIndexError::Late` shortly
     /// after `until` at the latest.
     pub(crate) async fn index(&self, until: Instant) -> Answer {
-        let read = self.overlap.enter();
-        if read.has_own_round {
-            let index = Box::pin(timeout_at(until, (self.round)())).await;
-            return index.map_err(|_| ReadIndexError::Late)?.map_err(ReadIndexError::Failed);
-        }
         let (answer, waits) = oneshot::channel();
         if self.queue.try_send(Waiter { until, answer }).is_err() {
             let full = Failure::new(Code::Overloaded, "too many reads are waiting").hint("try again in a moment");
@@ -93,84 +84,84 @@ impl Barrier {
     }
 }
 
-/// The reads of a completed round, and its result.
-type Ended = (Vec<Waiter>, Answer);
+/// The reads that have left the queue, each with the number of the first round that begins after it, in that order.
+#[derive(Default)]
+struct PendingReads {
+    reads: VecDeque<(u64, Waiter)>,
+    next_round: u64,
+}
 
-/// Answers reads, with one round for all that are waiting, or for half of them if there are many.
-async fn answer<F>(mut queue: mpsc::Receiver<Waiter>, overlap: Arc<Overlap>, round: impl Fn() -> F)
+impl PendingReads {
+    fn push(&mut self, waiter: Waiter) {
+        self.reads.push_back((self.next_round, waiter));
+    }
+
+    fn take_queued(&mut self, queue: &mut mpsc::Receiver<Waiter>) {
+        while let Ok(waiter) = queue.try_recv() {
+            self.push(waiter);
+        }
+    }
+
+    fn need_round(&self) -> bool {
+        self.reads.back().is_some_and(|(round, _)| *round == self.next_round)
+    }
+
+    /// The number of a round that begins now.
+    fn begin_round(&mut self) -> u64 {
+        self.next_round += 1;
+        self.next_round - 1
+    }
+
+    fn end_round(&mut self, round: u64, answer: &Answer) {
+        debug_assert!(round < self.next_round);
+        let start = if answer.is_ok() { 0 } else { self.reads.partition_point(|(own, _)| *own < round) };
+        let end = self.reads.partition_point(|(own, _)| *own <= round || on(Mutant::RoundAnswersLaterReads));
+        for (_, waiter) in self.reads.drain(start..end) {
+            // The reader may have gone.
+            let _ = waiter.answer.send(answer.clone());
+        }
+    }
+
+    /// Answers the reads whose deadline has passed, and drops those whose reader has gone.
+    fn expire(&mut self) {
+        let now = Instant::now();
+        for (round, waiter) in std::mem::take(&mut self.reads) {
+            if waiter.until <= now || waiter.answer.is_closed() {
+                let _ = waiter.answer.send(Err(ReadIndexError::Late));
+            } else {
+                self.reads.push_back((round, waiter));
+            }
+        }
+    }
+}
+
+async fn answer_reads<F>(mut queue: mpsc::Receiver<Waiter>, start_round: impl Fn() -> F)
 where
     F: Future<Output = Result<u64, Failure>>,
 {
-    let mut timer = Timer::new();
-    let mut waiters = Vec::new();
-    let mut ended: Option<Ended> = None;
-    let mut took = Duration::MAX;
+    let mut pending = PendingReads::default();
+    let mut rounds = FuturesUnordered::new();
+    let mut next_check = pin!(sleep(LATE));
     loop {
-        if ended.is_none() {
-            if waiters.is_empty() {
-                match queue.recv().await {
-                    Some(first) => waiters.push(first),
-                    None => return,
-                }
-            }
+        if pending.need_round() && rounds.len() < MAX_ROUNDS {
             yield_to_ready_tasks().await;
-            take(&mut queue, &mut waiters);
+            pending.take_queued(&mut queue);
+            let round = pending.begin_round();
+            rounds.push(start_round().map(move |index| (round, index)));
         }
-        let all = waiters.len() + ended.as_ref().map_or(0, |(before, _)| before.len());
-        let mut later = waiters.split_off(share(all, took).min(waiters.len()));
-        let began = Instant::now();
-        let mut round = pin!(maybe_done(round()));
-        if let Some((before, outcome)) = ended.take() {
-            // By then the messages of the next round are on their way.
-            let ready = pin!(yield_to_ready_tasks());
-            let _ = select(&mut round, ready).await;
-            tell(before, &outcome);
+        tokio::select! {
+            biased;
+            () = &mut next_check, if !pending.reads.is_empty() => {
+                pending.take_queued(&mut queue);
+                pending.expire();
+                next_check.as_mut().reset(Instant::now() + LATE);
+            }
+            Some((round, index)) = rounds.next() => pending.end_round(round, &index.map_err(ReadIndexError::Failed)),
+            waiter = queue.recv() => match waiter {
+                Some(waiter) => pending.push(waiter),
+                None => return,
+            },
         }
-        while timer.within(LATE, &mut round).await.is_none() {
-            take(&mut queue, &mut later);
-            send_away(&mut waiters);
-            send_away(&mut later);
-        }
-        let outcome = round.take_output().expect("the round has completed").map_err(ReadIndexError::Failed);
-        took = began.elapsed();
-        overlap.record_round(took);
-        let before = std::mem::replace(&mut waiters, later);
-        take(&mut queue, &mut waiters);
-        if waiters.len() < MANY / 2 {
-            tell(before, &outcome);
-        } else {
-            ended = Some((before, outcome));
-        }
-    }
-}
-
-/// How many of the pending reads join the next round, if the last one took this long. If answering many reads takes
-/// longer than a round, half of them wait for a round while the other half is answered, so that the node is never idle.
-/// With one round for all, gets use 4 to 12 % more CPU time.
-fn share(all: usize, took: Duration) -> usize {
-    if all < MANY || took > ANSWERED * all as u32 { all } else { all.div_ceil(2) }
-}
-
-fn tell(waiters: Vec<Waiter>, outcome: &Answer) {
-    for waiter in waiters {
-        // The reader may have gone.
-        let _ = waiter.answer.send(outcome.clone());
-    }
-}
-
-/// Takes all queued reads.
-fn take(queue: &mut mpsc::Receiver<Waiter>, waiters: &mut Vec<Waiter>) {
-    while let Ok(next) = queue.try_recv() {
-        waiters.push(next);
-    }
-}
-
-/// Answers reads whose deadline has passed, and drops those whose reader has gone.
-fn send_away(waiters: &mut Vec<Waiter>) {
-    let now = Instant::now();
-    for late in waiters.extract_if(.., |waiter| waiter.until <= now || waiter.answer.is_closed()) {
-        // The reader may have gone.
-        let _ = late.answer.send(Err(ReadIndexError::Late));
     }
 }
 
@@ -187,40 +178,66 @@ mod tests {
         Instant::now() + Duration::from_secs(1)
     }
 
-    /// A barrier, and a channel for ending its rounds with an index.
+    /// A barrier, and a channel for ending its rounds. A round whose sender is dropped fails.
     fn barrier() -> (Barrier, mpsc::UnboundedReceiver<oneshot::Sender<u64>>) {
         let (began, rounds) = mpsc::unbounded_channel();
         let round = move || {
             let (end, ended) = oneshot::channel();
             began.send(end).unwrap();
-            async move { Ok(ended.await.unwrap()) }
+            async move { ended.await.map_err(|_| no_leader()) }
         };
         (Barrier::start(round), rounds)
     }
 
+    fn no_leader() -> Failure {
+        Failure::new(Code::NoLeader, "no leader")
+    }
+
     /// Starts this many reads, each of which yields once before it begins.
-    fn read(barrier: &Barrier, reads: usize) -> JoinSet<u64> {
-        let barrier = Arc::new(barrier.clone());
-        let read = |barrier: Arc<Barrier>| async move {
+    fn read(barrier: &Barrier, reads: usize) -> JoinSet<Answer> {
+        let read = |barrier: Barrier| async move {
             tokio::task::yield_now().await;
-            barrier.index(in_a_second()).await.unwrap()
+            barrier.index(in_a_second()).await
         };
         (0..reads).map(|_| read(barrier.clone())).collect()
     }
 
-    #[tokio::test]
-    async fn a_read_that_comes_while_a_round_is_under_way_waits_for_the_next() {
+    #[tokio::test(start_paused = true)]
+    async fn success_answers_earlier_reads_and_failure_only_its_own() {
         let (barrier, mut rounds) = barrier();
-        let first = read(&barrier, 3);
-        let round = rounds.recv().await.unwrap();
-        let second = read(&barrier, 2);
-        // They begin now, but no second round starts beside the first.
-        yield_to_ready_tasks().await;
+        let mut start = async || (read(&barrier, 2), rounds.recv().await.unwrap());
+        let (first, _first_round) = start().await;
+        let (second, second_round) = start().await;
+        let (third, third_round) = start().await;
+        let (fourth, fourth_round) = start().await;
+
+        drop(second_round);
+        assert_eq!(second.join_all().await, vec![Err(ReadIndexError::Failed(no_leader())); 2]);
+        third_round.send(7).unwrap();
+        assert_eq!(first.join_all().await, [Ok(7), Ok(7)]);
+        assert_eq!(third.join_all().await, [Ok(7), Ok(7)]);
+        fourth_round.send(8).unwrap();
+        assert_eq!(fourth.join_all().await, [Ok(8), Ok(8)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn reads_beyond_the_most_rounds_share_the_next() {
+        let (barrier, mut rounds) = barrier();
+        let mut in_flight = Vec::new();
+        for _ in 0..MAX_ROUNDS {
+            in_flight.push((read(&barrier, 1), rounds.recv().await.unwrap()));
+        }
+        let mut late = Vec::new();
+        for _ in 0..3 {
+            late.push(read(&barrier, 1));
+            sleep(LATE).await;
+        }
         assert!(rounds.try_recv().is_err());
-        round.send(7).unwrap();
-        assert_eq!(first.join_all().await, [7; 3]);
-        rounds.recv().await.unwrap().send(8).unwrap();
-        assert_eq!(second.join_all().await, [8; 2]);
+        in_flight.remove(0).1.send(1).unwrap();
+        rounds.recv().await.unwrap().send(2).unwrap();
+        for reads in late {
+            assert_eq!(reads.join_all().await, [Ok(2)]);
+        }
     }
 
     #[tokio::test(start_paused = true)]
@@ -234,39 +251,7 @@ mod tests {
         rounds.recv().await.unwrap().send(9).unwrap();
         assert_eq!(first.await.unwrap(), 9);
         let others = tokio::time::timeout(Duration::from_secs(1), others.join_all()).await;
-        assert_eq!(others.expect("no second round is needed"), [9; 20]);
-    }
-
-    #[test]
-    fn many_reads_share_out_where_a_round_takes_less_than_their_answers() {
-        let most = ANSWERED * 65;
-        for (all, took, share) in [
-            (MANY - 1, Duration::ZERO, MANY - 1),
-            (MANY, Duration::ZERO, MANY / 2),
-            (65, most, 33),
-            (65, most + Duration::from_nanos(1), 65),
-            (1_000, Duration::MAX, 1_000),
-        ] {
-            assert_eq!(super::share(all, took), share, "{all} reads, {took:?}");
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn half_of_many_reads_wait_for_a_round_of_their_own() {
-        let (barrier, mut rounds) = barrier();
-        // The barrier learns from the first round how long a round takes.
-        for (reads, answers) in [(1, vec![1]), (64, [[2; 32], [3; 32]].concat()), (3, vec![4; 3])] {
-            let reads = read(&barrier, reads);
-            let mut indexes = answers.clone();
-            indexes.dedup();
-            for index in indexes {
-                let round = tokio::time::timeout(Duration::from_secs(1), rounds.recv()).await;
-                round.expect("a round for the remaining reads").unwrap().send(index).unwrap();
-            }
-            let mut answered = reads.join_all().await;
-            answered.sort_unstable();
-            assert_eq!(answered, answers);
-        }
+        assert_eq!(others.expect("no second round is needed"), vec![Ok(9); 20]);
     }
 
     #[tokio::test]
@@ -277,10 +262,11 @@ mod tests {
             move || {
                 let number = begun.fetch_add(1, Ordering::Relaxed);
                 async move {
-                    for _ in 0..number % 7 {
+                    // Rounds overtake each other.
+                    for _ in 0..number * 13 % 40 {
                         tokio::task::yield_now().await;
                     }
-                    Ok(number)
+                    if number % 5 == 3 { Err(no_leader()) } else { Ok(number) }
                 }
             }
         });
@@ -290,8 +276,10 @@ mod tests {
             readers.spawn(async move {
                 for read in 0..50 {
                     let before = begun.load(Ordering::Relaxed);
-                    let number = barrier.index(in_a_second()).await.unwrap();
-                    assert!(number >= before, "round {number}, though {before} had begun");
+                    match barrier.index(Instant::now() + Duration::from_secs(600)).await {
+                        Ok(number) => assert!(number >= before, "round {number}, though {before} had begun"),
+                        Err(error) => assert_eq!(error, ReadIndexError::Failed(no_leader())),
+                    }
                     for _ in 0..(reader * read) % 5 {
                         tokio::task::yield_now().await;
                     }

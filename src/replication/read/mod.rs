@@ -1,5 +1,5 @@
-//! Linearizable reads: the `barrier` shares one `read_index` round among all waiting reads. Reads at the level
-//! `leader` skip it under the `leader_lease`.
+//! Linearizable reads: the `barrier` shares a `read_index` round among the reads that arrive together. Reads at the
+//! level `leader` skip it under the `leader_lease`.
 
 mod access_lease;
 mod await_applied;
@@ -7,7 +7,6 @@ mod barrier;
 pub mod blocking;
 mod fresh_view;
 mod leader_lease;
-mod overlap;
 mod read_index;
 
 pub(crate) use access_lease::AccessLease;

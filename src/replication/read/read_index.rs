@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use openraft::type_config::async_runtime::WatchReceiver as _;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::leader_lease::RoundStart;
@@ -62,11 +63,7 @@ impl GroupState {
             Ok(Response::ReadIndex(read)) => {
                 let read = read?;
                 // Checked after the answer has arrived, which may have taken long.
-                let voted = match read.unless_voted_beyond {
-                    Some(_) => timeout(ROUND_TIMEOUT, self.voted_term()).await.ok().flatten(),
-                    None => None,
-                };
-                settled(read, voted)
+                settled(read, self.voted_term())
             }
             Ok(other) => Err(no_leader(format!("an unexpected answer: {other:?}"))),
             Err(e) => Err(no_leader(e.to_string())),
@@ -88,9 +85,16 @@ impl GroupState {
         Ok(ReadIndex { index, unless_voted_beyond: None })
     }
 
-    /// The term of the newest vote of this node, from Raft itself, as its metrics are delayed.
-    pub(crate) async fn voted_term(&self) -> Option<u64> {
-        self.raft().with_raft_state(|state| state.vote_ref().leader_id.term).await.ok()
+    /// The term of this node's newest vote; `None` if it is fenced, or its Raft has stopped.
+    ///
+    /// A vote counts only once `save_vote` has returned, so the log's vote is never behind one that counts. Raft's own
+    /// task need not be asked, which would double the work of a voter.
+    pub(crate) fn voted_term(&self) -> Option<u64> {
+        let is_voting = !self.is_fenced() && self.raft().metrics().borrow_watched().running_state.is_ok();
+        if !is_voting && !on(Mutant::FencedNodeAnswers) {
+            return None;
+        }
+        Some(self.log.saved_vote().map_or(0, |vote| vote.leader_id.term))
     }
 
     pub(super) async fn mark(&self) -> Result<Mark, Failure> {

@@ -10,7 +10,7 @@ pub(crate) mod preparations;
 pub(crate) mod random;
 pub(crate) mod read_paths;
 pub(crate) mod revocations;
-mod round_trips;
+pub(crate) mod round_trips;
 mod scenario;
 mod shards;
 mod supervision;

@@ -7,7 +7,7 @@ use futures::future::{join, join_all};
 use serde_json::json;
 
 use super::failures::require_logins;
-use super::scenario::{Cluster, pass, run_in, timed};
+use super::scenario::{Cluster, pass, run_in, scenario, timed};
 use crate::http::log_out;
 use crate::run::TICK;
 use crate::scene::{play, play_with_tick};
@@ -72,9 +72,9 @@ impl Cluster {
     }
 
     /// The mean time of a read while others keep reading.
-    async fn read_beside_others(&self, node: u64) -> u128 {
+    async fn read_beside_others(&self, node: u64, count: u64) -> u128 {
         let (total, read) = (Cell::new(0), [READ.into()]);
-        let readers = (0..4).map(async |reader| {
+        let readers = (0..count).map(async |reader| {
             for turn in 0..10 {
                 pass(1 + (reader * 3 + turn) % 5).await;
                 let time = self.one_by_one(&[node], &read).await;
@@ -82,7 +82,7 @@ impl Cluster {
             }
         });
         join_all(readers).await;
-        total.get() / 40
+        total.get() / u128::from(count * 10)
     }
 }
 
@@ -99,7 +99,10 @@ fn transactions_need_few_round_trips() {
         let inserts = transaction("BEGIN IMMEDIATE", &["INSERT INTO b (n) VALUES (1)"], 30);
         for (node, open, batch) in [(1, 3.0, 2.0), (2, 5.0, 3.0)] {
             cluster.assert_trips("a select", 1.0, async || cluster.one_by_one(&[node], &reads[1..2]).await).await;
-            cluster.assert_trips("beside others", 1.2, async || cluster.read_beside_others(node).await).await;
+            for readers in [4, 16, 64] {
+                let read = async || cluster.read_beside_others(node, readers).await;
+                cluster.assert_trips(&format!("{readers} readers"), 1.2, read).await;
+            }
             cluster.assert_trips("12 selects", 1.0, async || cluster.one_by_one(&[node], &reads).await).await;
             cluster.assert_trips("as a batch", 1.0, async || cluster.as_batch(node, &reads).await).await;
             cluster.assert_trips("without BEGIN", 1.0, async || cluster.as_batch(node, &reads[1..13]).await).await;
@@ -118,6 +121,27 @@ fn transactions_need_few_round_trips() {
         log_out();
     };
     play_with_tick(1, 3, Duration::from_millis(1), |scene| run_in(scene, steps));
+}
+
+#[test]
+pub(crate) fn a_read_does_not_use_the_round_in_flight() {
+    scenario(async |cluster| {
+        cluster.cause(|scene| scene.sim.set_link_latency(name(1), name(2), Duration::from_millis(100))).await;
+        let read = async || {
+            let mut client = Stream::new(cluster, 0);
+            client.node = Some(2);
+            client.run(READ).await
+        };
+        for n in 1..=3 {
+            let write_and_read = async {
+                // The leader has answered the first read's round, and that answer is on its way.
+                pass(120).await;
+                cluster.open(1, &format!("UPDATE a SET n = {n}")).await;
+                read().await
+            };
+            assert_eq!(join(read(), write_and_read).await.1, json!([[n]]));
+        }
+    });
 }
 
 #[test]
