@@ -20,6 +20,10 @@ pub enum Mutant {
     RoundAnswersLaterReads,
     /// A fenced node reports its vote, which others take as a sign of life.
     FencedNodeAnswers,
+    /// The kept foreign keys of a table survive a change of another table's schema.
+    LinksSurviveNewSchema,
+    /// An update of a column that children refer to skips them.
+    ReferencedColumnIgnored,
     /// The lease of a leader for reads at the level `leader` never ends.
     EndlessLeaderLease,
     /// Snapshots omit the answers stored under idempotency keys.
@@ -190,7 +194,7 @@ pub enum Mutant {
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 90] = [
+    pub const ALL: [(&str, Mutant); 92] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -198,6 +202,8 @@ impl Mutant {
         ("local-read", Mutant::LocalRead),
         ("round-answers-later-reads", Mutant::RoundAnswersLaterReads),
         ("fenced-node-answers", Mutant::FencedNodeAnswers),
+        ("links-survive-new-schema", Mutant::LinksSurviveNewSchema),
+        ("referenced-column-ignored", Mutant::ReferencedColumnIgnored),
         ("endless-leader-lease", Mutant::EndlessLeaderLease),
         ("snapshot-without-keys", Mutant::SnapshotWithoutKeys),
         ("applied-apart", Mutant::AppliedApart),

@@ -140,6 +140,10 @@ fn run_scenarios(name: &str, mutant: Mutant) {
         crate::transactions::round_trips::a_read_does_not_use_the_round_in_flight();
         panic!("{name}: no scenario reveals it");
     }
+    if matches!(mutant, Mutant::LinksSurviveNewSchema | Mutant::ReferencedColumnIgnored) {
+        crate::transactions::foreign_keys::actions_follow_each_change_of_the_schemas();
+        panic!("{name}: no scenario reveals it");
+    }
     if matches!(mutant, Mutant::FencedNodeAnswers) {
         crate::divergence::a_quarantined_node_does_not_count_for_a_quorum();
         panic!("{name}: no scenario reveals it");

@@ -233,6 +233,11 @@ impl Link {
         }
     }
 
+    /// The positions of the parent's columns; `None` for its row id.
+    pub fn parent_places(&self) -> impl Iterator<Item = Option<usize>> {
+        self.parent_columns.iter().map(|column| column.place)
+    }
+
     /// The values of the key in a child.
     pub fn child_values(&self, key: &RowKey, values: &[Value]) -> Vec<Value> {
         self.child_columns.iter().map(|column| column.value(&self.child, key, values)).collect()

@@ -93,9 +93,7 @@ impl GroupState {
             }
             Request::AwaitApplied(index) => Response::Applied(Box::pin(self.applies_in_time(index)).await),
             Request::Prepare(request) => Response::Applied(Box::pin(self.prepare_commit(database, *request)).await),
-            Request::Voted => {
-                self.voted_term().map_or_else(|| fault("Raft has stopped here".into()), Response::Voted)
-            }
+            Request::Voted => self.voted_term().map_or_else(|| fault("Raft has stopped here".into()), Response::Voted),
             Request::ReadIndex => Response::ReadIndex(self.read_index_for(peer).await),
             Request::Status => Response::Status(self.own_status()),
             Request::Describe => serde_json::to_string(&self.own_description())

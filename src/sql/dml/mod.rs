@@ -6,7 +6,9 @@
 //! by mistake. `insert`, `upsert`, `update_delete` and `take_next` write to the draft. `command_defaults` computes
 //! defaults for writes other than SQL. `external_content` has the rules for FTS5 tables that index another table.
 //! `listed_values` and `repeated_insert` are the quick paths for many rows of plain values, and `row_batches` writes them.
+//! `cascades` tells which writes can reach the children of their table.
 
+mod cascades;
 mod check_comparisons;
 mod command_defaults;
 mod common_tables;

@@ -30,6 +30,8 @@ pub struct InteractiveTransaction {
     pub(super) savepoints: Vec<Savepoint>,
     /// Whether the last savepoint is that of a statement that is neither kept nor undone yet.
     is_in_statement: bool,
+    /// The tables whose writes may have reached their descendants.
+    cascading: BTreeSet<String>,
 }
 
 fn conflict() -> SqlError {
@@ -42,7 +44,7 @@ impl InteractiveTransaction {
         // Each statement brings its own time and generator.
         let mut inner = Transaction::begin(view, NewIds::new(String::new), 0)?;
         inner.is_interactive = true;
-        Ok(InteractiveTransaction { inner, savepoints: Vec::new(), is_in_statement: false })
+        Ok(InteractiveTransaction { inner, savepoints: Vec::new(), is_in_statement: false, cascading: BTreeSet::new() })
     }
 
     /// The snapshot that it reads.
@@ -116,6 +118,9 @@ impl InteractiveTransaction {
         for statements in work.statements() {
             statements.check_stays_open()?;
         }
+        if work.may_cascade(&self.view())? {
+            self.cascading.extend(work.written_tables());
+        }
         let results = match work {
             Work::Repeated { statement, arguments } => self.run_repeated(statement, arguments, cancellation),
             _ => self.inner.run(work, cancellation),
@@ -175,7 +180,12 @@ impl InteractiveTransaction {
     /// Apply will not check the constraints of undone writes, whose results the client has seen. So these tables count as read.
     fn depend_on(&self, mut tables: BTreeSet<String>) -> Result<(), StoreError> {
         let view = self.view();
-        view.add_descendants(&mut tables)?;
+        let mut reachable = self.cascading.clone();
+        view.add_descendants(&mut reachable)?;
+        let mut descendants = tables.clone();
+        view.add_descendants(&mut descendants)?;
+        // The lock does not cover the others.
+        tables.extend(descendants.intersection(&reachable).cloned());
         view.add_ancestors(&mut tables);
         let tables = tables.iter().flat_map(|name| view.tables_ignoring_case(name));
         tables.for_each(|table| self.inner.workspace.read_set.add_whole(&table));

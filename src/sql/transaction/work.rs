@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use super::command::{Command, CommandResult};
 use super::executor::DriverCounts;
-use crate::parse::Statements;
+use crate::parse::{Statement, Statements};
 use ddb_model::{SqlAction, SqlResult, Value};
+use ddb_store::{StoreError, View};
 
 /// What a transaction runs in one turn. It is cheap to clone.
 #[derive(Clone)]
@@ -80,6 +81,22 @@ impl Work {
             Work::Command(command) => command.written_tables().map(String::from).collect(),
             _ => self.statements().iter().flat_map(|part| part.written_tables()).collect(),
         }
+    }
+
+    /// Whether it may reach the tables that refer to those which it writes, or that their triggers use.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub fn may_cascade(&self, view: &View) -> Result<bool, StoreError> {
+        if let Work::Command(command) = self {
+            return Ok(!command.writes_nothing());
+        }
+        for statement in self.statements().iter().flat_map(|part| &part.all) {
+            if !matches!(statement, Statement::Read(_)) && statement.may_cascade(view)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// The tables whose rows it changes, in lower case, sorted, each once.

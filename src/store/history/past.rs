@@ -247,6 +247,7 @@ impl View {
         let tip = Arc::new(CommitState { revision, ..CommitState::clone(&snapshot.tip) });
         let mut snapshot = crate::engine::Snapshot::clone(snapshot);
         (snapshot.past, snapshot.tip, snapshot.schemas) = (Some(Arc::new(past)), tip, schemas.collect());
+        snapshot.summary.links = Arc::default();
         snapshot._past_reservation = Some(reservation);
         View::new(Arc::new(snapshot)).read_like(self)
     }

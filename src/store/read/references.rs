@@ -26,22 +26,21 @@ impl View {
     }
 
     /// The enforced keys from and to a table.
-    pub(crate) fn links(&self, table: &Arc<Table>) -> Result<Links, StoreError> {
-        let snapshot = self.snapshot();
-        let enforced = |child: &Arc<Table>| -> Vec<Arc<Link>> {
-            child.foreign_keys().filter(|key| key.is_enforced).map(|key| Arc::new(self.link(child, key))).collect()
-        };
-        let referrers: Option<Vec<String>> =
-            snapshot.look(&keys::referrers(&table.name), |record| decode(snapshot.file(), record))?;
-        let referrers = referrers
-            .iter()
-            .flatten()
-            .flat_map(|name| self.named_ignoring_case(name).into_iter().filter(move |own| own.name == *name));
-        let is_to_table = |link: &Arc<Link>| link.parent.as_ref().is_some_and(|parent| parent.id == table.id);
-        Ok(Links {
-            parents: enforced(table),
-            children: referrers.flat_map(|child| enforced(&child)).filter(is_to_table).collect(),
-        })
+    pub(crate) fn links(&self, table: &Arc<Table>) -> Result<Arc<Links>, StoreError> {
+        match self.snapshot().summary.links.get(table) {
+            Some(links) => Ok(links),
+            None => self.with_executor(&table.name, 0, |executor| executor.bind_keys(table)),
+        }
+    }
+
+    /// Whether a change of this column may concern the children of a table. `None` stands for the row id.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn concerns_children(&self, table: &Arc<Table>, place: Option<usize>) -> Result<bool, StoreError> {
+        let Some(place) = place else { return Ok(true) };
+        let may_change = |referenced: &usize| *referenced == place || table.generated(*referenced).is_some();
+        Ok(self.links(table)?.referenced.iter().any(may_change))
     }
 
     /// Calls `each` for every row of the child, with whether it is without its parent, until it breaks off.
@@ -70,7 +69,7 @@ impl View {
 
     /// The enforced keys that refer to a table.
     pub fn links_to(&self, table: &Arc<Table>) -> Result<Vec<Arc<Link>>, StoreError> {
-        Ok(self.links(table)?.children)
+        Ok(self.links(table)?.children.clone())
     }
 
     /// The first `most` rows that refer to the parent with this key.

@@ -10,6 +10,7 @@ use super::shards::LocalShard;
 use ddb_model::{
     AccessControl, Edition, Failure, History, Principal, Refusal, RowKey, Table, WriteCost, hidden_parts, is_hidden,
 };
+use ddb_mutants::{Mutant, on};
 
 use super::batch::Batch;
 use super::catalog_summary::CatalogSummary;
@@ -17,7 +18,7 @@ use super::change_log::{Mark, Recorder};
 use super::cost_meter::CostMeter;
 use super::keys;
 use super::records::{CommitState, Counters, RaftMetadata, decode, encode};
-use super::rows::{ChildIndexes, KeyWork, Links};
+use super::rows::{ChildIndexes, KeyWork, LinkCache};
 use crate::engine::{Schemas, Snapshot};
 use crate::error::StoreError;
 
@@ -52,8 +53,8 @@ pub(crate) struct Catalog {
     pub(crate) asks: Option<Principal>,
     /// The state of this shard; `None` in a cluster without shards. A rollback does not restore it.
     pub(crate) shard: Option<Arc<LocalShard>>,
-    /// The foreign keys from and to each table that was written since the last change of a schema, by table id.
-    pub(super) links: BTreeMap<u32, Option<Arc<Links>>>,
+    /// The foreign keys from and to each table, under the current schemas.
+    pub(super) links: Arc<LinkCache>,
     /// What foreign keys still have to do for the current write.
     pub(crate) key_work: KeyWork,
     pub(crate) meter: CostMeter,
@@ -83,6 +84,8 @@ struct Undo {
     touched: usize,
     key_checks: usize,
     cost: WriteCost,
+    /// The links, if a schema has changed since.
+    links: Option<Arc<LinkCache>>,
     /// The old state of changed tables, the latest change last; `None` for a new table.
     tables: Vec<(String, Option<Entry>)>,
 }
@@ -130,7 +133,7 @@ impl Catalog {
             access,
             asks,
             shard: snapshot.tip.shard.clone(),
-            links: BTreeMap::new(),
+            links: snapshot.summary.links.clone(),
             key_work: KeyWork::default(),
             meter: CostMeter::new(snapshot.write_limits, snapshot.tip.disk_total),
             prepared: None,
@@ -151,6 +154,7 @@ impl Catalog {
             touched,
             key_checks: self.key_work.checks.len(),
             cost: self.meter.write,
+            links: None,
             tables: Vec::new(),
         });
     }
@@ -162,14 +166,14 @@ impl Catalog {
 
     /// Undoes the changes since the savepoint.
     pub(crate) fn roll_back(&mut self) {
-        let Some(Undo { counters, log, touched, key_checks, cost, tables }) = self.undo.take() else { return };
+        let Some(Undo { counters, log, touched, key_checks, cost, links, tables }) = self.undo.take() else { return };
         self.log.go_back(log);
         (self.counters, self.meter.write) = (counters, cost);
         self.touched.truncate(touched);
         self.key_work.checks.truncate(key_checks);
         self.child_indexes.roll_back();
-        if !self.schemas_changed.is_empty() {
-            self.links.clear();
+        if let Some(links) = links {
+            self.links = links;
         }
         for (name, before) in tables.into_iter().rev() {
             match before {
@@ -192,8 +196,19 @@ impl Catalog {
     fn note_schema(&mut self, name: &str) {
         self.note(name);
         self.schemas_changed.push(name.into());
-        self.links.clear();
+        self.forget_links();
         self.child_indexes.note_schema();
+    }
+
+    /// Stops sharing the links of the snapshot, because a schema is about to change.
+    pub(super) fn forget_links(&mut self) {
+        if on(Mutant::LinksSurviveNewSchema) {
+            return;
+        }
+        let shared = std::mem::take(&mut self.links);
+        if let Some(undo) = &mut self.undo {
+            undo.links.get_or_insert(shared);
+        }
     }
 
     /// Adds a table whose stored count is `rows`.
@@ -337,6 +352,7 @@ impl Catalog {
             all.membership = Some(membership);
         }
         let (mut schemas, mut summary) = (batch.snapshot.schemas.clone(), batch.snapshot.summary.clone());
+        summary.links = self.links.clone();
         for table in std::mem::take(&mut self.log.changed_tables) {
             summary.last_changes.insert_mut(table, self.counters.revision);
         }

@@ -1,9 +1,12 @@
 //! What the writer knows about all tables, and a reader would have to search for. It is part of each snapshot, but is not
 //! stored.
 
+use std::sync::Arc;
+
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::rows::LinkCache;
 use crate::engine::Schemas;
 use ddb_model::{StagedSteps, Table, is_hidden};
 
@@ -20,6 +23,7 @@ pub(crate) struct CatalogSummary {
     opened_at: u64,
     /// The names of the tables that have triggers.
     pub(crate) triggered: RedBlackTreeSetSync<String>,
+    pub(crate) links: Arc<LinkCache>,
 }
 
 impl CatalogSummary {
@@ -31,6 +35,7 @@ impl CatalogSummary {
             last_changes: Default::default(),
             opened_at: revision,
             triggered: schemas.values().filter(|table| is_triggered(table)).map(|table| table.name.clone()).collect(),
+            links: Arc::default(),
         }
     }
 

@@ -61,7 +61,9 @@ impl Session {
         };
         let mut tables: BTreeSet<String> =
             work.written_tables().into_iter().filter(|name| is_permitted(name, TableRight::Insert)).collect();
-        view.add_descendants(&mut tables).map_err(read_error(group))?;
+        if work.may_cascade(view).map_err(read_error(group))? {
+            view.add_descendants(&mut tables).map_err(read_error(group))?;
+        }
         let used = expand_names(view, references, true)?;
         let searched = if on(Mutant::SearchNotLocked) { Vec::new() } else { searched_in(view, &used.indexes) };
         let read = used.tables.into_iter().chain(references.tables.iter().cloned()).chain(searched);

@@ -187,8 +187,7 @@ impl View {
             |table: &&Arc<Table>| table.name != name && changes.created.get(&table.id).is_some_and(|then| then == name);
         let Some(successor) = self.shown().find(is_successor) else { return Ok(Vec::new()) };
         let links = self
-            .links(successor)?
-            .children
+            .links_to(successor)?
             .into_iter()
             .filter(|link| link.child.id != successor.id && self.may_see(&link.child.name));
         Ok(links

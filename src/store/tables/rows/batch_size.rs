@@ -90,8 +90,8 @@ impl WriteExecutor<'_, '_> {
 impl View {
     /// Whether deleting, or else updating, a row of a table may change other rows.
     pub fn has_actions(&self, table: &Arc<Table>, is_deletion: bool) -> Result<bool, StoreError> {
-        let links = self.links(table)?.children;
-        Ok(links.iter().any(|link| !matches!(link.action(is_deletion), Action::NoAction | Action::Restrict)))
+        let links = self.links(table)?;
+        Ok(links.children.iter().any(|link| !matches!(link.action(is_deletion), Action::NoAction | Action::Restrict)))
     }
 
     /// What this node expects that a write may cost.
@@ -143,7 +143,7 @@ impl View {
     }
 
     /// Runs writes to a table, and discards their changes.
-    fn with_executor<T>(
+    pub(crate) fn with_executor<T>(
         &self,
         table: &str,
         now_ms: u64,

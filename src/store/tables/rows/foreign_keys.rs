@@ -226,6 +226,13 @@ impl WriteExecutor<'_, '_> {
             }
         }
         let Some((key, values)) = before else { return Ok(()) };
+        if let Some((new_key, new_values)) = after
+            && new_key == key
+            && links.referenced.iter().all(|place| new_values[*place] == values[*place])
+        {
+            debug_assert!(self.catalog.key_work.is_running_actions || self.catalog.key_work.actions.is_empty());
+            return Ok(());
+        }
         for link in &links.children {
             let (old, new) =
                 (link.parent_values(key, values), after.map(|(key, values)| link.parent_values(key, values)));

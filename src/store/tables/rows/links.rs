@@ -1,9 +1,15 @@
 //! Finds the foreign keys from and to a table, and the parents of rows.
 //!
 //! A key is stored with its child. For the other direction, the store lists the tables that refer to each name.
+//!
+//! Binding a table's keys loads all its children, which costs more than a small write. The result follows from the schemas
+//! alone, so all snapshots, drafts and batches with the same schemas share one `LinkCache`. A change of a schema never
+//! edits that cache: its catalog continues with an empty one, and hands it on to the next snapshot.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+use parking_lot::RwLock;
 
 use crate::error::StoreError;
 use crate::tables::apply::WriteExecutor;
@@ -11,6 +17,7 @@ use crate::tables::batch::Batch;
 use crate::tables::keys;
 use crate::tables::records::{RowRecord, decode, encode};
 use ddb_model::{Link, Lookup, Refusal, RowKey, Table, Value, is_hidden};
+use ddb_mutants::{Mutant, on};
 
 /// The enforced keys of a table.
 #[derive(Debug)]
@@ -19,24 +26,56 @@ pub(crate) struct Links {
     pub(crate) parents: Vec<Arc<Link>>,
     /// Those that refer to it.
     pub(crate) children: Vec<Arc<Link>>,
+    /// The positions of the columns that children refer to, apart from the row id.
+    pub(crate) referenced: BTreeSet<usize>,
+    /// The schema that they are bound to.
+    table: Arc<Table>,
+}
+
+impl Links {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.parents.is_empty() && self.children.is_empty()
+    }
+}
+
+/// The links that were needed under one set of schemas, by table id.
+#[derive(Default)]
+pub(crate) struct LinkCache(RwLock<BTreeMap<u32, Arc<Links>>>);
+
+impl LinkCache {
+    pub(crate) fn get(&self, table: &Arc<Table>) -> Option<Arc<Links>> {
+        // A schema that is about to be stored has the id of the current one.
+        self.0.read().get(&table.id).filter(|links| links.table == *table).cloned()
+    }
 }
 
 impl WriteExecutor<'_, '_> {
     /// The enforced keys from and to a table; `None` if there are none.
     pub(crate) fn links(&mut self, table: &Arc<Table>) -> Result<Option<Arc<Links>>, StoreError> {
-        if let Some(links) = self.catalog.links.get(&table.id) {
-            return Ok(links.clone());
+        if !self.catalog.edition.enforces_foreign_keys() {
+            return Ok(None);
         }
-        let mut links = Links { parents: Vec::new(), children: Vec::new() };
-        if self.catalog.edition.enforces_foreign_keys() && !is_hidden(&table.name) {
+        let links = match self.catalog.links.get(table) {
+            Some(links) => links,
+            None => self.bind_keys(table)?,
+        };
+        Ok(Some(links).filter(|links| !links.is_empty()))
+    }
+
+    /// Computes the links of a table, and keeps them.
+    pub(crate) fn bind_keys(&mut self, table: &Arc<Table>) -> Result<Arc<Links>, StoreError> {
+        let mut parents = Vec::new();
+        let mut children = Vec::new();
+        if !is_hidden(&table.name) {
             for key in table.foreign_keys().filter(|key| key.is_enforced) {
-                links.parents.push(Arc::new(Link::new(table.clone(), key, self.parent(&key.table)?)));
+                parents.push(Arc::new(Link::new(table.clone(), key, self.parent(&key.table)?)));
             }
-            links.children =
-                self.references_to(table)?.into_iter().filter(|link| link.key.is_enforced).map(Arc::new).collect();
+            children.extend(self.references_to(table)?.into_iter().filter(|link| link.key.is_enforced).map(Arc::new));
         }
-        let links = (!links.parents.is_empty() || !links.children.is_empty()).then(|| Arc::new(links));
-        self.catalog.links.insert(table.id, links.clone());
+        let referenced = children.iter().flat_map(|link| link.parent_places()).flatten();
+        let referenced = referenced.filter(|_| !on(Mutant::ReferencedColumnIgnored)).collect();
+        let links = Arc::new(Links { parents, children, referenced, table: table.clone() });
+        self.catalog.links.0.write().insert(table.id, links.clone());
         Ok(links)
     }
 
@@ -80,6 +119,7 @@ impl WriteExecutor<'_, '_> {
     /// Lists a table among the referrers of its parents, or removes it there.
     pub(crate) fn list_as_referrer(&mut self, table: &Table, is_listed: bool) -> Result<(), StoreError> {
         for key in table.foreign_keys().filter(|_| !is_hidden(&table.name)) {
+            self.catalog.forget_links();
             let mut names = self.referrers(&key.table)?;
             let _ = if is_listed { names.insert(table.name.clone()) } else { names.remove(&table.name) };
             match names.is_empty() {

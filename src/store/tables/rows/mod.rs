@@ -25,5 +25,5 @@ pub use foreign_keys::ParentChange;
 pub(crate) use batch_size::fills_batch;
 pub(crate) use child_index::ChildIndexes;
 pub(crate) use foreign_keys::{KeyWork, KeyWorkMark};
-pub(crate) use links::{Links, check_parent_key};
+pub(crate) use links::{LinkCache, Links, check_parent_key};
 pub(crate) use row_buffers::RowBuffers;
