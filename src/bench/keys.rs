@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::plan::{Plan, Spread};
 

@@ -170,7 +170,7 @@ impl<S: Session> Worker<S> {
                 sleep_until(due).await;
             }
             let over = until.is_some_and(|until| Instant::now() >= until);
-            if over || self.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1)).is_err() {
+            if over || self.left.try_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1)).is_err() {
                 break;
             }
             let from = due.unwrap_or_else(Instant::now);

@@ -105,7 +105,7 @@ impl Budget {
     pub fn admits(&self, priority: Priority, bytes: usize, margin: usize) -> bool {
         let needed = bytes.saturating_add(margin).saturating_add(self.reserved.load(Relaxed));
         let Some(most) = self.ceiling(priority).checked_sub(needed) else { return false };
-        let take = || self.estimate.fetch_update(Relaxed, Relaxed, |used| (used <= most).then(|| used + bytes)).is_ok();
+        let take = || self.estimate.try_update(Relaxed, Relaxed, |used| (used <= most).then(|| used + bytes)).is_ok();
         take() || self.measure() <= most && take()
     }
 

@@ -39,7 +39,7 @@ pub fn sql_key(text: &[u8], query: &SqlQuery, user: Option<&str>) -> Result<Idem
 
 /// xxh3-128 of the write's postcard bytes; the same on every node and machine.
 fn digest(write: &Write) -> Result<u128, Failure> {
-    let bytes = postcard::to_extend(write, Vec::new())
+    let bytes = postcard::to_vec(write)
         .map_err(|error| Failure::new(Code::Internal, format!("the write has no digest: {error}")))?;
     Ok(xxhash_rust::xxh3::xxh3_128(&bytes))
 }

@@ -284,7 +284,7 @@ fn refused_forward() -> Response {
 
 #[test]
 fn a_forwarded_write_gets_the_facts_of_its_refusal() {
-    let bytes = postcard::to_allocvec(&refused_forward().with_details()).unwrap();
+    let bytes = postcard::to_vec(&refused_forward().with_details()).unwrap();
     let Ok(Response::ForwardDetailed(mut answers)) = postcard::from_bytes(&bytes) else { panic!("no details") };
     let failure = Failure::from(answers.remove(1).unwrap_err());
     assert!(matches!(failure.detail(), Some(Detail::Refusal(Reason::RowExists { .. }))));
@@ -398,13 +398,13 @@ fn what_raft_keeps_on_disk_has_the_bytes_that_it_always_had() {
     let log_id = LogId::new_term_index(6, 300);
     let mut text = String::new();
     let mut line = |name: &str, record: String| writeln!(text, "{name} {record}").unwrap();
-    line("vote", hex(&postcard::to_allocvec(&Encoded(&Vote::new(7, 2))).unwrap()));
-    line("vote-of-leader", hex(&postcard::to_allocvec(&Encoded(&Vote::new_committed(7, 2))).unwrap()));
-    line("log-id", hex(&postcard::to_allocvec(&Encoded(&log_id)).unwrap()));
+    line("vote", hex(&postcard::to_vec(&Encoded(&Vote::new(7, 2))).unwrap()));
+    line("vote-of-leader", hex(&postcard::to_vec(&Encoded(&Vote::new_committed(7, 2))).unwrap()));
+    line("log-id", hex(&postcard::to_vec(&Encoded(&log_id)).unwrap()));
     let [Request::Append(appended), ..] = &requests()[..] else { unreachable!() };
     let [Request::Append(timed), ..] = &later_requests()[..] else { unreachable!() };
     for entry in appended.entries.iter().chain(&timed.entries) {
-        let bytes = postcard::to_allocvec(&Encoded(entry)).unwrap();
+        let bytes = postcard::to_vec(&Encoded(entry)).unwrap();
         assert_eq!(postcard::from_bytes::<Encoded<Entry>>(&bytes).unwrap().0, *entry);
         line("entry", hex(&bytes));
     }
@@ -474,12 +474,12 @@ fn sql_that_writes_has_the_bytes_that_it_always_had() {
     ];
     let mut text = String::new();
     for write in writes {
-        let bytes = postcard::to_allocvec(&write).unwrap();
+        let bytes = postcard::to_vec(&write).unwrap();
         assert_eq!(postcard::from_bytes::<Write>(&bytes).unwrap(), write);
         writeln!(text, "{}", hex(&bytes)).unwrap();
     }
     for effect in effects {
-        let bytes = postcard::to_allocvec(&effect).unwrap();
+        let bytes = postcard::to_vec(&effect).unwrap();
         assert_eq!(postcard::from_bytes::<Effect>(&bytes).unwrap(), effect);
         writeln!(text, "{}", hex(&bytes)).unwrap();
     }

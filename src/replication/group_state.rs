@@ -25,7 +25,7 @@ use super::log::LogStore;
 use super::members::follow::StoredMembers;
 use super::members::node_of;
 use super::peer::{Network, NonMember, Refusal, Responder};
-use super::raft::{Answers, Batch, Item, Raft, RaftMetrics};
+use super::raft::{Answers, Batch, DecodeError, Item, Raft, RaftMetrics};
 use super::write::{Capacities, InFlightPermit};
 use ddb_config::Config;
 use ddb_disk::fail_point;
@@ -175,7 +175,7 @@ impl GroupState {
         let postponed = Failure::from(ddb_model::Refusal::from(Reason::Postponed {}));
         let store = self.stores.get(batch.database).map_err(|_| Refusal::NotLeader(None))?;
         let is_due = |item: &Item| space_needed(item, &store.view()) <= SpaceLeft::Maintenance;
-        let encoded = |item: postcard::Result<Item>| item.ok().filter(is_due)?.encode().ok();
+        let encoded = |item: Result<Item, DecodeError>| item.ok().filter(is_due)?.encode().ok();
         self.append_some(batch, batch.items().map(|item| encoded(item).ok_or_else(|| postponed.clone())).collect())
             .await
     }
@@ -412,12 +412,7 @@ impl GroupState {
 }
 
 /// The bytes of an item for which enough space is `left`; the error for any other.
-fn freeing(
-    item: Result<Item, postcard::Error>,
-    view: &View,
-    left: SpaceLeft,
-    full: &Failure,
-) -> Result<Bytes, Failure> {
+fn freeing(item: Result<Item, DecodeError>, view: &View, left: SpaceLeft, full: &Failure) -> Result<Bytes, Failure> {
     match item {
         Ok(item) if space_needed(&item, view) <= left => item.encode().map_err(|_| full.clone()),
         _ => Err(full.clone()),

@@ -57,7 +57,8 @@ impl Shards {
         deadline: Instant,
     ) -> Result<C::Reply, Failure> {
         let timeout_ms = deadline.saturating_duration_since(Instant::now()).as_millis() as u64;
-        let item = postcard::to_extend(&(timeout_ms, call), Vec::with_capacity(256)).map_err(invalid_call::<C>)?;
+        let item =
+            postcard::serialize_with_flavor(&(timeout_ms, call), Vec::with_capacity(256)).map_err(invalid_call::<C>)?;
         let destination = (shard, freshness, C::NAME);
         let start = || {
             let shards = Arc::downgrade(self);

@@ -178,13 +178,12 @@ pub async fn serve<C: Call, F: Future<Output = Result<C::Reply, Failure>>>(
     encode_reply(answer(postcard::from_bytes(body).map_err(invalid_call::<C>)?).await)
 }
 
-pub(super) fn invalid_call<C: Call>(error: postcard::Error) -> Failure {
+pub(super) fn invalid_call<C: Call>(error: impl std::error::Error) -> Failure {
     Failure::new(Code::BadRequest, format!("the call \"{}\" is invalid: {error}", C::NAME))
 }
 
 pub(super) fn encode_reply<R: Serialize>(reply: Result<R, Failure>) -> Result<Vec<u8>, Failure> {
-    // Unlike `to_extend`, this copies a text at once. A reply may have 128 MiB, and this thread may send heartbeats.
-    postcard::to_stdvec(&reply.map_err(DetailedFailure::from)).map_err(|error| Failure::internal(error.to_string()))
+    postcard::to_vec(&reply.map_err(DetailedFailure::from)).map_err(|error| Failure::internal(error.to_string()))
 }
 
 /// Decodes what `serve` has encoded.

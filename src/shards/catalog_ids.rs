@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn trailing_field_is_compatible_in_both_directions() {
         let (old, new) =
-            (postcard::to_stdvec(&7_u64).unwrap(), postcard::to_stdvec(&(7_u64, Trailing(Some(9_u64)))).unwrap());
+            (postcard::to_vec(&7_u64).unwrap(), postcard::to_vec(&(7_u64, Trailing(Some(9_u64)))).unwrap());
         assert_eq!(postcard::from_bytes(&old), Ok((7_u64, Trailing::<u64>(None))));
         assert_eq!(postcard::from_bytes(&new), Ok((7_u64, Trailing(Some(9_u64)))));
         assert_eq!(postcard::from_bytes(&new), Ok(7_u64));

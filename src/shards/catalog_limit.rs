@@ -1,6 +1,5 @@
 //! Limits the size of the catalog. It travels in one message, and one that is too large for that would hold up revocations.
 
-use postcard::ser_flavors::Size;
 use serde::Serialize;
 use tokio::sync::MutexGuard;
 use tokio::time::{Instant, timeout_at};
@@ -15,7 +14,7 @@ const MAX_CATALOG_BYTES: usize = 8 << 20;
 const SMALL_WRITE_BYTES: usize = 512;
 
 fn encoded_size(value: &impl Serialize) -> usize {
-    postcard::serialize_with_flavor(value, Size::default()).unwrap_or_default()
+    postcard::serialized_size(value).unwrap_or_default()
 }
 
 /// By how many bytes a write may make the catalog larger.

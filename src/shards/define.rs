@@ -115,8 +115,7 @@ impl Shards {
         }
         .map_err(Refusal::from)?;
         let update = SchemaUpdate { steps, answer: key.map(|key| (key.clone(), effect.clone())), by };
-        let update =
-            postcard::to_extend(&update, Vec::new()).map_err(|error| Failure::internal(error.to_string()))?.into();
+        let update = postcard::to_vec(&update).map_err(|error| Failure::internal(error.to_string()))?.into();
         let revision = self.call(MAIN, &Define { name: name.into(), action, epoch, update }, deadline).await?;
         Ok(Applied { revision, effect })
     }

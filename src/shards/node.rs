@@ -299,7 +299,7 @@ impl Shards {
         self.links.check_room()?;
         let silent = |why| Failure::new(Code::NoLeader, format!("shard {} at {} {why}", node.shard, node.address));
         let connection = self.links.open(node).await.map_err(silent)?;
-        let body = postcard::to_extend(call, Vec::new()).map_err(invalid_call::<C>)?;
+        let body = postcard::to_vec(call).map_err(invalid_call::<C>)?;
         let head = Head::call(C::NAME, deadline.saturating_duration_since(Instant::now())).in_database(database);
         self.send_with_head(connection, head, body.into(), deadline).await
     }
@@ -310,7 +310,7 @@ impl Shards {
         call: &C,
         deadline: Instant,
     ) -> Result<C::Reply, Failure> {
-        let body = postcard::to_extend(call, Vec::new()).map_err(invalid_call::<C>)?;
+        let body = postcard::to_vec(call).map_err(invalid_call::<C>)?;
         self.send_call(connection, C::NAME, body.into(), deadline).await
     }
 

@@ -4,7 +4,7 @@
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 /// Calls `target` with the seeds and with some thousand random alterations of them.
 pub fn altered(seeds: &[Vec<u8>], target: impl FnMut(&[u8])) {

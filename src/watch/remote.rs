@@ -226,7 +226,7 @@ fn encode_batch(view: &View, calls: Vec<(ReadReady, Instant)>) -> Result<BatchRe
     let mut calls: Vec<_> = calls.into_iter().enumerate().collect();
     calls.sort_by_key(|(_, (_, deadline))| *deadline);
     for (index, (ReadReady { read }, _)) in calls {
-        let reply = match postcard::to_extend(&read, Vec::new()).map(|key| encoded.entry(key)) {
+        let reply = match postcard::to_vec(&read).map(|key| encoded.entry(key)) {
             Ok(Entry::Occupied(known)) => Result::clone(known.get()),
             Ok(Entry::Vacant(new)) => new.insert(read_view(view, read)?).clone(),
             Err(error) => Err(Failure::internal(error.to_string())),

@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
 
 use rand::rngs::StdRng;
-use rand::{RngCore as _, SeedableRng as _};
+use rand::{Rng as _, SeedableRng as _};
 
 thread_local! {
     /// The random generator of this thread's simulation, if there is one.
@@ -72,7 +72,7 @@ pub fn time_uuids(now_ms: u64) -> impl Fn() -> String {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Chance;
 
-impl rand_core::TryRng for Chance {
+impl rand::TryRng for Chance {
     type Error = Infallible;
 
     fn try_next_u32(&mut self) -> Result<u32, Infallible> {

@@ -135,7 +135,7 @@ impl Archiver {
                 .iter()
                 .any(|period| (period["from_revision"].as_u64()..=period["to_revision"].as_u64()).contains(&revision))
         });
-        let chosen: Vec<_> = backups.choose_multiple(&mut rand::rng(), count).chain(&last).collect();
+        let chosen: Vec<_> = backups.sample(&mut rand::rng(), count).chain(&last).collect();
         remark(&format!("comparing {} moments of {} periods with their backups", chosen.len(), periods.len()));
         for (database, backup) in chosen {
             let (revision, expected) = contents(backup);

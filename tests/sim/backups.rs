@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ddb_backup::{Held, Reader};
 use ddb_model::{BackupHeader, Value};
-use rand::Rng as _;
+use rand::RngExt as _;
 use serde_json::json;
 
 use crate::asker::{Asker, Sent, Told};

@@ -13,7 +13,7 @@ use ddb_disk::Disk as _;
 use ddb_model::{AccessStep, Actor, Code, ColumnSpec, DEFAULT_DATABASE, DatabaseId, DatabaseStep, User, Value, Write};
 use ddb_replication::Group;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use tokio::time::{Instant, sleep};
 
 use crate::scene::{Scene, ask, play_seed};

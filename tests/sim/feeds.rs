@@ -1,7 +1,7 @@
 //! Checks change feeds after all faults are over: all nodes send the same changes in order, also to a reader that
 //! continues at another node.
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use serde_json::{Value, json};
 
 use crate::asker::{Asker, Sent, Told};

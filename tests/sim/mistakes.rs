@@ -5,7 +5,7 @@ use std::sync::mpsc::Sender;
 use std::time::Duration;
 
 use ddb_disk::SimDisk;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use serde_json::{Value, json};
@@ -160,7 +160,7 @@ async fn await_status(node: u64, what: &str, holds: impl Fn(&Value) -> bool) -> 
 /// Stops as many nodes as the status says may fail, requires a write, and starts them again.
 async fn check_tolerance(asked: u64, rng: &mut StdRng, faults: &Sender<Fault>) -> Checked {
     let status = Network(3).get(asked, "/v1/status".into()).await?.json;
-    let stopped = (1..=3).choose_multiple(rng, status["tolerates"].as_u64().unwrap() as usize);
+    let stopped = (1..=3).sample(rng, status["tolerates"].as_u64().unwrap() as usize);
     stopped.iter().for_each(|node| faults.send(Fault::PowerOff(*node)).unwrap());
     let write = Request::new("PUT", "/v1/tables/t/rows/tolerated").json(json!({"data": {"v": 1}}));
     let written = timeout(SERVES_AGAIN, Network(3).retry(asked, &write)).await;

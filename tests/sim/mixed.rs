@@ -10,7 +10,7 @@ use ddb_disk::SimDisk;
 use ddb_model::Thresholds;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::json;
 use tokio::time::{Instant, timeout};
 use turmoil::Sim;

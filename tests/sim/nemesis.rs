@@ -12,7 +12,7 @@ use std::time::Duration;
 use ddb_disk::SimDisk;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use turmoil::Sim;
 
 use crate::log::Said;

@@ -9,7 +9,7 @@ use ddb_disk::Disk;
 use ddb_model::OLDEST_EDITION;
 use ddb_testing::fixtures::read;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 

@@ -5,7 +5,7 @@
 
 use std::rc::Rc;
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use serde_json::{Value, json};
 use tokio::time::{Duration, Instant, sleep};
 

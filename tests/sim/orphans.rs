@@ -1,6 +1,6 @@
 //! Foreign keys under faults: a parent is deleted while a child is added, and no child is ever without its parent.
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use serde_json::json;
 
 use crate::asker::{Asker, Sent, Told};

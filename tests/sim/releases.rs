@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ddb_model::NEWEST_EDITION;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::world::Shared;
 

@@ -8,7 +8,7 @@ use ddb_model::{Answer, Write};
 use ddb_replication::Replay;
 use ddb_store::{Store, View};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::workload::Checked;
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use serde_json::{Value, json};
@@ -231,7 +231,7 @@ pub(crate) async fn move_tables(ledger: Rc<Ledger>, mut rng: StdRng) -> Checked 
     while !ledger.is_over.get() {
         let count = rng.random_range(1..=TABLES.len());
         let shards: Vec<u64> = (0..*[1, 1, 2, 4].choose(&mut rng).unwrap()).map(|_| rng.random_range(0..3)).collect();
-        let body = json!({"tables": TABLES.choose_multiple(&mut rng, count).collect::<Vec<_>>(), "shards": shards});
+        let body = json!({"tables": TABLES.sample(&mut rng, count).collect::<Vec<_>>(), "shards": shards});
         let request = match rng.random_range(0..12) {
             0 => Request::new("DELETE", "/v1/move"),
             _ => Request::new("POST", "/v1/move?yes=true&timeout=800ms").json(body),

@@ -7,7 +7,7 @@ use ddb_model::Thresholds;
 use ddb_protocol::digest_text;
 use ddb_secrets::{digest_of, new_token};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use crate::http::{log_in, log_out};

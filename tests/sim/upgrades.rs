@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use ddb_model::NEWEST_EDITION;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::seq::IteratorRandom as _;
 use serde_json::json;
 use tokio::time::Instant;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::create_table::create_table;
 use super::generator::{GENERATED_IDS, Generator, KINDS, Kind, Operation, RENAME_TABLE, Scope};

@@ -5,7 +5,7 @@
 
 use ddb_protocol::digest_text;
 use ddb_secrets::{digest_of, new_token};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use serde_json::{Value, json};

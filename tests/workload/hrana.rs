@@ -1,7 +1,7 @@
 //! A driver's connection over Hrana, behind a load balancer that sends each request to a random node.
 
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use super::table::{list, text};

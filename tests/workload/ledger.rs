@@ -3,7 +3,7 @@
 
 use futures::future::try_join_all;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use rusqlite::Connection;
 use serde_json::{Value, json};
 

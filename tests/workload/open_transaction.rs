@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use super::generator::Generator;
 use super::history::Command;

@@ -1,7 +1,7 @@
 //! Old orphans, beside which a foreign key still checks new writes and runs its actions (L7). They have tables of their own,
 //! and stay there, so that snapshots, backups, restores and replays meet them.
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use serde_json::json;
 
 use super::Checked;

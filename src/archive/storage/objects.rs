@@ -62,7 +62,7 @@ pub(crate) struct Compressed {
 
 impl Compressed {
     pub(crate) fn unpack(self) -> Result<Vec<u8>> {
-        lz4_flex::decompress_size_prepended(&self.bytes)
+        lz4_flex::block::decompress_size_prepended(&self.bytes)
             .map_err(|_| ArchiveError::Damaged(self.object.name(), "it is not LZ4"))
     }
 }
@@ -125,7 +125,7 @@ impl Archive {
     pub(crate) async fn put(&self, content: Content, data: &[u8]) -> Result<Object> {
         reclaim_before(data.len() as u64);
         let is_encrypted = content.is_data() && self.encrypts();
-        let mut bytes = if content.is_data() { lz4_flex::compress_prepend_size(data) } else { data.into() };
+        let mut bytes = if content.is_data() { lz4_flex::block::compress_prepend_size(data) } else { data.into() };
         if is_encrypted {
             bytes = self.keys.encrypt(&bytes).await?;
         }

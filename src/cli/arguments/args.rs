@@ -176,8 +176,6 @@ fn long_version() -> String {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory as _;
-
     use super::*;
 
     /// `command` and all its subcommands.

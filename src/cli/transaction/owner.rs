@@ -34,7 +34,7 @@ impl OwnedTransaction {
             tokio::time::sleep(KEEP_ALIVE_INTERVAL).await;
             let result = self.client.until(KEEP_ALIVE_TIMEOUT).keep_transaction_alive(&self.transaction.id).await;
             if result.is_err_and(|error| error.has_code(Code::TransactionLost)) {
-                return std::future::pending().await;
+                std::future::pending::<()>().await;
             }
         }
     }

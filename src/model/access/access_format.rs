@@ -134,7 +134,7 @@ mod tests {
     #[test]
     fn a_right_in_a_database_is_stored_as_a_role_that_nobody_has() {
         let right = Right::parse("shop/write:log_%").unwrap().remove(0);
-        let bytes = postcard::to_stdvec(&right).unwrap();
+        let bytes = postcard::to_vec(&right).unwrap();
         assert_eq!(bytes, b"\x04\x14#db:shop/write:log_%");
         assert_eq!(postcard::from_bytes::<Right>(&bytes).unwrap(), right);
     }
@@ -143,11 +143,11 @@ mod tests {
     fn a_token_has_the_bytes_of_release_0_2_and_keeps_its_parent() {
         let rights = BTreeSet::from([Right::Backup]);
         let token = Token { user: "u".into(), name: "n".into(), rights, expires_ms: 9, login: false, parent: None };
-        assert_eq!(postcard::to_stdvec(&token).unwrap(), [1, b'u', 1, b'n', 1, 2, 9, 0]);
+        assert_eq!(postcard::to_vec(&token).unwrap(), [1, b'u', 1, b'n', 1, 2, 9, 0]);
         let mut access = AccessControl::default();
         access.set_user("u", Some(Arc::default()));
         access.set_token([1; 32], Some(Arc::new(Token { parent: Some([0xa7; 32]), ..token })));
-        let bytes = postcard::to_stdvec(&access).unwrap();
+        let bytes = postcard::to_vec(&access).unwrap();
         assert_eq!(bytes[..8], [0, 0, 1, 1, b'u', 0, 0, 1]);
         assert_eq!(postcard::from_bytes::<AccessControl>(&bytes).unwrap(), access);
     }

@@ -39,8 +39,7 @@ fn unreadable(error: io::Error) -> Failure {
 impl GroupState {
     fn log_position(&self, index: u64) -> io::Result<LogPosition> {
         let entry = self.log.read(index, index, 0)?.pop();
-        let encoded =
-            entry.map(|entry| postcard::to_extend(&Encoded(&entry), Vec::new())).transpose().map_err(io_error)?;
+        let encoded = entry.map(|entry| postcard::to_vec(&Encoded(&entry))).transpose().map_err(io_error)?;
         let checksum =
             self.hashes.checksum_up_to(index).filter(|(known, _)| *known == index).map(|(_, checksum)| checksum);
         Ok(LogPosition { index, entry_crc: encoded.map(|bytes| crc32fast::hash(&bytes)), checksum })
@@ -52,7 +51,7 @@ impl GroupState {
             if entry.log_id.index != last + 1 {
                 break;
             }
-            (last, entries) = (last + 1, postcard::to_extend(&Encoded(&entry), entries).map_err(io_error)?);
+            (last, entries) = (last + 1, postcard::serialize_with_flavor(&Encoded(&entry), entries).map_err(io_error)?);
         }
         Ok(LogPage { after: self.log_position(after)?, last: self.log_position(last)?, entries: entries.into() })
     }

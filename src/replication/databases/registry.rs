@@ -33,7 +33,10 @@ impl Request {
             return self;
         }
         // Encoding into memory cannot fail, and a peer would refuse the empty request.
-        Request::InDatabase(id, postcard::to_extend(&self, Vec::with_capacity(self.size())).unwrap_or_default().into())
+        Request::InDatabase(
+            id,
+            postcard::serialize_with_flavor(&self, Vec::with_capacity(self.size())).unwrap_or_default().into(),
+        )
     }
 }
 

@@ -320,7 +320,7 @@ fn hashed_writes(apply: &mut impl FnMut(Write) -> View) {
         ("b", DefineAction::Drop, Vec::new(), [false, false]),
     ] {
         let answer = Some((IdempotencyKey { key: format!("define-{epoch}"), digest: 1 }, Effect::Built));
-        let update = postcard::to_stdvec(&SchemaUpdate { steps, answer, by: None }).unwrap().into();
+        let update = postcard::to_vec(&SchemaUpdate { steps, answer, by: None }).unwrap().into();
         let job = apply(change(MapChange::Define { name: name.into(), action, epoch, update })).revision();
         let closed = apply(change(MapChange::Advance { job, attempt: 0, step: MoveStep::Close }));
         if closed.shard().unwrap().map.moves[&job].kind != MoveKind::Alter {

@@ -282,7 +282,7 @@ pub(super) fn encode_with_crc<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
 pub(super) fn seal_of<T: Serialize>(value: &T, size: usize) -> io::Result<Vec<u8>> {
     let mut room = Vec::with_capacity(4 + size);
     room.extend_from_slice(&[0; 4]);
-    let mut bytes = postcard::to_extend(value, room).map_err(io_error)?;
+    let mut bytes = postcard::serialize_with_flavor(value, room).map_err(io_error)?;
     let crc = crc32fast::hash(&bytes[4..]);
     bytes[..4].copy_from_slice(&crc.to_le_bytes());
     Ok(bytes)

@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use super::handshake::OLDEST_PROTOCOL;
 use crate::locks::{HoldScope, HoldStep, LockRequest, LockState};
 use crate::members::Invitation;
-use crate::raft::{Answers, AppendResponse, Batch, TypeConfig, Vote, encoding, entry_size};
+use crate::raft::{Answers, AppendResponse, Batch, EncodeError, TypeConfig, Vote, encoding, entry_size};
 use ddb_model::{Applied, DatabaseId, Failure, NodeDigest, NodeStatus, Position, StoredFailure};
 
 /// The largest frame that is accepted.
@@ -252,16 +252,16 @@ impl Request {
 }
 
 /// Encodes one small frame.
-pub(crate) fn encode<T: Serialize>(id: u64, message: &T) -> Result<Bytes, postcard::Error> {
+pub(crate) fn encode<T: Serialize>(id: u64, message: &T) -> Result<Bytes, EncodeError> {
     encode_sized(id, message, SMALL_FRAME)
 }
 
 /// Encodes a frame of about `size` bytes.
-pub(crate) fn encode_sized<T: Serialize>(id: u64, message: &T, size: usize) -> Result<Bytes, postcard::Error> {
+pub(crate) fn encode_sized<T: Serialize>(id: u64, message: &T, size: usize) -> Result<Bytes, EncodeError> {
     let mut out = Vec::with_capacity(size);
     out.put_u32_le(0);
     out.put_u64_le(id);
-    let mut out = postcard::to_extend(message, out)?;
+    let mut out = postcard::serialize_with_flavor(message, out)?;
     let length = (out.len() - 4) as u32;
     out[..4].copy_from_slice(&length.to_le_bytes());
     Ok(out.into())

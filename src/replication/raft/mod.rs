@@ -12,6 +12,6 @@ pub(crate) use snapshot::{
     Checkpointer, Snapshot, SnapshotData, applied_index, install, read_marks, received_snapshot, snapshot_of,
 };
 pub(crate) use types::{
-    Entry, Item, LogId, Membership, Raft, RaftInstant, RaftMetrics, RaftState, SnapshotMeta, TypeConfig, Vote,
-    entry_size, is_newer,
+    DecodeError, EncodeError, Entry, Item, LogId, Membership, Raft, RaftInstant, RaftMetrics, RaftState, SnapshotMeta,
+    TypeConfig, Vote, entry_size, is_newer, unknown_variant,
 };

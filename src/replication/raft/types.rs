@@ -1,14 +1,21 @@
 //! The types for openraft, and the batch of writes in a log entry.
 
+use std::convert::Infallible;
 use std::fmt;
 
 use bytes::{Buf, BufMut, Bytes};
 use openraft::EntryPayload;
+use postcard::{DeserializerError, SerializerError, UnexpectedEnd};
 use serde::{Deserialize, Serialize};
 
 use ddb_model::{
     Actor, Answer, DEFAULT_DATABASE_ID, DatabaseId, IdempotencyKey, NEWEST_EDITION, Proposal, Write, WriteBudget,
 };
+
+pub(crate) type EncodeError = SerializerError<Infallible, Infallible>;
+pub(crate) type DecodeError = DeserializerError<UnexpectedEnd, Infallible>;
+
+const TRUNCATED: DecodeError = DecodeError::Decode(postcard::DecodeError::Pop(UnexpectedEnd));
 
 openraft::declare_raft_types!(
     /// The types of a group's Raft.
@@ -74,7 +81,7 @@ impl Item {
     pub(crate) fn encode_write(
         actor: &Actor,
         proposal: (&Write, Option<&IdempotencyKey>, u64),
-    ) -> Result<Bytes, postcard::Error> {
+    ) -> Result<Bytes, EncodeError> {
         // A variant is encoded as its position, followed by its fields.
         const WRITE: u32 = 0;
         const WRITE_BY: u32 = 2;
@@ -94,15 +101,15 @@ impl Item {
     }
 
     /// The item's encoding in a batch.
-    pub(crate) fn encode(&self) -> Result<Bytes, postcard::Error> {
+    pub(crate) fn encode(&self) -> Result<Bytes, EncodeError> {
         with_length(self)
     }
 }
 
-fn with_length(item: &impl Serialize) -> Result<Bytes, postcard::Error> {
+fn with_length(item: &impl Serialize) -> Result<Bytes, EncodeError> {
     let mut out = Vec::with_capacity(256);
     out.put_u32_le(0);
-    let mut out = postcard::to_extend(item, out)?;
+    let mut out = postcard::serialize_with_flavor(item, out)?;
     let length = (out.len() - 4) as u32;
     out[..4].copy_from_slice(&length.to_le_bytes());
     Ok(out.into())
@@ -132,25 +139,27 @@ fn begins_with_first(write: &[u8]) -> bool {
 }
 
 /// Decodes an item. Raising the edition to an unknown one is treated like an unknown write.
-fn decode(item: &[u8]) -> Result<Item, postcard::Error> {
+fn decode(item: &[u8]) -> Result<Item, DecodeError> {
     let item: Item = postcard::from_bytes(item)?;
     match item.proposal() {
-        Some(Proposal { write: Write::RaiseEdition { to }, .. }) if *to > NEWEST_EDITION => {
-            Err(postcard::Error::SerdeDeCustom)
-        }
+        Some(Proposal { write: Write::RaiseEdition { to }, .. }) if *to > NEWEST_EDITION => Err(unknown_variant()),
         _ => Ok(item),
     }
 }
 
 /// Whether this error, on data with a valid checksum, means that a newer release wrote it.
-pub(crate) fn is_newer(error: &postcard::Error) -> bool {
-    // An unknown variant.
-    *error == postcard::Error::SerdeDeCustom
+pub(crate) fn is_newer(error: &DecodeError) -> bool {
+    matches!(error, DecodeError::Custom(_))
+}
+
+/// The error of a value that only a newer release knows.
+pub(crate) fn unknown_variant() -> DecodeError {
+    serde::de::Error::custom("unknown variant")
 }
 
 impl Batch {
     /// Decodes the items, in order.
-    pub(crate) fn items(&self) -> impl Iterator<Item = Result<Item, postcard::Error>> + '_ {
+    pub(crate) fn items(&self) -> impl Iterator<Item = Result<Item, DecodeError>> + '_ {
         self.encoded().map(|item| item.and_then(decode))
     }
 
@@ -171,7 +180,7 @@ impl Batch {
         self.items().flatten().all(|item| item.proposal().is_none_or(|proposal| proposal.write.needs() <= edition))
     }
 
-    fn encoded(&self) -> impl Iterator<Item = Result<&[u8], postcard::Error>> + '_ {
+    fn encoded(&self) -> impl Iterator<Item = Result<&[u8], DecodeError>> + '_ {
         let mut rest = &self.items[..];
         std::iter::from_fn(move || {
             if rest.is_empty() {
@@ -179,12 +188,12 @@ impl Batch {
             }
             if rest.len() < 4 {
                 rest = &[];
-                return Some(Err(postcard::Error::DeserializeUnexpectedEnd));
+                return Some(Err(TRUNCATED));
             }
             let length = rest.get_u32_le() as usize;
             let Some((item, after)) = rest.split_at_checked(length) else {
                 rest = &[];
-                return Some(Err(postcard::Error::DeserializeUnexpectedEnd));
+                return Some(Err(TRUNCATED));
             };
             rest = after;
             Some(Ok(item))

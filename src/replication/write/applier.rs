@@ -22,8 +22,8 @@ use crate::directory::DiskSpace;
 use crate::log::{LogStore, io_error};
 use crate::raft::encoding::Encoded;
 use crate::raft::{
-    Answers, Checkpointer, Item, LogId, Membership, Snapshot, SnapshotData, SnapshotMeta, TypeConfig, install,
-    is_newer, read_marks, snapshot_of,
+    Answers, Checkpointer, DecodeError, Item, LogId, Membership, Snapshot, SnapshotData, SnapshotMeta, TypeConfig,
+    install, is_newer, read_marks, snapshot_of, unknown_variant,
 };
 use ddb_disk::{fail_point, try_nonblocking};
 use ddb_model::{Actor, Answer, Applied, DEFAULT_DATABASE_ID, DatabaseId, Effect, Proposal, WriteBudget};
@@ -184,7 +184,7 @@ impl Applier {
                 membership = Some(serde_json::to_vec(&Encoded(&stored)).map_err(io_error)?);
             }
             EntryPayload::Normal(batch) if self.plays.is_some_and(|edition| !batch.is_known_in(edition)) => {
-                return Err(unread(&entry.log_id, &postcard::Error::SerdeDeCustom));
+                return Err(unread(&entry.log_id, &unknown_variant()));
             }
             EntryPayload::Normal(batch) => {
                 (bytes, budget) = (batch.items.len(), batch.budget);
@@ -243,7 +243,7 @@ impl Applier {
         entries: &[PendingEntry],
         memory: BatchMemory,
     ) -> io::Result<impl Fn() -> io::Result<Option<Outcomes>> + use<>> {
-        let applied = entries.last().map(|last| postcard::to_extend(&Encoded(&last.log_id), Vec::new()));
+        let applied = entries.last().map(|last| postcard::to_vec(&Encoded(&last.log_id)));
         let applied = applied.transpose().map_err(io_error)?;
         let marks =
             RaftMetadata { applied, membership: entries.iter().rev().find_map(|entry| entry.membership.clone()) };
@@ -436,7 +436,7 @@ fn is_shortage(error: &io::Error) -> bool {
 }
 
 /// The error if the items of a committed entry cannot be decoded.
-fn unread(entry: &LogId, error: &postcard::Error) -> io::Error {
+fn unread(entry: &LogId, error: &DecodeError) -> io::Error {
     let index = entry.index;
     io_error(if is_newer(error) {
         StoreError::newer("the log", format!("entry {index} has a write of an unknown kind"))

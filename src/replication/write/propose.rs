@@ -12,7 +12,7 @@ use crate::directory::SpaceLeft;
 use crate::group::{Group, LEADER_CHECK_INTERVAL, LEADER_WAIT};
 use crate::locks::{HoldScope, is_holder, is_lock_holder};
 use crate::peer::Refusal;
-use crate::raft::Item;
+use crate::raft::{EncodeError, Item};
 use ddb_disk::fail_point;
 use ddb_model::{Actor, Answer, Code, Failure, IdempotencyKey, OLDEST_EDITION, Reason, ShardStep, Write, WriteOutcome};
 use ddb_mutants::{Mutant, on};
@@ -85,7 +85,7 @@ impl Group {
 
     async fn propose_encoded(
         &self,
-        item: postcard::Result<Bytes>,
+        item: Result<Bytes, EncodeError>,
         gated: Option<&HoldScope>,
         repeatable: bool,
         deadline: Instant,

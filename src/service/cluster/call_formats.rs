@@ -17,11 +17,11 @@ use crate::sql::{GetUsage, ListSchemas};
 use crate::transactions::ExecuteSql;
 
 fn hex(message: &impl serde::Serialize) -> String {
-    postcard::to_stdvec(message).unwrap().iter().map(|byte| format!("{byte:02x}")).collect()
+    postcard::to_vec(message).unwrap().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn line<C: Call>(call: &C, reply: &C::Reply) -> String {
-    let decoded: C::Reply = postcard::from_bytes(&postcard::to_stdvec(reply).unwrap()).unwrap();
+    let decoded: C::Reply = postcard::from_bytes(&postcard::to_vec(reply).unwrap()).unwrap();
     assert_eq!(hex(&decoded), hex(reply));
     format!("{} {} {}\n", C::NAME, hex(call), hex(reply))
 }

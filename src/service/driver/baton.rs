@@ -74,7 +74,7 @@ impl Baton {
     }
 
     pub(super) fn encode(&self, scope: &str) -> String {
-        let mut bytes = postcard::to_extend(&(VERSION, self), Vec::new()).unwrap_or_default();
+        let mut bytes = postcard::to_vec(&(VERSION, self)).unwrap_or_default();
         // Whole groups of three bytes need no padding in base64.
         bytes.resize((bytes.len() + 8).next_multiple_of(3) - 8, 0);
         bytes.extend(checksum(&bytes, scope));

@@ -103,10 +103,7 @@ impl PartRows {
         chunk.examined = std::mem::take(&mut self.rows.examined);
         chunk.warning = Trailing(self.checked.warning());
         self.chunk_rows = self.chunk_rows.saturating_mul(2);
-        Ok((
-            postcard::to_extend(&chunk, Vec::new()).map_err(|error| Failure::internal(error.to_string()))?,
-            chunk.is_last,
-        ))
+        Ok((postcard::to_vec(&chunk).map_err(|error| Failure::internal(error.to_string()))?, chunk.is_last))
     }
 }
 
@@ -206,7 +203,7 @@ mod tests {
         assert!(search.times.0.is_none());
 
         search.times = times();
-        assert_eq!(postcard::to_stdvec(&search).unwrap(), protocol_8);
+        assert_eq!(postcard::to_vec(&search).unwrap(), protocol_8);
         assert_eq!(postcard::from_bytes::<PartSearch>(&protocol_8).unwrap().times, times());
     }
 
@@ -220,7 +217,7 @@ mod tests {
 
         found.warning = Trailing(Some("w".into()));
         found.times = times();
-        assert_eq!(postcard::to_stdvec(&found).unwrap(), protocol_8);
+        assert_eq!(postcard::to_vec(&found).unwrap(), protocol_8);
         assert_eq!(postcard::from_bytes::<Found>(&protocol_8).unwrap().times, times());
     }
 }

@@ -127,6 +127,6 @@ mod tests {
         assert_eq!((chunk.examined, chunk.counted, chunk.is_last, &chunk.warning), (7, 2, true, &Trailing(None)));
 
         chunk.warning = Trailing(Some("w".into()));
-        assert_eq!(postcard::to_stdvec(&chunk).unwrap(), protocol_9);
+        assert_eq!(postcard::to_vec(&chunk).unwrap(), protocol_9);
     }
 }

@@ -116,7 +116,7 @@ impl Session {
     ) -> Option<Result<Committed, Failure>> {
         self.can_call_with(&*TableReferences::of(&query.text).ok()?, options.key.is_some()).then_some(())?;
         let permit = self.service.node.delegation_permits.clone().try_acquire_owned().ok()?;
-        let request = postcard::to_extend(&self.sql_call(query, context, options), Vec::new()).ok()?;
+        let request = postcard::to_vec(&self.sql_call(query, context, options)).ok()?;
         let reply = self.group().delegate(request.into(), permit, options.deadline + GRACE);
         match self.trace.measure(Wait::Write, reply).await {
             Ok(reply) => match decode_reply(&reply) {

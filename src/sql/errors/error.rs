@@ -42,6 +42,7 @@ pub(crate) fn said(error: &Error) -> (String, Option<Location>) {
             (msg.clone(), place)
         }
         Error::SqliteFailure(_, Some(message)) => (message.clone(), None),
+        Error::Empty => ("there is no SELECT in it".into(), None),
         Error::MultipleStatement => ("there is more than one statement".into(), None),
         other => (other.to_string(), None),
     }

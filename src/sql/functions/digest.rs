@@ -15,12 +15,12 @@ pub(super) const NAMES: [&str; 6] = ["md5", "sha1", "sha224", "sha256", "sha384"
 pub(super) fn register(connection: &Connection, name: &'static str, builtins: Arc<Builtins>) -> Result<()> {
     connection.create_scalar_function(name, 1, PURE, move |context| {
         Ok(builtins.text(context.get_raw(0))?.map(|bytes| match name {
-            "md5" => format!("{:x}", Md5::digest(bytes)),
-            "sha1" => format!("{:x}", Sha1::digest(bytes)),
-            "sha224" => format!("{:x}", Sha224::digest(bytes)),
-            "sha256" => format!("{:x}", Sha256::digest(bytes)),
-            "sha384" => format!("{:x}", Sha384::digest(bytes)),
-            _ => format!("{:x}", Sha512::digest(bytes)),
+            "md5" => hex::encode(Md5::digest(bytes)),
+            "sha1" => hex::encode(Sha1::digest(bytes)),
+            "sha224" => hex::encode(Sha224::digest(bytes)),
+            "sha256" => hex::encode(Sha256::digest(bytes)),
+            "sha384" => hex::encode(Sha384::digest(bytes)),
+            _ => hex::encode(Sha512::digest(bytes)),
         }))
     })
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::query::{Collected, LONG, NOW_MS, ask, ask_within, oracle, run, same};
 use crate::transaction::{Tables, shown};
@@ -269,7 +269,7 @@ impl Generator {
     }
 
     fn indexes(&mut self) -> String {
-        let chosen = INDEXES.choose_multiple(&mut self.rng, 7).zip(0..);
+        let chosen = INDEXES.sample(&mut self.rng, 7).zip(0..);
         chosen.map(|(index, number)| format!("CREATE INDEX i{number} ON t {index};")).collect()
     }
 

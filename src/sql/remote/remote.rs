@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use postcard::ser_flavors::Size;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -268,7 +267,7 @@ impl Remote {
             RowsToRead::Index(place, ranges) => (RowIdPlan::Scan, Some((table.indexes[place].id, ranges))),
         };
         let mut request = Fetch { rows, index, tests: tests.into(), columns: plan.columns.clone(), search: None };
-        if postcard::serialize_with_flavor(&request, Size::default()).is_ok_and(|bytes| bytes > MAX_FETCH_BYTES) {
+        if postcard::serialized_size(&request).is_ok_and(|bytes| bytes > MAX_FETCH_BYTES) {
             // SQLite tests the rows anyway.
             (request.rows, request.index, request.tests) = (RowIdPlan::Scan, None, Vec::new());
         }
@@ -287,8 +286,7 @@ impl Remote {
         let mut usage = self.usage.lock();
         *usage.entry(table.id).or_default().selectivities.entry(column).or_insert_with(|| {
             let rows = self.tables.fetch(table, Fetch::scan(vec![column]), budget.empty()).ok()?.take(SAMPLE_ROWS);
-            let hashes =
-                rows.map(|row| Some(xxh3_64(&postcard::to_extend(&row.ok()?.1.values[column], Vec::new()).ok()?)));
+            let hashes = rows.map(|row| Some(xxh3_64(&postcard::to_vec(&row.ok()?.1.values[column]).ok()?)));
             Some(1.0 / hashes.collect::<Option<HashSet<u64>>>()?.len().max(1) as f64)
         })
     }

@@ -3,6 +3,8 @@
 //! They are encoded as in the log, each after a header with its length and its `Kind`. So most go into the pieces of the
 //! transaction as they are.
 
+use std::fmt::Display;
+
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -56,7 +58,7 @@ pub(super) struct EncodedSteps {
     buffer: Vec<u8>,
 }
 
-fn broken(error: postcard::Error) -> Failure {
+fn broken(error: impl Display) -> Failure {
     Failure::internal(format!("a step of the transaction is invalid: {error}"))
 }
 
@@ -65,16 +67,15 @@ fn decode(step: &[u8]) -> Result<Write, Failure> {
 }
 
 /// Removes the first step from `bytes`.
-fn take_step<'c>(bytes: &mut &'c [u8]) -> postcard::Result<(Kind, &'c [u8])> {
-    let (header, rest) = postcard::take_from_bytes::<usize>(std::mem::take(bytes))?;
-    let (step, rest) =
-        rest.split_at_checked(header / Kind::ALL.len()).ok_or(postcard::Error::DeserializeUnexpectedEnd)?;
+fn take_step<'c>(bytes: &mut &'c [u8]) -> Result<(Kind, &'c [u8]), Failure> {
+    let (header, rest) = postcard::take_from_bytes::<usize>(std::mem::take(bytes)).map_err(broken)?;
+    let (step, rest) = rest.split_at_checked(header / Kind::ALL.len()).ok_or_else(|| broken("it is truncated"))?;
     *bytes = rest;
     Ok((Kind::ALL[header % Kind::ALL.len()], step))
 }
 
 fn steps(mut bytes: &[u8]) -> impl Iterator<Item = Result<(Kind, &[u8]), Failure>> {
-    std::iter::from_fn(move || (!bytes.is_empty()).then(|| take_step(&mut bytes).map_err(broken)))
+    std::iter::from_fn(move || (!bytes.is_empty()).then(|| take_step(&mut bytes)))
 }
 
 /// `None` if the step is not for the log.
@@ -105,7 +106,7 @@ impl EncodedSteps {
 
     /// Appends a step, and returns its size.
     pub(super) fn push(&mut self, table: &str, step: &Write, is_temporary: bool) -> Result<usize, Failure> {
-        let mut encoded = postcard::to_extend(step, std::mem::take(&mut self.buffer)).map_err(broken)?;
+        let mut encoded = postcard::serialize_with_flavor(step, std::mem::take(&mut self.buffer)).map_err(broken)?;
         let kind = if is_temporary { Kind::Temporary } else { Kind::of(step) };
         let mut header = [0; 10];
         let header =

@@ -37,7 +37,7 @@ fn pack(context: &Context<'_>) -> Result<Vec<u8>> {
             ValueRef::Text(text) => Packed::Text(text),
             ValueRef::Blob(bytes) => Packed::Blob(bytes),
         };
-        postcard::to_extend(&value, bytes).map_err(|error| Error::UserFunctionError(error.into()))
+        postcard::serialize_with_flavor(&value, bytes).map_err(|error| Error::UserFunctionError(error.into()))
     })
 }
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use ordered_groups::Group;
-use rusqlite::fallible_iterator::FallibleIterator as _;
+use rusqlite::fallible_streaming_iterator::FallibleStreamingIterator as _;
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::vtab::{Context, Filters, VTabCursor, sqlite3_vtab_cursor};
 use rusqlite::{Error, Result, ffi};
@@ -357,7 +357,7 @@ fn sought_values(plan: &ReadPlan, given: &Filters<'_>, memory: &mut Reservation)
     }
     for (at, _) in plan.bounds.iter().enumerate().filter(|(_, (_, sign))| *sign == Sign::AnyOf) {
         let (mut list, mut rest) = (Vec::new(), given.in_values(plan.arguments[at])?);
-        while let Some(own) = rest.next()? {
+        while let Some(own) = rest.next()?.map(ValueRef::from) {
             if !fits(size(own)) {
                 return unknown();
             }

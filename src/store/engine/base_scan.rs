@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use redb::Range;
+use redb::OwnedRange;
 
 use super::database::{ReadTransaction, check, unchecked};
 use super::page_cursor::PageCursor;
@@ -21,7 +21,7 @@ pub(crate) struct BaseScan {
     /// The cursor, from the first pair on.
     pages: Option<PageCursor>,
     /// In its place, if only redb can read the pairs.
-    range: Option<Range<'static, &'static [u8], &'static [u8]>>,
+    range: Option<OwnedRange<&'static [u8], &'static [u8]>>,
     /// A copy of the pair that redb has read last; the value is preceded by its checksum.
     key: Vec<u8>,
     stored: Vec<u8>,
@@ -60,7 +60,7 @@ impl BaseScan {
             let failed = |error| StoreError::redb(base.file(), error);
             let range = match range {
                 Some(range) => range,
-                None => range.insert(table.range::<&[u8]>(&from[..]..&to[..]).map_err(failed)?),
+                None => range.insert(table.range_owned(&from[..]..&to[..]).map_err(failed)?),
             };
             let next = if *backwards { range.next_back() } else { range.next() };
             let Some((found, value)) = next.transpose().map_err(failed)? else { return Ok(false) };

@@ -23,8 +23,8 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 use redb::{
-    ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata as _, StorageBackend, TableDefinition,
-    TableError, TableHandle as _,
+    CompactionMode, ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata as _, StorageBackend,
+    TableDefinition, TableError, TableHandle as _,
 };
 
 use super::base_scan::BaseScan;
@@ -171,7 +171,7 @@ impl Database {
         backend: Arc<dyn StorageBackend>,
         cache_bytes: usize,
     ) -> Result<Database, StoreError> {
-        let new = backend.len().map_err(|error| StoreError::io(file, error))? == 0;
+        let new = backend.len().map_err(|error| StoreError::io(file, error.into()))? == 0;
         let opened = open_database(file, WriteToken::new(&backend), cache_bytes)?;
         let disk = Database { file: file.into(), inode: None, backend, opened, readers_of_old_files: Vec::new() };
         if new {
@@ -213,7 +213,9 @@ impl Database {
         self.base()?.scan(&[keys::META], &[keys::END])?.try_for_each(|pair| pair.map(drop))?;
         self.opened.lease.begin().map_err(|error| StoreError::io(&self.file, error))?;
         if let Some(db) = Arc::get_mut(&mut self.opened).and_then(|opened| opened.db.as_mut()) {
-            guarded(&self.file, || db.compact().map_err(|error| StoreError::redb(&self.file, error)))?;
+            guarded(&self.file, || {
+                db.compact(CompactionMode::Balanced).map_err(|error| StoreError::redb(&self.file, error))
+            })?;
         }
         // Unlike redb's own commits, this one spares the next opening a repair.
         self.write(|_| Ok(()))

@@ -16,7 +16,7 @@ use std::io;
 use std::ops::Range;
 
 use parking_lot::{Mutex, MutexGuard};
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use ddb_disk::fail_point;
@@ -81,7 +81,7 @@ impl<B: StorageBackend> ChecksummedFile<B> {
     fn read_some(&self, at: u64, out: &mut [u8]) -> io::Result<()> {
         let there = self.inner.len()?.saturating_sub(at).min(out.len() as u64) as usize;
         out[there..].fill(0);
-        if there == 0 { Ok(()) } else { self.inner.read(at, &mut out[..there]) }
+        if there == 0 { Ok(()) } else { Ok(self.inner.read(at, &mut out[..there])?) }
     }
 
     /// Lets `with` read or change the checksum of a page.
@@ -117,16 +117,16 @@ impl<B: StorageBackend> ChecksummedFile<B> {
 }
 
 impl<B: StorageBackend> StorageBackend for ChecksummedFile<B> {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         let length = self.inner.len()?;
         if (1..=PAGE).contains(&length) {
             // An empty file would be initialized.
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "it is truncated"));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "it is truncated").into());
         }
         Ok(length / (GROUP + PAGE) * GROUP + (length % (GROUP + PAGE)).saturating_sub(PAGE))
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let mut done = 0;
         while done < out.len() {
             let at = offset + done as u64;
@@ -145,13 +145,13 @@ impl<B: StorageBackend> StorageBackend for ChecksummedFile<B> {
         Ok(())
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         self.inner.set_len(length.checked_sub(1).map_or(0, |last| place(last) + 1))?;
         self.sums().retain(|group, _| group * GROUP < length);
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let dirty: Vec<(u64, Sums)> =
             self.sums().iter().filter(|(_, sums)| sums.dirty).map(|(group, sums)| (*group, sums.clone())).collect();
         for (group, sums) in &dirty {
@@ -159,7 +159,7 @@ impl<B: StorageBackend> StorageBackend for ChecksummedFile<B> {
         }
         // Whatever the reason, including a lack of space: it is unknown what is on disk.
         fail_point("store-sync")
-            .and_then(|()| self.inner.sync_data())
+            .and_then(|()| Ok(self.inner.sync_data()?))
             .map_err(|e| io::Error::other(format!("a sync failed: {e}")))?;
         let mut sums = self.sums();
         for (group, written) in dirty {
@@ -170,7 +170,7 @@ impl<B: StorageBackend> StorageBackend for ChecksummedFile<B> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         fail_point("store-write")?;
         for (at, length) in parts(offset, data.len()) {
             let (number, from) = (at / PAGE, (at - offset) as usize);

@@ -138,7 +138,7 @@ impl PageTree {
 
     fn read(&self, extent: Range<u64>, mut buffer: BytesMut) -> io::Result<Bytes> {
         buffer.resize((extent.end - extent.start) as usize, 0);
-        let read = self.file.read(extent.start, &mut buffer);
+        let read = self.file.read(extent.start, &mut buffer).map_err(io::Error::from);
         // Only afterwards, as a page that has become a hole meanwhile looks damaged.
         if self.is_ended() { Err(io::Error::other(LocalLimit::OldView)) } else { read.map(|()| buffer.freeze()) }
     }
@@ -341,7 +341,8 @@ impl PageCursor {
 /// The file's header, with its two commits.
 fn read_head(file: &WriteToken) -> io::Result<[u8; 320]> {
     let mut head = [0; 320];
-    file.read(0, &mut head).map(|()| head)
+    file.read(0, &mut head)?;
+    Ok(head)
 }
 
 fn last_commit(head: &[u8; 320]) -> &[u8] {

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, MutexGuard};
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 /// The right of one database to write to a backend. Clones share it.
 #[derive(Clone, Debug)]
@@ -134,11 +134,11 @@ impl WriteToken {
 }
 
 impl StorageBackend for WriteToken {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.backend.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let read = self.backend.read(offset, out);
         if self.is_held() {
             for (at, data) in &*self.waiting() {
@@ -150,23 +150,25 @@ impl StorageBackend for WriteToken {
             }
         }
         // A later database may have changed the pages, or made them holes, which look damaged.
-        self.check_readable().and(read)
+        self.check_readable()?;
+        read
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.check_writable()?;
         // Happens only for a new file, or after a crash while it grew.
         self.begin()?;
         self.backend.set_len(len)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         // Also while writes are held: data that redb reads may be only in the page cache, and counts as durable from
         // now on.
-        self.check_writable().and_then(|()| self.backend.sync_data())
+        self.check_writable()?;
+        self.backend.sync_data()
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.check_writable()?;
         self.recent_writes().push(offset..offset + data.len() as u64);
         if self.is_held() {
@@ -174,8 +176,9 @@ impl StorageBackend for WriteToken {
             return Ok(());
         }
         self.rights.written_bytes.fetch_add(data.len() as u64, Ordering::Relaxed);
-        self.backend.write(offset, data).inspect_err(|error| {
+        self.backend.write(offset, data).map_err(io::Error::from).inspect_err(|error| {
             self.rights.failure.get_or_init(|| (error.kind(), error.to_string()));
-        })
+        })?;
+        Ok(())
     }
 }

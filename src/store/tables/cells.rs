@@ -160,7 +160,7 @@ pub fn write_value(value: ValueRef<'_>, out: &mut Vec<u8>) {
         ValueRef::Decimal(number) => {
             out.push(7);
             // Two integers always serialize.
-            out.extend(postcard::to_extend(&number, Vec::new()).unwrap_or_default());
+            out.extend(postcard::to_vec(&number).unwrap_or_default());
         }
     }
 }

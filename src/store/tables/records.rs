@@ -141,7 +141,7 @@ pub(crate) struct RowRecord {
 
 pub(crate) fn encode(file: &str, record: &impl Serialize) -> Result<Vec<u8>, StoreError> {
     let out = Vec::with_capacity(RECORD_BYTES);
-    postcard::to_extend(record, out)
+    postcard::serialize_with_flavor(record, out)
         .map_err(|error| StoreError::damaged(file, format!("cannot write a record: {error}")))
 }
 

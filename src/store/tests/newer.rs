@@ -62,7 +62,7 @@ fn a_store_of_an_edition_that_is_not_known_is_newer_and_stays_as_it_is() {
 fn a_snapshot_with_keys_of_a_newer_release_is_refused_as_such_at_once() {
     let store = Store::in_memory().unwrap();
     apply(&store, [create("t", &["v"])]);
-    let edition = postcard::to_allocvec(&(NEWEST_EDITION + 1)).unwrap();
+    let edition = postcard::to_vec(&(NEWEST_EDITION + 1)).unwrap();
     let pairs = [(keys::format(), &[4][..]), (keys::edition(), &edition), (vec![keys::END, 1], b"new")];
     for (key, value) in pairs {
         let mut frame = FrameWriter::new();

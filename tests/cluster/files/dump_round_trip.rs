@@ -5,7 +5,7 @@
 
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use rusqlite::Connection;
 use serde_json::{Value, json};
 
@@ -78,7 +78,7 @@ impl Generator<'_> {
 
     /// Creates a table over HTTP or by SQL, and returns its columns with their types.
     async fn columns(&mut self, table: &str) -> Vec<(&'static str, &'static str)> {
-        let mut names: Vec<&str> = COLUMNS.choose_multiple(&mut self.rng, 3).copied().collect();
+        let mut names: Vec<&str> = COLUMNS.sample(&mut self.rng, 3).copied().collect();
         names.push(self.pick(&["ID", "Id", "n"]));
         names.shuffle(&mut self.rng);
         let columns: Vec<_> = names.into_iter().map(|name| (name, self.pick(&TYPES))).collect();

@@ -5,7 +5,7 @@
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use crate::harness::Cluster;
@@ -109,7 +109,7 @@ impl Pair {
 
     fn filters(&mut self, least: usize) -> String {
         let count = self.rng.random_range(least..3);
-        FILTERS.choose_multiple(&mut self.rng, count).map(|filter| format!("&filter={filter}")).collect()
+        FILTERS.sample(&mut self.rng, count).map(|filter| format!("&filter={filter}")).collect()
     }
 
     fn cells(&mut self) -> (i64, Option<i64>, &'static str) {

@@ -10,7 +10,7 @@ use crate::scripts::at_home;
 use crate::terminal::Terminal;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::json;
 
 const BREAKS: &str = " \t\n\"'@><=;|&(:";

@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use clients::{Client, Load};
 use nemesis::{Nemesis, Victim};
 use rand::seq::SliceRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use requirements::Tally;
 use sandbox::Sandbox;
 use serde_json::json;

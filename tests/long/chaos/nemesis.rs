@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ddb_config::Config;
 use ddb_replication::Recovery;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rustix::process::Signal;

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use ddb_store::View;
 use futures::future::{join, join3};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use super::scenario::{Cluster, pass, run_in};

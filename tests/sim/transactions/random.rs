@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::{try_join, try_join_all};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::json;
 
 use super::scenario::pass;

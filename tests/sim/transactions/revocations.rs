@@ -2,7 +2,7 @@
 
 use futures::future::select;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::json;
 
 use super::failures::require_logins;

@@ -112,7 +112,7 @@ mod tests {
             for failure in
                 [refusal.worded(Edition::INITIAL), refusal.worded(Edition::NEWEST), Failure::unknown_path("/x")]
             {
-                let stored: Failure = postcard::from_bytes(&postcard::to_allocvec(&failure).unwrap()).unwrap();
+                let stored: Failure = postcard::from_bytes(&postcard::to_vec(&failure).unwrap()).unwrap();
                 assert!(failure.detail.is_some());
                 assert_eq!(
                     (&stored, stored.detail(), stored.position()),

@@ -61,7 +61,7 @@ impl Sample for Misfit {
 const FORMATS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/data/formats");
 
 fn hex(refusal: &Refusal) -> String {
-    postcard::to_allocvec(refusal).unwrap().iter().map(|byte| format!("{byte:02x}")).collect()
+    postcard::to_vec(refusal).unwrap().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// If this fails, add `was` to the reason: release 0.1 stores this text under idempotency keys.

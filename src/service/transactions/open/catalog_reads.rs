@@ -33,7 +33,7 @@ impl CatalogReads {
 
     pub(super) fn insert(&mut self, step: Step) -> Result<(), Failure> {
         debug_assert!(step.outcome.is_some() && matches!(step.request, Request::Execute(_)));
-        let encoded = postcard::to_extend(&step, Vec::new()).map_err(|error| Failure::internal(error.to_string()))?;
+        let encoded = postcard::to_vec(&step).map_err(|error| Failure::internal(error.to_string()))?;
         if self.steps.insert(xxh3_128(&encoded), step).is_none() {
             self.bytes += size_of::<Step>() + encoded.len();
         }

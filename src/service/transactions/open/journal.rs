@@ -28,7 +28,7 @@ impl Journal {
         if self.steps.is_empty() {
             self.savepoints = savepoints.to_vec();
         }
-        self.bytes += size_of::<Step>() + postcard::to_extend(&step, Vec::new()).map_or(MAX_BYTES, |bytes| bytes.len());
+        self.bytes += size_of::<Step>() + postcard::to_vec(&step).map_or(MAX_BYTES, |bytes| bytes.len());
         self.steps.push(step);
         if self.bytes > MAX_BYTES {
             self.close();
@@ -42,7 +42,7 @@ pub(super) fn is_transient(failure: &Failure) -> bool {
 }
 
 pub(super) fn digest_of(results: &TypedResults) -> Option<u128> {
-    postcard::to_extend(results, Vec::new()).ok().map(|bytes| xxh3_128(&bytes))
+    postcard::to_vec(results).ok().map(|bytes| xxh3_128(&bytes))
 }
 
 /// What the client learns from a statement; `None` if that is too large to compare.
@@ -76,7 +76,7 @@ mod tests {
         for line in include_str!("../../../../tests/data/formats/0.6/failed-steps.txt").lines() {
             let (pinned, name) = line.split_once(' ').unwrap();
             let outcome = outcome_of(&Err(Failure::new(Code::parse(name).unwrap(), "any message"))).unwrap();
-            let hex: String = postcard::to_stdvec(&outcome).unwrap().iter().map(|byte| format!("{byte:02x}")).collect();
+            let hex: String = postcard::to_vec(&outcome).unwrap().iter().map(|byte| format!("{byte:02x}")).collect();
             assert_eq!(hex, pinned, "{name}");
         }
     }

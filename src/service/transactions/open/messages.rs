@@ -145,8 +145,7 @@ pub(crate) struct Executed {
 
 /// A command's result as nodes send and compare it: one row, with the encoded effect and then the remarks.
 pub(super) fn encode_command(command: &CommandResult) -> Result<TypedResults, Failure> {
-    let effect =
-        postcard::to_extend(&command.effect, Vec::new()).map_err(|error| Failure::internal(error.to_string()))?;
+    let effect = postcard::to_vec(&command.effect).map_err(|error| Failure::internal(error.to_string()))?;
     let mut row = vec![Value::Bytes(effect)];
     row.extend(command.remarks.iter().cloned().map(Value::Text));
     Ok(TypedResults(vec![SqlResult { rows: vec![row], ..SqlResult::default() }]))
@@ -203,7 +202,7 @@ mod tests {
     #[test]
     fn command_result_keeps_its_form_between_nodes() {
         let effect = ddb_model::Effect::Scripted { answer: None, choice: 3 };
-        let row = vec![Value::Bytes(postcard::to_stdvec(&effect).unwrap()), Value::Text("remark".into())];
+        let row = vec![Value::Bytes(postcard::to_vec(&effect).unwrap()), Value::Text("remark".into())];
         let encoded =
             encode_command(&CommandResult { effect: effect.clone(), remarks: vec!["remark".into()] }).unwrap();
         assert_eq!(encoded.0, [SqlResult { rows: vec![row], ..SqlResult::default() }]);
@@ -223,9 +222,9 @@ mod tests {
             began_with_savepoint: true,
             steps: vec![Step { request: Request::Release("s".into()), context, now_ms: Some(9), outcome: Some(Ok(7)) }],
         });
-        let context = postcard::to_stdvec(&context).unwrap();
+        let context = postcard::to_vec(&context).unwrap();
         let body = [&[2, 1, 1, b't', 0, 1, 1, b's', 1, 1, 4, 1, b's'][..], &context, &[1, 9, 1, 0, 7]].concat();
-        assert_eq!(postcard::to_stdvec(&Request::Replay(restart.clone())).unwrap(), [&[11][..], &body].concat());
-        assert_eq!(postcard::to_stdvec(&Reply::Restart(restart)).unwrap(), [&[5][..], &body].concat());
+        assert_eq!(postcard::to_vec(&Request::Replay(restart.clone())).unwrap(), [&[11][..], &body].concat());
+        assert_eq!(postcard::to_vec(&Reply::Restart(restart)).unwrap(), [&[5][..], &body].concat());
     }
 }

@@ -147,7 +147,7 @@ impl Entry {
     fn resize(&self, bytes: usize) -> Result<(), Failure> {
         let (before, limit) = (self.bytes.load(Relaxed), scaled(MAX_DRAFT_BYTES));
         let fits = |total: usize| Some(total - before + bytes).filter(|total| *total <= limit || bytes <= before);
-        if self.total_bytes.fetch_update(Relaxed, Relaxed, fits).is_err() {
+        if self.total_bytes.try_update(Relaxed, Relaxed, fits).is_err() {
             let message = format!("the open transactions of this node need more than {} MiB of memory", limit >> 20);
             return Err(Failure::new(if bytes > limit { Code::TooLarge } else { Code::Overloaded }, message));
         }

@@ -3,7 +3,7 @@
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use rusqlite::types::ValueRef;
 
 use super::harness::seeds;
@@ -201,7 +201,7 @@ fn mutated(texts: &[&str], variants: u64) -> Vec<String> {
         for text in texts {
             let mut characters = Vec::from_iter(text.chars());
             let (at, count) = (rng.random_range(0..characters.len()), rng.random_range(0..3));
-            characters.splice(at..=at, alphabet.choose_multiple(rng, count).copied());
+            characters.splice(at..=at, alphabet.sample(rng, count).copied());
             all.push(String::from_iter(characters));
         }
     }

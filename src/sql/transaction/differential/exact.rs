@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::database::{Outcome, run_in_transaction, run_on_view, sqlite_rows, without_parameters};
 use crate::{ExecutionContext, InteractiveTransaction, NewIds, QueryCancellation, SqlError, Statements, Transaction};

@@ -182,7 +182,7 @@ fn normalize(query: &Query, is_untyped: bool, outcome: Outcome) -> Outcome {
         }
     }
     if !query.is_ordered {
-        rows.sort_by_cached_key(|row| postcard::to_allocvec(row).unwrap());
+        rows.sort_by_cached_key(|row| postcard::to_vec(row).unwrap());
     }
     Ok(rows)
 }

@@ -1,7 +1,7 @@
 //! Checks, indexes and generated columns beside the same expressions in queries: floats as texts, and collations.
 
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::exact::check_script;
 use crate::transaction::Tables;

@@ -5,7 +5,7 @@
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 const TYPES: [&str; 6] = ["TEXT", "INT", "INT", "REAL", "NUMERIC", ""];
 const VALUES: [&str; 12] = ["1", "2", "3", "4", "5", "7", "'7'", "'007'", "'a'", "1.5", "x'00'", "NULL"];

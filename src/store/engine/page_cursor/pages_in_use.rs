@@ -101,6 +101,6 @@ impl PageTree {
     }
 
     fn file_length(&self) -> io::Result<u64> {
-        redb::StorageBackend::len(&self.file)
+        Ok(redb::StorageBackend::len(&self.file)?)
     }
 }

@@ -347,7 +347,7 @@ pub(super) fn writes() -> Vec<(&'static str, Vec<Vec<Proposal>>)> {
 #[test]
 #[ignore = "make format runs it"]
 fn saves_the_writes_of_all_scripts() {
-    std::fs::write(std::env::var("STORE_WRITES").unwrap(), postcard::to_stdvec(&writes()).unwrap()).unwrap();
+    std::fs::write(std::env::var("STORE_WRITES").unwrap(), postcard::to_vec(&writes()).unwrap()).unwrap();
 }
 
 macro_rules! scripts {

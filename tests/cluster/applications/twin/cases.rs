@@ -1,6 +1,6 @@
 //! Generates what a user types: an action, a column, and a value that is valid or mistyped.
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::spelling::Spelling::{

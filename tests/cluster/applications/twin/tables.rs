@@ -1,6 +1,6 @@
 //! The strict table, the same table as each application declares it, and their rows.
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::spelling::Spelling::{

@@ -1,6 +1,6 @@
 //! Random migrations. They draw from few names, so that names are often used again in another shard.
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 
@@ -68,7 +68,7 @@ pub(super) fn migration(rng: &mut StdRng, state: &State) -> String {
             _ => STEPS,
         };
         let mut step = templates.choose(rng).unwrap().replace("$n", name);
-        for (placeholder, table) in ["$t", "$u"].into_iter().zip(tables.choose_multiple(rng, 2)) {
+        for (placeholder, table) in ["$t", "$u"].into_iter().zip(tables.sample(rng, 2)) {
             step = step.replace(placeholder, table);
         }
         steps.push(step.replace("$i", &rng.random_range(1..=3_u8).to_string()));

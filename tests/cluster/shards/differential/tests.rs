@@ -5,7 +5,7 @@ use ddb_testing::schema_changes::{
     CHANGES, INVALID_CHANGES, RENAMES_UNDER_VIEWS, SCHEMA, TRIGGER_CHANGES, TRIGGER_SCHEMA,
 };
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::database::Mode;
 use super::generator;
