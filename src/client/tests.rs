@@ -149,7 +149,8 @@ async fn learned_address_is_asked_again_until_it_knows_the_cluster_id() {
 }
 
 /// The answer of a node to a request that it does not know.
-const UNKNOWN: &str = r#"{"error":{"code":"not_found","message":"there is nothing at /v1/upgrade"}}"#;
+const UNKNOWN: &str =
+    r#"{"error":{"code":"not_found","message":"there is nothing at /v1/upgrade","detail":{"kind":"unknown_path"}}}"#;
 
 #[tokio::test]
 async fn a_node_of_an_older_release_leaves_new_requests_to_others() {
@@ -178,7 +179,7 @@ async fn a_lost_write_is_sent_again_under_its_key() {
     let (lost, heads) = (lost.lock(), heads.lock());
     assert_eq!(key(&lost[0]), key(&heads[0]));
     assert_eq!(key(&heads[0]), key(&heads[1]));
-    assert!(heads[0].starts_with("POST /insert?timeout="), "{}", heads[0]);
+    assert!(heads[0].starts_with("POST /insert?convert=true&timeout="), "{}", heads[0]);
 }
 
 #[tokio::test]
