@@ -315,6 +315,7 @@ impl Catalog {
     /// Records that a row was added to a table, or removed from it.
     pub(crate) fn count(&mut self, table: &str, key: &RowKey, there: bool) {
         self.note(table);
+        debug_assert!(self.tables.contains_key(table), "a row of {table} has changed, which is not loaded");
         let Some(entry) = self.tables.get_mut(table) else { return };
         entry.rows = if there { entry.rows.saturating_add(1) } else { entry.rows.saturating_sub(1) };
         if let (Some(highest), true, Ok(id)) = (&mut entry.highest_id, there, key.0.as_slice().try_into()) {

@@ -238,7 +238,7 @@ impl WriteExecutor<'_, '_> {
                 (link.parent_values(key, values), after.map(|(key, values)| link.parent_values(key, values)));
             if link.parent_key(&old).is_some_and(|old| Some(old) != new.as_ref().and_then(|new| link.parent_key(new))) {
                 self.catalog.key_work.actions.push_back(ParentChange { link: link.clone(), old, new });
-            } else if link.parents.is_none() && new != Some(old) && self.needs_parent_key(link) {
+            } else if link.parents.is_none() && new != Some(old) && self.needs_parent_key(link)? {
                 self.catalog.key_work.check_children_later(link);
             }
         }
@@ -260,10 +260,11 @@ impl WriteExecutor<'_, '_> {
     }
 
     /// Whether a parent must not lose a row while it lacks the unique columns of a key, since no action would run.
-    fn needs_parent_key(&self, link: &Link) -> bool {
-        self.catalog.edition.tolerates_old_orphans()
+    fn needs_parent_key(&mut self, link: &Link) -> Result<bool, ApplyError> {
+        self.load(&link.child.name)?;
+        Ok(self.catalog.edition.tolerates_old_orphans()
             && !self.catalog.key_work.mode.is_off
-            && self.row_count(&link.child.name) > 0
+            && self.row_count(&link.child.name) > 0)
     }
 
     fn run_action(&mut self, change: &ParentChange) -> Result<(), ApplyError> {
@@ -287,6 +288,8 @@ impl WriteExecutor<'_, '_> {
         if !changes_rows {
             return Ok(());
         }
+        // A draft counts the rows only of the tables that it has loaded.
+        self.load(&link.child.name)?;
         if action == Action::SetDefault && self.batch.spill.is_some() {
             // The default may be the time of the commit.
             return Err(Reason::ReadChanged {}.into());

@@ -29,9 +29,21 @@ fn a_temporary_index_follows_writes_and_rollbacks() {
     ];
     let [temporary, stored] = ["code:unique", "code:text:unique"].map(|code| {
         let mut draft = Draft::new(&family(code, 10, 30).view()).unwrap();
-        let results = draft.apply_to("p", &writes).unwrap();
-        assert!(results[0].is_err() && results[1..].iter().all(Result::is_ok), "{results:?}");
+        let results = writes.each_ref().map(|write| draft.apply_whole(write).unwrap());
+        assert_eq!(results, [false, true, true, true, true, true, true]);
         contents(&draft.view())
     });
     assert_eq!(temporary, stored);
+}
+
+#[test]
+fn a_draft_counts_the_rows_that_a_cascade_deletes() {
+    let view = family("code:unique", 10, 30).view();
+    // The first draft binds the keys, and the second one finds them cached.
+    for _ in 0..2 {
+        let mut draft = Draft::new(&view).unwrap();
+        assert!(draft.apply_whole(&delete("p", 3)).unwrap());
+        let counts: Vec<u64> = draft.view().tables().unwrap().iter().map(|(_, rows)| *rows).collect();
+        assert_eq!(counts, [27, 9]);
+    }
 }
