@@ -108,7 +108,8 @@ impl ObjectNames {
         let differs = |other: &String| folded(other) != own || entries(object).any(|(key, _)| key == other.as_bytes());
         let takers = |column: &str| self.new_columns.get(column).into_iter().flatten();
         let new = free_name(&(self.names.made)(name), |column| takers(column).any(differs));
-        let is_displaced = takers(name).any(|other| self.names.column(other) == Found::Nothing);
+        let has_taken = |other: &String| self.renamed.iter().any(|(from, column)| from == other && column == name);
+        let is_displaced = takers(name).any(|other| self.names.column(other) == Found::Nothing || has_taken(other));
         self.new_columns.entry(new.clone()).or_default().push(name.into());
         match (self.names.column(name), self.names.column(&new)) {
             _ if self.target.open => Found::Made(new),

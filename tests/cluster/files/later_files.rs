@@ -82,6 +82,14 @@ async fn a_name_that_could_mean_a_numbered_column_gets_a_warning() {
     cluster.pipe("import t -", "id,Price %\n2,4\n").success().stderr(predicates::str::contains("--map"));
 }
 
+#[tokio::test]
+async fn a_name_is_not_read_into_the_column_that_a_displaced_name_has_got() {
+    let cluster = Cluster::start(1).await;
+    let script = r#"echo '{"Price ($)":1,"Price":2,"Price_2":3}' >prices.jsonl; ddb -q import t prices.jsonl --create
+        ddb -q import t prices.jsonl --replace-table --yes; ddb search t -o raw"#;
+    assert_eq!(stdout_of(&cluster, script), "1\t1\t2\t3\n");
+}
+
 /// Names that collide, or lose letters, when they become those of columns.
 const NAMES: [&str; 22] = [
     "id",
