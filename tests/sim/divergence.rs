@@ -80,6 +80,11 @@ pub(crate) fn a_quarantined_node_does_not_count_for_a_quorum() {
             let (status, answer) = ask(1, "POST", "/v1/nodes?yes=true", Some(json!({"remove": [2]}))).await.unwrap();
             assert_eq!((status, &answer["error"]["code"]), (409, &json!("would_lose_quorum")), "{answer}");
         });
+        scene.sim.hold(crate::world::name(1), crate::world::name(2));
+        scene.ask("the read", async {
+            let (status, answer) = ask(1, "GET", "/v1/tables?timeout=300ms", None).await.unwrap();
+            assert!(status >= 500, "{answer}");
+        });
     });
 }
 
