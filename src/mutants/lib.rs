@@ -150,6 +150,22 @@ pub enum Mutant {
     LostStatementRunsAlone,
     /// A transaction trusts its write lock, and does not check its read set.
     LockTrusted,
+    /// A statement answers with a row that an unsettled commit has written.
+    RowInFlightAnswers,
+    /// A statement answers without a row that an unsettled commit has deleted.
+    DeletionInFlightAnswers,
+    /// A statement trusts the commits under its draft once they are settled, even if they were refused.
+    RefusedRowAnswers,
+    /// The ranges that a statement has read are not compared with unsettled commits.
+    RangeInFlightAnswers,
+    /// A statement fails because of an unsettled commit.
+    ErrorInFlightAnswers,
+    /// A commit gives up the write lock when it is proposed.
+    GatesOpenAtProposal,
+    /// The commits of a group are repeated in any order.
+    CommitsRepeatedOutOfOrder,
+    /// The first statement does not wait for the writes that came before its lock.
+    GrantNotAwaited,
     /// A rollback to a savepoint keeps a write.
     SavepointKeepsWrite,
     /// A revocation is acknowledged while a node that has missed it still has its lease.
@@ -194,7 +210,7 @@ pub enum Mutant {
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 92] = [
+    pub const ALL: [(&str, Mutant); 100] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -267,6 +283,14 @@ impl Mutant {
         ("merge-does-not-wait", Mutant::MergeDoesNotWait),
         ("lost-statement-runs-alone", Mutant::LostStatementRunsAlone),
         ("lock-trusted", Mutant::LockTrusted),
+        ("row-in-flight-answers", Mutant::RowInFlightAnswers),
+        ("deletion-in-flight-answers", Mutant::DeletionInFlightAnswers),
+        ("refused-row-answers", Mutant::RefusedRowAnswers),
+        ("range-in-flight-answers", Mutant::RangeInFlightAnswers),
+        ("error-in-flight-answers", Mutant::ErrorInFlightAnswers),
+        ("gates-open-at-proposal", Mutant::GatesOpenAtProposal),
+        ("commits-repeated-out-of-order", Mutant::CommitsRepeatedOutOfOrder),
+        ("grant-not-awaited", Mutant::GrantNotAwaited),
         ("savepoint-keeps-write", Mutant::SavepointKeepsWrite),
         ("lease-not-awaited", Mutant::LeaseNotAwaited),
         ("commit-not-fenced", Mutant::CommitNotFenced),

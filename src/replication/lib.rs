@@ -35,7 +35,7 @@ pub use databases::find_damaged_store;
 pub use directory::{DirectoryError, Inspected, Scratch, inspect, least_free};
 pub use group::{Check, Group, ReadWant};
 pub use health::{AlarmCode, AlarmReport};
-pub use locks::{HoldScope, WriteLock};
+pub use locks::{CommitGuard, HoldScope, WriteLock};
 pub use members::{ChangeOrder, Led, Recovery, upgrade_obstacle};
 #[cfg(any(test, feature = "fuzzing"))]
 pub use peer::fuzz;
@@ -43,4 +43,4 @@ pub use peer::{DetailedFailure, Greeted, Refusal as BatchRefusal, Responder};
 pub use raft::{Answers, Batch};
 pub use read::blocking;
 pub use start::StartError;
-pub use write::{Batcher, Replay, enter_large_stage};
+pub use write::{Batcher, KeyedWrite, Replay, enter_large_stage};

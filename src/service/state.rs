@@ -16,7 +16,7 @@ use super::observe::{AuditLevel, SlowLog};
 use super::request::{blocking_trial, read_error};
 use super::sql::{Behaviors, SchemaCache};
 use super::tables::SizeCache;
-use super::transactions::{Contention, OpenTransactions, TableLocks};
+use super::transactions::{CommitPipeline, Contention, OpenTransactions, TableLocks};
 use ddb_config::Config;
 use ddb_model::{Answer, AuthMode, Failure, IdempotencyKey, Requester, Write};
 use ddb_replication::{Group, ReadWant};
@@ -49,6 +49,7 @@ pub struct Service {
     pub(super) behaviors: Behaviors,
     /// The scripts of small transactions that are in flight.
     pub(super) pipeline: Mutex<Pipeline>,
+    pub(super) commits: CommitPipeline,
     /// Locks on tables for transactions that have had a conflict.
     pub(super) table_locks: TableLocks,
     pub(super) contention: Contention,
@@ -116,6 +117,7 @@ impl Service {
             auth,
             behaviors: Behaviors::default(),
             pipeline: Mutex::default(),
+            commits: CommitPipeline::default(),
             table_locks: TableLocks::default(),
             contention: Contention::new(),
             queue_workers: Arc::default(),

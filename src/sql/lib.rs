@@ -80,7 +80,7 @@ pub use parse::DriverStatement;
 pub use parse::fuzz;
 pub use parse::{Control, Statements, Syntax, each_statement};
 pub use plan::{index_ends, search_index};
-pub use query::{Answered, Sink, run};
+pub use query::{Answered, ReadMark, Sink, run};
 pub use query::{IntegrityChecks, IntegrityProblems, check_shard_integrity};
 pub use remote::TableReferences;
 pub use remote::{Fetch, Groups, IdHint, OrderedSearch, RemoteRows, RemoteTables, run_remote};

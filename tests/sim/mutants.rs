@@ -152,6 +152,10 @@ fn run_scenarios(name: &str, mutant: Mutant) {
         crate::databases::no_file_gets_ahead_of_a_slow_leaders_log();
         panic!("{name}: no scenario reveals it");
     }
+    if (Mutant::RowInFlightAnswers as usize..=Mutant::GrantNotAwaited as usize).contains(&(mutant as usize)) {
+        crate::transactions::hand_on::ALL.iter().for_each(|scenario| scenario());
+        panic!("{name}: no scenario reveals it");
+    }
     if matches!(mutant, Mutant::LeaseNotAwaited) {
         crate::transactions::revocations::acknowledged_revocation_holds_behind_a_partition();
     }

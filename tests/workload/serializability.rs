@@ -138,9 +138,20 @@ pub(crate) struct History {
     ended: RefCell<Vec<Transaction>>,
     /// The batons with which writers were committed.
     commits: RefCell<Vec<Value>>,
+    /// Whether nearly all transactions are open ones at node 1 that never pause, so that they inherit its lock.
+    is_crowded: bool,
 }
 
 impl History {
+    pub(crate) fn crowded() -> History {
+        History { is_crowded: true, ..History::default() }
+    }
+
+    /// One in `usual`, and rarely in a crowd.
+    fn happens(&self, rng: &mut StdRng, usual: u32) -> bool {
+        rng.random_ratio(1, if self.is_crowded { 60 } else { usual })
+    }
+
     pub(crate) async fn create_tables(transport: &impl Transport) -> Checked {
         History::create_with_exact(transport, &[]).await
     }
@@ -176,14 +187,15 @@ impl History {
                 ending: Ending::Committed,
                 trace: String::new(),
             };
-            if let Some(receipt) = transaction.receipt.filter(|_| rng.random_ratio(1, 3)) {
+            if let Some(receipt) = transaction.receipt.filter(|_| self.happens(&mut rng, 3)) {
                 let (node, write) = (rng.random_range(1..=transport.nodes()), draw(&mut rng, &[INFALLIBLE_WRITES]));
                 let query = format!("{write}; {}", insert_receipt(receipt));
                 let response = execute(transport, node, &query, format!("receipt-{receipt}")).await?;
                 transaction.results.push((write, Some(list(&response.json["results"][0]["rows"]).into())));
             } else {
                 let mut stream = Stream::new(transport, rng.random());
-                transaction.ending = if rng.random_ratio(1, 4) {
+                stream.node = self.is_crowded.then_some(1);
+                transaction.ending = if self.happens(&mut rng, 4) {
                     transaction.run_batch(&mut stream, &mut rng).await?
                 } else {
                     self.run_open(&mut stream, &mut rng, &mut transaction).await?
@@ -198,7 +210,7 @@ impl History {
                     return Err(stream.report("L3: the repetition of an acknowledged commit denies its effect"));
                 }
             }
-            sleep(Duration::from_millis(rng.random_range(1..60))).await;
+            sleep(Duration::from_millis(rng.random_range(1..if self.is_crowded { 3 } else { 60 }))).await;
         }
         Ok(())
     }
@@ -209,7 +221,10 @@ impl History {
         rng: &mut StdRng,
         transaction: &mut Transaction,
     ) -> Checked<Ending> {
-        let (statements, mut commits) = (plan(rng, transaction.receipt), rng.random_ratio(9, 10));
+        let (mut statements, mut commits) = (plan(rng, transaction.receipt), rng.random_ratio(9, 10));
+        if self.is_crowded && transaction.receipt.is_some() {
+            statements[0] = "BEGIN IMMEDIATE".into();
+        }
         if stream.execute(&statements[0]).await.is_err() {
             return Ok(Ending::RolledBack);
         }
@@ -226,6 +241,7 @@ impl History {
                 Err(_) => return Err(stream.report("L9: a statement has an unexpected error")),
             }
             match rng.random_range(0..120) {
+                _ if self.is_crowded => {}
                 // The client vanishes.
                 0 => return Ok(Ending::RolledBack),
                 1..3 => sleep(IDLE_TIME).await,

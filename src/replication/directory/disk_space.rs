@@ -342,6 +342,11 @@ impl DiskSpace {
         others.chain(room(self.free.load(Ordering::Relaxed), self.size)).min()
     }
 
+    /// Whether a disk of the cluster is low on space.
+    pub(crate) fn is_low_anywhere(&self) -> bool {
+        self.retention_room().is_some()
+    }
+
     /// Whether further log entries would take the space of a checkpoint of this cost. If it fails anyway, they may bring a purge.
     pub(crate) fn is_needed_for(&self, unwritten: u64) -> bool {
         self.free.load(Ordering::Relaxed).saturating_sub(unwritten) < self.floor() && !self.is_checkpoint_failing()

@@ -2,7 +2,7 @@
 //!
 //! Only the node at which transactions queue does this. It releases its own lease at once, which keeps their order.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -23,6 +23,8 @@ pub(super) struct PeerGrant {
 /// A grant between two transactions.
 pub(super) struct CachedGrant {
     pub(super) grant: PeerGrant,
+    /// By disk, the revision that came with it.
+    pub(super) drained: BTreeMap<u64, u64>,
     pub(super) expires: Instant,
     /// The token of its last user, who releases it unless it is taken.
     pub(super) last_user: u64,
@@ -37,8 +39,7 @@ pub(super) struct LeaseCache {
 impl LeaseCache {
     /// Returns whether the entry was accepted.
     pub(super) fn insert(&mut self, entry: CachedGrant) -> bool {
-        let now = Instant::now();
-        let accepts = self.entry.is_none() && now < entry.expires && self.disabled_until.is_none_or(|end| end <= now);
+        let accepts = self.entry.is_none() && Instant::now() < entry.expires && self.is_enabled();
         if accepts {
             self.entry = Some(entry);
         }
@@ -54,6 +55,11 @@ impl LeaseCache {
         self.entry.take_if(|entry| entry.last_user == last_user).is_some()
     }
 
+    /// Whether no other node has had to wait lately.
+    pub(super) fn is_enabled(&self) -> bool {
+        self.disabled_until.is_none_or(|end| end <= Instant::now())
+    }
+
     pub(super) fn back_off(&mut self) {
         self.disabled_until = Some(Instant::now() + BACKOFF);
     }
@@ -67,7 +73,7 @@ mod tests {
 
     fn entry(last_user: u64) -> CachedGrant {
         let grant = PeerGrant { token: 1, tables: BTreeSet::new() };
-        CachedGrant { grant, expires: Instant::now() + MAX_AGE, last_user }
+        CachedGrant { grant, drained: BTreeMap::new(), expires: Instant::now() + MAX_AGE, last_user }
     }
 
     #[tokio::test(start_paused = true)]

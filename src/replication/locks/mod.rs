@@ -7,7 +7,7 @@ mod write_gate;
 mod write_lock;
 
 pub use write_gate::HoldScope;
-pub use write_lock::WriteLock;
+pub use write_lock::{CommitGuard, WriteLock};
 
 pub(crate) use hold_writes::{HoldStep, is_holder, is_lock_holder};
 pub(crate) use write_gate::{LockRequest, LockState, WriteGate, busy_deadline};

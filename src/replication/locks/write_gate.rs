@@ -7,6 +7,8 @@
 //! The lock of an open transaction is a hold whose tables are not known in advance, so no other hold runs beside it. It may
 //! last for minutes, so the holds behind it stop no writes. The writes that it has stopped pass before the next lock.
 
+mod succession;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};

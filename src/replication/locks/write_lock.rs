@@ -6,11 +6,13 @@
 //!
 //! The lock only gives progress. A commit is checked against its read set whether or not the lock has held.
 
+mod hand_on;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures::future::{join, join_all};
+use futures::future::{Either, join, join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
@@ -25,6 +27,9 @@ use crate::group_state::GroupState;
 use crate::peer::{Request, Response};
 use ddb_model::{Failure, LockHolder};
 use ddb_world::random_u64;
+use hand_on::Tenure;
+
+pub use hand_on::CommitGuard;
 
 /// The most transactions of one node in the queue; others wait for a place. Each takes a request slot of a peer connection.
 const MAX_CONTENDERS: usize = 128;
@@ -38,6 +43,8 @@ pub(crate) struct LockClient {
     /// By disk.
     unreachable: Mutex<BTreeSet<u64>>,
     cache: Mutex<LeaseCache>,
+    /// The lock, while only unsettled commits hold it.
+    offer: Mutex<Weak<Tenure>>,
 }
 
 impl Default for LockClient {
@@ -46,15 +53,14 @@ impl Default for LockClient {
             contenders: Arc::new(Semaphore::new(MAX_CONTENDERS)),
             unreachable: Mutex::default(),
             cache: Mutex::default(),
+            offer: Mutex::default(),
         }
     }
 }
 
 /// The write lock of this shard, until it is dropped.
 pub struct WriteLock {
-    lease: Arc<Lease>,
-    /// Its end tells the renewing task to release the lock.
-    _release: oneshot::Sender<()>,
+    tenure: Arc<Tenure>,
     _contender: OwnedSemaphorePermit,
     /// The cluster's permit for a large transaction, which ends with it.
     large_permit: Option<Box<WriteLock>>,
@@ -64,9 +70,10 @@ struct Lease {
     core: Arc<GroupState>,
     database: Arc<DatabaseState>,
     token: u64,
-    owner: LockOwner,
+    created: Instant,
+    owner: Mutex<LockOwner>,
     status: Mutex<Status>,
-    /// Tells the renewing task that it has a cached grant, whose other tables must be freed soon.
+    /// Tells the renewing task that it has a cached or inherited grant, whose other tables must be freed soon.
     cache_hit: Notify,
 }
 
@@ -88,6 +95,14 @@ struct Status {
     is_cached: bool,
     /// By disk, the revision that a node has sent with its grant of the latest tables.
     drained: BTreeMap<u64, u64>,
+    /// The number of its holders' commits that are not settled.
+    unsettled: usize,
+    /// Those of its tables that only earlier holders have used.
+    inherited: Option<BTreeSet<String>>,
+    /// Whether `prolong` is asking the peers.
+    is_prolonging: bool,
+    /// Whether its transaction has taken over another lease, so that no peer knows this one.
+    has_inherited: bool,
 }
 
 impl Group {
@@ -115,22 +130,33 @@ impl Group {
         user: Option<String>,
         deadline: Instant,
     ) -> Option<WriteLock> {
+        let lock = self.new_lock(database, user, deadline).await?;
+        lock.tenure.lease.queue(1, deadline).await.then_some(lock)
+    }
+
+    /// A lock that is not queued yet.
+    async fn new_lock(
+        &self,
+        database: Arc<DatabaseState>,
+        user: Option<String>,
+        deadline: Instant,
+    ) -> Option<WriteLock> {
         let core = self.core.clone();
         let _contender =
             timeout_at(deadline, database.lock_client.contenders.clone().acquire_owned()).await.ok()?.ok()?;
-        let owner = LockOwner { node: core.id, user };
+        let owner = Mutex::new(LockOwner { node: core.id, user });
         let lease = Arc::new(Lease {
             core,
             database,
             token: random_u64(),
+            created: Instant::now(),
             owner,
             status: Mutex::default(),
             cache_hit: Notify::new(),
         });
         let (_release, released) = oneshot::channel();
         ddb_world::spawn(lease.clone().renew_until(released));
-        let write_lock = WriteLock { lease, _release, _contender, large_permit: None };
-        write_lock.lease.queue(1, deadline).await.then_some(write_lock)
+        Some(WriteLock { tenure: Arc::new(Tenure { lease, _release }), _contender, large_permit: None })
     }
 
     /// Whether writes to one of these tables, in lower case, would wait for the write lock.
@@ -164,30 +190,29 @@ impl Group {
     }
 }
 
-impl Drop for WriteLock {
-    fn drop(&mut self) {
-        self.lease.cache_grant();
-        self.lease.database.write_gate.release(self.lease.token);
-    }
-}
-
 impl WriteLock {
     /// Whether it was still held at the last renewal.
     pub fn is_held(&self) -> bool {
-        self.lease.status.lock().is_held
+        self.tenure.lease.status.lock().is_held
     }
 
     /// Whether others were waiting for it at the last renewal.
     pub fn has_waiters(&self) -> bool {
-        self.lease.status.lock().has_waiters || self.large_permit.as_ref().is_some_and(|permit| permit.has_waiters())
+        self.tenure.lease.status.lock().has_waiters
+            || self.large_permit.as_ref().is_some_and(|permit| permit.has_waiters())
     }
 
     /// Holds back writes to these tables as well, and waits for those in flight. False if it was lost, or at the deadline.
     pub async fn extend(&self, tables: impl Iterator<Item = &String>, deadline: Instant) -> bool {
-        let lease = &self.lease;
-        let is_established = lease.status.lock().is_established;
-        lease.status.lock().tables.extend(tables.map(|name| name.to_lowercase()));
-        lease.status.lock().drained.clear();
+        let lease = &self.tenure.lease;
+        let (is_established, is_first_grant) = {
+            let mut status = lease.status.lock();
+            tables.for_each(|name| status.add_table(name.to_lowercase()));
+            if !status.is_granted_by_peers() {
+                status.drained.clear();
+            }
+            (status.is_established, !status.is_established && status.replaces.is_none())
+        };
         loop {
             let is_granted = lease.status.lock().is_granted_by_peers();
             let states = match is_granted {
@@ -212,6 +237,9 @@ impl WriteLock {
                 if !is_granted {
                     status.grant = Some(PeerGrant { token: lease.token, tables: status.tables.clone() });
                 }
+                if is_first_grant && let Some(expires) = &mut status.grant_expires {
+                    *expires = Instant::now() + MAX_AGE;
+                }
                 return true;
             }
             if Instant::now() >= deadline {
@@ -222,12 +250,12 @@ impl WriteLock {
 
     /// Waits a moment for this node to apply all earlier writes to its tables. False if only the quorum can tell those.
     pub async fn catch_up(&self) -> bool {
-        let (core, drained) = (&self.lease.core, self.lease.status.lock().drained.clone());
+        let (core, drained) = (&self.tenure.lease.core, self.tenure.lease.status.lock().drained.clone());
         let peers = core.gates_in_order().into_iter().filter(|disk| *disk != core.disk());
         let mut revisions =
-            peers.map(|disk| drained.get(&disk).copied()).chain([core.drained_revision(&self.lease.database)]);
+            peers.map(|disk| drained.get(&disk).copied()).chain([core.drained_revision(&self.tenure.lease.database)]);
         let Some(revision) = revisions.try_fold(0, |highest, own| Some(own?.max(highest))) else { return false };
-        core.await_revision(&self.lease.database, revision, Instant::now() + INTERVAL).await.is_ok()
+        core.await_revision(&self.tenure.lease.database, revision, Instant::now() + INTERVAL).await.is_ok()
     }
 
     /// Runs the commit, whose write passes the lock.
@@ -242,6 +270,13 @@ fn is_outvoted(states: &[LockState]) -> bool {
 }
 
 impl Status {
+    fn add_table(&mut self, name: String) {
+        if let Some(inherited) = &mut self.inherited {
+            inherited.remove(&name);
+        }
+        self.tables.insert(name);
+    }
+
     fn is_granted_by_peers(&self) -> bool {
         self.grant_expires.is_some_and(|end| Instant::now() < end)
             && self.grant.as_ref().is_some_and(|grant| self.tables.is_subset(&grant.tables))
@@ -252,8 +287,8 @@ impl Lease {
     fn take_cached_grant(&self, status: &mut Status) {
         let cached = self.database.lock_client.cache.lock().take();
         status.grant_expires = Some(cached.as_ref().map_or(Instant::now() + MAX_AGE, |cached| cached.expires));
-        if let Some(CachedGrant { grant, .. }) = cached {
-            (status.replaces, status.grant) = (Some(grant.token), Some(grant));
+        if let Some(CachedGrant { grant, drained, .. }) = cached {
+            (status.replaces, status.grant, status.drained) = (Some(grant.token), Some(grant), drained);
             self.cache_hit.notify_one();
         }
     }
@@ -262,9 +297,11 @@ impl Lease {
         let mut status = self.status.lock();
         // No renewal may follow.
         if std::mem::take(&mut status.is_held)
+            && !status.is_prolonging
             && let (Some(grant), Some(expires)) = (status.grant.take(), status.grant_expires)
         {
-            let entry = CachedGrant { grant, expires, last_user: self.token };
+            let entry =
+                CachedGrant { grant, drained: std::mem::take(&mut status.drained), expires, last_user: self.token };
             status.is_cached = self.database.lock_client.cache.lock().insert(entry);
         }
     }
@@ -319,12 +356,18 @@ impl Lease {
                 biased;
                 _ = &mut released => break,
                 Some(()) = renewals.next() => {}
-                () = self.cache_hit.notified() => ticks.reset_after(MAX_AGE),
-                _ = ticks.tick() => renewals.push(self.renew()),
+                () = self.cache_hit.notified() => {
+                    ticks.reset_after(MAX_AGE);
+                    renewals.push(Either::Left(self.prolong()));
+                }
+                _ = ticks.tick() => renewals.push(Either::Right(self.renew())),
             }
         }
         drop(renewals);
-        let Status { is_cached, replaces, .. } = *self.status.lock();
+        let Status { is_cached, replaces, has_inherited, .. } = *self.status.lock();
+        if has_inherited {
+            return;
+        }
         if is_cached {
             sleep(IDLE_TIMEOUT).await;
         }
@@ -341,6 +384,7 @@ impl Lease {
             (status.is_held, status.is_established)
         };
         if is_held {
+            self.unlock_inherited();
             // Replicas only learn of it now, for their status.
             let (replicas, gates) =
                 self.core.disks_in_order().into_iter().partition(|disk| self.core.is_gated_replica(*disk));
@@ -378,8 +422,9 @@ impl Lease {
     /// `None` if the node does not answer.
     async fn ask(&self, disk: u64, wait: Duration) -> Option<LockState> {
         let (core, tables) = (&self.core, self.status.lock().tables.clone());
-        let replaces = self.status.lock().replaces;
-        let request = LockRequest { token: self.token, owner: self.owner.clone(), tables, wait, replaces };
+        // This node's own lease is never cached.
+        let replaces = self.status.lock().replaces.filter(|_| disk != core.disk());
+        let request = LockRequest { token: self.token, owner: self.owner.lock().clone(), tables, wait, replaces };
         if disk == core.disk() {
             return Some(self.database.write_gate.lock(request).await);
         }

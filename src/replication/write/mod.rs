@@ -24,4 +24,5 @@ pub(crate) use capacity::{Capacities, Capacity, reached_by_majority};
 pub(crate) use delegation::Delegate;
 pub(crate) use forward_to_leader::ReplicaWrites;
 pub(crate) use prepare_commit::PrepareRequest;
+pub use propose::KeyedWrite;
 pub(crate) use timer::Timer;

@@ -3,6 +3,7 @@
 //! No path may break this rule: an error says *not applied* only if the write is in no log. A node that does not lead
 //! refuses a write before it appends anything. Every failure after a proposal was sent is *unknown*.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,6 +25,16 @@ const QUORUM_WAIT: Duration = Duration::from_millis(400);
 /// The longest pause before a postponed write is proposed again.
 const MAX_POSTPONEMENT: Duration = Duration::from_secs(1);
 
+/// A write that can be repeated.
+pub struct KeyedWrite {
+    /// Whose rights apply checks.
+    pub actor: Actor,
+    /// The write itself.
+    pub write: Write,
+    /// The key under which its answer is stored.
+    pub key: IdempotencyKey,
+}
+
 impl Group {
     /// Replicates a write of `actor`, and returns its result once a majority has it on disk.
     ///
@@ -42,11 +53,7 @@ impl Group {
         key: Option<&IdempotencyKey>,
         deadline: Instant,
     ) -> Answer {
-        self.await_raise("nothing was written", deadline).await?;
-        let needs = write.needs();
-        if needs > OLDEST_EDITION && needs > self.core.cluster_view().edition() && !on(Mutant::LetThrough) {
-            self.await_edition(needs, deadline).await?;
-        }
+        self.await_edition_for(write.needs(), deadline).await?;
         // The second round of a snapshot is what its hold waits for.
         let passes = is_holder() || matches!(write, Write::Shard(ShardStep::Raise { if_at: Some(_), .. }));
         let (mut permit, gated) = match (!passes).then(|| HoldScope::of(write)) {
@@ -72,6 +79,54 @@ impl Group {
         answer
     }
 
+    /// One attempt to replicate commits that hold the write lock, in this order and in one log entry. Those that fail may
+    /// succeed with `propose`.
+    ///
+    /// # Errors
+    /// None of them was proposed, or the outcome of all is unknown.
+    pub async fn propose_together(
+        &self,
+        commits: &[Arc<KeyedWrite>],
+        deadline: Instant,
+    ) -> Result<Vec<Answer>, Failure> {
+        let needs = commits.iter().map(|commit| commit.write.needs()).max().unwrap_or(OLDEST_EDITION);
+        self.await_edition_for(needs, deadline).await?;
+        self.check_may_propose()?;
+        self.database.check_open(&self.core.stores)?;
+        let (mut items, now_ms) = (Vec::new(), self.core.world.clock.now_ms());
+        for commit in commits {
+            let item = Item::encode_write(&commit.actor, (&commit.write, Some(&commit.key), now_ms));
+            items.extend_from_slice(&item.map_err(not_encoded)?);
+        }
+        let Some(leader) = self.leader(self.leader_until(deadline)).await else {
+            return Err(self.no_leader("nothing was written").await);
+        };
+        let mut permit = self.database.write_gate.bypass();
+        permit.is_in_doubt = true;
+        let result = self.attempt(leader, (items.into(), commits.len()), None, deadline).await;
+        result.iter().flatten().flatten().for_each(|applied| self.database.write_gate.record(applied.revision));
+        permit.is_in_doubt = matches!(result, Err(Refusal::Unknown(_)));
+        result.map_err(|refusal| match refusal {
+            Refusal::NotLeader(_) => Failure::new(Code::NoLeader, "the leader has changed; nothing was written"),
+            Refusal::Refused(failure) => failure,
+            Refusal::Unknown(why) => unknown_outcome(&why, Instant::now() >= deadline),
+        })
+    }
+
+    async fn await_edition_for(&self, needs: u32, deadline: Instant) -> Result<(), Failure> {
+        self.await_raise("nothing was written", deadline).await?;
+        if needs > OLDEST_EDITION && needs > self.core.cluster_view().edition() && !on(Mutant::LetThrough) {
+            self.await_edition(needs, deadline).await?;
+        }
+        Ok(())
+    }
+
+    fn check_may_propose(&self) -> Result<(), Failure> {
+        self.core.check_accepts_writes()?;
+        self.core.check_split(true)?;
+        fail_point("propose").map_err(|e| Failure::internal(format!("{e}; nothing was written")))
+    }
+
     /// Lets a batch that is ready leave first, so that it is replicated while the caller prepares its write.
     pub async fn yield_to_batch(&self) {
         self.database.local.yield_to_batch().await;
@@ -90,13 +145,8 @@ impl Group {
         repeatable: bool,
         deadline: Instant,
     ) -> Answer {
-        self.core.check_accepts_writes()?;
-        self.core.check_split(true)?;
-        fail_point("propose").map_err(|e| Failure::internal(format!("{e}; nothing was written")))?;
-        let bytes = match item {
-            Ok(bytes) => bytes,
-            Err(e) => return Err(Failure::new(Code::Internal, format!("cannot encode the write: {e}"))),
-        };
+        self.check_may_propose()?;
+        let bytes = item.map_err(not_encoded)?;
         let (began, mut leader_until) = (Instant::now(), self.leader_until(deadline));
         // The error to return if no later attempt settles the outcome.
         let mut open: Option<Failure> = None;
@@ -117,7 +167,8 @@ impl Group {
                     None => self.no_leader("nothing was written").await,
                 });
             };
-            match self.attempt(leader, bytes.clone(), gated, deadline).await {
+            let result = self.attempt(leader, (bytes.clone(), 1), gated, deadline).await;
+            match result.map(|mut answers| answers.swap_remove(0)) {
                 Ok(Err(failure))
                     if matches!(failure.reason(), Some(Reason::Postponed {})) && back_off(began, deadline).await =>
                 {
@@ -143,9 +194,7 @@ impl Group {
                 Err(Refusal::Refused(failure)) => return Err(open.unwrap_or(failure)),
                 Err(Refusal::Unknown(why)) => {
                     let late = Instant::now() >= deadline;
-                    let message = format!("the write was proposed, but its outcome is unknown: {why}");
-                    let code = if late { Code::Timeout } else { Code::NoLeader };
-                    let failure = Failure::new(code, message).unknown();
+                    let failure = unknown_outcome(&why, late);
                     if late || !repeatable {
                         return Err(failure);
                     }
@@ -160,14 +209,14 @@ impl Group {
         }
     }
 
-    /// One attempt through `leader`. A `gated` write has yet to pass that node's gate.
+    /// One attempt through `leader`, with an answer for each of `count` items. A `gated` write has yet to pass that node's gate.
     async fn attempt(
         &self,
         leader: u64,
-        item: Bytes,
+        (items, count): (Bytes, usize),
         gated: Option<&HoldScope>,
         deadline: Instant,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<Vec<Answer>, Refusal> {
         let way = if leader == self.core.disk() {
             self.core.takes(SpaceLeft::Maintenance).map_err(Refusal::Refused)?;
             &self.database.local
@@ -176,15 +225,16 @@ impl Group {
         };
         let submit = async {
             match gated.filter(|_| leader != self.core.disk()) {
-                Some(scope) => Box::pin(self.core.forward_gated(&self.database, item, scope, deadline)).await,
-                None => way.submit(item, 1).await,
+                Some(scope) => Box::pin(self.core.forward_gated(&self.database, items, scope, deadline)).await,
+                None => way.submit(items, count).await,
             }
         };
         let unknown = |why: &str| Err(Refusal::Unknown(why.into()));
         tokio::select! {
             biased;
             answers = timeout_at(deadline, submit) => match answers {
-                Ok(Ok(mut answers)) => answers.0.pop().map_or_else(|| unknown("the answer is missing"), Ok),
+                Ok(Ok(answers)) if answers.0.len() == count => Ok(answers.0),
+                Ok(Ok(_)) => unknown("the answer is missing"),
                 Ok(Err(refusal)) => Err(refusal),
                 Err(_) => unknown("no answer came in time"),
             },
@@ -213,6 +263,15 @@ impl Group {
             }
         }
     }
+}
+
+fn not_encoded(error: EncodeError) -> Failure {
+    Failure::internal(format!("cannot encode the write: {error}"))
+}
+
+fn unknown_outcome(why: &str, is_late: bool) -> Failure {
+    let code = if is_late { Code::Timeout } else { Code::NoLeader };
+    Failure::new(code, format!("the write was proposed, but its outcome is unknown: {why}")).unknown()
 }
 
 /// Pauses before a postponed write is proposed again, unless too little time would be left for it.

@@ -9,6 +9,7 @@ use crate::session::Session;
 use ddb_model::{
     Applied, Code, Effect, Failure, IdempotencyKey, MAX_KEPT_ANSWER, Script, SqlResult, TypedResults, Write,
 };
+use ddb_replication::WriteLock;
 use ddb_sql::{DriverCounts, Reservation, ScriptOutput};
 
 /// The end of a transaction that has succeeded.
@@ -141,6 +142,21 @@ impl Prepared {
         let busy_deadline = busy_deadline + began.elapsed();
         match self.write.take() {
             Some(write) => self.with_answer(session.propose_fenced(write, key, busy_deadline, deadline).await?),
+            None => Ok(self.committed),
+        }
+    }
+
+    /// As `commit_fenced`, for a small script whose transaction hands its lock on.
+    pub(super) async fn commit_in_order(
+        mut self,
+        session: &Session,
+        (key, lock): (IdempotencyKey, WriteLock),
+        busy_deadline: Instant,
+        deadline: Instant,
+    ) -> Result<Committed, Failure> {
+        debug_assert!(self.pieces.is_none());
+        match self.write.take() {
+            Some(write) => self.with_answer(session.propose_in_order(write, key, lock, busy_deadline, deadline).await?),
             None => Ok(self.committed),
         }
     }

@@ -61,7 +61,18 @@ impl Session {
         busy_deadline: Instant,
         deadline: Instant,
     ) -> Answer {
-        let mut is_in_doubt = false;
+        self.repeat_fenced(&write, &key, false, busy_deadline, deadline).await
+    }
+
+    /// As `propose_fenced`, after an attempt that may have left it in doubt.
+    pub(super) async fn repeat_fenced(
+        &self,
+        write: &Write,
+        key: &IdempotencyKey,
+        mut is_in_doubt: bool,
+        busy_deadline: Instant,
+        deadline: Instant,
+    ) -> Answer {
         let failure = loop {
             let failure = match self.propose(write.clone(), Some(key.clone()), deadline).await {
                 Err(failure) if !failure.settled => failure,
@@ -84,7 +95,12 @@ impl Session {
         if self.route.hashed_over.is_some() && changes_schema {
             return Err(failure.after_unknown_outcome());
         }
-        Box::pin(self.fence(self.service.shards.id(), &key)).await?.ok_or_else(|| match failure.fate {
+        self.resolve_doubt(key, failure).await
+    }
+
+    /// Fences a commit that is in doubt. Returns its answer if it has taken effect, and else its last failure.
+    pub(super) async fn resolve_doubt(&self, key: &IdempotencyKey, failure: Failure) -> Answer {
+        Box::pin(self.fence(self.service.shards.id(), key)).await?.ok_or_else(|| match failure.fate {
             WriteOutcome::NotApplied => failure,
             WriteOutcome::Unknown => {
                 Failure::new(Code::NoLeader, "no leader took the commit in time; nothing was written")

@@ -2,9 +2,11 @@
 //!
 //! A request passes `transaction_retry` (run again after a conflict), `transaction` (begin, execute) and `commit`.
 //! `pipelining`, `contention` and `table_locks` keep this node's writers out of each other's way; the locks between
-//! nodes are in `replication/locks`. Transactions that span requests are `open`.
+//! nodes are in `replication/locks`. Transactions that span requests are `open`, and share log entries in the
+//! `commit_pipeline`.
 
 mod commit;
+mod commit_pipeline;
 mod contention;
 mod fenced_commit;
 mod large_transaction;
@@ -22,6 +24,7 @@ pub use commit::Committed;
 pub use open::TransactionId;
 pub use transaction::Transaction;
 
+pub(crate) use commit_pipeline::CommitPipeline;
 pub(crate) use contention::Contention;
 pub(crate) use fenced_commit::new_secret;
 pub(crate) use open::{

@@ -54,7 +54,7 @@ impl Session {
             output = run(&latest)?;
         }
         let prepared = Prepared::new(output, key.is_some(), true).ok()?;
-        let ticket = pipeline.push(prepared.write()?);
+        let ticket = pipeline.push(prepared.write()?, None);
         Some((prepared, InFlight { session: self, ticket, revision: None }))
     }
 

@@ -43,6 +43,7 @@ pub(crate) use integrity_check::check_integrity;
 pub(crate) use last_write::LastWrite;
 pub(crate) use past_tables::{PastSource, PastTables};
 pub(crate) use pool::{PoolKey, Purpose, close_idle};
+pub use read_set::ReadMark;
 pub(crate) use read_set::ReadSet;
 pub(crate) use run::run_with;
 pub(crate) use session::{Query, Session};

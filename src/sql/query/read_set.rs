@@ -52,6 +52,12 @@ struct OfTable {
     ranges: ReadRanges,
 }
 
+/// The reads of a transaction at one moment.
+pub struct ReadMark {
+    tables: BTreeMap<String, OfTable>,
+    intermediate: Vec<Arc<Table>>,
+}
+
 /// What a script is checked by.
 type Dependencies = (Vec<Seen>, Vec<RangeRead>, Vec<Guard>);
 
@@ -136,6 +142,16 @@ impl ReadSet {
         let keys =
             |keys: &BTreeSet<RowKey>| keys.len() * keys.first().map_or(0, |key| 2 * size_of::<RowKey>() + key.0.len());
         self.tables().values().map(|own| 3 * own.ranges.bytes + keys(&own.keys) + keys(&own.changed)).sum()
+    }
+
+    pub(crate) fn mark(&self) -> ReadMark {
+        ReadMark { tables: self.tables().clone(), intermediate: self.intermediate.lock().clone() }
+    }
+
+    /// Forgets the reads since a mark.
+    pub(crate) fn roll_back(&self, mark: ReadMark) {
+        *self.tables() = mark.tables;
+        *self.intermediate.lock() = mark.intermediate;
     }
 
     /// A copy of the reads of some tables.

@@ -72,6 +72,11 @@ impl InteractiveTransaction {
         self.inner.budget.limit().is_some()
     }
 
+    /// Whether it has read and written only a few rows.
+    pub fn is_small(&self) -> bool {
+        !self.is_large() && self.bytes() <= SMALL_BYTES
+    }
+
     /// Whether it has neither writes nor temporary tables.
     pub fn is_empty(&self) -> bool {
         !self.has_writes() && !self.inner.workspace.write_set.has_temporary_tables()
@@ -168,6 +173,7 @@ impl InteractiveTransaction {
 
     /// Undoes the writes after a savepoint, which stays. After an error the transaction can only be dropped.
     pub fn roll_back_to(&mut self, number: usize) -> Result<(), SqlError> {
+        debug_assert!(!self.is_speculative(), "whole tables count as read");
         let write_set = &self.inner.workspace.write_set;
         let tables = write_set.tables_since(self.savepoints[number].writes);
         if on(Mutant::SavepointKeepsWrite) {
@@ -248,8 +254,7 @@ impl InteractiveTransaction {
     /// Whether `finish` is quick, and finds all that it reads in memory.
     pub fn finishes_quickly(&self) -> bool {
         let Transaction { view, workspace, .. } = &self.inner;
-        !self.is_large()
-            && self.bytes() <= SMALL_BYTES
+        self.is_small()
             && try_nonblocking(|| workspace.read_set.filtered(|_| true).seen(&view.privileged()).is_ok()) == Some(true)
     }
 

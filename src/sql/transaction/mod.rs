@@ -3,7 +3,7 @@
 //!
 //! An `open_transaction` has its `executor` run its `work`. The draft follows the rules of the store.
 //! `write_set` collects the changes. An `interactive` transaction gets its
-//! statements one by one, or as `repeated_steps`. Any can become `large`.
+//! statements one by one, or as `repeated_steps`, and may begin in `speculation`. Any can become `large`.
 
 mod command;
 mod deferred_writes;
@@ -15,6 +15,7 @@ mod large;
 mod open_transaction;
 mod repeated_steps;
 mod settings;
+mod speculation;
 mod stable_key;
 mod work;
 mod write_set;

@@ -29,7 +29,7 @@ fn propose(tables: &Tables, pipeline: &mut Pipeline, text: &str) -> Option<InFli
     let output = tables.run_on(view, text).ok().filter(|output| output.reads_only_by_id || !is_speculative)?;
     let ScriptOutput { results, script, filters, reads, guards, .. } = output;
     let write = script.into_checked_write(filters, reads, [guards, vec![guard]].concat());
-    Some(InFlight { ticket: pipeline.push(&write), write, results })
+    Some(InFlight { ticket: pipeline.push(&write, None), write, results })
 }
 
 fn apply(tables: &Tables, script: InFlight) -> Result<(), Code> {

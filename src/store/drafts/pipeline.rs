@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::tables::{digest_if_later, keys};
 use crate::{Draft, StoreError, View};
-use ddb_model::{Guard, RowKey, Table, Write};
+use ddb_model::{Guard, IdempotencyKey, RowKey, Table, Write};
 
 /// The most scripts; they are all applied to a new draft after each batch.
 const MAX_SCRIPTS: usize = 512;
@@ -19,10 +19,17 @@ pub struct Ticket(u64);
 /// Scripts in the order in which they were proposed.
 #[derive(Default)]
 pub struct Pipeline {
-    /// Each with its revision, once it is committed.
-    scripts: BTreeMap<Ticket, (Write, Option<u64>)>,
+    scripts: BTreeMap<Ticket, Proposed>,
     next: Ticket,
     guess: Option<Guess>,
+}
+
+struct Proposed {
+    write: Write,
+    /// Tells whether the store has applied it already, before its answer has come. Otherwise it conflicts with itself.
+    key: Option<IdempotencyKey>,
+    /// Once it is committed.
+    revision: Option<u64>,
 }
 
 /// The scripts before `next`, applied to the batch of the store with the sequence number `seq`.
@@ -30,6 +37,8 @@ struct Guess {
     draft: Draft,
     seq: u64,
     next: Ticket,
+    /// Whether the draft has refused none of them.
+    is_complete: bool,
 }
 
 impl Pipeline {
@@ -38,31 +47,47 @@ impl Pipeline {
     /// # Errors
     /// The store's file cannot be read, or is damaged.
     pub fn view(&mut self, latest: View) -> Result<View, StoreError> {
+        self.guess(latest).map(|(view, _)| view)
+    }
+
+    /// As `view`, for a transaction that cannot run again. `None` if the changes of a script may be missing.
+    ///
+    /// # Errors
+    /// The store's file cannot be read, or is damaged.
+    pub fn complete_view(&mut self, latest: View) -> Result<Option<View>, StoreError> {
+        self.guess(latest).map(|(view, is_complete)| is_complete.then_some(view))
+    }
+
+    fn guess(&mut self, latest: View) -> Result<(View, bool), StoreError> {
         let seq = latest.snapshot().seq;
         let mut guess = match self.guess.take().filter(|guess| guess.seq == seq) {
             Some(guess) => guess,
             None => {
-                self.scripts.retain(|_, (_, revision)| revision.is_none_or(|own| own > latest.revision()));
+                self.scripts.retain(|_, script| script.revision.is_none_or(|own| own > latest.revision()));
                 if self.scripts.is_empty() {
-                    return Ok(latest);
+                    return Ok((latest, true));
                 }
-                Guess { draft: Draft::for_log(&latest)?, seq, next: Ticket::default() }
+                Guess { draft: Draft::for_log(&latest)?, seq, next: Ticket::default(), is_complete: true }
             }
         };
-        // One that the store has applied already, before its answer has come, now conflicts with itself.
-        self.scripts.range(guess.next..).try_for_each(|(_, (write, _))| guess.draft.apply_whole(write).map(drop))?;
+        for (_, Proposed { write, key, .. }) in self.scripts.range(guess.next..) {
+            let stored_answer = key.as_ref().map(|key| guess.draft.recall(key)).transpose()?.flatten();
+            if stored_answer.is_none() {
+                guess.is_complete &= guess.draft.apply_whole(write)?;
+            }
+        }
         guess.next = self.next;
-        let view = guess.draft.view();
+        let result = (guess.draft.view(), guess.is_complete);
         self.guess = Some(guess).filter(|_| self.awaits_answers());
-        Ok(view)
+        Ok(result)
     }
 
     /// Adds a script that is about to be proposed, if there is room.
-    pub fn push(&mut self, write: &Write) -> Ticket {
+    pub fn push(&mut self, write: &Write, key: Option<&IdempotencyKey>) -> Ticket {
         let ticket = self.next;
         self.next.0 += 1;
         if self.scripts.len() < MAX_SCRIPTS {
-            self.scripts.insert(ticket, (write.clone(), None));
+            self.scripts.insert(ticket, Proposed { write: write.clone(), key: key.cloned(), revision: None });
         }
         ticket
     }
@@ -70,7 +95,7 @@ impl Pipeline {
     /// Records the revision of a script, or that it has failed or was given up. `applied` is the store's revision.
     pub fn finish(&mut self, ticket: Ticket, revision: Option<u64>, applied: u64) {
         match (revision, self.scripts.get_mut(&ticket)) {
-            (Some(revision), Some((_, own))) if revision > applied => *own = Some(revision),
+            (Some(revision), Some(script)) if revision > applied => script.revision = Some(revision),
             _ => _ = self.scripts.remove(&ticket),
         }
         if revision.is_none() || !self.awaits_answers() {
@@ -80,7 +105,7 @@ impl Pipeline {
 
     /// Whether `finish` will be called again. If not, no draft is kept, as it keeps its snapshot from being freed.
     fn awaits_answers(&self) -> bool {
-        self.scripts.values().rev().any(|(_, revision)| revision.is_none())
+        self.scripts.values().rev().any(|script| script.revision.is_none())
     }
 }
 

@@ -4,6 +4,7 @@
 mod batches;
 pub(crate) mod failures;
 pub(crate) mod foreign_keys;
+pub(crate) mod hand_on;
 pub(crate) mod leader_level;
 mod locks;
 mod migrations;

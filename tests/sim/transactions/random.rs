@@ -11,7 +11,7 @@ use serde_json::json;
 use super::scenario::pass;
 use crate::mixed::{Network, chosen_seeds, in_parallel, thresholds};
 use crate::run::TICK;
-use crate::scene::{Scene, play_seed};
+use crate::scene::{Scene, play_seed, play_with_tick};
 use crate::shards::succeed;
 use crate::workload::serializability::{History, TABLES};
 use crate::workload::{Checked, Request, Transport as _};
@@ -92,15 +92,36 @@ pub(super) fn run_under_faults<F: Future<Output = Checked> + 'static>(
     }
 }
 
+async fn run_crowd(mut rng: StdRng, _: bool) -> Checked {
+    History::create_with_exact(&CLUSTER, &TABLES[..rng.random_range(0..=TABLES.len())]).await?;
+    let history = History::crowded();
+    let is_over = || history.commits() >= 8 * COMMITS;
+    try_join_all((0..2 * CLIENTS).map(|_| history.run_client(&CLUSTER, StdRng::from_rng(&mut rng), is_over))).await?;
+    history.check(&CLUSTER).await
+}
+
 pub(crate) fn run(seed: u64) {
     thresholds(seed).install();
+    if seed % 3 == 2 && seed > 3 {
+        return run_crowded(seed);
+    }
     play_seed(seed, 3, |scene| run_under_faults(scene, seed, run_clients));
+}
+
+/// Messages are quick, so that the next transaction begins before a commit is settled.
+fn run_crowded(seed: u64) {
+    play_with_tick(seed, 3, Duration::from_millis(1), |scene| {
+        for (a, b) in scene.pairs() {
+            scene.sim.set_link_latency(name(a), name(b), Duration::from_millis(8));
+        }
+        run_under_faults(scene, seed, run_crowd);
+    });
 }
 
 #[test]
 #[ignore = "slow"]
 fn open_transactions_are_serializable_under_faults() {
-    in_parallel(&[1, 2, 3], run);
+    in_parallel(&[1, 2, 3, 5], run);
 }
 
 #[test]

@@ -118,6 +118,20 @@ fn transactions_need_few_round_trips() {
         cluster
             .assert_trips("16 batches at once", 16.0 * 0.4, async || timed(join_all((1..=16).map(small))).await)
             .await;
+        cluster
+            .write(&format!(
+                "INSERT INTO a VALUES {}",
+                Vec::from_iter((3..=16).map(|id| format!("({id}, 0)"))).join(", ")
+            ))
+            .await;
+        let writer = async |id| {
+            let statements = transaction("BEGIN IMMEDIATE", &[&format!("UPDATE a SET n = n + 1 WHERE id = {id}")], 1);
+            for _ in 0..4 {
+                cluster.one_by_one(&[1], &statements).await;
+            }
+        };
+        pass(2_500).await;
+        cluster.assert_trips("16 writers", 0.5, async || timed(join_all((1..=16).map(writer))).await / 64).await;
         log_out();
     };
     play_with_tick(1, 3, Duration::from_millis(1), |scene| run_in(scene, steps));

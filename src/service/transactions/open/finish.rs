@@ -11,11 +11,13 @@ use crate::sql::sql_failure;
 use crate::transactions::commit::Prepared;
 use crate::transactions::transaction::run_blocking;
 use ddb_model::{Code, Failure, WriteOutcome};
+use ddb_replication::WriteLock;
 
 impl Turn<'_> {
     pub(super) async fn commit(&mut self) -> Result<Reply, Failure> {
         let (session, writes) = (self.session, self.open.draft.as_ref().is_some_and(|draft| draft.has_writes()));
         if writes {
+            self.may_speculate = self.is_small_and_plain();
             self.synchronize(BTreeSet::new(), true, false).await?;
         }
         if self.open.draft.as_ref().is_some_and(|draft| draft.has_key_work()) {
@@ -62,7 +64,14 @@ impl Turn<'_> {
             false => run_blocking(session, 0, self.deadline, move |_| draft.finish(&latest)).await?,
         };
         let prepared = Prepared::new(output.map_err(|error| sql_failure(error, session.group()))?, false, true)?;
-        let commit = prepared.commit_fenced(session, self.id.commit_key(), self.busy_deadline, self.deadline);
+        let Turn { busy_deadline, deadline, may_speculate, .. } = *self;
+        let key = self.id.commit_key();
+        let overlaps =
+            |lock: &mut WriteLock| may_speculate && (session.service.commits.has_unsettled() || lock.has_successor());
+        if let Some(lock) = self.open.lock.take_if(overlaps) {
+            return Ok(prepared.commit_in_order(session, (key, lock), busy_deadline, deadline).await?.revision);
+        }
+        let commit = prepared.commit_fenced(session, key, busy_deadline, deadline);
         let committed = match &self.open.lock {
             Some(lock) => lock.pass(commit).await,
             None => commit.await,

@@ -119,6 +119,7 @@ impl Session {
             lease: LeaseUse::Allowed,
             now_ms: None,
             is_replay: false,
+            may_speculate: false,
         };
         let reply = tokio::select! {
             biased;
@@ -215,6 +216,9 @@ impl Turn<'_> {
             }
             Request::RollbackTo(name) => {
                 let number = self.savepoint(&name)?;
+                if self.is_speculative() {
+                    self.end_speculation().await?;
+                }
                 if self.open.draft.is_some() {
                     self.on_thread(0, move |draft, _| draft.roll_back_to(number))
                         .await?
@@ -261,7 +265,7 @@ impl Turn<'_> {
         if self.open.mode == TransactionMode::Immediate
             && shards.local().is_none_or(|local| local.map.active().count() == 1)
         {
-            self.open.lock = Some(self.acquire_lock().await?);
+            self.lock_and_confirm().await?;
         }
         Ok(Reply::Begun(shards.node_id()))
     }

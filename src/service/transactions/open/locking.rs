@@ -4,6 +4,7 @@
 //! tables has changed: before it was locked, or while the lock was lost.
 
 use std::collections::BTreeSet;
+use std::pin::pin;
 
 use futures::future::join;
 use tokio::time::Instant;
@@ -93,13 +94,37 @@ impl Session {
 }
 
 impl Turn<'_> {
-    pub(super) async fn acquire_lock(&mut self) -> Result<WriteLock, Failure> {
+    async fn acquire_lock(&mut self) -> Result<WriteLock, Failure> {
         self.entry.activity.lock().lock = LockStatus::Waiting;
         self.open.catalog_reads.needs_validation = !self.open.catalog_reads.is_empty();
-        self.session
-            .acquire_write_lock(self.busy_deadline)
-            .await
-            .inspect(|_| self.entry.activity.lock().lock = LockStatus::Held)
+        let Turn { session, busy_deadline, .. } = *self;
+        // A draft cannot move onto unsettled commits.
+        let lock = if self.open.draft.is_some() {
+            session.acquire_write_lock(busy_deadline).await?
+        } else {
+            let (group, user) = (session.group(), session.service.user_of(&session.requester.actor));
+            group.inherit_write_lock(user, busy_deadline).await.ok_or_else(|| group.name_lock_holder(busy()))?
+        };
+        self.entry.activity.lock().lock = LockStatus::Held;
+        Ok(lock)
+    }
+
+    /// Takes the lock for `BEGIN IMMEDIATE`. If it has to queue, it asks the quorum meanwhile, to spare its first statement that.
+    #[crate::boxed]
+    pub(super) async fn lock_and_confirm(&mut self) -> Result<(), Failure> {
+        let Turn { session, deadline, .. } = *self;
+        let (group, term) = (session.group(), session.group().leader_term());
+        let (lock, is_confirmed) = {
+            let mut lock = pin!(self.acquire_lock());
+            tokio::select! {
+                biased;
+                lock = &mut lock => (lock?, false),
+                view = group.read_with_lease(&session.requester, deadline) => (lock.await?, view.is_ok()),
+            }
+        };
+        self.open.lock = Some(lock);
+        (self.open.is_confirmed, self.open.leader_term) = (is_confirmed, term.filter(|_| is_confirmed));
+        Ok(())
     }
 
     /// Leaves the transaction with a draft on which the work can run.
@@ -177,12 +202,24 @@ impl Turn<'_> {
         locks: bool,
         uses_tables: bool,
     ) -> Result<View, Failure> {
-        let latest = self.lock_and_read(new, locks, uses_tables).await?;
+        let stays_speculative = self.may_speculate
+            && self.is_speculative()
+            && (self.open.lock.as_ref().is_some_and(|lock| lock.covers(new)) || self.trusts_settled_commits());
+        let mut latest = self.lock_and_read(new, locks, uses_tables).await?;
+        if self.is_speculative() && !stays_speculative {
+            self.end_speculation().await?;
+            latest = self.session.group().local().seen_by(&self.session.requester)?;
+        }
         self.check_not_moved(&latest, self.open.tables.iter().chain(new))?;
         if self.open.lock.is_some() && self.open.catalog_reads.needs_validation {
             self.validate_catalog_reads().await.inspect_err(|_| self.open.lock = None)?;
         }
-        let Some(draft) = &mut self.open.draft else { return self.begin_draft(latest.clone()).map(|()| latest) };
+        let Some(draft) = &mut self.open.draft else {
+            return match self.open.lock {
+                Some(_) => self.begin_after_commits(latest).await,
+                None => self.begin_draft(latest.clone()).map(|()| latest),
+            };
+        };
         // A new right would also cover what the snapshot has under that name.
         if draft.snapshot().would_reveal_past(&latest).map_err(read_error(self.session.group()))? {
             return Err(lost(
@@ -191,19 +228,26 @@ impl Turn<'_> {
         }
         draft.set_rights(&latest)?;
         let (snapshot, tables) = (draft.snapshot(), &self.open.tables);
+        // Only the commits under a speculative draft can have changed the tables that its lock has covered all along.
         if !locks
+            || stays_speculative
             || latest.revision() == snapshot.revision()
             || !tables.iter().chain(new).any(|name| latest.has_changed_since(snapshot, name))
         {
             return Ok(latest);
         }
+        self.rebase(latest.clone()).await.map(|()| latest)
+    }
+
+    /// Moves the draft to a later snapshot, unless what it has read has changed.
+    pub(super) async fn rebase(&mut self, latest: View) -> Result<(), Failure> {
+        let Some(snapshot) = self.open.draft.as_ref().map(|draft| draft.snapshot()) else { return Ok(()) };
         // The read set has neither views nor missing tables.
         let ids =
             |view: &View, name: &str| view.named_ignoring_case(name).iter().map(|table| table.id).collect::<Vec<_>>();
-        if tables.iter().all(|name| ids(&latest, name) == ids(snapshot, name)) {
-            let view = latest.clone();
-            match Box::pin(self.on_thread(0, move |draft, _| draft.rebase(view))).await? {
-                Ok(()) => return Ok(latest),
+        if self.open.tables.iter().all(|name| ids(&latest, name) == ids(snapshot, name)) {
+            match Box::pin(self.on_thread(0, move |draft, _| draft.rebase(latest))).await? {
+                Ok(()) => return Ok(()),
                 Err(SqlError::Refused(_)) => {}
                 Err(error) => return Err(self.broken(error)),
             }
@@ -222,7 +266,10 @@ impl Turn<'_> {
         let read = || session.with_leader(busy_deadline, move || group.read_with_lease(&session.requester, deadline));
         // Without logins, the lease says that they are still off.
         let has_lease = self.lease != LeaseUse::Refused && group.has_access_lease();
-        let needs_quorum = uses_tables && (self.open.draft.is_none() || !has_lease);
+        let is_first = self.open.draft.is_none();
+        // The round of its `BEGIN` lacks only the writes to its tables since, and the grants tell those.
+        let relies_on_grants = is_first && self.open.is_confirmed && self.may_speculate && locks && !new.is_empty();
+        let needs_quorum = uses_tables && (is_first && !relies_on_grants || !has_lease);
         if has_lease && !needs_quorum {
             self.lease = LeaseUse::Used;
         }
@@ -237,7 +284,11 @@ impl Turn<'_> {
             (_, false) => locks && self.lock_tables(new).await?,
         };
         // A leader that the quorum has confirmed once has applied each write that has ended since.
-        let may_be_behind = has_locked && self.open.leader_term.is_none_or(|term| Some(term) != group.leader_term());
+        let is_confirmed_leader = self.open.leader_term.is_some_and(|term| Some(term) == group.leader_term());
+        let may_be_behind = match relies_on_grants && !needs_quorum {
+            true => !on(Mutant::GrantNotAwaited),
+            false => has_locked && !is_confirmed_leader,
+        };
         match self.open.lock.as_ref().filter(|_| may_be_behind) {
             Some(lock) if !Box::pin(lock.catch_up()).await => read().await,
             _ => group.local().seen_by(&session.requester),

@@ -4,7 +4,8 @@
 //! If its first table is in another shard, the host relays them to a node there. `statement` runs SQL in it, after `locking`
 //! has brought its lock and its snapshot up to date, and `finish` commits it. `supervision` is for operators.
 //! With shards, `placement` routes each statement, and `restart` takes a transaction to its first existing table.
-//! `validate_catalog` checks the queries of the catalog that came before the lock.
+//! `validate_catalog` checks the queries of the catalog that came before the lock. In `speculation`, a transaction
+//! runs before the commits of the lock's last holders are settled.
 //!
 //! Not supported: transactions across shards.
 
@@ -19,6 +20,7 @@ mod messages;
 mod open_transactions;
 mod placement;
 mod restart;
+mod speculation;
 mod statement;
 mod supervision;
 mod validate_catalog;

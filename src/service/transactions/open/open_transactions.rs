@@ -69,6 +69,8 @@ pub(crate) struct OpenTransaction {
     pub(crate) tables: BTreeSet<String>,
     /// The term in which this node led at the last read from the quorum.
     pub(crate) leader_term: Option<u64>,
+    /// Whether such a read has ended while its `BEGIN` waited for the lock.
+    pub(super) is_confirmed: bool,
     pub(crate) savepoints: Vec<String>,
     /// Whether its first savepoint has begun it, and so commits it.
     pub(crate) began_with_savepoint: bool,

@@ -38,6 +38,8 @@ pub(super) struct Turn<'a> {
     pub(super) now_ms: Option<u64>,
     /// Whether the request comes from the journal of a transaction that restarts here.
     pub(super) is_replay: bool,
+    /// Whether the request may run over the unsettled commits of the lock's earlier holders.
+    pub(super) may_speculate: bool,
 }
 
 /// Whether a request relies on its node's access lease.
@@ -105,6 +107,8 @@ impl Turn<'_> {
         if references.reads_catalog && self.session.group().access().is_on() {
             self.lease = LeaseUse::Refused;
         }
+        let uses_only_rows = matches!(work, Work::Sql(_)) && !work.changes_schema() && !references.reads_catalog;
+        self.may_speculate = uses_only_rows && self.is_small_and_plain();
         let is_first = self.open.draft.is_none();
         loop {
             self.check_not_moved(&self.session.group().local(), &self.open.tables)?;
@@ -156,11 +160,14 @@ impl Turn<'_> {
 
     /// Begins the draft, with the savepoints so far.
     pub(super) fn begin_draft(&mut self, view: View) -> Result<(), Failure> {
-        self.open.shard = view.shard().cloned();
-        let mut draft = InteractiveTransaction::begin(view).map_err(read_error(self.session.group()))?;
+        self.set_draft(InteractiveTransaction::begin(view).map_err(read_error(self.session.group()))?);
+        Ok(())
+    }
+
+    pub(super) fn set_draft(&mut self, mut draft: InteractiveTransaction) {
+        self.open.shard = draft.snapshot().shard().cloned();
         self.open.savepoints.iter().for_each(|_| draft.savepoint());
         self.open.draft = Some(Box::new(draft));
-        Ok(())
     }
 
     async fn run(&mut self, source: &Source, work: &Work) -> Result<Executed, Failure> {
@@ -168,7 +175,8 @@ impl Turn<'_> {
             Source::Query(query) => TextHash::of(query),
             Source::Command(_) => TextHash::of_actions(&work.actions()),
         };
-        let output = match self.run_inline(text, work) {
+        let speculated = if self.is_speculative() { self.run_speculatively(text, work).await? } else { None };
+        let output = match speculated.or_else(|| self.run_inline(text, work)) {
             Some(output) => Ok(output),
             None => self.run_at_any_size(text, work).await,
         };
@@ -201,7 +209,7 @@ impl Turn<'_> {
         *self.now_ms.get_or_insert_with(|| self.session.group().now_ms())
     }
 
-    fn run_inline(&mut self, text: Option<TextHash>, work: &Work) -> Option<(WorkResult, Vec<String>)> {
+    pub(super) fn run_inline(&mut self, text: Option<TextHash>, work: &Work) -> Option<(WorkResult, Vec<String>)> {
         let now_ms = self.statement_time();
         let behaviors = &self.session.service.behaviors;
         let may_be_quick = !work.changes_schema() && !matches!(work, Work::Repeated { .. });
@@ -262,7 +270,7 @@ impl Turn<'_> {
         Err(refusal.hint("it was rolled back; divide it into smaller transactions"))
     }
 
-    async fn run_on_thread(
+    pub(super) async fn run_on_thread(
         &mut self,
         text: Option<TextHash>,
         work: Work,
