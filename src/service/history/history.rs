@@ -146,6 +146,7 @@ impl Session {
     #[crate::boxed]
     pub async fn history_info(&self, options: &RequestOptions<'_>) -> Result<Revisioned<HistoryInfo>, Failure> {
         self.require_history(options.deadline).await?;
+        self.catch_up_to_moment(options).await?;
         let view = self.read(self.consistency, options.deadline).await?;
         let revision = options.as_of.map_or(Ok(view.revision()), |moment| self.revision_of(&view, moment))?;
         let (group, limits) = (self.group().clone(), view.history().map(|history| history.limits).unwrap_or_default());

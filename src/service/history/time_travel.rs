@@ -24,16 +24,22 @@ pub(crate) enum Scope<'a> {
 impl Session {
     /// The tables as fresh as the session requires, or as of the moment in `options`.
     pub(crate) async fn snapshot(&self, scope: Scope<'_>, options: &RequestOptions<'_>) -> Result<View, Failure> {
-        if let (Some(Ok(Moment::Revision(revision))), true) =
-            (options.as_of.map(Moment::parse), self.route.catalog_version > 0)
-        {
-            Box::pin(self.service.shards.catch_up(revision, options.deadline)).await?;
-        }
+        self.catch_up_to_moment(options).await?;
         let view = self.read_for_query(options.deadline).await?;
         self.filter_shard(match options.as_of {
             Some(moment) => Box::pin(self.rewind(view, moment, scope, options.deadline)).await?,
             None => view,
         })
+    }
+
+    /// Skips to the revision in `options`, if only another shard has reached it.
+    pub(super) async fn catch_up_to_moment(&self, options: &RequestOptions<'_>) -> Result<(), Failure> {
+        if let (Some(Ok(Moment::Revision(revision))), true) =
+            (options.as_of.map(Moment::parse), self.route.catalog_version > 0)
+        {
+            Box::pin(self.service.shards.catch_up(revision, options.deadline)).await?;
+        }
+        Ok(())
     }
 
     /// Waits until the store has a history. A new cluster, or data of release 0.1, gets one when its edition is raised.
