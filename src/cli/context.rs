@@ -438,7 +438,7 @@ impl Context {
 }
 
 fn note(text: &str) {
-    output::remark(&format!("{}\n", escape(&with_database_option(text))));
+    output::remark(&format!("{}\n", escape(&with_cluster_options(&with_database_option(text)))));
 }
 
 /// Prints a warning to stderr.

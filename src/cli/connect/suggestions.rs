@@ -97,10 +97,12 @@ fn insert_options(hint: &str, options: &str, needs_them: fn(&str, &str) -> bool)
     result + &hint[copied..]
 }
 
-/// Whether the user is told to run a command that names no node itself.
+/// Whether it acts on a database, or the user is told to run it, and it names no node itself.
 fn is_cluster_command(before: &str, arguments: &str) -> bool {
     let continues = before.contains(LEAD) && CONTINUATIONS.iter().any(|word| before.ends_with(word));
-    (before.ends_with(LEAD) || continues) && !arguments.starts_with("-e ")
+    let names_database = ["--database ", "database undrop "].iter().any(|start| arguments.starts_with(start));
+    let is_suggested = before.ends_with(LEAD) || continues || names_database || is_database_command(before, arguments);
+    is_suggested && !arguments.starts_with("-e ")
 }
 
 /// Whether it is one of the `DATABASE_COMMANDS`. Punctuation after its name shows that it is only mentioned.
@@ -133,6 +135,7 @@ mod tests {
         for wanted in [
             "first run: ddb -C table move a && ddb -C table move b, then ddb -C status; ddb help says more",
             "did you mean \"run: ddb status\"?",
+            "to bring it back: ddb -C undo 2, or ddb -C --database h undo 2, or ddb -C database undrop h",
             "on its machine run: ddb -e node-2 config pull",
         ] {
             assert_eq!(insert_options(&wanted.replace("-C ", ""), "-C ", is_cluster_command), wanted);
