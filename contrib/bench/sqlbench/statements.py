@@ -1,6 +1,7 @@
 """Compares the CPU time of an ORM's statements on one node of each of two builds, by turns. Needs Linux.
 
 Each statement is a request of a driver; those of the cases insert_* go to /v1/sql, which every release has.
+The cases django_* end with the number of tables that refer to theirs.
 Times include the fixed cost of a request, which the case empty shows. The targets are against release 0.4.
 Exits with 1 if a statement fails or the builds' rows differ. Missed targets are only reported.
 """
@@ -11,7 +12,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
 
-from . import command
+from . import command, django_posts
 from .driver import Driver
 from .engines import EMPTY_REQUEST, open_engines
 from .generate import insert
@@ -32,6 +33,7 @@ def populate(database: sqlite3.Connection) -> None:
         insert(database, table, PAGES, lambda n: (n, 1, *(f"{field} {n}" for field in FIELDS)))
     for table in "small", "generated_ids", "given_ids":
         database.execute(f"CREATE TABLE {table} (id INTEGER PRIMARY KEY, page INT, note TEXT)")
+    django_posts.populate(database)
 
 
 def relation(table: str, parent: str, *nested: str) -> str:
@@ -94,6 +96,7 @@ CASES = [
     Case("growing_table", grow, SMALL_TABLE_ROWS),
     Case("insert_generated_id", insert_generated, 300),
     Case("insert_given_id", insert_given, 300),
+    *django_posts.cases(),
 ]
 
 
