@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
-use futures::future::{join, join_all, join3};
+use futures::future::{join, join_all, join3, select};
 use serde_json::{Value, json};
 
 use super::scenario::{Client, Cluster, pass, run_in, timed};
@@ -190,6 +190,28 @@ fn a_slow_successor_frees_the_tables_of_settled_commits() {
         };
         cluster.beside_stalled_commit("UPDATE a SET n = 1; UPDATE b SET n = 2 WHERE id = 2", successor).await;
         assert_eq!(cluster.read("SELECT a.n, b.n FROM a JOIN b USING (id)").await, json!([[4, 1], [4, 2]]));
+    });
+}
+
+#[test]
+fn a_client_that_leaves_during_its_commit_loses_no_other_transaction() {
+    scenario(async |cluster| {
+        cluster.delay_links_of_node_1(20).await;
+        // The next transaction queues before the commit, or comes after the client has left.
+        for arrival in [0, 130] {
+            let mut holder = cluster.begin_at(1).await;
+            let leave = async {
+                pass(70).await;
+                holder.run("UPDATE a SET n = n + 1 WHERE id = 1").await;
+                select(Box::pin(holder.execute("COMMIT")), Box::pin(pass(8))).await;
+            };
+            let next = async {
+                pass(arrival).await;
+                cluster.begin_at(1).await.run("UPDATE a SET n = n + 1 WHERE id = 1; COMMIT").await
+            };
+            join(leave, next).await;
+        }
+        assert_eq!(cluster.read("SELECT n FROM a WHERE id = 1").await, json!([[4]]));
     });
 }
 

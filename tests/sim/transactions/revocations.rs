@@ -3,10 +3,10 @@
 use futures::future::select;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::failures::require_logins;
-use super::scenario::{Cluster, pass, run_in, scenario};
+use super::scenario::{Cluster, pass, run_in, scenario, timed};
 use crate::http::log_out;
 use crate::workload::hrana::Stream;
 use crate::workload::{Request, Transport as _};
@@ -44,6 +44,18 @@ pub(crate) fn acknowledged_revocation_holds_behind_a_partition() {
             each_link(host, turmoil::release);
             change(cluster, host, "grant").await;
         }
+        log_out();
+    });
+}
+
+#[test]
+fn a_revoked_login_loses_the_write_lock_at_once() {
+    scenario(async |cluster| {
+        let mut holder = Stream::new(cluster, 0);
+        holder.token = Some(require_logins(cluster).await);
+        holder.run("BEGIN IMMEDIATE; UPDATE a SET n = 1").await;
+        cluster.succeed("DELETE", "/v1/users/app", Value::Null).await;
+        assert!(timed(cluster.open(1, "BEGIN IMMEDIATE; UPDATE a SET n = 2; COMMIT")).await < 1_000);
         log_out();
     });
 }

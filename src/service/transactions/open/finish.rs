@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use super::messages::{CommitReport, Reply};
+use tokio::sync::oneshot;
+
+use super::messages::{CommitReport, Reply, outcome_unknown};
 use super::open_transactions::{lost, lost_without_lock};
 use super::statement::Turn;
 use crate::observe::sql_details;
 use crate::request::history_lost;
 use crate::sql::sql_failure;
-use crate::transactions::commit::Prepared;
+use crate::transactions::commit::{Committed, Prepared};
 use crate::transactions::transaction::run_blocking;
 use ddb_model::{Code, Failure, WriteOutcome};
-use ddb_replication::WriteLock;
 
 impl Turn<'_> {
     pub(super) async fn commit(&mut self) -> Result<Reply, Failure> {
@@ -59,23 +60,34 @@ impl Turn<'_> {
         if !draft.has_writes() {
             return Ok(draft.snapshot().revision());
         }
+        let is_large = draft.is_large();
         let output = match draft.finishes_quickly() {
             true => draft.finish(&latest),
             false => run_blocking(session, 0, self.deadline, move |_| draft.finish(&latest)).await?,
         };
         let prepared = Prepared::new(output.map_err(|error| sql_failure(error, session.group()))?, false, true)?;
         let Turn { busy_deadline, deadline, may_speculate, .. } = *self;
-        let key = self.id.commit_key();
-        let overlaps =
-            |lock: &mut WriteLock| may_speculate && (session.service.commits.has_unsettled() || lock.has_successor());
-        if let Some(lock) = self.open.lock.take_if(overlaps) {
-            return Ok(prepared.commit_in_order(session, (key, lock), busy_deadline, deadline).await?.revision);
-        }
-        let commit = prepared.commit_fenced(session, key, busy_deadline, deadline);
-        let committed = match &self.open.lock {
-            Some(lock) => lock.pass(commit).await,
-            None => commit.await,
+        let (session, key, lock) = (session.clone(), self.id.commit_key(), self.open.lock.take());
+        let commit = async move {
+            match lock {
+                Some(lock) if may_speculate && (session.service.commits.has_unsettled() || lock.has_successor()) => {
+                    prepared.commit_in_order(&session, (key, lock), busy_deadline, deadline).await
+                }
+                Some(lock) => lock.pass(prepared.commit_fenced(&session, key, busy_deadline, deadline)).await,
+                None => prepared.commit_fenced(&session, key, busy_deadline, deadline).await,
+            }
         };
-        committed.map(|committed| committed.revision)
+        // A large one stops sending its pieces if its client leaves.
+        Ok(if is_large { commit.await } else { uncancellable(commit).await }?.revision)
     }
+}
+
+/// Lets a commit end even if its request is cancelled. Otherwise its lock would be released while it may yet be applied, and
+/// the next transaction would be lost.
+async fn uncancellable(
+    commit: impl Future<Output = Result<Committed, Failure>> + Send + 'static,
+) -> Result<Committed, Failure> {
+    let (sender, receiver) = oneshot::channel();
+    ddb_world::spawn(async move { drop(sender.send(commit.await)) });
+    receiver.await.unwrap_or_else(|_| Err(outcome_unknown("the node stopped during the commit")))
 }

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::catalog_reads::CatalogReads;
 use super::eviction::{Evictions, Occupant};
 use super::journal::Journal;
+use super::locking::may_write_any;
 use ddb_memory::scaled;
 use ddb_model::{Actor, Code, DatabaseId, Failure, SqlAction, TransactionMode};
 use ddb_protocol::LockStatus;
@@ -365,6 +366,8 @@ impl OpenTransactions {
     pub(crate) fn enforce_limits(&self, group: &Group, elapsed: Duration, idle_lock_timeout: Duration) {
         let (entries, mut snapshots) = (self.all(), Vec::new());
         for (secret, entry) in entries {
+            // The requests of a revoked login do not get here, not even its rollback.
+            entry.release_lock_unless(|_| may_write_any(group, &entry.owner));
             match entry
                 .check_times(elapsed, idle_lock_timeout)
                 .or(group.is_stopping().then_some("its node is shutting down"))
