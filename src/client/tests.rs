@@ -33,7 +33,7 @@ async fn node(steps: &'static [Step]) -> (Endpoint, Arc<Mutex<Vec<String>>>) {
     let seen = heads.clone();
     tokio::spawn(async move {
         let mut silent = Vec::new();
-        for count in 0.. {
+        for count in 0..=usize::MAX {
             let (mut stream, _) = listener.accept().await.unwrap();
             let mut head = vec![0; 4096];
             let length = stream.read(&mut head).await.unwrap();

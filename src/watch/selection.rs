@@ -89,7 +89,8 @@ impl Selection {
                     checked.check_relative_times(&found.map_err(unreadable)?.1)?;
                 }
             }
-            self.anchor = Some(table).filter(|_| self.names().next().is_some());
+            let has_names = self.names().next().is_some();
+            self.anchor = has_names.then_some(table);
         }
         Ok(())
     }

@@ -15,7 +15,7 @@
 //!
 //! `make sim` runs as many seeds as are asked for; SEED=… runs one, SIM_LOG=debug shows its nodes' logs.
 
-#![expect(clippy::unwrap_used, clippy::print_stderr, reason = "a test that cannot continue has failed")]
+#![expect(clippy::print_stderr, reason = "a run reports its progress")]
 
 mod asker;
 mod backups;

@@ -11,7 +11,6 @@
 //! Not here: L1 and L8, which need the log and the power to stop nodes (`sim/replay.rs`, `sim/mixed.rs`).
 
 #![allow(dead_code, unused_imports, reason = "every test program uses a part of it")]
-#![allow(clippy::unwrap_used, reason = "a test that cannot continue has failed")]
 
 pub(crate) mod audit;
 mod background;

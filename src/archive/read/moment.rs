@@ -175,7 +175,7 @@ impl Replayed {
         }
         self.shards.push(views.default);
         for (database, (_, view)) in databases.into_iter().zip(views.named) {
-            self.named.insert(database.name, Some(view).filter(|_| !database.dropped));
+            self.named.insert(database.name, (!database.dropped).then_some(view));
         }
     }
 

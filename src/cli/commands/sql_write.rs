@@ -28,7 +28,7 @@ pub(super) async fn run(
     let (SqlResults { results, revision, warnings }, json) = send(query, settings, dry_run, context).await?;
     warnings.iter().for_each(|warning| context.warn(warning));
     let changed: u64 = results.iter().filter_map(|result| result.changed).sum();
-    let revision = Some(revision).filter(|_| context.transaction.is_none());
+    let revision = context.transaction.is_none().then_some(revision);
     let state = revision.map_or("not yet committed".into(), |revision| format!("revision {revision}"));
     let sentence = match (dry_run || all.roll_back(), all.changed_tables().is_empty()) {
         (true, true) => "it would be done; nothing was written".into(),

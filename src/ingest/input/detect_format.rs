@@ -8,7 +8,7 @@ use ddb_model::{Code, Failure, shell_option};
 use ddb_protocol::{Dialect, Field, LineFormat, Scan, check_field_count, line_length};
 
 /// The separators to try, the most likely first.
-const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const SEPARATORS: [u8; 4] = *b",;\t|";
 
 /// How many lines are searched for the actual header.
 pub(crate) const HEADER_SEARCH_LINES: usize = 20;

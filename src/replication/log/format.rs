@@ -135,8 +135,8 @@ impl Batch {
         self.crc = crc32fast::hash(body);
         let words =
             [MAGIC, body.len() as u32, segment, u32::from(self.mask), (at / HEADER as u64) as u32, before, self.crc];
-        for (place, word) in header.chunks_exact_mut(4).zip(words) {
-            place.copy_from_slice(&word.to_le_bytes());
+        for (place, word) in header.as_chunks_mut().0.iter_mut().zip(words) {
+            *place = word.to_le_bytes();
         }
         let crc = crc32fast::hash(&header[..28]);
         header[28..].copy_from_slice(&crc.to_le_bytes());

@@ -162,7 +162,7 @@ impl Session {
                 .author_of(command)
                 .map_err(read_error(self.group()))?
                 .is_some_and(|author| author != principal.as_ref().and_then(Principal::user).unwrap_or_default());
-        Ok(Some(command).filter(|_| !is_foreign))
+        Ok((!is_foreign).then_some(command))
     }
 
     /// Inserts a row with a generated id, and returns that.

@@ -71,7 +71,7 @@ impl Prepared {
         let write = script.into_checked_write(filters, reads, guards);
         let changes_nothing = write.changes_nothing();
         let committed = Committed { revision, results, counts, warnings, changes_nothing, memory: Some(memory) };
-        let write = Some(write).filter(|_| may_write && (has_key || !changes_nothing));
+        let write = (may_write && (has_key || !changes_nothing)).then_some(write);
         Ok(Prepared { write, choices, pieces: pieces.map(Box::new), committed, tables, ..Prepared::empty(0) })
     }
 

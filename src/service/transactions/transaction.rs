@@ -100,7 +100,7 @@ impl Session {
     fn audit_actions(&self, actions: impl FnOnce() -> Vec<SqlAction>, changes_schema: bool, is_committed: bool) {
         let level = if changes_schema { AuditLevel::Changes } else { AuditLevel::Writes };
         let mut notes = self.trace.audit.lock();
-        notes.level = Some(level).filter(|_| is_committed);
+        notes.level = is_committed.then_some(level);
         if !is_committed || self.service.audit_level() >= level {
             notes.details = Some(sql_details(actions()));
         }

@@ -40,7 +40,7 @@ pub(super) fn convert_constants(Expression(mut nodes): Expression, table: &Table
         let (compared, result) = match (operator, &operands[..]) {
             (Operator::Compare(..) | Operator::Between(..) | Operator::In(_), all) => (union(all), Sources::default()),
             (Operator::CaseOf(_), [base, arms @ ..]) => {
-                (union(arms.chunks_exact(2).map(|arm| &arm[0]).chain([base])), results(arms))
+                (union(arms.as_chunks().0.iter().map(|[when, _]| when).chain([base])), results(arms))
             }
             (Operator::Collate(_), all) => (Sources::default(), union(all)),
             (Operator::Case, arms) => (Sources::default(), results(arms)),

@@ -237,7 +237,7 @@ fn with_row_id(
                 column.options.auto |= counts;
                 let is_integer = type_name(definitions[place].col_type.as_ref()) == "INTEGER"
                     && !flags.contains(TabFlags::WithoutRowid);
-                integer_key = Some(place).filter(|_| is_integer && !has_default(column));
+                integer_key = (is_integer && !has_default(column)).then_some(place);
             }
             if is_alone
                 && column.not_null

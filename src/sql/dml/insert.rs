@@ -371,7 +371,7 @@ fn all_places(table: &Table) -> Vec<Option<usize>> {
         .chain(
             (0..table.columns.len())
                 .filter(|place| table.generated(*place).is_none())
-                .map(|place| Some(place).filter(|_| Some(place) != id)),
+                .map(|place| (Some(place) != id).then_some(place)),
         )
         .collect()
 }

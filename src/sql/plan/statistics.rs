@@ -84,7 +84,7 @@ struct Sample {
 impl Sample {
     /// The sample of the column at `position` in a table of about this many rows; `None` if there is none.
     fn of(view: &View, table: &Arc<Table>, position: usize, rows: u64) -> Option<Arc<Sample>> {
-        let cache_key = Some((Arc::as_ptr(table).addr(), position, rows)).filter(|_| rows >= MIN_ROWS)?;
+        let cache_key = (rows >= MIN_ROWS).then_some((Arc::as_ptr(table).addr(), position, rows))?;
         CACHE.get(&cache_key).or_else(|| {
             let key = JoinKey::new(table, VtabColumn::Column(position), 0);
             check_may_block().ok()?;

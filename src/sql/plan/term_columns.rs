@@ -50,10 +50,10 @@ fn equals_sqlite(table: &Table, term: &IndexTerm, is_partial: bool) -> bool {
                     ExtractJson
                     | ExtractValue
                     | Call(Abs | JsonExtract | JsonType | JsonArrayLength | Date | DateTime | UnixEpoch) => {
-                        if is_partial {
-                            return false;
+                        match is_partial {
+                            true => return false,
+                            false => true,
                         }
-                        true
                     }
                     Add | Subtract | Multiply | Divide | Modulo | Negate | CastToReal | CastToNumeric | Call(Round) => {
                         true

@@ -329,7 +329,7 @@ impl Merge<'_> {
         let branches: Vec<String> = deleted.into_iter().chain(replaced).collect();
         let from = migrated.source() + &self.join_original();
         let check = format!("SELECT count(*) AS checked\nFROM {}", checked(&from, Some(&is_gone), &branches));
-        Some(check).filter(|_| !branches.is_empty() && !self.options.skips_conflicts)
+        (!branches.is_empty() && !self.options.skips_conflicts).then_some(check)
     }
 
     /// The condition that a row which stays has the key of a deleted one; `None` without a key.

@@ -109,8 +109,8 @@ impl Rule {
     fn encode(self, value: ValueRef<'_>) -> Option<Vec<u8>> {
         let original = match value {
             ValueRef::Null => return None,
-            ValueRef::Integer(number) => [&[b'i'][..], &number.to_be_bytes()].concat(),
-            ValueRef::Real(number) => [&[b'r'][..], &number.to_be_bytes()].concat(),
+            ValueRef::Integer(number) => [&b"i"[..], &number.to_be_bytes()].concat(),
+            ValueRef::Real(number) => [&b"r"[..], &number.to_be_bytes()].concat(),
             ValueRef::Text(text) => [&[TEXT], text].concat(),
             ValueRef::Blob(bytes) => [&[BLOB], bytes].concat(),
         };

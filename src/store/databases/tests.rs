@@ -80,7 +80,7 @@ fn open(disk: &SimDisk) -> Result<Stores, StoreError> {
 
 /// Applies one entry; returns its answer unless it was skipped, and the running checksum.
 fn apply(stores: &Stores, index: u64, database: DatabaseId, write: Write) -> Result<(Option<Answer>, u64), StoreError> {
-    let proposal = Some(Proposal { write, key: None, at_ms: index }).filter(|_| !stores.has_applied(database, index));
+    let proposal = (!stores.has_applied(database, index)).then_some(Proposal { write, key: None, at_ms: index });
     let entries = [(None, proposal.iter().map(|proposal| (&Actor::Trusted, proposal)))].into_iter();
     let (target, marks) = (
         BatchTarget { database, index: Some(index) },

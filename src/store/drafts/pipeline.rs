@@ -78,7 +78,7 @@ impl Pipeline {
         }
         guess.next = self.next;
         let result = (guess.draft.view(), guess.is_complete);
-        self.guess = Some(guess).filter(|_| self.awaits_answers());
+        self.guess = self.awaits_answers().then_some(guess);
         Ok(result)
     }
 

@@ -1,7 +1,5 @@
 //! Streamed answers reach a reader that takes nothing until the node has sent them all.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::process::{Command, Stdio};
 
 use serde_json::json;

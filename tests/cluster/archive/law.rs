@@ -5,8 +5,6 @@
 //!
 //! A seed repeats the steps, but not how far a killed archiver has come.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::fs;
 use std::path::PathBuf;
 use std::process::{Output, Stdio};
@@ -188,7 +186,7 @@ impl Scenario {
         kill_process(Pid::from_raw(child.id().unwrap() as i32).unwrap(), signal).unwrap();
         let mut output = child.wait_with_output().await.unwrap();
         while let Some(line) = lines.next_line().await.unwrap() {
-            output.stderr.extend(line.bytes().chain([b'\n']));
+            output.stderr.extend(line.bytes().chain(*b"\n"));
         }
         if is_broken {
             self.forget_broken_moments().await;

@@ -1,7 +1,5 @@
 //! An imitation of an S3 server that has Object Lock's rule for uploads, lacks `DeleteObjects`, and can be overloaded.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex};

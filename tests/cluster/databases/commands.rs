@@ -1,7 +1,5 @@
 //! `ddb database`, and how other commands name, pass on and use a named database.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 

@@ -1,7 +1,5 @@
 //! Several databases in a cluster.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 mod commands;
 mod descriptors;
 mod files;

@@ -1,7 +1,5 @@
 //! The steps of an `executemany` each get the result that SQLite gives them, also where they share a turn.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use rusqlite::Connection;
 use serde_json::{Value, json};
 

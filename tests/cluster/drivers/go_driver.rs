@@ -1,7 +1,5 @@
 //! Sends the forms of request that `libsql-client-go` does, over Hrana 2. These tests need no Go.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use serde_json::{Value, json};
 
 use crate::harness::Cluster;

@@ -1,7 +1,5 @@
 //! The protocol of libSQL's drivers on real nodes: streams, batons, cursors and limits. `tests/drivers` has the real drivers.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use serde_json::{Value, json};
 
 use crate::harness::{Answer, Cluster, eventually};

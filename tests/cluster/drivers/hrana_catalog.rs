@@ -1,5 +1,4 @@
 //! What ORMs need of real nodes: the catalog under rights and shards, declared types, and migration scripts.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use serde_json::json;
 

@@ -1,7 +1,5 @@
 //! A driver's connection to three nodes answers as one to SQLite does: rows, names, messages, codes and state.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use rusqlite::types::ValueRef;

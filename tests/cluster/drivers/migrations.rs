@@ -1,7 +1,5 @@
 //! A driver's migration does what it does on SQLite, as a script, a batch or single statements, with keys on or off.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use ddb_sql::each_statement;
 use ddb_testing::schema_changes::{CATALOG, CHANGES, SCHEMA, TRIGGER_CHANGES, TRIGGER_SCHEMA};
 use rusqlite::Connection;

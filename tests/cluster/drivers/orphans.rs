@@ -1,7 +1,5 @@
 //! A foreign key holds for every new write, whatever orphans exist, and old orphans stop nothing else.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use ddb_sql::each_statement;
 use rusqlite::Connection;
 use serde_json::Value;

@@ -1,7 +1,5 @@
 //! Transactions of drivers beside restarts, large results and paused readers.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use rustix::process::Signal;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

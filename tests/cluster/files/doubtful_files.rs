@@ -1,7 +1,5 @@
 //! Files that can be misread: each gives the right rows, a warning that survives `--quiet`, or a refusal.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use crate::harness::Cluster;
 use crate::scripts::{Script, stdout_of};
 

@@ -1,8 +1,6 @@
 //! A dump of generated tables and views loads in ddb and in the `sqlite3` program, to the same rows and schemas.
 //! `SEED` and `SEEDS` choose other runs.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{RngExt as _, SeedableRng as _};

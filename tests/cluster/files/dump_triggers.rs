@@ -1,7 +1,5 @@
 //! Triggers, generated columns and ordinary `id` columns in dumps, SQLite files, exports and scripts.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use rusqlite::Connection;
 
 use crate::harness::{Cluster, remark};

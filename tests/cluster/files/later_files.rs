@@ -1,7 +1,5 @@
 //! Files for a table that has rows already: appended, merged, or replacing those of the file that created it.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::{Config, TestRunner};

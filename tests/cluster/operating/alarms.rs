@@ -1,7 +1,5 @@
 //! Probes and alarms agree with what a node serves: while it catches up, with shards, and with a certificate that expires.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;

@@ -1,7 +1,5 @@
 //! Tests of `ddb recover` without room for a copy, on a mount point, and when it fails or is killed.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,5 @@
 //! Links between the pages of the documentation, and references to them in the code, have a target.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot read the sources has failed")]
-
 use std::fs;
 use std::path::{Path, PathBuf};
 

@@ -1,8 +1,6 @@
 //! The rules for the code that the compiler does not check: what the manifest of each crate may name, the size of files,
 //! and the first line of each.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot read the sources has failed")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,8 +1,6 @@
 //! Law L10: a value that was written to a column finds its row again, by a filter, a literal and a parameter. And numbers
 //! from the shell that would select the wrong rows as texts.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use ddb_model::ColumnType;
 use serde_json::{Value, json};
 

@@ -1,7 +1,5 @@
 //! Ctrl-C ends the script around a command; `kill -INT` only ends the command.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::scripts::{at_home, lines_of, stdout_of};

@@ -1,7 +1,5 @@
 //! `ddb demo --load`, `--detach` and `--stop`: a cluster for a CI job.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use super::scripts::{Script, at_home, stderr_of, stdout_of};
 use crate::harness::Cluster;
 use crate::terminal::Terminal;

@@ -1,7 +1,5 @@
 //! `--literal` and `DDB_LITERAL`: generated values pass through bash and are stored as they are.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;

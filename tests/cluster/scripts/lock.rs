@@ -1,7 +1,5 @@
 //! `ddb lock`: one holder at a time, whatever happens to holders and leaders.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use rustix::process::Signal;
 
 use super::scripts::{Script, at_home, lines_of, run_under_leader_kills, stderr_of, stdout_of, wait_for_lines};

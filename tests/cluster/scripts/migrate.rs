@@ -1,7 +1,5 @@
 //! `ddb migrate`: each file is applied once, in order, or not at all.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use super::scripts::{Script, lines_of, run_under_leader_kills, stderr_of, stdout_of};
 use crate::harness::Cluster;
 

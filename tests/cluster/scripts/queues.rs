@@ -1,7 +1,5 @@
 //! Counters, queues and plain values, as scripts use them.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use serde_json::json;
 
 use super::scripts::{Script, lines_of, run_under_leader_kills, stderr_of, stdout_of};

@@ -1,7 +1,5 @@
 //! Runs shell scripts that use `ddb`, as users do: one at a time, in the background, or many while leaders are killed.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 

@@ -1,7 +1,5 @@
 //! `ddb txn -- COMMAND`: the SQL of a script is committed whole or not at all.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::io::{Read as _, copy};
 use std::net::{Shutdown, TcpListener, TcpStream};
 

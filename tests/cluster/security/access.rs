@@ -1,7 +1,5 @@
 //! Tests that logins hold for streams and for commands that act on behalf of a user, and that refusals tell nothing.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Stdio};

@@ -1,7 +1,5 @@
 //! Tests that each line of the audit log is JSON, and says who did what to which object.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use serde_json::{Value, json};
 
 use super::logins::{PASSWORD, ask, closed, saved_token, say};

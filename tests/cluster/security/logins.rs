@@ -1,7 +1,5 @@
 //! Tests of users, rights and tokens, with the commands of a running cluster and the requests of programs.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use serde_json::{Value, json};
 
 use crate::harness::{Answer, Cluster, eventually};

@@ -1,7 +1,5 @@
 //! A user sees the past of a table only from the moment since which they may read it.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use serde_json::json;
 
 use super::logins::{ask, closed, say, token};

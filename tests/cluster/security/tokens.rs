@@ -1,7 +1,5 @@
 //! Tests of what tokens may create, and of how long that lasts.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use serde_json::{Value, json};
 
 use super::logins::{PASSWORD, ask, closed, saved_token, say};

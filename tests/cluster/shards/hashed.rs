@@ -1,8 +1,6 @@
 //! A hashed table and a whole one get the same generated requests, and must give the same answers, while the hashed one
 //! keeps moving between three shards of one node.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};

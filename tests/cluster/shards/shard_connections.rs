@@ -1,7 +1,5 @@
 //! The connections between shards: watchers share them, and they count against the open files.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use serde_json::json;

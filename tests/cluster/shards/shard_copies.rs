@@ -1,7 +1,5 @@
 //! Shards that start on copied, older or empty directories. `tests/sim/shard_rollbacks.rs` mixes these faults at random.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::fs;
 use std::path::Path;
 use std::process::Command;

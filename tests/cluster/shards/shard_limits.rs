@@ -1,7 +1,5 @@
 //! Memory, size and time limits in a cluster with shards, and what commands say when a shard goes.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::io::Read as _;
 use std::process::{Child, Command, Stdio};
 

@@ -1,7 +1,5 @@
 //! Which cluster a command reaches when options, variables and the last login name different ones.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::net::TcpStream;
 use std::path::Path;
 

@@ -1,7 +1,5 @@
 //! The ways to name a database: in a path, in addresses, by an option, a variable or a context.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use serde_json::json;
 
 use crate::harness::Cluster;

@@ -1,7 +1,5 @@
 //! Named clusters: which one a command reaches, with whose token, and what a read-only one refuses.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use crate::harness::Cluster;
 use crate::scripts::{at_home, stderr_of, stdout_of};
 use crate::security::{closed, say};

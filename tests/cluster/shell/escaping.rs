@@ -1,7 +1,5 @@
 //! Tests that values control neither a terminal nor a spreadsheet.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use serde_json::json;
 
 use crate::harness::{Cluster, ddb};

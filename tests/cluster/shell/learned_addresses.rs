@@ -1,7 +1,5 @@
 //! An address that a cluster names is not used while another cluster answers there.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use serde_json::json;
 
 use super::lasting_commands::{Running, asked};

@@ -1,7 +1,5 @@
 //! SQL transactions that read many rows, while other clients write through all nodes.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::cell::Cell;
 
 use futures::future::join_all;

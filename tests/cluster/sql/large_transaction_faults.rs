@@ -1,7 +1,5 @@
 //! Large transactions that take long, or whose client or nodes are killed. Fail points hold them at a stage.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use futures::future::join_all;
 use serde_json::json;
 

@@ -1,7 +1,5 @@
 //! Transactions beyond 10,000 rows or 4 MiB. `large_transaction_faults` has their timeouts and kills.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use serde_json::{Value, json};
 
 use crate::drivers::Stream;

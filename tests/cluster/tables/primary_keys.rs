@@ -1,7 +1,5 @@
 //! Commands and imports that find rows by a primary key that is not the row id.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use serde_json::{Value, json};
 
 use crate::harness::Cluster;

@@ -1,7 +1,5 @@
 //! Commands on tables with the SQLite types of release 0.4, and on their neighbours of other kinds.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::fs;
 
 use crate::harness::{Cluster, ddb};

@@ -1,7 +1,5 @@
 //! The files that a release has stored, and the checks that they still give the same rows and answers.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot read its fixture has failed")]
-
 use std::fs;
 use std::path::{Path, PathBuf};
 

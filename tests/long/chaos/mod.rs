@@ -4,7 +4,7 @@
 //! `make chaos SEED=7 SECS=60` runs it; `make check HISTORY=file` checks a saved history again. `moves.rs` does
 //! the same to a table that moves between shards.
 
-#![allow(clippy::print_stdout, clippy::unwrap_used, reason = "the run reports its progress")]
+#![allow(clippy::print_stdout, reason = "the run reports its progress")]
 
 pub(crate) mod clients;
 mod moves;

@@ -1,7 +1,5 @@
 //! A node under a cgroup's memory limit answers or refuses, and the kernel does not end it.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,8 +1,6 @@
 //! Law L12 for readers: after a large mistake, no route that reads rows or the history ends a node of 256 MiB. A new
 //! route fails these tests until it is in `READERS` or in `OTHERS`.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::collections::BTreeSet;
 
 use futures::future::join_all;

@@ -1,7 +1,5 @@
 //! Law L12: every kind of write, on tables that make it costly, succeeds or is refused, and ends no node.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::collections::BTreeSet;
 use std::time::Instant;
 

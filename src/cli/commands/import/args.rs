@@ -189,7 +189,7 @@ pub(crate) struct Reading {
 impl Reading {
     /// The words of `--columns`, which was split at every comma.
     fn column_names(&self) -> Vec<String> {
-        let list = Some(self.columns.join(",")).filter(|_| !self.columns.is_empty());
+        let list = (!self.columns.is_empty()).then_some(self.columns.join(","));
         list.iter().flat_map(|list| ddb_model::column_name::split_list(list)).map(String::from).collect()
     }
 

@@ -17,7 +17,7 @@ pub(crate) fn row(did: &str, into: &str, written: &Written, context: &Context) -
 pub(crate) fn named_row(did: &str, into: &str, written: &Written, name: Option<String>, context: &Context) -> View {
     let Written { table, row_id, revision } = written;
     let row_id = row_id.clone().unwrap_or(Value::Null);
-    let revision = Some(*revision).filter(|_| context.transaction.is_none());
+    let revision = context.transaction.is_none().then_some(*revision);
     let state = revision.map_or("not yet committed".into(), |revision| format!("revision {revision}"));
     let sentence = format!("{did} row {} {into} {table} ({state})", name.unwrap_or_else(|| value_text(&row_id)));
     View::single(&["table", "row_id", "revision"], vec![text(table), row_id, revision.map_or(Value::Null, number)])

@@ -18,7 +18,7 @@ impl Refusal {
     /// The same refusal, for a part of the write.
     #[must_use]
     pub fn of(self, part: Part) -> Refusal {
-        Refusal { part: Some(part).filter(|_| !self.reason.is_over_budget()), ..self }
+        Refusal { part: (!self.reason.is_over_budget()).then_some(part), ..self }
     }
 
     /// The facts.

@@ -176,7 +176,7 @@ impl Session {
             let reading = tokio::spawn(rest.next());
             for part in parts {
                 if let Held::Users(access) = &part {
-                    users = Some(access.clone()).filter(|_| is_whole && self.is_in_default());
+                    users = (is_whole && self.is_in_default()).then_some(access.clone());
                 }
                 let Some(name) = part.table().and_then(|table| options.name(&table.name)).map(String::from) else {
                     continue;

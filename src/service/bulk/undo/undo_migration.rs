@@ -108,7 +108,7 @@ impl UndoTask {
         session.allow_large(Some(timeout));
         let dry_run = self.undo.dry_run;
         let key = self.script_key();
-        let key = Some(key.as_str()).filter(|_| !dry_run);
+        let key = (!dry_run).then_some(key.as_str());
         let options =
             RequestOptions { key, dry_run, deadline: Instant::now() + timeout, ..RequestOptions::new(timeout) };
         let query = Arc::new(SqlQuery { text: script.text.clone(), params: SqlParams::Listed(Vec::new()) });

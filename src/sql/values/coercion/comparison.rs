@@ -123,10 +123,10 @@ impl Analyzer<'_, '_> {
         let is_float = operand.range.len() <= 2 && self.tokens.previous(operand.range.end) == TK_FLOAT;
         match (operand.ty.kind, other.kind) {
             (kind, _) if self.context.is_exact || kind == Kind::Opaque => {
-                Some(Float).filter(|_| is_ambiguous && self.context.is_command && other.kind.is_number())
+                (is_ambiguous && self.context.is_command && other.kind.is_number()).then_some(Float)
             }
             (Kind::Null, _) | (_, Kind::Null | Kind::Opaque) => None,
-            (Kind::Stored(kind), _) if is_converted(kind) => Some(kind).filter(|_| operand.ty.is_mixed),
+            (Kind::Stored(kind), _) if is_converted(kind) => operand.ty.is_mixed.then_some(kind),
             // These are left to `collation` and `midnight`.
             (Kind::TimeText | Kind::Text, kind)
                 if kind.is_time() && !(operand.ty.may_be_literal || operand.ty.may_be_parameter) =>
@@ -138,12 +138,12 @@ impl Analyzer<'_, '_> {
             (Kind::Stored(Any | Int | Float), Kind::Stored(Timestamp)) => Some(Timestamp),
             (Kind::Number, Kind::Stored(ColumnType::Bool | ColumnType::Json)) if !is_ambiguous => None,
             (Kind::Stored(_) | Kind::UntypedId | Kind::NumericId, _) if !is_ambiguous => None,
-            (_, Kind::Stored(kind)) if is_converted(kind) => Some(kind).filter(|_| other.origin.is_some()),
+            (_, Kind::Stored(kind)) if is_converted(kind) => other.origin.is_some().then_some(kind),
             (_, Kind::Stored(Text) | Kind::UntypedId | Kind::NumericId) => {
-                Some(Text).filter(|_| other.has_affinity && (is_ambiguous || is_float))
+                (other.has_affinity && (is_ambiguous || is_float)).then_some(Text)
             }
             (_, Kind::Stored(Int | Decimal(_))) if gets_affinity => None,
-            (_, kind) => Some(Float).filter(|_| is_ambiguous && kind.is_number()),
+            (_, kind) => (is_ambiguous && kind.is_number()).then_some(Float),
         }
     }
 
@@ -158,7 +158,7 @@ impl Analyzer<'_, '_> {
     }
 
     pub(super) fn literal(&self, operand: &Operand) -> Option<Value> {
-        let token = Some(operand.range.start).filter(|_| operand.range.len() == 1)?;
+        let token = (operand.range.len() == 1).then_some(operand.range.start)?;
         match self.tokens.kind(token) {
             TK_STRING => Some(Value::Text(self.tokens.name(token).into_owned())),
             TK_INTEGER | TK_FLOAT => parse_number(self.tokens.text(token)),

@@ -94,7 +94,7 @@ impl<'a, 'c> Analyzer<'a, 'c> {
         for (number, part) in (1..).zip(query.parts) {
             self.scopes.push(Scope::default());
             self.context.access.selects += 1;
-            let ending = Some(query).filter(|_| number == query.parts.len());
+            let ending = (number == query.parts.len()).then_some(query);
             self.negated(part.operator == SetOperator::Except, |this| match part.core {
                 Core::Select(select) => this.select(select, ending, usage, &mut output),
                 Core::Values(rows) => this.values(rows, usage, &mut output),

@@ -155,7 +155,7 @@ impl Analyzer<'_, '_> {
             && column.ty.has_affinity
             && values.len() <= MAX_LOOKUPS
             && values.iter().all(|value| is_number(value) || may_be_word(value));
-        let Some(Reference::Column(reference)) = Some(column.ty.reference).filter(|_| is_usable) else {
+        let Some(Reference::Column(reference)) = is_usable.then_some(column.ty.reference) else {
             return Ok(None);
         };
         let (name, operator) = (self.edits.copy(&column.range)?, if token == TK_IS { "IS" } else { "=" });

@@ -294,10 +294,8 @@ impl WriteExecutor<'_, '_> {
             // The default may be the time of the commit.
             return Err(Reason::ReadChanged {}.into());
         }
-        let cells = change.child_values(
-            Some(&first).filter(|_| self.catalog.may_see(&link.child.name)),
-            self.catalog.counters.now_ms,
-        )?;
+        let cells = change
+            .child_values(self.catalog.may_see(&link.child.name).then_some(&first), self.catalog.counters.now_ms)?;
         children.iter().try_for_each(|(key, record)| match self.change_child(link, &key, record, cells.as_deref()) {
             // Other refusals name rows.
             Err(ApplyError::Rejected(refusal))
@@ -398,9 +396,9 @@ impl WriteExecutor<'_, '_> {
     /// The refusal for this child, which names it only to those who may read it.
     pub(crate) fn violation(&self, link: &Link, child: &RowKey, is_parent_removed: bool) -> ApplyError {
         match self.name_of(&link.child, child) {
-            Ok(name) => link
-                .violation_by(Some(name).filter(|_| self.catalog.may_see(&link.child.name)), is_parent_removed)
-                .into(),
+            Ok(name) => {
+                link.violation_by(self.catalog.may_see(&link.child.name).then_some(name), is_parent_removed).into()
+            }
             Err(error) => error.into(),
         }
     }

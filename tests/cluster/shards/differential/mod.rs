@@ -3,8 +3,6 @@
 //! `database` sends migrations and reads what they leave, `pair` compares and moves the tables, and `tests` has the
 //! cases: those that `ddb-sql` compares with SQLite, those of ORMs in `orms.sql`, and random ones from `generator`.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot continue has failed")]
-
 mod database;
 mod generator;
 mod pair;
