@@ -11,6 +11,7 @@ mod contention;
 mod fenced_commit;
 mod large_transaction;
 mod open;
+mod ordered_commit;
 mod pipelining;
 mod remote_sql;
 mod staging;

@@ -70,7 +70,7 @@ async fn hints_questions_and_the_prompt_name_the_database() {
     for (line, code, said) in [
         ("ddb --database shop get missing 1", 4, "list them with: ddb --database shop table list"),
         ("DDB_DATABASE=shop ddb get missing 1 -o json", 4, "list them with: ddb --database shop table list"),
-        ("ddb --context shop table drop orders --yes", 0, "to bring it back: ddb --database shop undo"),
+        ("ddb --context shop table drop orders --yes", 0, "to bring it back: ddb --context shop --database shop undo"),
         ("ddb get missing 1", 4, "list them with: ddb table list"),
         ("ddb --database shop table drop t", 2, "with all its rows, in database shop\n"),
         ("ddb table drop t", 2, "with all its rows\n"),

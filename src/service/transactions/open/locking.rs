@@ -9,25 +9,20 @@ use std::pin::pin;
 use futures::future::join;
 use tokio::time::Instant;
 
-use super::open_transactions::{OpenTransaction, busy, lost, lost_without_lock};
+use super::open_transactions::{OpenTransaction, busy, lost, lost_without_lock, may_write_any};
 use super::statement::{LeaseUse, Turn};
 use crate::request::{Route, read_error};
 use crate::routing::{expand_names, searched_in};
 use crate::session::Session;
-use ddb_model::{Actor, Code, Failure, Need, TableRight, TransactionMode, check_table_name};
+use ddb_model::{Code, Failure, Need, TableRight, TransactionMode, check_table_name};
 use ddb_mutants::{Mutant, on};
 use ddb_protocol::LockStatus;
-use ddb_replication::{Group, WriteLock};
+use ddb_replication::WriteLock;
 use ddb_sql::{SqlError, TableReferences, Work};
 use ddb_store::{View, VisibleSchemas};
 
 /// Each renewal of the lock carries the names of its tables.
 const MAX_TABLES: usize = 20_000;
-
-pub(super) fn may_write_any(group: &Group, actor: &Actor) -> bool {
-    let access = group.access();
-    !access.is_on() || access.principal(actor).is_some_and(|who| access.may_write_any(&who))
-}
 
 impl Session {
     /// Whether the client has any right to write.

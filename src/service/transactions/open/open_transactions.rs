@@ -12,7 +12,6 @@ use tokio::time::Instant;
 use super::catalog_reads::CatalogReads;
 use super::eviction::{Evictions, Occupant};
 use super::journal::Journal;
-use super::locking::may_write_any;
 use ddb_memory::scaled;
 use ddb_model::{Actor, Code, DatabaseId, Failure, SqlAction, TransactionMode};
 use ddb_protocol::LockStatus;
@@ -55,6 +54,11 @@ pub(super) fn lost_without_lock() -> Failure {
 pub(crate) fn busy() -> Failure {
     Failure::new(Code::Timeout, "database is locked")
         .hint("another transaction has the write lock; ddb txn list shows it")
+}
+
+pub(super) fn may_write_any(group: &Group, actor: &Actor) -> bool {
+    let access = group.access();
+    !access.is_on() || access.principal(actor).is_some_and(|who| access.may_write_any(&who))
 }
 
 /// The state of a transaction.
