@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { LibsqlDialect } from '@libsql/kysely-libsql';
-import { Kysely, Migrator, NO_MIGRATIONS, sql } from 'kysely';
+import { Kysely, sql } from 'kysely';
+import { Migrator, NO_MIGRATIONS } from 'kysely/migration';
 import { jsonArrayFrom } from 'kysely/helpers/sqlite';
 import { beginOnFile, Cluster } from './cluster.mjs';
 
@@ -13,7 +14,7 @@ after(() => cluster.stop());
 const connect = (url) => new Kysely({ dialect: new LibsqlDialect({ url }) });
 const [ddb, sqlite] = [cluster.urls[1], `file:${cluster.directory}/expected.db`].map(connect);
 
-/** @type {Record<string, import('kysely').Migration>} */
+/** @type {Record<string, import('kysely/migration').Migration>} */
 const migrations = {
   '1_create': {
     async up({ schema }) {
