@@ -89,11 +89,15 @@ async fn commands_of_both_releases_work_with_nodes_of_both() {
         SCRIPT.iter().map(|(words, code)| said(program, &cluster, node, words, *code)).collect()
     };
     let first = run(&old, 1);
-    for (program, node) in [(&old, 2), (&new, 1), (&new, 2)] {
+    for (program, node) in [(&old, 2), (&new, 2)] {
         for (((words, _), earlier), later) in SCRIPT.iter().zip(&first).zip(run(program, node)) {
             assert!(holds(&later, earlier), "{} {words} to node {node}\n{later}\n{earlier}", program.display());
         }
     }
+    // An earlier node does not convert typed words, and must not store them as they are.
+    said(&new, &cluster, 1, "table|create|flags|id:int|paid:bool", 0);
+    said(&new, &cluster, 1, "insert|flags|1|paid=yes", 2);
+    said(&new, &cluster, 1, "get|flags|1", 4);
 }
 
 /// Tables with all that the editions from 4 on have added. Each new edition adds its own.

@@ -36,7 +36,7 @@ impl Refusals {
             let (answer, code) = (self.send(cluster, node, &key, at).await, self.writes[at].3);
             assert_eq!(answer.code(), code, "{:?}: {}", self.writes[at], answer.text);
             assert_eq!(answer.json["error"]["outcome"], "not_applied", "{}", answer.text);
-            (key, at, answer.json)
+            (key, at, without_new_fields(answer.json))
         }));
         let told = asked.await;
         // The first and the latest ones are sufficient.
@@ -49,7 +49,7 @@ impl Refusals {
         for node in cluster.ids() {
             let again = self.told.iter().map(async |(key, at, first)| {
                 let answer = self.send(cluster, node, key, *at).await;
-                assert_eq!(answer.json, *first, "node {node} repeats {:?}", self.writes[*at]);
+                assert_eq!(without_new_fields(answer.json), *first, "node {node} repeats {:?}", self.writes[*at]);
             });
             join_all(again).await;
         }
@@ -113,4 +113,12 @@ fn writes() -> Vec<Refused> {
         ),
         ("POST", "/v1/transactions", transaction(holds, json!({"delete": people(9)})), "row_not_found"),
     ]
+}
+
+/// Nodes of release 0.7 do not send these.
+fn without_new_fields(mut answer: Value) -> Value {
+    if let Some(error) = answer["error"].as_object_mut() {
+        error.retain(|field, _| !["detail", "position"].contains(&field.as_str()));
+    }
+    answer
 }
