@@ -81,8 +81,8 @@ pub use value::{
     untyped_number, utc, utc_ms, uuid_spellings, vector_blob,
 };
 pub use write::{
-    Answer, Applied, Change, Check, Choice, ComputedDefault, Counts, Definition, EIGHTH_EDITION, Edition, Effect,
-    Guard, IdempotencyKey, KeyMode, LARGE_TIMEOUT, LOCKS_TABLE, Level, MAX_KEPT_ANSWER, MAX_OPERATIONS,
+    Answer, Applied, AttemptKey, Change, Check, Choice, ComputedDefault, Counts, Definition, EIGHTH_EDITION, Edition,
+    Effect, Guard, IdempotencyKey, KeyMode, LARGE_TIMEOUT, LOCKS_TABLE, Level, MAX_KEPT_ANSWER, MAX_OPERATIONS,
     MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, MAX_TRANSACTION_BYTES, NEWEST_EDITION, OLDEST_EDITION, OnConflict, Operation,
     OperationEffect, OperationResult, Precondition, Proposal, PutMode, PutRow, RangeRead, ReadRow, RestoreStep,
     Restoring, RightSet, SchemaVersion, Script, ScriptAnswer, ScriptHeader, ScriptStep, Seen, SeenPart, SqlAction,

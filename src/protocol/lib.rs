@@ -16,6 +16,7 @@ pub mod hrana;
 mod idempotency_key;
 mod json;
 mod lines;
+mod proxy_headers;
 mod request;
 mod rows;
 mod schema;
@@ -46,6 +47,7 @@ pub use lines::{
     check_object, count_lines, excel_text, is_line_number, line_length, missing_row_id, write_csv_field,
     write_csv_head, write_csv_text, write_excel_head, write_excel_row, write_line,
 };
+pub use proxy_headers::{ATTEMPT_HEADER, LEADER_HEADER, REPEATS_HEADER, STOPPING_HEADER, is_driver_path};
 pub use request::{
     encode_create_table, encode_create_table_in, encode_insert, encode_row_body, parse_cells, parse_create_table,
     parse_create_table_v0, parse_delete, parse_insert, parse_row_body, parse_table_shards, parse_update,

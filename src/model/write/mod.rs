@@ -1,5 +1,6 @@
 //! Writes as they are in the log, their results and costs, and the editions that allow them.
 
+mod attempt;
 mod computed_default;
 mod definition;
 mod edition;
@@ -15,6 +16,7 @@ mod write_cost;
 mod write_properties;
 mod write_result;
 
+pub use attempt::AttemptKey;
 pub use computed_default::ComputedDefault;
 pub use definition::Definition;
 pub use edition::{EIGHTH_EDITION, NEWEST_EDITION, OLDEST_EDITION, brought_by};
