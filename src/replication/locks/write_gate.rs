@@ -215,15 +215,20 @@ impl Queue {
             || *scope != HoldScope::Snapshot && (follows_lock || follows_write())
     }
 
+    /// The hold with this token, and its position.
+    fn find(&mut self, token: u64) -> Option<(u64, &mut Hold)> {
+        self.holds.iter_mut().find(|(_, hold)| hold.token == token).map(|(position, hold)| (*position, hold))
+    }
+
     fn renew(&mut self, token: u64) -> Option<u64> {
-        let (position, hold) = self.holds.iter_mut().find(|(_, hold)| hold.token == token)?;
+        let (position, hold) = self.find(token)?;
         hold.until = Instant::now() + if hold.lock.is_some() { LOCK_LEASE } else { LEASE };
-        Some(*position)
+        Some(position)
     }
 
     /// The position of the hold with this token, which is renewed or added.
     fn enter(&mut self, token: u64, scope: &HoldScope, lock: Option<Lock>) -> u64 {
-        if !self.holds.values().any(|hold| hold.token == token) {
+        if self.find(token).is_none() {
             self.last += 1;
             self.holds.insert(self.last, Hold { token, scope: scope.clone(), until: Instant::now(), lock });
         }
@@ -346,7 +351,7 @@ impl WriteGate {
         let (position, wake) = {
             let (mut queue, lock) = (self.queue(), Lock { owner, granted_at: None, wake: Arc::default() });
             let mut lock = Some(lock);
-            if let Some(hold) = queue.holds.values_mut().find(|hold| Some(hold.token) == replaces) {
+            if let Some((_, hold)) = replaces.and_then(|cached| queue.find(cached)) {
                 (hold.token, hold.scope, hold.lock) = (token, HoldScope::Tables(tables.clone()), lock.take());
                 self.admit_waiting(&mut queue);
             }
@@ -411,7 +416,7 @@ impl WriteGate {
     /// Returns whether nothing was waiting, except for locks of the same node.
     pub(crate) fn release(&self, token: u64) -> bool {
         let (mut queue, node_of) = (self.queue(), |hold: &Hold| hold.lock.as_ref().map(|lock| lock.owner.node));
-        let node = queue.holds.values().find(|hold| hold.token == token).map(node_of);
+        let node = queue.find(token).map(|(_, hold)| node_of(hold));
         let is_uncontended =
             node.is_none_or(|node| queue.waiting.is_empty() && queue.turns().all(|(_, hold)| node_of(hold) == node));
         self.remove_holds(&mut queue, |hold| hold.token == token);

@@ -250,16 +250,16 @@ impl WriteLock {
 
     /// Waits a moment for this node to apply all earlier writes to its tables. False if only the quorum can tell those.
     pub async fn catch_up(&self) -> bool {
-        let (core, drained) = (&self.tenure.lease.core, self.tenure.lease.status.lock().drained.clone());
+        let Lease { core, database, status, .. } = &*self.tenure.lease;
+        let drained = status.lock().drained.clone();
         let peers = core.gates_in_order().into_iter().filter(|disk| *disk != core.disk());
-        let mut revisions =
-            peers.map(|disk| drained.get(&disk).copied()).chain([core.drained_revision(&self.tenure.lease.database)]);
+        let mut revisions = peers.map(|disk| drained.get(&disk).copied()).chain([core.drained_revision(database)]);
         let Some(revision) = revisions.try_fold(0, |highest, own| Some(own?.max(highest))) else { return false };
-        core.await_revision(&self.tenure.lease.database, revision, Instant::now() + INTERVAL).await.is_ok()
+        core.await_revision(database, revision, Instant::now() + INTERVAL).await.is_ok()
     }
 
-    /// Runs the commit, whose write passes the lock.
-    pub async fn pass<T>(&self, commit: impl Future<Output = T>) -> T {
+    /// Runs a commit, whose write passes the lock. The caller keeps the lock, or its `CommitGuard`, meanwhile.
+    pub async fn pass<T>(commit: impl Future<Output = T>) -> T {
         WRITER.scope(Writer::LockHolder, commit).await
     }
 }

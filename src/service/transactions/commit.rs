@@ -141,7 +141,9 @@ impl Prepared {
         let _staging = self.stage(session, deadline).await?;
         let busy_deadline = busy_deadline + began.elapsed();
         match self.write.take() {
-            Some(write) => self.with_answer(session.propose_fenced(write, key, busy_deadline, deadline).await?),
+            Some(write) => {
+                self.with_answer(session.propose_fenced(&write, &key, false, busy_deadline, deadline).await?)
+            }
             None => Ok(self.committed),
         }
     }

@@ -35,7 +35,8 @@ struct State {
 impl CommitPipeline {
     /// Adds a commit. The receiver gets the answer from its group, and `finish` has to follow.
     pub(super) fn push(&self, commit: Arc<KeyedWrite>) -> (Ticket, oneshot::Receiver<Answer>) {
-        let (mut state, (sender, receiver)) = (self.state.lock(), oneshot::channel());
+        let (sender, receiver) = oneshot::channel();
+        let mut state = self.state.lock();
         let ticket = state.scripts.push(&commit.write, Some(&commit.key));
         state.unsent.insert(ticket, (commit, sender));
         self.unsettled.send_modify(|tickets| _ = tickets.insert(ticket));

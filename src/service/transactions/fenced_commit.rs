@@ -53,19 +53,9 @@ impl Session {
         }
     }
 
-    /// Proposes a script, again and again until `busy_deadline` while there is no leader.
-    pub(crate) async fn propose_fenced(
-        &self,
-        write: Write,
-        key: IdempotencyKey,
-        busy_deadline: Instant,
-        deadline: Instant,
-    ) -> Answer {
-        self.repeat_fenced(&write, &key, false, busy_deadline, deadline).await
-    }
-
-    /// As `propose_fenced`, after an attempt that may have left it in doubt.
-    pub(super) async fn repeat_fenced(
+    /// Proposes a script, again and again until `busy_deadline` while there is no leader. `is_in_doubt` says that an earlier
+    /// proposal may still take effect.
+    pub(super) async fn propose_fenced(
         &self,
         write: &Write,
         key: &IdempotencyKey,

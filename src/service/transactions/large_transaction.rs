@@ -68,7 +68,7 @@ impl Session {
             || if context.is_driver { deadline.min(Instant::now() + context.busy_timeout()) } else { deadline };
         let work = Work::Sql(statements.clone());
         loop {
-            let mut lock = self.acquire_write_lock(busy_deadline()).await?;
+            let mut lock = self.acquire_write_lock(false, busy_deadline()).await?;
             self.acquire_large_permit(&mut lock, busy_deadline()).await?;
             let tables = self.tables_to_lock(&self.read_latest(deadline).await?, &references, &work)?;
             lock.extend(tables.iter(), deadline).await.then_some(()).ok_or_else(busy)?;
@@ -80,9 +80,9 @@ impl Session {
             let prepared = transaction.prepare(self, &work, key, dry_run, deadline).await?;
             let result = if context.is_driver && key.is_none() {
                 let key = IdempotencyKey::for_fence(self.group().now_ms(), new_secret());
-                lock.pass(prepared.commit_fenced(self, key, busy_deadline(), deadline)).await
+                WriteLock::pass(prepared.commit_fenced(self, key, busy_deadline(), deadline)).await
             } else {
-                lock.pass(prepared.commit(self, key.cloned(), deadline)).await
+                WriteLock::pass(prepared.commit(self, key.cloned(), deadline)).await
             };
             if !matches!(result, Err(Failure { code: Code::Conflict, fate: WriteOutcome::NotApplied, .. }))
                 || Instant::now() >= deadline

@@ -21,7 +21,7 @@ struct Place<'s> {
     session: &'s Session,
     ticket: Ticket,
     revision: Option<u64>,
-    guard: CommitGuard,
+    _guard: CommitGuard,
 }
 
 impl Drop for Place<'_> {
@@ -44,14 +44,14 @@ impl Session {
         self.service.auth.check_write(&self.requester, &write).await?;
         let commit = Arc::new(KeyedWrite { actor: self.requester.actor.clone(), write, key });
         let (ticket, receiver) = self.service.commits.push(commit.clone());
-        let mut place = Place { session: self, ticket, revision: None, guard: lock.hand_on() };
+        let mut place = Place { session: self, ticket, revision: None, _guard: lock.hand_on() };
         let patience = busy_deadline.saturating_duration_since(Instant::now());
         let answer = match self.trace.measure(Wait::Write, place.first_attempt(receiver, deadline)).await {
             Ok(applied) => {
                 self.trace.record_write();
                 Ok(applied)
             }
-            Err(failure) => place.guard.pass(place.repeat(&commit, failure, patience, deadline)).await,
+            Err(failure) => WriteLock::pass(place.repeat(&commit, failure, patience, deadline)).await,
         };
         place.revision = answer.as_ref().ok().map(|applied| applied.revision);
         answer
@@ -90,7 +90,7 @@ impl Place<'_> {
         let KeyedWrite { write, key, .. } = commit;
         if Instant::now() < deadline {
             let busy_deadline = deadline.min(Instant::now() + patience);
-            session.repeat_fenced(write, key, is_in_doubt, busy_deadline, deadline).await
+            session.propose_fenced(write, key, is_in_doubt, busy_deadline, deadline).await
         } else if is_in_doubt {
             session.resolve_doubt(key, failure).await
         } else {

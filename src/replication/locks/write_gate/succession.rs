@@ -12,7 +12,8 @@ impl Queue {
     /// The first two turns, if both are locks of one node, and no write waits.
     fn succession(&self) -> Option<(&Hold, &Hold)> {
         let mut turns = self.turns().map(|(_, hold)| hold);
-        let (holder, successor) = (turns.next()?, turns.next()?);
+        let holder = turns.next()?;
+        let successor = turns.next()?;
         let is_same_node = holder.lock.as_ref()?.owner.node == successor.lock.as_ref()?.owner.node;
         (is_same_node && self.waiting.is_empty()).then_some((holder, successor))
     }
@@ -26,7 +27,7 @@ impl WriteGate {
 
     /// What wakes the lock with this token, if it is queued here.
     pub(in crate::locks) fn waker(&self, token: u64) -> Option<Arc<Notify>> {
-        Some(self.queue().holds.values().find(|hold| hold.token == token)?.lock.as_ref()?.wake.clone())
+        Some(self.queue().find(token)?.1.lock.as_ref()?.wake.clone())
     }
 
     pub(in crate::locks) fn wake_successor(&self) {
@@ -37,10 +38,7 @@ impl WriteGate {
 
     /// Gives a lock to another transaction.
     pub(in crate::locks) fn transfer(&self, token: u64, owner: LockOwner) {
-        let mut queue = self.queue();
-        if let Some(lock) =
-            queue.holds.values_mut().find(|hold| hold.token == token).and_then(|hold| hold.lock.as_mut())
-        {
+        if let Some((_, Hold { lock: Some(lock), .. })) = self.queue().find(token) {
             (lock.owner, lock.granted_at) = (owner, Some(Instant::now()));
         }
     }
@@ -48,9 +46,7 @@ impl WriteGate {
     /// Removes these tables from a lock.
     pub(in crate::locks) fn unlock(&self, token: u64, tables: &BTreeSet<String>) {
         let mut queue = self.queue();
-        if let Some(Hold { scope: HoldScope::Tables(locked), .. }) =
-            queue.holds.values_mut().find(|hold| hold.token == token)
-        {
+        if let Some((_, Hold { scope: HoldScope::Tables(locked), .. })) = queue.find(token) {
             locked.retain(|name| !tables.contains(name));
             self.admit_waiting(&mut queue);
         }

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use super::{Lease, Status, WriteLock};
 use crate::group::Group;
 use crate::locks::lease_cache::{MAX_AGE, PeerGrant};
-use crate::locks::write_gate::{LockState, WRITER, Writer};
+use crate::locks::write_gate::LockState;
 use ddb_mutants::{Mutant, on};
 
 /// Each new snapshot gets all unsettled commits applied, and they share one log entry.
@@ -45,13 +45,6 @@ impl Drop for Tenure {
 
 /// Keeps the tables of a commit locked, until it is dropped.
 pub struct CommitGuard(Option<Arc<Tenure>>);
-
-impl CommitGuard {
-    /// Runs the commit, whose write passes the lock.
-    pub async fn pass<T>(&self, commit: impl Future<Output = T>) -> T {
-        WRITER.scope(Writer::LockHolder, commit).await
-    }
-}
 
 impl Drop for CommitGuard {
     fn drop(&mut self) {
@@ -133,7 +126,8 @@ impl Lease {
         let gate = &self.database.write_gate;
         let (holder, _) = gate.succession().filter(|(_, successor)| *successor == self.token)?;
         let tenure = std::mem::take(&mut *self.database.lock_client.offer.lock()).upgrade()?;
-        let (lease, owner) = (&tenure.lease, self.owner.lock().clone());
+        let lease = &tenure.lease;
+        let owner = self.owner.lock().clone();
         {
             let mut status = lease.status.lock();
             if lease.token != holder || !lease.may_pass_on(&status) {

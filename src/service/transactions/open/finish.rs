@@ -13,6 +13,7 @@ use crate::sql::sql_failure;
 use crate::transactions::commit::{Committed, Prepared};
 use crate::transactions::transaction::run_blocking;
 use ddb_model::{Code, Failure, WriteOutcome};
+use ddb_replication::WriteLock;
 
 impl Turn<'_> {
     pub(super) async fn commit(&mut self) -> Result<Reply, Failure> {
@@ -55,7 +56,8 @@ impl Turn<'_> {
 
     /// Returns the revision of its writes, or else that of its snapshot.
     async fn propose(&mut self) -> Result<u64, Failure> {
-        let (session, latest) = (self.session, self.session.group().local());
+        let session = self.session;
+        let latest = session.group().local();
         let Some(draft) = self.open.draft.take() else { return Ok(latest.revision()) };
         if !draft.has_writes() {
             return Ok(draft.snapshot().revision());
@@ -67,13 +69,15 @@ impl Turn<'_> {
         };
         let prepared = Prepared::new(output.map_err(|error| sql_failure(error, session.group()))?, false, true)?;
         let Turn { busy_deadline, deadline, may_speculate, .. } = *self;
-        let (session, key, lock) = (session.clone(), self.id.commit_key(), self.open.lock.take());
+        let session = session.clone();
+        let key = self.id.commit_key();
+        let lock = self.open.lock.take();
         let commit = async move {
             match lock {
                 Some(lock) if may_speculate && (session.service.commits.has_unsettled() || lock.has_successor()) => {
                     prepared.commit_in_order(&session, (key, lock), busy_deadline, deadline).await
                 }
-                Some(lock) => lock.pass(prepared.commit_fenced(&session, key, busy_deadline, deadline)).await,
+                Some(_held) => WriteLock::pass(prepared.commit_fenced(&session, key, busy_deadline, deadline)).await,
                 None => prepared.commit_fenced(&session, key, busy_deadline, deadline).await,
             }
         };

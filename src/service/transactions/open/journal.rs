@@ -28,7 +28,7 @@ impl Journal {
         if self.steps.is_empty() {
             self.savepoints = savepoints.to_vec();
         }
-        self.bytes += size_of::<Step>() + postcard::to_vec(&step).map_or(MAX_BYTES, |bytes| bytes.len());
+        self.bytes += size_of::<Step>() + postcard::serialized_size(&step).unwrap_or(MAX_BYTES);
         self.steps.push(step);
         if self.bytes > MAX_BYTES {
             self.close();

@@ -40,9 +40,15 @@ impl Session {
         !group.access().is_on() || self.may_write_any() && has_rights()
     }
 
-    pub(crate) async fn acquire_write_lock(&self, deadline: Instant) -> Result<WriteLock, Failure> {
+    /// Takes the write lock. With `may_inherit`, the commits of its last holders may still be unsettled.
+    pub(crate) async fn acquire_write_lock(&self, may_inherit: bool, deadline: Instant) -> Result<WriteLock, Failure> {
+        let group = self.group();
         let user = self.service.user_of(&self.requester.actor);
-        self.group().write_lock(user, deadline).await.ok_or_else(|| self.group().name_lock_holder(busy()))
+        let lock = match may_inherit {
+            true => group.inherit_write_lock(user, deadline).await,
+            false => group.write_lock(user, deadline).await,
+        };
+        lock.ok_or_else(|| group.name_lock_holder(busy()))
     }
 
     /// The tables that work uses, or can reach through foreign keys and triggers.
@@ -96,14 +102,9 @@ impl Turn<'_> {
     async fn acquire_lock(&mut self) -> Result<WriteLock, Failure> {
         self.entry.activity.lock().lock = LockStatus::Waiting;
         self.open.catalog_reads.needs_validation = !self.open.catalog_reads.is_empty();
-        let Turn { session, busy_deadline, .. } = *self;
         // A draft cannot move onto unsettled commits.
-        let lock = if self.open.draft.is_some() {
-            session.acquire_write_lock(busy_deadline).await?
-        } else {
-            let (group, user) = (session.group(), session.service.user_of(&session.requester.actor));
-            group.inherit_write_lock(user, busy_deadline).await.ok_or_else(|| group.name_lock_holder(busy()))?
-        };
+        let may_inherit = self.open.draft.is_none();
+        let lock = self.session.acquire_write_lock(may_inherit, self.busy_deadline).await?;
         self.entry.activity.lock().lock = LockStatus::Held;
         Ok(lock)
     }
@@ -112,7 +113,8 @@ impl Turn<'_> {
     #[crate::boxed]
     pub(super) async fn lock_and_confirm(&mut self) -> Result<(), Failure> {
         let Turn { session, deadline, .. } = *self;
-        let (group, term) = (session.group(), session.group().leader_term());
+        let group = session.group();
+        let term = group.leader_term();
         let (lock, is_confirmed) = {
             let mut lock = pin!(self.acquire_lock());
             tokio::select! {
@@ -122,7 +124,8 @@ impl Turn<'_> {
             }
         };
         self.open.lock = Some(lock);
-        (self.open.is_confirmed, self.open.leader_term) = (is_confirmed, term.filter(|_| is_confirmed));
+        self.open.is_confirmed = is_confirmed;
+        self.open.leader_term = term.filter(|_| is_confirmed);
         Ok(())
     }
 
