@@ -82,10 +82,11 @@ pub use value::{
 };
 pub use write::{
     Answer, Applied, AttemptKey, Change, Check, Choice, ComputedDefault, Counts, Definition, EIGHTH_EDITION, Edition,
-    Effect, Guard, IdempotencyKey, KeyMode, LARGE_TIMEOUT, LOCKS_TABLE, Level, MAX_KEPT_ANSWER, MAX_OPERATIONS,
-    MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, MAX_TRANSACTION_BYTES, NEWEST_EDITION, OLDEST_EDITION, OnConflict, Operation,
-    OperationEffect, OperationResult, Precondition, Proposal, PutMode, PutRow, RangeRead, ReadRow, RestoreStep,
-    Restoring, RightSet, SchemaVersion, Script, ScriptAnswer, ScriptHeader, ScriptStep, Seen, SeenPart, SqlAction,
-    SqlResult, StagedSteps, Thresholds, Undrop, UndropTable, Write, WriteBudget, WriteCost, WriteLimits, brought_by,
-    check_transaction, extra_objects, hidden_name, hidden_parts, is_hidden, replaced_table, replacement,
+    Effect, FenceResult, Guard, IdempotencyKey, KEY_LIFETIME_MS, KeyMode, LARGE_TIMEOUT, LOCKS_TABLE, Level,
+    MAX_KEPT_ANSWER, MAX_OPERATIONS, MAX_SCRIPT_ROWS, MAX_SEEN_ROWS, MAX_TRANSACTION_BYTES, NEWEST_EDITION,
+    OLDEST_EDITION, OnConflict, Operation, OperationEffect, OperationResult, Precondition, Proposal, PutMode, PutRow,
+    RangeRead, ReadRow, RestoreStep, Restoring, RightSet, SchemaVersion, Script, ScriptAnswer, ScriptHeader,
+    ScriptStep, Seen, SeenPart, SqlAction, SqlResult, StagedSteps, Thresholds, Undrop, UndropTable, Write, WriteBudget,
+    WriteCost, WriteLimits, brought_by, check_transaction, extra_objects, hidden_name, hidden_parts, is_hidden,
+    replaced_table, replacement,
 };

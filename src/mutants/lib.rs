@@ -206,11 +206,41 @@ pub enum Mutant {
     FileRemovedEarly,
     /// A snapshot replaces the files of the named databases one by one.
     SnapshotInPlace,
+    /// Apply takes a commit of an attempt that was fenced.
+    FenceIgnored,
+    /// A repetition runs without a fence.
+    RepetitionNotFenced,
+    /// A repetition runs its statements although the first attempt has committed.
+    RepetitionRunsAgain,
+    /// A repetition goes on with the open transaction of its stream.
+    RepetitionStaysAttached,
+    /// A repetition takes the fence of another one for its own.
+    SecondFenceWins,
+    /// A fence that was refused counts as won.
+    RefusedFenceWins,
+    /// Only the first statement of a request carries the key of its attempt.
+    AttemptEndsEarly,
+    /// A commit on another node lacks the key of its attempt.
+    AttemptNotForwarded,
+    /// Apply takes the key of an attempt whatever its time.
+    AttemptAgeIgnored,
+    /// A clock that goes back makes a forgotten attempt valid again.
+    ForgottenAttemptAccepted,
+    /// A repetition fences only the shard of its node.
+    OneShardFenced,
+    /// A move leaves the records of attempts behind.
+    AttemptsStay,
+    /// An attempt changes the schema of a hashed table without claiming its key.
+    HashedSchemaUnclaimed,
+    /// The write lock of a node whose process has ended lasts until its lease ends.
+    DeadNodeKeepsLock,
+    /// That lock is freed while the node's commits are still under way.
+    LockFreedBeforeCommits,
 }
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 100] = [
+    pub const ALL: [(&str, Mutant); 115] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -311,6 +341,21 @@ impl Mutant {
         ("stores-not-levelled", Mutant::StoresNotLevelled),
         ("file-removed-early", Mutant::FileRemovedEarly),
         ("snapshot-in-place", Mutant::SnapshotInPlace),
+        ("fence-ignored", Mutant::FenceIgnored),
+        ("repetition-not-fenced", Mutant::RepetitionNotFenced),
+        ("repetition-runs-again", Mutant::RepetitionRunsAgain),
+        ("repetition-stays-attached", Mutant::RepetitionStaysAttached),
+        ("second-fence-wins", Mutant::SecondFenceWins),
+        ("refused-fence-wins", Mutant::RefusedFenceWins),
+        ("attempt-ends-early", Mutant::AttemptEndsEarly),
+        ("attempt-not-forwarded", Mutant::AttemptNotForwarded),
+        ("attempt-age-ignored", Mutant::AttemptAgeIgnored),
+        ("forgotten-attempt-accepted", Mutant::ForgottenAttemptAccepted),
+        ("one-shard-fenced", Mutant::OneShardFenced),
+        ("attempts-stay", Mutant::AttemptsStay),
+        ("hashed-schema-unclaimed", Mutant::HashedSchemaUnclaimed),
+        ("dead-node-keeps-lock", Mutant::DeadNodeKeepsLock),
+        ("lock-freed-before-commits", Mutant::LockFreedBeforeCommits),
     ];
 }
 

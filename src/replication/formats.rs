@@ -8,6 +8,7 @@
 //!
 //! A release adds its own directory: `make format RELEASE=0.2`.
 
+mod attempts;
 mod budgets;
 mod commands;
 mod databases;
@@ -163,6 +164,9 @@ async fn writes_the_log_of_this_release() {
             payloads.extend(part(name, batches, &mut now_ms).iter().map(|items| budgets::with_ample_budget(items)));
         }
     }
+    names.push("attempts");
+    let attempts = part("attempts", attempts::attempt_writes(now_ms), &mut now_ms);
+    payloads.extend(attempts.iter().map(|items| budgets::with_ample_budget(items)));
     let entries = (0..).zip(payloads).map(|(index, payload)| Entry::new(LogId::new_term_index(1, index), payload));
     let entries: Vec<Entry> = entries.collect();
     let last = entries.last().unwrap().log_id;

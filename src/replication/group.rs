@@ -279,7 +279,7 @@ impl Group {
         io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         ending: watch::Receiver<bool>,
     ) {
-        super::peer::serve(self.core.clone(), self.databases.clone(), peer, Box::new(io), ending).await;
+        super::peer::serve(self.clone(), peer, Box::new(io), ending).await;
     }
 
     /// Checks the identity of a peer by the headers of its request.

@@ -75,7 +75,15 @@ fn described(route: &Route, mut operation: Value) -> Result<Value, String> {
         // An existing description is more specific: `/readyz` has its own 503.
         responses.entry(status.to_string()).or_insert(refusal);
     }
+    if is_repeatable(route) {
+        let error = json!({"application/json": {"schema": {"$ref": "#/components/schemas/HranaError"}}});
+        let description =
+            "The node stopped during a request with ddb-attempt; repeat it at another one with ddb-repeats";
+        responses.insert("502".into(), json!({"description": description, "content": error}));
+    }
     for (status, response) in responses.iter_mut() {
+        response["headers"]["ddb-leader"] = json!({"$ref": "#/components/headers/Leader"});
+        response["headers"]["ddb-stopping"] = json!({"$ref": "#/components/headers/Stopping"});
         response["headers"]["ddb-node"] = json!({"$ref": "#/components/headers/Node"});
         if status == "403" || status == "200" && route.path == "/livez" {
             response["headers"]["ddb-cluster-id"] = json!({"$ref": "#/components/headers/ClusterId"});
@@ -115,7 +123,14 @@ fn parameters(route: &Route, operation: &Value) -> Result<Value, String> {
     if route.is_write() {
         all.push(common("IdempotencyKey"));
     }
+    if is_repeatable(route) {
+        all.extend(["Attempt", "Repeats"].map(common));
+    }
     Ok(all.into())
+}
+
+fn is_repeatable(route: &Route) -> bool {
+    ddb_protocol::is_driver_path(route.path)
 }
 
 /// The error codes that are possible for every route of this kind.

@@ -46,7 +46,7 @@ pub use databases::DatabaseChange;
 pub use ddb_ingest::Options as FileOptions;
 pub use ddb_shards::{Body, Exchange, HEADER as SHARD_HEADER, Head, no_shard};
 pub use ddb_sql::{Control, Overrides, Setting, Statements, each_statement};
-pub use driver::{BatchResult, Connection, DriverQuery, StatementOutput};
+pub use driver::{Attempt, BatchResult, Connection, DriverQuery, MAX_EXAMINED_BYTES, StatementOutput};
 pub use history::PageRequest;
 pub use observe::{Access, AuditLevel, Operation, SlowLog};
 pub use request::{ByteStream, Destination, Payload, RequestOptions, Revisioned};

@@ -10,6 +10,7 @@ use super::access::Credentials;
 use super::observe::{AuditEvent, AuditLevel, Operation, Trace, Wait, auth_method};
 use super::request::{Destination, Route, store_failure};
 use super::state::Service;
+use super::transactions::Claim;
 use ddb_model::{
     Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Level, Requester, ShardId, Token, Write,
 };
@@ -49,6 +50,8 @@ pub struct Session {
     pub(super) shard_filter: Option<ShardId>,
     /// The route of one attempt, which gets a session of its own from `with_route`.
     pub(super) route: Route,
+    /// What its commits claim, if it runs a statement for a proxy.
+    pub(super) claim: Option<Arc<Claim>>,
 }
 
 /// Where a write comes from, and in whose name.
@@ -98,6 +101,7 @@ impl Session {
             caller: None,
             shard_filter: None,
             route: Route::default(),
+            claim: None,
         }
     }
 

@@ -26,11 +26,11 @@ pub trait Call: Serialize + DeserializeOwned + Send + Sync {
 /// Declares calls: the type of the request, its name, its fields, and the type of the reply.
 #[macro_export]
 macro_rules! calls {
-    ($($(#[$doc:meta])* $vis:vis $call:ident = $name:literal { $($field:ident: $kind:ty),* } -> $reply:ty;)*) => {$(
+    ($($(#[$doc:meta])* $vis:vis $call:ident = $name:literal { $($(#[$option:meta])* $field:ident: $kind:ty),* } -> $reply:ty;)*) => {$(
         $(#[$doc])*
         #[derive(serde::Serialize, serde::Deserialize)]
         #[allow(missing_docs, reason = "a call is documented as a whole")]
-        $vis struct $call { $($vis $field: $kind),* }
+        $vis struct $call { $($(#[$option])* $vis $field: $kind),* }
 
         impl $crate::Call for $call {
             const NAME: &'static str = $name;

@@ -19,6 +19,13 @@ const OFFERED_IDS: u64 = 64;
 #[derive(Debug, Default, PartialEq, Serialize)]
 pub struct Trailing<T>(pub Option<T>);
 
+impl<T> Trailing<T> {
+    /// Whether it has no value, and so need not be sent.
+    pub fn is_absent(&self) -> bool {
+        self.0.is_none()
+    }
+}
+
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Trailing<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Trailing<T>, D::Error> {
         Ok(Trailing(Option::deserialize(deserializer).unwrap_or(None)))

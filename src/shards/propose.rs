@@ -10,8 +10,8 @@ use super::catalog_limit::growth;
 use super::names::{are_claimed, new_names};
 use super::node::Shards;
 use ddb_model::{
-    Actor, Answer, Code, Definition, Failure, IdempotencyKey, MAIN, Reason, Refusal, Requester, TableRight, Write,
-    WriteOutcome,
+    Actor, Answer, Code, Definition, Failure, Guard, IdempotencyKey, MAIN, Reason, Refusal, Requester, Script,
+    TableRight, Write, WriteOutcome,
 };
 use ddb_mutants::{Mutant, on};
 use ddb_replication::blocking::read_error;
@@ -106,6 +106,13 @@ impl Shards {
         let local = self.required()?;
         let defined = defined_names(write);
         if let Some(name) = defined.iter().find(|name| local.map.distribution(name).is_hashed()) {
+            // Such a change has several steps, which no guard stops. So its attempt first claims its key, without an answer.
+            if let Some((key, _)) = write.claimed_attempt().filter(|_| !on(Mutant::HashedSchemaUnclaimed)) {
+                let claim =
+                    Script::empty().into_write(Vec::new()).with_guard(Guard::Attempt { key, answers: Vec::new() });
+                let claimed = self.group.propose_borrowed(actor, &claim, None, deadline).await;
+                claimed.map_err(|failure| Failure { fate: WriteOutcome::NotApplied, ..failure })?;
+            }
             return self.define(actor, (name, None), write.clone(), key.cloned(), deadline).await;
         }
         let is_shared = parts(write).into_iter().any(changes_views);

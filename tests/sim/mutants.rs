@@ -78,6 +78,18 @@ fn is_of_databases(mutant: Mutant) -> bool {
     (Mutant::DefaultFlushedFirst as usize..=Mutant::SnapshotInPlace as usize).contains(&(mutant as usize))
 }
 
+/// The scenarios that reveal it, if it breaks a guarantee on which a proxy relies.
+fn scenarios_of_proxy(mutant: Mutant) -> Option<&'static [fn()]> {
+    use crate::transactions::{attempt_shards, attempts, dead_holders};
+    match mutant {
+        Mutant::OneShardFenced | Mutant::AttemptsStay | Mutant::HashedSchemaUnclaimed => Some(&attempt_shards::ALL),
+        Mutant::DeadNodeKeepsLock | Mutant::LockFreedBeforeCommits => Some(&dead_holders::ALL),
+        _ => (Mutant::FenceIgnored as usize..=Mutant::ForgottenAttemptAccepted as usize)
+            .contains(&(mutant as usize))
+            .then_some(&attempts::ALL),
+    }
+}
+
 /// Whether this seed can reveal it.
 fn may_show(mutant: Mutant, seed: u64) -> bool {
     if is_of_upgrades(mutant) {
@@ -154,6 +166,10 @@ fn run_scenarios(name: &str, mutant: Mutant) {
     }
     if (Mutant::RowInFlightAnswers as usize..=Mutant::GrantNotAwaited as usize).contains(&(mutant as usize)) {
         crate::transactions::hand_on::ALL.iter().for_each(|scenario| scenario());
+        panic!("{name}: no scenario reveals it");
+    }
+    if let Some(scenarios) = scenarios_of_proxy(mutant) {
+        scenarios.iter().for_each(|scenario| scenario());
         panic!("{name}: no scenario reveals it");
     }
     if matches!(mutant, Mutant::LeaseNotAwaited) {

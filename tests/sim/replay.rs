@@ -32,7 +32,7 @@ kinds!(
     CreateTable DropTable Put Delete PutRows Transaction ChangeRows AlterTable CreateIndex DropIndex BuildIndex
     RaiseEdition FitRows Restore SetMembers TrimHistory LimitHistory Continue Access CreateExpiring Expire Script
     CreateKeyless InsertNew TakeRows ReserveIds TakeNext Revert AppendRows CheckedScript Define Step Shard
-    Undrop PurgeTable PurgeRetained StagePiece KeyedTransaction Archive Database
+    Undrop PurgeTable PurgeRetained StagePiece KeyedTransaction Archive Database FenceAttempt
 );
 
 /// A log, with the answers and the state after each entry when it is applied alone.

@@ -71,6 +71,12 @@ impl Scene {
         self.sim.crash(name(node));
     }
 
+    /// Ends a node's process. Unlike after `kill`, its machine still answers, and refuses connections.
+    pub(crate) fn kill_process(&mut self, node: u64) {
+        self.shared.with(node, |node| node.is_machine_idle = true);
+        self.sim.bounce(name(node));
+    }
+
     /// Stops a node and its disk at once; `seed` chooses what is left of unsynced data.
     pub(crate) fn lose_power(&mut self, node: u64, seed: u64) {
         self.shared.with(node, |node| node.disk.cut());
@@ -80,6 +86,7 @@ impl Scene {
 
     /// Ends a node's process, and starts another on the same disk.
     pub(crate) fn restart(&mut self, node: u64) {
+        self.shared.with(node, |node| node.is_machine_idle = false);
         self.sim.bounce(name(node));
     }
 

@@ -46,6 +46,8 @@ pub(crate) struct Node {
     pub(crate) starts: u64,
     /// Its replica while it runs, for checks of what no request shows.
     pub(crate) group: Option<Group>,
+    /// Whether its machine runs without its process, and so refuses connections.
+    pub(crate) is_machine_idle: bool,
     /// Whether its disk has a fault, so that it may stop by itself.
     pub(crate) may_stop: bool,
     /// Whether it has stopped by itself since its last start.
@@ -245,6 +247,9 @@ pub(crate) fn address(id: u64) -> String {
 
 /// Runs a node until it is crashed or stops by itself.
 pub(crate) async fn node(shared: Rc<Shared>, id: u64) -> turmoil::Result {
+    if shared.with(id, |node| node.is_machine_idle) {
+        return std::future::pending().await;
+    }
     let _running = Running::new(&shared, id);
     let (disk, offset, edition) = shared.with(id, |node| (node.disk.clone(), node.clock.clone(), node.edition));
     disk.set_lying(shared.lying);

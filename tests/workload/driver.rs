@@ -9,6 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 
+use super::attempts::REPEATED_REQUEST;
 use super::create_table::create_table;
 use super::generator::{GENERATED_IDS, Generator, KINDS, Kind, Operation, RENAME_TABLE, Scope};
 use super::history::Command;
@@ -196,6 +197,7 @@ impl<T: Transport> Workload<T> {
         names.push(OPEN_TRANSACTION);
         names.extend(self.can_undo_migrations().then_some(UNDO_OF_MIGRATION));
         names.extend(self.can_keep_orphans().then_some(OLD_ORPHANS));
+        names.extend((self.options.release == Release::Current).then_some(REPEATED_REQUEST));
         if self.options.is_exclusive {
             names.extend(["full restore", "trimmed history"]);
         }
@@ -220,6 +222,7 @@ impl<T: Transport> Workload<T> {
         match choice {
             _ if self.can_undo_migrations() && self.steps % 40 == 25 => self.undo_migration().await,
             _ if self.can_keep_orphans() && self.steps % 40 == 10 => self.write_beside_orphans().await,
+            _ if self.options.release == Release::Current && self.steps % 20 == 17 => self.repeat_request().await,
             0..8 => self.write_concurrently(&before).await,
             8..13 => self.repeat(&before).await,
             13..17 => {

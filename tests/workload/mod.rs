@@ -6,12 +6,13 @@
 //! to L7 of docs/reliability.md (`driver`, `history`).
 //!
 //! `ledger` and `serializability` check L9 with clients of their own, and `audit` triggers. Open transactions use a driver's
-//! protocol (`hrana`).
+//! protocol (`hrana`), as do the requests that are sent twice (`attempts`).
 //!
 //! Not here: L1 and L8, which need the log and the power to stop nodes (`sim/replay.rs`, `sim/mixed.rs`).
 
 #![allow(dead_code, unused_imports, reason = "every test program uses a part of it")]
 
+pub(crate) mod attempts;
 pub(crate) mod audit;
 mod background;
 mod constraints;

@@ -55,6 +55,8 @@ impl Write {
             Write::Archive(crate::ArchiveStep::Confirm { .. }) => check(Need::Archive),
             Write::Archive(crate::ArchiveStep::Forget) | Write::Database(_) => check(Need::Admin),
             Write::Access(step) => check(step.need()),
+            // Only its user gets the answer of an attempt.
+            Write::FenceAttempt(_) => Ok(()),
             Write::Script(script) | Write::TakeNext { script, .. } | Write::CheckedScript { script, .. } => {
                 script.seen.iter().try_for_each(|own| check(of(TableRight::Read, &own.table)))?;
                 script.writes().try_for_each(|write| write.each_need(check))

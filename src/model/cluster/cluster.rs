@@ -336,7 +336,7 @@ impl ClusterStatus {
     }
 }
 
-/// A node's answer about itself: `{"version","name","time_ms","editions"}`.
+/// A node's answer about itself: `{"version","name","time_ms","editions","edition"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeVersion {
     /// The version of ddb it runs.
@@ -347,6 +347,8 @@ pub struct NodeVersion {
     pub time_ms: Option<u64>,
     /// The editions that its release knows.
     pub editions: Vec<u32>,
+    /// The edition that its cluster uses, as far as it knows. Release 0.7 does not tell.
+    pub edition: Option<u32>,
 }
 
 /// The digest of one replica's tables at the revision of a `VerifyReport`.

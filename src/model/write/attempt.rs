@@ -1,11 +1,17 @@
 //! The key under which a proxy sends a driver's request, so that it can repeat the request after the loss of a node.
+//!
+//! The commits of the first attempt *claim* the key, and the repetition *fences* it. Whichever is applied first decides.
 
 use std::fmt;
 use std::str::FromStr;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Code, Failure};
+use crate::{Code, Failure, Guard, Write};
+
+/// The store keeps the key of a commit or an attempt for ten minutes; the rest is for clocks that differ.
+pub const KEY_LIFETIME_MS: u64 = 9 * 60_000;
 
 const TIME_DIGITS: usize = 12;
 const SECRET_DIGITS: usize = 16;
@@ -21,6 +27,51 @@ impl AttemptKey {
     /// A key with the cluster's time, in milliseconds since 1970, and a random number.
     pub fn new(now_ms: u64, secret: u64) -> AttemptKey {
         AttemptKey { at_ms: now_ms.min((1 << (4 * TIME_DIGITS)) - 1), secret }
+    }
+
+    /// Its time.
+    pub fn at_ms(self) -> u64 {
+        self.at_ms
+    }
+
+    /// Its random number.
+    pub fn secret(self) -> u64 {
+        self.secret
+    }
+}
+
+/// What a fence has found under the key of an attempt. Of the results in several shards, the greatest counts.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum FenceResult {
+    /// The attempt has committed nothing, and never will.
+    Won,
+    /// The attempt has committed, or another repetition has come first.
+    Lost,
+    /// The attempt has committed, with this answer.
+    Answered(Bytes),
+}
+
+impl Write {
+    /// The key of the attempt that it claims, and the answers to store there.
+    pub fn claimed_attempt(&self) -> Option<(AttemptKey, &[Bytes])> {
+        let Write::CheckedScript { guards, .. } = self else { return None };
+        guards.iter().find_map(|guard| match guard {
+            Guard::Attempt { key, answers } => Some((*key, &answers[..])),
+            _ => None,
+        })
+    }
+
+    /// The same script with one more guard. Any other write stays as it is.
+    #[must_use]
+    pub fn with_guard(self, guard: Guard) -> Write {
+        let (script, filters, reads, mut guards) = match self {
+            Write::Script(script) => (script, Vec::new(), Vec::new(), Vec::new()),
+            Write::TakeNext { script, filters } => (script, filters, Vec::new(), Vec::new()),
+            Write::CheckedScript { script, filters, reads, guards } => (script, filters, reads, guards),
+            write => return write,
+        };
+        guards.push(guard);
+        Write::CheckedScript { script, filters, reads, guards }
     }
 }
 

@@ -33,6 +33,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "sqlite_sequence lists a table whose counter is 0",
             "a restore can drop what the backup lacks: ddb restore --replace --drop-others",
             "a write is refused unless a majority has the disk space for the pages that it changes",
+            "a driver's request can be repeated after the loss of a node: ddb proxy",
         ],
         _ => &[],
     }
@@ -65,8 +66,10 @@ impl Write {
         match self {
             Write::RaiseEdition { to } => OLDEST_EDITION.max(*to),
             Write::Script(script) | Write::TakeNext { script, .. } | Write::CheckedScript { script, .. } => {
-                script.writes().map(Write::needs).fold(OLDEST_EDITION, u32::max)
+                let own = if self.claimed_attempt().is_some() { EIGHTH_EDITION } else { OLDEST_EDITION };
+                script.writes().map(Write::needs).fold(own, u32::max)
             }
+            Write::FenceAttempt(_) => EIGHTH_EDITION,
             Write::Continue { write, .. } => write.needs(),
             Write::Define(Definition::CreateTable { changes, .. })
                 if changes.contains(&Alteration::Constrain(Constraint::NumericIds)) =>

@@ -16,7 +16,7 @@ mod write_cost;
 mod write_properties;
 mod write_result;
 
-pub use attempt::AttemptKey;
+pub use attempt::{AttemptKey, FenceResult, KEY_LIFETIME_MS};
 pub use computed_default::ComputedDefault;
 pub use definition::Definition;
 pub use edition::{EIGHTH_EDITION, NEWEST_EDITION, OLDEST_EDITION, brought_by};

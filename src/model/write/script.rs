@@ -36,6 +36,11 @@ pub struct Script {
 }
 
 impl Script {
+    /// A script that reads and changes nothing.
+    pub fn empty() -> Script {
+        Script { revision: 0, seen: Vec::new(), steps: Vec::new(), choices: Vec::new(), answer: None }
+    }
+
     /// Every write that it may apply: its steps, and those of all its choices.
     pub fn writes(&self) -> impl Iterator<Item = &Write> {
         self.steps.iter().chain(self.choices.iter().flat_map(|choice| &choice.steps))
@@ -79,6 +84,14 @@ pub enum Guard {
     },
     /// `PRAGMA user_version` still has this value. Since edition 4.
     UserVersion(i32),
+    /// No repetition has fenced this attempt; otherwise the script is refused for good. It then claims the key. Since
+    /// edition 8.
+    Attempt {
+        /// The key of the attempt.
+        key: crate::AttemptKey,
+        /// The encoded answer for a repetition, or one for each choice. It is empty if none is kept.
+        answers: Vec<bytes::Bytes>,
+    },
 }
 
 /// A step that only scripts have. Since edition 3.

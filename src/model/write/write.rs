@@ -345,6 +345,8 @@ pub enum Write {
     Archive(crate::ArchiveStep),
     /// Creates, drops or purges a named database.
     Database(crate::DatabaseStep),
+    /// Keeps an attempt from committing, unless it has done so. It takes no revision.
+    FenceAttempt(crate::AttemptKey),
     /// Removes all rows of a table at once. Not released yet.
     #[cfg(feature = "next-edition")]
     Truncate {

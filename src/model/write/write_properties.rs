@@ -39,7 +39,7 @@ impl Write {
                 script.steps.len() == usize::from(has_plain_header) && script.choices.is_empty()
             }
             Write::TakeRows { row_ids, .. } => row_ids.is_empty(),
-            Write::Database(_) => true,
+            Write::Database(_) | Write::FenceAttempt(_) => true,
             Write::ReserveIds { .. } | Write::StagePiece { .. } | Write::PurgeRetained { .. } | Write::Archive(_) => {
                 true
             }
@@ -123,6 +123,7 @@ impl Write {
             | Write::Archive(_)
             | Write::Database(_)
             | Write::StagePiece { .. }
+            | Write::FenceAttempt(_)
             | Write::ReserveIds { .. } => false,
             #[cfg(feature = "next-edition")]
             Write::Truncate { .. } => false,

@@ -85,6 +85,8 @@ pub enum Effect {
     },
     /// As `Transacted`, with the row id of each result; it is empty if there is no such row.
     TransactedByKey(Vec<OperationResult>, Vec<String>),
+    /// An attempt was fenced, or found to have committed.
+    Fenced(crate::FenceResult),
 }
 
 /// The answer to a successful write.

@@ -75,6 +75,12 @@ impl Databases {
         self.large_transactions.get_or_init(start).clone()
     }
 
+    /// All states that were made.
+    pub(crate) fn in_use(&self) -> Vec<Arc<DatabaseState>> {
+        let named = self.named();
+        [&self.default].into_iter().chain(named.values()).chain(self.large_transactions.get()).cloned().collect()
+    }
+
     /// Lets go of the stores that were dropped or replaced, so that their files can be freed.
     pub(crate) fn forget_closed(&self, stores: &Stores) {
         self.named().retain(|_, state| state.check_open(stores).is_ok());
@@ -148,6 +154,11 @@ impl Group {
     /// The approximate size of a database on this node.
     pub fn database_bytes(&self, id: DatabaseId) -> u64 {
         self.core.stores.bytes_of(id)
+    }
+
+    /// Whether it only has the permit for a large transaction, and no tables.
+    pub(crate) fn is_large_permit(&self) -> bool {
+        self.database.id == LARGE_TRANSACTION_LOCK
     }
 
     /// The id of its database.

@@ -20,6 +20,8 @@ fn write_needs(write: &Write, view: &View) -> SpaceLeft {
     let deletions_if = |is_allowed| if is_allowed { SpaceLeft::Deletions } else { SpaceLeft::Enough };
     match write {
         Write::Delete { .. } | Write::Expire { .. } | Write::Step(ScriptStep::ExpireRow { .. }) => SpaceLeft::Deletions,
+        // The repetition of a deletion needs it.
+        Write::FenceAttempt(_) => SpaceLeft::Deletions,
         #[cfg(feature = "next-edition")]
         Write::Truncate { .. } => SpaceLeft::Deletions,
         Write::ChangeRows { change, .. } | Write::TakeRows { change, .. } => deletions_if(*change == Change::Delete),

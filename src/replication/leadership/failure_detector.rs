@@ -1,4 +1,4 @@
-//! Fast detection that the leader's process has ended.
+//! Fast detection that the process of the leader, or of a holder of locks, has ended.
 //!
 //! When a process dies, its kernel closes its connections and refuses new ones. A follower that sees this need not wait
 //! for the leader's lease, which is for leaders that cannot be reached. It then no longer refuses its vote because of
@@ -7,13 +7,13 @@
 //! election, now or later in this term: openraft renews a follower's lease only with the next vote.
 
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::raft::TransferLeaderRequest;
 use tokio::io::AsyncReadExt as _;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::members::node_of;
 use crate::raft::{RaftInstant, RaftState, Vote};
@@ -44,10 +44,12 @@ impl DeadLeader {
 }
 
 /// Checks a peer after a connection to it has broken.
-pub(crate) async fn check_peer(core: Arc<GroupState>, peer: u64) {
+pub(crate) async fn check_peer(group: Group, peer: u64) {
+    let core = &group.core;
     // The metrics show the vote for a new leader only once it is on disk.
     let Ok(vote) = core.raft().with_raft_state(|state| *state.vote_ref()).await else { return };
-    if !vote.committed || vote.leader_id.voted_for != peer {
+    let is_leader = vote.committed && vote.leader_id.voted_for == peer;
+    if !is_leader && !group.has_holds_of(node_of(peer)) {
         return;
     }
     let host = core.network.service(peer).host();
@@ -55,6 +57,14 @@ pub(crate) async fn check_peer(core: Arc<GroupState>, peer: u64) {
     if !timeout_at(until, is_refused(&*core.world.network, &host)).await.unwrap_or(false) {
         return;
     }
+    if is_leader {
+        end_lease(core, vote, peer).await;
+    }
+    group.free_holds_of(node_of(peer)).await;
+}
+
+/// Lets this node vote for a successor of the dead leader at once.
+async fn end_lease(core: &GroupState, vote: Vote, peer: u64) {
     // openraft ends a leader's lease only by a transfer message. We send one that names the dead leader itself, which
     // cannot start an election, so `elect_and_hand_back` decides when to stand.
     if core.raft().handle_transfer_leader(TransferLeaderRequest::new(vote, peer, None)).await.is_err() {

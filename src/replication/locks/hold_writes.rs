@@ -137,7 +137,7 @@ impl GroupState {
         step: &HoldStep,
     ) -> Option<bool> {
         if disk == self.disk() {
-            return Some(database.hold(token, step).await);
+            return Some(database.hold(token, self.id, step).await);
         }
         let request = Request::Hold(token, step.clone()).in_database(database.id);
         match self.network.service(disk).call(&request, self.within(2 * INTERVAL, disk)).await {
@@ -148,10 +148,12 @@ impl GroupState {
 }
 
 impl DatabaseState {
-    /// Does a step at this node; false if the hold is not granted yet, or if others have waited for its release.
-    pub(crate) async fn hold(&self, token: u64, step: &HoldStep) -> bool {
+    /// Does a step for `node` here; false if the hold is not granted yet, or if others have waited for its release.
+    pub(crate) async fn hold(&self, token: u64, node: u64, step: &HoldStep) -> bool {
         match step {
-            HoldStep::Acquire(scope) => return self.write_gate.acquire(token, scope, Instant::now() + INTERVAL).await,
+            HoldStep::Acquire(scope) => {
+                return self.write_gate.acquire(token, node, scope, Instant::now() + INTERVAL).await;
+            }
             HoldStep::Renew => self.write_gate.renew(token),
             HoldStep::Release => return self.write_gate.release(token),
         }

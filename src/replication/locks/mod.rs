@@ -1,6 +1,7 @@
 //! Holds back other writers on all nodes. Each node has a `write_gate`, which `hold_writes` closes for one attempt, and
 //! the `write_lock` for an open transaction. They only give progress: apply still checks every commit.
 
+mod dead_holders;
 mod hold_writes;
 mod lease_cache;
 mod write_gate;

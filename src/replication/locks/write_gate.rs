@@ -23,7 +23,7 @@ use ddb_model::{Code, Failure, Need, RestoreStep, TableRight, Write};
 
 /// How long a hold lasts after its last renewal. Losing a lock may fail its transaction, so that lasts longer.
 const LEASE: Duration = Duration::from_secs(1);
-const LOCK_LEASE: Duration = Duration::from_secs(2);
+pub(super) const LOCK_LEASE: Duration = Duration::from_secs(2);
 /// By then a write in doubt is applied at the leader, or was dropped.
 const DOUBT_TIME: Duration = Duration::from_secs(5);
 
@@ -154,6 +154,8 @@ struct Queue {
 
 struct Hold {
     token: u64,
+    /// The id of the node that has asked for it.
+    node: u64,
     scope: HoldScope,
     until: Instant,
     lock: Option<Lock>,
@@ -227,10 +229,10 @@ impl Queue {
     }
 
     /// The position of the hold with this token, which is renewed or added.
-    fn enter(&mut self, token: u64, scope: &HoldScope, lock: Option<Lock>) -> u64 {
+    fn enter(&mut self, token: u64, node: u64, scope: &HoldScope, lock: Option<Lock>) -> u64 {
         if self.find(token).is_none() {
             self.last += 1;
-            self.holds.insert(self.last, Hold { token, scope: scope.clone(), until: Instant::now(), lock });
+            self.holds.insert(self.last, Hold { token, node, scope: scope.clone(), until: Instant::now(), lock });
         }
         self.renew(token).unwrap_or(self.last)
     }
@@ -341,13 +343,14 @@ impl WriteGate {
     }
 
     /// Begins or renews the hold with this token, and returns whether all that came before it has ended by the deadline.
-    pub(super) async fn acquire(&self, token: u64, scope: &HoldScope, deadline: Instant) -> bool {
-        let position = self.queue().enter(token, scope, None);
+    pub(super) async fn acquire(&self, token: u64, node: u64, scope: &HoldScope, deadline: Instant) -> bool {
+        let position = self.queue().enter(token, node, scope, None);
         self.wait(&self.for_holds, |queue| !queue.blocks_hold(position, scope), deadline).await
     }
 
     pub(crate) async fn lock(&self, request: LockRequest) -> LockState {
         let LockRequest { token, owner, mut tables, wait, replaces } = request;
+        let node = owner.node;
         let (position, wake) = {
             let (mut queue, lock) = (self.queue(), Lock { owner, granted_at: None, wake: Arc::default() });
             let mut lock = Some(lock);
@@ -355,7 +358,7 @@ impl WriteGate {
                 (hold.token, hold.scope, hold.lock) = (token, HoldScope::Tables(tables.clone()), lock.take());
                 self.admit_waiting(&mut queue);
             }
-            let position = queue.enter(token, &HoldScope::Tables(BTreeSet::new()), lock);
+            let position = queue.enter(token, node, &HoldScope::Tables(BTreeSet::new()), lock);
             (position, queue.holds[&position].lock.as_ref().map(|lock| lock.wake.clone()).unwrap_or_default())
         };
         let mut state = LockState::Queued;
@@ -411,6 +414,11 @@ impl WriteGate {
 
     pub(crate) fn renew(&self, token: u64) {
         self.queue().renew(token);
+    }
+
+    /// The tokens of the holds and locks that this node has asked for.
+    pub(super) fn tokens_of(&self, node: u64) -> Vec<u64> {
+        self.queue().holds.values().filter(|hold| hold.node == node).map(|hold| hold.token).collect()
     }
 
     /// Returns whether nothing was waiting, except for locks of the same node.

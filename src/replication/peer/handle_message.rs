@@ -12,6 +12,7 @@ use crate::databases::{DatabaseState, Databases};
 use crate::directory::SpaceLeft;
 use crate::group_state::GroupState;
 use crate::leadership::formation;
+use crate::members::node_of;
 use crate::raft::{Answers, TypeConfig, Vote};
 use ddb_model::Code;
 
@@ -106,7 +107,7 @@ impl GroupState {
             Request::Order(order) => Response::Ordered(Box::pin(self.order(&order)).await),
             Request::Digest(token) => Response::Digest(self.own_digest(token)),
             Request::Checksum(index) => Response::Checksum(self.hashes.checksum_up_to(index)),
-            Request::Hold(token, step) => Response::Held(Box::pin(database.hold(token, &step)).await),
+            Request::Hold(token, step) => Response::Held(Box::pin(database.hold(token, node_of(peer), &step)).await),
             Request::Lock(request) => {
                 let state = Box::pin(database.write_gate.lock(request)).await;
                 self.drained_revision(database)

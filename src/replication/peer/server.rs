@@ -16,6 +16,7 @@ use super::snapshot_space::Transfer;
 use super::wire::{FrameReader, Request, Response, encode};
 use crate::consistency::monitor::compare_checksums;
 use crate::databases::Databases;
+use crate::group::Group;
 use crate::group_state::GroupState;
 use crate::leadership::failure_detector;
 use crate::raft::{Vote, received_snapshot};
@@ -33,8 +34,7 @@ const FAILURE_DELAY: Duration = Duration::from_secs(1);
 /// Serves a peer's connection until it closes, or closes it gracefully when `ending` becomes true.
 #[crate::boxed]
 pub(crate) async fn serve(
-    core: Arc<GroupState>,
-    databases: Arc<Databases>,
+    group: Group,
     greeted: Greeted,
     io: Box<dyn ddb_world::Stream>,
     mut ending: watch::Receiver<bool>,
@@ -56,11 +56,11 @@ pub(crate) async fn serve(
                 tracing::debug!("the connection of node {peer} did not close in time");
             }
         }
-        ended = read_requests(&core, &databases, greeted, &mut frames, &answers, &slots) => {
+        ended = read_requests(&group.core, &group.databases, greeted, &mut frames, &answers, &slots) => {
             if let Err(e) = ended {
                 tracing::debug!("the connection of node {peer} ended: {e}");
             }
-            ddb_world::spawn(failure_detector::check_peer(core.clone(), peer));
+            ddb_world::spawn(failure_detector::check_peer(group.clone(), peer));
         }
     }
     writing.abort();

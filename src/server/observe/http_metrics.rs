@@ -16,7 +16,7 @@ const BOUNDS: [f64; 14] =
     [0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0];
 
 /// The help text of each metric.
-const HELP: [(&str, &str); 37] = [
+const HELP: [(&str, &str); 38] = [
     ("ddb_alarm", "1 while the alarm is on, else 0; the same alarms as in the cluster's status."),
     ("ddb_archive_age_seconds", "How long ago the most outdated archive was last current; 0 without archives."),
     ("ddb_archives", "The continuous archives that the cluster expects."),
@@ -40,6 +40,7 @@ const HELP: [(&str, &str); 37] = [
     ("ddb_pool_evictions_total", "Idle transactions and streams that were ended to make room for others."),
     ("ddb_proposals_applied_total", "Writes applied to the store of this node."),
     ("ddb_proposals_committed_total", "Writes that this node proposed as the leader and a majority has."),
+    ("ddb_repeated_requests_total", "Requests that a proxy has repeated, by what became of their first attempt."),
     ("ddb_replication_lag_entries", "Log entries that this node has not applied yet."),
     ("ddb_revision", "The revision of the last write that this node has applied."),
     ("ddb_shard", "The number of this node's shard; absent in a cluster without shards."),

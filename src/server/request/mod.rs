@@ -15,6 +15,6 @@ pub(crate) use etags::EntityTags;
 pub(crate) use origin_policy::OriginPolicy;
 pub(crate) use params::{MAX_TIMEOUT, Params};
 pub(crate) use request::{
-    DDB_COMMAND, DDB_FORMATS, IDEMPOTENCY_KEY, PREFER, RequestContext, bad, check_headers, host, is_encoded,
-    preferences, prefers,
+    DDB_ATTEMPT, DDB_COMMAND, DDB_FORMATS, DDB_REPEATS, IDEMPOTENCY_KEY, PREFER, RequestContext, bad, check_headers,
+    host, is_encoded, preferences, prefers, single,
 };

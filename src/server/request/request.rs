@@ -11,7 +11,7 @@ use super::params::Params;
 use crate::response::reply::{at_level, at_revision};
 use crate::routing::{BodyKind, Endpoint, Route};
 use ddb_model::{Code, Failure, excerpt};
-use ddb_protocol::key_text;
+use ddb_protocol::{ATTEMPT_HEADER, REPEATS_HEADER, key_text};
 use ddb_service::RequestOptions;
 use ddb_tls::Shown;
 
@@ -23,6 +23,10 @@ pub(crate) const DDB_COMMAND: HeaderName = HeaderName::from_static("ddb-command"
 
 /// The header with the formats in which an import writes its columns.
 pub(crate) const DDB_FORMATS: HeaderName = HeaderName::from_static("ddb-formats");
+
+/// The headers with the key of a proxy's attempt: in the first one, and in its repetition.
+pub(crate) const DDB_ATTEMPT: HeaderName = HeaderName::from_static(ATTEMPT_HEADER);
+pub(crate) const DDB_REPEATS: HeaderName = HeaderName::from_static(REPEATS_HEADER);
 
 /// The header with preferences (RFC 7240). A node ignores those that it does not know.
 pub(crate) const PREFER: HeaderName = HeaderName::from_static("prefer");
@@ -80,7 +84,7 @@ pub(crate) fn bad(message: impl Into<String>) -> Failure {
 }
 
 /// The single value of a header, if it is set.
-fn single<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Result<Option<&'a [u8]>, Failure> {
+pub(crate) fn single<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Result<Option<&'a [u8]>, Failure> {
     let mut values = headers.get_all(name).iter();
     let first = values.next().map(|value| value.as_bytes());
     match values.next() {

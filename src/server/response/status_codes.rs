@@ -3,8 +3,10 @@
 use ddb_model::Code;
 
 /// Every status that this server uses.
-pub(crate) const STATUSES: [u16; 23] =
-    [200, 201, 304, 101, 400, 401, 403, 404, 405, 409, 410, 412, 413, 415, 422, 429, 503, 504, 507, 500, 204, 202, 501];
+pub(crate) const STATUSES: [u16; 24] = [
+    200, 201, 304, 101, 400, 401, 403, 404, 405, 409, 410, 412, 413, 415, 422, 429, 503, 504, 507, 500, 204, 202, 502,
+    501,
+];
 
 /// The status of an error.
 pub(crate) fn status(code: Code) -> u16 {

@@ -112,11 +112,23 @@ impl App {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         pages.share(&mut response, site);
-        response.headers_mut().insert(reply::DDB_NODE, self.node_header.clone());
+        self.describe_node(response.headers_mut());
         let (status, took) = (response.status().as_u16(), began.elapsed());
         self.meter.answered(route, status, took);
         self.load.answered(route, status, took);
         response
+    }
+
+    /// Adds the headers by which a client chooses its node.
+    fn describe_node(&self, headers: &mut HeaderMap) {
+        headers.insert(reply::DDB_NODE, self.node_header.clone());
+        if let Some(leader) = self.group.known_leader() {
+            let is_own = leader == self.group.id();
+            headers.insert(reply::DDB_LEADER, if is_own { self.node_header.clone() } else { leader.into() });
+        }
+        if self.is_ending() {
+            headers.insert(reply::DDB_STOPPING, HeaderValue::from_static("true"));
+        }
     }
 
     /// Reads and handles a request for `route`.

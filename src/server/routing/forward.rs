@@ -13,7 +13,7 @@ use hyper::{HeaderMap, Method, StatusCode};
 use tokio::time::Instant;
 use warp::reply::Response;
 
-use crate::request::{DDB_COMMAND, DDB_FORMATS, IDEMPOTENCY_KEY, PREFER, RequestContext};
+use crate::request::{DDB_ATTEMPT, DDB_COMMAND, DDB_FORMATS, DDB_REPEATS, IDEMPOTENCY_KEY, PREFER, RequestContext};
 use crate::response::reply;
 use ddb_model::{Code, Distribution, Failure, IdBound, Level, ShardId, WriteOutcome};
 use ddb_protocol::{Changed, Notices, ProfileInfo, TableInfo, decode, decode_failure, decode_warnings, table_path};
@@ -38,8 +38,10 @@ pub(crate) fn head(method: &Method, path: &str, query: &str, headers: &HeaderMap
         ACCEPT,
         AUTHORIZATION,
         CONTENT_TYPE,
+        DDB_ATTEMPT,
         DDB_COMMAND,
         DDB_FORMATS,
+        DDB_REPEATS,
         IDEMPOTENCY_KEY,
         IF_MATCH,
         IF_NONE_MATCH,
@@ -220,7 +222,7 @@ fn response(Exchange { status, mut headers, body }: Exchange) -> Response {
         Body::Whole(bytes) => Response::new(bytes.into()),
         Body::Stream(chunks) => reply::streamed(chunks),
     };
-    for name in [CONNECTION, CONTENT_LENGTH, DATE, TRANSFER_ENCODING] {
+    for name in [CONNECTION, CONTENT_LENGTH, DATE, TRANSFER_ENCODING, reply::DDB_LEADER, reply::DDB_STOPPING] {
         headers.remove(name);
     }
     (*response.status_mut(), *response.headers_mut()) = (status, headers);

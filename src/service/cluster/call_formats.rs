@@ -1,20 +1,21 @@
-//! Pins the bytes of the calls between shards that protocols 6 to 9 added, and of their replies.
+//! Pins the bytes of the calls between shards that protocols 6 to 10 added, and of their replies.
 
 use std::time::Duration;
 
 use ddb_model::{
-    Actor, ArchiveStep, ColumnType, LogPosition, ShardPosition, SqlColumn, SqlContext, SqlParams, SqlQuery, SqlResult,
-    TypedResults, Value,
+    Actor, ArchiveStep, AttemptKey, ColumnType, LogPosition, ShardPosition, SqlColumn, SqlContext, SqlParams, SqlQuery,
+    SqlResult, TypedResults, Value,
 };
 use ddb_replication::LogPage;
-use ddb_shards::Call;
+use ddb_shards::{Call, Trailing};
+use ddb_sql::DriverCounts;
 
 use crate::bulk::{ChangeArchives, FindMigration, OpenStore, ReadLog};
 use crate::history::{FindFormerNames, ListAllCommands};
 use crate::request::Route;
 use crate::rows::SampleFormats;
 use crate::sql::{GetUsage, ListSchemas};
-use crate::transactions::ExecuteSql;
+use crate::transactions::{AnswerWriter, Claim, ExecuteSql, KeptAnswer};
 
 fn hex(message: &impl serde::Serialize) -> String {
     postcard::to_vec(message).unwrap().iter().map(|byte| format!("{byte:02x}")).collect()
@@ -45,6 +46,7 @@ fn calls_for_sql_keep_their_bytes() {
         timeout: Duration::from_secs(5),
         route: Route::default(),
         large_timeout: None,
+        claim: Trailing(None),
     };
     let column = SqlColumn { declared_type: Some("DATE".into()), ..SqlColumn::new("a", ColumnType::Variant) };
     let result = SqlResult { columns: vec![column], rows: vec![vec![Value::Int(7)]], changed: Some(1) };
@@ -72,6 +74,17 @@ fn calls_for_archives_and_history_keep_their_bytes() {
         line(&ListAllCommands { actor: actor(), since: Some("1h".into()), limit: 20, cursor: Some(7) }, &"[]".into()),
     ];
     assert_pinned("protocol-7-calls.txt", &lines.concat());
+}
+
+#[test]
+fn claim_and_its_answer_keep_their_bytes() {
+    let column = SqlColumn { declared_type: Some("DATE".into()), ..SqlColumn::new("a", ColumnType::Variant) };
+    let result = SqlResult { columns: vec![column], rows: vec![vec![Value::Int(7)]], changed: Some(1) };
+    let mut answer = AnswerWriter::default();
+    answer.push_steps(&[result], &[DriverCounts { last_insert_rowid: Some(7), indirect_changes: 2, rows_read: 3 }]);
+    let answers = [KeptAnswer::None, KeptAnswer::OwnResults, KeptAnswer::Given(answer.finish(1).unwrap())];
+    let line = |answer| hex(&Trailing(Some(Claim { key: AttemptKey::new(300, 5), answer }))) + "\n";
+    assert_pinned("protocol-10-claims.txt", &answers.map(line).concat());
 }
 
 #[test]

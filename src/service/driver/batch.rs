@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
+use super::attempts::Committer;
 use super::connection::Connection;
 use super::execute::DriverQuery;
 use crate::request::Destination;
@@ -61,7 +62,7 @@ impl Connection {
     ) -> Option<Result<Vec<BatchResult>, Failure>> {
         let (session, mut parsed, mut bound, mut parts) =
             (self.session.for_statement(), Vec::new(), Vec::new(), Vec::new());
-        if session.is_on_trial() {
+        if session.is_on_trial() || self.attempt.forbids_running() {
             return None;
         }
         for DriverQuery { text, listed, named } in queries {
@@ -78,7 +79,9 @@ impl Connection {
             }
         }
         let batch = Work::batch(parts).filter(|batch| !session.is_contended_follower(&batch.changed_tables()))?;
-        let session = if session.needs_route() { session.routed_here(&bound, self.deadline()).await? } else { session };
+        let mut session =
+            if session.needs_route() { session.routed_here(&bound, self.deadline()).await? } else { session };
+        session.claim = self.attempt.claim(Committer::Batch(bound.len()));
         self.confirmed = None;
         let busy_deadline = Instant::now() + self.baton.context.busy_timeout();
         let has_waited = |code| {
@@ -92,6 +95,7 @@ impl Connection {
                 }
                 result => result,
             };
+        self.attempt.record(&session, result.is_ok());
         session.audit_work(&batch, result.is_ok());
         session.finish_statement(result.as_ref().map(|committed| Some(committed.revision)), status);
         self.end_transaction();

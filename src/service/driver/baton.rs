@@ -73,6 +73,12 @@ impl Baton {
         matches!(self.transaction, Some((_, Attachment::Attached)))
     }
 
+    pub(super) fn detach(&mut self) {
+        if let Some((_, attachment @ Attachment::Attached)) = &mut self.transaction {
+            *attachment = Attachment::Detached;
+        }
+    }
+
     pub(super) fn encode(&self, scope: &str) -> String {
         let mut bytes = postcard::to_vec(&(VERSION, self)).unwrap_or_default();
         // Whole groups of three bytes need no padding in base64.

@@ -9,6 +9,7 @@ use tokio::runtime::Handle;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
+use super::attempts::{Attempt, AttemptState};
 use super::baton::{Attachment, Baton, StreamId};
 use crate::driver::open_streams::{OpenStreams, StoredSql, StreamReply, StreamRequest, stored_bytes};
 use crate::observe::Trace;
@@ -17,6 +18,7 @@ use crate::session::Session;
 use crate::transactions::new_secret;
 use ddb_memory::{Priority, admit, scaled, with_guard};
 use ddb_model::{Actor, AuthMode, Code, Failure};
+use ddb_mutants::{Mutant, on};
 use ddb_shards::calls;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -46,6 +48,9 @@ pub struct Connection {
     pub(super) confirmed: Option<Instant>,
     /// What this request has found out about a detached transaction.
     pub(super) settled: Option<(u128, Failure)>,
+    pub(super) attempt: AttemptState,
+    /// Whether a proxy has sent the request before, to a node that may not answer any more.
+    pub(super) is_repetition: bool,
     stored: StoredSql,
     changes: StoredSql,
     room: usize,
@@ -56,7 +61,12 @@ pub struct Connection {
 
 impl Session {
     /// The connection with this baton, or a new one. `wanted` are the ids of the stored texts that the request uses.
-    pub async fn resume_connection(&self, baton: Option<&str>, wanted: BTreeSet<i32>) -> Result<Connection, Failure> {
+    pub async fn resume_connection(
+        &self,
+        baton: Option<&str>,
+        wanted: BTreeSet<i32>,
+        attempt: Option<Attempt>,
+    ) -> Result<Connection, Failure> {
         if self.group().auth_mode() == AuthMode::On {
             // The login may have been revoked while the request was on its way.
             self.group().local().seen_by(&self.requester)?;
@@ -65,6 +75,10 @@ impl Session {
         self.trace.pause();
         self.trace.audit.lock().tables = Some(Vec::new());
         let mut baton = baton.map_or(Ok(Baton::new()), |text| Baton::decode(text, &self.service.baton_scope()))?;
+        let is_repetition = matches!(attempt, Some(Attempt::Repetition(_)));
+        if is_repetition && !on(Mutant::RepetitionStaysAttached) {
+            self.leave_behind(&mut baton);
+        }
         let (mut stored, mut room) = (StoredSql::new(), self.service.node.streams.room(0));
         if let Some(stream) = baton.stream.take() {
             let next_nonce = new_secret();
@@ -82,10 +96,7 @@ impl Session {
                     return Err(Failure::new(Code::BadRequest, "the baton was already used"));
                 }
                 (StreamReply::Reused, Some((_, attachment))) => *attachment = Attachment::Superseded,
-                (StreamReply::Missing, Some((_, attachment @ Attachment::Attached))) => {
-                    *attachment = Attachment::Detached
-                }
-                (StreamReply::Missing, _) => {}
+                (StreamReply::Missing, _) => baton.detach(),
             }
         }
         let (will_close, may_commit, begins_immediately, trace, changes, slot, response) = Default::default();
@@ -97,6 +108,8 @@ impl Session {
             begins_immediately,
             trace,
             settled: None,
+            attempt: AttemptState::Plain,
+            is_repetition,
             _pin: baton.stream.and_then(|stream| self.service.node.streams.pin(stream.id)),
             confirmed: None,
             stored,
@@ -105,6 +118,16 @@ impl Session {
             slot,
             response,
         })
+    }
+
+    /// Gives up what a connection has on any node, without waiting: the first attempt may have used it, or still do so.
+    fn leave_behind(&self, baton: &mut Baton) {
+        baton.detach();
+        if baton.stream.is_some() {
+            let (session, left) = (self.clone(), *baton);
+            tokio::spawn(async move { session.release(left).await });
+            baton.stream = None;
+        }
     }
 
     pub(crate) fn answer_stream(&self, CallStream { actor, stream, request }: CallStream) -> StreamReply {
@@ -160,7 +183,7 @@ impl Session {
 impl Connection {
     /// Whether it has no transaction, not even a lost one.
     pub fn is_autocommit(&self) -> bool {
-        self.baton.transaction.is_none()
+        self.baton.transaction.is_none() && !self.attempt.is_in_replayed_transaction()
     }
 
     /// Whether it has a transaction that it can no longer reach.
@@ -221,11 +244,12 @@ impl Connection {
     /// The error for an id without a text.
     #[crate::boxed]
     pub async fn missing_sql(&mut self, id: i32) -> Failure {
-        match self.baton.transaction.filter(|_| !self.baton.is_attached()) {
+        let failure = match self.baton.transaction.filter(|_| !self.baton.is_attached()) {
             Some((transaction, attachment)) => self.detached_error(transaction, attachment).await,
             None => Failure::new(Code::BadRequest, format!("SQL text {id} is not stored"))
                 .hint("stored SQL is lost with its node; store it again"),
-        }
+        };
+        self.error_of_both_attempts(failure)
     }
 
     /// Counts a response that has grown to this size, and fails if it may not grow further.
@@ -274,18 +298,12 @@ impl Connection {
             // Without the update, an id might stand for an earlier text.
             if !matches!(session.ask_stream(stream, request).await, StreamReply::Open { .. }) {
                 self.baton.stream = None;
-                self.detach();
+                self.baton.detach();
             }
         }
         let text = self.baton.encode(&self.session.service.baton_scope());
         self.take_state();
         text
-    }
-
-    pub(super) fn detach(&mut self) {
-        if let Some((_, attachment @ Attachment::Attached)) = &mut self.baton.transaction {
-            *attachment = Attachment::Detached;
-        }
     }
 
     fn take_state(&mut self) -> Option<Baton> {

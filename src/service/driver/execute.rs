@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::attempts::Committer;
 use super::baton::{Attachment, Baton};
 use super::connection::Connection;
 use crate::request::Payload;
@@ -13,7 +14,10 @@ use crate::sql::RowEncoder;
 use crate::transactions::{
     Reply, Request, STATEMENT_TIMEOUT, TransactionId, already_committed, lost, outcome_unknown, wrong_state,
 };
-use ddb_model::{Code, ColumnType, Failure, SqlColumn, SqlResult, TableKind, TransactionMode, Value, WriteOutcome};
+use ddb_model::{
+    Code, ColumnType, Failure, SqlColumn, SqlQuery, SqlResult, TableKind, TransactionMode, TypedResults, Value,
+    WriteOutcome,
+};
 use ddb_mutants::{Mutant, on};
 use ddb_sql::{Control, DriverCounts, DriverStatement, Setting, Statements, in_sqlite_words};
 
@@ -63,21 +67,29 @@ impl Connection {
         encoder: impl RowEncoder,
         status: fn(Code) -> u16,
     ) -> Result<StatementOutput, Failure> {
-        let session = self.session.for_statement();
+        let mut session = self.session.for_statement();
         self.trace = Some(session.trace.clone());
         let confirmed = self.confirmed.take().filter(|time| time.elapsed() < MAX_ROUND_AGE && !session.is_sharded());
         let result = match Control::parse(&query.text) {
-            Ok(Some(control)) => self.control(&session, control).await,
-            Ok(None) => self.run(&session, query, encoder, confirmed).await,
+            Ok(Some(control)) if self.attempt.forbids_running() => {
+                self.replay_control(&control).map(|()| (StatementOutput::Values(SqlResult::default()), None))
+            }
+            Ok(Some(control)) => {
+                session.claim =
+                    self.attempt.claim(if control == Control::Commit { Committer::Commit } else { Committer::Other });
+                self.control(&session, control).await
+            }
+            Ok(None) => self.run(&mut session, query, encoder, confirmed).await,
             Err(failure) => Err(failure),
         };
+        self.attempt.record(&session, result.is_ok());
         session.finish_statement(result.as_ref().map(|output| output.1), status);
         result.map(|(output, _)| output).map_err(|failure| in_sqlite_words(failure, None))
     }
 
     async fn run(
         &mut self,
-        session: &Session,
+        session: &mut Session,
         query: DriverQuery,
         encoder: impl RowEncoder,
         confirmed: Option<Instant>,
@@ -89,7 +101,7 @@ impl Connection {
             Ok((Arc::new(statement.bind(&text, listed, &named, total_changes)?), statement))
         });
         let (query, statement) = bind.await?;
-        if self.is_autocommit() && statement.is_query {
+        if self.is_autocommit() && statement.is_query && !self.attempt.forbids_running() {
             match session
                 .query_for_driver(query.clone(), (statement.clone(), encoder), self.baton.context, confirmed.is_some())
                 .await
@@ -109,22 +121,8 @@ impl Connection {
             }
         }
         let statements = session.parse_in(&query, self.baton.context, deadline).await?;
-        let mut executed = None;
-        if !self.is_autocommit() {
-            session.audit_statements(&statements, false);
-            let reply = Box::pin(self.send(session, Request::Execute(query.clone()))).await;
-            match reply.inspect_err(|_| self.record_failure(&statements)) {
-                Err(failure) if failure.code == Code::TransactionLost && on(Mutant::LostStatementRunsAlone) => {}
-                reply => executed = Some(reply?.into_executed()),
-            }
-        }
-        let (revision, results, _) = match executed {
-            Some(executed) => (executed.revision, executed.results, executed.warnings),
-            None => {
-                let committed = session.execute_for_driver(&query, &statements, deadline).await;
-                committed.inspect_err(|_| self.record_failure(&statements))?.into_parts()
-            }
-        };
+        let executed = self.results_of(session, &query, &statements, deadline).await;
+        let (revision, results) = executed.inspect_err(|_| self.record_failure(&statements))?;
         self.baton.context.key_mode.is_deferred &= !self.is_autocommit();
         let counts = DriverCounts::decode(&results.0);
         let mut result = results.0.into_iter().next().unwrap_or_default();
@@ -132,7 +130,40 @@ impl Connection {
             self.record_counts(&result, counts);
         }
         statement.restore_names(&mut result.columns);
-        Ok((StatementOutput::Values(result), Some(revision)))
+        Ok((StatementOutput::Values(result), revision))
+    }
+
+    /// Runs a statement in the transaction or alone, unless the first attempt of the request has done so.
+    async fn results_of(
+        &mut self,
+        session: &mut Session,
+        query: &Arc<SqlQuery>,
+        statements: &Arc<Statements>,
+        deadline: Instant,
+    ) -> Result<(Option<u64>, TypedResults), Failure> {
+        if self.attempt.forbids_running() {
+            let stored = self.replay_statement()?;
+            session.trace.add_rows(stored.rows_read, 0);
+            return Ok((None, stored.results));
+        }
+        if !self.is_autocommit() {
+            session.audit_statements(statements, false);
+            match Box::pin(self.send(session, Request::Execute(query.clone()))).await {
+                Err(failure) if failure.code == Code::TransactionLost && on(Mutant::LostStatementRunsAlone) => {}
+                reply => {
+                    let executed = reply?.into_executed();
+                    if let Some(answer) = self.attempt.answer() {
+                        answer.push(&executed.results.0, session.trace.rows_examined());
+                    }
+                    return Ok((Some(executed.revision), executed.results));
+                }
+            }
+        }
+        // The rows may refuse a new index or constraint after its commit.
+        let ends_later = statements.created_index().is_some() || statements.checked_table().is_some();
+        session.claim = self.attempt.claim(if ends_later { Committer::Other } else { Committer::Statement });
+        let (revision, results, _) = session.execute_for_driver(query, statements, deadline).await?.into_parts();
+        Ok((Some(revision), results))
     }
 
     /// Resets `changes()` after a failed write of rows.
@@ -258,7 +289,7 @@ impl Connection {
     pub(super) async fn send(&mut self, session: &Session, request: Request) -> Result<Reply, Failure> {
         if let Some((id, Attachment::Attached)) = self.baton.transaction {
             match session.send(id, request, self.baton.context, self.deadline()).await? {
-                Reply::Missing | Reply::Committed(_) => self.detach(),
+                Reply::Missing | Reply::Committed(_) => self.baton.detach(),
                 reply => return Ok(reply),
             }
         }
@@ -277,6 +308,9 @@ impl Connection {
             _ => {
                 let failure = match self.settled.take().filter(|(secret, _)| *secret == id.secret) {
                     Some((_, failure)) => failure,
+                    None if self.is_repetition => {
+                        self.session.fence_transaction(id).await.err().unwrap_or_else(already_committed)
+                    }
                     None => self.session.settle(id).await.err().unwrap_or_else(already_committed),
                 };
                 self.settled.insert((id.secret, failure)).1.clone()

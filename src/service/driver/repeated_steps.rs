@@ -44,7 +44,12 @@ impl Connection {
         session.finish_statement(executed.as_ref().map(|executed| Some(executed.revision)), status);
         match executed {
             Ok(executed) if executed.counts.is_empty() => None,
-            Ok(executed) => Some(Ok(self.record_steps(executed.results.0, executed.counts))),
+            Ok(executed) => {
+                if let Some(answer) = self.attempt.answer() {
+                    answer.push_steps(&executed.results.0, &executed.counts);
+                }
+                Some(Ok(self.record_steps(executed.results.0, executed.counts)))
+            }
             Err(failure) => Some(Err(in_sqlite_words(failure, None))),
         }
     }

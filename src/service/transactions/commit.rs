@@ -97,6 +97,16 @@ impl Prepared {
         self.write.as_ref()
     }
 
+    /// The write to propose, with the claim of the session's attempt.
+    fn take_write(&mut self, session: &Session) -> Option<Write> {
+        let write = self.write.take()?;
+        // A stored error is no effect.
+        let Some(claim) = session.claim.as_ref().filter(|_| self.failure.is_none()) else { return Some(write) };
+        let Committed { results, counts, .. } = &self.committed;
+        let outcomes = if self.choices.is_empty() { std::slice::from_ref(results) } else { &self.choices };
+        Some(claim.add_to(write, outcomes, counts, session.trace.rows_examined()))
+    }
+
     /// Sends the pieces of a large script ahead.
     async fn stage(
         &mut self,
@@ -123,7 +133,7 @@ impl Prepared {
         deadline: Instant,
     ) -> Result<Committed, Failure> {
         let _staging = self.stage(session, deadline).await?;
-        match self.write.take() {
+        match self.take_write(session) {
             Some(write) => self.with_answer(session.propose(write, key, deadline).await?),
             None => Ok(self.committed),
         }
@@ -140,7 +150,7 @@ impl Prepared {
         let began = Instant::now();
         let _staging = self.stage(session, deadline).await?;
         let busy_deadline = busy_deadline + began.elapsed();
-        match self.write.take() {
+        match self.take_write(session) {
             Some(write) => {
                 self.with_answer(session.propose_fenced(&write, &key, false, busy_deadline, deadline).await?)
             }
@@ -157,7 +167,7 @@ impl Prepared {
         deadline: Instant,
     ) -> Result<Committed, Failure> {
         debug_assert!(self.pieces.is_none());
-        match self.write.take() {
+        match self.take_write(session) {
             Some(write) => self.with_answer(session.propose_in_order(write, key, lock, busy_deadline, deadline).await?),
             None => Ok(self.committed),
         }

@@ -10,14 +10,15 @@ use tokio::time::{Instant, sleep};
 use super::open::lost;
 use crate::session::Session;
 use ddb_model::{
-    Answer, Applied, Code, Effect, Failure, IdempotencyKey, Need, Script, ShardId, TableRight, Write, WriteOutcome,
+    Answer, Applied, Code, Effect, Failure, IdempotencyKey, MAIN, Need, Script, ShardId, TableRight, Write,
+    WriteOutcome,
 };
 use ddb_mutants::{Mutant, on};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// How long an outcome is sought before it is called unknown.
-const FENCE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const FENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) fn new_secret() -> u128 {
     u128::from_le_bytes(ddb_world::random_bytes())
@@ -103,20 +104,36 @@ impl Session {
         if on(Mutant::CommitNotFenced) {
             return Ok(None);
         }
-        let (answer, mut deadline) = (Some(Err(lost("its node did not answer"))), Instant::now() + FENCE_TIMEOUT);
-        let fence = Script { revision: 0, seen: Vec::new(), steps: Vec::new(), choices: Vec::new(), answer };
+        let fence = Script { answer: Some(Err(lost("its node did not answer"))), ..Script::empty() };
+        match self.propose_until_answered(shard, &fence.into_write(Vec::new()), key).await {
+            Ok(Applied { effect: Effect::Scripted { answer: Some(Err(_)), .. }, .. }) => Ok(None),
+            Ok(applied) => Ok(Some(applied)),
+            Err(failure) if failure.settled => Ok(None),
+            Err(failure) => Err(may_be_committed(failure)),
+        }
+    }
+
+    /// Proposes a fence in a shard, and again after an election or a large commit.
+    pub(super) async fn propose_until_answered(&self, shard: ShardId, fence: &Write, key: &IdempotencyKey) -> Answer {
+        let mut deadline = Instant::now() + FENCE_TIMEOUT;
         loop {
-            return match self.propose_in(shard, fence.clone().into_write(Vec::new()), key.clone(), deadline).await {
-                Ok(Applied { effect: Effect::Scripted { answer: Some(Err(_)), .. }, .. }) => Ok(None),
-                Ok(applied) => Ok(Some(applied)),
-                Err(failure) if failure.settled => Ok(None),
-                Err(failure) if self.wait_for_leader(&failure, deadline).await => continue,
+            match self.propose_in(shard, fence.clone(), key.clone(), deadline).await {
+                Err(failure) if failure.settled => return Err(failure),
+                Err(failure) if self.wait_for_leader(&failure, deadline).await => {}
                 Err(failure) if failure.code == Code::Timeout && self.group().is_applying_large() => {
                     deadline = Instant::now() + FENCE_TIMEOUT;
-                    continue;
                 }
-                Err(failure) => Err(may_be_committed(failure)),
-            };
+                answer => return answer,
+            }
         }
+    }
+
+    /// The shards in which a commit may have taken effect, by the newest catalog.
+    pub(super) async fn active_shards(&self, deadline: Instant) -> Result<Vec<ShardId>, Failure> {
+        let shards = &self.service.shards;
+        if self.is_sharded() {
+            self.with_leader(deadline, || shards.refresh(deadline)).await?;
+        }
+        Ok(shards.local().map_or(vec![MAIN], |local| local.map.active().collect()))
     }
 }

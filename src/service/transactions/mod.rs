@@ -3,8 +3,9 @@
 //! A request passes `transaction_retry` (run again after a conflict), `transaction` (begin, execute) and `commit`.
 //! `pipelining`, `contention` and `table_locks` keep this node's writers out of each other's way; the locks between
 //! nodes are in `replication/locks`. Transactions that span requests are `open`, and share log entries in the
-//! `commit_pipeline`.
+//! `commit_pipeline`. A commit of a request through a proxy also claims its `attempt`.
 
+mod attempt;
 mod commit;
 mod commit_pipeline;
 mod contention;
@@ -25,6 +26,7 @@ pub use commit::Committed;
 pub use open::TransactionId;
 pub use transaction::Transaction;
 
+pub(crate) use attempt::{AnswerWriter, Claim, KeptAnswer, StoredStatement, decode_answer};
 pub(crate) use commit_pipeline::CommitPipeline;
 pub(crate) use contention::Contention;
 pub(crate) use fenced_commit::new_secret;

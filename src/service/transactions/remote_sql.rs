@@ -8,6 +8,7 @@ use bytes::Bytes;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
+use super::attempt::Claim;
 use super::commit::Committed;
 use crate::observe::{Operation, Wait};
 use crate::request::{Destination, RequestOptions, Route};
@@ -16,7 +17,7 @@ use crate::session::Session;
 use crate::state::Service;
 use ddb_model::{Actor, Code, Failure, ShardId, SqlContext, SqlQuery, TypedResults, WriteOutcome};
 use ddb_replication::BatchRefusal;
-use ddb_shards::{Caller, calls, decode_reply, serve};
+use ddb_shards::{Caller, Trailing, calls, decode_reply, serve};
 use ddb_sql::TableReferences;
 use ddb_world::Origin;
 
@@ -28,7 +29,8 @@ calls! {
     pub(crate) ExecuteSql = "execute-sql" {
         actor: Actor, query: SqlQuery, context: SqlContext, key: Option<String>, dry_run: bool, timeout: Duration,
         route: Route,
-        large_timeout: Option<Duration>
+        large_timeout: Option<Duration>,
+        #[serde(skip_serializing_if = "Trailing::is_absent")] claim: Trailing<Arc<Claim>>
     } -> SqlReply;
 }
 
@@ -51,6 +53,7 @@ impl Session {
             timeout: options.deadline.saturating_duration_since(Instant::now()),
             route: self.route.clone(),
             large_timeout: None,
+            claim: self.claim_for_call(),
         }
     }
 
@@ -89,11 +92,12 @@ impl Session {
 
     /// Answers `execute_in`. This node routes the statements again, by a catalog that is at least as new as the sender's.
     pub(crate) async fn execute_for_shard(&self, call: ExecuteSql) -> Result<SqlReply, Failure> {
-        let ExecuteSql { actor, query, context, key, dry_run, timeout, route, large_timeout } = call;
+        let ExecuteSql { actor, query, context, key, dry_run, timeout, route, large_timeout, claim } = call;
         let (query, options) =
             (Arc::new(query), RequestOptions { key: key.as_deref(), dry_run, ..RequestOptions::new(timeout) });
         let mut session = self.on_behalf_of(actor);
         session.large_timeout = large_timeout;
+        session.claim = claim.0;
         session.caller = self.caller.map(|caller| Caller { version: route.catalog_version, ..caller });
         session.await_catalog().await?;
         session =
@@ -152,11 +156,12 @@ impl Service {
     }
 
     async fn execute_for_follower(self: Arc<Self>, call: ExecuteSql) -> Result<SqlReply, Failure> {
-        let ExecuteSql { actor, query, context, key, dry_run, timeout, route, large_timeout } = call;
+        let ExecuteSql { actor, query, context, key, dry_run, timeout, route, large_timeout, claim } = call;
         let (query, options) =
             (Arc::new(query), RequestOptions { key: key.as_deref(), dry_run, ..RequestOptions::new(timeout) });
         let mut session = Session::new(self, Origin::Unknown, Operation::SQL, Instant::now());
         (session.requester.actor, session.route, session.large_timeout) = (actor, route, large_timeout);
+        session.claim = claim.0;
         let statements = session.parse_in(&query, context, options.deadline).await?;
         session.execute_here(&query, &statements, &options).await.map(Committed::into_parts)
     }

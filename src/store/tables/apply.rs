@@ -18,7 +18,7 @@ use super::rows::ChildIndexes;
 use super::rows::KeyedExecutor as _;
 use super::schema::restore;
 use super::shards::shard_catalog;
-use super::{archive_slots, databases, idempotency, keys, limits, users};
+use super::{archive_slots, attempts, databases, idempotency, keys, limits, users};
 use crate::error::StoreError;
 use ddb_mutants::{Mutant, on};
 
@@ -99,7 +99,11 @@ pub(crate) fn apply(
     if catalog.meter.is_entry_full() {
         return Ok(Err(Refusal::from(Reason::Postponed {}).into()));
     }
-    let outcome = apply_write(catalog, batch, &proposal.write)?;
+    let apply = |catalog: &mut Catalog, batch: &mut Batch<'_>| apply_write(catalog, batch, &proposal.write);
+    let outcome = match proposal.write.claimed_attempt() {
+        Some(claim) => attempts::commit(catalog, batch, claim, &names, apply)?,
+        None => apply(catalog, batch)?,
+    };
     if outcome.is_ok() {
         shard_catalog::raise_version(catalog, batch, &proposal.write, &names)?;
     }
@@ -172,6 +176,7 @@ fn execute(catalog: &mut Catalog, batch: &mut Batch<'_>, write: &Write) -> Resul
             archive_slots::apply(batch, step, catalog.counters.now_ms)?;
             return Ok(Ok(Applied { revision: catalog.counters.revision, effect: Effect::Built }));
         }
+        Write::FenceAttempt(key) => return attempts::fence(catalog, batch, *key),
         Write::Shard(step) => return shard_catalog::apply(catalog, batch, step),
         _ => {}
     }
@@ -300,6 +305,7 @@ impl WriteExecutor<'_, '_> {
             | Write::SetMembers { .. }
             | Write::Shard(_)
             | Write::Database(_)
+            | Write::FenceAttempt(_)
             | Write::Archive(_) => Err(Reason::ReadChanged {}.into()),
             Write::TrimHistory { .. } | Write::LimitHistory(_) | Write::Continue { .. } | Write::Access(_) => {
                 Err(Reason::ReadChanged {}.into())

@@ -12,9 +12,13 @@
 
 use std::collections::BTreeSet;
 
-use ddb_model::{Answer, CopiedAnswer, Failure, IdempotencyKey, Principal, Reason, Refusal, WriteCost, placement_key};
+use ddb_model::{
+    Answer, Applied, CopiedAnswer, Effect, Failure, IdempotencyKey, Principal, Reason, Refusal, WriteCost,
+    placement_key,
+};
 
 use super::apply::Outcome;
+use super::attempts;
 use super::batch::Batch;
 use super::catalog::Catalog;
 use super::keys;
@@ -117,6 +121,21 @@ pub(crate) fn remember(
     Ok(answer(catalog, record.answer))
 }
 
+/// Stores a key that only serves to be copied by the moves of these names, or by all moves.
+pub(super) fn add_marker(
+    catalog: &mut Catalog,
+    batch: &mut Batch<'_>,
+    key: String,
+    names: Option<BTreeSet<String>>,
+) -> Result<(), StoreError> {
+    // A key that is stored twice would lose its record with its first arrival.
+    if look(catalog, batch, &key)?.is_some() {
+        return Ok(());
+    }
+    let record = Remembered { digest: 0, answer: Kept::Applied(Applied { revision: 0, effect: Effect::Built }) };
+    append(catalog, batch, &Arrival { at_ms: catalog.counters.now_ms, key }, names, encode(batch.file(), &record)?)
+}
+
 /// Stores the record of an answer, with the names that its write concerned if they are known, and removes some old ones.
 fn append(
     catalog: &mut Catalog,
@@ -185,6 +204,7 @@ pub(crate) fn export(
 
 /// Stores an answer of another shard, unless its user has one under that key.
 pub(crate) fn import(catalog: &mut Catalog, batch: &mut Batch<'_>, copied: &CopiedAnswer) -> Result<(), StoreError> {
+    attempts::import_marker(catalog, batch, &copied.key)?;
     let mut key = copied.key.clone();
     if let Kept::Owned(user, _) = decode::<Remembered>(batch.file(), &copied.record)?.answer
         && !key.contains(' ')

@@ -1,6 +1,6 @@
 //! The layout of the store's keys. The first byte of a key is its key space.
 
-use ddb_model::{DatabaseId, RowKey, TokenDigest};
+use ddb_model::{AttemptKey, DatabaseId, RowKey, TokenDigest};
 
 /// Counters and metadata.
 pub(crate) const META: u8 = 1;
@@ -41,8 +41,10 @@ pub(crate) const REFERRERS: u8 = 17;
 pub(crate) const RETAINED: u8 = 18;
 /// User name, right → the revision after which the user has held it. Since edition 8.
 pub(crate) const GRANT: u8 = 19;
+/// Time, random number → what became of an attempt; without them, how far those have expired. Since edition 8.
+pub(crate) const ATTEMPT: u8 = 20;
 /// After all key spaces.
-pub(crate) const END: u8 = 20;
+pub(crate) const END: u8 = 21;
 
 /// The format of the file.
 pub(crate) fn format() -> Vec<u8> {
@@ -214,6 +216,19 @@ pub(crate) fn answer(times: u32, key: &str) -> Vec<u8> {
 
 pub(crate) fn order(number: u64) -> Vec<u8> {
     joined(ORDER, &number.to_be_bytes(), &[])
+}
+
+pub(crate) fn attempt(key: AttemptKey) -> Vec<u8> {
+    joined(ATTEMPT, &key.at_ms().to_be_bytes(), &key.secret().to_be_bytes())
+}
+
+/// The time in the key of an attempt.
+pub(crate) fn attempt_time(key: &[u8]) -> Option<u64> {
+    change_revision(key)
+}
+
+pub(crate) fn attempt_expiry() -> [u8; 1] {
+    [ATTEMPT]
 }
 
 pub(crate) fn dropped(table: u32) -> Vec<u8> {

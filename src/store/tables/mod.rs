@@ -3,6 +3,7 @@
 
 mod apply;
 mod archive_slots;
+mod attempts;
 mod batch;
 mod catalog;
 mod catalog_summary;

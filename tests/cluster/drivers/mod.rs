@@ -1,5 +1,6 @@
 //! The protocol of libSQL's drivers.
 
+mod attempts;
 mod defaults;
 mod executemany;
 mod go_driver;

@@ -83,6 +83,7 @@ fn costly_kind(write: &Write) -> Option<&'static str> {
         | Write::LimitHistory(_)
         | Write::Archive(_)
         | Write::Database(_)
+        | Write::FenceAttempt(_)
         | Write::Access(_)
         | Write::Restore(_)
         | Write::Shard(_)

@@ -6,9 +6,11 @@ use std::time::Duration;
 use futures::future::{join, join_all, join3, select};
 use serde_json::{Value, json};
 
+use super::attempts::statements;
 use super::scenario::{Client, Cluster, pass, run_in, timed};
 use crate::scene::{Scene, play_with_tick};
-use crate::workload::hrana::{CONSTRAINT, Ending, Stream};
+use crate::workload::attempts::{execute, first_attempt, pipeline, repetition};
+use crate::workload::hrana::{BUSY, CONSTRAINT, Ending, Stream};
 use crate::world::name;
 
 /// The scenarios for the search for mutants.
@@ -101,6 +103,32 @@ fn independent_transactions_run_before_the_commit_is_settled() {
             .await;
         assert_eq!(json!(ids.take()), json!([4, 5, 6]));
         assert_eq!(cluster.read("SELECT count(*), sum(n) FROM a").await, json!([[6, 29]]));
+    });
+}
+
+#[test]
+fn a_commit_that_hands_the_lock_on_claims_its_attempt() {
+    scenario(async |cluster| {
+        for (secret, is_fenced) in [(1, false), (2, true)] {
+            let key = cluster.key(secret).await;
+            let successor = async |has_resumed: &Cell<bool>| {
+                let mut client = cluster.begin_at(1).await;
+                client.run(INSERT).await;
+                assert!(!has_resumed.get(), "it has waited for the commit");
+                let commit = pipeline(&client.baton, [execute("COMMIT")]);
+                if is_fenced {
+                    // This fences the attempt, and leaves the transaction alone.
+                    let fence = repetition(&statements(&["BEGIN"]), key);
+                    let first = first_attempt(&commit, key);
+                    join(cluster.assert_codes(1, &first, &[BUSY]), cluster.answer(2, &fence)).await;
+                } else {
+                    cluster.assert_codes(1, &first_attempt(&commit, key), &["ok"]).await;
+                    cluster.assert_codes(2, &repetition(&commit, key), &["ok"]).await;
+                }
+            };
+            cluster.beside_stalled_commit("UPDATE a SET n = n + 1 WHERE id = 1", successor).await;
+        }
+        assert_eq!(cluster.read("SELECT count(*) FROM a WHERE n = 7").await, json!([[1]]));
     });
 }
 

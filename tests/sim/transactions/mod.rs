@@ -1,7 +1,11 @@
 //! Open transactions over Hrana: law L9 under random faults, and scenarios for their locks, failures and shards.
-//! `triggers` has their law, and large transactions.
+//! `triggers` has their law, and large transactions. `attempts` and its like have the requests that a proxy repeats.
 
+pub(crate) mod attempt_races;
+pub(crate) mod attempt_shards;
+pub(crate) mod attempts;
 mod batches;
+pub(crate) mod dead_holders;
 pub(crate) mod failures;
 pub(crate) mod foreign_keys;
 pub(crate) mod hand_on;

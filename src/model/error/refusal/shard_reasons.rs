@@ -181,6 +181,14 @@ macro_rules! with_shard_reasons { ($($earlier:tt)*) => { reasons! {
     BackupLacks { names: Names } NotEmpty
         "the database has tables or views that the backup lacks: {names}" nothing restored
         hint "--replace --drop-others (drop_others=true) drops them for good; to keep them, restore with --table";
+
+    // Attempts, from edition 8 on.
+
+    /// A repetition of the request has taken over.
+    AttemptFenced {} Timeout "the request was repeated through another node" nothing written;
+    /// The time in the key of an attempt is too far from the leader's.
+    AttemptOutOfTime {} Timeout "the request is older than nine minutes, or the clock of its proxy is wrong"
+        nothing written hint "send it again; ddb doctor compares the clocks";
 } } }
 
 pub(super) use with_shard_reasons;

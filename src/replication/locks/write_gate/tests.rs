@@ -17,9 +17,9 @@ async fn writes_and_holds_of_a_table_take_turns() {
     let (gate, write_a) = (WriteGate::default(), write("A"));
     let scope = HoldScope::Tables(["a".to_string()].into());
     let in_flight = gate.admit(HoldScope::of(&write_a), in_a_minute()).await.unwrap();
-    let mut first = Box::pin(gate.acquire(1, &scope, in_a_minute()));
+    let mut first = Box::pin(gate.acquire(1, 1, &scope, in_a_minute()));
     let mut later = Box::pin(gate.admit(HoldScope::of(&write_a), in_a_minute()));
-    let mut second = Box::pin(gate.acquire(2, &scope, in_a_minute()));
+    let mut second = Box::pin(gate.acquire(2, 1, &scope, in_a_minute()));
     assert!(poll!(&mut first).is_pending() && poll!(&mut later).is_pending() && poll!(&mut second).is_pending());
     let _other_table = gate.admit(HoldScope::of(&write("b")), Instant::now()).await.unwrap();
     drop(in_flight);
@@ -32,7 +32,7 @@ async fn writes_and_holds_of_a_table_take_turns() {
 #[tokio::test(start_paused = true)]
 async fn a_hold_ends_unless_it_is_renewed() {
     let (gate, began) = (WriteGate::default(), Instant::now());
-    assert!(gate.acquire(1, &HoldScope::All, began).await);
+    assert!(gate.acquire(1, 1, &HoldScope::All, began).await);
     assert_eq!(
         gate.admit(HoldScope::of(&write("a")), began + LEASE / 2).await.err().map(|failure| failure.code),
         Some(Code::Timeout)
@@ -67,15 +67,15 @@ async fn blocked_writes_pass_between_two_lock_holders() {
 async fn hold_behind_the_lock_blocks_neither_writes_nor_snapshots() {
     let (gate, now) = (WriteGate::default(), Instant::now());
     lock(&gate, 1, &["a"]).await;
-    assert!(!gate.acquire(2, &HoldScope::All, now).await);
-    assert!(gate.acquire(3, &HoldScope::Snapshot, now).await);
+    assert!(!gate.acquire(2, 1, &HoldScope::All, now).await);
+    assert!(gate.acquire(3, 1, &HoldScope::Snapshot, now).await);
     assert!(WRITER.scope(Writer::LockHolder, gate.admit(HoldScope::of(&write("a")), now)).await.is_err());
     gate.release(3);
     let in_flight = gate.admit(HoldScope::of(&write("b")), now).await.unwrap();
     gate.release(1);
-    assert!(!gate.acquire(2, &HoldScope::All, now).await);
+    assert!(!gate.acquire(2, 1, &HoldScope::All, now).await);
     drop(in_flight);
-    assert!(gate.acquire(2, &HoldScope::All, now).await);
+    assert!(gate.acquire(2, 1, &HoldScope::All, now).await);
 }
 
 #[tokio::test(start_paused = true)]

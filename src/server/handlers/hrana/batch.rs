@@ -163,7 +163,11 @@ impl Runner {
             Some(Err(failure)) if batch.scripted.is_empty() && failure.fate == WriteOutcome::Unknown => {
                 Some(Err(failure))
             }
-            _ if !is_due(&step, &batch.outcomes, self.connection.is_autocommit()) => None,
+            _ if !self.connection.is_outcome_unknown()
+                && !is_due(&step, &batch.outcomes, self.connection.is_autocommit()) =>
+            {
+                None
+            }
             Some(Err(failure)) => Some(count_statement(Err(failure))),
             None => Some(self.execute(step.statement, number).await),
         };

@@ -8,6 +8,7 @@ use futures::future::{Either, select};
 use futures::{FutureExt as _, SinkExt as _, StreamExt as _, stream};
 use warp::reply::Response;
 
+use super::attempt::{ask_for_repetition, attempt_of, cursor_texts};
 use super::batch::Batch;
 use super::runner::{Runner, decode};
 use crate::request::RequestContext;
@@ -19,9 +20,11 @@ use ddb_service::Session;
 const CONTENT_TYPE: &str = "application/x-ndjson";
 
 pub(crate) async fn cursor(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    let attempt = attempt_of(&request)?;
     let (Cursor { baton, mut steps }, refusal) = decode(request, parse_cursor)?;
     let texts: Vec<&Sql> = steps.iter().map(|step| &step.statement.sql).collect();
-    let mut runner = Runner::new(session, baton.as_deref(), &texts, refusal).await?;
+    let attempt = attempt.map(|attempt| (attempt, cursor_texts(&steps)));
+    let mut runner = Runner::new(session, baton.as_deref(), &texts, refusal, attempt).await?;
     if let Err(failure) = runner.check_admitted(!steps.is_empty()) {
         runner.out.extend(br#"{"type":"error","error":"#);
         write_error(&mut runner.out, &failure);
@@ -33,6 +36,9 @@ pub(crate) async fn cursor(session: &Session, request: RequestContext) -> Result
     runner.run_steps(steps, &mut batch).await;
     if !runner.connection.is_autocommit() {
         runner.run_steps(std::mem::take(&mut queries), &mut batch).await;
+    }
+    if runner.connection.needs_repetition() {
+        return Ok(ask_for_repetition());
     }
     let mut head = vec![b'{'];
     write_head(&mut head, Some(&runner.connection.suspend().await));

@@ -1,5 +1,6 @@
 //! Hrana over HTTP, the protocol of libSQL's drivers: it hands one statement after the other to a `Connection`.
 
+mod attempt;
 mod batch;
 pub(crate) mod cursor;
 pub(crate) mod pipeline;

@@ -2,6 +2,7 @@
 
 use warp::reply::Response;
 
+use super::attempt::{ask_for_repetition, attempt_of, pipeline_texts};
 use super::runner::{Runner, decode};
 use crate::request::{RequestContext, bad};
 use crate::response::reply;
@@ -10,9 +11,11 @@ use ddb_protocol::hrana::{Pipeline, Request, Sql, Step, parse_pipeline, write_de
 use ddb_service::Session;
 
 pub(crate) async fn pipeline(session: &Session, request: RequestContext) -> Result<Response, Failure> {
+    let attempt = attempt_of(&request)?;
     let (Pipeline { baton, requests }, refusal) = decode(request, parse_pipeline)?;
     let texts: Vec<&Sql> = requests.iter().filter(|_| baton.is_some()).flat_map(Request::texts).collect();
-    let mut runner = Runner::new(session, baton.as_deref(), &texts, refusal).await?;
+    let attempt = attempt.map(|attempt| (attempt, pipeline_texts(&requests)));
+    let mut runner = Runner::new(session, baton.as_deref(), &texts, refusal, attempt).await?;
     let close = requests.iter().position(|request| matches!(request, Request::Close));
     runner.connection.will_close = close.is_some();
     runner.out.extend(br#"{"results":["#);
@@ -30,6 +33,9 @@ pub(crate) async fn pipeline(session: &Session, request: RequestContext) -> Resu
             }
         }
         runner.out.push(b'}');
+    }
+    if runner.connection.needs_repetition() {
+        return Ok(ask_for_repetition());
     }
     let baton = if close.is_some() { None } else { Some(runner.connection.suspend().await) };
     runner.out.extend(b"],");

@@ -12,16 +12,15 @@ use crate::request::RequestContext;
 use crate::response::status;
 use ddb_model::{Code, Failure, SqlColumn, SqlResult, Value};
 use ddb_protocol::hrana::{Counts, Outline, RowFormat, Sql, Statement, Step, error_code};
-use ddb_service::{Connection, Control, DriverQuery, Payload, RowEncoder, Session, StatementOutput};
+use ddb_service::{
+    Attempt, Connection, Control, DriverQuery, MAX_EXAMINED_BYTES, Payload, RowEncoder, Session, StatementOutput,
+};
 
 /// A cursor sends its lines in chunks of this size.
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// Other requests get a turn after this many statements, which may all run without waiting.
 const STATEMENTS_PER_TURN: usize = 8;
-
-/// Longer texts are not examined in advance.
-const MAX_EXAMINED_BYTES: usize = 16 << 10;
 
 pub(super) struct Runner {
     pub(super) connection: Connection,
@@ -89,18 +88,24 @@ pub(super) fn decode<T>(
 }
 
 impl Runner {
-    /// Resumes the connection for a request with these texts.
+    /// Resumes the connection for a request with these texts. A proxy's `attempt` comes with the texts that it runs.
     pub(super) async fn new(
         session: &Session,
         baton: Option<&str>,
         texts: &[&Sql],
         refusal: Option<Box<Failure>>,
+        attempt: Option<(Attempt, Vec<Option<&str>>)>,
     ) -> Result<Runner, Failure> {
         let wanted: BTreeSet<i32> =
             texts.iter().filter_map(|sql| if let Sql::Stored(id) = sql { Some(*id) } else { None }).collect();
-        let mut connection = session.resume_connection(baton, wanted).await?;
+        let mut connection =
+            session.resume_connection(baton, wanted, attempt.as_ref().map(|(attempt, _)| *attempt)).await?;
         connection.may_commit =
             connection.is_detached() && texts.iter().any(|sql| !matches!(sql, Sql::Text(text) if !may_commit(text)));
+        if let Some((attempt, texts)) = attempt {
+            connection.begin_attempt(attempt, &texts).await;
+        }
+        let refusal = refusal.map(|refusal| Box::new(connection.error_of_both_attempts(*refusal)));
         let out = Vec::with_capacity(1 << 10);
         Ok(Runner { connection, out, errors: Vec::new(), chunks: None, statements: 0, refusal })
     }
@@ -144,6 +149,7 @@ impl Runner {
         self.take_turns().await;
         let start = self.out.len();
         let result = self.try_execute(statement, step).await;
+        let result = result.map_err(|failure| self.connection.error_of_both_attempts(failure));
         if result.is_err() && self.chunks.is_none() {
             self.out.truncate(start);
         }

@@ -17,16 +17,13 @@ use crate::session::Session;
 use crate::sql::pragmas_of;
 use crate::transactions::commit::Committed;
 use crate::transactions::fenced_commit::{may_be_committed, new_secret};
-use ddb_model::{Code, Failure, MAIN, SqlContext, SqlResult, TransactionMode, TypedResults, Write};
+use ddb_model::{Code, Failure, KEY_LIFETIME_MS, SqlContext, SqlResult, TransactionMode, TypedResults, Write};
 use ddb_protocol::{SqlRequest, Transacted};
-use ddb_shards::NodeId;
+use ddb_shards::{NodeId, Trailing};
 use ddb_sql::{CommandResult, Control, Setting};
 
 /// How long after its deadline a call waits for the reply. A commit may need that long to learn its outcome.
 const GRACE: Duration = Duration::from_secs(11);
-
-/// The store keeps the key of a commit for ten minutes; the rest is for clocks that differ.
-const KEY_LIFETIME_MS: u64 = 9 * 60_000;
 
 fn has_ended() -> Failure {
     wrong_state("the transaction was already committed")
@@ -214,13 +211,14 @@ impl Session {
             Err(failure) if matches!(failure.code, Code::TransactionLost | Code::Forbidden) => return Err(failure),
             _ => {}
         }
+        self.fence_transaction(id).await
+    }
+
+    /// As `settle`, without asking its host.
+    pub(crate) async fn fence_transaction(&self, id: TransactionId) -> Result<u64, Failure> {
         // Only its host knew its shard, which may be new.
-        let (shards, key) = (&self.service.shards, id.commit_key());
-        if self.is_sharded() {
-            let deadline = Instant::now() + ROLLBACK_TIMEOUT;
-            self.with_leader(deadline, || shards.refresh(deadline)).await.map_err(may_be_committed)?;
-        }
-        let shards = shards.local().map_or(vec![MAIN], |local| local.map.active().collect());
+        let shards = self.active_shards(Instant::now() + ROLLBACK_TIMEOUT).await.map_err(may_be_committed)?;
+        let key = id.commit_key();
         let answers = join_all(shards.into_iter().map(|shard| self.fence(shard, &key))).await;
         if let Some(applied) = answers.iter().flatten().flatten().next() {
             return Ok(applied.revision);
@@ -253,6 +251,7 @@ impl Session {
         deadline: Instant,
     ) -> CallTransaction {
         let (actor, timeout) = (self.requester.actor.clone(), deadline.saturating_duration_since(Instant::now()));
+        let claim = if matches!(request, Request::Commit) { self.claim_for_call() } else { Trailing(None) };
         CallTransaction {
             actor,
             id,
@@ -261,6 +260,7 @@ impl Session {
             timeout,
             catalog_version: self.service.shards.version(),
             large_timeout: None,
+            claim,
         }
     }
 

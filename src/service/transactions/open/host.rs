@@ -48,6 +48,7 @@ impl Session {
         self.trace.pause();
         let mut session = self.on_behalf_of(call.actor).with_route(Route::default());
         session.large_timeout = call.large_timeout;
+        session.claim = call.claim.0;
         let is_relayed = call.id.host != self.service.shards.node_id();
         session.caller =
             self.caller.filter(|_| is_relayed).map(|caller| Caller { version: call.catalog_version, ..caller });

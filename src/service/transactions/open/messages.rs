@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::transactions::Claim;
 use ddb_model::{
     Actor, Code, Detail, Failure, IdempotencyKey, ShardId, SqlContext, SqlErrorKind, SqlQuery, SqlResult,
     TransactionMode, TypedResults, Value,
 };
 use ddb_replication::DetailedFailure;
-use ddb_shards::{NodeId, calls};
+use ddb_shards::{NodeId, Trailing, calls};
 use ddb_sql::{CommandResult, DriverCounts};
 
 /// The most time for a statement, besides its wait for the lock.
@@ -176,7 +177,8 @@ calls! {
     /// A request to a transaction, which must not be repeated. The inner error is that of the request.
     pub(crate) CallTransaction = "transaction" {
         actor: Actor, id: TransactionId, request: Request, context: SqlContext, timeout: Duration, catalog_version: u64,
-        large_timeout: Option<Duration>
+        large_timeout: Option<Duration>,
+        #[serde(skip_serializing_if = "Trailing::is_absent")] claim: Trailing<Arc<Claim>>
     } -> Result<Reply, DetailedFailure>;
 }
 

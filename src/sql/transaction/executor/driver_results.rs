@@ -18,7 +18,7 @@ pub struct DriverCounts {
 impl DriverCounts {
     /// The answer of a single statement is stored, and sent to other nodes, as a list of results. There the counts are a
     /// second result.
-    fn encode(self) -> SqlResult {
+    pub fn encode(self) -> SqlResult {
         let mut row = vec![self.last_insert_rowid.map_or(Value::Null, Value::Int)];
         if self.indirect_changes > 0 {
             row.push(Value::Int(self.indirect_changes.cast_signed()));

@@ -60,6 +60,8 @@ impl WriteExecutor<'_, '_> {
             Guard::UserVersion(version) => {
                 self.load(ddb_model::USER_VERSION)?.and_then(|view| view.header_value()).unwrap_or(0) == *version
             }
+            // `attempts::commit` checks it before the script begins.
+            Guard::Attempt { .. } => true,
             Guard::UnusedId { table, id } => {
                 let table = self.table(table)?;
                 table.ids() == Ids::Int && self.next_id(&table)? <= *id

@@ -279,6 +279,7 @@ fn show_answer(answer: &Answer) -> String {
         Effect::Taken(_) => "taken",
         Effect::Undropped { .. } => "undropped",
         Effect::ReservedIds(_) => "reserved ids",
+        Effect::Fenced(_) => "fenced",
         Effect::Imported(Counts { inserted, replaced, skipped }) => {
             return format!("{inserted} inserted, {replaced} replaced, {skipped} skipped, revision {revision}\n");
         }

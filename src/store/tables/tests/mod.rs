@@ -1,5 +1,6 @@
 //! Tests of what writes do to tables.
 
+mod attempts;
 mod cascades;
 mod checkpoint_bound;
 mod child_index;
