@@ -131,9 +131,9 @@ fn each_form_takes_effect_once_wherever_its_leader_freezes() {
     });
 }
 
-/// Sends a request as a proxy does: once to `node`, and again to the next one if no answer comes.
-async fn send_through_proxy(round: &Round, node: &Cell<u64>, repetitions: &Cell<u32>) -> Response {
-    let leave = || node.set(node.get() % 3 + 1);
+/// Sends a request as a proxy does: once to `node`, and again to another that works if no answer comes.
+async fn send_through_proxy(round: &Round, node: &Cell<u64>, victim: u64, repetitions: &Cell<u32>) -> Response {
+    let leave = || node.set((1..=3).find(|other| ![node.get(), victim].contains(other)).unwrap());
     loop {
         match send_within(PATIENCE, node.get(), &round.first_attempt()).await {
             Ok(response) => return response,
@@ -158,7 +158,7 @@ fn run_under_faults(seed: u64) {
                 let (node, mut answered) = (Cell::new(writer % 3 + 1), Vec::new());
                 for count in 0..8 {
                     let round = cluster.round(victim % 3 + 1, form, 1_000 * fault + 100 * writer + count).await;
-                    let response = send_through_proxy(&round, &node, &repetitions).await;
+                    let response = send_through_proxy(&round, &node, victim, &repetitions).await;
                     answered.push((round, response));
                 }
                 answered

@@ -239,6 +239,38 @@ fn a_request_outlives_its_key_once_it_has_committed() {
 }
 
 #[test]
+fn a_node_that_stops_asks_for_a_repetition() {
+    scenario(async |cluster| {
+        let (sender, receiver) = std::sync::mpsc::channel();
+        cluster.cause(move |scene| sender.send(scene.shared.with(2, |node| node.group.clone())).unwrap()).await;
+        receiver.recv().unwrap().unwrap().retire().await;
+        let (request, key) = (statements(&[INCREMENT]), cluster.key(1).await);
+        cluster.assert_codes(2, &request, &[BUSY]).await;
+        assert_eq!(cluster.send(2, &first_attempt(&request, key)).await.unwrap().status, 502);
+        cluster.assert_codes(1, &repetition(&request, key), &["ok"]).await;
+        assert_eq!(cluster.counter().await, 1);
+    });
+}
+
+#[test]
+fn a_long_batch_keeps_the_results_of_its_repeated_steps() {
+    scenario(async |cluster| {
+        let mut texts = vec!["BEGIN IMMEDIATE", "CREATE TABLE c (n INT)"];
+        texts.extend(["INSERT INTO c VALUES (1)"; 12].into_iter().chain(["COMMIT"]));
+        let steps: Vec<Value> = texts.iter().map(|sql| json!({"stmt": {"sql": sql}})).collect();
+        let request = pipeline(&Value::Null, [json!({"type": "batch", "batch": {"steps": steps}})]);
+        let key = cluster.key(1).await;
+        let counts = |response: Response| -> Vec<[Value; 2]> {
+            let results = outcomes(&response).into_iter().map(|step| step.unwrap().unwrap());
+            results.map(|result| ["affected_row_count", "last_insert_rowid"].map(|name| result[name].clone())).collect()
+        };
+        let first = counts(cluster.answer(1, &first_attempt(&request, key)).await);
+        assert_eq!(first[13], [json!(1), json!("12")]);
+        assert_eq!(counts(cluster.answer(2, &repetition(&request, key)).await), first);
+    });
+}
+
+#[test]
 fn only_its_user_gets_a_stored_answer() {
     scenario(async |cluster| {
         let token = require_logins(cluster).await;
