@@ -8,9 +8,8 @@ use tokio::time::Instant;
 
 use super::access::Credentials;
 use super::observe::{AuditEvent, AuditLevel, Operation, Trace, Wait, auth_method};
-use super::request::{Destination, Route, store_failure};
+use super::request::{Claim, Destination, Route, store_failure};
 use super::state::Service;
-use super::transactions::Claim;
 use ddb_model::{
     Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Level, Requester, ShardId, Token, Write,
 };

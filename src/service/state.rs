@@ -182,6 +182,11 @@ impl Service {
         self.group.config().shard > 0 || self.group.local().shard().is_some()
     }
 
+    /// The edition that this node has applied.
+    pub fn edition(&self) -> u32 {
+        self.group.local().edition()
+    }
+
     /// The slow requests of this node.
     pub fn slow_log(&self) -> &Arc<SlowLog> {
         &self.node.slow_log

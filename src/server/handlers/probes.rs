@@ -66,7 +66,7 @@ async fn detail(session: &Session, request: &RequestContext) -> Result<Detail, F
 pub(crate) fn version(app: &App) -> Result<Response, Failure> {
     let (version, name) = (env!("CARGO_PKG_VERSION").into(), "ddb".into());
     let (time_ms, editions) = (Some(app.group.now_ms()), app.group.editions());
-    let edition = Some(app.group.local().edition());
+    let edition = Some(app.service.edition());
     reply::encoded(200, &NodeVersion { version, name, time_ms, editions, edition })
 }
 

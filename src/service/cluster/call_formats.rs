@@ -12,10 +12,10 @@ use ddb_sql::DriverCounts;
 
 use crate::bulk::{ChangeArchives, FindMigration, OpenStore, ReadLog};
 use crate::history::{FindFormerNames, ListAllCommands};
-use crate::request::Route;
+use crate::request::{AnswerWriter, Claim, KeptAnswer, Route};
 use crate::rows::SampleFormats;
 use crate::sql::{GetUsage, ListSchemas};
-use crate::transactions::{AnswerWriter, Claim, ExecuteSql, KeptAnswer};
+use crate::transactions::ExecuteSql;
 
 fn hex(message: &impl serde::Serialize) -> String {
     postcard::to_vec(message).unwrap().iter().map(|byte| format!("{byte:02x}")).collect()

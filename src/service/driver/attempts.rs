@@ -1,6 +1,6 @@
 //! Makes a request take effect once, although a proxy may send it twice.
 //!
-//! The commits of the first attempt claim its key (`transactions/attempt`), until one is known to have done so. A repetition
+//! The commits of the first attempt claim its key (`request/claim`), until one is known to have done so. A repetition
 //! that may write fences that key first. If the fence wins, the repetition runs as a new request. Otherwise it runs nothing:
 //! its statements get their stored results, or else `OUTCOME_UNKNOWN`.
 //!
@@ -10,8 +10,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::connection::Connection;
+use crate::request::{AnswerWriter, Claim, KeptAnswer, StoredStatement, decode_answer};
 use crate::session::Session;
-use crate::transactions::{AnswerWriter, Claim, KeptAnswer, StoredStatement, decode_answer, outcome_unknown};
+use crate::transactions::outcome_unknown;
 use ddb_model::{AttemptKey, Failure, FenceResult};
 use ddb_mutants::{Mutant, on};
 use ddb_sql::Control;

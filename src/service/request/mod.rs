@@ -2,6 +2,7 @@
 
 mod answer_limits;
 mod blocking;
+mod claim;
 mod output;
 mod request_options;
 mod route;
@@ -18,6 +19,7 @@ pub(crate) use answer_limits::{AnswerLimits, ReservedMemory, admit_list};
 pub(crate) use blocking::{
     blocking, blocking_in, blocking_trial, check_deadline, read_error, store_failure, timed_out,
 };
+pub(crate) use claim::{AnswerWriter, Claim, KeptAnswer, StoredStatement, decode_answer};
 pub(crate) use output::CHUNK_BYTES;
 pub(crate) use route::{Route, redirect_to};
 pub(crate) use slots::Slots;

@@ -3,7 +3,7 @@
 //! A request passes `transaction_retry` (run again after a conflict), `transaction` (begin, execute) and `commit`.
 //! `pipelining`, `contention` and `table_locks` keep this node's writers out of each other's way; the locks between
 //! nodes are in `replication/locks`. Transactions that span requests are `open`, and share log entries in the
-//! `commit_pipeline`. A commit of a request through a proxy also claims its `attempt`.
+//! `commit_pipeline`. The repetition of a proxy's request fences its first `attempt`.
 
 mod attempt;
 mod commit;
@@ -26,7 +26,6 @@ pub use commit::Committed;
 pub use open::TransactionId;
 pub use transaction::Transaction;
 
-pub(crate) use attempt::{AnswerWriter, Claim, KeptAnswer, StoredStatement, decode_answer};
 pub(crate) use commit_pipeline::CommitPipeline;
 pub(crate) use contention::Contention;
 pub(crate) use fenced_commit::new_secret;

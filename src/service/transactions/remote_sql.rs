@@ -8,10 +8,9 @@ use bytes::Bytes;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-use super::attempt::Claim;
 use super::commit::Committed;
 use crate::observe::{Operation, Wait};
-use crate::request::{Destination, RequestOptions, Route};
+use crate::request::{Claim, Destination, RequestOptions, Route};
 use crate::routing::Target;
 use crate::session::Session;
 use crate::state::Service;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::transactions::Claim;
+use crate::request::Claim;
 use ddb_model::{
     Actor, Code, Detail, Failure, IdempotencyKey, ShardId, SqlContext, SqlErrorKind, SqlQuery, SqlResult,
     TransactionMode, TypedResults, Value,
