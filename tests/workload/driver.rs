@@ -13,7 +13,7 @@ use super::attempts::REPEATED_REQUEST;
 use super::create_table::create_table;
 use super::generator::{GENERATED_IDS, Generator, KINDS, Kind, Operation, RENAME_TABLE, Scope};
 use super::history::Command;
-use super::open_transaction::OPEN_TRANSACTION;
+use super::open_transaction::{OPEN_TRANSACTION, QUEUED_TRANSACTIONS};
 use super::orphans::OLD_ORPHANS;
 use super::table::{EXPIRED, TableState};
 use super::undo_migration::UNDO_OF_MIGRATION;
@@ -195,6 +195,7 @@ impl<T: Transport> Workload<T> {
         names.extend(["undo", "restore", "read of the past", "feed"]);
         names.extend(Removal::ALL.into_iter().filter(|way| way.suits(self.options)).map(Removal::name));
         names.push(OPEN_TRANSACTION);
+        names.extend((!self.options.is_hashed).then_some(QUEUED_TRANSACTIONS));
         names.extend(self.can_undo_migrations().then_some(UNDO_OF_MIGRATION));
         names.extend(self.can_keep_orphans().then_some(OLD_ORPHANS));
         names.extend((self.options.release == Release::Current).then_some(REPEATED_REQUEST));
@@ -223,6 +224,7 @@ impl<T: Transport> Workload<T> {
             _ if self.can_undo_migrations() && self.steps % 40 == 25 => self.undo_migration().await,
             _ if self.can_keep_orphans() && self.steps % 40 == 10 => self.write_beside_orphans().await,
             _ if self.options.release == Release::Current && self.steps % 20 == 17 => self.repeat_request().await,
+            _ if !self.options.is_hashed && self.steps % 40 == 32 => self.run_queued_transactions(before).await,
             0..8 => self.write_concurrently(&before).await,
             8..13 => self.repeat(&before).await,
             13..17 => {
