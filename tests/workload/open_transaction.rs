@@ -1,7 +1,6 @@
 //! A step that runs an open transaction: a commit has the effect of its successful statements in SQLite, at one revision
 //! (L2), and any other ending changes nothing (L3).
 
-use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use futures::future::try_join_all;
@@ -118,31 +117,29 @@ async fn run_batch(stream: &mut Stream<'_, impl Transport>, statements: &[String
 
 impl<T: Transport> Workload<T> {
     /// Runs short transactions at once at the node where they queue, so that each can hand the lock on to the next. They
-    /// must have the effect that they have one after the other.
+    /// must have the effect that they have one after the other, in any order.
     pub(super) async fn run_queued_transactions(&mut self, before: TableState) -> Checked {
         let many = ExecuteMany::new(&before.name, self.generator(&before).serial);
-        let (transport, order) = (&self.transport, RefCell::new(Vec::new()));
+        let transport = &self.transport;
         let run_client = async |[k, g]: [u64; 2]| {
             let mut stream = Stream::new(transport, k);
             stream.node = Some(1);
             let mut sql = String::new();
             let mut ending = Ending::RolledBack;
             if stream.execute("BEGIN IMMEDIATE").await.is_ok() {
-                order.borrow_mut().push(k);
                 let is_known = run_each(&mut stream, &[many.insert(&format!("{k}, {g}"))], &mut sql).await?;
                 ending = if is_known { stream.commit().await? } else { stream.roll_back().await };
             }
-            Checked::Ok((k, ending, sql, stream.trace))
+            Checked::Ok((ending, sql, stream.trace))
         };
-        let mut ended = try_join_all(many.rows[..4].iter().copied().map(run_client)).await?;
-        ended.sort_by_key(|(k, ..)| order.borrow().iter().position(|own| own == k));
+        let ended = try_join_all(many.rows[..4].iter().copied().map(run_client)).await?;
         self.slots[self.current].trace.extend(ended.iter().map(|(.., trace)| trace.join("\n      ")));
-        if ended.iter().any(|(_, ending, ..)| *ending == Ending::Unknown) {
+        if ended.iter().any(|(ending, ..)| *ending == Ending::Unknown) {
             self.abandon_table();
             return Ok(());
         }
-        let committed = ended.into_iter().filter(|(_, ending, ..)| *ending == Ending::Committed);
-        let sql: String = committed.map(|(_, _, sql, _)| sql).collect();
+        let committed = ended.into_iter().filter(|(ending, ..)| *ending == Ending::Committed);
+        let sql: String = committed.map(|(_, sql, _)| sql).collect();
         let after = self.observe(0).await?.ok_or("L2: the table is gone")?;
         if before.has_expired_rows() || sql.is_empty() {
             return Ok(());

@@ -69,7 +69,13 @@ fn firing_kind(write: &Write) -> Option<usize> {
         BuildIndex { .. } | FitRows { .. } | ReserveIds { .. } | StagePiece { .. } | RaiseEdition { .. } => {
             return None;
         }
-        SetMembers { .. } | TrimHistory { .. } | LimitHistory(_) | Archive(_) | Access(_) | Database(_) => return None,
+        SetMembers { .. }
+        | TrimHistory { .. }
+        | LimitHistory(_)
+        | Archive(_)
+        | FenceAttempt(_)
+        | Access(_)
+        | Database(_) => return None,
         #[cfg(feature = "next-edition")]
         Truncate { .. } => return None,
     })
