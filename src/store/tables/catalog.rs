@@ -100,7 +100,8 @@ impl Catalog {
 
     /// Adds a table of the store, if there is one of this name that is neither loaded yet nor removed by the batch.
     pub(crate) fn load_table(&mut self, snapshot: &Snapshot, name: &str) -> Result<(), StoreError> {
-        if let Some(table) = snapshot.schemas.get(name).filter(|_| !self.tables.contains_key(name))
+        if !self.tables.contains_key(name)
+            && let Some(table) = snapshot.schemas.get(name)
             && !self.schemas_changed.iter().any(|changed| changed == name)
         {
             let rows = read_count(snapshot, table.id)?;
@@ -313,10 +314,17 @@ impl Catalog {
     }
 
     /// Records that a row was added to a table, or removed from it.
-    pub(crate) fn count(&mut self, table: &str, key: &RowKey, there: bool) {
+    pub(crate) fn count(
+        &mut self,
+        snapshot: &Snapshot,
+        table: &str,
+        key: &RowKey,
+        there: bool,
+    ) -> Result<(), StoreError> {
+        self.load_table(snapshot, table)?;
         self.note(table);
-        debug_assert!(self.tables.contains_key(table), "a row of {table} has changed, which is not loaded");
-        let Some(entry) = self.tables.get_mut(table) else { return };
+        debug_assert!(self.tables.contains_key(table), "a row of {table} has changed, which does not exist");
+        let Some(entry) = self.tables.get_mut(table) else { return Ok(()) };
         entry.rows = if there { entry.rows.saturating_add(1) } else { entry.rows.saturating_sub(1) };
         if let (Some(highest), true, Ok(id)) = (&mut entry.highest_id, there, key.0.as_slice().try_into()) {
             *highest = RowKey::number(id).max(*highest);
@@ -325,6 +333,7 @@ impl Catalog {
             entry.touched = true;
             self.touched.push(table.to_string());
         }
+        Ok(())
     }
 
     /// Adds counts, counters and Raft metadata to the batch; returns the state that becomes visible with it.

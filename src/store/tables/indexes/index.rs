@@ -8,6 +8,7 @@ use std::sync::Arc;
 use ddb_model::{Effect, Index, IndexSpec, IndexState, Reason, Refusal, Retype, RowKey, Table, WriteCost};
 
 use super::entry_changes::EntryChanges;
+use crate::error::StoreError;
 use crate::tables::apply::{ApplyError, WriteExecutor};
 use crate::tables::change_log::TableChange;
 use crate::tables::keys;
@@ -18,12 +19,11 @@ pub(crate) const STEP_BYTES: usize = 1 << 20;
 
 impl WriteExecutor<'_, '_> {
     /// The number of rows in a table.
-    pub(crate) fn row_count(&self, name: &str) -> u64 {
-        self.catalog
-            .tables
-            .get(name)
-            .inspect(|entry| self.batch.depend_on(&keys::count(entry.table.id)))
-            .map_or(0, |entry| entry.rows)
+    pub(crate) fn row_count(&mut self, name: &str) -> Result<u64, StoreError> {
+        self.catalog.load_table(self.batch.snapshot, name)?;
+        let Some(entry) = self.catalog.tables.get(name) else { return Ok(0) };
+        self.batch.depend_on(&keys::count(entry.table.id));
+        Ok(entry.rows)
     }
 
     /// A table whose schema can change now.
@@ -70,7 +70,7 @@ impl WriteExecutor<'_, '_> {
         }
         table.check_droppable(place)?;
         table.remove_index(place);
-        table.update_key_indexes(self.row_count(name) == 0)?;
+        table.update_key_indexes(self.row_count(name)? == 0)?;
         table.revision = self.revision;
         let table = self.follow_parent(&before, table)?;
         self.put_table(name, table)

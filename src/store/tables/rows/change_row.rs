@@ -170,9 +170,9 @@ impl WriteExecutor<'_, '_> {
         self.batch.change_all(&entries.list);
         self.batch.buffers.encoded = encoded;
         match (before, after) {
-            (None, Some(_)) => self.catalog.count(&table.name, key, true),
+            (None, Some(_)) => self.catalog.count(self.batch.snapshot, &table.name, key, true)?,
             (Some(_), None) => {
-                self.catalog.count(&table.name, key, false);
+                self.catalog.count(self.batch.snapshot, &table.name, key, false)?;
                 self.keep_id(table, key)?;
             }
             _ => {}

@@ -261,10 +261,9 @@ impl WriteExecutor<'_, '_> {
 
     /// Whether a parent must not lose a row while it lacks the unique columns of a key, since no action would run.
     fn needs_parent_key(&mut self, link: &Link) -> Result<bool, ApplyError> {
-        self.load(&link.child.name)?;
         Ok(self.catalog.edition.tolerates_old_orphans()
             && !self.catalog.key_work.mode.is_off
-            && self.row_count(&link.child.name) > 0)
+            && self.row_count(&link.child.name)? > 0)
     }
 
     fn run_action(&mut self, change: &ParentChange) -> Result<(), ApplyError> {
@@ -288,8 +287,6 @@ impl WriteExecutor<'_, '_> {
         if !changes_rows {
             return Ok(());
         }
-        // A draft counts the rows only of the tables that it has loaded.
-        self.load(&link.child.name)?;
         if action == Action::SetDefault && self.batch.spill.is_some() {
             // The default may be the time of the commit.
             return Err(Reason::ReadChanged {}.into());
@@ -419,7 +416,7 @@ impl WriteExecutor<'_, '_> {
             return Ok(());
         };
         // Migrations create a parent's unique index after its children, each statement by itself.
-        if link.child.has_sqlite_types() && self.row_count(&check.child) == 0 {
+        if link.child.has_sqlite_types() && self.row_count(&check.child)? == 0 {
             return Ok(());
         }
         if check.allows_missing_parent && link.parent.is_none() {

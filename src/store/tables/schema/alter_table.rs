@@ -96,7 +96,7 @@ impl WriteExecutor<'_, '_> {
             self.reset_ids(&before)?;
         }
         // An empty part must change as those do that have rows.
-        let rows = self.row_count(name).max(self.catalog.hashed(name).is_some().into());
+        let rows = self.row_count(name)?.max(self.catalog.hashed(name).is_some().into());
         let table = self.altered(&before, changes, self.context(rows, naming))?;
         if table.flags().is_some() || table.computed_defaults().next().is_some() {
             self.catalog.hashed(name).map_or(Ok(()), |_| table.check_hashable())?;
@@ -154,7 +154,7 @@ impl WriteExecutor<'_, '_> {
                 if let Ok(place) = table.index(&key.index_name()) {
                     table.remove_index(place);
                 }
-                table.update_key_indexes(self.row_count(&table.name) == 0)?;
+                table.update_key_indexes(self.row_count(&table.name)? == 0)?;
             }
         }
         Ok(table)

@@ -35,7 +35,8 @@ impl WriteExecutor<'_, '_> {
     pub(crate) fn retain(&mut self, table: &Table) -> Result<(), StoreError> {
         let file = self.batch.file();
         // The end of the batch stores only the counts of the tables in the catalog.
-        self.batch.put_aside(keys::count(table.id), encode(file, &self.row_count(&table.name))?);
+        let rows = self.row_count(&table.name)?;
+        self.batch.put_aside(keys::count(table.id), encode(file, &rows)?);
         self.batch.put_aside(keys::retained(self.revision, table.id), encode_table(file, table)?);
         self.unlink(table)
     }

@@ -20,7 +20,7 @@ impl WriteExecutor<'_, '_> {
     /// Builds the indexes that a small table has got since `before`, and checks its rows.
     pub(super) fn validate_at_once(&mut self, before: &Table) -> Result<(), ApplyError> {
         let name = &before.name;
-        if self.row_count(name) > MAX_ROWS_AT_ONCE.min(Thresholds::current().batch_rows as u64) {
+        if self.row_count(name)? > MAX_ROWS_AT_ONCE.min(Thresholds::current().batch_rows as u64) {
             return Ok(());
         }
         self.validate_in_steps(name, MAX_STEPS_AT_ONCE, &before.indexes)

@@ -58,7 +58,7 @@ impl WriteExecutor<'_, '_> {
             if let Some(values) = self.batch.row_values(&table, &key)? {
                 self.change_entries(&table, &key, Some(&values), None)?;
                 self.batch.delete(keys::row(table.id, &key));
-                self.catalog.count(&name, &key, false);
+                self.catalog.count(self.batch.snapshot, &name, &key, false)?;
             }
         }
         let changed = piece.changed.iter().filter_map(|(key, record)| Some((key, record.as_ref()?)));
@@ -77,7 +77,7 @@ impl WriteExecutor<'_, '_> {
         }
         self.catalog.meter.charge(WriteCost::pair(key.0.len() + record.len()))?;
         self.batch.put(keys::row(table.id, &key), record);
-        self.catalog.count(&table.name, &key, true);
+        self.catalog.count(self.batch.snapshot, &table.name, &key, true)?;
         Ok(())
     }
 
