@@ -30,7 +30,7 @@ pub(crate) struct Batch<'a> {
     written: usize,
     /// Keys that existed before the batch, except those that it deletes.
     known: RefCell<&'a mut ExistingKeyCache>,
-    pub(super) buffers: RowBuffers,
+    pub(crate) buffers: RowBuffers,
     /// A draft passes them on to its next batch.
     pub(crate) cursors: RefCell<FileCursors>,
     /// Set while a commit is being prepared.
@@ -263,15 +263,19 @@ impl<'a> Batch<'a> {
         self.staged.iter().map(|change| change.key).filter(move |key| *key >= from && *key < to)
     }
 
-    /// The rows, index entries and tombstones that have changed since the savepoint, in key order.
-    pub(super) fn changes_since_savepoint(&self) -> impl Iterator<Item = Hashed<'_>> {
+    /// The rows, index entries and tombstones that have changed since the savepoint, in key order. Without `sorts_entries`,
+    /// the index entries come last, in any order.
+    pub(super) fn changes_since_savepoint(&self, sorts_entries: bool) -> impl Iterator<Item = Hashed<'_>> {
         let key = |position: &u32| self.staged.get(*position).key;
-        let mut positions: Vec<u32> =
-            self.staged.since_savepoint().filter(|position| is_of_row(key(position))).collect();
+        let changed = self.staged.since_savepoint().filter(|position| is_of_row(key(position)));
+        let (mut sorted, mut others): (Vec<u32>, Vec<u32>) =
+            changed.partition(|position| sorts_entries || key(position)[0] != keys::INDEX);
         // A stable sort is quick for keys that mostly ascend.
-        positions.sort_by_key(key);
-        positions.dedup();
-        positions.into_iter().map(|position| self.staged.get(position))
+        sorted.sort_by_key(key);
+        others.sort_unstable();
+        sorted.append(&mut others);
+        sorted.dedup();
+        sorted.into_iter().map(|position| self.staged.get(position))
     }
 
     /// Shows `look` the keys from `from` (inclusive) to `to` (exclusive) that had changed before the savepoint, in key order.

@@ -39,8 +39,8 @@ impl WriteExecutor<'_, '_> {
             return Ok(());
         }
         let keys = self.catalog.meter.write.keys - keys_before;
-        let add_keys = |add: AddChange<'_>| {
-            self.batch.changes_since_savepoint().try_for_each(|change| add(change.key, change.value))
+        let add_keys = |sorts_entries, add: AddChange<'_>| {
+            self.batch.changes_since_savepoint(sorts_entries).try_for_each(|change| add(change.key, change.value))
         };
         match self.copied_bytes(keys, add_keys)? {
             0 => Ok(()),
@@ -50,15 +50,16 @@ impl WriteExecutor<'_, '_> {
 
     /// What `charge_copied_pages` would charge for the steps that have made these rows.
     pub(super) fn copied_bytes_of_prepared(&self, keys: u64, rows: &MemTable) -> Result<u64, StoreError> {
-        self.copied_bytes(keys, |add| {
+        self.copied_bytes(keys, |_, add| {
             rows.for_newest(|mut changes| (&mut changes).try_for_each(|(key, value)| add(key, value)))
         })
     }
 
+    /// `add_keys` is told whether index entries have to be in order too, which takes most of the time to sort.
     fn copied_bytes(
         &self,
         keys: u64,
-        add_keys: impl Fn(AddChange<'_>) -> Result<(), StoreError>,
+        add_keys: impl Fn(bool, AddChange<'_>) -> Result<(), StoreError>,
     ) -> Result<u64, StoreError> {
         let Some(limits) = self.catalog.meter.limits().filter(|_| self.catalog.edition.charges_copied_pages()) else {
             return Ok(0);
@@ -66,7 +67,7 @@ impl WriteExecutor<'_, '_> {
         let mut bytes = keys * WriteCost::KEY_BYTES;
         if keys > FEW_KEYS {
             let mut runs = Runs::default();
-            add_keys(&mut |key, value| {
+            add_keys(false, &mut |key, value| {
                 runs.add(key, value);
                 Ok(())
             })?;
@@ -77,7 +78,7 @@ impl WriteExecutor<'_, '_> {
         }
         let oldest = self.catalog.history.map_or(0, |history| history.oldest);
         let mut gaps = Gaps { batch: self.batch, oldest, previous: Vec::new(), stored: None, adjacent: 0, bytes: 0 };
-        add_keys(&mut |key, value| gaps.add(key, value))?;
+        add_keys(true, &mut |key, value| gaps.add(key, value))?;
         gaps.end_space()?;
         Ok(gaps.bytes)
     }
@@ -91,7 +92,7 @@ impl WriteExecutor<'_, '_> {
     }
 }
 
-/// Sums the cost of ascending keys without reading others.
+/// Sums the cost of ascending keys without reading others. Each index entry costs the same, wherever it comes.
 #[derive(Default)]
 struct Runs {
     previous: Option<(KeySpace, u64)>,
