@@ -17,7 +17,7 @@ const MAX_FILTER_LISTS: usize = 16;
 const MAX_FILTER_BYTES: usize = 256;
 
 /// The ranges, grouped by index and filters.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, PartialEq)]
 pub(super) struct ReadRanges {
     groups: Vec<RangeRead>,
     pub(super) bytes: usize,

@@ -154,6 +154,15 @@ impl ReadSet {
         *self.intermediate.lock() = mark.intermediate;
     }
 
+    /// A copy of what was read after a mark. It has all ranges of a table if any was added.
+    pub(crate) fn since(&self, mark: &ReadMark) -> ReadSet {
+        let added = |(name, own): (&String, &OfTable)| match mark.tables.get(name) {
+            Some(earlier) => Some((name.clone(), own.without(earlier)?)),
+            None => Some((name.clone(), own.clone())),
+        };
+        ReadSet { tables: Mutex::new(self.tables().iter().filter_map(added).collect()), ..ReadSet::default() }
+    }
+
     /// A copy of the reads of some tables.
     pub(crate) fn filtered(&self, is_kept: impl Fn(&str) -> bool) -> ReadSet {
         let kept = self
@@ -289,6 +298,20 @@ impl OfTable {
     fn new(table: &Table) -> OfTable {
         let indexes = table.indexes.iter().map(|index| index.id).collect();
         OfTable { id: table.id, revision: table.revision, indexes, ..OfTable::default() }
+    }
+
+    /// What it has beyond an earlier state; `None` if that is nothing.
+    fn without(&self, earlier: &OfTable) -> Option<OfTable> {
+        let keys: BTreeSet<RowKey> = self.keys.difference(&earlier.keys).cloned().collect();
+        let changed: BTreeSet<RowKey> = self.changed.difference(&earlier.changed).cloned().collect();
+        let has_new_ranges = self.ranges != earlier.ranges;
+        (has_new_ranges || !keys.is_empty() || !changed.is_empty()).then(|| OfTable {
+            indexes: self.indexes.clone(),
+            keys,
+            changed,
+            ranges: if has_new_ranges { self.ranges.clone() } else { ReadRanges::default() },
+            ..*self
+        })
     }
 
     fn add(&mut self, keys: impl IntoIterator<Item = RowKey>) {

@@ -12,7 +12,7 @@ use super::write_set::WriteSetMark;
 use crate::dml::NewIds;
 use crate::errors::SqlError;
 use crate::limits::QueryCancellation;
-use ddb_model::{Code, Failure, Need, Reason, Refusal, Script, TableRight};
+use ddb_model::{Code, Failure, Guard, Need, RangeRead, Reason, Refusal, Script, Seen, TableRight, Write};
 use ddb_mutants::{Mutant, on};
 use ddb_store::{Draft, DraftMark, StoreError, View, try_nonblocking};
 
@@ -36,6 +36,12 @@ pub struct InteractiveTransaction {
 
 fn conflict() -> SqlError {
     Failure::from(Refusal::from(Reason::ReadChanged {})).into()
+}
+
+/// A script without steps, which is refused if anything has changed that was read in `view`.
+pub(super) fn check_of(view: &View, seen: Vec<Seen>, reads: Vec<RangeRead>, guards: Vec<Guard>) -> Write {
+    let script = Script { revision: view.revision(), seen, steps: Vec::new(), choices: Vec::new(), answer: None };
+    script.into_checked_write(Vec::new(), reads, guards)
 }
 
 impl InteractiveTransaction {
@@ -213,9 +219,7 @@ impl InteractiveTransaction {
         let changed = workspace.read_set.filtered(|name| latest.has_changed_since(view, name));
         let (seen, reads, _) = changed.seen(&view.privileged())?;
         if !seen.is_empty() && !on(Mutant::LockTrusted) {
-            let script =
-                Script { revision: view.revision(), seen, steps: Vec::new(), choices: Vec::new(), answer: None };
-            let check = script.into_checked_write(Vec::new(), reads, self.inner.id_guards());
+            let check = check_of(view, seen, reads, self.inner.id_guards());
             latest.privileged().dry_run_write(&check, workspace.now_ms)?.map_err(|_| conflict())?;
         }
         // The tables that it has created may get other ids.

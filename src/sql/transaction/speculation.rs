@@ -8,10 +8,10 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::interactive::InteractiveTransaction;
+use super::interactive::{InteractiveTransaction, check_of};
 use crate::errors::SqlError;
 use crate::query::ReadMark;
-use ddb_model::{RowKey, Script, Seen};
+use ddb_model::{RowKey, Seen};
 use ddb_mutants::{Mutant, on};
 use ddb_store::{Draft, RowState, StoreError, View, try_nonblocking};
 
@@ -45,26 +45,25 @@ impl InteractiveTransaction {
         self.undo_statement()
     }
 
-    /// Whether the commits under its draft certainly change nothing that it has read. It does not block.
-    pub fn is_independent(&self) -> bool {
+    /// Whether the commits under its draft certainly change nothing that it has read after a mark. Earlier reads were
+    /// checked on the same commits. It does not block.
+    pub fn is_independent(&self, since: &ReadMark) -> bool {
         let read_set = &self.inner.workspace.read_set;
         let has_unchecked_reads =
             self.has_key_work() || read_set.has_catalog.load(Relaxed) || read_set.has_user_version.load(Relaxed);
-        !has_unchecked_reads && matches!(try_nonblocking(|| self.are_reads_unchanged()), Some(Ok(true)))
+        !has_unchecked_reads && matches!(try_nonblocking(|| self.are_reads_unchanged(since)), Some(Ok(true)))
     }
 
-    fn are_reads_unchanged(&self) -> Result<bool, StoreError> {
+    fn are_reads_unchanged(&self, since: &ReadMark) -> Result<bool, StoreError> {
         let (committed, workspace) = (self.snapshot().privileged(), &self.inner.workspace);
-        let (mut seen, large_reads, _) = workspace.read_set.filtered(|_| true).seen(&committed)?;
+        let (mut seen, large_reads, _) = workspace.read_set.since(since).seen(&committed)?;
         // These are compared with the change log, which a draft does not have.
         if !large_reads.is_empty() {
             return Ok(false);
         }
         let speculative = workspace.draft.before().privileged();
         seen.iter_mut().for_each(|seen| apply_mutants(seen, &speculative));
-        let revision = committed.revision();
-        let script = Script { revision, seen, steps: Vec::new(), choices: Vec::new(), answer: None };
-        Draft::new(&speculative)?.apply_whole(&script.into_write(Vec::new()))
+        Draft::new(&speculative)?.apply_whole(&check_of(&committed, seen, Vec::new(), Vec::new()))
     }
 }
 

@@ -67,7 +67,7 @@ impl Turn<'_> {
         };
         let is_trusted = self.trusts_settled_commits();
         let Some(draft) = &mut self.open.draft else { return Ok(None) };
-        if output.is_some() && (draft.is_independent() || is_trusted) {
+        if output.is_some() && (draft.is_independent(&reads) || is_trusted) {
             return Ok(output);
         }
         draft.retract(reads).map_err(|error| self.broken(error))?;
