@@ -71,8 +71,8 @@ impl<R: Rows> Gathered<'_, R> {
 }
 
 impl<R: Rows> Sink for Gathered<'_, R> {
-    fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
-        self.error = self.taker.columns(columns.into_iter().map(|column| column.name).collect()).err();
+    fn columns(&mut self, columns: &[SqlColumn]) -> bool {
+        self.error = self.taker.columns(columns.iter().map(|column| column.name.clone()).collect()).err();
         self.error.is_none()
     }
 

@@ -24,6 +24,12 @@ pub enum Mutant {
     LinksSurviveNewSchema,
     /// An update of a column that children refer to skips them.
     ReferencedColumnIgnored,
+    /// The tables that a statement locks stay the same after its table has got a trigger.
+    PlanSurvivesNewTrigger,
+    /// A prepared statement is used again after the right to read its table was revoked.
+    PlanSurvivesRevocation,
+    /// The same after a column of that table was renamed.
+    PlanSurvivesRenamedColumn,
     /// The lease of a leader for reads at the level `leader` never ends.
     EndlessLeaderLease,
     /// Snapshots omit the answers stored under idempotency keys.
@@ -210,7 +216,7 @@ pub enum Mutant {
 
 impl Mutant {
     /// All, by name.
-    pub const ALL: [(&str, Mutant); 100] = [
+    pub const ALL: [(&str, Mutant); 103] = [
         ("log-not-synced", Mutant::LogNotSynced),
         ("directory-not-synced", Mutant::DirectoryNotSynced),
         ("vote-not-synced", Mutant::VoteNotSynced),
@@ -220,6 +226,9 @@ impl Mutant {
         ("fenced-node-answers", Mutant::FencedNodeAnswers),
         ("links-survive-new-schema", Mutant::LinksSurviveNewSchema),
         ("referenced-column-ignored", Mutant::ReferencedColumnIgnored),
+        ("plan-survives-new-trigger", Mutant::PlanSurvivesNewTrigger),
+        ("plan-survives-revocation", Mutant::PlanSurvivesRevocation),
+        ("plan-survives-renamed-column", Mutant::PlanSurvivesRenamedColumn),
         ("endless-leader-lease", Mutant::EndlessLeaderLease),
         ("snapshot-without-keys", Mutant::SnapshotWithoutKeys),
         ("applied-apart", Mutant::AppliedApart),

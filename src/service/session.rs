@@ -11,11 +11,12 @@ use super::observe::{AuditEvent, AuditLevel, Operation, Trace, Wait, auth_method
 use super::request::{Destination, Route, store_failure};
 use super::state::Service;
 use ddb_model::{
-    Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Level, Requester, ShardId, Token, Write,
+    Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Level, Requester, ShardId, SqlQuery, Token, Write,
 };
 use ddb_replication::{Group, ReadWant};
 use ddb_secrets::digest_of;
 use ddb_shards::{Caller, Freshness, Propose};
+use ddb_sql::Statements;
 use ddb_store::View;
 use ddb_world::Origin;
 
@@ -43,6 +44,8 @@ pub struct Session {
     /// Whether the words of a write are read as people type them, instead of strictly.
     pub(super) reads_typed_words: bool,
     pub(super) trace: Arc<Trace>,
+    /// The statement of a driver, if it is parsed already.
+    pub(super) parsed: Option<(Arc<SqlQuery>, Arc<Statements>)>,
     /// The node of another shard that has sent the operation.
     pub(super) caller: Option<Caller>,
     /// The only shard whose rows it finds.
@@ -95,6 +98,7 @@ impl Session {
             refuses_misfits: false,
             refuses_generated: false,
             reads_typed_words: false,
+            parsed: None,
             caller: None,
             shard_filter: None,
             route: Route::default(),
@@ -208,6 +212,11 @@ impl Session {
             Session { trace: self.service.begin_trace(self.trace.operation, Instant::now()), ..self.clone() };
         session.requester.trial.iter_mut().for_each(|lacks| *lacks = Default::default());
         session
+    }
+
+    /// The same for an operation whose open transaction, if that is on this node, need not parse `query` again.
+    pub(super) fn with_parsed(&self, query: &Arc<SqlQuery>, statements: &Arc<Statements>) -> Session {
+        Session { parsed: Some((query.clone(), statements.clone())), ..self.clone() }
     }
 
     pub(super) fn with_route(&self, route: Route) -> Session {

@@ -27,6 +27,7 @@
 //! 8. `Transaction::into_output` makes a `Script` of the changes and the reads. `ddb-service` proposes it. Each replica applies
 //!    it unless something that it has read has changed; then all this runs again from step 3.
 //!
+//! When the same text comes again, `text::SqlText` has the results of steps 1 and 2, and a `dml::WritePlan` those of steps 4 and 5.
 //! A query takes only steps 1, 5 and 6, on the view itself, from `query::run`. ARCHITECTURE.md has the layers of the folders.
 //!
 //! # Types

@@ -144,6 +144,12 @@ fn run_scenarios(name: &str, mutant: Mutant) {
         crate::transactions::foreign_keys::actions_follow_each_change_of_the_schemas();
         panic!("{name}: no scenario reveals it");
     }
+    if (Mutant::PlanSurvivesNewTrigger as usize..=Mutant::PlanSurvivesRenamedColumn as usize)
+        .contains(&(mutant as usize))
+    {
+        crate::transactions::plans::ALL.iter().for_each(|scenario| scenario());
+        panic!("{name}: no scenario reveals it");
+    }
     if matches!(mutant, Mutant::FencedNodeAnswers) {
         crate::divergence::a_quarantined_node_does_not_count_for_a_quorum();
         panic!("{name}: no scenario reveals it");

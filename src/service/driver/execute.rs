@@ -112,6 +112,7 @@ impl Connection {
         let mut executed = None;
         if !self.is_autocommit() {
             session.audit_statements(&statements, false);
+            let session = &session.with_parsed(&query, &statements);
             let reply = Box::pin(self.send(session, Request::Execute(query.clone()))).await;
             match reply.inspect_err(|_| self.record_failure(&statements)) {
                 Err(failure) if failure.code == Code::TransactionLost && on(Mutant::LostStatementRunsAlone) => {}

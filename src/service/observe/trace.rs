@@ -3,7 +3,6 @@
 //! An operation is traced until all work for it is done, also that of making the chunks of its answer. Waiting for the
 //! client does not count. Then it goes into the slow log if it took long.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -17,7 +16,7 @@ use super::operation::Operation;
 use super::slow_log::SlowLog;
 use ddb_model::{Filter, Table, utc};
 use ddb_protocol::SlowRequest;
-use ddb_sql::Scan;
+use ddb_sql::QueryCancellation;
 
 /// What a request waits for besides its own work.
 #[derive(Clone, Copy)]
@@ -30,12 +29,41 @@ pub(crate) enum Wait {
     Write,
 }
 
-/// How a search, an export or a bulk change reads its rows.
-struct Search {
-    /// `None` for SQL, whose tables are in `Trace::table`.
-    table: Option<Arc<Table>>,
+/// How an operation reads its rows.
+enum Search {
+    /// A search, an export or a bulk change.
+    Table {
+        table: Arc<Table>,
+        columns: Vec<String>,
+        access: String,
+    },
+    Sql(Arc<QueryCancellation>),
+}
+
+/// The names in the slow log for a `Search`.
+struct SearchNames {
+    tables: String,
     columns: Vec<String>,
     access: String,
+}
+
+impl Search {
+    fn names(&self) -> SearchNames {
+        let scans = match self {
+            Search::Table { table, columns, access } => {
+                return SearchNames { tables: table.name.clone(), columns: columns.clone(), access: access.clone() };
+            }
+            Search::Sql(query) => query.scans(),
+        };
+        // With several tables, each column and access path is shown with its table.
+        let name = |table: &str, mark: &str| if scans.len() > 1 { format!("{table}{mark}") } else { String::new() };
+        let (mut columns, mut access) = (Vec::new(), Vec::new());
+        for (table, scan) in &scans {
+            columns.extend(scan.columns.iter().map(|column| name(table, ".") + column));
+            access.extend(scan.access.iter().map(|path| name(table, ": ") + path));
+        }
+        SearchNames { tables: scans.keys().cloned().collect::<Vec<_>>().join(", "), columns, access: access.join(", ") }
+    }
 }
 
 /// The measurements of a request.
@@ -155,26 +183,15 @@ impl Trace {
     pub(crate) fn record_search(&self, table: &Arc<Table>, filters: &[Filter], access: String) {
         let columns = filters.iter().map(|filter| filter.column.clone()).collect();
         // A request searches only once.
-        let _ = self.search.set(Search { table: Some(table.clone()), columns, access });
+        let _ = self.search.set(Search::Table { table: table.clone(), columns, access });
     }
 
-    /// Records what an SQL query has read, by table.
-    pub(crate) fn record_scans(&self, scans: &BTreeMap<String, Scan>) {
-        self.add_rows(scans.values().map(|scan| scan.rows).sum(), 0);
-        // With several tables, each column and access path is shown with its table.
-        let name = |table: &str, mark: &str| if scans.len() > 1 { format!("{table}{mark}") } else { String::new() };
-        let columns = |(table, scan): (&String, &Scan)| {
-            scan.columns.iter().map(|column| name(table, ".") + column).collect::<Vec<_>>()
-        };
-        let access = |(table, scan): (&String, &Scan)| {
-            scan.access.iter().map(|access| name(table, ": ") + access).collect::<Vec<_>>()
-        };
-        let (columns, access) = (scans.iter().flat_map(columns).collect(), scans.iter().flat_map(access));
-        let access: Vec<String> = access.collect();
-        if !scans.is_empty() {
+    /// Records what an SQL query has read.
+    pub(crate) fn record_scans(&self, query: &Arc<QueryCancellation>) {
+        self.add_rows(query.rows_read(), 0);
+        if query.has_scans() {
             // The first value stays, also if the statements run again.
-            let _ = self.table.set(scans.keys().cloned().collect::<Vec<_>>().join(", "));
-            let _ = self.search.set(Search { table: None, columns, access: access.join(", ") });
+            self.search.get_or_init(|| Search::Sql(query.clone()));
         }
     }
 
@@ -225,7 +242,7 @@ impl Trace {
     fn summary(&self, took: Duration) -> SlowRequest {
         let [body_ms, quorum_ms, write_ms] =
             self.waited.each_ref().map(|waited| waited.load(Ordering::Relaxed) / 1_000);
-        let search = self.search.get();
+        let search = self.search.get().map(Search::names);
         let rows =
             |count: &AtomicU64| Some(count.load(Ordering::Relaxed)).filter(|count| search.is_some() || *count > 0);
         SlowRequest {
@@ -234,11 +251,9 @@ impl Trace {
             time: utc(i128::from(self.log.now_ms()) * 1_000_000).unwrap_or_default(),
             method: self.operation.verb.into(),
             route: self.operation.object.into(),
-            table: search
-                .and_then(|search| Some(search.table.as_ref()?.name.clone()))
-                .or_else(|| self.table.get().cloned()),
-            columns: search.map(|search| search.columns.clone()).unwrap_or_default(),
-            access: search.map(|search| search.access.clone()),
+            table: search.as_ref().map(|search| search.tables.clone()).or_else(|| self.table.get().cloned()),
+            columns: search.as_ref().map(|search| search.columns.clone()).unwrap_or_default(),
+            access: search.as_ref().map(|search| search.access.clone()),
             rows_examined: rows(&self.examined),
             rows_returned: rows(&self.returned),
             status: Some(self.status.load(Ordering::Relaxed)).filter(|status| *status > 0),

@@ -94,7 +94,15 @@ impl Session {
         context: SqlContext,
         deadline: Instant,
     ) -> Result<Arc<Statements>, Failure> {
-        self.parse_with_context(query, context, deadline).await.map(Arc::new)
+        match &self.parsed {
+            // The catalog of other shards has to be as fresh as the statement's turn.
+            Some((parsed, statements))
+                if Arc::ptr_eq(parsed, query) && statements.context == context && !self.is_sharded() =>
+            {
+                Ok(statements.clone())
+            }
+            _ => self.parse_with_context(query, context, deadline).await.map(Arc::new),
+        }
     }
 
     pub(super) async fn parse_with_context(
@@ -264,7 +272,7 @@ impl Session {
             let tables = cancellation.tables();
             self.check_routed(&tables).ok()?;
             sink.encoder.end(&mut sink.out, rows, view.revision(), &warnings);
-            self.trace.record_scans(&cancellation.scans());
+            self.trace.record_scans(cancellation);
             self.trace.add_rows(0, rows);
             self.trace.audit.lock().tables = Some(tables);
             Some(sink.out.into())
@@ -386,8 +394,8 @@ impl<E: RowEncoder> Sink for BufferSink<E> {
         self.encoder.driver_context()
     }
 
-    fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
-        self.encoder.begin(&mut self.out, &columns, self.revision);
+    fn columns(&mut self, columns: &[SqlColumn]) -> bool {
+        self.encoder.begin(&mut self.out, columns, self.revision);
         true
     }
 
@@ -444,7 +452,7 @@ impl<E: RowEncoder> ChunkSink<E> {
                 }
             }
         };
-        self.trace.record_scans(&cancellation.scans());
+        self.trace.record_scans(&cancellation);
         self.trace.add_rows(0, rows);
         self.trace.pause();
         self.permit.send(&self.chunks, last, true);
@@ -468,7 +476,7 @@ impl<E: RowEncoder> Sink for ChunkSink<E> {
         self.buffer.driver_context()
     }
 
-    fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
+    fn columns(&mut self, columns: &[SqlColumn]) -> bool {
         self.buffer.columns(columns)
     }
 

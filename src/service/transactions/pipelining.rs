@@ -67,7 +67,7 @@ impl Session {
         if lacks_shard_key() && self.route.retry_shard.is_some() {
             return None;
         }
-        self.trace.record_scans(&cancellation.scans());
+        self.trace.record_scans(cancellation);
         output.guards.push(guard);
         Some(output)
     }

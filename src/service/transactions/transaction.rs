@@ -298,7 +298,7 @@ pub(crate) async fn run_blocking<T: Send + 'static>(
         work(&shared)
     });
     let result = result.await;
-    session.trace.record_scans(&cancellation.0.scans());
+    session.trace.record_scans(&cancellation.0);
     result.map_err(|error| {
         Failure::new(Code::Internal, format!("the statements broke off: {error}; nothing was written"))
     })

@@ -106,7 +106,7 @@ impl Sink for RowFilter<'_> {
         self.answer.cluster_catalog()
     }
 
-    fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
+    fn columns(&mut self, columns: &[SqlColumn]) -> bool {
         self.answer.columns(columns)
     }
 

@@ -86,6 +86,14 @@ impl Pragma {
         self.to_select(&SqlContext::default()).is_some()
     }
 
+    /// If it describes a table or an index: a query whose text is the same for all, and its two arguments.
+    pub(crate) fn to_description(&self) -> Option<(String, [Value; 2])> {
+        let Relation { name, kind, .. } = self.relation()?;
+        let arguments = [&self.value, &self.schema].map(|text| text.clone().map_or(Value::Null, Value::Text));
+        matches!(kind, Kind::Columns | Kind::OfTable | Kind::OfIndex)
+            .then(|| (format!("SELECT * FROM {name}(?1, ?2)"), arguments))
+    }
+
     /// The query for its answer on a connection with these settings.
     pub(crate) fn to_select(&self, context: &SqlContext) -> Option<String> {
         if let Some(setting) = Setting::named(&self.name) {

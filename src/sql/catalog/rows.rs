@@ -123,7 +123,7 @@ impl Reader {
     /// SQLite's answer about a table. There is none if it cannot have the table's names.
     fn ask(&self, statements: &[String], query: &str, name: &str) -> Result<Vec<Vec<Value>>, SqlError> {
         let limits = (&self.request.gate, &self.request.env.budget);
-        Ok(Scratch::with(statements, limits, |scratch| scratch.rows(query, name))?.unwrap_or_default())
+        Ok(Scratch::ask(statements, limits, (query, name))?.unwrap_or_default())
     }
 
     fn list(&self, capability: Capability) -> Result<Vec<Vec<Value>>, SqlError> {
@@ -279,10 +279,7 @@ impl Reader {
         }
         let mut statements = vec![table_sql(&table)];
         if relation.kind != Kind::Columns {
-            let indexes = self
-                .scope
-                .indexes(&table)
-                .filter(|(_, index)| relation.kind == Kind::OfTable || index.eq_ignore_ascii_case(name));
+            let indexes = self.scope.indexes(&table);
             statements.extend(indexes.map(|(index, name)| index_sql(&table, index, name)));
         }
         self.ask(&statements, &query, name)
@@ -296,7 +293,7 @@ impl Reader {
         let session = Session::open(self.scope.schemas()?, &cancellation, &env, None)?;
         let columns = match session.prepare(&format!("SELECT * FROM {}", quoted(&view.name))) {
             Err(SqlError::Refused(failure)) if failure.code == Code::Forbidden => Vec::new(),
-            query => query?.columns,
+            query => query?.columns.to_vec(),
         };
         let rows = (0..).zip(columns).map(|(position, column)| {
             let kind = column.declared_type.unwrap_or_else(|| declared(column.kind).into());

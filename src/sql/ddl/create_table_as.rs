@@ -36,7 +36,7 @@ impl Executor<'_> {
     /// Creates an exact table with the columns of a query, whose affinities SQLite finds. Returns their names.
     fn create_exact_for(&mut self, table: &NewTable, query: &str) -> Result<Vec<String>, SqlError> {
         let (session, mut names, mut definitions) = (self.session.clone(), Vec::new(), Vec::new());
-        let described = self.prepare(&session, query)?.columns;
+        let described = self.prepare(&session, query)?.columns.to_vec();
         session.declare(&format!("CREATE TEMP TABLE _ddb_shape AS SELECT * FROM ({query}\n) LIMIT 0"))?;
         let shape = session
             .connection

@@ -12,13 +12,13 @@ use crate::ddl::check_settable;
 use crate::errors::{SqlError, bad};
 use crate::parse::{Insert, OnClash};
 use crate::plan::VtabColumn;
-use crate::text::alike;
+use crate::text::{Timing, alike};
 use crate::transaction::Executor;
 use crate::values::convert_value;
 use crate::values::value::text_of;
 use ddb_model::{
     Cell, Column, ColumnDefault, ColumnType, Failure, Ids, Operation, PutMode, Reason, Refusal, RowKey, ScriptStep,
-    SqlResult, Table, TableRight, Value, Write,
+    SqlResult, Table, TableRight, TriggerEvent, Value, Write,
 };
 
 impl Executor<'_> {
@@ -54,7 +54,7 @@ impl Executor<'_> {
                 return self.insert_commands(&table, own, names, rows);
             }
         }
-        let mut upserts = Upserts::new(&session, &table, own)?;
+        let mut upserts = Upserts::new(self, &session, &table, own)?;
         let is_valid = match self.validate(&own.dml, &table)? {
             Verdict::Valid => true,
             verdict => upserts.check_updates(self).and_then(|()| verdict.into_result())?,
@@ -62,7 +62,7 @@ impl Executor<'_> {
         upserts.check_relative_bounds(self)?;
         upserts.check_aggregates(self)?;
         let mut returning = self.returning(&session, &own.dml, &table, is_valid)?;
-        let (mut targets, (mut rows, memory)) = self.new_rows(&table, own, &upserts.subtyped)?;
+        let (mut targets, (mut rows, memory)) = self.new_rows(&table, own, upserts.subtyped())?;
         upserts.has_several_rows = rows.len() > 1;
         self.generate_values(&table, &mut targets, &mut rows)?;
         if !table.has_triggers() {
@@ -70,11 +70,13 @@ impl Executor<'_> {
             return Ok(returning.take());
         }
         for row in drain(rows, memory) {
-            if self.before_insert(
-                &table,
-                given_id(&table, &targets, &row),
-                self.cells(&table, &targets, row.clone()),
-            )? {
+            let is_ignored = self.has_trigger(&table, TriggerEvent::Insert, Timing::Before)?
+                && !self.before_insert(
+                    &table,
+                    given_id(&table, &targets, &row),
+                    self.cells(&table, &targets, row.clone()),
+                )?;
+            if !is_ignored {
                 self.insert_rows(&table, &targets, (vec![row], self.env.budget.empty()), &mut upserts, &mut returning)?;
             }
         }
@@ -107,7 +109,7 @@ impl Executor<'_> {
         };
         let ((rows, memory), targets) = (self.collect(&mut source, &[])?, &source.targets);
         let (mut upserts, mut returning) =
-            (Upserts::new(&session, table, own)?, self.returning(&session, &own.dml, table, false)?);
+            (Upserts::new(self, &session, table, own)?, self.returning(&session, &own.dml, table, false)?);
         let changed = Some(rows.len() as u64);
         for mut row in drain(rows, memory) {
             let value = |at: Option<usize>| at.map_or(&Value::Null, |at| &row[at]);
@@ -167,20 +169,35 @@ impl Executor<'_> {
     }
 
     /// The rows of an INSERT, and their columns. The values for the `subtyped` columns come with their subtypes.
-    fn new_rows(&self, table: &Table, own: &Insert, subtyped: &[usize]) -> Result<(Targets, Rows), SqlError> {
-        let mut places = insert_places(table, own)?;
+    fn new_rows(&self, table: &Arc<Table>, own: &Insert, subtyped: &[usize]) -> Result<(Targets, Rows), SqlError> {
         let Some(text) = &own.rows else {
+            insert_places(table, own)?;
             return Ok((Targets::new(std::iter::empty()), (vec![Vec::new()], self.env.budget.empty())));
         };
         // Other kinds of table convert a value by the type of its expression.
-        if table.is_exact()
-            && own.listed_width == Some(places.len())
-            && let Some((mut rows, memory)) = self.listed_rows(text, places.len())?
+        if let Some(width) = own.listed_width.filter(|_| table.is_exact())
+            && let places = insert_places(table, own)?
+            && width == places.len()
+            && let Some((mut rows, memory)) = self.listed_rows(text, width)?
         {
             let targets = insert_targets(table, places);
             self.apply_affinities(table, &targets, &mut rows)?;
             return Ok((targets, (rows, memory)));
         }
+        let prepare = || self.rows_query(table, (own, text), subtyped);
+        let mut source = self.planned_values(&self.session, &self.plan(&own.dml, table).values, prepare)?;
+        let rows = self.compute(table, &mut source, &[])?;
+        Ok((source.targets, rows))
+    }
+
+    /// The query for the rows of an INSERT, which has this text.
+    fn rows_query(
+        &self,
+        table: &Table,
+        (own, text): (&Insert, &str),
+        subtyped: &[usize],
+    ) -> Result<ValueQuery<'_>, SqlError> {
+        let mut places = insert_places(table, own)?;
         let mut query = self.prepare(&self.session, text)?;
         let given = query.columns.len();
         if own.columns.is_none() && table.id_column().is_none() && !table.is_exact() && given + 1 == places.len() {
@@ -203,9 +220,7 @@ impl Executor<'_> {
         }
         debug_assert_eq!(query.columns.len(), given + targets.subtypes.len());
         let widths = vec![1; query.columns.len()];
-        let mut source = ValueQuery { query, layout: Layout::Plain, widths, targets };
-        let rows = self.compute(table, &mut source, &[])?;
-        Ok((source.targets, rows))
+        Ok(ValueQuery { query, layout: Layout::Plain, widths, targets })
     }
 
     /// Writes a row. On a conflict it is skipped, or replaces the other rows. Returns the ids of those, or `None` if it
@@ -218,7 +233,8 @@ impl Executor<'_> {
     ) -> Result<Option<Vec<String>>, SqlError> {
         let mut replaced = Vec::new();
         loop {
-            let Some(refusal) = self.try_write(table, write.clone())? else { return Ok(Some(replaced)) };
+            let Some((refusal, refused)) = self.try_write(table, write)? else { return Ok(Some(replaced)) };
+            write = refused;
             self.check_same_texts(table, &write, &refusal)?;
             let null = match refusal.reason() {
                 Reason::NullValue { table: own, column } if *own == table.name => table.column(column).ok(),
@@ -267,6 +283,9 @@ impl Executor<'_> {
         write: &Write,
         refusal: &Refusal,
     ) -> Result<(), SqlError> {
+        if !table.columns.iter().any(|column| column.kind == ColumnType::Any) {
+            return Ok(());
+        }
         let (Write::Put { cells, .. }, Some((columns, other))) = (write, self.clash(table, refusal)?) else {
             return Ok(());
         };
@@ -334,11 +353,6 @@ impl Executor<'_> {
             }
             _ => None,
         })
-    }
-
-    /// Applies one write; returns its refusal, if it is refused.
-    pub(crate) fn try_write(&mut self, table: &Table, write: Write) -> Result<Option<Refusal>, SqlError> {
-        Ok(self.write(table, vec![write])?.pop().and_then(Result::err))
     }
 }
 

@@ -6,7 +6,8 @@
 //! by mistake. `insert`, `upsert`, `update_delete` and `take_next` write to the draft. `command_defaults` computes
 //! defaults for writes other than SQL. `external_content` has the rules for FTS5 tables that index another table.
 //! `listed_values` and `repeated_insert` are the quick paths for many rows of plain values, and `row_batches` writes them.
-//! `cascades` tells which writes can reach the children of their table.
+//! `cascades` tells which writes can reach the children of their table. `write_plan` keeps what a statement needs again.
+//! `whole_table` finds the rows of a DELETE that has no clause.
 
 mod cascades;
 mod check_comparisons;
@@ -34,11 +35,15 @@ mod take_next;
 mod update_delete;
 mod upsert;
 mod validate;
+mod whole_table;
+mod write_plan;
 
 #[cfg(test)]
 mod semantics_tests;
 #[cfg(test)]
 mod update_delete_tests;
+#[cfg(test)]
+mod write_plan_tests;
 
 pub use command_defaults::add_defaults;
 pub use new_ids::{NewIds, ReservedIds};

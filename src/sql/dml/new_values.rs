@@ -17,6 +17,7 @@ use crate::values::{Marking, WHOLE_DECIMAL, convert_value, is_ambiguous, is_ambi
 use ddb_model::{Cell, ColumnType, ExactType, Failure, Reason, Refusal, RowKey, Table, Value};
 
 /// Where a statement's values go.
+#[derive(Clone)]
 pub(crate) struct Targets {
     /// The index of the row id among the values.
     pub(super) id: Option<usize>,

@@ -1,5 +1,7 @@
 //! The rows that statements answer with: those of a SELECT, and those of RETURNING.
 
+use std::sync::{Arc, OnceLock};
+
 use rusqlite::types::ValueRef;
 use sqlite3_parser::dialect::TokenType::TK_SELECT;
 
@@ -7,7 +9,7 @@ use super::set_subqueries::{has_random, selects_from};
 use super::validate::misused_aggregate;
 use crate::errors::SqlError;
 use crate::parse::Dml;
-use crate::query::{Query, Session};
+use crate::query::{Prepared, Query, Session};
 use crate::text::{Tokens, lex, quoted};
 use crate::transaction::{Executor, Input, by_id, target};
 use crate::values::value;
@@ -19,7 +21,15 @@ const MAX_ANSWER_BYTES: usize = 4 * MAX_TRANSACTION_BYTES;
 const MAX_READ_BYTES: usize = 128 << 20;
 const READ_HINT: &str = "read the rows in pages";
 
+/// The part of a `WritePlan` for RETURNING.
+#[derive(Default)]
+pub(super) struct ReturningPlan {
+    query: OnceLock<Arc<Prepared>>,
+    has_subquery: OnceLock<bool>,
+}
+
 /// The result of a statement that writes, as it grows.
+#[derive(Default)]
 pub(crate) struct Returning<'s> {
     /// The SELECT for one row.
     query: Option<Query<'s>>,
@@ -52,7 +62,7 @@ impl Returning<'_> {
 
     /// The result for the rows that were added since the last call.
     pub(super) fn take(&mut self) -> SqlResult {
-        let columns = self.query.as_ref().map(|query| query.columns.clone()).unwrap_or_default();
+        let columns = self.query.as_ref().map(|query| query.columns.to_vec()).unwrap_or_default();
         SqlResult { columns, rows: std::mem::take(&mut self.rows), changed: Some(std::mem::take(&mut self.changed)) }
     }
 }
@@ -63,22 +73,22 @@ impl Executor<'_> {
         &self,
         session: &'s Session,
         dml: &Dml,
-        table: &Table,
+        table: &Arc<Table>,
         is_valid: bool,
     ) -> Result<Returning<'s>, SqlError> {
-        let mut query = self.returning_query(session, dml, table)?;
-        if let Some(query) = query.as_mut().filter(|_| !is_valid)
-            && has_rows(query)?
-        {
+        let Some(text) = &dml.returning else { return Ok(Returning::default()) };
+        let plan = &self.plan(dml, table).returning;
+        let mut query =
+            self.planned_query(session, &plan.query, || self.query_of_results(session, dml, table, text))?;
+        if !is_valid && has_rows(&mut query)? {
             return Err(misused_aggregate());
         }
-        let text = dml.returning.as_deref().unwrap_or_default();
-        let has_subquery = lex(text).any(|(_, kind)| matches!(kind, Ok(TK_SELECT)));
-        let has_tables = query.is_some() && !dml.deferred_tables.is_empty();
+        let has_subquery = *plan.has_subquery.get_or_init(|| lex(text).any(|(_, kind)| matches!(kind, Ok(TK_SELECT))));
+        let has_tables = !dml.deferred_tables.is_empty();
         let is_random = has_subquery && (has_random(text) || has_random(&dml.with));
         let deferred = (has_tables || is_random).then(|| (session, dml.clone()));
         let is_row_by_row = has_tables || table.is_exact() && has_subquery;
-        Ok(Returning { query, deferred, rows: Vec::new(), changed: 0, is_row_by_row })
+        Ok(Returning { query: Some(query), deferred, is_row_by_row, ..Returning::default() })
     }
 
     /// The statement with the results of the random subqueries in its RETURNING. SQLite runs an uncorrelated one only
@@ -98,7 +108,16 @@ impl Executor<'_> {
         dml: &Dml,
         table: &Table,
     ) -> Result<Option<Query<'s>>, SqlError> {
-        let Dml { with, alias, returning: Some(columns), .. } = dml else { return Ok(None) };
+        dml.returning.as_ref().map(|columns| self.query_of_results(session, dml, table, columns)).transpose()
+    }
+
+    fn query_of_results<'s>(
+        &self,
+        session: &'s Session,
+        Dml { with, alias, .. }: &Dml,
+        table: &Table,
+        columns: &str,
+    ) -> Result<Query<'s>, SqlError> {
         let prepare = |alias: &str| {
             self.prepare(
                 session,
@@ -106,7 +125,7 @@ impl Executor<'_> {
             )
         };
         // In RETURNING, SQLite knows the table by its own name, PostgreSQL by its alias.
-        prepare(alias).or_else(|_| prepare(&quoted(&table.name))).map(Some)
+        prepare(alias).or_else(|_| prepare(&quoted(&table.name)))
     }
 
     /// All rows of a SELECT, converted for an answer.

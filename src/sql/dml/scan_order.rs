@@ -12,7 +12,7 @@ use super::new_values::Targets;
 use crate::catalog::generate::{free_index_name, index_sql, separate_indexes, table_sql};
 use crate::catalog::{Scratch, place};
 use crate::errors::{SqlError, said};
-use crate::parse::{OnClash, Update};
+use crate::parse::{Arguments, OnClash, Update};
 use crate::text::quoted;
 use crate::transaction::{Executor, id_of, target};
 use crate::values::value;
@@ -109,11 +109,7 @@ fn without_values(table: &Table, update: &Update, on_clash: Option<OnClash>) -> 
 }
 
 /// The name of the index that an UPDATE follows in a single pass.
-fn scanned_index(
-    sqlite: &Connection,
-    update: &str,
-    given: &HashMap<String, Value>,
-) -> rusqlite::Result<Option<String>> {
+fn scanned_index(sqlite: &Connection, update: &str, given: &Arguments) -> rusqlite::Result<Option<String>> {
     declare_functions(sqlite, update)?;
     let opcodes = explain(sqlite, &format!("EXPLAIN {update}"), given, "opcode")?;
     let opcodes: Vec<&str> = opcodes.iter().map(String::as_str).collect();
@@ -141,12 +137,7 @@ fn declare_functions(sqlite: &Connection, text: &str) -> rusqlite::Result<()> {
 }
 
 /// One column of an EXPLAIN. The parameters decide whether an index serves `LIKE`, or a partial one applies.
-fn explain(
-    sqlite: &Connection,
-    text: &str,
-    given: &HashMap<String, Value>,
-    column: &str,
-) -> rusqlite::Result<Vec<String>> {
+fn explain(sqlite: &Connection, text: &str, given: &Arguments, column: &str) -> rusqlite::Result<Vec<String>> {
     let mut statement = sqlite.prepare(text)?;
     for slot in 1..=statement.parameter_count() {
         let parameter = statement.parameter_name(slot).and_then(|name| given.get(&name[1..]));

@@ -98,7 +98,7 @@ impl Executor<'_> {
 
     fn delete_offers(
         &mut self,
-        table: &Table,
+        table: &Arc<Table>,
         own: &Delete,
         selection: &str,
         rank: impl Fn(&str) -> Option<usize>,
@@ -106,7 +106,8 @@ impl Executor<'_> {
         if self.check_delete(table, own)? {
             return Ok(Vec::new());
         }
-        let (columns, mut rows) = self.deleted_rows(table, &own.dml, selection)?;
+        let session = self.session.clone();
+        let (columns, mut rows) = self.deleted_rows(self.delete_query(&session, table, &own.dml, selection)?)?;
         rows.sort_by_cached_key(|(row_id, _)| rank(row_id));
         self.write_each(table, &rows, |_, (row_id, _)| Ok(delete(table, row_id)))?;
         let offer = |(row_id, row): (String, Vec<Value>)| {

@@ -50,7 +50,9 @@ impl Executor<'_> {
     fn update_table(&mut self, table: Arc<Table>, own: &Update, for_returning: &Dml) -> Result<SqlResult, SqlError> {
         let session = self.session.clone();
         let is_valid = self.check_update(&table, own)?;
-        let mut source = self.update_query(&session, &table, (own, &own.set.values), &own.selection.text)?;
+        let mut source = self.planned_values(&session, &self.plan(&own.dml, &table).values, || {
+            self.update_query(&session, &table, (own, &own.set.values), &own.selection.text)
+        })?;
         let mut returning = self.returning(&session, for_returning, &table, is_valid)?;
         let (rows, memory) = self.updated_rows(&table, own, &mut source)?;
         let has_several = rows.len() > 1;
@@ -95,7 +97,7 @@ impl Executor<'_> {
             let key = RowKey::new(&table, &id).map_err(Failure::from)?;
             let row = |view: &View| view.row(&table, &key).map(|row| row.map(|row| row.values));
             let is_changed = match &before {
-                Some(before) => row(before)? != row(&self.draft.view())?,
+                Some(before) => self.draft.has_changed(&table, &key) && row(before)? != row(&self.draft.view())?,
                 None => false,
             };
             let values = if is_changed || is_replaced || subqueries.is_row_by_row {
@@ -129,7 +131,7 @@ impl Executor<'_> {
     }
 
     /// Refuses an invalid UPDATE; returns whether SQLite has accepted it.
-    pub(super) fn check_update(&self, table: &Table, own: &Update) -> Result<bool, SqlError> {
+    pub(super) fn check_update(&self, table: &Arc<Table>, own: &Update) -> Result<bool, SqlError> {
         let is_valid = self.validate(&own.dml, table)?.into_result()?;
         let select = |results: &str, selection: &str| {
             self.joined_query(&self.session, &target(table, &own.dml.alias), own, results, selection)
@@ -277,8 +279,10 @@ impl Executor<'_> {
     pub(crate) fn delete(&mut self, own: &Delete) -> Result<SqlResult, SqlError> {
         let table = self.table(TableRight::Write, &own.dml.table)?;
         self.env.set_exact(table.is_exact());
-        self.check_delete(&table, own)?;
-        let (columns, mut rows) = self.deleted_rows(&table, &own.dml, &own.selection.text)?;
+        let (columns, mut rows) = match self.all_rows(&table, own)? {
+            Some(ids) => (Vec::new(), ids.into_iter().map(|id| (id, Vec::new())).collect()),
+            None => self.selected_rows(&table, own)?,
+        };
         rows.retain(|(row_id, _)| !self.lacks_document(&table, row_id));
         if !rows.is_empty() {
             Self::check_contentless(&table, None)?;
@@ -293,6 +297,16 @@ impl Executor<'_> {
         let changed = Some(rows.len() as u64);
         let rows = if columns.is_empty() { Vec::new() } else { rows.into_iter().map(|(_, row)| row).collect() };
         Ok(SqlResult { columns, rows, changed })
+    }
+
+    /// The rows that SQLite finds for a DELETE.
+    fn selected_rows(&mut self, table: &Arc<Table>, own: &Delete) -> Result<Deleted, SqlError> {
+        self.check_delete(table, own)?;
+        let session = self.session.clone();
+        let query = self.planned_query(&session, &self.plan(&own.dml, table).deleted, || {
+            self.delete_query(&session, table, &own.dml, &own.selection.text)
+        })?;
+        self.deleted_rows(query)
     }
 
     /// Deletes rows, except those that the actions of earlier ones have deleted; returns them.
@@ -322,7 +336,7 @@ impl Executor<'_> {
     }
 
     /// Refuses an invalid DELETE; returns whether its RETURNING aggregates, which it may for one row that its id names.
-    pub(super) fn check_delete(&self, table: &Table, own: &Delete) -> Result<bool, SqlError> {
+    pub(super) fn check_delete(&self, table: &Arc<Table>, own: &Delete) -> Result<bool, SqlError> {
         let verdict = self.validate(&own.dml, table)?;
         // SQLite overlooks an aggregate of the deleted rows in a subquery.
         let has_subquery = |text: &str| lex(text).any(|(_, kind)| matches!(kind, Ok(TK_SELECT | TK_VALUES)));
@@ -342,7 +356,7 @@ impl Executor<'_> {
         check_single_row(rows).map(|()| true)
     }
 
-    /// Refuses a text in double quotes that the query of `deleted_rows` would take for this name of a result.
+    /// Refuses a text in double quotes that `delete_query` would take for this name of a result.
     fn check_not_quoted_text(&self, query: &str, name: &str) -> Result<(), SqlError> {
         let tokens = Tokens::new(query, &self.env.budget)?;
         let strict = tokens.with_backticks(|at| tokens.is_any(at, &[name]));
@@ -353,19 +367,25 @@ impl Executor<'_> {
         Err(bad(&format!("\"{name}\" is both a text and a name in RETURNING")).hint("put text in single quotes").into())
     }
 
-    /// The rows that a DELETE removes: their ids, and their values for RETURNING.
-    pub(super) fn deleted_rows(&mut self, table: &Table, dml: &Dml, selection: &str) -> Result<Deleted, SqlError> {
-        let (Dml { with, alias, .. }, id, session) = (dml, id_of(table), self.session.clone());
+    /// The SELECT for the rows that a DELETE removes: their ids, and their values for RETURNING.
+    pub(super) fn delete_query<'s>(
+        &self,
+        session: &'s Session,
+        table: &Table,
+        dml: &Dml,
+        selection: &str,
+    ) -> Result<Query<'s>, SqlError> {
+        let (Dml { with, alias, .. }, id) = (dml, id_of(table));
         let returning = dml.returning.as_ref().map(|columns| format!(", {columns}")).unwrap_or_default();
         let from = format!("FROM {}{selection}", target(table, alias));
         // In RETURNING, SQLite knows the table by its own name, PostgreSQL by its alias.
-        let mut query = self
-            .prepare(&session, &format!("{with} SELECT {alias}.{id} AS {DELETED_ID}{returning} {from}"))
+        let query = self
+            .prepare(session, &format!("{with} SELECT {alias}.{id} AS {DELETED_ID}{returning} {from}"))
             .or_else(|error| {
                 let (named, ids) = (target(table, &quoted(&table.name)), format!("SELECT {alias}.{id} {from}"));
                 let text = format!("{with} SELECT {id} AS {DELETED_ID}{returning} FROM {named} WHERE {id} IN ({ids})");
-                self.prepare(&session, &format!("{with} {ids}"))
-                    .and_then(|_| self.prepare(&session, &text))
+                self.prepare(session, &format!("{with} {ids}"))
+                    .and_then(|_| self.prepare(session, &text))
                     .or(Err(error))
             })?;
         for name in query.columns.iter().skip(1).map(|column| &column.name) {
@@ -373,13 +393,17 @@ impl Executor<'_> {
                 self.check_not_quoted_text(&format!("{with} SELECT 1 {from}"), name)?;
             }
         }
+        Ok(query)
+    }
+
+    /// The rows of a `delete_query`.
+    pub(super) fn deleted_rows(&mut self, mut query: Query<'_>) -> Result<Deleted, SqlError> {
         self.check_relative_bound(&query)?;
         let rows = self.answer_rows(&mut query, &[], true)?;
         if !rows.is_empty() || query.prepared.findings.mixes_bytes {
             self.check_comparisons(&mut query, Layout::Keyed, &[])?;
         }
-        let mut columns = query.columns;
-        columns.remove(0);
+        let columns = query.columns[1..].to_vec();
         let rows = rows.into_iter().filter_map(|mut row| Some((text_of(&row.remove(0))?, row)));
         Ok((columns, rows.collect()))
     }

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::HashSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use sqlite3_parser::dialect::TokenType::{TK_FROM, TK_SELECT};
 
@@ -11,9 +11,11 @@ use super::new_values::{Layout, Targets, ValueQuery, places};
 use super::set_subqueries::{Subqueries, has_random};
 use super::update_delete::{put, row_id};
 use super::validate::misused_aggregate;
+use super::write_plan::PlannedValues;
 use crate::catalog::place;
 use crate::ddl::{check_settable, convert_index};
 use crate::errors::{SqlError, refused};
+use crate::limits::Budget;
 use crate::parse::{Assignments, Dml, Insert, OnClash, UpsertClause};
 use crate::plan::VtabColumn;
 use crate::query::{Environment, Query, Session};
@@ -32,16 +34,35 @@ pub(super) struct Upserts<'s> {
     insert: &'s Insert,
     /// That of `insert`, until its deferred common tables are computed.
     dml: Cow<'s, Dml>,
-    /// For each clause, its constraint.
-    targets: Vec<Target>,
+    plan: Arc<UpsertPlan>,
     /// For each clause, the search for a conflicting row, and the query for its new values.
     searches: Vec<Option<Query<'s>>>,
     updates: Vec<Option<ValueQuery<'s>>>,
     /// For each `DO UPDATE`, its state from the first conflict on.
     states: Vec<Option<UpdateState>>,
     pub(super) has_several_rows: bool,
+}
+
+/// The part of a `WritePlan` for the clauses.
+pub(super) struct UpsertPlan {
+    /// For each clause, its constraint, and the query for its new values.
+    targets: Vec<Target>,
+    updates: Vec<OnceLock<PlannedValues>>,
     /// The positions of the columns for whose new values it matters whether they are JSON, in ascending order.
-    pub(super) subtyped: Vec<usize>,
+    subtyped: Vec<usize>,
+    /// Set once `check_aggregates` has passed.
+    has_right_aggregates: OnceLock<()>,
+}
+
+impl UpsertPlan {
+    fn new(table: &Table, insert: &Insert, budget: &Budget) -> Result<UpsertPlan, Failure> {
+        Ok(UpsertPlan {
+            targets: insert.upserts.iter().map(|clause| find_target(table, clause)).collect::<Result<_, _>>()?,
+            updates: insert.upserts.iter().map(|_| OnceLock::new()).collect(),
+            subtyped: subtyped_columns(table, insert, budget)?,
+            has_right_aggregates: OnceLock::new(),
+        })
+    }
 }
 
 /// SQLite runs an uncorrelated subquery once: in the condition at the first conflict, and in SET at the first update.
@@ -71,8 +92,20 @@ const FIRST_COLUMN: usize = 2;
 impl<'s> Upserts<'s> {
     /// # Errors
     /// A clause names columns that are not unique.
-    pub(super) fn new(session: &'s Session, table: &'s Arc<Table>, insert: &'s Insert) -> Result<Self, SqlError> {
-        let targets = insert.upserts.iter().map(|clause| find_target(table, clause)).collect::<Result<_, _>>()?;
+    pub(super) fn new(
+        run: &Executor<'_>,
+        session: &'s Session,
+        table: &'s Arc<Table>,
+        insert: &'s Insert,
+    ) -> Result<Self, SqlError> {
+        let kept = &run.plan(&insert.dml, table).upserts;
+        let plan = match kept.get() {
+            Some(plan) => plan.clone(),
+            None => {
+                let plan = UpsertPlan::new(table, insert, &session.env.budget)?;
+                kept.get_or_init(|| Arc::new(plan)).clone()
+            }
+        };
         let (searches, updates) = insert.upserts.iter().map(|_| (None, None)).unzip();
         let states = insert.upserts.iter().map(|_| None).collect();
         Ok(Upserts {
@@ -80,17 +113,20 @@ impl<'s> Upserts<'s> {
             table,
             insert,
             dml: Cow::Borrowed(&insert.dml),
-            targets,
+            plan,
             searches,
             updates,
             states,
             has_several_rows: false,
-            subtyped: subtyped_columns(table, insert, &session.env.budget)?,
         })
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.targets.is_empty()
+        self.plan.targets.is_empty()
+    }
+
+    pub(super) fn subtyped(&self) -> &[usize] {
+        &self.plan.subtyped
     }
 
     /// Refuses a wrong `DO UPDATE` even if no row conflicts, as SQLite does.
@@ -123,6 +159,9 @@ impl<'s> Upserts<'s> {
     /// Refuses a subquery that aggregates only values of `excluded`, even if no row conflicts. For SQLite these are constants.
     /// Here they are columns of the outermost query, to which such an aggregate then belongs.
     pub(super) fn check_aggregates(&self, run: &Executor<'_>) -> Result<(), SqlError> {
+        if self.plan.has_right_aggregates.get().is_some() {
+            return Ok(());
+        }
         let has_subquery = |text: &str| lex(text).any(|(_, kind)| matches!(kind, Ok(TK_SELECT)));
         for (set, condition) in self.insert.upserts.iter().filter_map(|clause| clause.update.as_ref()) {
             let condition = condition.as_deref();
@@ -137,6 +176,7 @@ impl<'s> Upserts<'s> {
                 Err(refused("a subquery of DO UPDATE cannot aggregate only values of excluded", hint).into())
             })?;
         }
+        self.plan.has_right_aggregates.get_or_init(|| ());
         Ok(())
     }
 
@@ -155,7 +195,7 @@ impl<'s> Upserts<'s> {
             let not_null = (0..table.columns.len()).filter(|place| table.columns[*place].not_null);
             not_null.for_each(|place| _ = run.set_default(table, place, &mut write));
         }
-        let Some(refusal) = run.try_write(table, write.clone())? else {
+        let Some((refusal, write)) = run.try_write(table, write)? else {
             run.inserted(table, &id)?;
             return Ok(Some(id));
         };
@@ -176,15 +216,15 @@ impl<'s> Upserts<'s> {
             }
             // A column's affinity may have made a number of it.
             let is_json = |place: &usize| json.contains(place) && matches!(values[*place], Value::Text(_));
-            let flags: Vec<Value> = self.subtyped.iter().map(|place| Value::Int(is_json(place).into())).collect();
+            let flags: Vec<Value> = self.subtyped().iter().map(|place| Value::Int(is_json(place).into())).collect();
             let mut inputs: Vec<Input<'_>> = vec![(ColumnType::Text, &new_id); FIRST_COLUMN];
             inputs.extend(table.columns.iter().map(|column| column.kind).zip(&values));
             inputs.extend(flags.iter().map(|flag| (ColumnType::Int, flag)));
             // The first clause with a conflicting row applies, whichever conflict the draft has reported.
-            for slot in 0..self.targets.len() {
-                let existing = match self.targets[slot].clone() {
-                    Target::Columns(key) if !same(&key, &columns) => self.search(run, slot, &key, &inputs)?,
-                    Target::Index(place) => holder(run, table, &table.indexes[place], &id, &values)?,
+            for (slot, target) in self.plan.clone().targets.iter().enumerate() {
+                let existing = match target {
+                    Target::Columns(key) if !same(key, &columns) => self.search(run, slot, key, &inputs)?,
+                    Target::Index(place) => holder(run, table, &table.indexes[*place], &id, &values)?,
                     Target::Columns(_) | Target::Any => Some(other.clone()),
                 };
                 if let Some(existing) = existing {
@@ -243,8 +283,13 @@ impl<'s> Upserts<'s> {
             let condition = state.condition.as_deref().or(condition.as_deref());
             self.updates[slot] = Some(self.prepare_update(run, &set, condition)?);
         }
-        let query =
-            self.updates[slot].take().map_or_else(|| self.prepare_update(run, set, condition.as_deref()), Ok)?;
+        let query = match self.updates[slot].take() {
+            Some(query) => query,
+            None if matches!(self.dml, Cow::Owned(_)) => self.prepare_update(run, set, condition.as_deref())?,
+            None => run.planned_values(self.session, &self.plan.updates[slot], || {
+                self.prepare_update(run, set, condition.as_deref())
+            })?,
+        };
         let (query, id) = (self.updates[slot].insert(query), table.ids().value(&existing));
         let inputs = [&[(ColumnType::Text, &id)], &inputs[NEW_ID..]].concat();
         let state = self.states[slot].insert(state);
@@ -316,7 +361,7 @@ impl<'s> Upserts<'s> {
         let head = format!("{} SELECT (SELECT {PACK}({values}) FROM {from}{filter} AND ({condition}))", dml.with);
         let head = if table.is_exact() {
             let first_flag = FIRST_COLUMN + table.columns.len();
-            as_new_values(&head, table, &self.subtyped, first_flag, &run.env.budget)?
+            as_new_values(&head, table, self.subtyped(), first_flag, &run.env.budget)?
         } else {
             head
         };

@@ -3,6 +3,7 @@
 //! The statement is prepared against empty ordinary tables with the same columns and unique keys. It never runs there.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rusqlite::{Connection, Error};
@@ -96,15 +97,14 @@ pub(crate) fn check_syntax(text: &str, line: usize) -> Result<(), Failure> {
 
 impl Executor<'_> {
     /// Asks SQLite about a statement that changes `target`.
-    pub(crate) fn validate(&self, dml: &Dml, target: &Table) -> Result<Verdict, SqlError> {
-        // A connection is only kept while all other names stand for the same schemas.
-        let validated = &self.session.connection.validated;
-        if validated.borrow().get(&dml.text) == Some(target) {
+    pub(crate) fn validate(&self, dml: &Dml, target: &Arc<Table>) -> Result<Verdict, SqlError> {
+        let plan = self.plan(dml, target);
+        if plan.is_valid.get().is_some() {
             return Ok(Verdict::Valid);
         }
         let verdict = self.ask_sqlite(dml, target)?;
-        if matches!(verdict, Verdict::Valid) && self.session.keeps_statements() {
-            validated.borrow_mut().insert(dml.text.clone(), target.clone());
+        if matches!(verdict, Verdict::Valid) {
+            plan.is_valid.get_or_init(|| ());
         }
         Ok(verdict)
     }

@@ -1,6 +1,7 @@
 //! The end of a query: by its timeout, or because its client has gone.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -12,16 +13,20 @@ use super::scans::{Scan, Scans};
 /// A new connection needs less than half of this at once.
 const MAX_INLINE_BLOCK_BYTES: usize = 256 << 10;
 
+/// The share of an inline query's time that counts as CPU time without being measured, as a divisor.
+const UNMEASURED_SHARE: u32 = 8;
+
 /// Stops a query from outside; it is checked regularly while the query runs.
-#[derive(Debug)]
 pub struct QueryCancellation {
     began: Instant,
     time: Duration,
     /// How long the query waited for its reader, in microseconds, which does not count.
     waited: AtomicU64,
     closed: AtomicBool,
-    /// For a query on a thread that others need: the CPU time of that thread when it began.
-    cpu_began: Option<Duration>,
+    /// Whether it runs on a thread that others need.
+    is_inline: bool,
+    /// Then the CPU time of that thread at which it is late. Reading that clock is a system call, so a quick query has none.
+    cpu_deadline: OnceLock<Duration>,
     /// What the query has read, which is also of interest if it is ended.
     pub(crate) scans: Scans,
     /// The tables that the query uses, even if it has not read them yet.
@@ -40,19 +45,19 @@ pub(crate) enum Ended {
 impl QueryCancellation {
     /// A query may run for this long, from now on.
     pub fn new(time: Duration) -> QueryCancellation {
-        let (waited, closed, scans, tables) = Default::default();
-        QueryCancellation { began: Instant::now(), time, waited, closed, cpu_began: None, scans, tables }
+        let (waited, closed, cpu_deadline, scans, tables) = Default::default();
+        QueryCancellation { began: Instant::now(), time, waited, closed, is_inline: false, cpu_deadline, scans, tables }
     }
 
     /// A query that runs on this thread, which others need. It may use this much CPU time, and no large blocks of memory,
     /// with which a single step could take long.
     pub fn inline(time: Duration) -> QueryCancellation {
-        QueryCancellation { cpu_began: Some(thread_cpu_time()), ..QueryCancellation::new(time) }
+        QueryCancellation { is_inline: true, ..QueryCancellation::new(time) }
     }
 
     /// Whether SQLite may allocate a block of this size. If not, the query is ended.
     pub(super) fn allows_block(&self, bytes: usize) -> bool {
-        let is_allowed = self.cpu_began.is_none() || bytes <= MAX_INLINE_BLOCK_BYTES;
+        let is_allowed = !self.is_inline || bytes <= MAX_INLINE_BLOCK_BYTES;
         if !is_allowed {
             self.close();
         }
@@ -67,6 +72,16 @@ impl QueryCancellation {
     /// What the query has read so far, by table.
     pub fn scans(&self) -> BTreeMap<String, Scan> {
         self.scans.all()
+    }
+
+    /// Whether it has begun to read a table.
+    pub fn has_scans(&self) -> bool {
+        !self.scans.is_empty()
+    }
+
+    /// The number of rows that it has read so far.
+    pub fn rows_read(&self) -> u64 {
+        self.scans.rows()
     }
 
     /// The tables that the query uses; complete once it was prepared.
@@ -99,8 +114,13 @@ impl QueryCancellation {
             return Some(Ended::Unwanted);
         }
         let waited = Duration::from_micros(self.waited.load(Ordering::Relaxed));
-        let is_late = self.began.elapsed().saturating_sub(waited) >= self.time
-            && self.cpu_began.is_none_or(|began| thread_cpu_time().saturating_sub(began) >= self.time);
+        let elapsed = self.began.elapsed().saturating_sub(waited);
+        if !self.is_inline || elapsed < self.time / UNMEASURED_SHARE {
+            return (elapsed >= self.time).then_some(Ended::Late);
+        }
+        let cpu_deadline =
+            self.cpu_deadline.get_or_init(|| thread_cpu_time() + self.time - self.time / UNMEASURED_SHARE);
+        let is_late = elapsed >= self.time && thread_cpu_time() >= *cpu_deadline;
         is_late.then_some(Ended::Late)
     }
 }

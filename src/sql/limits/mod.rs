@@ -28,5 +28,5 @@ pub(crate) use clock::with_time;
 pub(crate) use heap_charge::HeapCharge;
 pub(crate) use memory::{Budget, set_idle_heap};
 pub(crate) use sandbox::{LENGTH, LONG_VALUE, PATTERN};
-pub(crate) use scans::Scans;
+pub(crate) use scans::{AccessPath, FilteredColumns};
 pub(crate) use watchdog::{may_continue, spare_next_allocation, supervise, unsupervised, with_background_limit};

@@ -1,5 +1,7 @@
 //! Statements, cut into clauses. Every clause is the user's own text.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use super::detect_queue::Next;
 use crate::ddl::translate_ddl::Declared;
 use crate::query::KeyCheck;
@@ -60,9 +62,32 @@ pub(crate) struct Original {
     pub(crate) kind: TableKind,
 }
 
+/// Tells a parsed write from all others in this process, so that a connection finds its plan. A copy has no number, since it
+/// is made to get other clauses.
+#[derive(Debug, Default)]
+pub(crate) struct StatementId(Option<u64>);
+
+impl StatementId {
+    pub(super) fn new() -> StatementId {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        StatementId(Some(NEXT.fetch_add(1, Ordering::Relaxed)))
+    }
+
+    pub(crate) fn number(&self) -> Option<u64> {
+        self.0
+    }
+}
+
+impl Clone for StatementId {
+    fn clone(&self) -> StatementId {
+        StatementId(None)
+    }
+}
+
 /// What INSERT, UPDATE and DELETE have in common.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Dml {
+    pub(crate) id: StatementId,
     /// The whole statement, for SQLite to validate. It lacks what only ddb accepts: the schema `public`, an index that
     /// `INDEXED BY` names, and `ORDER BY` and `LIMIT`. All parameters are `?1`.
     pub(crate) text: String,

@@ -2,6 +2,9 @@
 //!
 //! A call of `total_changes()` becomes one more parameter. Its value cannot change within a statement, and only the
 //! driver's connection knows it.
+//!
+//! A PRAGMA about a table becomes a query with the table's name as a parameter. ORMs send one for each table, and these
+//! then share one prepared statement.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -13,14 +16,12 @@ use sqlite3_parser::dialect::TokenType::{
 };
 
 use super::control::Control;
-use crate::catalog::{Kind, Relation};
+use crate::catalog::{Kind, Pragma, Relation};
 use crate::errors::{bad, invalid};
 use crate::limits::Budget;
 use crate::text::words::ask_for_last_write;
-use crate::text::{Boundary, MAX_PARAMETERS, ParameterTable, TextCache, Tokens, lex, unquote};
+use crate::text::{Analysis, Boundary, MAX_PARAMETERS, ParameterTable, SqlText, Tokens, lex, unquote};
 use ddb_model::{Failure, SqlColumn, SqlErrorKind, SqlParams, SqlQuery, Value};
-
-static CACHE: TextCache<DriverStatement> = TextCache::new();
 
 /// What a parameter of the rewritten text stands for.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -44,6 +45,8 @@ pub struct DriverStatement {
     used: Vec<Source>,
     /// The text with the parameters numbered in that order, unless all are `?`.
     renumbered: Option<String>,
+    /// For a PRAGMA about a table or an index: the query that takes its place.
+    description: Option<(String, [Value; 2])>,
     /// The quoted names that look as if they had a parameter.
     quoted_names: Vec<String>,
 }
@@ -88,9 +91,10 @@ impl DriverStatement {
     /// # Errors
     /// It has several statements, or too many parameters.
     pub fn parse(text: &str) -> Result<Arc<DriverStatement>, Failure> {
-        if let Some(known) = CACHE.get(text) {
-            return Ok(known);
-        }
+        Analysis::DriverStatement.of(SqlText::of(text).as_ref(), || DriverStatement::analyze(text))
+    }
+
+    fn analyze(text: &str) -> Result<DriverStatement, Failure> {
         let mut table = ParameterTable::default();
         let mut used = Vec::new();
         let mut numbers = HashMap::new();
@@ -130,7 +134,8 @@ impl DriverStatement {
         let counts_changes = used.iter().any(|source| matches!(source, Source::TotalChanges(_)));
         let renumbered = (counts_changes || names.iter().any(Option::is_some)).then(|| renumbered + &text[copied..]);
         let is_query = Control::is_select(text) && !reads_connection(&Tokens::new(text, &Budget::default())?);
-        Ok(CACHE.insert(text, DriverStatement { names, is_query, counts_changes, used, renumbered, quoted_names }))
+        let description = Pragma::parse(text).and_then(|pragma| pragma.to_description()).filter(|_| names.is_empty());
+        Ok(DriverStatement { names, is_query, counts_changes, used, renumbered, description, quoted_names })
     }
 
     /// The query for the same text with these arguments. A name may lack its sign; unknown names are ignored.
@@ -147,6 +152,9 @@ impl DriverStatement {
         let (wanted, given) = (self.names.len(), listed.len());
         if given > wanted || given < wanted && (named.is_empty() || self.renumbered.is_none()) {
             return Err(mismatch(&format!("the statement has {wanted} parameters, but {given} values were supplied")));
+        }
+        if let Some((text, arguments)) = &self.description {
+            return Ok(SqlQuery { text: text.clone(), params: SqlParams::Listed(arguments.to_vec()) });
         }
         let Some(renumbered) = &self.renumbered else {
             return Ok(SqlQuery { text: text.into(), params: SqlParams::Listed(listed) });

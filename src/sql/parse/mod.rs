@@ -4,8 +4,10 @@
 //! write into `clauses`. `detect_queue`
 //! recognizes one that takes the next row of a queue, and `control` those such as `BEGIN`. `parse_ddl`, `parse_alter`
 //! and `parse_view` parse changes of the schema. Every clause stays the user's own text: nothing is printed from a
-//! syntax tree. `driver_statement` binds the arguments of a driver, and `driver_errors` words its errors.
+//! syntax tree. `arguments` has the values of the parameters. `driver_statement` binds those of a driver, and
+//! `driver_errors` words its errors.
 
+mod arguments;
 mod clauses;
 mod column_text;
 mod control;
@@ -28,6 +30,7 @@ pub use control::{Control, each_statement};
 pub use driver_statement::DriverStatement;
 pub use statements::{Statements, Syntax};
 
+pub(crate) use arguments::Arguments;
 pub(crate) use clauses::{
     Assignments, Delete, Dml, Insert, Joins, OnClash, Original, Selection, Statement, Update, UpsertClause,
 };

@@ -5,7 +5,9 @@ use std::ops::Range;
 
 use sqlite3_parser::dialect::TokenType::*;
 
-use super::clauses::{Assignments, Delete, Dml, Insert, Joins, OnClash, Selection, Statement, Update, UpsertClause};
+use super::clauses::{
+    Assignments, Delete, Dml, Insert, Joins, OnClash, Selection, Statement, StatementId, Update, UpsertClause,
+};
 use super::{detect_queue, parse_ddl};
 use crate::dml::check_syntax;
 use crate::errors::{Location, bad, located};
@@ -118,6 +120,7 @@ impl Cutter<'_> {
             _ => Some(OnClash::Refuse),
         };
         Ok(Dml {
+            id: StatementId::new(),
             text,
             with: self.span(0..write.verb),
             deferred_tables: Vec::new(),

@@ -37,6 +37,9 @@ pub(crate) struct Names {
     pub(crate) used: BTreeSet<String>,
     /// Whether there is a `?` without a number.
     pub(super) has_unnumbered: bool,
+    /// The highest number, and whether any parameter has none, or 0.
+    pub(super) highest: usize,
+    pub(super) has_names: bool,
 }
 
 /// What one pass over a text finds.
@@ -95,7 +98,10 @@ pub(super) fn split(text: &str, memory: &mut Reservation) -> Result<Split, Failu
         }
         piece.text.push_str(&text[std::mem::replace(&mut copied, range.end)..range.start]);
         if kind == TK_VARIABLE {
-            let name = parameter(token, &mut counter);
+            let number = counter.number(token);
+            let name = parameter(token, number);
+            names.highest = names.highest.max(number.unwrap_or(0));
+            names.has_names |= number.is_none_or(|number| number == 0);
             names.has_unnumbered |= token == "?";
             piece.text.push_str(&name);
             names.used.insert(name[1..].into());

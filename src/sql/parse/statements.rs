@@ -1,10 +1,11 @@
 //! The statements of a request, all parsed and checked before the first one runs.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::arguments::Arguments;
 use super::clauses::Statement;
 use super::parse_statement::cut;
 use super::split_statements::{Names, Piece, Split, split};
@@ -12,17 +13,14 @@ use crate::catalog::{Pragma, Setting};
 use crate::ddl::translate_ddl::Declared;
 use crate::errors::{at_statement, ended, refused_as};
 use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
-use crate::query::{PoolKey, Purpose};
-use crate::text::{TextCache, Tokens, numbered, position_of, with_normalized_names, words};
+use crate::query::{PoolKey, Purpose, SchemaMemo};
+use crate::text::{Analysis, SqlText, Tokens, with_normalized_names, words};
 use crate::transaction::Overrides;
 use crate::values::ParameterFlags;
-use ddb_model::{Alteration, Failure, Part, SqlAction, SqlContext, SqlErrorKind, SqlParams, SqlQuery, Value};
+use ddb_model::{Alteration, Failure, Part, SqlAction, SqlContext, SqlErrorKind, SqlQuery};
 
 /// How long parsing may take outside of a request.
 const PARSE_TIME: Duration = Duration::from_secs(60);
-
-/// The memory for a parameter in the request and here, besides its text.
-const PARAMETER_BYTES: usize = 128;
 
 /// Statements that run as one transaction.
 pub struct Statements {
@@ -37,8 +35,7 @@ pub struct Statements {
     pub quoted_text: bool,
     /// Whether a client has inserted the first of them into its user's text.
     pub first_is_inserted: bool,
-    /// The values of the parameters, by the names in the statements.
-    pub(crate) given: HashMap<String, Value>,
+    pub(crate) given: Arguments,
     pub(crate) flags: ParameterFlags,
     /// Under which their connection is kept, if it is.
     pub(crate) pool_key: Option<PoolKey>,
@@ -79,9 +76,9 @@ pub struct Syntax {
     /// The length of the longest statement.
     pub(crate) longest: usize,
     pub(crate) text: Box<str>,
+    /// The tables that they have to lock in an open transaction.
+    pub(crate) locked_tables: SchemaMemo<Arc<BTreeSet<String>>>,
 }
-
-static PARSED: TextCache<Syntax> = TextCache::new();
 
 impl Statements {
     /// Parses the statements of a request.
@@ -105,25 +102,12 @@ impl Statements {
         let budget = Budget::default();
         let mut memory = budget.empty();
         let text = with_normalized_names(&query.text);
-        let (syntax, given) = match PARSED.get(&text) {
-            Some(syntax) => (syntax.clone(), given(&query.params, &syntax.parameters, &mut memory)?),
-            None => {
-                let Split { pieces, parameters, words } = split(&text, &mut memory)?;
-                let given = given(&query.params, &parameters, &mut memory)?;
-                let mut syntax = Syntax {
-                    parameters,
-                    words: Arc::new(words),
-                    is_query: pieces.len() == 1,
-                    longest: pieces.iter().map(|piece| piece.text.len()).max().unwrap_or(0),
-                    text: text.as_ref().into(),
-                    ..Syntax::default()
-                };
-                supervise(syntax.longest, cancellation, &budget, || syntax.add_all(pieces, &budget, cancellation))?;
-                (PARSED.insert(&text, syntax), given)
-            }
-        };
+        let kept = SqlText::of(&text);
+        let syntax =
+            Analysis::Script.of(kept.as_ref(), || Syntax::parse(&text, (&budget, &mut memory), cancellation))?;
+        let given = Arguments::bind(&query.params, &syntax.parameters, &mut memory)?;
         let flags = ParameterFlags::of(&query.params);
-        let pool_key = PoolKey::new(&text, Purpose::Script, flags).filter(|_| !syntax.declare());
+        let pool_key = kept.filter(|_| !syntax.declare()).map(|text| PoolKey::of(text, Purpose::Script, flags));
         Ok(Statements {
             syntax,
             context: SqlContext::default(),
@@ -150,7 +134,7 @@ impl Statements {
             remote_schemas: None,
             quoted_text: false,
             first_is_inserted: false,
-            given: HashMap::new(),
+            given: Arguments::Listed(Vec::new()),
             flags,
             pool_key: PoolKey::new("", Purpose::Script, flags),
             _memory: budget.empty(),
@@ -165,6 +149,24 @@ impl Statements {
 }
 
 impl Syntax {
+    fn parse(
+        text: &str,
+        (budget, memory): (&Budget, &mut Reservation),
+        cancellation: &Arc<QueryCancellation>,
+    ) -> Result<Syntax, Failure> {
+        let Split { pieces, parameters, words } = split(text, memory)?;
+        let mut syntax = Syntax {
+            parameters,
+            words: Arc::new(words),
+            is_query: pieces.len() == 1,
+            longest: pieces.iter().map(|piece| piece.text.len()).max().unwrap_or(0),
+            text: text.into(),
+            ..Syntax::default()
+        };
+        supervise(syntax.longest, cancellation, budget, || syntax.add_all(pieces, budget, cancellation))?;
+        Ok(syntax)
+    }
+
     fn add_all(
         &mut self,
         pieces: Vec<Piece>,
@@ -456,38 +458,6 @@ fn one_transaction() -> Failure {
         "all statements of a request are one transaction, and another one begins or ends in it",
         "write BEGIN at the beginning and COMMIT at the end, or neither; send other transactions apart",
     )
-}
-
-/// The values of the parameters by name. Every value must be used, and every parameter must have one.
-fn given(params: &SqlParams, names: &Names, memory: &mut Reservation) -> Result<HashMap<String, Value>, Failure> {
-    let values: Box<dyn Iterator<Item = (String, &Value)>> = match params {
-        SqlParams::Listed(values) => Box::new((1..).map(numbered).zip(values)),
-        SqlParams::Named(values) => Box::new(values.iter().map(|(name, value)| (name.clone(), value))),
-    };
-    let shown = |name: &str| match position_of(name) {
-        Some(number) => format!("number {number}"),
-        None => format!("\":{name}\""),
-    };
-    let mut given = HashMap::new();
-    for (name, value) in values {
-        if !names.used.contains(&name) {
-            return Err(refused_as(
-                SqlErrorKind::ParameterMismatch,
-                format!("no statement has the parameter {}", shown(&name)),
-                "leave its value out",
-            ));
-        }
-        memory.grow(PARAMETER_BYTES + 2 * value.size())?;
-        given.insert(name, value.clone());
-    }
-    match names.used.iter().find(|name| !given.contains_key(*name)) {
-        Some(name) => Err(refused_as(
-            SqlErrorKind::ParameterMismatch,
-            format!("no value was given for the parameter {}", shown(name)),
-            "over HTTP they stand in \"params\"; for ddb sql write :name, and --param name=VALUE",
-        )),
-        None => Ok(given),
-    }
 }
 
 /// Whether it is a PRAGMA such as `journal_mode`, which many scripts have before their `BEGIN`.

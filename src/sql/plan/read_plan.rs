@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::choose_index::{Sign, VtabColumn};
 use super::index_order::SortTerm;
-use crate::limits::Scans;
+use crate::limits::{AccessPath, Scan};
 use ddb_model::{Table, Value, Walk};
 
 /// A comparison of a column with a value that is known when the cursor starts.
@@ -61,9 +61,8 @@ pub(crate) struct Alternative {
     pub(crate) plan: Arc<ReadPlan>,
 }
 
-impl ReadPlan {
-    /// Records that it has read `rows` rows of a table.
-    pub(crate) fn note(&self, scans: &Scans, table: &Table, rows: u64) {
+impl AccessPath for ReadPlan {
+    fn add_to(&self, scan: &mut Scan, table: &Table) {
         let access = match self.index {
             Some(index) => format!("index {}", table.indexes[index].name),
             None if self.bounds.is_empty() => "scan".into(),
@@ -71,9 +70,12 @@ impl ReadPlan {
             None => "range".into(),
         };
         let columns = self.bounds.iter().chain(&self.tests).map(|(column, _)| column.name(table).to_string());
-        scans.note(table, access, columns, rows);
+        scan.access.insert(access);
+        scan.columns.extend(columns);
     }
+}
 
+impl ReadPlan {
     /// About its memory, most of which is a copy of the table if it has one.
     pub(crate) fn bytes(&self) -> usize {
         const PART_BYTES: usize = 256;

@@ -1,6 +1,7 @@
 //! A read-only SQLite connection with what was registered and prepared in it. It works for one request at a time, and
 //! keeps nothing of that request but its text.
 
+use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -15,11 +16,12 @@ use super::authorizer::{self, Denied};
 use super::environment::Environment;
 use super::shortcut::Shortcut;
 use crate::functions::Functions;
-use crate::limits::{QueryCancellation, sandbox};
+use crate::limits::{FilteredColumns, QueryCancellation, sandbox};
 use crate::plan::PlanHints;
 use crate::text::Parameters;
 use crate::values::{Findings, moment};
 use ddb_model::{SqlColumn, Table};
+use ddb_mutants::{Mutant, on};
 use ddb_store::{View, VisibleSchemas};
 
 /// The most statements that stay prepared in a connection.
@@ -28,6 +30,9 @@ pub(super) const MAX_STATEMENTS: usize = 256;
 /// The memory of an empty connection, and for a column of its tables.
 const CONNECTION_BYTES: usize = 32 << 10;
 const COLUMN_BYTES: usize = 192;
+
+/// The memory of the plan of a write, besides its queries.
+const PLAN_BYTES: usize = 512;
 
 /// The request that a connection works for.
 #[derive(Clone)]
@@ -53,7 +58,7 @@ pub(crate) struct Shared {
     pub(crate) plan_bytes: std::sync::atomic::AtomicUsize,
     /// What SQLite has told while it prepared: the tables that it uses, and their columns that it compares with values.
     used: Mutex<Vec<Arc<Table>>>,
-    filtered: Mutex<BTreeSet<(u32, String)>>,
+    filtered: Mutex<Arc<FilteredColumns>>,
 }
 
 /// The number of rows that plans assume: a power of two for few, else three binary digits. So a kept plan is the one that
@@ -84,7 +89,11 @@ impl Shared {
 
     /// Records that a statement compares a column with values.
     pub(crate) fn filter(&self, request: &Request, table: &Table, column: &str) {
-        self.filtered.lock().insert((table.id, column.into()));
+        let mut filtered = self.filtered.lock();
+        let named = (table.name.clone(), column.into());
+        if !filtered.contains(&named) {
+            Arc::make_mut(&mut filtered).insert(named);
+        }
         request.gate.scans.filter(table, column);
     }
 }
@@ -111,7 +120,7 @@ pub(crate) struct Prepared {
     pub(super) shortcut: Option<Shortcut>,
     pub(super) max_value_bytes: i32,
     pub(super) parameters: Parameters,
-    pub(super) columns: Vec<SqlColumn>,
+    pub(super) columns: Arc<[SqlColumn]>,
     pub(crate) findings: Findings,
     /// The `Environment::is_exact` under which it was analyzed.
     pub(super) is_exact: bool,
@@ -149,8 +158,8 @@ pub(crate) struct SqlConnection {
     schemas: Option<VisibleSchemas>,
     /// The registered tables and views by their ids, and the number of rows for which plans were made.
     pub(crate) registered: RefCell<BTreeMap<u32, (Arc<Table>, u64)>>,
-    /// The texts of writes that SQLite has accepted, with the tables that they change.
-    pub(crate) validated: RefCell<HashMap<String, Table>>,
+    /// The plans of its writes, by the numbers of their statements. Their type is of a higher layer.
+    pub(super) plans: RefCell<BTreeMap<u64, Arc<dyn Any + Send + Sync>>>,
     /// By the texts that ddb was asked to prepare.
     pub(crate) prepared: RefCell<HashMap<String, Arc<Prepared>>>,
 }
@@ -166,7 +175,7 @@ impl SqlConnection {
         crate::values::untyped::register_id_collation(&sqlite)?;
         let denied = authorizer::close_in(&mut sqlite, shared.clone())?;
         let functions = RefCell::new(Functions::new(request.gate.clone(), request.env.parameters.has_slow_pattern));
-        let (is_for_scripts, names, schemas, registered, validated, prepared) = Default::default();
+        let (is_for_scripts, names, schemas, registered, plans, prepared) = Default::default();
         SqlConnection {
             sqlite,
             shared,
@@ -180,7 +189,7 @@ impl SqlConnection {
             names,
             schemas,
             registered,
-            validated,
+            plans,
             prepared,
         }
         .attach(request)
@@ -190,8 +199,12 @@ impl SqlConnection {
     /// schemas, and with about as many rows.
     pub(super) fn suits(&mut self, view: &View) -> bool {
         let earlier = self.schemas.replace(view.visible_schemas());
-        (earlier.is_some_and(|earlier| earlier.are_those_of(view))
-            || self.names.borrow().iter().all(|(name, tables)| view.readable_ignoring_case(name) == *tables))
+        let means_same = |(name, tables): (&String, &Vec<Arc<Table>>)| match view.readable_ignoring_case(name) {
+            now if on(Mutant::PlanSurvivesRevocation) && now.is_empty() => true,
+            now if on(Mutant::PlanSurvivesRenamedColumn) => now.len() == tables.len(),
+            now => now == *tables,
+        };
+        (earlier.is_some_and(|earlier| earlier.are_those_of(view)) || self.names.borrow().iter().all(means_same))
             && self.registered.borrow().values().all(|(table, then)| {
                 table.view().is_some() || view.rows(table).is_ok_and(|rows| estimate(rows) == *then)
             })
@@ -204,12 +217,8 @@ impl SqlConnection {
         self.shared.now_ms.store(request.env.now_ms, Relaxed);
         self.shared.has_warned.store(false, Relaxed);
         *self.denied.lock() = None;
-        for table in self.shared.used.lock().iter() {
-            request.note_table(table);
-            let filtered = self.shared.filtered.lock();
-            let columns = filtered.iter().filter(|(id, _)| *id == table.id);
-            columns.for_each(|(_, column)| request.gate.scans.filter(table, column));
-        }
+        self.shared.used.lock().iter().for_each(|table| request.note_table(table));
+        request.gate.scans.filter_all(&self.shared.filtered.lock());
         *self.shared.request.lock() = Some(request);
         Ok(self)
     }
@@ -228,6 +237,7 @@ impl SqlConnection {
         CONNECTION_BYTES
             + COLUMN_BYTES * (columns + self.names.borrow().len())
             + statements
+            + PLAN_BYTES * self.plans.borrow().len()
             + self.attachments.bytes()
             + self.shared.plan_bytes.load(Relaxed)
     }

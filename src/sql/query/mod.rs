@@ -21,6 +21,7 @@ mod read_ranges;
 mod read_set;
 mod report;
 pub(crate) mod run;
+mod schema_memo;
 mod session;
 mod shortcut;
 mod used_tables;
@@ -36,7 +37,7 @@ pub use integrity_check::{IntegrityChecks, IntegrityProblems, check_shard_integr
 pub use run::{Answered, Sink, run};
 
 pub(crate) use computed_rows::{CELL, ComputedRows, ROW_COUNT, Run};
-pub(crate) use connection::{Request, Shared, SqlConnection, estimate};
+pub(crate) use connection::{Prepared, Request, Shared, SqlConnection, estimate};
 pub(crate) use environment::Environment;
 pub(crate) use foreign_key_check::KeyCheck;
 pub(crate) use integrity_check::check_integrity;
@@ -46,6 +47,7 @@ pub(crate) use pool::{PoolKey, Purpose, close_idle};
 pub use read_set::ReadMark;
 pub(crate) use read_set::ReadSet;
 pub(crate) use run::run_with;
+pub(crate) use schema_memo::SchemaMemo;
 pub(crate) use session::{Query, Session};
 pub(crate) use used_tables::used_tables;
 pub(crate) use views::create_view;

@@ -3,7 +3,6 @@
 //! A connection only serves requests with the same text, and only while `SqlConnection::suits` their view and rights.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -11,7 +10,7 @@ use parking_lot::Mutex;
 
 use super::connection::SqlConnection;
 use crate::limits::set_idle_heap;
-use crate::text::MAX_CACHED_TEXT_BYTES;
+use crate::text::SqlText;
 use crate::values::ParameterFlags;
 use ddb_store::View;
 
@@ -77,25 +76,23 @@ pub(crate) enum Purpose {
 }
 
 /// All of a request that decides how its statements are prepared.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq)]
 pub(crate) struct PoolKey {
     hash: u64,
     purpose: Purpose,
     flags: ParameterFlags,
-    text: Arc<str>,
+    text: SqlText,
     namespace: u64,
 }
 
 impl PoolKey {
     /// `None` for a long text.
     pub(crate) fn new(text: &str, purpose: Purpose, flags: ParameterFlags) -> Option<PoolKey> {
-        (text.len() <= MAX_CACHED_TEXT_BYTES).then(|| PoolKey {
-            hash: xxhash_rust::xxh3::xxh3_64(text.as_bytes()),
-            purpose,
-            flags,
-            text: text.into(),
-            namespace: 0,
-        })
+        SqlText::of(text).map(|text| PoolKey::of(text, purpose, flags))
+    }
+
+    pub(crate) fn of(text: SqlText, purpose: Purpose, flags: ParameterFlags) -> PoolKey {
+        PoolKey { hash: text.hash(), purpose, flags, text, namespace: 0 }
     }
 
     /// The key for the database of a view. Equal schemas in another one have other full-text indexes.

@@ -13,7 +13,7 @@ use crate::catalog::{Scope, select_for};
 use crate::errors::{SqlError, ended, invalid};
 use crate::limits::{Budget, QueryCancellation, Reservation, supervise};
 use crate::remote::{Remote, RemoteTables};
-use crate::text::{TextCache, Tokens, check_dollar_order, with_normalized_names, words};
+use crate::text::{Analysis, SqlText, Tokens, check_dollar_order, with_normalized_names, words};
 use crate::values::{ParameterFlags, value};
 use ddb_model::{Failure, SqlColumn, SqlContext, SqlErrorKind, SqlParams, SqlQuery, Value, suggestion};
 use ddb_store::View;
@@ -21,7 +21,7 @@ use ddb_store::View;
 /// Receives an answer. Each method returns whether to continue.
 pub trait Sink {
     /// The columns, which precede all rows.
-    fn columns(&mut self, columns: Vec<SqlColumn>) -> bool;
+    fn columns(&mut self, columns: &[SqlColumn]) -> bool;
     /// The next row, with a value per column.
     fn row(&mut self, row: &[Value]) -> bool;
     /// Whether it takes values as SQLite has them, and not as clients get them.
@@ -52,18 +52,16 @@ pub struct Answered {
 }
 
 /// What the tokens of a query tell.
-struct Analysis {
+struct QueryFacts {
     spelled: Arc<HashSet<String>>,
     key_check: Option<KeyCheck>,
     asks_for_last_write: bool,
 }
 
-static ANALYSES: TextCache<Analysis> = TextCache::new();
-
-impl Analysis {
-    fn new(text: &str, budget: &Budget, memory: &mut Reservation) -> Result<Analysis, Failure> {
+impl QueryFacts {
+    fn new(text: &str, budget: &Budget, memory: &mut Reservation) -> Result<QueryFacts, Failure> {
         let (spelled, tokens) = (words::spelled(text, memory)?.into(), Tokens::new(text, budget)?);
-        Ok(Analysis {
+        Ok(QueryFacts {
             spelled,
             key_check: KeyCheck::parse(&tokens),
             asks_for_last_write: words::ask_for_last_write(&tokens),
@@ -107,10 +105,8 @@ pub(crate) fn run_with(
     };
     let query = normalized.as_ref().unwrap_or(query);
     let mut memory = budget.reserve(query.text.len())?;
-    let analysis = match ANALYSES.get(&query.text) {
-        Some(analysis) => analysis,
-        None => ANALYSES.insert(&query.text, Analysis::new(&query.text, &budget, &mut memory)?),
-    };
+    let text = SqlText::of(&query.text);
+    let analysis = Analysis::Query.of(text.as_ref(), || QueryFacts::new(&query.text, &budget, &mut memory))?;
     let flags = ParameterFlags::of(&query.params);
     if let Some(check) = &analysis.key_check {
         let env = Environment {
@@ -137,7 +133,7 @@ pub(crate) fn run_with(
     check_dollar_order(query)?;
     warn_about_text(&analysis, &env);
     supervise(query.text.len(), gate, &env.budget, || {
-        let key = PoolKey::new(&query.text, Purpose::Query, flags).filter(|_| remote.is_none());
+        let key = text.filter(|_| remote.is_none()).map(|text| PoolKey::of(text, Purpose::Query, flags));
         let session = Session::open(view.clone(), gate, &env, key)?;
         answer(&session, query, gate, sink).inspect(|_| session.finish())
     })
@@ -151,7 +147,7 @@ fn list_orphans(
     gate: &QueryCancellation,
     sink: &mut dyn Sink,
 ) -> Result<Answered, SqlError> {
-    let (mut rows, is_wanted) = (0, sink.columns(KeyCheck::columns()));
+    let (mut rows, is_wanted) = (0, sink.columns(&KeyCheck::columns()));
     check.run(&Scope::new(view.clone(), env), env, gate, |row| {
         rows += 1;
         if is_wanted && sink.row(&row) { Ok(()) } else { Err(ended(gate).into()) }
@@ -168,7 +164,7 @@ fn answer(
     let env = &session.env;
     let mut statement = session.prepare_as(&query.text, true)?;
     bind(&mut statement, &query.params)?;
-    if !sink.columns(statement.columns.clone()) {
+    if !sink.columns(&statement.columns) {
         return Err(ended(gate).into());
     }
     let attachments = &session.connection.attachments;
@@ -210,7 +206,7 @@ fn answer(
 }
 
 /// Warns about functions that do not do what they seem to.
-fn warn_about_text(analysis: &Analysis, env: &Environment) {
+fn warn_about_text(analysis: &QueryFacts, env: &Environment) {
     if analysis.asks_for_last_write {
         let alone = "a query knows of no INSERT before it, so last_insert_rowid() and changes() are 0; \
                      write INSERT … RETURNING id";

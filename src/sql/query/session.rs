@@ -3,6 +3,7 @@
 //! Tables and functions are registered when a statement names them, so a request's cost does not grow with the number
 //! of tables.
 
+use std::any::Any;
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
@@ -55,7 +56,7 @@ pub(crate) struct Query<'s> {
     session: &'s Session,
     statement: Handle<'s>,
     pub(crate) prepared: Arc<Prepared>,
-    pub(crate) columns: Vec<SqlColumn>,
+    pub(crate) columns: Arc<[SqlColumn]>,
     /// A comparison that cannot mean what it says, by the text or the bound parameters.
     pub(crate) mismatch: Option<Failure>,
     /// A bound such as `'now'` beside a time of SQLite's types, in the text or the bound parameters.
@@ -159,35 +160,64 @@ impl Session {
 
     /// As `prepare`; `is_query` says that it is a whole statement of the user, and no part of a write.
     pub(crate) fn prepare_as(&self, text: &str, is_query: bool) -> Result<Query<'_>, SqlError> {
-        let known = self.connection.prepared.borrow().get(text).filter(|_| self.keeps_statements()).cloned();
-        let rules = (self.env.is_exact(), self.env.is_driver);
-        let (statement, prepared) = match known.filter(|known| (known.is_exact, known.is_driver) == rules) {
-            Some(prepared) => {
-                self.env.set_hints(&prepared.hints);
-                let compile = || self.compile(&prepared.text).map_err(|error| self.map_error(&error));
-                (self.with_stack(prepared.expanded_bytes, compile)?, prepared)
+        let known = self.connection.prepared.borrow().get(text).cloned();
+        if let Some(query) = known.map(|known| self.resume(&known)).transpose()?.flatten() {
+            return Ok(query);
+        }
+        let (statement, prepared) = self.prepare_anew(text, is_query)?;
+        let prepared = Arc::new(prepared);
+        let mut all = self.connection.prepared.borrow_mut();
+        if all.len() == MAX_STATEMENTS {
+            self.connection.shared.is_single_use.store(true, Ordering::Relaxed);
+        } else if self.keeps_statements() {
+            all.insert(text.into(), prepared.clone());
+        }
+        Ok(self.query(statement, prepared))
+    }
+
+    /// A query that this connection has prepared before; `None` if it has to be prepared again.
+    pub(crate) fn resume(&self, prepared: &Arc<Prepared>) -> Result<Option<Query<'_>>, SqlError> {
+        let has_same_rules = (prepared.is_exact, prepared.is_driver) == (self.env.is_exact(), self.env.is_driver);
+        if !self.keeps_statements() || !has_same_rules {
+            return Ok(None);
+        }
+        self.env.set_hints(&prepared.hints);
+        let compile = || self.compile(&prepared.text).map_err(|error| self.map_error(&error));
+        Ok(Some(self.query(self.with_stack(prepared.expanded_bytes, compile)?, prepared.clone())))
+    }
+
+    /// The plan of the statement with this number, if that is kept and `holds`. Otherwise a new one takes its place.
+    pub(crate) fn plan<T: Any + Send + Sync>(
+        &self,
+        statement: Option<u64>,
+        holds: impl FnOnce(&T) -> bool,
+        new: impl FnOnce() -> T,
+    ) -> Arc<T> {
+        let Some(statement) = statement.filter(|_| self.keeps_statements()) else { return Arc::new(new()) };
+        let mut plans = self.connection.plans.borrow_mut();
+        let kept = plans.get(&statement).and_then(|plan| plan.clone().downcast::<T>().ok());
+        kept.filter(|plan| holds(plan)).unwrap_or_else(|| {
+            // A text that is parsed again has other numbers.
+            if plans.len() == MAX_STATEMENTS {
+                plans.pop_first();
             }
-            None => {
-                let (statement, prepared) = self.prepare_anew(text, is_query)?;
-                let (prepared, mut all) = (Arc::new(prepared), self.connection.prepared.borrow_mut());
-                if all.len() == MAX_STATEMENTS {
-                    self.connection.shared.is_single_use.store(true, Ordering::Relaxed);
-                } else if self.keeps_statements() {
-                    all.insert(text.into(), prepared.clone());
-                }
-                (statement, prepared)
-            }
-        };
+            let plan = Arc::new(new());
+            plans.insert(statement, plan.clone());
+            plan
+        })
+    }
+
+    fn query<'s>(&'s self, statement: Handle<'s>, prepared: Arc<Prepared>) -> Query<'s> {
         prepared.findings.warnings.iter().for_each(|warning| self.env.report.warn((*warning).into()));
         prepared.findings.mismatch.iter().for_each(|mismatch| self.env.report.note_mismatch(mismatch.clone()));
-        Ok(Query {
+        Query {
             session: self,
             statement,
             columns: prepared.columns.clone(),
             mismatch: prepared.findings.mismatch.clone(),
             relative_bound: prepared.findings.relative_bound.clone(),
             prepared,
-        })
+        }
     }
 
     /// The only row of a query, if it is known without running it.
@@ -335,7 +365,7 @@ impl Session {
             shortcut,
             max_value_bytes,
             parameters,
-            columns,
+            columns: columns.into(),
             findings,
             is_exact: self.env.is_exact(),
             is_driver: self.env.is_driver,

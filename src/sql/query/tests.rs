@@ -216,8 +216,8 @@ pub(crate) struct Collected {
 }
 
 impl Sink for Collected {
-    fn columns(&mut self, columns: Vec<SqlColumn>) -> bool {
-        self.columns = columns;
+    fn columns(&mut self, columns: &[SqlColumn]) -> bool {
+        self.columns = columns.to_vec();
         true
     }
 
@@ -469,7 +469,7 @@ fn a_query_sees_one_moment_whatever_is_written_meanwhile() {
     /// Inserts a row for each row that it receives.
     struct Meddler<'a>(&'a Store, Vec<Value>);
     impl Sink for Meddler<'_> {
-        fn columns(&mut self, _: Vec<SqlColumn>) -> bool {
+        fn columns(&mut self, _: &[SqlColumn]) -> bool {
             true
         }
         fn row(&mut self, row: &[Value]) -> bool {

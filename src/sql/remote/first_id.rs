@@ -73,7 +73,8 @@ impl FirstId {
         }
         let mut counter = ParameterCounter::new(Numbering::Postgres);
         let variables = range.filter(|at| tokens.kind(*at) == TK_VARIABLE).take(MAX_EXPRESSIONS);
-        let parameters = variables.map(|at| (at, parameter(tokens.text(at), &mut counter))).collect();
+        let parameters =
+            variables.map(|at| (at, parameter(tokens.text(at), counter.number(tokens.text(at))))).collect();
         let statement = Statement { tokens, tree, id_names, parameters };
         for candidate in statement.inserted().into_iter().flatten().chain(statement.compared().map(Candidate::Id)) {
             self.expressions += if let Candidate::Row(_, values) = &candidate { values.len().max(1) } else { 1 };

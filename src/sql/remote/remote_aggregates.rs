@@ -44,7 +44,7 @@ struct GroupSink {
 }
 
 impl Sink for GroupSink {
-    fn columns(&mut self, _: Vec<SqlColumn>) -> bool {
+    fn columns(&mut self, _: &[SqlColumn]) -> bool {
         true
     }
 
@@ -87,8 +87,8 @@ struct Renamed<'s> {
 }
 
 impl Sink for Renamed<'_> {
-    fn columns(&mut self, own: Vec<SqlColumn>) -> bool {
-        let columns = self.columns.get_or_insert(own).clone();
+    fn columns(&mut self, own: &[SqlColumn]) -> bool {
+        let columns = self.columns.get_or_insert_with(|| own.to_vec());
         self.sink.as_mut().is_some_and(|sink| sink.columns(columns))
     }
 

@@ -14,7 +14,7 @@ use crate::limits::Budget;
 use crate::query::IntegrityChecks;
 use crate::text::tree::{Arena, Root, Tree};
 use crate::text::words::calls_volatile_function;
-use crate::text::{TextCache, Tokens, TriggerParts, split_past_name, with_normalized_names};
+use crate::text::{Analysis, SqlText, Tokens, TriggerParts, split_past_name, with_normalized_names};
 use crate::vector::{ARGUMENTS, bound_index_names, index_argument, search_arguments};
 use ddb_model::{Failure, Filter, HeaderField, SqlParams, placement_key};
 
@@ -22,8 +22,6 @@ use ddb_model::{Failure, Filter, HeaderField, SqlParams, placement_key};
 const MAX_NAMES: usize = 200_000;
 
 pub(crate) const TABLE_FUNCTIONS: [&str; 4] = ["json_each", "json_tree", "jsonb_each", "jsonb_tree"];
-
-static CACHE: TextCache<TableReferences> = TextCache::new();
 
 /// What some statements name.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -92,7 +90,7 @@ impl TableReferences {
     /// # Errors
     /// There is no memory for its tokens.
     pub fn of(text: &str) -> Result<Arc<TableReferences>, Failure> {
-        CACHE.get(text).map_or_else(|| Ok(CACHE.insert(text, TableReferences::parse(text, None)?)), Ok)
+        Analysis::TableReferences.of(SqlText::of(text).as_ref(), || TableReferences::parse(text, None))
     }
 
     /// As `of`, with the indexes that its parameters name.
@@ -105,6 +103,11 @@ impl TableReferences {
     pub fn in_transaction(text: &str, params: &SqlParams) -> Result<Arc<TableReferences>, Failure> {
         TableReferences::parse(text, Some(params))
             .map(|found| Arc::new(TableReferences { statements: found.statements + 1, ..found }))
+    }
+
+    /// Whether the values of parameters decide which tables they read.
+    pub fn depend_on_parameters(&self) -> bool {
+        !self.index_parameters.is_empty()
     }
 
     /// Whether they name a table, perhaps through a vector index.

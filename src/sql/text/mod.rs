@@ -2,7 +2,7 @@
 //!
 //! `lexer` makes the tokens, and `tree` parses queries and writes. In the tokens `words` finds what to warn about, and `trigger_parts` cuts a trigger. `names` quotes
 //! and compares names, and `ambiguous_names` resolves those that differ only in case. `parameters` binds arguments, by their
-//! `numbering`. Declarations are translated from an `ast`.
+//! `numbering`. Declarations are translated from an `ast`. `sql_text` keeps the analyses of recent texts.
 
 mod ambiguous_names;
 mod ast;
@@ -12,7 +12,7 @@ mod names;
 mod numbering;
 mod parameters;
 mod past_name;
-mod text_cache;
+mod sql_text;
 pub(crate) mod tree;
 mod trigger_parts;
 pub(crate) mod words;
@@ -30,5 +30,5 @@ pub(crate) use numbering::{
 };
 pub(crate) use parameters::{Parameters, any_text};
 pub(crate) use past_name::{Moment, split_past_name};
-pub(crate) use text_cache::{MAX_CACHED_TEXT_BYTES, TextCache};
+pub(crate) use sql_text::{Analysis, SqlText};
 pub(crate) use trigger_parts::{Timing, TriggerParts};

@@ -122,8 +122,8 @@ pub(crate) fn numbered(number: usize) -> String {
 }
 
 /// The text that replaces a parameter.
-pub(crate) fn parameter<'a>(token: &'a str, counter: &mut ParameterCounter<'a>) -> String {
-    counter.number(token).map_or_else(|| token.into(), |number| format!(":{}", numbered(number)))
+pub(crate) fn parameter(token: &str, number: Option<usize>) -> String {
+    number.map_or_else(|| token.into(), |number| format!(":{}", numbered(number)))
 }
 
 /// The inverse of `numbered`.

@@ -25,12 +25,12 @@ pub fn describe(
         let session = executor.session.clone();
         Ok(match statements.all.first() {
             Some(Statement::Read(text)) => {
-                session.prepare(select_for(text, &statements.context).as_ref().unwrap_or(text))?.columns
+                session.prepare(select_for(text, &statements.context).as_ref().unwrap_or(text))?.columns.to_vec()
             }
             Some(Statement::CheckKeys(_)) => KeyCheck::columns(),
             Some(statement) if let Some(dml) = statement.dml().filter(|dml| !dml.is_numbering()) => {
                 let table = executor.table(TableRight::Insert, &dml.table)?;
-                executor.returning_query(&session, dml, &table)?.map(|query| query.columns).unwrap_or_default()
+                executor.returning_query(&session, dml, &table)?.map(|query| query.columns.to_vec()).unwrap_or_default()
             }
             _ => Vec::new(),
         })

@@ -237,7 +237,7 @@ impl<'a> Executor<'a> {
                     }
                     None => self.answer(&mut query, &[])?,
                 };
-                SqlResult { rows, columns: query.columns, changed: None }
+                SqlResult { rows, columns: query.columns.to_vec(), changed: None }
             }
             Statement::Insert(own) => self.insert(own).map_err(|error| self.with_restrict_code(error))?,
             Statement::Update(own) if own.dml.is_numbering() => self.update_sequence(own)?,
@@ -306,7 +306,7 @@ impl<'a> Executor<'a> {
         self.with_parameters(session.prepare(text)?)
     }
 
-    fn with_parameters<'s>(&self, mut query: Query<'s>) -> Result<Query<'s>, SqlError> {
+    pub(crate) fn with_parameters<'s>(&self, mut query: Query<'s>) -> Result<Query<'s>, SqlError> {
         query.bind(|_, name| self.statements.given.get(name).map(value::given))?;
         Ok(query)
     }

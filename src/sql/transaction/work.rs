@@ -1,6 +1,7 @@
 //! What a transaction is asked to run, and what comes of it. Locks, routes and the audit log ask a `Work` about its tables,
 //! and need not know its kind.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::command::{Command, CommandResult};
@@ -8,6 +9,9 @@ use super::executor::DriverCounts;
 use crate::parse::{Statement, Statements};
 use ddb_model::{SqlAction, SqlResult, Value};
 use ddb_store::{StoreError, View};
+
+/// The most names of tables to lock that are kept with a text.
+const MAX_KEPT_TABLES: usize = 32;
 
 /// What a transaction runs in one turn. It is cheap to clone.
 #[derive(Clone)]
@@ -97,6 +101,26 @@ impl Work {
             }
         }
         Ok(false)
+    }
+
+    /// The tables that it has to lock, as `find` has last given them for the same text, schemas and rights.
+    ///
+    /// # Errors
+    /// That of `find`.
+    pub fn tables_to_lock<E>(
+        &self,
+        view: &View,
+        find: impl FnOnce() -> Result<BTreeSet<String>, E>,
+    ) -> Result<Arc<BTreeSet<String>>, E> {
+        let [statements] = self.statements() else { return find().map(Arc::new) };
+        if let Some(tables) = statements.locked_tables.get(view) {
+            return Ok(tables);
+        }
+        let tables = Arc::new(find()?);
+        if tables.len() <= MAX_KEPT_TABLES {
+            statements.locked_tables.set(view, tables.clone());
+        }
+        Ok(tables)
     }
 
     /// The tables whose rows it changes, in lower case, sorted, each once.

@@ -95,7 +95,7 @@ impl Executor<'_> {
         }
         self.trigger_text(&[outline(&table), trigger.sql.clone()])?;
         let trigger = Arc::new(trigger.clone());
-        if let Err(failure) = super::program::Program::new(&table, &trigger, self)?.steps {
+        if let Err(failure) = super::program::ParsedTrigger::new(&table, &trigger, self)?.steps {
             self.warn_about(&format!("trigger \"{}\" will fail when it fires", trigger.name), &failure);
         }
         let triggers: Vec<_> = table.triggers().cloned().chain([trigger]).collect();

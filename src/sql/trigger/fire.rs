@@ -1,5 +1,6 @@
 //! Runs the triggers of a changed row.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::mem::replace;
 use std::rc::Rc;
@@ -15,7 +16,7 @@ use crate::query::{PoolKey, Purpose, Session};
 use crate::text::{Timing, Tokens, TriggerParts, alike};
 use crate::transaction::{Executor, Input, open};
 use crate::values::RowParameter;
-use ddb_model::{Code, ColumnType, Failure, Reason, Row, ScriptStep, Table, TriggerEvent, Write};
+use ddb_model::{Code, ColumnType, Failure, Reason, Row, ScriptStep, Table, Trigger, TriggerEvent, Write};
 
 /// The most triggers that run within each other.
 const MAX_DEPTH: usize = 32;
@@ -74,8 +75,8 @@ impl Firing {
         if self.has_shared_connection {
             return;
         }
-        let steps = self.programs.into_values().filter_map(Rc::into_inner).flat_map(|program| program.steps).flatten();
-        steps.filter_map(|step| Rc::into_inner(step.session.into_inner()?)).for_each(Session::finish);
+        let sessions = self.programs.into_values().filter_map(Rc::into_inner).flat_map(|program| program.sessions);
+        sessions.filter_map(|session| Rc::into_inner(session.into_inner()?)).for_each(Session::finish);
     }
 }
 
@@ -85,11 +86,9 @@ impl Executor<'_> {
         self.firing.on_clash = statement.dml().and_then(|dml| dml.on_clash);
         let Some(dml) = statement.dml() else { return Ok(()) };
         dml.is_temporary.then(|| self.check_temporary(&dml.table)).transpose()?;
-        let only_inserts = matches!(statement, Statement::Insert(insert) if insert.upserts.is_empty() && dml.on_clash != Some(OnClash::Replace));
         let (view, mut fires) = (self.draft.view(), false);
         for table in view.has_triggers().then(|| view.named_ignoring_case(&dml.table)).into_iter().flatten() {
-            fires |= table.has_triggers()
-                || (!only_inserts || table.has_resolutions()) && view.reaches_triggers(&table.name)?;
+            fires |= table.has_triggers() || statement.may_cascade(&view)? && view.reaches_triggers(&table.name)?;
         }
         self.set_triggers_handled(fires)
     }
@@ -125,26 +124,34 @@ impl Executor<'_> {
         self.firing.pending.take().map_or(Ok(()), |event| self.fire(&event, Timing::After).map(drop))
     }
 
+    /// The program of the trigger at this position among those of its table, from the newest.
+    fn program(&mut self, table: &Table, position: usize, trigger: &Arc<Trigger>) -> Result<Rc<Program>, SqlError> {
+        if let Some(known) = self.firing.programs.get(&(table.id, position)) {
+            return Ok(known.clone());
+        }
+        let program = Program::new(table, trigger, self)?;
+        Ok(self.firing.programs.entry((table.id, position)).or_insert(Rc::new(program)).clone())
+    }
+
+    /// Whether the table has a trigger for this event and timing, whatever its columns and condition.
+    pub(crate) fn has_trigger(&mut self, table: &Table, event: TriggerEvent, timing: Timing) -> Result<bool, SqlError> {
+        for (position, trigger) in table.triggers().rev().enumerate().filter(|(_, trigger)| trigger.event == event) {
+            if self.program(table, position, trigger)?.parsed.timing == timing {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Runs triggers, the newest first. False after `RAISE(IGNORE)`.
     pub(super) fn fire(&mut self, event: &Rc<RowEvent>, timing: Timing) -> Result<bool, SqlError> {
         let (table, kind) = (&event.table, TriggerEvent::of(event.old.is_some(), event.new.is_some()));
         for (position, trigger) in table.triggers().rev().enumerate().filter(|(_, trigger)| trigger.event == kind) {
-            let (cancellation, budget) = (self.cancellation, self.env.budget.clone());
-            let program = match self.firing.programs.get(&(table.id, position)) {
-                Some(known) => known.clone(),
-                None => {
-                    let mut program =
-                        supervise(trigger.sql.len(), cancellation, &budget, || Program::new(table, trigger, self))?;
-                    program.steps = self.check_tables(&program).and(program.steps);
-                    self.firing.programs.entry((table.id, position)).or_insert(Rc::new(program)).clone()
-                }
-            };
+            let program = self.program(table, position, trigger)?;
             let is_set = |column: &String| event.columns.iter().any(|set| alike(set, column));
             let is_running = self.firing.stack.iter().any(|(running, _)| Rc::ptr_eq(running, &program));
-            if program.timing != timing
-                || is_running
-                || !program.columns.is_empty() && !program.columns.iter().any(is_set)
-            {
+            let columns = &program.parsed.columns;
+            if program.parsed.timing != timing || is_running || !columns.is_empty() && !columns.iter().any(is_set) {
                 continue;
             }
             match self.run_program(&program, event) {
@@ -185,13 +192,13 @@ impl Executor<'_> {
         if self.firing.stack.len() == MAX_DEPTH {
             return Err(bad("too many levels of trigger recursion").into());
         }
-        let (steps, restore_last) = (program.steps.as_ref().map_err(Failure::clone)?, self.last.checkpoint());
+        let (steps, restore_last) = (program.parsed.steps.as_ref().map_err(Failure::clone)?, self.last.checkpoint());
         let outer = (self.session.clone(), replace(&mut self.env, program.env.clone()), self.firing.on_clash);
         let (was_privileged, answer_bytes) = (self.draft.set_privileged(true), self.answers.bytes());
         let is_trusted = self.firing.is_clash_trusted;
         self.firing.stack.push((program.clone(), event.clone()));
         let result = supervise(program.trigger.sql.len(), self.cancellation, &program.env.budget, || {
-            steps.iter().try_fold(true, |goes_on, step| {
+            steps.iter().zip(&program.sessions).try_fold(true, |goes_on, step| {
                 Ok::<_, SqlError>(goes_on && self.run_step(program, step, event, is_trusted)?)
             })
         });
@@ -216,11 +223,11 @@ impl Executor<'_> {
     fn run_step(
         &mut self,
         program: &Program,
-        step: &Step,
+        (step, session): (&Step, &OnceCell<Rc<Session>>),
         event: &RowEvent,
         is_clash_trusted: bool,
     ) -> Result<bool, SqlError> {
-        if let Some(shared) = self.shared_connection(program, step) {
+        if let Some(shared) = self.shared_connection(program, session.get()) {
             self.firing.has_shared_connection = true;
             self.env = shared.env.clone();
             // Warnings stay with their trigger, whose tables decide who may see them.
@@ -231,12 +238,12 @@ impl Executor<'_> {
             self.env = program.env.clone();
             return result;
         }
-        let session = match step.session.get() {
+        let session = match session.get() {
             Some(session) => session,
             None => {
                 let key = PoolKey::new(&step.text, Purpose::Trigger, self.env.parameters);
-                let session = open(self.draft, self.cancellation, &self.env, key)?;
-                step.session.get_or_init(|| session)
+                let opened = open(self.draft, self.cancellation, &self.env, key)?;
+                session.get_or_init(|| opened)
             }
         };
         self.run_step_in(session, step, event, is_clash_trusted)

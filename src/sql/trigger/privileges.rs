@@ -48,14 +48,11 @@ fn check_builtins(view: &View, trigger: &Trigger) -> Result<(), Failure> {
 
 impl Executor<'_> {
     /// Refuses a trigger whose table is missing. A temporary one cannot stand in for it.
-    pub(super) fn check_tables(&self, program: &Program) -> Result<(), Failure> {
+    pub(super) fn check_tables(&self, trigger: &Trigger) -> Result<(), Failure> {
         let view = self.draft.view();
-        check_builtins(&view, &program.trigger)?;
-        let missing = program
-            .trigger
-            .tables
-            .iter()
-            .find(|name| view.named_ignoring_case(name).iter().all(|table| table.is_temporary()));
+        check_builtins(&view, trigger)?;
+        let missing =
+            trigger.tables.iter().find(|name| view.named_ignoring_case(name).iter().all(|table| table.is_temporary()));
         missing.map_or(Ok(()), |table| Err(Refusal::from(Reason::TableNotFound { table: table.clone() }).into()))
     }
 

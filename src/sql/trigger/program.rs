@@ -12,10 +12,11 @@ use sqlite3_parser::dialect::TokenType::*;
 
 use super::row_names::{is_qualifier, table_columns};
 use crate::errors::{SqlError, rowid_hint};
+use crate::limits::supervise;
 use crate::parse::{Statement, cut};
-use crate::query::{Environment, Session, Shared};
+use crate::query::{Environment, SchemaMemo, Session, Shared};
 use crate::text::tree::{Arena, Tree};
-use crate::text::{INPUT, TextCache, Timing, Tokens, TriggerParts, words};
+use crate::text::{Analysis, INPUT, SqlText, Timing, Tokens, TriggerParts, words};
 use crate::transaction::Executor;
 use crate::values::value::text_of;
 use crate::values::{COLLATE, ParameterFlags, RowParameter, value};
@@ -24,8 +25,6 @@ use ddb_model::{Code, ColumnType, Failure, Reason, Refusal, Table, Trigger, Trig
 const RAISE: &str = "_ddb_raise";
 /// The most characters of its message, which may be stored as an answer.
 const MAX_MESSAGE_CHARS: usize = 2_000;
-
-static PARSED: TextCache<Statement> = TextCache::new();
 
 impl fmt::Display for RowParameter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -64,35 +63,60 @@ pub(super) fn with_row_names(message: &str, table: &Table) -> String {
 /// A trigger within one request.
 pub(super) struct Program {
     pub(super) trigger: Arc<Trigger>,
+    pub(super) parsed: Arc<ParsedTrigger>,
+    pub(super) env: Arc<Environment>,
+    /// For each step, the connection in which it stays prepared.
+    pub(super) sessions: Vec<OnceCell<Rc<Session>>>,
+}
+
+/// What follows from a trigger's text and the schemas.
+pub(super) struct ParsedTrigger {
+    table_id: u32,
     pub(super) timing: Timing,
     pub(super) columns: Vec<String>,
-    pub(super) env: Arc<Environment>,
+    spelled: Arc<HashSet<String>>,
     /// As in SQLite, a mistake only counts for the writes that reach it.
     pub(super) steps: Result<Vec<Step>, Failure>,
 }
 
-/// A statement of a trigger, with the connection in which it stays prepared.
+/// A statement of a trigger.
 pub(super) struct Step {
     pub(super) text: String,
     pub(super) statement: Arc<Statement>,
     /// Whether it is the query for `WHEN`, without whose row the others do not run.
     pub(super) is_condition: bool,
-    pub(super) session: OnceCell<Rc<Session>>,
 }
 
-impl Program {
-    pub(super) fn new(table: &Table, trigger: &Arc<Trigger>, run: &Executor<'_>) -> Result<Program, SqlError> {
+impl ParsedTrigger {
+    /// That of an earlier request, if the schemas are the same.
+    fn of(table: &Table, trigger: &Trigger, run: &Executor<'_>) -> Result<Arc<ParsedTrigger>, SqlError> {
+        let view = run.draft.view();
+        let empty = || Ok::<_, SqlError>(SchemaMemo::<Arc<ParsedTrigger>>::default());
+        let memo = Analysis::Trigger.of(SqlText::of(&trigger.sql).as_ref(), empty)?;
+        if let Some(parsed) = memo.get(&view).filter(|parsed| parsed.table_id == table.id) {
+            return Ok(parsed);
+        }
+        let parse = || ParsedTrigger::new(table, trigger, run);
+        let mut parsed = supervise(trigger.sql.len(), run.cancellation, &run.env.budget, parse)?;
+        parsed.steps = run.check_tables(trigger).and(parsed.steps);
+        let parsed = Arc::new(parsed);
+        // A failure may be due to the request's limits.
+        if parsed.steps.is_ok() {
+            memo.set(&view, parsed.clone());
+        }
+        Ok(parsed)
+    }
+
+    pub(super) fn new(table: &Table, trigger: &Trigger, run: &Executor<'_>) -> Result<ParsedTrigger, SqlError> {
         let outer = &run.env;
         let tokens = Tokens::new(&trigger.sql, &outer.budget)?;
         let TriggerParts { timing, columns, condition, body, .. } = TriggerParts::parse(&tokens, tokens.indexes())?;
         let step =
             |tokens: &Tokens<'_>, tree: &Tree<'_>, columns: &HashSet<usize>, is_condition| -> Result<Step, Failure> {
                 let text = substitute(tokens, tree, table, trigger.event, columns)?;
-                let statement = match PARSED.get(&text) {
-                    Some(known) => known,
-                    None => PARSED.insert(&text, cut(&Tokens::new(&text, &outer.budget)?, 1)?),
-                };
-                Ok(Step { text, statement, is_condition, session: OnceCell::new() })
+                let parse = || cut(&Tokens::new(&text, &outer.budget)?, 1);
+                let statement = Analysis::TriggerStep.of(SqlText::of(&text).as_ref(), parse)?;
+                Ok(Step { text, statement, is_condition })
             };
         let view = run.draft.view();
         let mut steps = Vec::new();
@@ -108,8 +132,17 @@ impl Program {
             let columns = table_columns(&tokens, &tree, table, &view, (run.cancellation, &outer.budget))?;
             steps.push(step(&tokens, &tree, &columns, is_condition));
         }
+        let spelled = Arc::new(words::spelled(&trigger.sql, &mut outer.budget.empty())?);
+        Ok(ParsedTrigger { table_id: table.id, timing, columns, spelled, steps: steps.into_iter().collect() })
+    }
+}
+
+impl Program {
+    pub(super) fn new(table: &Table, trigger: &Arc<Trigger>, run: &Executor<'_>) -> Result<Program, SqlError> {
+        let outer = &run.env;
+        let parsed = ParsedTrigger::of(table, trigger, run)?;
         let env = Arc::new(Environment {
-            spelled: Arc::new(words::spelled(&trigger.sql, &mut outer.budget.empty())?),
+            spelled: parsed.spelled.clone(),
             reads: outer.reads.clone(),
             now_ms: outer.now_ms,
             // Any value of a row may be a pattern.
@@ -121,7 +154,8 @@ impl Program {
             allows_quoted_text: table.is_exact() || outer.allows_quoted_text,
             ..Environment::default()
         });
-        Ok(Program { trigger: trigger.clone(), timing, columns, env, steps: steps.into_iter().collect() })
+        let sessions = parsed.steps.iter().flatten().map(|_| OnceCell::new()).collect();
+        Ok(Program { trigger: trigger.clone(), parsed, env, sessions })
     }
 }
 

@@ -17,7 +17,7 @@ use crate::plan::VtabColumn;
 use crate::text::Timing;
 use crate::transaction::Executor;
 use crate::values::value::text_of;
-use ddb_model::{Action, Cell, Failure, Ids, MAX_SCRIPT_ROWS, Reason, Row, RowKey, Table, Value, Write};
+use ddb_model::{Action, Cell, Failure, Ids, MAX_SCRIPT_ROWS, Reason, Row, RowKey, Table, TriggerEvent, Value, Write};
 use ddb_store::ParentChange;
 
 /// The most actions that run within each other, as in SQLite.
@@ -38,9 +38,9 @@ impl Executor<'_> {
         Ok(self.draft.handles_triggers() && (table.has_triggers() || self.draft.is_referenced(table)?))
     }
 
-    pub(super) fn read_row(&self, table: &Table, row_id: &str) -> Result<Option<Row>, SqlError> {
+    pub(super) fn read_row(&mut self, table: &Table, row_id: &str) -> Result<Option<Row>, SqlError> {
         self.note(table, row_id, false);
-        Ok(self.draft.view().row(table, &RowKey::new(table, row_id).map_err(Failure::from)?)?)
+        Ok(self.draft.row(table, &RowKey::new(table, row_id).map_err(Failure::from)?)?)
     }
 
     /// Runs the BEFORE triggers of a new row; false if it is ignored. As in SQLite, a number that is still open is -1.
@@ -63,7 +63,8 @@ impl Executor<'_> {
     /// Notes an inserted row for `fire_after`.
     pub(crate) fn after_insert(&mut self, table: &Arc<Table>, row_id: &str) -> Result<(), SqlError> {
         if table.has_triggers() {
-            self.firing.pending = Some(self.insertion(table, self.read_row(table, row_id)?));
+            let new = self.read_row(table, row_id)?;
+            self.firing.pending = Some(self.insertion(table, new));
         }
         Ok(())
     }
@@ -84,20 +85,17 @@ impl Executor<'_> {
         if table.has_triggers() {
             let RowUpdate { row_id, new_id, cells } = &update;
             let Some(old) = self.read_row(table, row_id)? else { return Ok(None) };
-            let new = preview(table, new_id.as_ref().unwrap_or(row_id), old.values.clone(), cells.clone())?;
+            let fires_before = self.has_trigger(table, TriggerEvent::Update, Timing::Before)?;
+            let new = || preview(table, new_id.as_ref().unwrap_or(row_id), old.values.clone(), cells.clone());
+            let new = fires_before.then(new).transpose()?;
             let columns = cells
                 .iter()
                 .map(|(name, _)| name.clone())
                 .chain(new_id.iter().map(|_| VtabColumn::RowId.name(table).into()))
                 .collect();
-            let event = event.insert(Rc::new(RowEvent {
-                table: table.clone(),
-                old: Some(old),
-                new: Some(new),
-                columns,
-                on_clash,
-            }));
-            if !self.fire(event, Timing::Before)? || self.read_row(table, row_id)?.is_none() {
+            let event =
+                event.insert(Rc::new(RowEvent { table: table.clone(), old: Some(old), new, columns, on_clash }));
+            if fires_before && (!self.fire(event, Timing::Before)? || self.read_row(table, row_id)?.is_none()) {
                 return Ok(None);
             }
         }
@@ -121,8 +119,8 @@ impl Executor<'_> {
             return Ok(false);
         }
         match self.try_write(table, write)? {
-            Some(refusal) if matches!(refusal.reason(), Reason::DeletedNotFound { .. }) => return Ok(false),
-            Some(refusal) => return Err(self.refused(&refusal)),
+            Some((refusal, _)) if matches!(refusal.reason(), Reason::DeletedNotFound { .. }) => return Ok(false),
+            Some((refusal, _)) => return Err(self.refused(&refusal)),
             None => self.run_actions()?,
         }
         self.firing.pending = event;

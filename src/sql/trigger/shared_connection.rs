@@ -5,15 +5,15 @@
 use std::collections::HashSet;
 use std::rc::Rc;
 
-use super::program::{Program, Step};
+use super::program::Program;
 use crate::full_text::kept_changes;
 use crate::query::Session;
 use crate::transaction::Executor;
 
 impl Executor<'_> {
-    /// The connection of another step, if this one has searched before, and means the same there.
-    pub(super) fn shared_connection(&self, program: &Program, step: &Step) -> Option<Rc<Session>> {
-        let own = step.session.get().filter(|own| !own.connection.attachments.is_empty())?;
+    /// The connection of another step, if the one with the connection `own` has searched before, and means the same there.
+    pub(super) fn shared_connection(&self, program: &Program, own: Option<&Rc<Session>>) -> Option<Rc<Session>> {
+        let own = own.filter(|own| !own.connection.attachments.is_empty())?;
         kept_changes::owner().filter(|other| {
             !Rc::ptr_eq(own, other)
                 && other.env.is_trigger

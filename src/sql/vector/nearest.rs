@@ -122,6 +122,6 @@ fn scan(
         rows += 1;
         visit(&cursor)?;
     }
-    ReadPlan::default().note(&gate.scans, table, rows);
+    gate.scans.note(table, &Arc::new(ReadPlan::default()), rows);
     Ok(())
 }

@@ -87,7 +87,7 @@ impl Drop for Cursor {
         self.note_reads();
         // Without a plan it was never used.
         if self.plan.is_some() {
-            self.current.note(&self.source.gate.scans, &self.source.table, self.examined);
+            self.source.gate.scans.note(&self.source.table, &self.current, self.examined);
         }
     }
 }
@@ -398,7 +398,7 @@ unsafe impl VTabCursor for Cursor {
             if let Some((_, plan)) =
                 self.plan.as_ref().filter(|(_, plan)| plan.bounds.is_empty() && plan.alternatives.is_empty())
             {
-                plan.note(&self.source.gate.scans, &self.source.table, 0);
+                self.source.gate.scans.note(&self.source.table, plan, 0);
             }
         }
 

@@ -7,17 +7,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ddb_model::{
-    Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange, Refusal, RowKey, Table, Write, WriteCost, WriteLimits,
+    Answer, Effect, Failure, IdempotencyKey, KeyMode, KeyRange, Refusal, Row, RowKey, Table, Write, WriteCost,
+    WriteLimits,
 };
 
 use crate::StoreError;
 use crate::engine::{FileCursors, Snapshot};
-use crate::read::{View, bounds};
+use crate::read::{View, bounds, decode_row};
 use crate::tables::limits::MAX_TABLES;
 use crate::tables::{
-    ApplyError, Batch, Catalog, ExistingKeyCache, Finished, KeyWorkMark, RaftMetadata, WriteExecutor, apply_write,
-    fills_batch, idempotency, keys,
+    ApplyError, Batch, Catalog, ExistingKeyCache, Finished, KeyWorkMark, RaftMetadata, RowBuffers, WriteExecutor,
+    apply_write, fills_batch, idempotency, keys,
 };
+
+/// About the changes of a batch besides its rows: index entries and counters.
+const OTHER_CHANGES: usize = 6;
 
 /// A private copy of the tables.
 pub struct Draft {
@@ -26,6 +30,7 @@ pub struct Draft {
     known: ExistingKeyCache,
     /// They are kept to the end of a statement.
     cursors: FileCursors,
+    buffers: RowBuffers,
     /// The view that the draft started from.
     before: View,
     /// Whether a trigger is working on it, which needs no rights.
@@ -58,6 +63,7 @@ impl Draft {
             catalog,
             known: ExistingKeyCache::default(),
             cursors: FileCursors::default(),
+            buffers: RowBuffers::default(),
             before: view.clone(),
             is_privileged: false,
         })
@@ -89,6 +95,7 @@ impl Draft {
     /// since, which may have rewritten the deferred checks, it does nothing and returns false.
     pub fn roll_back(&mut self, mark: &DraftMark) -> Result<bool, StoreError> {
         self.cursors = FileCursors::default();
+        self.buffers = RowBuffers::default();
         if !self.snapshot.schemas.ptr_eq(&mark.snapshot.schemas) {
             return Ok(false);
         }
@@ -233,7 +240,8 @@ impl Draft {
         if snapshot.schemas.size() >= MAX_TABLES && !snapshot.schemas.contains_key(table) {
             snapshot.schemas.keys().try_for_each(|name| self.catalog.load_table(&snapshot, name))?;
         }
-        let mut batch = Batch::new(&snapshot, &mut self.known, writes.len());
+        let mut batch = Batch::new(&snapshot, &mut self.known, writes.len() + OTHER_CHANGES);
+        batch.buffers = std::mem::take(&mut self.buffers);
         batch.cursors = std::mem::take(&mut self.cursors).into();
         self.catalog.key_work.delegated.clear();
         let mut effects = Vec::with_capacity(writes.len());
@@ -244,6 +252,7 @@ impl Draft {
         }
         let Finished { tip, schemas, summary } = self.catalog.finish(&mut batch, RaftMetadata::default())?;
         self.cursors = batch.cursors.take();
+        self.buffers = std::mem::take(&mut batch.buffers);
         // Of the counters a draft only needs the id of the next table, and each version takes memory.
         let counters = schemas.ptr_eq(&snapshot.schemas).then(keys::counters);
         let changes = batch.into_changes();
@@ -254,6 +263,21 @@ impl Draft {
         self.snapshot =
             Arc::new(Snapshot { draft, tip: Arc::new(tip), schemas, summary, ..Snapshot::clone(&snapshot) });
         Ok(effects)
+    }
+
+    /// As `View::row`, but quicker for a row near the last one that was read or written.
+    pub fn row(&mut self, table: &Table, key: &RowKey) -> Result<Option<Row>, StoreError> {
+        let (snapshot, place) = (&self.snapshot, keys::row(table.id, key));
+        let decode = |record: &[u8]| decode_row(snapshot.file(), table, key, record);
+        let in_memory = snapshot.look_in_memory(snapshot.hash(&place), &place, decode);
+        in_memory.unwrap_or_else(|| self.cursors.look(&snapshot.base, &place, decode))
+    }
+
+    /// Whether it has written or deleted a row, also by an action.
+    pub fn has_changed(&self, table: &Table, key: &RowKey) -> bool {
+        let place = keys::row(table.id, key);
+        let hash = self.snapshot.hash(&place);
+        self.snapshot.draft.as_ref().is_some_and(|(changes, seq)| changes.look(hash, &place, *seq, |_| ()).is_some())
     }
 
     /// The id that the next row of a table with integer ids will get.
@@ -280,6 +304,7 @@ impl Draft {
     /// The store's file cannot be read, or is damaged. The inner refusal: a key does not hold.
     pub fn check_keys(&mut self, is_end: bool) -> Result<Result<(), Refusal>, StoreError> {
         self.cursors = FileCursors::default();
+        self.buffers = RowBuffers::default();
         self.inspect(|executor| executor.check_keys(is_end))
     }
 

@@ -31,5 +31,5 @@ pub use shard_view::{decode_schema, encode_schema};
 pub use table_names::{AllSchemas, VisibleSchemas};
 pub use view::{Build, Digest, Scan, TableSize, View};
 
-pub(crate) use view::bounds;
+pub(crate) use view::{bounds, decode_row};
 pub(crate) use viewer::WithheldTable;

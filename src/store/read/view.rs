@@ -455,7 +455,7 @@ impl Iterator for Scan {
     }
 }
 
-pub(super) fn decode_row(file: &str, table: &Table, key: &RowKey, record: &[u8]) -> Result<Row, StoreError> {
+pub(crate) fn decode_row(file: &str, table: &Table, key: &RowKey, record: &[u8]) -> Result<Row, StoreError> {
     RowRecord::read(file, table, record).map(|record| record.into_row(table, key))
 }
 

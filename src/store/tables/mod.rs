@@ -48,5 +48,5 @@ pub(crate) use indexes::{CoveringScan, ReverseIndexScan, holder_value, row_of};
 pub(crate) use records::{
     CommitState, Progress, RowRecord, decode, decode_table, digest_if_later, encode, encode_table, row_revision,
 };
-pub(crate) use rows::{KeyWorkMark, Links, fills_batch};
+pub(crate) use rows::{KeyWorkMark, Links, RowBuffers, fills_batch};
 pub(crate) use scripts::PreparedCommit;

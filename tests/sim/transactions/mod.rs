@@ -8,6 +8,7 @@ pub(crate) mod hand_on;
 pub(crate) mod leader_level;
 mod locks;
 mod migrations;
+pub(crate) mod plans;
 pub(crate) mod preparations;
 pub(crate) mod random;
 pub(crate) mod read_paths;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::pin::pin;
+use std::sync::Arc;
 
 use futures::future::join;
 use tokio::time::Instant;
@@ -166,8 +167,12 @@ impl Turn<'_> {
         work: &Work,
     ) -> Result<(BTreeSet<String>, VisibleSchemas), Failure> {
         let view = self.view()?;
-        let mut tables = self.session.tables_to_lock(&view, references, work)?;
-        tables.retain(|name| !self.open.tables.contains(name));
+        let find = || self.session.tables_to_lock(&view, references, work);
+        let all = match references.depend_on_parameters() || self.session.requester.trial.is_some() {
+            true => Arc::new(find()?),
+            false => work.tables_to_lock(&view, find)?,
+        };
+        let tables: BTreeSet<String> = all.difference(&self.open.tables).cloned().collect();
         if tables.len() + self.open.tables.len() > MAX_TABLES {
             return Err(Failure::new(Code::TooLarge, format!("a transaction can name at most {MAX_TABLES} tables")));
         }

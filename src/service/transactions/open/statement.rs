@@ -216,7 +216,7 @@ impl Turn<'_> {
         let text = text.filter(|text| may_be_quick && behaviors.get(*text) != Some(Behavior::Slow))?;
         behaviors.run_inline(text, |cancellation| {
             let output = self.open.draft.as_mut()?.execute(work, (now_ms, time_uuids(now_ms)), cancellation).ok()?;
-            self.session.trace.record_scans(&cancellation.scans());
+            self.session.trace.record_scans(cancellation);
             Some(output)
         })
     }

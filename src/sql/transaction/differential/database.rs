@@ -80,7 +80,7 @@ impl Sink for Collector {
         self.is_driver.then(super::exact::driver_context)
     }
 
-    fn columns(&mut self, _: Vec<SqlColumn>) -> bool {
+    fn columns(&mut self, _: &[SqlColumn]) -> bool {
         true
     }
 

@@ -103,7 +103,12 @@ fn compare(generator: &mut Generator, ours: &Tables, sqlite: &Connection) -> Res
     generator.parameters.retain(|(name, _)| text.contains(name));
     let parameters = &generator.parameters;
     let differ = |what: String| Err(format!("{text}\n{parameters:?}\n{what}"));
-    let actual = ours.run_with(&text, SqlParams::Named(parameters.clone()));
+    let run = || ours.run_with(&text, SqlParams::Named(parameters.clone()));
+    // Half of the statements have a plan from earlier runs. The pool may only keep that of a repeated text.
+    if text.len().is_multiple_of(2) {
+        drop([run(), run()]);
+    }
+    let actual = run();
     if is_damaged && sqlite.prepare(&text).is_ok() {
         return match actual {
             Err(failure) if failure.message.contains("syntax") => differ(failure.message),

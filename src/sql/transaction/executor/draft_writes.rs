@@ -56,29 +56,32 @@ impl Executor<'_> {
         if is_refused { Ok(Some(write)) } else { self.steps.push_rows(&table.name, write).map(|()| None) }
     }
 
-    /// Applies writes to rows of one table; returns the effect or refusal of each.
-    pub(crate) fn write(
-        &mut self,
-        table: &Table,
-        writes: Vec<Write>,
-    ) -> Result<Vec<Result<Effect, Refusal>>, SqlError> {
-        self.admit_rows(table, &writes)?;
-        let mut effects = self.apply(&table.name, &writes)?;
-        for (write, effect) in writes.into_iter().zip(&mut effects) {
-            match effect {
-                Ok(_) => self.steps.push_rows(&table.name, write)?,
-                // Statements have no operations that a message could name.
-                Err(refusal) => *refusal = refusal.reason().clone().into(),
-            }
+    /// Applies a write to one row. If it is refused, it is returned after its refusal.
+    pub(crate) fn try_write(&mut self, table: &Table, write: Write) -> Result<Option<(Refusal, Write)>, SqlError> {
+        let writes = std::slice::from_ref(&write);
+        self.admit_rows(table, writes)?;
+        match self.apply(&table.name, writes)?.pop() {
+            Some(Err(refusal)) => Ok(Some((without_part(&refusal), write))),
+            _ => self.steps.push_rows(&table.name, write).map(|()| None),
         }
-        Ok(effects)
     }
 
-    /// As `write`, for writes that must all succeed.
+    /// Applies writes to rows of one table, which must all succeed.
     pub(crate) fn write_all(&mut self, table: &Table, writes: Vec<Write>) -> Result<(), SqlError> {
-        match self.write(table, writes)?.into_iter().find_map(Result::err) {
-            Some(refusal) => Err(self.refused(&refusal)),
-            None => Ok(()),
+        self.admit_rows(table, &writes)?;
+        let effects = self.apply(&table.name, &writes)?;
+        let mut first_refusal = None;
+        for (write, effect) in writes.into_iter().zip(effects) {
+            match effect {
+                Ok(_) => self.steps.push_rows(&table.name, write)?,
+                Err(refusal) => _ = first_refusal.get_or_insert(refusal),
+            }
         }
+        first_refusal.map_or(Ok(()), |refusal| Err(self.refused(&without_part(&refusal))))
     }
+}
+
+/// Statements have no operations that a message could name.
+fn without_part(refusal: &Refusal) -> Refusal {
+    refusal.reason().clone().into()
 }
