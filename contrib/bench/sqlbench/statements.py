@@ -2,6 +2,7 @@
 
 Each statement is a request of a driver; those of the cases insert_* go to /v1/sql, which every release has.
 The cases django_* end with the number of tables that refer to theirs.
+The cases tables_* send a new text for each table.
 Times include the fixed cost of a request, which the case empty shows. The targets are against release 0.4.
 Exits with 1 if a statement fails or the builds' rows differ. Missed targets are only reported.
 """
@@ -10,9 +11,10 @@ import sqlite3
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
-from . import command, django_posts
+from . import command, django_posts, many_tables
 from .driver import Driver
 from .engines import EMPTY_REQUEST, open_engines
 from .generate import insert
@@ -24,7 +26,7 @@ FIELDS = ["title", "slug", "locale", "status", "meta_title", "meta_description",
 BLOCKS = [f"pages_blocks_{name}" for name in ("hero", "content", "media", "quote", "form", "archive")]
 
 
-def populate(database: sqlite3.Connection) -> None:
+def populate(tables: int, database: sqlite3.Connection) -> None:
     """A content management system: each page has one block of each kind, and each block one link."""
     fields = ", ".join(f"{field} TEXT" for field in FIELDS)
     for table in ["pages", *BLOCKS, "links"]:
@@ -33,7 +35,14 @@ def populate(database: sqlite3.Connection) -> None:
         insert(database, table, PAGES, lambda n: (n, 1, *(f"{field} {n}" for field in FIELDS)))
     for table in "small", "generated_ids", "given_ids":
         database.execute(f"CREATE TABLE {table} (id INTEGER PRIMARY KEY, page INT, note TEXT)")
+    database.execute("CREATE TABLE stamped (id INTEGER PRIMARY KEY, note TEXT, edits INT)")
+    insert(database, "stamped", PAGES, lambda _: ("note", 0))
+    database.execute(
+        """CREATE TRIGGER stamp AFTER UPDATE OF note ON stamped
+           BEGIN UPDATE stamped SET edits = OLD.edits + 1 WHERE id = NEW.id; END"""
+    )
     django_posts.populate(database)
+    many_tables.populate(tables, database)
 
 
 def relation(table: str, parent: str, *nested: str) -> str:
@@ -83,6 +92,16 @@ def insert_generated(_: int) -> list[Query]:
     return [Query("insert", "INSERT INTO generated_ids (page, note) VALUES (?, ?)", (7, "note"), write=True)]
 
 
+def upsert(n: int) -> list[Query]:
+    on_conflict = "ON CONFLICT (id) DO UPDATE SET title = excluded.title, slug = excluded.slug"
+    sql = f"INSERT INTO links (id, title, slug) VALUES (?, ?, ?) {on_conflict}"
+    return [Query("upsert", sql, (1 + n % PAGES, f"title {n}", f"slug-{n}"))]
+
+
+def update_with_trigger(n: int) -> list[Query]:
+    return [Query("update", "UPDATE stamped SET note = ? WHERE id = ?", (f"note {n}", 1 + n % PAGES))]
+
+
 CASES = [
     Case("empty", lambda _: [EMPTY_REQUEST], 300),
     Case("nested", nested_select, 50, 0.3),
@@ -96,6 +115,8 @@ CASES = [
     Case("growing_table", grow, SMALL_TABLE_ROWS),
     Case("insert_generated_id", insert_generated, 300),
     Case("insert_given_id", insert_given, 300),
+    Case("upsert", upsert, 300),
+    Case("update_with_trigger", update_with_trigger, 300),
     *django_posts.cases(),
 ]
 
@@ -105,16 +126,18 @@ def main() -> None:
     add = parser.add_argument
     add("before", type=command.program, help="the program to compare it with")
     add("--only", default="", metavar="TEXT", help="run the cases whose names contain this")
-    add("--exact", action="store_true", help="give the first program exact tables instead of ddb's")
+    add("--exact", action="store_true", help="use exact tables instead of ddb's")
     add("--rounds", type=command.count, default=7, help="turns per case (default: 7)")
+    add("--tables", type=command.count, default=100, help="the tables of the cases tables_* (default: 100)")
     args = parser.parse_args()
-    if not (cases := [case for case in CASES if args.only in case.name]):
+    if not (cases := [case for case in [*CASES, *many_tables.cases(args.tables)] if args.only in case.name]):
         parser.error(f"no case matches '{args.only}'")
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        fill = partial(populate, args.tables)
         nodes = [
-            stack.enter_context(open_engines(Dataset(name, populate), binary, directory, 10, is_exact))[0]
-            for name, binary, is_exact in [("now", args.ddb, args.exact), ("before", args.before, False)]
+            stack.enter_context(open_engines(Dataset(name, fill), binary, directory, 10, args.exact))[0]
+            for name, binary in [("now", args.ddb), ("before", args.before)]
         ]
         print_header("Median CPU milliseconds", "now", "before")
         for case in cases:

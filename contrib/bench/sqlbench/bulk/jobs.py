@@ -5,11 +5,28 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from .orders import COLUMNS, CUSTOMERS, TABLES, literals, order, orders_indexes, orders_table, pieces
+from .orders import (
+    AUDIT_COLUMNS,
+    COLUMNS,
+    CUSTOMERS,
+    ORDER_TABLES,
+    TABLES,
+    literals,
+    order,
+    orders_indexes,
+    orders_table,
+    pieces,
+)
 from .system import System
 
 # The jobs that are one large SQL transaction, and change rows.
 TRANSACTIONS = ("insert-select", "values", "executemany", "backfill", "update-indexed", "rebuild", "delete-cascade")
+
+# What the trigger runs for each updated row.
+AUDIT = (
+    f"INSERT INTO audit ({COLUMNS})"
+    " VALUES (NEW.id, NEW.customer, NEW.code, OLD.status, NEW.cents - OLD.cents, NEW.placed, 'changed')"
+)
 
 
 @dataclass(frozen=True)
@@ -42,13 +59,18 @@ def make_jobs(count: int, folder: Path) -> list[Job]:
     copy = f"SELECT {COLUMNS} FROM orders"
     rebuild = [orders_table("rebuilt"), f"INSERT INTO rebuilt {copy}", "DROP TABLE orders"]
     rebuild += ["ALTER TABLE rebuilt RENAME TO orders", *orders_indexes("orders")]
+    on_conflict = " ON CONFLICT (id) DO UPDATE SET status = 'synced', cents = loaded.cents + excluded.cents"
+    upserts = [insert + ", ".join(map(literals, batch)) + on_conflict for batch in pieces(rows[count // 2 :], 500)]
+    audited = sql(f"UPDATE loaded SET cents = cents + 1 WHERE id <= {count // 2}")
     cascade = sql(f"DELETE FROM customers WHERE id <= {CUSTOMERS // 2}")
-    drop_others = sql("DROP TABLE copied", "DROP TABLE loaded")
+    drop_others = sql("DROP TABLE copied", "DROP TABLE loaded", "DROP TABLE audit")
     return [
         Job("import", count, "orders", lambda system: system.import_csv("orders", path)),
         Job("insert-select", count, "copied", sql(f"INSERT INTO copied {copy}")),
         Job("values", len(listed), "loaded", sql(*values)),
         Job("executemany", len(single), "loaded", lambda system: system.insert_each("loaded", single)),
+        Job("upsert", count - count // 2, "loaded", sql(*upserts)),
+        Job("trigger", count // 2, "audit", audited, lambda system: system.create_trigger("loaded", AUDIT)),
         Job("backfill", count, "orders", sql("UPDATE orders SET cents = cents + 1, status = 'checked'")),
         Job("update-indexed", count, "copied", sql("UPDATE copied SET code = 'x' || code")),
         Job("create-index", count, "orders", sql("CREATE INDEX orders_placed ON orders (placed)")),
@@ -64,7 +86,8 @@ def create_tables(system: System) -> None:
     statements = [f"DROP TABLE IF EXISTS {table}" for table in TABLES]
     statements += ["CREATE TABLE customers (id INTEGER PRIMARY KEY, name TEXT)"]
     statements += [f"INSERT INTO customers VALUES {customers}"]
-    for table in TABLES[:-1]:
+    statements += [f"CREATE TABLE audit ({AUDIT_COLUMNS})"]
+    for table in ORDER_TABLES:
         statements += [orders_table(table), *orders_indexes(table)]
     system.transaction(statements)
     system.checkpoint()

@@ -9,7 +9,9 @@ Item = TypeVar("Item")
 
 CUSTOMERS = 2_000
 COLUMNS = "id, customer, code, status, cents, placed, note"
-TABLES = ("orders", "copied", "loaded", "customers")
+AUDIT_COLUMNS = "id INTEGER PRIMARY KEY, customer INT, code TEXT, status TEXT, cents INT, placed INT, note TEXT"
+ORDER_TABLES = ("orders", "copied", "loaded")
+TABLES = (*ORDER_TABLES, "audit", "customers")
 
 
 def orders_table(name: str) -> str:

@@ -96,6 +96,13 @@ class Postgres(System):
         batches = ["\\;".join(f"EXECUTE put {literals(row)}" for row in batch) for batch in pieces(rows, 1_000)]
         self.transaction([prepare, *batches])
 
+    def create_trigger(self, table: str, statement: str) -> None:
+        function = (
+            f"CREATE FUNCTION changed() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {statement}; RETURN NULL; END $$"
+        )
+        trigger = f"CREATE TRIGGER changed AFTER UPDATE ON {table} FOR EACH ROW EXECUTE FUNCTION changed()"
+        self.transaction([function, trigger])
+
     def import_csv(self, table: str, path: Path) -> None:
         with self.charged():
             run(self.programs / "psql", "-X", self.urls[0], "-c", f"\\copy {table} FROM '{path}' CSV HEADER")

@@ -64,6 +64,10 @@ class System(ABC):
     def usage(self) -> Usage:
         return self.ended + self.running_usage()
 
+    def create_trigger(self, table: str, statement: str) -> None:
+        """Makes a statement run after each update of a row."""
+        self.transaction([f"CREATE TRIGGER changed AFTER UPDATE ON {table} BEGIN {statement}; END"])
+
     @abstractmethod
     def prepare(self) -> None:
         """Gets ready for a job. This is not counted."""
