@@ -11,8 +11,7 @@ use super::print::{Format, Layout, Style, View, escape, plural};
 use super::transaction::Transaction;
 use crate::arguments::{ColorChoice, Explicit, Global, text_file};
 use crate::connect::{
-    ClusterChoice, SavedContext, choose_database, learned_endpoints, local_socket, logins, with_cluster_options,
-    with_database_option,
+    ClusterChoice, SavedContext, choose_database, learned_endpoints, local_socket, logins, with_options,
 };
 use crate::terminal::{Pages, output, painted, style};
 use ddb_client::{Client, Credential, Endpoint, Warnings};
@@ -438,10 +437,10 @@ impl Context {
 }
 
 fn note(text: &str) {
-    output::remark(&format!("{}\n", escape(&with_cluster_options(&with_database_option(text)))));
+    output::remark(&format!("{}\n", escape(&with_options(text))));
 }
 
 /// Prints a warning to stderr.
 pub(crate) fn warn(text: &str) {
-    output::remark(&format!("warning: {}\n", escape(&with_cluster_options(&with_database_option(text)))));
+    output::remark(&format!("warning: {}\n", escape(&with_options(text))));
 }

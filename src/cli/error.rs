@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::json;
 
 use super::print::{Format, escape};
-use crate::connect::{with_cluster_options, with_database_option};
+use crate::connect::with_options;
 use ddb_archive::ArchiveError;
 use ddb_client::{ClientError, Endpoint, FailedAttempt};
 use ddb_config::ConfigError;
@@ -247,7 +247,7 @@ impl CliError {
             out += &format!("  {endpoint}: {}\n", escape(reason));
         }
         if let Some(hint) = self.hint() {
-            out += &format!("hint: {}\n", escape(&with_cluster_options(&hint)));
+            out += &format!("hint: {}\n", escape(&hint));
         }
         out
     }
@@ -293,7 +293,7 @@ impl CliError {
             }
             _ => None,
         };
-        hint.as_deref().map(with_database_option)
+        hint.as_deref().map(with_options)
     }
 
     /// The error as JSON, as in HTTP answers.
@@ -347,7 +347,7 @@ fn json_of(error: &Document) -> String {
 
 fn encoded(failure: &Failure, write: bool) -> String {
     let mut failure = failure.clone();
-    failure.hint = failure.hint.as_deref().map(with_database_option);
+    failure.hint = failure.hint.as_deref().map(with_options);
     String::from_utf8_lossy(&encode_failure(&failure, write)).into_owned()
 }
 

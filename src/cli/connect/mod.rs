@@ -10,6 +10,4 @@ mod suggestions;
 
 pub(crate) use choose_cluster::{ClusterChoice, FAILED_DEMO, parse_endpoints};
 pub(crate) use saved_contexts::{SavedContext, SavedContexts};
-pub(crate) use suggestions::{
-    hints_name_a_database, set_database as name_database_in_hints, with_cluster_options, with_database_option,
-};
+pub(crate) use suggestions::{hints_name_a_database, set_database as name_database_in_hints, with_options};

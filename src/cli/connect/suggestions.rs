@@ -58,22 +58,15 @@ pub(crate) fn hints_name_a_database() -> bool {
     DATABASE.with_borrow(Option::is_some)
 }
 
-/// Adds those options to the commands in a hint, which would otherwise change the default cluster.
-pub(crate) fn with_cluster_options(hint: &str) -> String {
-    insert_options(hint, &OPTIONS.lock(), is_cluster_command)
+/// Adds options to the commands in a hint, which would otherwise act on the default cluster and database.
+pub(crate) fn with_options(hint: &str) -> String {
+    let database = DATABASE.with_borrow(Clone::clone).filter(|_| !hint.contains("--all-databases"));
+    insert_options(hint, &OPTIONS.lock(), &database.map_or(String::new(), |name| format!("--database {name} ")))
 }
 
-/// Adds `--database` to the commands in a hint, which would otherwise act on `default`.
-pub(crate) fn with_database_option(hint: &str) -> String {
-    match DATABASE.with_borrow(Clone::clone).filter(|_| !hint.contains("--all-databases")) {
-        Some(name) => insert_options(hint, &format!("--database {name} "), is_database_command),
-        None => hint.into(),
-    }
-}
-
-/// Inserts options into each command that `needs_them`, by the text before it and its arguments. Text in quotes is the
+/// Inserts the options for the cluster and for the database into each command that needs them. Text in quotes is the
 /// user's data, and stays as it is.
-fn insert_options(hint: &str, options: &str, needs_them: fn(&str, &str) -> bool) -> String {
+fn insert_options(hint: &str, cluster: &str, database: &str) -> String {
     let (mut result, mut copied) = (String::new(), 0);
     let (mut quote, mut previous) = (None, ' ');
     for (at, character) in hint.char_indices() {
@@ -83,11 +76,15 @@ fn insert_options(hint: &str, options: &str, needs_them: fn(&str, &str) -> bool)
             (None, '\'' | '"') if !previous.is_alphanumeric() && previous != '\\' => quote = Some(character),
             (None, _)
                 if matches!(previous, ' ' | '(')
-                    && let Some(arguments) = hint[at..].strip_prefix(PROGRAM)
-                    && needs_them(&hint[..at], arguments) =>
+                    && let Some(arguments) = hint[at..].strip_prefix(PROGRAM) =>
             {
                 result += &hint[copied..at + PROGRAM.len()];
-                result += options;
+                if is_cluster_command(&hint[..at], arguments) {
+                    result += cluster;
+                }
+                if is_database_command(arguments) {
+                    result += database;
+                }
                 copied = at + PROGRAM.len();
             }
             _ => {}
@@ -100,13 +97,13 @@ fn insert_options(hint: &str, options: &str, needs_them: fn(&str, &str) -> bool)
 /// Whether it acts on a database, or the user is told to run it, and it names no node itself.
 fn is_cluster_command(before: &str, arguments: &str) -> bool {
     let continues = before.contains(LEAD) && CONTINUATIONS.iter().any(|word| before.ends_with(word));
-    let names_database = ["--database ", "database undrop "].iter().any(|start| arguments.starts_with(start));
-    let is_suggested = before.ends_with(LEAD) || continues || names_database || is_database_command(before, arguments);
+    let acts_on_database = arguments.starts_with("database undrop ") || is_database_command(arguments);
+    let is_suggested = before.ends_with(LEAD) || continues || acts_on_database;
     is_suggested && !arguments.starts_with("-e ")
 }
 
 /// Whether it is one of the `DATABASE_COMMANDS`. Punctuation after its name shows that it is only mentioned.
-fn is_database_command(_before: &str, arguments: &str) -> bool {
+fn is_database_command(arguments: &str) -> bool {
     let mut rests = DATABASE_COMMANDS.iter().filter_map(|name| arguments.strip_prefix(name));
     rests.any(|rest| rest.is_empty() || rest.starts_with(' '))
 }
@@ -126,7 +123,7 @@ mod tests {
             "ddb user grant sara shop/read, ddb database undrop shop, ddb status, ddb tables",
             "run it outside of ddb txn, or see node-1.ddb backup",
         ] {
-            assert_eq!(insert_options(&wanted.replace("-D ", ""), "-D ", is_database_command), wanted);
+            assert_eq!(insert_options(&wanted.replace("-D ", ""), "", "-D "), wanted);
         }
     }
 
@@ -135,10 +132,16 @@ mod tests {
         for wanted in [
             "first run: ddb -C table move a && ddb -C table move b, then ddb -C status; ddb help says more",
             "did you mean \"run: ddb status\"?",
-            "to bring it back: ddb -C undo 2, or ddb -C --database h undo 2, or ddb -C database undrop h",
+            "to bring it back: ddb -C undo 2, or ddb -C database undrop h",
             "on its machine run: ddb -e node-2 config pull",
         ] {
-            assert_eq!(insert_options(&wanted.replace("-C ", ""), "-C ", is_cluster_command), wanted);
+            assert_eq!(insert_options(&wanted.replace("-C ", ""), "-C ", ""), wanted);
         }
+    }
+
+    #[test]
+    fn a_command_gets_the_cluster_before_the_database() {
+        let hint = insert_options("first run: ddb undo 2, then ddb status", "-C ", "-D ");
+        assert_eq!(hint, "first run: ddb -C -D undo 2, then ddb -C status");
     }
 }
