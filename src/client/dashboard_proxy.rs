@@ -16,11 +16,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use http_body_util::{BodyExt as _, Full};
+use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use hyper::header::{
-    AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, HOST, HeaderName, HeaderValue, ORIGIN, REFERER,
-    TRANSFER_ENCODING, UPGRADE,
+    AUTHORIZATION, CONTENT_LENGTH, COOKIE, HOST, HeaderName, HeaderValue, ORIGIN, REFERER, TRANSFER_ENCODING,
 };
 use hyper::http::request::Parts;
 use hyper::server::conn::http1;
@@ -31,11 +30,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
 use super::{Client, Endpoint, read_only_failure};
+use crate::local_server::{HOP_BY_HOP, MAX_BUFFERED, accept, json_response, remove_hop_by_hop};
 use crate::transport::{Http, OTHER_CLUSTER, is_misdirected};
 use ddb_model::{DATABASE_PREFIX, check_database_name, split_database_path};
-
-/// The largest body that is buffered, so that it can be sent to another node.
-const MAX_BUFFERED: u64 = 1 << 20;
 
 /// How long a node may be silent before the next one is asked as well. The page waits three seconds for its status.
 const SILENCE: Duration = Duration::from_secs(2);
@@ -44,9 +41,8 @@ const SILENCE: Duration = Duration::from_secs(2);
 /// which the login is stored.
 const ENDPOINTS: HeaderName = HeaderName::from_static("ddb-endpoints");
 
-/// Headers that concern one connection or the site of the page, and are not forwarded.
-const OWN: [HeaderName; 9] =
-    [HOST, AUTHORIZATION, COOKIE, ORIGIN, REFERER, CONNECTION, UPGRADE, TRANSFER_ENCODING, CONTENT_LENGTH];
+/// Headers that concern the site of the page, and are not forwarded.
+const OWN: [HeaderName; 5] = [HOST, AUTHORIZATION, COOKIE, ORIGIN, REFERER];
 
 /// The dashboard of a cluster, on a local port.
 pub struct DashboardProxy {
@@ -82,11 +78,7 @@ impl DashboardProxy {
     pub async fn serve(self) {
         let relay = Arc::new(self);
         loop {
-            match relay.listener.accept().await {
-                Ok((stream, _)) => drop(tokio::spawn(relay.clone().connection(stream))),
-                // For example, too many open files, which is usually temporary.
-                Err(_) => tokio::time::sleep(std::time::Duration::from_millis(100)).await,
-            }
+            tokio::spawn(relay.clone().connection(accept(&relay.listener).await));
         }
     }
 
@@ -208,7 +200,8 @@ impl DashboardProxy {
         self.client.first.store(index, Ordering::Relaxed);
         let mut answer = Response::from(answer);
         let headers = answer.headers_mut();
-        OWN.iter().filter(|name| **name != CONTENT_LENGTH).for_each(|name| drop(headers.remove(name)));
+        OWN.iter().for_each(|name| drop(headers.remove(name)));
+        remove_hop_by_hop(headers);
         let given = self.given.iter().filter(|_| self.given.iter().all(|given| given.node() != own.node()));
         let all: Vec<&str> = [own].into_iter().chain(given).map(Endpoint::node).collect();
         if let Ok(all) = HeaderValue::try_from(all.join(",")) {
@@ -234,17 +227,15 @@ fn is_file(path: &str) -> bool {
 
 /// The headers to forward to a node. Those that begin with `sec-` are sent only by browsers.
 fn passed(headers: &HeaderMap) -> HeaderMap {
-    let wanted = |name: &HeaderName| !OWN.contains(name) && !name.as_str().starts_with("sec-");
+    let is_own = |name: &HeaderName| OWN.contains(name) || HOP_BY_HOP.contains(name) || name == CONTENT_LENGTH;
+    let wanted = |name: &HeaderName| !is_own(name) && !name.as_str().starts_with("sec-");
     headers.iter().filter(|(name, _)| wanted(name)).map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
 /// An error in the format of the API.
 fn refusal(status: StatusCode, code: &str, message: &str) -> Response<reqwest::Body> {
     let body = serde_json::json!({"error": {"code": code, "message": message, "retryable": true}}).to_string();
-    let mut response = Response::new(reqwest::Body::wrap(Full::new(Bytes::from(body))));
-    *response.status_mut() = status;
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    response
+    json_response(status, body)
 }
 
 /// Whether a POST certainly changes nothing.

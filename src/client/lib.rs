@@ -11,7 +11,9 @@ mod bulk;
 mod dashboard_proxy;
 mod error;
 mod history;
+mod local_server;
 mod methods;
+mod proxy;
 mod rows;
 mod sql;
 mod transport;
@@ -26,6 +28,8 @@ pub use error::read_only_failure;
 pub use error::{ClientError, FailedAttempt};
 pub use history::{Feed, Watch};
 pub use methods::{Client, Put};
+#[doc(hidden)]
+pub use proxy::Proxy;
 #[doc(hidden)]
 pub use rows::ViewRows;
 pub use rows::{ChangeRows, Pages, Search};

@@ -8,14 +8,16 @@ use std::time::Duration;
 use futures::future::join_all;
 use parking_lot::RwLock;
 use reqwest::Method;
+use tokio::time::Instant;
 
 use super::attempt::{AttemptResult, whole};
 use super::endpoint::Endpoint;
 use super::http::Http;
-use super::identity::{Pinning, await_id, is_serving};
+use super::identity::{ID_PAUSE, ID_WAIT, Pinning, await_id, is_serving};
 use super::request::Request;
+use crate::error::ClientError;
 use crate::methods::{Client, read};
-use ddb_model::NodeStatus;
+use ddb_model::{Code, Failure, NodeStatus};
 
 /// How often a client asks for the members.
 const INTERVAL: Duration = Duration::from_secs(30);
@@ -119,22 +121,37 @@ impl Client {
     async fn identify_for(&self, endpoints: &[Endpoint]) {
         if self.cluster_id().is_none()
             && !endpoints.iter().all(|endpoint| self.is_given(endpoint))
-            && let Some(id) = self.until(self.timeout).ask_id().await
+            && let Ok(Some(id)) = self.until(self.timeout).ask_id().await
         {
             self.http.pinning.pin(id);
         }
     }
 
     /// The cluster id of the first node that answers.
-    async fn ask_id(&self) -> Option<String> {
+    async fn ask_id(&self) -> Result<Option<String>, ClientError> {
         let request = Request::read(Method::GET, "/livez");
         let send = || async { self.begin(&request).await.map(|(response, _)| response) };
-        await_id(send).await.ok()?.map(|(id, _)| id)
+        Ok(await_id(send).await?.map(|(id, _)| id))
+    }
+
+    /// The id of the cluster, and the same client, for which even the given endpoints have to show that id from now on.
+    pub(crate) async fn pinning_all(self) -> Result<(Client, String), ClientError> {
+        loop {
+            match self.ask_id().await? {
+                Some(id) => return Ok((self.clone().pinned(&id, &self.endpoints.all()), id)),
+                // `ask_id` has waited for a part of the time.
+                None if Instant::now() + ID_WAIT < self.deadline => tokio::time::sleep(ID_PAUSE).await,
+                None => {
+                    let hint = "a new cluster forms once all its nodes run; ddb wait --for leader waits for that";
+                    return Err(Failure::new(Code::NoLeader, "the node belongs to no cluster yet").hint(hint).into());
+                }
+            }
+        }
     }
 
     /// Updates the id and the members, and extends the login of `http` to them. `None` if no node told them.
     async fn refresh(&self, http: &Http) -> Option<()> {
-        let id = self.ask_id().await?;
+        let id = self.ask_id().await.ok()??;
         // A recovery changes the id. The client follows its given endpoints only once the old cluster is gone.
         if self.cluster_id().is_some_and(|pinned| pinned != id) {
             let checked = self.verify_endpoints().await;
@@ -143,12 +160,17 @@ impl Client {
             }
         }
         self.http.pinning.pin(id);
-        let (teller, members) = self.ask_members().await?;
-        http.extend_login(&teller, &members);
-        self.http.extend_login(&teller, &members);
-        self.endpoints.learn(members);
+        self.learn_members(Some(http)).await.ok()?;
         self.verify_endpoints().await;
         Some(())
+    }
+
+    /// Updates the members, and extends its own login and that of `other` to them.
+    pub(crate) async fn learn_members(&self, other: Option<&Http>) -> Result<(), ClientError> {
+        let (teller, members) = self.ask_members().await?;
+        other.into_iter().chain([&self.http]).for_each(|http| http.extend_login(&teller, &members));
+        self.endpoints.learn(members);
+        Ok(())
     }
 
     /// Whether this client learns the members of its cluster.
@@ -178,7 +200,7 @@ impl Client {
 
     /// A client for each member of the cluster, with its address; none if no node names them.
     pub async fn of_each_member(&self) -> Vec<(Endpoint, Client)> {
-        let Some((teller, mut all)) = self.ask_members().await else { return Vec::new() };
+        let Ok((teller, mut all)) = self.ask_members().await else { return Vec::new() };
         all.extend(self.status().await.iter().flat_map(|status| self.members(&teller, &status.other_nodes)));
         self.identify_for(&all).await;
         self.http.extend_login(&teller, &all);
@@ -190,12 +212,14 @@ impl Client {
     }
 
     /// The members of the cluster, and the node that named them.
-    async fn ask_members(&self) -> Option<(Endpoint, Vec<Endpoint>)> {
+    async fn ask_members(&self) -> Result<(Endpoint, Vec<Endpoint>), ClientError> {
         let request = Request::read(Method::GET, "/v1/nodes");
-        let (response, teller) = self.begin(&request).await.ok()?;
-        let AttemptResult::Done(answer) = whole(response).await else { return None };
-        let nodes: Vec<NodeStatus> = read(&request, &answer).ok()?;
-        Some((teller.clone(), self.members(&teller, &nodes)))
+        let (response, teller) = self.begin(&request).await?;
+        let AttemptResult::Done(answer) = whole(response).await else {
+            return Err(Failure::new(Code::Timeout, format!("the answer of {teller} broke off")).into());
+        };
+        let nodes: Vec<NodeStatus> = read(&request, &answer)?;
+        Ok((teller.clone(), self.members(&teller, &nodes)))
     }
 
     /// The nodes that can serve requests and are reached in the same way as `teller`, with its database.

@@ -1,7 +1,7 @@
 //! The HTTP connections of a client, and the login that is sent with each request.
 
 use std::collections::BTreeSet;
-use std::error::Error as _;
+use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,10 +13,10 @@ use reqwest::{Method, RequestBuilder};
 use super::identity::{CLUSTER_ID, OTHER_CLUSTER, Pinning, await_id};
 use crate::Endpoint;
 use ddb_model::io_message;
-use ddb_tls::{ClientConfig, explained};
+use ddb_tls::{ClientConfig, Connector, explained};
 
 /// How long an idle connection is kept. Nodes close idle connections after 620 s at the earliest.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The longest socket path that the system accepts.
 const LONGEST_SOCKET: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
@@ -85,6 +85,8 @@ impl Warnings {
 #[derive(Clone)]
 pub(crate) struct Http {
     client: reqwest::Client,
+    /// The same trust, for the connections of the proxy.
+    pub(crate) tls: Connector,
     credential: Option<Credential>,
     /// Whether the login may cross a network without TLS.
     pub(crate) insecure: bool,
@@ -104,6 +106,7 @@ impl Http {
     /// A client for `endpoints`; establishing a connection may take up to `connect`. A local socket must be the only
     /// endpoint.
     pub(crate) fn new(endpoints: &[Endpoint], connect: Duration, trusted: ClientConfig) -> reqwest::Result<Http> {
+        let tls = Connector::new(trusted.clone(), false);
         let builder = reqwest::Client::builder()
             // Without it, a node of release 0.7 refuses whole rows with a column `row_id`.
             .user_agent(concat!("ddb/", env!("CARGO_PKG_VERSION")))
@@ -118,6 +121,7 @@ impl Http {
         };
         Ok(Http {
             client: builder.build()?,
+            tls,
             credential: None,
             insecure: false,
             pinning: Arc::new(Pinning::new(endpoints)),
@@ -188,18 +192,25 @@ impl Http {
     }
 }
 
-/// The innermost cause, which is the specific one: `Connection refused (os error 111)`.
+/// Why a request failed.
 pub(crate) fn reason(error: &reqwest::Error) -> String {
+    if error.is_timeout() && error.source().is_some() {
+        "no connection in time".into()
+    } else {
+        innermost_reason(error)
+    }
+}
+
+/// The innermost cause, which is the specific one: `Connection refused (os error 111)`.
+pub(crate) fn innermost_reason(error: &(dyn Error + 'static)) -> String {
     if let Some(said) = explained(error) {
         return said;
     }
-    let mut cause: &dyn std::error::Error = error;
+    let mut cause = error;
     while let Some(inner) = cause.source() {
         cause = inner;
     }
-    let timed_out = error.is_timeout() && error.source().is_some();
-    let text = if timed_out { "no connection in time".into() } else { cause.to_string() };
-    io_message(&text).to_lowercase()
+    io_message(&cause.to_string()).to_lowercase()
 }
 
 /// A path that the system accepts for a socket whose own path is too long: through its open directory.

@@ -11,7 +11,7 @@ use reqwest::{Response, StatusCode};
 use crate::Endpoint;
 use ddb_model::{Member, NodeStatus};
 
-pub(super) const CLUSTER_ID: HeaderName = HeaderName::from_static("ddb-cluster-id");
+pub(crate) const CLUSTER_ID: HeaderName = HeaderName::from_static("ddb-cluster-id");
 
 /// The value of that header while a cluster has no id.
 const NO_ID: &str = "none";
@@ -19,7 +19,10 @@ const NO_ID: &str = "none";
 /// The nodes of a new cluster learn its id one by one, shortly after the first election. A client asks a node without
 /// one again this often, with this pause.
 const ID_RETRIES: u32 = 20;
-const ID_PAUSE: Duration = Duration::from_millis(50);
+pub(super) const ID_PAUSE: Duration = Duration::from_millis(50);
+
+/// A bound on all those attempts, with time for their answers.
+pub(super) const ID_WAIT: Duration = ID_PAUSE.saturating_mul(2 * ID_RETRIES);
 
 /// Why an address was not used.
 pub(crate) const OTHER_CLUSTER: &str = "the node there belongs to another cluster";
