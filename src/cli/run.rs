@@ -81,6 +81,7 @@ pub(super) fn local(cli: Cli, context: &Context) -> Result<(), CliError> {
         Command::Serve(args) => return commands::serve::run(args, &cli.global, context),
         Command::Init(args) => return commands::init::run(&args, &cli.global, context),
         Command::Demo(args) => return commands::demo::run(args, &cli.global),
+        Command::Proxy(args) => return block_on(false, commands::proxy::run(&args, context)),
         Command::Lock(args) => return block_on(false, commands::lock::run(&args, context)),
         Command::Client(ClientCommand::Txn(args)) if !args.command.is_empty() => {
             return block_on(false, commands::txn_script::run(&args.command, context));

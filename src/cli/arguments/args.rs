@@ -8,8 +8,9 @@ use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcomm
 use super::global::{Explicit, Global, passing_over_empty};
 use crate::commands::{
     archive, auth, backup, bench, cert, completions, config, contexts, dashboard, database, delete, demo, doctor, dump,
-    export, generate, get, help, history, import, init, insert, lock, login, migrate, node, recover, restore, search,
-    serve, shard, shell, slow, sql, status, table, token, txn, undo, update, upgrade, user, verify, wait, watch,
+    export, generate, get, help, history, import, init, insert, lock, login, migrate, node, proxy, recover, restore,
+    search, serve, shard, shell, slow, sql, status, table, token, txn, undo, update, upgrade, user, verify, wait,
+    watch,
 };
 use crate::help::{EXIT_CODES, with_groups, with_short_help};
 
@@ -45,6 +46,7 @@ pub(crate) enum Command {
     Serve(serve::Args),
     Init(init::Args),
     Demo(demo::Args),
+    Proxy(proxy::Args),
     #[command(flatten)]
     Client(ClientCommand),
     Lock(lock::Args),

@@ -31,6 +31,7 @@ pub(crate) mod node;
 mod open_transactions;
 pub(crate) mod other_databases;
 mod own_tables;
+pub(crate) mod proxy;
 pub(crate) mod recover;
 pub(crate) mod restore;
 mod rows;

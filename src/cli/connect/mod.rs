@@ -2,6 +2,7 @@
 
 mod choose_cluster;
 pub(crate) mod choose_database;
+pub(crate) mod environment;
 pub(crate) mod learned_endpoints;
 pub(crate) mod local_socket;
 pub(crate) mod logins;

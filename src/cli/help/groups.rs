@@ -16,6 +16,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
         &[
             "init",
             "serve",
+            "proxy",
             "dashboard",
             "node",
             "shard",

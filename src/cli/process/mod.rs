@@ -6,4 +6,4 @@ pub(crate) mod log;
 pub(crate) mod runtime;
 pub(crate) mod signals;
 
-pub(crate) use child_process::{code_of, not_run};
+pub(crate) use child_process::{code_of, not_run, wait_passing_signals};

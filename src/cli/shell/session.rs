@@ -201,6 +201,7 @@ impl Session {
             Command::Serve(_) | Command::Demo(_) => {
                 Err(usage("nodes are not started from within the shell", "run it in another terminal"))
             }
+            Command::Proxy(_) => Err(usage("the proxy cannot run within the shell", "run it in another terminal")),
             Command::Lock(_) => {
                 Err(usage("commands are not locked from within the shell", "run: ddb lock NAME -- ddb shell"))
             }

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::process_tree::{ProcessTree, reap_children};
+use super::watchdog::KILL_TREES;
 
 /// How the name of the variable begins that marks a command. Its value is the id of the group.
 const MARKER_PREFIX: &str = "DDB_LOCK_";
@@ -29,12 +30,6 @@ trap 'again=1; echo TSTP' TSTP
 trap 'again=1; echo TTIN' TTIN TTOU
 echo ready
 while again=; read -r line; [ -n \"$again\" ]; do :; done
-kill_trees() {
-    for file; do
-        pid=${file#/proc/}; pid=${pid%/*}
-        [ $pid = $$ ] || kill_trees $(grep -lsx \"PPid:.$pid\" /proc/[0-9]*/status; kill -s KILL $pid)
-    done
-}
 for round in 1 2 3; do
     kill_trees $(grep -lsx \"NSpgid:.$$\" /proc/[0-9]*/status; grep -alsF \"$1=\" /proc/[0-9]*/environ)
 done
@@ -56,7 +51,7 @@ impl ProcessGroup {
     pub(super) async fn new() -> io::Result<ProcessGroup> {
         let tree = ProcessTree::new();
         let (mut command, marker) = (Command::new("/bin/sh"), format!("{MARKER_PREFIX}{}", Uuid::new_v4().simple()));
-        command.args(["-c", WATCHDOG, "ddb-lock", &marker]).env_clear().process_group(0);
+        command.args(["-c", &[KILL_TREES, WATCHDOG].concat(), "ddb-lock", &marker]).env_clear().process_group(0);
         let mut watchdog = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
         let id = pid_of(&watchdog);
         let (id, stdout) = id.zip(watchdog.stdout.take()).ok_or(ErrorKind::BrokenPipe)?;

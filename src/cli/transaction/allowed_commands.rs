@@ -18,7 +18,7 @@ pub(crate) fn check_allowed(command: &Command, context: &Context) -> Result<(), 
         Command::Client(ClientCommand::Login(_) | ClientCommand::Logout(_)) => {
             Err(usage("the login cannot change within a transaction", outside))
         }
-        Command::Lock(_) | Command::Demo(_) | Command::Bench(_) => {
+        Command::Lock(_) | Command::Demo(_) | Command::Proxy(_) | Command::Bench(_) => {
             Err(usage("this command cannot run within a transaction", outside))
         }
         Command::Context(_) if !transaction.is_inherited => {

@@ -1,6 +1,5 @@
 //! The temporary cluster of a demo: its directory, configuration and node processes.
 
-use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
 use std::net::TcpListener;
@@ -14,30 +13,12 @@ use anyhow::{Context as _, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
-use super::environment::Target;
+use crate::connect::environment::Target;
 use ddb_model::{DATABASE_PREFIX, DEFAULT_DATABASE, NODES_PER_SHARD};
 use ddb_protocol::NewShard;
 
 /// How the name of a demo's directory begins.
 pub(super) const DIRECTORY_PREFIX: &str = "ddb-demo-";
-
-/// The variables that would keep a command from the nodes of a demo.
-const OVERRIDING_VARIABLES: [&str; 2] = ["DDB_LOCAL", "DDB_CONTEXT"];
-
-/// Those of them that are set.
-pub(super) fn overriding_variables() -> impl Iterator<Item = &'static str> {
-    OVERRIDING_VARIABLES.into_iter().filter(|name| std::env::var_os(name).is_some())
-}
-
-/// A command that uses the demo, and ends with it.
-pub(super) fn command_for(program: impl AsRef<OsStr>, target: &Target) -> tokio::process::Command {
-    let mut command = tokio::process::Command::new(program);
-    command.env("DDB_ENDPOINTS", &target.endpoints).envs(target.database_variable()).kill_on_drop(true);
-    for name in OVERRIDING_VARIABLES {
-        command.env_remove(name);
-    }
-    command
-}
 
 /// The nodes of a demo. Dropping it ends them and removes their data.
 pub(super) struct Cluster {

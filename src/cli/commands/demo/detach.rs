@@ -14,13 +14,13 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::Command;
 use tokio::sync::oneshot;
 
-use super::cluster::{Cluster, DIRECTORY_PREFIX, overriding_variables};
-use super::environment::Target;
+use super::cluster::{Cluster, DIRECTORY_PREFIX};
 use super::fixtures::Fixture;
 use super::load::{LoadOptions, load};
 use super::tour::failed;
 use crate::arguments::grammar;
 use crate::connect::FAILED_DEMO;
+use crate::connect::environment::{self, Target, overriding_variables};
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::print::{Layout, View, text};
@@ -76,7 +76,7 @@ pub(super) async fn detach(
 /// The variables that lead later commands to this target and to no other.
 fn variables(target: &Target, directory: &str, env: &[String]) -> String {
     let endpoints = &target.endpoints;
-    let own = target.database_variable().into_iter().chain(super::environment::variables(env, endpoints));
+    let own = target.database_variable().into_iter().chain(environment::variables(env, endpoints));
     let own: String = own.map(|(name, value)| format!("{name}={value}\n")).collect();
     let cleared: String = overriding_variables().map(|name| format!("{name}=\n")).collect();
     format!("DDB_ENDPOINTS={endpoints}\nDDB_DEMO={directory}\n{cleared}{own}")
@@ -94,7 +94,7 @@ pub(crate) fn env_names(words: &[String]) -> Vec<String> {
     let names = words
         .windows(2)
         .filter_map(|pair| if pair[0] == "--env" { Some(&*pair[1]) } else { pair[1].strip_prefix("--env=") });
-    names.filter_map(|name| super::environment::variable_name(name).ok()).collect()
+    names.filter_map(|name| environment::variable_name(name).ok()).collect()
 }
 
 /// Whether an invalid command line was meant as `ddb demo --detach`.

@@ -7,8 +7,6 @@ use std::process::{Output, Stdio};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 
-use super::cluster::command_for;
-use super::environment::Target;
 use super::fixtures::{Fixture, Kind, is_dump};
 use super::run::client;
 use super::tour::failed;
@@ -16,6 +14,7 @@ use crate::arguments::text_file::TextError;
 use crate::arguments::{SQLITE_TYPES_VARIABLE, SkipUnsupported, SqliteTypes, grammar};
 use crate::commands::import::decompressed;
 use crate::commands::migrate::{Forward, unmarked_rollback};
+use crate::connect::environment::{Target, command_for};
 use crate::context::Context;
 use crate::error::{CliError, exit, unreadable};
 use crate::print::escape;

@@ -6,7 +6,6 @@
 
 mod cluster;
 mod detach;
-mod environment;
 mod fixtures;
 mod load;
 mod run;

@@ -4,20 +4,19 @@ use std::io::{IsTerminal as _, stdin};
 use std::path::Path;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
-
-use super::cluster::{Cluster, command_for, overriding_variables};
+use super::cluster::Cluster;
+use super::detach;
 use super::fixtures::{Fixture, find_fixtures};
 use super::load::{LoadOptions, load};
 use super::tour::{Tour, failed, until};
-use super::{detach, environment};
 use crate::arguments::Global;
 use crate::commands::status::{Screen, view};
+use crate::connect::environment::{self, overriding_variables};
 use crate::context::Context;
-use crate::error::{CliError, exit};
+use crate::error::CliError;
 use crate::print::Format;
 use crate::process::signals::Signals;
-use crate::process::{code_of, not_run};
+use crate::process::{not_run, wait_passing_signals};
 use crate::terminal::output;
 use ddb_client::{Client, Endpoint};
 use ddb_model::{ClusterStatus, Level, shell_word};
@@ -133,7 +132,8 @@ fn run_cluster(args: &Args, context: &Context) -> Result<(), CliError> {
                     cluster.endpoints().rsplit(',').next().unwrap_or_default()
                 ));
             }
-            command(program, words, &args.env, &cluster, &mut signals).await
+            let child = environment::application(program, words, &args.env, &cluster.target()).spawn();
+            wait_passing_signals(child.map_err(|error| not_run(program, &error))?, &mut signals).await
         } else {
             tokio::select! {
                 shown = show(&mut cluster, &client, context, args) => shown,
@@ -243,31 +243,4 @@ fn program() -> String {
 /// A path, quoted for a shell.
 fn word(path: &Path) -> String {
     shell_word(&path.to_string_lossy())
-}
-
-/// Runs a command against the cluster. Signals are passed on to it, and its exit code is returned.
-async fn command(
-    program: &str,
-    words: &[String],
-    env: &[String],
-    cluster: &Cluster,
-    signals: &mut Signals,
-) -> Result<(), CliError> {
-    let mut child = command_for(program, &cluster.target())
-        .envs(environment::variables(env, &cluster.endpoints()))
-        .args(words)
-        .spawn()
-        .map_err(|error| not_run(program, &error))?;
-    tokio::select! {
-        ended = child.wait() => Err(CliError::Said(code_of(ended.map_err(failed)?))),
-        code = signals.next() => {
-            let heard = if code == exit::INTERRUPTED { Signal::INT } else { Signal::TERM };
-            if let Some(pid) = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?)) {
-                // It may have ended already.
-                let _ = kill_process(pid, heard);
-            }
-            child.wait().await.map_err(failed)?;
-            Err(CliError::Said(code))
-        }
-    }
 }

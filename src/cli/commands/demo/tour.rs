@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use tokio::time::{interval, timeout};
 
-use super::cluster::{Cluster, command_for};
+use super::cluster::Cluster;
+use crate::connect::environment::command_for;
 use crate::context::Context;
 use crate::error::{CliError, exit};
 use crate::terminal::output;
