@@ -8,6 +8,8 @@ mod feed;
 mod harness;
 #[path = "../harness/raw.rs"]
 mod raw;
+#[path = "../harness/proxy.rs"]
+mod running_proxy;
 #[path = "../harness/terminal.rs"]
 mod terminal;
 #[path = "../workload/mod.rs"]
@@ -24,6 +26,7 @@ mod files;
 mod operating;
 mod overload;
 mod project;
+mod proxy;
 mod rows;
 mod scripts;
 mod security;

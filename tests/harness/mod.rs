@@ -319,10 +319,7 @@ impl Cluster {
         if let Some(body) = body {
             request = request.header("content-type", "application/json").body(body.to_string());
         }
-        let response = request.timeout(Duration::from_secs(20)).send().await?;
-        let (status, headers) = (response.status().as_u16(), response.headers().clone());
-        let text = response.text().await?;
-        Ok(Answer { status, headers, json: serde_json::from_str(&text).unwrap_or(Value::Null), text })
+        Answer::of(request).await
     }
 
     pub async fn get(&self, id: u64, path: &str) -> Answer {
@@ -444,6 +441,13 @@ pub struct Answer {
 }
 
 impl Answer {
+    pub async fn of(request: reqwest::RequestBuilder) -> reqwest::Result<Answer> {
+        let response = request.timeout(Duration::from_secs(20)).send().await?;
+        let (status, headers) = (response.status().as_u16(), response.headers().clone());
+        let text = response.text().await?;
+        Ok(Answer { status, headers, json: serde_json::from_str(&text).unwrap_or(Value::Null), text })
+    }
+
     /// Returns the answer if it has this status; otherwise the test fails and shows it.
     #[track_caller]
     pub fn expect(self, status: u16) -> Answer {

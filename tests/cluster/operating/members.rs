@@ -125,13 +125,13 @@ async fn a_change_by_mistake_changes_nothing() {
 }
 
 /// Another address on the machine of the cluster's nodes.
-fn another_address(cluster: &Cluster) -> String {
+pub(crate) fn another_address(cluster: &Cluster) -> String {
     let host = cluster.node(1).address.trim_start_matches("http://").split(':').next().expect("a host").to_string();
     format!("http://{}", free_addresses(&host, 1)[0])
 }
 
 /// Starts a node without a configuration, which joins the cluster of the node at `join`.
-fn start_joining(id: u64, address: &str, join: &str, dir: &Path) -> Child {
+pub(crate) fn start_joining(id: u64, address: &str, join: &str, dir: &Path) -> Child {
     let mut command = Command::new(ddb());
     command.args(["serve", "--id", &id.to_string(), "--address", address, "--join", join]);
     // With logins it cannot ask for the name of the cluster.

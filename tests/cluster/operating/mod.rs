@@ -11,7 +11,7 @@ mod drain;
 pub(crate) mod health;
 mod identity;
 mod leadership;
-mod members;
+pub(crate) mod members;
 mod permissions;
 mod recover;
 mod recover_in_place;

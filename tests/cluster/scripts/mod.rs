@@ -13,4 +13,4 @@ mod repeatable_commands;
 mod scripts;
 mod txn_script;
 
-pub(crate) use scripts::{Script, at_home, stderr_of, stdout_of};
+pub(crate) use scripts::{Script, at_home, lines_of, stderr_of, stdout_of, wait_for_lines};
