@@ -72,15 +72,15 @@ async fn writers_see_no_error_while_leaders_freeze_stop_and_are_killed() {
     let proxy = Proxy::start(&cluster.url(2, "")).await;
     write_during(&proxy, async |progress| {
         for signal in [Signal::STOP, Signal::TERM, Signal::KILL].repeat(2) {
-            cluster.led_by(1).await;
+            let leader = cluster.leader().await;
             progress.advance().await;
-            cluster.signal(1, signal);
+            cluster.signal(leader, signal);
             progress.advance().await;
             if signal == Signal::STOP {
-                cluster.signal(1, Signal::CONT);
+                cluster.signal(leader, Signal::CONT);
             } else {
-                eventually("the node ends", async || cluster.ended(1)).await;
-                cluster.spawn(1);
+                eventually("the node ends", async || cluster.ended(leader)).await;
+                cluster.spawn(leader);
             }
         }
     })
