@@ -10,11 +10,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Neighbour } from './neighbour.mjs';
 
-const BINARY = process.env.DDB_BINARY ?? 'ddb';
+export const BINARY = process.env.DDB_BINARY ?? 'ddb';
 export const PYTHON = process.env.DRIVERS_PYTHON ?? '';
 export const HAPROXY = process.env.DRIVERS_HAPROXY ?? '';
 /** If set, the tests run in this database, beside a busy one. */
 export const DATABASE = process.env.DRIVERS_DATABASE ?? '';
+/** Whether the tests reach the nodes through `ddb proxy`. */
+export const PROXY = Boolean(process.env.DRIVERS_PROXY);
 
 // The test runner sends SIGTERM at its timeout, which would skip the exit handlers.
 for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => process.exit(1));
@@ -59,12 +61,13 @@ export class Cluster {
   database = '';
   /** @type {Neighbour | undefined} */
   #neighbour;
-  /** @type {import('node:child_process').ChildProcess[]} The nodes in the order of `urls`, then the load balancer. */
+  #hasProxies = false;
+  /** @type {import('node:child_process').ChildProcess[]} The nodes in the order of `urls`, then the other servers. */
   processes = [];
   #onExit = () => this.stop();
 
-  /** @param {{ scheme?: 'http' | 'https', drain_ms?: number, size?: number, shard?: number, name?: string, master?: boolean, database?: string }} options */
-  static async start({ scheme = 'http', drain_ms = 0, size = 3, shard = 0, name, master, database = DATABASE } = {}) {
+  /** @param {{ scheme?: 'http' | 'https', drain_ms?: number, size?: number, shard?: number, name?: string, master?: boolean, database?: string, proxy?: boolean }} options */
+  static async start({ scheme = 'http', drain_ms = 0, size = 3, shard = 0, name, master, database = DATABASE, proxy = PROXY && !shard } = {}) {
     const cluster = new this();
     process.on('exit', cluster.#onExit);
     cluster.urls = (await freeAddresses(size)).map((address) => `${scheme}://${address}`);
@@ -76,7 +79,33 @@ export class Cluster {
     await cluster.ready();
     if (database) await cluster.#createDatabase(database);
     if (database && DATABASE) await cluster.#startNeighbour();
+    if (proxy) await cluster.#startProxies();
     return cluster;
+  }
+
+  /** Puts a proxy in the place of each node's address. */
+  async #startProxies() {
+    /** @type {Record<string, string>} */
+    const env = {};
+    if (this.urls[0].startsWith('https:')) {
+      await this.ddb('user', 'create', 'proxy', '--no-password');
+      env.DDB_TOKEN = await this.ddb('token', 'create', 'proxy', 'as:proxy', '--user', 'proxy');
+    }
+    const addresses = await freeAddresses(this.urls.length);
+    this.urls = await Promise.all(addresses.map((address, index) => {
+      this.spawn(BINARY, ['proxy', '-e', this.urls[index], '--port', address.split(':')[1], '--timeout', '60s'], undefined, env);
+      return this.#awaitProxy(address);
+    }));
+    this.#hasProxies = true;
+  }
+
+  /**
+   * Waits for a proxy or a load balancer, and returns its URL for the database under test.
+   * @param {string} address
+   */
+  async #awaitProxy(address) {
+    await waitFor('a proxy', () => fetch(`http://${address}/livez`).then((response) => response.ok, () => false));
+    return this.urls[0].replace(/^\w+:\/\/[^/]+/, `http://${address}`);
   }
 
   /** @param {string} name */
@@ -146,7 +175,7 @@ export class Cluster {
    * @param {Record<string, string>} env
    */
   async run(program, args, env = {}) {
-    return (await promisify(execFile)(program, args, { env: { ...this.env, ...env }, timeout: 120_000 })).stdout.trim();
+    return (await promisify(execFile)(program, args, { env: { ...this.env, ...env }, timeout: 120_000, maxBuffer: Infinity })).stdout.trim();
   }
 
   /**
@@ -165,16 +194,16 @@ export class Cluster {
     await this.ddb('import', '--all', path);
   }
 
-  /** Starts haproxy with the configuration from the manual, and returns its URL. */
+  /** Starts haproxy with the configuration from the manual, and returns its URL. A proxy takes its place. */
   async startLoadBalancer() {
+    if (this.#hasProxies) return this.urls[0];
     const [address] = await freeAddresses(1);
     const path = join(this.directory, 'haproxy.cfg');
     let config = manualBlocks('haproxy')[0].replace(/bind \S+/, `bind ${address}`);
     if (this.urls[0].startsWith('http:')) config = config.replace(' ssl ca-file cluster.crt', '');
     writeFileSync(path, config.replace(/db(\d):8080/g, (_, id) => new URL(this.urls[id - 1]).host));
     this.spawn(HAPROXY, ['-db', '-f', path], this.directory);
-    await waitFor('haproxy', () => fetch(`http://${address}/livez`).then((response) => response.ok, () => false));
-    return this.urls[0].replace(/^\w+:\/\/[^/]+/, `http://${address}`);
+    return this.#awaitProxy(address);
   }
 
   /** The process of the leader. */

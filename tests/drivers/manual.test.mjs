@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { Cluster, HAPROXY, manualBlocks, PYTHON } from './cluster.mjs';
+import { Cluster, HAPROXY, manualBlocks, PROXY, PYTHON } from './cluster.mjs';
 
 const cluster = await Cluster.start({ scheme: 'https', database: 'shop' });
 after(() => cluster.stop());
@@ -32,7 +32,7 @@ for (const { code, program, flags, caVariable } of examples) {
     const run = (/** @type {string} */ token, trust = certificate) =>
       cluster.run(program, [...flags, code], { DATABASE_URL: cluster.urls[1], DDB_TOKEN: token, ...trust });
 
-    await assert.rejects(run(writer, {}), { stderr: /certificate/i });
+    if (!PROXY) await assert.rejects(run(writer, {}), { stderr: /certificate/i });
     await assert.rejects(run(''), { stderr: /\b401\b|SQLITE_AUTH/ });
     await assert.rejects(run(revoked), { stderr: /\b401\b|SQLITE_AUTH/ });
     await assert.rejects(run(reader), { stderr: /SQLITE_AUTH|OperationalError: .*write/ });

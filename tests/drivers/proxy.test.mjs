@@ -6,7 +6,7 @@ import { createClient } from '@libsql/client';
 import { Cluster, HAPROXY, waitFor } from './cluster.mjs';
 
 test('with a frozen leader, each worker gets at most one error, and goes on within 15 seconds', { skip: !HAPROXY }, async (t) => {
-  const cluster = await Cluster.start({ scheme: 'https' });
+  const cluster = await Cluster.start({ scheme: 'https', proxy: false });
   t.after(() => cluster.stop());
   await cluster.ddb('user', 'create', 'shop', 'admin', '--no-password');
   const authToken = await cluster.ddb('token', 'create', 'web', 'admin', '--user', 'shop');

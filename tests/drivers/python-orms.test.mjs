@@ -110,7 +110,7 @@ test('URLs, errors and lost connections of ddb-backends', options, async (t) => 
 });
 
 test('the examples of docs/python.md, with TLS and a token', options, async (t) => {
-  const cluster = await Cluster.start({ scheme: 'https', database: 'shop' });
+  const cluster = await Cluster.start({ scheme: 'https', database: 'shop', proxy: false });
   t.after(() => cluster.stop());
   const { DDB_TOKEN, CA_FILE } = await login(cluster);
   const env = { DDB_TOKEN, SSL_CERT_FILE: CA_FILE };

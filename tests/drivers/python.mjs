@@ -78,7 +78,8 @@ export function dialectUrl(url, driver = 'ddb') {
  * @param {'http' | 'https'} scheme
  */
 export async function startProject(t, python, project, scheme = 'http', size = 3) {
-  const cluster = await Cluster.start({ scheme, size });
+  // The projects with TLS test how the package itself trusts and chooses nodes.
+  const cluster = await Cluster.start({ scheme, size, ...(scheme === 'https' && { proxy: false }) });
   t.after(() => cluster.stop());
   const cwd = join(cluster.directory, project);
   cpSync(join(ROOT, 'tests/drivers/python', project), cwd, { recursive: true });
