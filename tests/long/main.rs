@@ -10,6 +10,8 @@ mod feed;
 mod harness;
 #[path = "../harness/raw.rs"]
 mod raw;
+#[path = "../harness/proxy.rs"]
+mod running_proxy;
 #[path = "../workload/mod.rs"]
 mod workload;
 

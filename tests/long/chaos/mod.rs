@@ -9,6 +9,7 @@
 pub(crate) mod clients;
 mod moves;
 mod nemesis;
+mod proxied;
 mod requirements;
 pub(crate) mod sandbox;
 mod watchers;
@@ -19,6 +20,7 @@ use std::time::{Duration, Instant};
 
 use clients::{Client, Load};
 use nemesis::{Nemesis, Victim};
+use proxied::Proxied;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use requirements::Tally;
@@ -121,6 +123,21 @@ async fn start_archiver(cluster: &Cluster) -> Option<Archiver> {
     if setting("DDB_CHAOS_ARCHIVE", 0) > 0 { Some(Archiver::start(cluster).await) } else { None }
 }
 
+/// The last fault, under new clients.
+async fn recover(victim: &mut Victim, seed: u64) -> Result<(), String> {
+    victim.load.stop.store(false, Ordering::Relaxed);
+    // With other random numbers than before, as their idempotency keys must be new.
+    let clients = start_clients(&victim.load, !seed);
+    victim.see_writes().await;
+    let effect = victim.suffer(Nemesis::Recover).await;
+    victim.see_writes().await;
+    victim.load.stop.store(true, Ordering::Relaxed);
+    for client in clients {
+        client.await.unwrap();
+    }
+    effect
+}
+
 async fn run(seed: u64, time: Duration, only: &str) {
     let size = setting("DDB_CHAOS_NODES", if seed.is_multiple_of(4) { 5 } else { 3 });
     let sandbox = Sandbox::build(size);
@@ -141,6 +158,7 @@ async fn run(seed: u64, time: Duration, only: &str) {
     // A short run, as in CI, does not judge the speed of its machine.
     let mut tally = Tally::new(seed, rate, (time > WARM_UP).then_some(syncs));
     let mixed = start_workloads(&load, seed, time > WARM_UP);
+    let mut proxied = Proxied::start(&cluster, seed).await;
 
     let random = rand::rngs::StdRng::seed_from_u64(seed);
     let mut victim = Victim { cluster, sandbox, load: load.clone(), random };
@@ -156,6 +174,7 @@ async fn run(seed: u64, time: Duration, only: &str) {
         println!("{:>6.1} s {}", began.elapsed().as_secs_f64(), nemesis.name());
         let effect = victim.suffer(nemesis).await;
         tally.suffered(nemesis, effect);
+        proxied.after_fault(&victim.cluster).await;
         // No client can follow if all nodes move at once.
         if let (Nemesis::Move, Some(archiver)) = (nemesis, &mut archiver) {
             archiver.restart().await;
@@ -177,24 +196,14 @@ async fn run(seed: u64, time: Duration, only: &str) {
         stopped.push(watcher.await.unwrap());
     }
     let told = watchers::judge(&victim.cluster, &load, stopped).await;
-    let laws = finish_workloads(mixed);
+    let laws = finish_workloads(mixed).and(proxied.finish(&victim.cluster).await);
     // Full disks give up the held log, so there may be gaps.
     if let Some(archiver) = archiver {
         archiver.finish(40).await;
     }
     if !keyed {
         println!("{:>6.1} s {}", began.elapsed().as_secs_f64(), Nemesis::Recover.name());
-        load.stop.store(false, Ordering::Relaxed);
-        // With other random numbers than before, as their idempotency keys must be new.
-        let clients = start_clients(&load, !seed);
-        victim.see_writes().await;
-        let effect = victim.suffer(Nemesis::Recover).await;
-        tally.suffered(Nemesis::Recover, effect);
-        victim.see_writes().await;
-        load.stop.store(true, Ordering::Relaxed);
-        for client in clients {
-            client.await.unwrap();
-        }
+        tally.suffered(Nemesis::Recover, recover(&mut victim, seed).await);
     }
     requirements::read_all(&victim.cluster, &load, seed).await;
     let replicas = requirements::replicas(&victim.cluster).await;
