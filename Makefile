@@ -216,7 +216,8 @@ upgrade-next: next ## From this program to one with another edition
 
 ## Applications and deployments
 
-# Also runs the examples of docs/drivers.md; needs npm, pip and haproxy. TESTS="progress python" selects tests.
+# Also runs the examples of docs/drivers.md; needs npm, pip and haproxy. TESTS="progress python" selects tests, and
+# DRIVERS_PROXY=1 runs them through ddb proxy.
 drivers: program ## The JavaScript, Python and Rust drivers and ORMs
 	DDB_BINARY="$(PROGRAM)" tests/drivers/run $(TESTS)
 
@@ -334,13 +335,14 @@ bench-large-table: ## Gets, updates and a restart as a table grows
 bench-large-transactions: ## Rebuilds and updates of many rows in one transaction
 bench-move: ## The move of a table between shards under load
 bench-postgres: ## Small SQL statements, by turns with PostgreSQL
+bench-proxy: ## The cost of ddb proxy and its pauses at faults, by turns with HAProxy
 bench-reshard: ## Resharding ten million rows while leaders are killed
 bench-scripts: ## How soon a waiting lock, a worker and a demo start
 bench-shards: ## Inserts and gets over one to five shards
 bench-text-keys: ## A driver's inserts with text keys
 bench-undo: ## The undo of a migration, beside a plain rebuild
 
-BENCH_SCRIPTS = application archive databases large-table large-transactions move postgres reshard scripts shards text-keys undo
+BENCH_SCRIPTS = application archive databases large-table large-transactions move postgres proxy reshard scripts shards text-keys undo
 
 $(BENCH_SCRIPTS:%=bench-%): bench-%: program
 	contrib/bench/$* "$(PROGRAM)"
@@ -420,7 +422,7 @@ install: ## Install the release build, its completions and man pages in PREFIX
 	$(INSTALL) -m 644 man/*.5 "$(share)/man/man5"
 	$(INSTALL) -m 644 contrib/monitoring/ddb.rules.yml contrib/monitoring/ddb-grafana.json "$(share)/ddb"
 	$(INSTALL) -m 644 contrib/ddb.sysusers "$(DESTDIR)$(PREFIX)/lib/sysusers.d/ddb.conf"
-	for unit in ddb@.service ddb-archive.service; do \
+	for unit in ddb@.service ddb-archive.service ddb-proxy.service; do \
 		sed 's|/usr/local|$(PREFIX)|' "contrib/$$unit" > "$(DESTDIR)$(PREFIX)/lib/systemd/system/$$unit" && \
 		chmod 644 "$(DESTDIR)$(PREFIX)/lib/systemd/system/$$unit" || exit; \
 	done
