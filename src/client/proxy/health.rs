@@ -58,8 +58,9 @@ impl Health {
         !self.is_checking && self.checked_at.is_none_or(|at| now - at >= interval)
     }
 
-    pub(super) fn is_failing(&self) -> bool {
-        self.failing.is_some()
+    /// How long it has not passed a check, if one has begun since.
+    pub(super) fn failing_for(&self, now: Instant) -> Option<Duration> {
+        self.failing.map(|failing| now - failing.since)
     }
 
     pub(super) fn begin_check(&mut self, is_leader: bool, now: Instant) {

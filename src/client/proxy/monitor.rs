@@ -20,11 +20,15 @@ use ddb_model::Code;
 const TICK: Duration = Duration::from_millis(40);
 
 /// The interval of checks while requests depend on their result, and otherwise.
-const URGENT_INTERVAL: Duration = Duration::from_millis(75);
+const URGENT_INTERVAL: Duration = Duration::from_millis(100);
 const CALM_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The interval for a node that is down, which may last for weeks.
 const DOWN_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The other nodes are checked once a node with waiting requests has failed for so long. Any sooner, and the checks of many
+/// proxies would burden a cluster that is only busy.
+const SUSPECT_AFTER: Duration = Duration::from_millis(300);
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -42,7 +46,7 @@ pub(super) async fn watch_nodes(cluster: Arc<Cluster>) {
         look(&cluster, &nodes);
         let is_calm = |node: &Arc<Node>| {
             let health = *node.health.lock();
-            health.state == State::Ready && !health.is_failing() && !node.has_requests()
+            health.state == State::Ready && health.failing_for(Instant::now()).is_none() && !node.has_requests()
         };
         if nodes.iter().all(is_calm) {
             cluster.activity.notified().await;
@@ -57,7 +61,10 @@ fn look(cluster: &Arc<Cluster>, nodes: &[Arc<Node>]) {
     nodes.iter().for_each(|node| node.health.lock().notice_slow_check(now));
     let all: Vec<Health> = nodes.iter().map(|node| *node.health.lock()).collect();
     let is_urgent = cluster.has_stranded_requests()
-        || all.iter().zip(&is_awaited).any(|(health, is_awaited)| *is_awaited && health.is_failing());
+        || all
+            .iter()
+            .zip(&is_awaited)
+            .any(|(health, is_awaited)| *is_awaited && health.failing_for(now) >= Some(SUSPECT_AFTER));
     for (index, node) in nodes.iter().enumerate() {
         let (others, is_leader) = ([&all[..index], &all[index + 1..]].concat(), cluster.is_leader(node));
         let is_lost = node.health.lock().is_lost(&others, is_leader, now);

@@ -63,10 +63,10 @@ async fn a_slow_statement_stays_at_its_node_even_while_all_nodes_fail() {
     let (mut mocks, proxy) = Mocks::with_proxy().await;
     let client = send(proxy.execute("SELECT slow()"));
     let call = mocks.next().await;
-    // Checks are at least 75 ms apart.
-    mocks.await_checks(1, 20).await;
+    // Each of these waits is longer than a second, by the interval of the checks.
+    mocks.await_checks(1, 8).await;
     (1..=3).for_each(|id| mocks.set_mood(id, Mood::Unready));
-    mocks.await_checks(1, 50).await;
+    mocks.await_checks(1, 30).await;
     assert!(!mocks.has_call());
     call.answer(200, "late");
     assert_eq!(client.await.text, "late");
