@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::access::Credentials;
 use super::observe::{AuditEvent, AuditLevel, Operation, Trace, Wait, auth_method};
-use super::request::{Destination, Route, store_failure};
+use super::request::{Claim, Destination, Route, store_failure};
 use super::state::Service;
 use ddb_model::{
     Actor, Answer, AuthMode, Code, Detail, Failure, IdempotencyKey, Level, Requester, ShardId, SqlQuery, Token, Write,
@@ -44,7 +44,7 @@ pub struct Session {
     /// Whether the words of a write are read as people type them, instead of strictly.
     pub(super) reads_typed_words: bool,
     pub(super) trace: Arc<Trace>,
-    /// The statement of a driver, if it is parsed already.
+    /// The statement of a driver, so that a transaction on this node need not parse it again.
     pub(super) parsed: Option<(Arc<SqlQuery>, Arc<Statements>)>,
     /// The node of another shard that has sent the operation.
     pub(super) caller: Option<Caller>,
@@ -52,6 +52,8 @@ pub struct Session {
     pub(super) shard_filter: Option<ShardId>,
     /// The route of one attempt, which gets a session of its own from `with_route`.
     pub(super) route: Route,
+    /// What its commits claim, if it runs a statement for a proxy.
+    pub(super) claim: Option<Arc<Claim>>,
 }
 
 /// Where a write comes from, and in whose name.
@@ -102,6 +104,7 @@ impl Session {
             caller: None,
             shard_filter: None,
             route: Route::default(),
+            claim: None,
         }
     }
 
@@ -212,11 +215,6 @@ impl Session {
             Session { trace: self.service.begin_trace(self.trace.operation, Instant::now()), ..self.clone() };
         session.requester.trial.iter_mut().for_each(|lacks| *lacks = Default::default());
         session
-    }
-
-    /// The same for an operation whose open transaction, if that is on this node, need not parse `query` again.
-    pub(super) fn with_parsed(&self, query: &Arc<SqlQuery>, statements: &Arc<Statements>) -> Session {
-        Session { parsed: Some((query.clone(), statements.clone())), ..self.clone() }
     }
 
     pub(super) fn with_route(&self, route: Route) -> Session {

@@ -3,8 +3,9 @@
 //! A request passes `transaction_retry` (run again after a conflict), `transaction` (begin, execute) and `commit`.
 //! `pipelining`, `contention` and `table_locks` keep this node's writers out of each other's way; the locks between
 //! nodes are in `replication/locks`. Transactions that span requests are `open`, and share log entries in the
-//! `commit_pipeline`.
+//! `commit_pipeline`. The repetition of a proxy's request fences its first `attempt`.
 
+mod attempt;
 mod commit;
 mod commit_pipeline;
 mod contention;
