@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hyper::HeaderMap;
 use hyper::header::HeaderValue;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 
@@ -11,6 +12,7 @@ use crate::node::LiveSettings;
 use crate::observe::Load;
 use crate::observe::http_metrics::HttpMetrics;
 use crate::request::body;
+use crate::response::reply;
 use ddb_memory::{Priority, Reservation, reserve};
 use ddb_model::Failure;
 use ddb_replication::Group;
@@ -64,6 +66,18 @@ impl App {
     /// Whether the node drains or stops: clients should use another one next.
     pub(super) fn is_ending(&self) -> bool {
         self.group.is_ending()
+    }
+
+    /// Adds the headers by which a client chooses its node.
+    pub(super) fn describe_node(&self, headers: &mut HeaderMap) {
+        headers.insert(reply::DDB_NODE, self.node_header.clone());
+        if let Some(leader) = self.group.known_leader() {
+            let is_own = leader == self.group.id();
+            headers.insert(reply::DDB_LEADER, if is_own { self.node_header.clone() } else { leader.into() });
+        }
+        if self.is_ending() {
+            headers.insert(reply::DDB_STOPPING, HeaderValue::from_static("true"));
+        }
     }
 
     /// A permit and the memory for a request with a large body that is streamed.

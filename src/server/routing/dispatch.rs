@@ -119,18 +119,6 @@ impl App {
         response
     }
 
-    /// Adds the headers by which a client chooses its node.
-    fn describe_node(&self, headers: &mut HeaderMap) {
-        headers.insert(reply::DDB_NODE, self.node_header.clone());
-        if let Some(leader) = self.group.known_leader() {
-            let is_own = leader == self.group.id();
-            headers.insert(reply::DDB_LEADER, if is_own { self.node_header.clone() } else { leader.into() });
-        }
-        if self.is_ending() {
-            headers.insert(reply::DDB_STOPPING, HeaderValue::from_static("true"));
-        }
-    }
-
     /// Reads and handles a request for `route`.
     async fn handle<S, B, E>(
         &self,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::attempts::Committer;
+use super::attempt_state::Committer;
 use super::connection::Connection;
 use super::execute::DriverQuery;
 use crate::request::Destination;

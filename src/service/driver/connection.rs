@@ -9,7 +9,7 @@ use tokio::runtime::Handle;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
-use super::attempts::{Attempt, AttemptState};
+use super::attempt_state::{Attempt, AttemptState};
 use super::baton::{Attachment, Baton, StreamId};
 use crate::driver::open_streams::{OpenStreams, StoredSql, StreamReply, StreamRequest, stored_bytes};
 use crate::observe::Trace;

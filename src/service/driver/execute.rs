@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::attempts::Committer;
+use super::attempt_state::Committer;
 use super::baton::{Attachment, Baton};
 use super::connection::Connection;
 use crate::request::Payload;

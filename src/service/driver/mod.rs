@@ -4,6 +4,7 @@
 //! statement by the state of its transaction, and `autocommit` one outside of any. `attempts` lets a proxy repeat a request.
 //! The wire format is not known here.
 
+mod attempt_state;
 mod attempts;
 mod autocommit;
 mod batch;
@@ -14,7 +15,7 @@ mod execute;
 mod open_streams;
 mod repeated_steps;
 
-pub use attempts::{Attempt, MAX_EXAMINED_BYTES};
+pub use attempt_state::{Attempt, MAX_EXAMINED_BYTES};
 pub use batch::BatchResult;
 pub use connection::Connection;
 pub use execute::{DriverQuery, StatementOutput};
