@@ -68,7 +68,7 @@ impl Executor<'_> {
     fn create_for(&mut self, table: &NewTable, query: &str) -> Result<Vec<String>, SqlError> {
         let (mut taken, mut columns) = (HashSet::new(), Vec::new());
         let Query { columns: results, prepared, .. } = self.prepare(&self.session, query)?;
-        for (position, column) in results.into_iter().enumerate() {
+        for (position, column) in results.iter().enumerate() {
             let numbered = (1..).map(|number| format!("{}_{number}", column.name));
             let name = [column.name.clone()]
                 .into_iter()
