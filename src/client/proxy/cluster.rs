@@ -189,7 +189,7 @@ impl Cluster {
             self.outdated.notify_one();
         }
         if headers.contains_key(&STOPPING) {
-            node.health.lock().demote(State::Stopping);
+            node.health.lock().notice_stopping(Instant::now());
         }
         let mut clock = self.clock.lock();
         // The leader's clock judges the keys.

@@ -11,6 +11,10 @@ use tokio::time::Instant;
 /// How long a node may fail its checks.
 const PATIENCE: Duration = Duration::from_secs(1);
 
+/// A stopping node refuses reads and connections while it finishes its requests. For so long after it has last said that it
+/// stops, only silence counts against it.
+const STOP_TIME: Duration = Duration::from_secs(10);
+
 /// A check that takes longer counts as failed.
 const SLOW_CHECK: Duration = Duration::from_millis(500);
 
@@ -38,6 +42,8 @@ pub(super) struct Health {
     passed_at: Option<Instant>,
     /// A node counts as failing from the beginning of a check until one has passed.
     failing: Option<Failing>,
+    /// When it has last said that it stops.
+    stopping_at: Option<Instant>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -69,11 +75,21 @@ impl Health {
         self.failing.get_or_insert(Failing { since: now, alone_since: now, was_leader: is_leader });
     }
 
-    pub(super) fn end_check(&mut self, state: State) {
+    pub(super) fn end_check(&mut self, state: State, now: Instant) {
         (self.state, self.is_checking) = (state, false);
         if self.is_well() {
             (self.passed_at, self.failing) = (self.checked_at, None);
+        } else if self.stopping_at.is_some_and(|at| now - at < STOP_TIME) {
+            self.failing = None;
         }
+        if state == State::Ready {
+            self.stopping_at = None;
+        }
+    }
+
+    pub(super) fn notice_stopping(&mut self, now: Instant) {
+        self.stopping_at = Some(now);
+        self.demote(State::Stopping);
     }
 
     /// Lowers its state, until a check passes.
@@ -115,7 +131,7 @@ mod tests {
         (0..10_000).step_by(100).find(|ms| {
             let now = start + Duration::from_millis(*ms);
             other.begin_check(false, now);
-            other.end_check(peer(*ms));
+            other.end_check(peer(*ms), now);
             node.is_lost(&[other], *ms < deposed_at, now)
         })
     }
@@ -143,14 +159,29 @@ mod tests {
     }
 
     #[test]
+    fn a_stopping_node_that_refuses_connections_has_time_to_finish() {
+        let (start, mut node, mut other) = (Instant::now(), Health::default(), Health::default());
+        node.notice_stopping(start);
+        let left_at = (0..60).find(|seconds| {
+            let now = start + Duration::from_secs(*seconds);
+            for (health, state) in [(&mut node, State::Down), (&mut other, State::Ready)] {
+                health.begin_check(false, now);
+                health.end_check(state, now);
+            }
+            node.is_lost(&[other], false, now)
+        });
+        assert_eq!(left_at, Some(11));
+    }
+
+    #[test]
     fn a_check_that_passes_ends_the_failure() {
         let (start, mut node, mut other) = (Instant::now(), Health::default(), Health::default());
         node.begin_check(false, start);
         node.notice_slow_check(start + SLOW_CHECK);
         assert_eq!(node.state, State::Unready);
-        node.end_check(State::Ready);
+        node.end_check(State::Ready, start + SLOW_CHECK);
         other.begin_check(false, start + PATIENCE);
-        other.end_check(State::Ready);
+        other.end_check(State::Ready, start + PATIENCE);
         assert!(!node.is_lost(&[other], false, start + PATIENCE));
     }
 }

@@ -95,7 +95,7 @@ async fn check(cluster: Arc<Cluster>, node: Arc<Node>) {
         }
         Err(_) => node.health.lock().state.min(State::Unready),
     };
-    node.health.lock().end_check(state);
+    node.health.lock().end_check(state, Instant::now());
     if state != State::Down {
         cluster.reachable.notify_waiters();
     }
