@@ -88,8 +88,8 @@ test(`no single write or batch fails in ${FAULTS} kills and freezes, and each is
     for (let fault = 0; fault < FAULTS; fault++) await failNode(cluster, fault % 2 ? 'SIGSTOP' : 'SIGKILL', () => writers.advance());
   } finally {
     await writers.stop();
+    t.diagnostic(`${writers.counts.single} single writes, ${writers.counts.batch} batches, ${writers.errors.length} errors`);
   }
-  t.diagnostic(`${writers.counts.single} single writes, ${writers.counts.batch} batches`);
   assert.deepEqual(writers.errors, []);
   const stored = await cluster.ddb('sql', '-o', 'raw', "SELECT id || ',' || mark FROM orders");
   assert.deepEqual(stored.split('\n').toSorted(), writers.rows.toSorted());

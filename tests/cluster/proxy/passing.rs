@@ -1,13 +1,12 @@
 //! While no node fails, a client gets the same through the proxy as from a node.
 
-use futures::future::join_all;
 use serde_json::json;
 
-use super::mock::send;
+use super::mock::{Mocks, send};
 use crate::drivers::hrana::series;
 use crate::feed::Lines;
 use crate::harness::Cluster;
-use crate::raw::{ask, connect, exchange, request};
+use crate::raw::{exchange, request};
 use crate::running_proxy::Proxy;
 
 #[tokio::test]
@@ -61,16 +60,14 @@ async fn large_requests_results_and_feeds_pass() {
 #[ignore = "slow"]
 async fn a_thousand_connections_need_at_most_64_mib() {
     ddb_server::raise_open_files();
-    let cluster = Cluster::start(1).await;
-    let proxy = Proxy::start(&cluster.endpoints()).await;
-    let mut streams = Vec::new();
+    let (mut mocks, proxy) = Mocks::with_proxy().await;
+    let mut running = Vec::new();
     for _ in 0..1_000 {
-        streams.push(connect(&proxy.address).await);
+        running.push((tokio::spawn(proxy.execute("SELECT 1").send()), mocks.next().await));
     }
-    let select =
-        request("POST", "/v2/pipeline", &[], br#"{"requests":[{"type":"execute","stmt":{"sql":"SELECT 1"}}]}"#);
-    for _ in 0..3 {
-        join_all(streams.iter_mut().map(async |stream| ask(stream, &select).await.expect(200))).await;
+    for (client, call) in running {
+        call.answer(200, "{}");
+        assert_eq!(client.await.unwrap().unwrap().status(), 200);
     }
     // The code of an unoptimized program does not count.
     let status = std::fs::read_to_string(format!("/proc/{}/status", proxy.pid())).unwrap();

@@ -196,7 +196,7 @@ async fn run(seed: u64, time: Duration, only: &str) {
         stopped.push(watcher.await.unwrap());
     }
     let told = watchers::judge(&victim.cluster, &load, stopped).await;
-    let laws = finish_workloads(mixed).and(proxied.finish(&victim.cluster).await);
+    let laws = proxied.finish(&victim.cluster).await.and(finish_workloads(mixed));
     // Full disks give up the held log, so there may be gaps.
     if let Some(archiver) = archiver {
         archiver.finish(40).await;
