@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::attempts::Committer;
+use super::attempt_state::Committer;
 use super::baton::{Attachment, Baton};
 use super::connection::Connection;
 use crate::request::Payload;
@@ -148,6 +148,7 @@ impl Connection {
         }
         if !self.is_autocommit() {
             session.audit_statements(statements, false);
+            session.parsed = Some((query.clone(), statements.clone()));
             match Box::pin(self.send(session, Request::Execute(query.clone()))).await {
                 Err(failure) if failure.code == Code::TransactionLost && on(Mutant::LostStatementRunsAlone) => {}
                 reply => {
