@@ -24,6 +24,7 @@ pub(crate) mod run;
 mod schema_memo;
 mod session;
 mod shortcut;
+mod statement;
 mod used_tables;
 mod vector_search;
 mod views;
@@ -48,7 +49,8 @@ pub use read_set::ReadMark;
 pub(crate) use read_set::ReadSet;
 pub(crate) use run::run_with;
 pub(crate) use schema_memo::SchemaMemo;
-pub(crate) use session::{Query, Session};
+pub(crate) use session::Session;
+pub(crate) use statement::Query;
 pub(crate) use used_tables::used_tables;
 pub(crate) use views::create_view;
 

@@ -10,9 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use rusqlite::config::DbConfig;
-use rusqlite::limits::Limit;
-use rusqlite::types::{ToSqlOutput, ValueRef};
-use rusqlite::{CachedStatement, Error, ErrorCode, Row, Statement, StatementStatus};
+use rusqlite::types::ValueRef;
+use rusqlite::{Error, Statement, StatementStatus};
 use sqlite3_parser::dialect::TokenType::TK_STRING;
 
 use super::authorizer::Denied;
@@ -23,12 +22,13 @@ use super::named_tables::check_schemas;
 use super::pool;
 use super::pool::PoolKey;
 use super::shortcut::Shortcut;
+use super::statement::{Handle, Query};
 use super::views::definitions;
 use crate::catalog;
 use crate::catalog::{Relation, with_module_names, without_module_names};
 use crate::errors::{SqlError, bad, ended, in_whole_text};
 use crate::full_text::check_calls;
-use crate::limits::{LENGTH, QueryCancellation, supervise, value_limit, with_time};
+use crate::limits::{LENGTH, QueryCancellation, supervise, value_limit};
 use crate::plan::PlanHints;
 use crate::text::tree::{Arena, Root};
 use crate::text::{Parameters, Tokens};
@@ -49,40 +49,6 @@ pub(crate) struct Session {
     pub(crate) env: Arc<Environment>,
     /// The line and column that errors name, instead of a position in the prepared text.
     pub(crate) position: Cell<Option<(usize, usize)>>,
-}
-
-/// A prepared statement.
-pub(crate) struct Query<'s> {
-    session: &'s Session,
-    statement: Handle<'s>,
-    pub(crate) prepared: Arc<Prepared>,
-    pub(crate) columns: Arc<[SqlColumn]>,
-    /// A comparison that cannot mean what it says, by the text or the bound parameters.
-    pub(crate) mismatch: Option<Failure>,
-    /// A bound such as `'now'` beside a time of SQLite's types, in the text or the bound parameters.
-    pub(crate) relative_bound: Option<Failure>,
-}
-
-/// SQLite's statement, which may stay in the connection when this is dropped.
-enum Handle<'s> {
-    Once(Statement<'s>),
-    Kept(CachedStatement<'s>),
-}
-
-impl<'s> Handle<'s> {
-    fn get(&self) -> &Statement<'s> {
-        match self {
-            Handle::Once(statement) => statement,
-            Handle::Kept(statement) => statement,
-        }
-    }
-
-    fn get_mut(&mut self) -> &mut Statement<'s> {
-        match self {
-            Handle::Once(statement) => statement,
-            Handle::Kept(statement) => statement,
-        }
-    }
 }
 
 impl Session {
@@ -172,7 +138,7 @@ impl Session {
         } else if self.keeps_statements() {
             all.insert(text.into(), prepared.clone());
         }
-        Ok(self.query(statement, prepared))
+        Ok(Query::new(self, statement, prepared))
     }
 
     /// A query that this connection has prepared before; `None` if it has to be prepared again.
@@ -183,7 +149,7 @@ impl Session {
         }
         self.env.set_hints(&prepared.hints);
         let compile = || self.compile(&prepared.text).map_err(|error| self.map_error(&error));
-        Ok(Some(self.query(self.with_stack(prepared.expanded_bytes, compile)?, prepared.clone())))
+        Ok(Some(Query::new(self, self.with_stack(prepared.expanded_bytes, compile)?, prepared.clone())))
     }
 
     /// The plan of the statement with this number, if that is kept and `holds`. Otherwise a new one takes its place.
@@ -205,19 +171,6 @@ impl Session {
             plans.insert(statement, plan.clone());
             plan
         })
-    }
-
-    fn query<'s>(&'s self, statement: Handle<'s>, prepared: Arc<Prepared>) -> Query<'s> {
-        prepared.findings.warnings.iter().for_each(|warning| self.env.report.warn((*warning).into()));
-        prepared.findings.mismatch.iter().for_each(|mismatch| self.env.report.note_mismatch(mismatch.clone()));
-        Query {
-            session: self,
-            statement,
-            columns: prepared.columns.clone(),
-            mismatch: prepared.findings.mismatch.clone(),
-            relative_bound: prepared.findings.relative_bound.clone(),
-            prepared,
-        }
     }
 
     /// The only row of a query, if it is known without running it.
@@ -261,7 +214,7 @@ impl Session {
     }
 
     /// Runs `work` on a stack for this many bytes of text, if views have added any to those of the request.
-    fn with_stack<T>(
+    pub(super) fn with_stack<T>(
         &self,
         text_bytes: Option<usize>,
         work: impl FnOnce() -> Result<T, SqlError>,
@@ -435,65 +388,6 @@ impl Session {
         let (before, result) = (is_declaring.swap(true, Ordering::Relaxed), work());
         is_declaring.store(before, Ordering::Relaxed);
         result
-    }
-}
-
-impl Query<'_> {
-    /// Binds each parameter for whose index and name there is a value. The others keep theirs.
-    pub(crate) fn bind<'v>(&mut self, value: impl Fn(usize, &str) -> Option<ToSqlOutput<'v>>) -> Result<(), SqlError> {
-        for (slot, index) in (1..).zip(&self.prepared.parameters.slots) {
-            let name = &self.prepared.parameters.names[*index];
-            if let Some(value) = value(*index, name) {
-                if let ToSqlOutput::Borrowed(ValueRef::Text(text)) = value {
-                    let expectations = &self.prepared.findings.expectations;
-                    if let Some(failure) = expectations.misfit(index + 1, text) {
-                        self.session.env.report.note_mismatch(self.mismatch.insert(failure).clone());
-                    }
-                    if let Some(failure) = expectations.relative_bound(index + 1, text) {
-                        self.relative_bound = Some(failure);
-                    }
-                }
-                self.statement
-                    .get_mut()
-                    .raw_bind_parameter(slot, value)
-                    .map_err(|error| self.session.map_error(&error))?;
-            }
-        }
-        Ok(())
-    }
-
-    /// For each result column, whether it is taken straight from a table.
-    pub(crate) fn is_table_column(&self) -> impl Iterator<Item = bool> {
-        self.statement.get().columns().map(|column| column.decl_type().is_some())
-    }
-
-    /// Runs the statement, and calls `each` for every row.
-    pub(crate) fn for_each(
-        &mut self,
-        mut each: impl FnMut(&Row<'_>, &[SqlColumn]) -> Result<(), SqlError>,
-    ) -> Result<(), SqlError> {
-        // SQLite may plan again with the values of the parameters.
-        self.session.env.set_hints(&self.prepared.hints);
-        let (session, max_bytes) = (self.session, self.prepared.max_value_bytes);
-        let search = session.begin_search(&self.prepared.searched)?;
-        let map_error = |error: Error| match error.sqlite_error_code() {
-            Some(ErrorCode::TooBig) if max_bytes < LENGTH => value_limit::too_long(max_bytes).into(),
-            _ if let Some(search) = &search => search.map_error(error),
-            _ => session.map_error(&error),
-        };
-        let set_limit =
-            |bytes: i32| session.connection.sqlite.set_limit(Limit::SQLITE_LIMIT_LENGTH, bytes).map_err(map_error);
-        let (previous, mut rows) = (set_limit(max_bytes)?, self.statement.get_mut().raw_query());
-        let run = || {
-            session.env.report.may_restart.store(true, Ordering::Relaxed);
-            while let Some(row) = rows.next().map_err(map_error)? {
-                each(row, &self.columns)?;
-                session.env.report.may_restart.store(false, Ordering::Relaxed);
-            }
-            Ok(())
-        };
-        let result = session.with_stack(self.prepared.expanded_bytes, || with_time(session.env.now_ms, run));
-        result.and(set_limit(previous).map(drop))
     }
 }
 
