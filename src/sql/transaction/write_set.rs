@@ -38,7 +38,7 @@ pub(crate) struct WriteSet {
     /// The number of steps that change a stored table.
     effects: usize,
     /// The rights that the sender's own writes need.
-    pub(super) rights: RightSet,
+    pub(crate) rights: RightSet,
     /// Whether anything was read or written that needs no rights.
     pub(crate) is_privileged: bool,
     /// Whether it would have `ScriptStep::AllowMissingParents`, if edition 8 had begun.

@@ -154,6 +154,7 @@ impl Executor<'_> {
             if program.parsed.timing != timing || is_running || !columns.is_empty() && !columns.iter().any(is_set) {
                 continue;
             }
+            self.require_right(table, kind)?;
             match self.run_program(&program, event) {
                 Err(SqlError::Refused(failure)) if matches!(failure.reason(), Some(Reason::TriggerIgnored {})) => {
                     return Ok(false);

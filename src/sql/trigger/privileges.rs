@@ -9,7 +9,7 @@ use crate::remote::{TABLE_FUNCTIONS, TableReferences};
 use crate::text::lex;
 use crate::transaction::Executor;
 use crate::vector::TOP_K;
-use ddb_model::{Failure, Reason, Refusal, TableRight, Trigger, TriggerEvent};
+use ddb_model::{Failure, Need, Reason, Refusal, Table, TableRight, Trigger, TriggerEvent};
 use ddb_store::View;
 
 /// Whether a trigger can refuse or skip a write.
@@ -54,6 +54,18 @@ impl Executor<'_> {
         let missing =
             trigger.tables.iter().find(|name| view.named_ignoring_case(name).iter().all(|table| table.is_temporary()));
         missing.map_or(Ok(()), |table| Err(Refusal::from(Reason::TableNotFound { table: table.clone() }).into()))
+    }
+
+    /// Checks and records the sender's right to make the change that fires a trigger. The write of the row cannot be left
+    /// to do that, as a trigger may skip it.
+    pub(super) fn require_right(&mut self, table: &Table, event: TriggerEvent) -> Result<(), Failure> {
+        if self.draft.is_privileged() {
+            return Ok(());
+        }
+        let right = if event == TriggerEvent::Insert { TableRight::Insert } else { TableRight::Write };
+        self.draft.view().check(Need::Table(right, &table.name))?;
+        self.steps.rights.insert(right, &table.name);
+        Ok(())
     }
 
     pub(super) fn is_visible(&self, program: &Program) -> bool {

@@ -21,5 +21,6 @@ pub(crate) mod round_trips;
 mod scenario;
 mod shards;
 mod supervision;
+mod trigger_rights;
 pub(crate) mod triggers;
 pub(crate) mod vector_searches;
