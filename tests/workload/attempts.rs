@@ -204,8 +204,9 @@ impl Round {
         if rows.windows(2).any(|pair| pair[0].0 == pair[1].0) {
             return broken("P1, a write has taken effect twice");
         }
+        let unknown_batch = steps.first().filter(|only| steps.len() == 1 && **only == Some(Err(UNKNOWN.into())));
         for (part, step) in (0..).zip(&self.deciding_steps) {
-            match (steps.get(*step), rows.iter().any(|(own, _)| *own == part)) {
+            match (unknown_batch.or(steps.get(*step)), rows.iter().any(|(own, _)| *own == part)) {
                 (Some(Some(Ok(_))), true) => {}
                 (Some(Some(Ok(_))), false) => return broken("L2, an acknowledged write is missing"),
                 (Some(Some(Err(code))), _) if code == UNKNOWN => {}

@@ -79,15 +79,15 @@ impl Connection {
         if matches!(self.attempt, AttemptState::Replay { .. }) {
             self.attempt = AttemptState::Unknown(Box::new(already_committed()));
         }
-        match &self.attempt {
-            AttemptState::Unknown(unknown) => Failure::clone(unknown),
-            _ => failure,
-        }
+        self.unknown_outcome().cloned().unwrap_or(failure)
     }
 
-    /// Whether it cannot tell which statements the first attempt has run, so that no step may count as skipped.
-    pub fn is_outcome_unknown(&self) -> bool {
-        matches!(self.attempt, AttemptState::Unknown(_))
+    /// Its error if it cannot tell which statements the first attempt has run, so that no step may count as skipped.
+    pub fn unknown_outcome(&self) -> Option<&Failure> {
+        match &self.attempt {
+            AttemptState::Unknown(unknown) => Some(unknown),
+            _ => None,
+        }
     }
 
     /// Whether a first attempt has failed on a node that is stopping, so that its repetition will do better.

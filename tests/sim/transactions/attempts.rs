@@ -147,6 +147,37 @@ fn results_that_are_not_kept_give_an_unknown_outcome() {
 }
 
 #[test]
+fn a_batch_with_an_unknown_outcome_has_one_error() {
+    scenario(async |cluster| {
+        let steps = [INCREMENT; 3].map(|text| json!({"stmt": {"sql": text}}));
+        let request = pipeline(&Value::Null, [json!({"type": "batch", "batch": {"steps": steps}})]);
+        let key = cluster.key(1).await;
+        cluster.assert_codes(1, &first_attempt(&request, key), &["ok"; 3]).await;
+        cluster.assert_codes(2, &repetition(&request, key), &[UNKNOWN]).await;
+        assert_eq!(cluster.counter().await, 3);
+    });
+}
+
+#[test]
+fn a_script_that_is_one_commit_is_answered() {
+    scenario(async |cluster| {
+        let scripts = [
+            ("SELECT 1".into(), format!("{INCREMENT};\n")),
+            ("SELECT 1".into(), format!("BEGIN; UPDATE b SET n = 1; {INCREMENT}; COMMIT;")),
+            (format!("BEGIN IMMEDIATE; {INCREMENT}"), "COMMIT".into()),
+        ];
+        for (count, (opening, script)) in (1..).zip(scripts) {
+            let client = cluster.open(1, &opening).await;
+            let request = pipeline(&client.baton, [json!({"type": "sequence", "sql": script})]);
+            let key = cluster.key(count).await;
+            cluster.assert_codes(1, &first_attempt(&request, key), &[]).await;
+            cluster.assert_codes(2, &repetition(&request, key), &[]).await;
+            assert_eq!(cluster.counter().await, count);
+        }
+    });
+}
+
+#[test]
 fn a_second_repetition_runs_nothing() {
     scenario(async |cluster| {
         let repeated = repetition(&statements(&[INCREMENT]), cluster.key(1).await);

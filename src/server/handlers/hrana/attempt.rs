@@ -8,7 +8,7 @@ use crate::request::{DDB_ATTEMPT, DDB_REPEATS, RequestContext, bad, single};
 use crate::response::reply;
 use ddb_model::{AttemptKey, Code, Failure};
 use ddb_protocol::hrana::{Request, Sql, Step, http_error};
-use ddb_service::Attempt;
+use ddb_service::{Attempt, MAX_EXAMINED_BYTES, each_statement};
 
 /// The attempt that the headers of a request name.
 pub(super) fn attempt_of(request: &RequestContext) -> Result<Option<Attempt>, Failure> {
@@ -21,7 +21,7 @@ pub(super) fn attempt_of(request: &RequestContext) -> Result<Option<Attempt>, Fa
     }
 }
 
-/// The texts that a pipeline runs, in order. One is `None` if it is a script, or was stored by an earlier request.
+/// The texts that a pipeline runs, in order. One is `None` if it is a long script, or was stored by an earlier request.
 pub(super) fn pipeline_texts(requests: &[Request]) -> Vec<Option<&str>> {
     let mut stored = BTreeMap::new();
     let mut texts = Vec::new();
@@ -29,7 +29,10 @@ pub(super) fn pipeline_texts(requests: &[Request]) -> Vec<Option<&str>> {
         match request {
             Request::StoreSql(id, text) => _ = stored.entry(*id).or_insert(&**text),
             Request::CloseSql(id) => _ = stored.remove(id),
-            Request::Sequence(_) => texts.push(None),
+            Request::Sequence(sql) => match text_of(sql, &stored).filter(|text| text.len() <= MAX_EXAMINED_BYTES) {
+                Some(script) => texts.extend(each_statement(script.trim_end()).map(Some)),
+                None => texts.push(None),
+            },
             Request::Execute(_) | Request::Batch(_) => texts.extend(request.texts().map(|sql| text_of(sql, &stored))),
             Request::Describe(_) | Request::GetAutocommit | Request::Close => {}
         }

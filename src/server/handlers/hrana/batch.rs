@@ -163,7 +163,7 @@ impl Runner {
             Some(Err(failure)) if batch.scripted.is_empty() && failure.fate == WriteOutcome::Unknown => {
                 Some(Err(failure))
             }
-            _ if !self.connection.is_outcome_unknown()
+            _ if self.connection.unknown_outcome().is_none()
                 && !is_due(&step, &batch.outcomes, self.connection.is_autocommit()) =>
             {
                 None

@@ -54,7 +54,8 @@ impl Runner {
             Request::Batch(steps) => {
                 self.check_admitted(!steps.is_empty())?;
                 Box::pin(self.batch(steps)).await;
-                return Ok(());
+                // libSQL's client for JavaScript awaits only the first step that fails, and a second ends its process.
+                return self.connection.unknown_outcome().cloned().map_or(Ok(()), Err);
             }
             Request::Describe(sql) => return Box::pin(self.describe(sql)).await,
             Request::Sequence(sql) => Box::pin(self.sequence(sql)).await.map(|()| r#""sequence""#)?,
