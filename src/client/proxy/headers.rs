@@ -13,7 +13,12 @@ use crate::transport::CLUSTER_ID;
 /// rebinding), and a browser then lets its pages use the proxy as their own server.
 pub(super) fn has_local_host(headers: &HeaderMap) -> bool {
     let mut hosts = headers.get_all(HOST).iter();
-    let (Some(Ok(host)), None) = (hosts.next().map(HeaderValue::to_str), hosts.next()) else { return false };
+    let host = match (hosts.next().map(HeaderValue::to_str), hosts.next()) {
+        (Some(Ok(host)), None) => host,
+        // Every browser names a host, but a health check by HTTP/1.0 may not.
+        (None, _) => return true,
+        _ => return false,
+    };
     let name = match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => host,
@@ -59,6 +64,6 @@ mod tests {
         for host in ["", "shop.test", "localhost.test:80", "127.0.0.1.test", "[shop.test]", "localhost:80@shop.test"] {
             assert!(!is_local(&[host]), "{host}");
         }
-        assert!(!is_local(&[]) && !is_local(&["localhost", "shop.test"]));
+        assert!(is_local(&[]) && !is_local(&["localhost", "shop.test"]));
     }
 }

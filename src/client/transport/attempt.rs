@@ -165,6 +165,10 @@ async fn refused(response: reqwest::Response) -> AttemptResult<reqwest::Response
         if failure.code == Code::TlsRequired {
             return AttemptResult::NotSent(failure.message);
         }
+        // A proxy has lost the node, and says so in the words of one.
+        if status == 502 {
+            return AttemptResult::Lost(failure.message);
+        }
         return AttemptResult::Refused(failure);
     }
     if is_unready {

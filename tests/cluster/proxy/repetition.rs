@@ -154,6 +154,17 @@ async fn of_other_routes_only_get_and_head_are_repeated() {
 }
 
 #[tokio::test]
+async fn ddb_sends_a_query_again_whose_node_the_proxy_has_lost() {
+    let (mut mocks, proxy) = Mocks::with_proxy().await;
+    let mut command = tokio::process::Command::new(crate::harness::ddb());
+    let client = tokio::spawn(command.args(["sql", "SELECT 7", "-e", &proxy.address]).kill_on_drop(true).output());
+    drop(mocks.next().await);
+    let second = mocks.next().await;
+    assert_eq!(second.request.uri().path(), "/v1/sql");
+    client.abort();
+}
+
+#[tokio::test]
 async fn a_request_of_one_mib_is_repeated_and_a_larger_one_is_streamed() {
     let (mut mocks, proxy) = Mocks::with_proxy().await;
     let client = send(proxy.post("/v2/pipeline").body(vec![b' '; MIB]));
