@@ -34,6 +34,9 @@ enum Told {
     Unknown,
 }
 
+/// The number of each entry of a client, with what it was told.
+type Entries = Vec<(u64, Told)>;
+
 #[derive(Default)]
 struct Shared {
     address: RwLock<String>,
@@ -45,7 +48,7 @@ pub(crate) struct Proxied {
     /// The addresses of the nodes after the last fault.
     nodes: Vec<String>,
     shared: Arc<Shared>,
-    clients: Vec<JoinHandle<Checked<Vec<(u64, Told)>>>>,
+    clients: Vec<JoinHandle<Checked<Entries>>>,
 }
 
 impl Proxied {
@@ -101,7 +104,7 @@ impl Proxied {
     }
 }
 
-async fn run_client(shared: Arc<Shared>, client: u64, seed: u64) -> Checked<Vec<(u64, Told)>> {
+async fn run_client(shared: Arc<Shared>, client: u64, seed: u64) -> Checked<Entries> {
     let transport = Http { client: http(None), urls: || vec![shared.address.read().unwrap().clone()] };
     let (mut random, mut told) = (StdRng::seed_from_u64(seed << 8 | client), Vec::new());
     for mark in (client..).step_by(CLIENTS as usize).take_while(|_| !shared.stop.load(Ordering::Relaxed)) {
