@@ -227,6 +227,7 @@ impl Client {
         let scheme = |endpoint: &Endpoint| endpoint.as_str().split("://").next().map(String::from);
         let serving = nodes.iter().filter(|node| is_serving(node));
         let endpoints = serving.filter_map(|node| self.member(&node.address));
+        let endpoints = endpoints.map(|endpoint| if teller.is_tls() { endpoint.to_tls() } else { endpoint });
         let endpoints = endpoints.filter(|endpoint| scheme(endpoint) == scheme(teller));
         endpoints.map(|endpoint| endpoint.with_database(teller.database())).collect()
     }
@@ -252,10 +253,13 @@ mod tests {
 
     #[test]
     fn members_are_reached_over_tls_if_their_teller_is() {
-        let nodes = [NodeStatus::silent(2, "http://db2:1".into(), ddb_model::Configured::Slave, None)];
-        let member = |teller| client(teller).members(&Endpoint::parse(teller).unwrap(), &nodes).remove(0);
-        assert_eq!(member("https://db1:1/db/shop/").as_str(), "https://db2:1/db/shop/");
-        assert_eq!(member("http://db1:1").as_str(), "http://db2:1");
+        let member = |teller, address: &str| {
+            let nodes = [NodeStatus::silent(2, address.into(), ddb_model::Configured::Slave, None)];
+            client(teller).members(&Endpoint::parse(teller).unwrap(), &nodes).remove(0)
+        };
+        assert_eq!(member("https://db1:1/db/shop/", "http://db2:1").as_str(), "https://db2:1/db/shop/");
+        assert_eq!(member("https://127.0.0.1:1", "http://127.0.0.1:2").as_str(), "https://127.0.0.1:2");
+        assert_eq!(member("http://db1:1", "http://db2:1").as_str(), "http://db2:1");
     }
 
     #[test]

@@ -105,9 +105,11 @@ impl Endpoint {
     /// The same endpoint, with TLS unless it is private already. A node with a cluster key takes TLS at any address.
     #[must_use]
     pub fn to_private(&self) -> Endpoint {
-        if self.is_private() {
-            return self.clone();
-        }
+        if self.is_private() { self.clone() } else { self.to_tls() }
+    }
+
+    /// The same endpoint, with TLS.
+    pub(crate) fn to_tls(&self) -> Endpoint {
         Endpoint::of_node(self.node().replacen("http://", "https://", 1)).with_database(self.database())
     }
 
