@@ -9,7 +9,7 @@ use crate::request::{AnswerWriter, Claim, KeptAnswer, StoredStatement};
 use crate::session::Session;
 use ddb_model::{AttemptKey, Failure};
 use ddb_mutants::{Mutant, on};
-use ddb_sql::Control;
+use ddb_sql::{Control, Setting};
 
 /// Longer texts are not examined in advance.
 pub const MAX_EXAMINED_BYTES: usize = 16 << 10;
@@ -26,12 +26,23 @@ pub enum Attempt {
     Repetition(AttemptKey),
 }
 
+/// Whether a statement has no result, and no effect beyond the transaction that is open.
+pub(super) fn ends_with_transaction(control: &Control) -> bool {
+    matches!(
+        control,
+        Control::Savepoint(_)
+            | Control::Release(_)
+            | Control::RollbackTo(_)
+            | Control::Pragma(Setting::DeferForeignKeys, Some(_))
+    )
+}
+
 /// What the statements of a request amount to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shape {
     /// One statement outside of a transaction.
     Statement,
-    /// `BEGIN`, this many statements, and `COMMIT`.
+    /// `BEGIN`, this many statements with a result, and `COMMIT`.
     Transaction(usize),
     /// The `COMMIT` of an open transaction.
     Commit,
@@ -49,6 +60,8 @@ impl Shape {
             texts = rest;
         }
         let is_plain = |text: &Option<&str>| text.is_some_and(|text| control(text).is_none());
+        let is_inner =
+            |text: &Option<&str>| text.is_some_and(|text| control(text).as_ref().is_none_or(ends_with_transaction));
         let is_commit = |text: &str| control(text) == Some(Control::Commit);
         match (texts, is_autocommit) {
             ([only], true) if is_plain(only) => Shape::Statement,
@@ -56,9 +69,9 @@ impl Shape {
             ([Some(first), inner @ .., Some(last)], true)
                 if matches!(control(first), Some(Control::Begin(_)))
                     && is_commit(last)
-                    && inner.iter().all(is_plain) =>
+                    && inner.iter().all(is_inner) =>
             {
-                Shape::Transaction(inner.len())
+                Shape::Transaction(inner.iter().copied().filter(is_plain).count())
             }
             _ => Shape::Other,
         }
@@ -129,7 +142,8 @@ impl AttemptState {
         let answer = match (first.shape, committer) {
             (Shape::Statement, Committer::Statement) => KeptAnswer::OwnResults,
             (Shape::Transaction(count), Committer::Batch(parts)) if count == parts => KeptAnswer::OwnResults,
-            (Shape::Transaction(_) | Shape::Commit, Committer::Commit) => {
+            // An answer has no place for an error.
+            (Shape::Transaction(_) | Shape::Commit, Committer::Commit) if !first.has_failed => {
                 let answer = first.shape.results().and_then(|count| std::mem::take(&mut first.answer).finish(count));
                 answer.map_or(KeptAnswer::None, KeptAnswer::Given)
             }
@@ -181,6 +195,7 @@ mod tests {
         assert_eq!(shape("DELETE FROM t", true), Shape::Statement);
         assert_eq!(shape("DELETE FROM t; SELECT 1", true), Shape::Statement);
         assert_eq!(shape("BEGIN IMMEDIATE; DELETE FROM t; SELECT 2; COMMIT; ROLLBACK", true), Shape::Transaction(2));
+        assert_eq!(shape("BEGIN; SAVEPOINT s; DELETE FROM t; RELEASE s; COMMIT", true), Shape::Transaction(1));
         assert_eq!(shape("END", false), Shape::Commit);
         for (texts, is_autocommit) in [
             ("?", true),
@@ -188,7 +203,7 @@ mod tests {
             ("DELETE FROM t; COMMIT", false),
             ("DELETE FROM t; SELECT * FROM t", true),
             ("BEGIN; ?; COMMIT", true),
-            ("BEGIN; SAVEPOINT s; DELETE FROM t; COMMIT", true),
+            ("BEGIN; PRAGMA busy_timeout = 5; DELETE FROM t; COMMIT", true),
             ("BEGIN; DELETE FROM t; COMMIT; DELETE FROM u", true),
         ] {
             assert_eq!(shape(texts, is_autocommit), Shape::Other, "{texts}");

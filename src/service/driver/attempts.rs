@@ -4,7 +4,7 @@
 //! that may write fences that key first. If the fence wins, the repetition runs as a new request. Otherwise it runs nothing:
 //! its statements get their stored results, or else `OUTCOME_UNKNOWN`.
 
-use super::attempt_state::{Attempt, AttemptState, MAX_EXAMINED_BYTES, Shape};
+use super::attempt_state::{Attempt, AttemptState, MAX_EXAMINED_BYTES, Shape, ends_with_transaction};
 use super::connection::Connection;
 use crate::request::{StoredStatement, decode_answer};
 use crate::transactions::outcome_unknown;
@@ -66,6 +66,7 @@ impl Connection {
         }
         match (&mut self.attempt, control) {
             (AttemptState::Replay { has_begun, .. }, Control::Begin(_)) => *has_begun = true,
+            (AttemptState::Replay { has_begun: true, .. }, inner) if ends_with_transaction(inner) => {}
             (AttemptState::Replay { results, .. }, Control::Commit) if results.is_empty() => {
                 self.attempt = AttemptState::Plain;
             }

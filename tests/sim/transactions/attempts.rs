@@ -178,6 +178,26 @@ fn a_script_that_is_one_commit_is_answered() {
 }
 
 #[test]
+fn a_transaction_with_savepoints_is_answered_unless_one_has_failed() {
+    scenario(async |cluster| {
+        let (defer, returning) = ("PRAGMA defer_foreign_keys = ON", format!("{INCREMENT} RETURNING n"));
+        let texts = ["BEGIN", defer, "SAVEPOINT s", &returning, "ROLLBACK TO s", &returning, "RELEASE s", "COMMIT"];
+        let (request, key) = (statements(&texts), cluster.key(1).await);
+        let results = async |node, request| {
+            let steps = outcomes(&cluster.answer(node, &request).await).into_iter().map(|step| step.unwrap().unwrap());
+            Vec::from_iter(steps.map(|step| json!([step["cols"], step["rows"], step["affected_row_count"]])))
+        };
+        assert_eq!(results(1, first_attempt(&request, key)).await, results(2, repetition(&request, key)).await);
+        assert_eq!(cluster.counter().await, 1);
+
+        let (request, key) = (statements(&["BEGIN", "RELEASE missing", INCREMENT, "COMMIT"]), cluster.key(2).await);
+        cluster.answer(1, &first_attempt(&request, key)).await;
+        cluster.assert_codes(2, &repetition(&request, key), &[UNKNOWN; 4]).await;
+        assert_eq!(cluster.counter().await, 2);
+    });
+}
+
+#[test]
 fn a_second_repetition_runs_nothing() {
     scenario(async |cluster| {
         let repeated = repetition(&statements(&[INCREMENT]), cluster.key(1).await);
