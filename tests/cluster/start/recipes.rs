@@ -255,6 +255,7 @@ fn is_runnable(example: &str) -> bool {
         "ddb init",
         "ddb demo",
         "ddb dashboard",
+        "ddb proxy",
         "--watch",
         "~/",
         "/etc/",
