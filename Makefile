@@ -247,7 +247,7 @@ containers: dist ## The archive, the example CI job, the image and the Compose f
 
 # Begins with an upgrade from the last release, and runs for MINUTES=30, with a migration of ROWS=50000. DDB_BINARY=path
 # and DDB_BEFORE=path name the two programs instead of building them.
-soak: dist $(if $(DDB_BEFORE),,release-program) ## Applications on three containers under faults
+soak: dist $(if $(DDB_BEFORE),,release-program) ## Applications on two shards of containers, under faults
 	tests/soak/run "$(ARCHIVE)" "$(or $(DDB_BEFORE),$(RELEASES)/$(LAST_RELEASE)/ddb)"
 
 ## Random input

@@ -57,21 +57,21 @@ check_backup() {
 # Deletes the nodes, their disks and their key after the next regular upload. The archiver gets no chance for another.
 delete_cluster() {
     local id revision
-    all_contents > "$results/original.txt"
+    { all_contents && all_orders; } > "$results/original.txt"
     # The archive lists only revisions of default, so the last write goes there. Locks are not compared.
     ddb lock last -- true
     revision=$(ddb status -o json | jq -e '[.nodes[].revision] | max')
     eventually is_archived "$revision"
     kill -s KILL "$archiver_pid"
     unset archiver_pid
-    for id in 1 2 3; do
-        stop_node $id KILL
-        delete_disk main$id
+    for id in "${!node_pids[@]}"; do
+        stop_node "$id" KILL
+        delete_disk "main$id"
     done
     rm -r main
 }
 
-# Restores as in docs/backup.md. The replay gets a disk, because the container's /tmp would count as memory.
+# Restores both shards into one, as in docs/backup.md. The replay gets a disk, because the container's /tmp would count as memory.
 check_archive() {
     local id
     configure rebuilt 1 2 3
@@ -82,7 +82,7 @@ check_archive() {
     podman exec -e TMPDIR=/replay rebuilt1 ddb --local restore --archive /archive --all-databases
     delete_disk replay
     local -x DDB_ENDPOINTS=https://127.0.0.1:8091 DDB_CA=rebuilt/cluster.crt
-    all_contents > "$results/restored.txt"
+    { all_contents && all_orders; } > "$results/restored.txt"
     cmp "$results/original.txt" "$results/restored.txt"
     check_cluster
     ddb archive list "$results/archive" -o json | jq -e '.periods | debug | length == 1' || fail "the archive has a gap"

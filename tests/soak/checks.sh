@@ -31,13 +31,18 @@ check_processes() {
     done
 }
 
+# Fails unless stdin has all keys of the journal $2 in the directory $1.
+check_journal() {
+    sort > stored
+    cut -d' ' -f1 "$1/$2.journal" | sort | comm -23 - stored > lost
+    [ ! -s lost ] || fail "$2 has lost $(wc -l < lost) of its acknowledged writes, such as $(head -n 1 lost)"
+}
+
 # Checks the data against the journals in the directory $1, and the invariants of the workloads.
 check_data() {
     local name
     for name in "${!stored_keys[@]}"; do
-        ddb --database "${named_databases[$name]:-default}" sql -o raw "${stored_keys[$name]}" | sort > stored
-        cut -d' ' -f1 "$1/$name.journal" | sort | comm -23 - stored > lost
-        [ ! -s lost ] || fail "$name has lost $(wc -l < lost) of its acknowledged writes, such as $(head -n 1 lost)"
+        ddb --database "${named_databases[$name]:-default}" sql -o raw "${stored_keys[$name]}" | check_journal "$1" "$name"
     done
     check_balances
     in_site check_balances
@@ -86,6 +91,7 @@ check_logins() {
     is_forbidden as_app ddb user create other admin --no-password
     is_forbidden as_app ddb --database site get accounts 1
     is_forbidden in_site as_app ddb --database default get accounts 1
+    is_forbidden as_shop ddb --database site get accounts 1
 }
 
 is_forbidden() {
@@ -96,6 +102,7 @@ is_forbidden() {
 
 check_cluster() {
     check_data "$results"
+    check_customers "$results"
     check_logins
     ddb verify
     eventually ddb status --check

@@ -41,9 +41,11 @@ start_container() {
         "${@:4}" "$3" serve --id "$2" --listen 0.0.0.0:8080
 }
 
-# Starts node $1 from image $2, by default the new one. The proxy knows it by the alias.
+# Starts node $1 from image $2, by default the new one. The proxy knows those of shard 0 by the alias.
 start_node() {
-    start_container main "$1" "${2:-ddb}" --network-alias "ddb$1"
+    local config=config.json
+    (($1 < 100)) || config=shard1.json
+    start_container main "$1" "${2:-ddb}" --network-alias "ddb$1" -e DDB_CONFIG=/etc/ddb/$config
     node_pids[$1]=$(podman inspect "main$1" --format '{{.State.Pid}}')
 }
 
@@ -64,7 +66,11 @@ start_proxy() {
 }
 
 requires_login() { [ "$(curl -s -m 5 --cacert "$DDB_CA" -o /dev/null -w '%{http_code}' "$DDB_ENDPOINTS/v1/tables")" = 401 ]; }
-wait_for_nodes() { ddb wait --for nodes=all --for leader; }
+
+wait_for_nodes() {
+    ddb wait --for nodes=all --for leader
+    [ -z "${node_pids[101]:-}" ] || eventually inside main101 wait --for nodes=all --for leader
+}
 
 # The client is the old program too, until the upgrade is finished.
 start_old_cluster() {

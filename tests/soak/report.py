@@ -11,7 +11,7 @@ from itertools import pairwise
 from pathlib import Path
 from statistics import median
 
-WORKLOADS = ("bank", "optuna", "payload", "queue", "search", "site-bank")
+WORKLOADS = ("bank", "optuna", "orders", "payload", "queue", "search", "site-bank")
 MAX_STALL_SECONDS = 60
 # Generous, and applied to the lower quartile, because the machine may have other work.
 LATENCY_FACTOR = 4
