@@ -27,6 +27,7 @@ pub fn brought_by(edition: u32) -> &'static [&'static str] {
             "a user sees the past of a table only from the moment of the grant",
             "foreign keys that were suspended check new writes and run their actions, whatever orphans exist",
             "in new tables, untyped ids that are integers sort as numbers",
+            "ddb undo --on-conflict skip neither loses nor doubles a row whose id was changed",
             "PRAGMA application_id is stored",
             "a purge ends the rights in its database",
             "checks, indexes and generated columns take COLLATE, and new ones write floats as queries do",

@@ -223,6 +223,11 @@ impl Edition {
         self.0 >= EIGHTH_EDITION
     }
 
+    /// The history links the deletion and the insertion that change the id of a row.
+    pub fn records_key_changes(self) -> bool {
+        self.0 >= EIGHTH_EDITION
+    }
+
     /// Each database has a record of its own. Before, one record listed all.
     pub fn stores_databases_apart(self) -> bool {
         self.0 >= EIGHTH_EDITION

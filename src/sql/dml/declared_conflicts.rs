@@ -4,9 +4,7 @@ use super::upsert::holder;
 use crate::SqlError;
 use crate::parse::OnClash;
 use crate::transaction::Executor;
-use ddb_model::{
-    Failure, IndexState, Operation, PutMode, Reason, Refusal, Resolution, RowKey, ScriptStep, Table, Write,
-};
+use ddb_model::{Failure, IndexState, PutMode, Reason, Refusal, Resolution, RowKey, ScriptStep, Table, Write};
 
 impl OnClash {
     /// That of a statement with this `OR …`.
@@ -55,12 +53,6 @@ impl Executor<'_> {
         let (old_id, new_id, cells) = match write {
             Write::Put { row_id, cells, mode, .. } => ((*mode != PutMode::Insert).then_some(row_id), row_id, cells),
             Write::Step(ScriptStep::MoveRow { row_id, new_id, cells, .. }) => (Some(row_id), new_id, cells),
-            Write::Transaction { operations, .. }
-                if let [Operation::Delete { row_id: old_id, .. }, Operation::Put { row_id, cells, .. }] =
-                    &operations[..] =>
-            {
-                (Some(old_id), row_id, cells)
-            }
             _ => return Ok(OnClash::Refuse),
         };
         let key = RowKey::new(table, new_id).map_err(Failure::from)?;

@@ -17,8 +17,8 @@ use crate::transaction::Executor;
 use crate::values::convert_value;
 use crate::values::value::text_of;
 use ddb_model::{
-    Cell, Column, ColumnDefault, ColumnType, Failure, Ids, Operation, PutMode, Reason, Refusal, RowKey, ScriptStep,
-    SqlResult, Table, TableRight, TriggerEvent, Value, Write,
+    Cell, Column, ColumnDefault, ColumnType, Failure, Ids, PutMode, Reason, Refusal, RowKey, ScriptStep, SqlResult,
+    Table, TableRight, TriggerEvent, Value, Write,
 };
 
 impl Executor<'_> {
@@ -392,17 +392,10 @@ fn all_places(table: &Table) -> Vec<Option<usize>> {
 
 /// Replaces a null for this column by `default`. Returns whether there was one.
 fn replace_null(column: &Column, default: Value, write: &mut Write) -> bool {
-    let cells = match write {
-        Write::Put { cells, .. } | Write::Step(ScriptStep::MoveRow { cells, .. }) => Some(cells),
-        Write::Transaction { operations, .. } => operations.iter_mut().find_map(|own| match own {
-            Operation::Put { cells, .. } => Some(cells),
-            Operation::Delete { .. } | Operation::Get { .. } => None,
-        }),
-        _ => None,
-    };
+    let (Write::Put { cells, .. } | Write::Step(ScriptStep::MoveRow { cells, .. })) = write else { return false };
     let is_null = |(name, cell): &&mut (String, Cell)| {
         *name == column.name && matches!(cell.clone().fit(column.kind), Ok(Value::Null))
     };
-    let null = cells.and_then(|cells| cells.iter_mut().find(is_null));
+    let null = cells.iter_mut().find(is_null);
     null.map(|(_, cell)| *cell = Cell::Exact(default)).is_some()
 }

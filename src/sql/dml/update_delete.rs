@@ -20,8 +20,8 @@ use crate::transaction::{Executor, by_id, id_of, target};
 use crate::values::value::text_of;
 use crate::values::{DELETED_ID, convert_value};
 use ddb_model::{
-    Action, Cell, ColumnType, Failure, Ids, Operation, Precondition, PutMode, RowKey, ScriptStep, SqlColumn, SqlResult,
-    Table, TableRight, Value, Write,
+    Action, Cell, ColumnType, Failure, Ids, Precondition, PutMode, RowKey, ScriptStep, SqlColumn, SqlResult, Table,
+    TableRight, Value, Write,
 };
 use ddb_store::View;
 
@@ -261,19 +261,7 @@ impl Executor<'_> {
         table.fill(&table.ids().value(&new_id), cells, &mut values).map_err(Failure::from)?;
         let named = table.columns.iter().zip(values).filter(|(column, _)| !table.is_id_column(&column.name));
         let cells = named.map(|(column, value)| (column.name.clone(), Cell::Exact(value))).collect();
-        if table.is_exact() || self.draft.view().has_keys(table)? {
-            return Ok((
-                new_id.clone(),
-                Write::Step(ScriptStep::MoveRow { table: table.name.clone(), row_id, new_id, cells }),
-            ));
-        }
-        // Both or neither: if the new id is taken, the row stays.
-        let name = || table.name.clone();
-        let operations = vec![
-            Operation::Delete { table: name(), row_id, if_exists: false },
-            Operation::Put { table: name(), row_id: new_id.clone(), cells, mode: PutMode::Insert },
-        ];
-        Ok((new_id, Write::Transaction { checks: Vec::new(), operations }))
+        Ok((new_id.clone(), Write::Step(ScriptStep::MoveRow { table: table.name.clone(), row_id, new_id, cells })))
     }
 
     pub(crate) fn delete(&mut self, own: &Delete) -> Result<SqlResult, SqlError> {

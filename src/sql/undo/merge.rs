@@ -360,12 +360,21 @@ impl Merge<'_> {
         count(self.original.table, &[("restored", "count(*)".into())], &from)
     }
 
-    /// Refuses to skip a deleted row if the migration has inserted its values under another key, as that row would go too.
+    /// Refuses to skip a deleted row that the migration may have given another key, as the row with that key would go too.
     fn check_skipped(&self) -> Option<String> {
-        if !(self.options.skips_conflicts && self.may_delete() && self.may_insert()) {
+        let has_key_changes = self.pair.rows.has_key_changes;
+        if !(self.options.skips_conflicts && (has_key_changes || self.pair.is_rebuilt())) {
             return None;
         }
-        let is_reused = self.is_key_reused()?;
+        let mut condition = format!("{} AND {}", self.migrated.is_missing(), self.is_key_reused()?);
+        if !has_key_changes {
+            condition = format!("{condition} AND {}", self.is_copied_under_other_key());
+        }
+        Some(refuse_any(&self.original_rows(), &condition, Cause::Rekeyed, self.deleted()))
+    }
+
+    /// Whether the migration has inserted the values of a deleted row. Nothing else tells that a rebuild has changed its key.
+    fn is_copied_under_other_key(&self) -> String {
         let deleted = self.deleted();
         let migrated = self.migrated;
         let key = key_of(self.original.table);
@@ -377,9 +386,7 @@ impl Merge<'_> {
             chain(&terms, " || ',' || ", |group| format!("({group})"))
         });
         let inserted = format!("{}{}\n  WHERE {}", migrated.source(), self.join_original(), self.original.is_missing());
-        let condition =
-            format!("{} AND {is_reused} AND {old} IN (SELECT {new} FROM {inserted})", migrated.is_missing());
-        Some(refuse_any(&self.original_rows(), &condition, Cause::Rekeyed, deleted))
+        format!("{old} IN (SELECT {new} FROM {inserted})")
     }
 
     /// The rowid of a later row. It gets a new one if its table has none, has made its key the rowid, or has used it again.

@@ -23,6 +23,8 @@ pub struct RowChanges {
     pub has_deletes: bool,
     /// Whether one revision deleted a row, and inserted one with its id. That also counts as an update.
     pub has_replacements: bool,
+    /// Whether an update changed an id. That also counts as a deletion and an insertion.
+    pub has_key_changes: bool,
 }
 
 /// A table or view that the revisions have changed.
@@ -168,6 +170,9 @@ impl View {
             dropped.take_if(|_| !head.is_continuation);
             record.for_each(file, |logged| match logged {
                 Logged::Row(row) => summarizer.add_row(row),
+                Logged::KeyChange { table, .. } => {
+                    summarizer.existing(table).map(|object| object.rows.has_key_changes = true)
+                }
                 Logged::Table {
                     change: change @ (TableChange::ViewCreated | TableChange::ViewDropped),
                     schema,

@@ -207,6 +207,7 @@ impl Changes {
                     // A table that this revision creates has no earlier schema.
                     table => row_memory(table.ok().as_deref(), row),
                 },
+                Logged::KeyChange { .. } => 0,
                 Logged::Table { schema, .. } => size_of::<Table>() + schema.len(),
             };
             let bytes = part.iter(&file).map(|change| Ok(of_change(&change?))).sum::<Result<usize, StoreError>>()?;
@@ -269,6 +270,7 @@ impl Changes {
                         changes.push(Changed::Row(change));
                     }
                 }
+                Logged::KeyChange { .. } => {}
                 Logged::Table { table: id, change, schema } => {
                     if !*has_values {
                         redefined.extend(schemas.redefined(id, revision, change, schema)?.filter(|name| wanted(name)));
@@ -329,7 +331,7 @@ fn in_feed_order<'r>(file: &str, revision: u64, changes: Vec<Logged<'r>>) -> Res
         Logged::Row(row) if row.after.is_some() => {
             (widened_at.get(&row.table).map_or(*position, |at| *at.max(position)), true)
         }
-        Logged::Row(_) | Logged::Table { .. } => (*position, false),
+        Logged::Row(_) | Logged::KeyChange { .. } | Logged::Table { .. } => (*position, false),
     });
     Ok(numbered.into_iter().map(|(_, change)| change).collect())
 }

@@ -182,6 +182,7 @@ impl View {
                 let change = change?;
                 let changed = match &change {
                     Logged::Row(row) => Some(row.table),
+                    Logged::KeyChange { .. } => None,
                     Logged::Table { table, change, .. } => change.has_table().then_some(*table),
                 };
                 hidden.extend(changed.filter(|id| since.get(id) >= Some(&record.head.revision)));
@@ -200,7 +201,7 @@ impl View {
                     Logged::Table { table, change: TableChange::Created | TableChange::Replaced, .. } => {
                         tables.remove(&table);
                     }
-                    Logged::Table { .. } => {}
+                    Logged::KeyChange { .. } | Logged::Table { .. } => {}
                 }
             }
         }

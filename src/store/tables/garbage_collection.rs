@@ -99,7 +99,7 @@ fn related(file: &str, key: &[u8], value: &[u8]) -> Result<Vec<Related>, StoreEr
                 Logged::Row(row) if row.tombstone.is_some() => {
                     found.push(Related { key: keys::tombstone(row.table, row.key), deletion: Some(revision) })
                 }
-                Logged::Row(_) => {}
+                Logged::Row(_) | Logged::KeyChange { .. } => {}
                 Logged::Table { table, .. } => {
                     found.push(Related { key: keys::schema(table, revision), deletion: None })
                 }

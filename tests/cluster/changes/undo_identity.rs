@@ -77,6 +77,28 @@ fn skip_leaves_both_halves_of_a_changed_id() {
 }
 
 #[test]
+fn skip_follows_an_id_that_changed_with_other_values() {
+    let script = r#"
+        ddb table create own id:int price
+        write 'INSERT INTO own SELECT * FROM t'
+        for table in t own; do
+            moved=$(write "UPDATE $table SET id = id + 10, price = price + 1")
+            write "INSERT INTO $table VALUES (1, 9)"
+            ddb undo $moved --on-conflict skip --yes
+            is '1,9 2,3.5 11,3.5' search $table
+            moved=$(write "UPDATE $table SET id = 3, price = 0 WHERE id = 2; UPDATE $table SET id = 2 WHERE id = 1")
+            write "UPDATE $table SET price = 7 WHERE id = 3"
+            ddb undo $moved --on-conflict skip --yes
+            is '2,9 3,7 11,3.5' search $table
+        done
+        migrated=$(write 'CREATE INDEX i ON t (price); UPDATE t SET id = 12, price = 8 WHERE id = 2')
+        write 'INSERT INTO t VALUES (2, 0)'
+        says 5 'another key' undo $migrated --on-conflict skip --yes
+    "#;
+    run("1", &[FUNCTIONS, script].concat());
+}
+
+#[test]
 fn skip_pairs_no_rows_that_merely_have_equal_values() {
     let script = r#"
         write 'UPDATE t SET price = 0'
@@ -84,6 +106,10 @@ fn skip_pairs_no_rows_that_merely_have_equal_values() {
         write 'DELETE FROM t WHERE id = 8'
         ddb undo $reloaded --on-conflict skip --yes
         is '1,0 2,0' search t
+        migrated=$(write 'CREATE INDEX i ON t (price); DELETE FROM t; INSERT INTO t VALUES (8, 0)')
+        write 'INSERT INTO t VALUES (1, 5)'
+        ddb undo $migrated --on-conflict skip --yes
+        is '1,5 2,0' search t
     "#;
     run("1", &[FUNCTIONS, script].concat());
 }
@@ -196,6 +222,22 @@ fn documents_of_a_view_are_filled_again() {
         write "UPDATE notes SET body = 'cat'; INSERT INTO words (words) VALUES ('rebuild')"
         ddb restore saved --table notes --replace --yes
         finds '1 2' ''
+    "#;
+    run("1", &[FUNCTIONS, NOTES, script].concat());
+}
+
+#[test]
+fn documents_follow_a_replaced_table_and_its_undo() {
+    let script = r#"
+        index notes
+        printf 'id,body\n1,dog\n7,cat\n' > new.csv
+        replaced=$(rev import notes new.csv --replace-table --yes)
+        is 7 sql "SELECT rowid FROM words('cat')"
+        ddb undo $replaced --yes
+        is 1 sql "SELECT rowid FROM words('cat')"
+        write 'CREATE TRIGGER i AFTER INSERT ON notes WHEN new.id < 5 BEGIN INSERT INTO words (rowid, body) VALUES (new.id, new.body); END'
+        says 0 'only a trigger knows' import notes new.csv --replace-table --no-triggers --yes
+        is '' sql 'SELECT id FROM words_docsize WHERE id = 7'
     "#;
     run("1", &[FUNCTIONS, NOTES, script].concat());
 }

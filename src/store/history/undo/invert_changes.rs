@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::key_changes::{KeyChangeHalf, KeyChanges};
 use super::merge_columns::{Update, find_undone_rows};
 use super::plan_memory::PlanMemory;
 use super::precheck::UndoError;
@@ -94,16 +93,6 @@ impl Change {
     fn hash(&self) -> RowHash {
         row_hash(self.table.id, &self.key.0)
     }
-
-    /// `None` unless it is an insertion or a deletion.
-    fn as_half(&self) -> Result<Option<KeyChangeHalf>, StoreError> {
-        let half = |values, is_deletion| KeyChangeHalf::new(&self.table, self.position.revision, values, is_deletion);
-        match (&self.before, &self.after) {
-            (Ok(Some(values)), Ok(None)) => half(values, true).map(Some),
-            (Ok(None), Ok(Some(values))) => half(values, false).map(Some),
-            _ => Ok(None),
-        }
-    }
 }
 
 impl Span {
@@ -142,7 +131,6 @@ pub(super) struct Judge {
     pub(super) dropped_columns: BTreeMap<(u32, String), String>,
     /// The rows that an earlier pass of the check has found to have a conflict.
     pub(super) left: BTreeSet<RowHash>,
-    pub(super) key_changes: KeyChanges,
 }
 
 impl Judge {
@@ -164,7 +152,6 @@ impl Judge {
             renumbered: BTreeSet::new(),
             dropped_columns: BTreeMap::new(),
             left: BTreeSet::new(),
-            key_changes: KeyChanges::default(),
         };
         let mut rewritten = std::mem::take(&mut judge.survey.rewritten);
         if !judge.survey.rebuilds.is_empty() {
@@ -221,31 +208,20 @@ impl Judge {
     /// The verdict on the next row; `None` at the end.
     pub(super) fn next(&mut self, walk: &mut Walk) -> Result<Option<Verdict>, StoreError> {
         while let Some(change) = self.next_change(walk)? {
-            let half = self.key_changes.is_watching.then(|| change.as_half()).transpose()?.flatten();
+            let row = change.hash();
             let Some(mut verdict) = self.judge(change)? else { continue };
             if let Verdict::Revert(revert) = &verdict
-                && (self.left.contains(&revert.hash()) || half.is_some_and(|half| self.key_changes.holds(half)))
+                && self.left.contains(&row)
             {
                 let message = format!("{} depends on a row with a conflict; nothing was written", revert.name());
                 verdict = Verdict::Conflict(Failure::new(Code::ConditionFailed, message));
             }
-            if let (Verdict::Conflict(_), Some(half)) = (&verdict, half) {
-                self.key_changes.leave(half);
+            if let Verdict::Conflict(_) = verdict {
+                self.survey.key_changes.add_conflict(row);
             }
             return Ok(Some(verdict));
         }
         Ok(None)
-    }
-
-    /// Looks for the other halves of those that the last pass has left out. Returns how many it has searched, and found.
-    pub(super) fn pair_key_changes(&mut self) -> Result<(usize, usize), StoreError> {
-        let mut walk = self.walk();
-        while self.key_changes.has_found_any()
-            && let Some(change) = self.next_change(&mut walk)?
-        {
-            change.as_half()?.into_iter().for_each(|half| self.key_changes.count(half));
-        }
-        Ok(self.key_changes.end_pass())
     }
 
     /// The next row that has no conflict of its own.

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::invert_changes::{Judge, SKIP, Verdict};
-use super::key_changes::KeyChangeHalf;
 use super::key_conflicts::{KeyConflict, KeyFindings, check_foreign_keys};
 use super::plan_memory::PlanMemory;
 use super::revert::Revert;
@@ -159,9 +158,7 @@ impl Precheck {
     /// Checks all rows. A skipped row may take others with it, its children or the other half of a key's change, so they are
     /// then checked again without it.
     fn check(&mut self, memory: &mut PlanMemory<'_>) -> Result<Pass, UndoError> {
-        let Survey { has_insertions, has_deletions, .. } = self.judge.survey;
-        self.judge.key_changes.is_watching = self.skips_conflicts && has_insertions && has_deletions;
-        let has_dependents = self.judge.key_changes.is_watching || self.skips_conflicts && self.judge.has_keys()?;
+        let has_children = self.skips_conflicts && self.judge.has_keys()?;
         for _ in 0..MAX_PASSES {
             let used = memory.used();
             let keys = check_foreign_keys(&mut self.judge, memory)?;
@@ -169,14 +166,15 @@ impl Precheck {
             let groups = self.check_waiters(unique, memory)?;
             let waiting = BTreeSet::from_iter(groups.iter().flatten().map(|waiter| waiter.row));
             let refused = Vec::from_iter(self.skipped.difference(&waiting).copied());
-            let (halves, pairs) = self.judge.pair_key_changes()?;
-            if !has_dependents || refused.is_empty() && pairs == 0 {
+            let key_changes = &mut self.judge.survey.key_changes;
+            refused.iter().for_each(|row| key_changes.add_conflict(*row));
+            let linked = key_changes.take_conflicting();
+            if linked.is_empty() && (refused.is_empty() || !has_children) {
                 return Ok(Pass { keys, groups });
             }
             memory.free_after(used);
             memory.charge_items::<RowHash>(refused.len())?;
-            memory.charge_items::<KeyChangeHalf>(halves)?;
-            self.judge.left.extend(refused);
+            self.judge.left.extend(refused.into_iter().chain(linked));
             self.tally = Tally::new(&self.judge.survey, self.tally.now_ms);
             self.conflicts = 0;
             self.skipped.clear();

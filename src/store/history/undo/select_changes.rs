@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
+use super::key_changes::KeyChanges;
 use super::plan_memory::PlanMemory;
 use super::precheck::{SelectedCommand, UndoError, UndoScope};
 use super::rebuilds::Rebuilds;
@@ -121,9 +122,8 @@ pub(super) struct Survey {
     pub(super) has_changes: bool,
     /// The number of selected changes of rows.
     pub(super) changes: usize,
-    /// Whether they have insertions, and whether deletions.
-    pub(super) has_insertions: bool,
-    pub(super) has_deletions: bool,
+    /// The selected changes of ids, if conflicts are skipped.
+    pub(super) key_changes: KeyChanges,
 }
 
 impl Survey {
@@ -144,8 +144,7 @@ impl Survey {
             whole_range: None,
             has_changes: false,
             changes: 0,
-            has_insertions: false,
-            has_deletions: false,
+            key_changes: KeyChanges::default(),
         };
         let (mut records, mut schemas) = (Records::new(snapshot, revisions.start)?, Schemas::new(snapshot));
         let mut targets = Targets::new(view, scope.table.as_deref());
@@ -156,6 +155,13 @@ impl Survey {
                 survey.has_changes |= is_selected;
                 let row = match change? {
                     Logged::Row(row) => row,
+                    Logged::KeyChange { table, from, to } => {
+                        if let Some(now) = survey.tables.get(&table).filter(|_| is_selected && scope.skips_conflicts) {
+                            memory.charge(KeyChanges::LINK_BYTES)?;
+                            survey.key_changes.link(row_hash(now.id, from), row_hash(now.id, to));
+                        }
+                        continue;
+                    }
                     Logged::Table { table, change, schema } => match schemas.change(table, revision, change, schema)? {
                         Some((table, change)) if is_selected && targets.includes(&table, revision)? => {
                             return Err(schema_changed(view, scope, &table, change, revision)?.into());
@@ -168,8 +174,6 @@ impl Survey {
                 }
                 if is_selected && survey.tables.contains_key(&row.table) {
                     survey.extend_segments(revision, &mut segment_rows);
-                    survey.has_insertions |= row.before.is_none();
-                    survey.has_deletions |= row.tombstone.is_some();
                     if was_written_after(view, &row, revisions.start, with_deletions.contains(&row.table))?
                         && survey.rewritten.insert(row_hash(row.table, row.key))
                     {

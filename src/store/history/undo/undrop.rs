@@ -56,6 +56,7 @@ impl TableChanges {
     fn add(&mut self, file: &str, change: Logged<'_>) -> Result<(), StoreError> {
         match change {
             Logged::Row(row) => self.note_change(row.table),
+            Logged::KeyChange { .. } => {}
             Logged::Table { table: id, change, schema } => match change {
                 TableChange::Readers
                 | TableChange::ViewCreated

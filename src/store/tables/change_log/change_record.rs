@@ -32,8 +32,10 @@ const VIEW_CREATED: u8 = 22;
 const VIEW_DROPPED: u8 = 23;
 const BUILD_STEP: u8 = 24;
 const UNDO_OF_MIGRATION: u8 = 25;
+/// Since edition 8.
+const KEY_CHANGE: u8 = 26;
 /// The first kind that is no change.
-const UNKNOWN: u8 = 26;
+const UNKNOWN: u8 = 27;
 
 /// The marks of a record, in this order.
 const CONTINUATION: u8 = 64;
@@ -102,6 +104,12 @@ impl TableChange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Logged<'r> {
     Row(LoggedRow<'r>),
+    /// Follows the deletion and the insertion by which an update has changed the id of a row.
+    KeyChange {
+        table: u32,
+        from: &'r [u8],
+        to: &'r [u8],
+    },
     /// A table's schema: the new one, or the last one of a dropped table.
     Table {
         table: u32,
@@ -160,6 +168,13 @@ pub(crate) fn put_row(out: &mut Vec<u8>, row: LoggedRow<'_>) {
     }
 }
 
+pub(super) fn put_key_change(out: &mut Vec<u8>, table: u32, from: &[u8], to: &[u8]) {
+    out.push(KEY_CHANGE);
+    put_number(out, table.into());
+    put_bytes(out, from);
+    put_bytes(out, to);
+}
+
 pub(crate) fn put_table(out: &mut Vec<u8>, table: u32, change: TableChange, schema: &[u8]) {
     out.push(match change {
         TableChange::Created => CREATED,
@@ -182,6 +197,7 @@ pub(crate) fn put_change(out: &mut Vec<u8>, change: Logged<'_>) {
     match change {
         Logged::Row(row) => put_row(out, row),
         Logged::Table { table, change, schema } => put_table(out, table, change, schema),
+        Logged::KeyChange { table, from, to } => put_key_change(out, table, from, to),
     }
 }
 
@@ -279,6 +295,7 @@ pub(super) fn take_change<'r>(bytes: &mut &'r [u8]) -> Option<Logged<'r>> {
         VIEW_DROPPED => TableChange::ViewDropped,
         BUILD_STEP => TableChange::BuildStep,
         UNDO_OF_MIGRATION => TableChange::Undo,
+        KEY_CHANGE => return Some(Logged::KeyChange { table, from: take_bytes(bytes)?, to: take_bytes(bytes)? }),
         UNKNOWN.. => return None,
         kind => {
             let has = |flag: u8| kind & flag != 0;
@@ -324,6 +341,7 @@ mod tests {
             Logged::Row(row),
             Logged::Row(LoggedRow { before: None, after: Some(&[7; 200]), tombstone: None, expired: false, ..row }),
             Logged::Table { table: 1, change: TableChange::Altered, schema: b"schema" },
+            Logged::KeyChange { table: 2, from: b"old", to: b"new" },
         ];
         let heads = [
             Head { revision: 9, at_ms: 1 << 41, command: 9, ..Head::default() },

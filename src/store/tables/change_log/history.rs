@@ -3,8 +3,8 @@
 //! Records before its beginning stay in the file until a checkpoint removes them, and are never read.
 
 use ddb_model::{
-    Applied, EXACT_BY_DEFAULT, Effect, History, HistoryLimits, MAIN, Need, Principal, Table, TableRight, WriteCost,
-    is_hidden,
+    Applied, EXACT_BY_DEFAULT, Effect, History, HistoryLimits, MAIN, Need, Principal, RowKey, Table, TableRight,
+    WriteCost, is_hidden,
 };
 
 use super::change_record::TableChange;
@@ -132,6 +132,14 @@ impl WriteExecutor<'_, '_> {
             self.table(table).ok().filter(|table| self.catalog.edition.records_build_steps() && table.is_exact());
         if let Some(table) = table {
             self.catalog.log.table(table.id, TableChange::BuildStep, index.as_bytes());
+        }
+    }
+
+    /// Records that an update has changed the id of a row, so that an undo treats both ids alike.
+    pub(crate) fn log_key_change(&mut self, table: &Table, from: &RowKey, to: &RowKey) {
+        if self.catalog.edition.records_key_changes() && self.logs(table) {
+            self.catalog.meter.write += WriteCost::change(0, Some(from.0.len() + to.0.len()));
+            self.catalog.log.key_change(table.id, &from.0, &to.0);
         }
     }
 

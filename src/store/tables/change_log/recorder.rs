@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::change_record::{Head, LoggedRow, TableChange, finish, put_head, put_row, put_table};
+use super::change_record::{Head, LoggedRow, TableChange, finish, put_head, put_key_change, put_row, put_table};
 use super::record_layout::{PartSize, merge_changes, split_into_parts};
 use ddb_model::{Edition, HistoryLimits, Thresholds};
 
@@ -134,6 +134,13 @@ impl Recorder {
             let expired = now.expires;
             self.changed_tables.insert(row.table);
             put_row(&mut self.records, LoggedRow { expired, ..row });
+        }
+    }
+
+    /// Records that a deleted and an inserted row are the same.
+    pub(crate) fn key_change(&mut self, table: u32, from: &[u8], to: &[u8]) {
+        if self.open().is_some() {
+            put_key_change(&mut self.records, table, from, to);
         }
     }
 
@@ -271,7 +278,7 @@ mod tests {
                 rows.push((row.key.to_vec(), own(row.before), own(row.after)));
                 Ok(())
             }
-            Logged::Table { .. } => Ok(()),
+            Logged::KeyChange { .. } | Logged::Table { .. } => Ok(()),
         };
         record.for_each("log", row).unwrap();
         rows

@@ -386,6 +386,7 @@ impl WriteExecutor<'_, '_> {
         }
         self.write_row(table, key, Some(before), None)?;
         self.write_row(table, new_key, None, Some(values))?;
+        self.log_key_change(table, key, new_key);
         let links = self.links(table)?;
         links.map_or(Ok(()), |links| self.follow_keys(&links, Some((key, &before.values)), Some((new_key, values))))
     }

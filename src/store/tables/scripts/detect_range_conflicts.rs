@@ -47,6 +47,7 @@ impl WriteExecutor<'_, '_> {
             for change in record.changes(file)? {
                 let is_conflict = match change {
                     Logged::Table { table, .. } => tables.contains_key(&table),
+                    Logged::KeyChange { .. } => false,
                     Logged::Row(row) => match tables.get(&row.table) {
                         Some(own) => own.covers(file, row.key, row.before)? || own.covers(file, row.key, row.after)?,
                         None => false,

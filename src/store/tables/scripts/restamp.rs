@@ -38,7 +38,8 @@ impl PreparedRecord {
                     let earlier = row.tombstone.filter(|revision| *revision > 0);
                     prepared.oldest_tombstone = prepared.oldest_tombstone.into_iter().chain(earlier).min();
                 }
-                Logged::Table { change: TableChange::Readers | TableChange::BuildStep | TableChange::Undo, .. } => {}
+                Logged::KeyChange { .. }
+                | Logged::Table { change: TableChange::Readers | TableChange::BuildStep | TableChange::Undo, .. } => {}
                 Logged::Table { schema, .. } => prepared.schemas.push(span.end - schema.len()..span.end),
             }
         }
