@@ -63,6 +63,7 @@ pub(super) async fn end(
     (table, name): (&str, &str),
     client: &Client,
     dry_run: bool,
+    context: &Context,
 ) -> Result<Imported, CliError> {
     let client = client.until(PIECE_TIME);
     let mut imported = match imported {
@@ -84,6 +85,7 @@ pub(super) async fn end(
             ended => ended?,
         },
     };
+    done.warnings.iter().for_each(|warning| context.warn(warning));
     imported.revision = done.revision;
     Ok(imported)
 }
