@@ -169,12 +169,9 @@ impl Loader<'_> {
         let (file, mut bytes) = (path.to_string_lossy(), Vec::new());
         decompressed(&file)?.read_to_end(&mut bytes).map_err(|error| unreadable(&file, &error))?;
         let whole = file_text(&bytes).map(with_line_ends).map_err(|why| TextError::NotText(why).error_for(&file))?;
-        let Forward { text, warning, doubtful_line } = Forward::of(&file, &whole);
+        let Forward { text, doubtful_line } = Forward::of(&whole);
         if let Some(line) = doubtful_line {
             return Err(unmarked_rollback(&file, line));
-        }
-        if let Some(warning) = warning {
-            self.messages.extend(format!("warning: {}\n", escape(&warning)).bytes());
         }
         // SQL without even a comment is refused.
         Ok(if text == whole { text } else { text + "\n-- end" })

@@ -51,11 +51,10 @@ impl Migration {
         let path = directory.join(&name).display().to_string();
         check_row_id(&name).map_err(Failure::from)?;
         let whole = text_file::lines(&path)?.replace("\r\n", "\n");
-        let Forward { text, warning, doubtful_line } = Forward::of(&path, &whole);
+        let Forward { text, doubtful_line } = Forward::of(&whole);
         let text = if text.chars().all(|c| c.is_ascii_whitespace() || c == ';') { EMPTY.into() } else { text };
         let callback = flyway::callback(&name).filter(|_| is_flyway);
-        let warning =
-            warning.or_else(|| callback.map(|_| format!("{path} is a Flyway callback, which ddb runs only once")));
+        let warning = callback.map(|_| format!("{path} is a Flyway callback, which ddb runs only once"));
         let sha256 = digest_text(&sha256(&[whole.as_bytes()]));
         let (is_skipped, omissions, legacy_alter_table) = Default::default();
         Ok(Migration {

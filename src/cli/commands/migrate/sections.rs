@@ -14,19 +14,15 @@ const SEPARATORS: [&str; 3] = ["--> statement-breakpoint", "-- +goose StatementE
 /// The part of an SQL file that runs.
 pub(crate) struct Forward {
     pub(crate) text: String,
-    pub(crate) warning: Option<String>,
     /// The line of a comment that may begin a rollback. Such a file must not run.
     pub(crate) doubtful_line: Option<usize>,
 }
 
 impl Forward {
-    pub(crate) fn of(path: &str, whole: &str) -> Forward {
+    pub(crate) fn of(whole: &str) -> Forward {
         let (text, stray_down) = forward_part(whole);
-        let warning = stray_down.map(|line| {
-            format!("{path}, line {line}: \"-- Down\" follows no \"-- Up\", so the lines below it run too")
-        });
-        let doubtful_line = doubtful_rollback(whole, &text);
-        Forward { text, warning, doubtful_line }
+        let doubtful_line = stray_down.or_else(|| doubtful_rollback(whole, &text));
+        Forward { text, doubtful_line }
     }
 }
 
@@ -86,7 +82,7 @@ fn marker(line: &str) -> Option<Marker> {
 }
 
 /// The text with empty lines in place of its rollback sections, so that errors have the lines of the file. Also returns
-/// the line of a `-- Down` that follows no `-- Up`, and so is a comment, if statements follow it.
+/// the line of a `-- Down` that follows no `-- Up`, if it stands between statements.
 pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
     use Marker::{Down, PlainDown, PlainUp, Up};
     let (mut forward, mut section, mut stray_down) = (String::with_capacity(text.len()), None, None);
@@ -105,8 +101,8 @@ pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
             push_line(&mut forward, line);
         }
     }
-    let stray_down = stray_down.filter(|(_, start)| has_sql(&forward[*start..])).map(|(number, _)| number);
-    (forward, stray_down)
+    let stray_down = stray_down.filter(|(_, start)| has_sql(&forward[..*start]) && has_sql(&forward[*start..]));
+    (forward, stray_down.map(|(number, _)| number))
 }
 
 fn has_sql(part: &str) -> bool {

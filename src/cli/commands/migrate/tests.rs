@@ -89,6 +89,8 @@ fn a_comment_that_resembles_a_rollback_marker_is_doubtful() {
         ("-- Up", "'\n-- Down\n'", None),
         ("-- +goose Up", "-- Down\nC;\n-- +goose Down", None),
         ("", "-- Rollback", None),
+        ("", "-- Down", Some(3)),
+        ("", "-- Down Migration", Some(3)),
     ] {
         assert_eq!(read("1.sql", &format!("{up}\nA;\n{down}\nB;"))[0].doubtful_line, line, "{down}");
     }
