@@ -124,7 +124,7 @@ pub struct Changed {
     pub revision: u64,
 }
 
-/// The answer to a step of a table replacement: `{"table","rows","revision","warnings"?}`.
+/// The answer to a step of a table replacement: `{"table","rows","revision"}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replaced {
     /// The table's name.
@@ -133,16 +133,6 @@ pub struct Replaced {
     pub rows: u64,
     /// The revision at which the rows became visible.
     pub revision: u64,
-    /// About FTS5 tables that could not be filled again from the new rows.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub warnings: Vec<String>,
-}
-
-impl Replaced {
-    /// An answer without warnings.
-    pub fn new(table: &str, rows: u64, revision: u64) -> Replaced {
-        Replaced { table: table.into(), rows, revision, warnings: Vec::new() }
-    }
 }
 
 /// The answer to the creation of a table, or to a change of its schema:

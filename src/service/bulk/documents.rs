@@ -1,4 +1,4 @@
-//! Keeps FTS5 tables in step with their external content through an undo, a restore or a replacement, which fire no triggers.
+//! Keeps FTS5 tables in step with their external content through an undo or a restore, which fire no triggers.
 //!
 //! If the content is a table, each of its rows gives one document, and those are written with the rows. A view needs a
 //! query, so there `'rebuild'` follows as a write of its own.
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::request::RequestOptions;
 use crate::session::Session;
 use ddb_model::{Failure, LARGE_TIMEOUT, SqlParams, SqlQuery, Table, quote_if_needed};
-use ddb_sql::{content_tables, has_restricted_readers, is_conditional_insert};
+use ddb_sql::content_tables;
 use ddb_store::View;
 
 /// Whether a table is the external content of an FTS5 table.
@@ -22,11 +22,6 @@ pub(super) fn is_content(documents: &Table, name: &str) -> bool {
 /// Whether it is, or is read by the view that is.
 pub(super) fn depends_on(view: &View, documents: &Table, name: &str) -> bool {
     content_tables(view, documents).is_ok_and(|tables| tables.iter().any(|own| own.eq_ignore_ascii_case(name)))
-}
-
-/// Whether a trigger keeps some rows of the content out of an FTS5 table. `'rebuild'` would add those too.
-pub(super) fn is_partial(view: &View, documents: &Table) -> bool {
-    view.triggers().any(|(_, trigger)| trigger.uses(&documents.name) && is_conditional_insert(trigger))
 }
 
 /// The reason for `outdated_warning` if a table `has_restricted_readers`.
@@ -47,29 +42,6 @@ impl Session {
         let query = Arc::new(SqlQuery { text, params: SqlParams::Listed(Vec::new()) });
         let statements = session.parse(&query, options.deadline).await?;
         session.execute(&query, &statements, &options).await.map(drop)
-    }
-
-    /// Fills the FTS5 tables again whose content was among the `replaced` tables, unless they were replaced with it.
-    pub(super) async fn refill_dependents(&self, view: &View, replaced: &[String], timeout: Duration) -> Vec<String> {
-        let whole = view.privileged();
-        let mut refills = Vec::new();
-        let mut warnings = Vec::new();
-        let stays = |table: &&Arc<Table>| !replaced.contains(&table.name) && view.may_see(&table.name);
-        let is_outdated = |table: &&Arc<Table>| replaced.iter().any(|name| depends_on(&whole, table, name));
-        for documents in whole.shown().filter(stays).filter(is_outdated) {
-            let name = &documents.name;
-            if has_restricted_readers(view, documents) {
-                warnings.push(outdated_warning(name, RESTRICTED));
-            } else if is_partial(&whole, documents) {
-                warnings.push(format!(
-                    "FTS5 table \"{name}\" is out of date, as only a trigger knows which rows belong in it; fill it again"
-                ));
-            } else {
-                refills.push(name.clone());
-            }
-        }
-        warnings.extend(self.refill(&refills, timeout).await);
-        warnings
     }
 
     /// Fills these FTS5 tables again. Their content is written by now, so a failure is only a warning.

@@ -225,19 +225,3 @@ fn documents_of_a_view_are_filled_again() {
     "#;
     run("1", &[FUNCTIONS, NOTES, script].concat());
 }
-
-#[test]
-fn documents_follow_a_replaced_table_and_its_undo() {
-    let script = r#"
-        index notes
-        printf 'id,body\n1,dog\n7,cat\n' > new.csv
-        replaced=$(rev import notes new.csv --replace-table --yes)
-        is 7 sql "SELECT rowid FROM words('cat')"
-        ddb undo $replaced --yes
-        is 1 sql "SELECT rowid FROM words('cat')"
-        write 'CREATE TRIGGER i AFTER INSERT ON notes WHEN new.id < 5 BEGIN INSERT INTO words (rowid, body) VALUES (new.id, new.body); END'
-        says 0 'only a trigger knows' import notes new.csv --replace-table --no-triggers --yes
-        is '' sql 'SELECT id FROM words_docsize WHERE id = 7'
-    "#;
-    run("1", &[FUNCTIONS, NOTES, script].concat());
-}

@@ -63,7 +63,6 @@ pub(super) async fn end(
     (table, name): (&str, &str),
     client: &Client,
     dry_run: bool,
-    context: &Context,
 ) -> Result<Imported, CliError> {
     let client = client.until(PIECE_TIME);
     let mut imported = match imported {
@@ -85,7 +84,6 @@ pub(super) async fn end(
             ended => ended?,
         },
     };
-    done.warnings.iter().for_each(|warning| context.warn(warning));
     imported.revision = done.revision;
     Ok(imported)
 }

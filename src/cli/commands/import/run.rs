@@ -104,7 +104,7 @@ async fn import(args: &mut Args, table: &str, files: &[String], context: &Contex
     let replacement = sender.import.replacement.clone();
     let sent = sender.send(&mut inputs, &target).await;
     let imported = match &replacement {
-        Some(name) => replace::end(sent, (table, name), &client, args.dry_run, context).await?,
+        Some(name) => replace::end(sent, (table, name), &client, args.dry_run).await?,
         None => sent?,
     };
     let reported = report(&imported, args, &files.join("\", \""), context);

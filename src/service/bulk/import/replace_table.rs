@@ -37,7 +37,7 @@ impl Session {
             self.propose(Write::Restore(RestoreStep::Abandon { restore }), None, options.deadline).await?;
             return Err(has_triggers(table));
         }
-        Ok(Replaced::new(table, 0, view.revision()))
+        Ok(Replaced { table: table.into(), rows: 0, revision: view.revision() })
     }
 
     /// Replaces the table's rows; if it has any, this must be confirmed.
@@ -64,7 +64,7 @@ impl Session {
                 && let Some((digest, answer)) = view.stored_answers([key.key]).map_err(read_error(self.group()))?.pop()
                 && digest == key.digest
             {
-                return Ok(self.finish_replacement(&view, Replaced::new(table, old, answer?.revision), options).await);
+                return Ok(Replaced { table: table.into(), rows: old, revision: answer?.revision });
             }
             let message = format!("table \"{table}\" has {old} rows, which would be replaced; nothing was changed");
             return Err(Failure::new(Code::ConfirmationNeeded, message).hint("confirm it with yes=true"));
@@ -76,13 +76,7 @@ impl Session {
             .filter(|_| !is_retry)
             .map_or(old, |(_, rows)| rows);
         let applied = self.write(write, options).await?;
-        Ok(self.finish_replacement(&view, Replaced::new(table, rows, applied.revision), options).await)
-    }
-
-    /// Does for FTS5 tables what the triggers of a replaced table would have done.
-    async fn finish_replacement(&self, view: &View, replaced: Replaced, options: &RequestOptions<'_>) -> Replaced {
-        let warnings = self.refill_dependents(view, std::slice::from_ref(&replaced.table), options.timeout).await;
-        Replaced { warnings, ..replaced }
+        Ok(Replaced { table: table.into(), rows, revision: applied.revision })
     }
 
     /// Removes a replacement; the table keeps its rows.
@@ -94,7 +88,11 @@ impl Session {
         options: &RequestOptions<'_>,
     ) -> Result<Replaced, Failure> {
         let step = RestoreStep::Abandon { restore: restore_name(table, name)? };
-        Ok(Replaced::new(table, 0, self.write(Write::Restore(step), options).await?.revision))
+        Ok(Replaced {
+            table: table.into(),
+            rows: 0,
+            revision: self.write(Write::Restore(step), options).await?.revision,
+        })
     }
 }
 

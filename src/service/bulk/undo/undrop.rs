@@ -49,7 +49,7 @@ impl UndoTask {
             return Ok(check_shard(view, scope).map(|()| false)?);
         };
         let restored = schemas.iter().map(|table| (table.name.as_str(), table.clone().into())).collect();
-        let mut warnings: Vec<String> =
+        let warnings =
             warnings.into_iter().chain(trigger_warnings(&restored, &local_tables_with_triggers(view))).collect();
         let names: Vec<String> = undrop.tables.iter().map(|table| table.name.clone()).collect();
         if let SchemaChanges::Scripted(migration) | SchemaChanges::Unscripted(migration, _) = changes {
@@ -79,11 +79,6 @@ impl UndoTask {
                 None => write,
             };
             revision = self.propose(write, true).await?;
-            // The documents have followed the replacement. For a migration, `try_undrop` has ruled that out.
-            let is_replaced = |name: &String| view.schema_for_write(name).is_some();
-            if !matches!(changes, SchemaChanges::Scripted(_)) && names.iter().any(is_replaced) {
-                warnings.extend(self.writer.session.refill_dependents(view, &names, self.writer.timeout).await);
-            }
         }
         self.done.rows = rows;
         self.done.transactions = 1;
