@@ -5,6 +5,7 @@
 //! has `fire` run the programs. `commands` does that for writes other than SQL.
 
 mod commands;
+mod conditions;
 mod declare;
 mod fire;
 mod parse;
@@ -18,7 +19,8 @@ mod shared_connection;
 mod tests;
 
 pub use commands::{CommandOutput, run_with_triggers};
-pub use privileges::{has_raise, is_conditional_insert};
+pub use conditions::is_conditional_insert;
+pub use privileges::has_raise;
 
 pub(crate) use declare::{alter_statements, alterations, binds_views, outline};
 pub(crate) use fire::Firing;

@@ -1,6 +1,6 @@
 //! Keeps the sender of a write from using the rights of its triggers.
 
-use sqlite3_parser::dialect::TokenType::{TK_RAISE, TK_WHEN, TK_WHERE};
+use sqlite3_parser::dialect::TokenType::TK_RAISE;
 
 use super::program::Program;
 use crate::catalog::Relation;
@@ -9,17 +9,12 @@ use crate::remote::{TABLE_FUNCTIONS, TableReferences};
 use crate::text::lex;
 use crate::transaction::Executor;
 use crate::vector::TOP_K;
-use ddb_model::{Failure, Need, Reason, Refusal, Table, TableRight, Trigger, TriggerEvent};
+use ddb_model::{Failure, Need, Reason, Refusal, Table, TableRight, Trigger};
 use ddb_store::View;
 
 /// Whether a trigger can refuse or skip a write.
 pub fn has_raise(trigger: &Trigger) -> bool {
     lex(&trigger.sql).any(|(_, kind)| matches!(kind, Ok(TK_RAISE)))
-}
-
-/// Whether a trigger follows inserts, but may do nothing for some rows.
-pub fn is_conditional_insert(trigger: &Trigger) -> bool {
-    trigger.event == TriggerEvent::Insert && lex(&trigger.sql).any(|(_, kind)| matches!(kind, Ok(TK_WHEN | TK_WHERE)))
 }
 
 /// Refuses a trigger that would read a table or view instead of a built-in one, since anyone may have created that.

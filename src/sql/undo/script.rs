@@ -228,7 +228,11 @@ impl Migration {
             return Ok(());
         }
         let why = format!("it changed FTS5 table \"{}\", which a trigger fills with only some rows", documents.name);
-        Err(refusal(Code::BadRequest, &why, "write the way back as a migration; \"TABLE@REVISION\" has the old rows"))
+        Err(refusal(
+            Code::ConditionFailed,
+            &why,
+            "write the way back as a migration; \"TABLE@REVISION\" has the old rows",
+        ))
     }
 
     /// Refuses to fill an FTS5 table for readers who may not read its content, unless a trigger has given it to them anyway.

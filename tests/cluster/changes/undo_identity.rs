@@ -139,7 +139,25 @@ fn undo_of_a_migration_indexes_no_row_that_a_trigger_keeps_out() {
         ddb undo $dropped --yes
         is 1 sql "SELECT rowid FROM f('fox')"
         filled=$(write "ALTER TABLE p DROP junk; INSERT INTO p VALUES (3, 'fox', 1)")
-        says 2 'only some rows' undo $filled --yes
+        says 5 'only some rows' undo $filled --yes
+        ddb backup saved
+        says 5 'only some rows' restore saved --table p --replace --yes
+        ddb restore saved --table p,f --replace --yes
+        is '1 3' sql "SELECT rowid FROM f('fox')"
+    "#;
+    run("1", &[FUNCTIONS, script].concat());
+}
+
+#[test]
+fn trigger_that_looks_its_row_up_indexes_all_rows() {
+    let script = r#"
+        write "CREATE TABLE p (id INTEGER PRIMARY KEY, body, junk);
+            CREATE VIRTUAL TABLE f USING fts5(body, content=p, content_rowid=id);
+            CREATE TRIGGER i AFTER INSERT ON p BEGIN INSERT INTO f (rowid, body) SELECT id, body FROM p WHERE p.id = new.id; END;
+            INSERT INTO p VALUES (1, 'fox', 0)"
+        filled=$(write "ALTER TABLE p DROP junk; INSERT INTO p VALUES (3, 'fox')")
+        ddb undo $filled --yes
+        is 1 sql "SELECT rowid FROM f('fox')"
     "#;
     run("1", &[FUNCTIONS, script].concat());
 }

@@ -181,7 +181,7 @@ impl Session {
         warnings.extend(schemas.iter().filter_map(|table| unbuilt_index_warning(table, options)));
         warnings.extend(schemas.iter().filter_map(|table| unenforced_key_warning(table, options)));
         let view = self.read_latest(deadline).await?;
-        let mut documents = RestoredDocuments::new(&view, &existing, schemas, (options, plan));
+        let mut documents = RestoredDocuments::new(&view, &existing, schemas, (options, plan))?;
         warnings.append(&mut documents.warnings);
         Ok((warnings, documents))
     }

@@ -6,8 +6,8 @@ use super::restore_options::RestoreOptions;
 use super::restore_plan::Plan;
 use crate::bulk::documents::{RESTRICTED, depends_on, is_content, outdated_warning};
 use ddb_backup::Held;
-use ddb_model::{RowKey, Table};
-use ddb_sql::{DocumentMapping, has_restricted_readers};
+use ddb_model::{Code, Failure, RowKey, Table};
+use ddb_sql::{DocumentMapping, has_restricted_readers, is_conditional_insert};
 use ddb_store::View;
 
 /// The FTS5 tables that are not in a backup, and depend on one of its tables.
@@ -28,7 +28,7 @@ impl RestoredDocuments {
         existing: &[Arc<Table>],
         schemas: &[Arc<Table>],
         (options, plan): (&RestoreOptions, &Plan),
-    ) -> RestoredDocuments {
+    ) -> Result<RestoredDocuments, Failure> {
         let restored = || schemas.iter().filter_map(|table| Some((table, options.name(&table.name)?)));
         let stays = |name: &String| !plan.dropped.contains(name) && restored().all(|(_, own)| own != name);
         let mut found = RestoredDocuments::default();
@@ -39,6 +39,10 @@ impl RestoredDocuments {
                 found.warnings.push(outdated_warning(&documents.name, RESTRICTED));
                 continue;
             }
+            let mut triggers = existing.iter().chain(schemas).flat_map(|table| table.triggers());
+            if is_outdated && triggers.any(|own| own.uses(&documents.name) && is_conditional_insert(own)) {
+                return Err(partial_index(&documents.name));
+            }
             // A commit that replaces no table cannot replace the documents either.
             let content = content.filter(|_| options.replace && !plan.needs_move(false));
             match content.and_then(|(table, _)| Some((table, DocumentMapping::new(documents, table)?))) {
@@ -47,7 +51,7 @@ impl RestoredDocuments {
                 None => {}
             }
         }
-        found
+        Ok(found)
     }
 
     /// The number of tables that it adds to the restore.
@@ -69,4 +73,10 @@ impl RestoredDocuments {
         };
         staged.filter_map(follow).collect()
     }
+}
+
+/// Filling such a table from all rows would let searches find those that the application keeps out.
+fn partial_index(name: &str) -> Failure {
+    let message = format!("a trigger fills FTS5 table \"{name}\" with only some rows; nothing was changed");
+    Failure::new(Code::ConditionFailed, message).hint("restore it together with its content, or drop it first")
 }
