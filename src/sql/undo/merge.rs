@@ -36,7 +36,7 @@ impl Merge<'_> {
         } else if self.pair.is_rebuilt() && (self.original.lacks_key().or(self.present.lacks_key())).is_some() {
             statements.checks = self.check_unchanged(true);
         }
-        statements.checks.extend(self.pair.is_rebuilt().then(|| self.check_keys_kept()));
+        statements.checks.extend(self.check_keys_kept());
         statements.checks.push(self.check_present());
         statements.checks.extend(self.check_gone());
         statements.checks.extend(self.may_delete().then(|| self.check_deleted()));
@@ -176,8 +176,11 @@ impl Merge<'_> {
         ]
     }
 
-    /// If the rebuild may have changed keys, refuses a later write to a row that differs from the one which had its key.
-    fn check_keys_kept(&self) -> String {
+    /// If the migration may have changed keys, refuses a later write to a row that differs from the one which had its key.
+    fn check_keys_kept(&self) -> Option<String> {
+        if !(self.pair.is_rebuilt() || self.pair.rows.has_key_changes) {
+            return None;
+        }
         let (present, migrated, original) = (self.present, self.migrated, self.original);
         let key = key_of(original.table);
         let others = stored(original.table).filter(|place| !key.contains(place));
@@ -188,9 +191,17 @@ impl Merge<'_> {
         let changes = stored(present.table).map(|place| differ(&present.column(place), &migrated.column(place)));
         let is_written = any([present.is_missing()].into_iter().chain(changes));
         let from = migrated.source() + &self.join_original() + &present.join_later(migrated);
-        let condition = format!("{} AND {may_be_another} AND {is_written}", original.exists());
-        let check = refuse_any(&from, &condition, Cause::Unmatched, migrated);
-        format!("SELECT CASE WHEN ddb_changed_keys({}) THEN (\n{check}\n) END AS checked", text(&original.name()))
+        // Unless conflicts are skipped, a later write to a row with a new key is refused as one to an inserted row.
+        let is_unknown = match self.options.skips_conflicts {
+            true => format!("({} OR {may_be_another})", original.is_missing()),
+            false => format!("{} AND {may_be_another}", original.exists()),
+        };
+        let check = refuse_any(&from, &format!("{is_unknown} AND {is_written}"), Cause::Unmatched, migrated);
+        let table = text(&original.name());
+        Some(match self.pair.rows.has_key_changes {
+            true => check,
+            false => format!("SELECT CASE WHEN ddb_changed_keys({table}) THEN (\n{check}\n) END AS checked"),
+        })
     }
 
     /// Refuses a later value in place of one that the migration wrote.

@@ -99,6 +99,25 @@ fn skip_follows_an_id_that_changed_with_other_values() {
 }
 
 #[test]
+fn skip_doubles_no_row_in_the_undo_of_an_undo_or_of_a_migration() {
+    let script = r#"
+        moved=$(write 'UPDATE t SET id = id + 10')
+        undone=$(rev undo $moved --yes)
+        write 'UPDATE t SET price = 7 WHERE id = 1; INSERT INTO t VALUES (12, 9)'
+        ddb undo $undone --on-conflict skip --yes
+        is '1,7 2,3.5 12,9' search t
+        migrated=$(write 'CREATE INDEX i ON t (price); UPDATE t SET id = id + 100')
+        write 'UPDATE t SET price = 8 WHERE id = 101'
+        says 5 '' undo $migrated --on-conflict skip --yes
+        rebuilt=$(rebuild price 'id + 100, price')
+        write 'UPDATE t SET price = 6 WHERE id = 201'
+        says 5 '' undo $rebuilt --on-conflict skip --yes
+        is '201,6 202,3.5 212,9' search t
+    "#;
+    run("1", &[FUNCTIONS, script].concat());
+}
+
+#[test]
 fn skip_pairs_no_rows_that_merely_have_equal_values() {
     let script = r#"
         write 'UPDATE t SET price = 0'

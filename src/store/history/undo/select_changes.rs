@@ -149,16 +149,17 @@ impl Survey {
         let (mut records, mut schemas) = (Records::new(snapshot, revisions.start)?, Schemas::new(snapshot));
         let mut targets = Targets::new(view, scope.table.as_deref());
         let (mut with_deletions, mut segment_rows) = (BTreeSet::new(), 0);
+        let mut has_undo = false;
         while let Some(record) = records.next()?.filter(|record| record.head.revision <= revisions.end) {
             let (revision, is_selected) = (record.head.revision, survey.selector.selects(record.head));
+            has_undo |= is_selected && record.head.is_undo;
             for change in record.iter(snapshot.file()) {
                 survey.has_changes |= is_selected;
                 let row = match change? {
                     Logged::Row(row) => row,
                     Logged::KeyChange { table, from, to } => {
-                        if let Some(now) = survey.tables.get(&table).filter(|_| is_selected && scope.skips_conflicts) {
-                            memory.charge(KeyChanges::LINK_BYTES)?;
-                            survey.key_changes.link(row_hash(now.id, from), row_hash(now.id, to));
+                        if is_selected && scope.skips_conflicts {
+                            survey.link(table, from, to, memory)?;
                         }
                         continue;
                     }
@@ -183,6 +184,9 @@ impl Survey {
                 with_deletions.extend(row.tombstone.map(|_| row.table));
             }
         }
+        if has_undo && scope.skips_conflicts && !with_deletions.is_empty() {
+            survey.link_earlier_key_changes(view, memory)?;
+        }
         if scope.to.is_some() {
             survey.whole_range = survey.whole_range(view)?;
         }
@@ -190,6 +194,28 @@ impl Survey {
             survey.selector.check_whole(view, scope, view.shown().map(|table| table.name.as_str()))?;
         }
         Ok(survey)
+    }
+
+    /// Links two ids of a table, if it has selected rows.
+    fn link(&mut self, table: u32, from: &[u8], to: &[u8], memory: &mut PlanMemory<'_>) -> Result<(), UndoError> {
+        if let Some(now) = self.tables.get(&table) {
+            memory.charge(KeyChanges::LINK_BYTES)?;
+            self.key_changes.link(row_hash(now.id, from), row_hash(now.id, to));
+        }
+        Ok(())
+    }
+
+    /// An undo records no links of its own. If it changes an id, it reverts a change that has one.
+    fn link_earlier_key_changes(&mut self, view: &View, memory: &mut PlanMemory<'_>) -> Result<(), UndoError> {
+        let (mut records, end) = (Records::new(view.snapshot(), view.oldest())?, self.selector.revisions.start);
+        while let Some(record) = records.next()?.filter(|record| record.head.revision <= end) {
+            for change in record.iter(view.snapshot().file()) {
+                if let Logged::KeyChange { table, from, to } = change? {
+                    self.link(table, from, to, memory)?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Adds the table of a selected change, unless it is known under that name.
