@@ -39,6 +39,15 @@ impl Type {
     }
 }
 
+/// Whether an operand is an untyped value, and the other side an untyped id.
+fn is_beside_id((operand, other): &(&Operand, Type)) -> bool {
+    operand.ty.kind == UNTYPED
+        && operand.ty.collation == Collation::Other
+        && !(operand.ty.is_nocase || operand.range.is_empty())
+        && matches!(other.kind, Kind::UntypedId | Kind::NumericId)
+        && other.collation != Collation::Chosen
+}
+
 /// Turns `x < y` or `x BETWEEN y AND z` into a call.
 fn compare_by_call(
     (edits, tokens): (&mut Edits<'_>, &Tokens<'_>),
@@ -120,13 +129,6 @@ impl Analyzer<'_, '_> {
 
     /// Lets the number 2 in an untyped column equal the untyped id 2, which ddb has stored as a text. So does a foreign key.
     pub(super) fn equate_with_ids(&mut self, operator: &Operator, group: &Group<'_>, is_scalar: bool) -> Step {
-        let is_beside_id = |(operand, other): &(&Operand, Type)| {
-            operand.ty.kind == UNTYPED
-                && operand.ty.collation == Collation::Other
-                && !(operand.ty.is_nocase || operand.range.is_empty())
-                && matches!(other.kind, Kind::UntypedId | Kind::NumericId)
-                && other.collation != Collation::Chosen
-        };
         let values = Vec::from_iter(group.sides().filter(is_beside_id));
         if values.is_empty() {
             return Ok(());
@@ -136,16 +138,21 @@ impl Analyzer<'_, '_> {
         })
     }
 
+    /// The rule of an equality without an operator, which must agree with `=`.
+    fn implicit_rule(&self, group: &Group<'_>) -> Option<Rule> {
+        self.untyped_rule(group, false).or_else(|| group.sides().any(|side| is_beside_id(&side)).then_some(Rule::Id))
+    }
+
     /// Rewrites `CASE x WHEN` by its rule.
     pub(super) fn compare_cases(&mut self, base: &Operand, tests: &[Operand]) -> Step {
         let Some(group) = Group::new(base, tests.iter().collect()) else { return Ok(()) };
-        self.untyped_rule(&group, false).map_or(Ok(()), |rule| self.normalize(&group, rule))
+        self.implicit_rule(&group).map_or(Ok(()), |rule| self.normalize(&group, rule))
     }
 
     /// The same for the call of `nullif` that begins at this token.
     pub(super) fn compare_in_nullif(&mut self, start: usize, arguments: &[Operand]) -> Step {
         if let [first, second] = arguments
-            && let Some(rule) = Group::new(first, vec![second]).and_then(|group| self.untyped_rule(&group, false))
+            && let Some(rule) = Group::new(first, vec![second]).and_then(|group| self.implicit_rule(&group))
         {
             self.edits.replace(start, rule.call(NULL_IF))?;
             self.edits.replace(start + 1, String::new())?;

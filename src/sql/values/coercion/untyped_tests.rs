@@ -182,6 +182,8 @@ fn a_number_in_an_untyped_column_equals_that_untyped_id() {
             ("SELECT student = lead(json_extract(m.id, '$')) OVER (ORDER BY m.id) FROM m LIMIT 2", "1 0"),
             ("SELECT student = max(s.id) FROM m, s WHERE m.id = 1 AND s.id IN (1, 2)", "1"),
             ("SELECT id FROM m WHERE student NOT IN (SELECT id FROM s)", "4"),
+            ("SELECT m.id FROM s, m WHERE CASE student WHEN s.id THEN 1 END ORDER BY 1", "1 2 3"),
+            ("SELECT m.id FROM s, m WHERE nullif(s.id, student) IS NULL ORDER BY 1", "1 2 3"),
             ("SELECT m.id FROM s, m WHERE s.id = 2 AND student <> s.id ORDER BY 1", "2 3 4"),
         ];
         check(&tables, &cases, "");
