@@ -82,7 +82,7 @@ fn marker(line: &str) -> Option<Marker> {
 }
 
 /// The text with empty lines in place of its rollback sections, so that errors have the lines of the file. Also returns
-/// the line of a `-- Down` that follows no `-- Up`, if it stands between statements.
+/// the line of a `-- Down` that follows no `-- Up`, if it begins some statements, and the file has others too.
 pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
     use Marker::{Down, PlainDown, PlainUp, Up};
     let (mut forward, mut section, mut stray_down) = (String::with_capacity(text.len()), None, None);
@@ -92,7 +92,7 @@ pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
             (_, Some(Up | Down)) | (None | Some(PlainDown), Some(PlainUp)) | (Some(PlainUp), Some(PlainDown)) => {
                 section = found;
             }
-            (None, Some(PlainDown)) => stray_down = Some((number, forward.len())),
+            (None, Some(PlainDown)) if !ends_in_statement(&forward) => stray_down = Some((number, forward.len())),
             _ => {}
         }
         if found.is_some() || matches!(section, Some(Down | PlainDown)) {
@@ -101,8 +101,16 @@ pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
             push_line(&mut forward, line);
         }
     }
-    let stray_down = stray_down.filter(|(_, start)| has_sql(&forward[..*start]) && has_sql(&forward[*start..]));
-    (forward, stray_down.map(|(number, _)| number))
+    let is_a_part = |start: usize| has_sql(&forward[start..]) && (section.is_some() || has_sql(&forward[..start]));
+    let stray_down = stray_down.filter(|(_, start)| is_a_part(*start)).map(|(number, _)| number);
+    (forward, stray_down)
+}
+
+fn ends_in_statement(mut text: &str) -> bool {
+    while let Ok(at) = find_semicolon(text) {
+        text = &text[at + 1..];
+    }
+    has_sql(text)
 }
 
 fn has_sql(part: &str) -> bool {

@@ -94,6 +94,9 @@ fn a_comment_that_resembles_a_rollback_marker_is_doubtful() {
     ] {
         assert_eq!(read("1.sql", &format!("{up}\nA;\n{down}\nB;"))[0].doubtful_line, line, "{down}");
     }
+    for (text, line) in [("-- Down\nA;\n-- Up\nB;", Some(1)), ("-- Down\nA;", None), ("A (a,\n-- down\nb);", None)] {
+        assert_eq!(read("1.sql", text)[0].doubtful_line, line, "{text}");
+    }
     assert_eq!(read("1.sql", "-- Up\nA;\n-- Rollback\n-- B;")[0].doubtful_line, None);
 }
 
