@@ -32,13 +32,13 @@ migrate_customers() {
 
 shard_of() { ddb database list "$1" -o json | jq -e '.[0].shard'; }
 
-# Moves the databases $@ to their other shard, one by one.
+# Moves the databases $@ to their other shard, one by one. The proxy may pass a command to a node that has just died.
 move_databases() {
     local name shard
     for name in "$@"; do
-        shard=$((1 - $(shard_of "$name")))
-        ddb database move "$name" --shard $shard
-        [ "$(shard_of "$name")" = $shard ]
+        shard=$((1 - $(eventually shard_of "$name")))
+        eventually ddb database move "$name" --shard $shard
+        [ "$(eventually shard_of "$name")" = $shard ]
     done
 }
 
