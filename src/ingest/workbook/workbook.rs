@@ -30,6 +30,8 @@ pub struct Sheet {
     pub others: Option<String>,
     /// Why it may not be the sheet that was wanted, or lacks values.
     pub warning: Option<String>,
+    /// The columns with formulas whose results are not stored. Those cells are read as null.
+    pub uncalculated: Vec<String>,
 }
 
 /// Converts a sheet to CSV, by default the first.
@@ -56,9 +58,9 @@ pub fn sheet(file: Vec<u8>, name: Option<&str>) -> Result<Sheet, Failure> {
     let open = if rows.has_empty_cells { uncalculated(&mut workbook, found) } else { BTreeSet::new() };
     let open =
         open.iter().map(|column| rows.header(*column).unwrap_or_else(|| format!("column {}", u64::from(*column) + 1)));
-    let open = open.collect::<Vec<_>>().join(", ");
-    let formulas = (!open.is_empty()).then(|| {
-        let columns = excerpt(&open, 200);
+    let uncalculated: Vec<String> = open.collect();
+    let formulas = (!uncalculated.is_empty()).then(|| {
+        let columns = excerpt(&uncalculated.join(", "), 200);
         format!("null for formulas without a result in {columns}: open the workbook in Excel and save it")
     });
     let others: Vec<&str> = names.iter().filter(|name| *name != found).map(String::as_str).collect();
@@ -72,7 +74,7 @@ pub fn sheet(file: Vec<u8>, name: Option<&str>) -> Result<Sheet, Failure> {
         format!("the first sheet, \"{found}\", is hidden: {visible} reads the first visible one")
     });
     let warning = hidden.into_iter().chain(formulas).reduce(|first, second| format!("{first}; {second}"));
-    Ok(Sheet { rows: Box::new(rows), told, others, warning })
+    Ok(Sheet { rows: Box::new(rows), told, others, warning, uncalculated })
 }
 
 /// Adds the cells of a sheet to `rows`, one by one where the format allows it: a range has all empty cells as well.

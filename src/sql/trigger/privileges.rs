@@ -9,7 +9,7 @@ use crate::remote::{TABLE_FUNCTIONS, TableReferences};
 use crate::text::lex;
 use crate::transaction::Executor;
 use crate::vector::TOP_K;
-use ddb_model::{Failure, Need, Reason, Refusal, Table, TableRight, Trigger};
+use ddb_model::{Failure, Need, Reason, Refusal, Table, TableRight, Trigger, TriggerEvent};
 use ddb_store::View;
 
 /// Whether a trigger can refuse or skip a write.

@@ -253,6 +253,11 @@ async fn a_sheet_of_a_workbook_comes_as_it_shows() {
         r#"{"id":3,"name":"007","day":null,"hours":"24:00:00","rate":18.0,"pay":null}"#,
     ];
     assert_eq!(rows(&cluster, "hours"), wanted);
+    cluster.pipe("update hours 1 pay=700", "").success();
+    let update = format!("import hours {file} --sheet Hours --on-conflict update");
+    cluster.pipe(&update, "").code(8).stderr(predicate::str::contains("--map Pay="));
+    cluster.pipe(&format!("{update} --map Pay="), "").success();
+    assert!(rows(&cluster, "hours")[0].contains("700"));
     cluster.pipe(&format!("import new {file} --sheet Hours --create"), "").success();
     assert!(rows(&cluster, "new")[0].starts_with(r#"{"id":1,"Name":"Ann","Day":"2024-03-05","Hours":"36:00:00""#));
 }

@@ -135,6 +135,9 @@ impl<'a> Sender<'a> {
         progress: &mut Progress,
     ) -> Result<(), CliError> {
         let mut options = self.args.options(&source);
+        if self.args.on_conflict.overwrites() || self.args.replace_table {
+            source.check_calculated(&options.map)?;
+        }
         options.numbered |= !self.key.is_empty();
         // With several files the survey has the names of the last one.
         options.map.extend(self.map.iter().filter(|_| !input.has_siblings).cloned());

@@ -10,7 +10,7 @@ use super::args::Reading;
 use super::follow::FlushTimer;
 use crate::error::{CliError, unreadable, usage};
 use ddb_ingest::{Packing, unpacked};
-use ddb_model::{Code, ColumnType};
+use ddb_model::{Code, ColumnType, Failure, excerpt, shell_option};
 use ddb_sql::SqliteFile;
 
 /// How many bytes are needed to recognize a file type.
@@ -40,6 +40,20 @@ pub(super) struct Source {
     pub(super) others: Option<String>,
     /// Why they may not be.
     pub(super) warning: Option<String>,
+    /// The columns of a sheet that have formulas without a result.
+    pub(super) uncalculated: Vec<String>,
+}
+
+impl Source {
+    /// Refuses formulas without a result, which would overwrite stored values with null, unless `map` leaves them out.
+    pub(super) fn check_calculated(&self, map: &[(String, String)]) -> Result<(), Failure> {
+        let is_read = |column: &&String| !map.iter().any(|(from, to)| from == *column && to.is_empty());
+        let Some(column) = self.uncalculated.iter().find(is_read) else { return Ok(()) };
+        let message = format!("column \"{}\" has formulas without a result", excerpt(column, 80));
+        let option = shell_option("map", &format!("{column}="));
+        let hint = format!("open the workbook in Excel and save it, or leave the column out with {option}");
+        Err(Failure::new(Code::BadLine, message).hint(hint))
+    }
 }
 
 /// Counts the bytes read.
@@ -169,12 +183,13 @@ pub(super) fn open(file: &str, table: &str, how: &Reading) -> Result<Source, Cli
     let Raw { bytes: whole, magic, size, read, mut told, timer } = raw;
     let (mut declared, mut others, mut warning) = (Vec::new(), None, None);
     let mut blob_columns = Vec::new();
+    let mut uncalculated = Vec::new();
     let sheet = matches!(magic.as_slice(), [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..]);
     let (text, typed): (Box<dyn Read>, bool) = match magic.as_slice() {
         _ if sheet => {
-            let (rows, which, rest, doubt) = workbook(whole, file, how.sheet.as_deref())?;
+            let (rows, which, rest, doubt, formulas) = workbook(whole, file, how.sheet.as_deref())?;
             told.push(which);
-            (others, warning) = (rest, doubt);
+            (others, warning, uncalculated) = (rest, doubt, formulas);
             (rows, true)
         }
         _ if is_sqlite => {
@@ -195,18 +210,32 @@ pub(super) fn open(file: &str, table: &str, how: &Reading) -> Result<Source, Cli
         warning
             .get_or_insert_with(|| "--follow only affects a pipe of plain text; for a growing file use tail -f".into());
     }
-    Ok(Source { text, size, read, typed, sheet, declared, blob_columns, again: size.is_some(), told, others, warning })
+    Ok(Source {
+        text,
+        size,
+        read,
+        typed,
+        sheet,
+        declared,
+        blob_columns,
+        again: size.is_some(),
+        told,
+        others,
+        warning,
+        uncalculated,
+    })
 }
 
-/// The rows of a sheet, its description, the hint if another one was wanted, and a warning.
-type SheetRows = (Box<dyn Read>, String, Option<String>, Option<String>);
+/// The rows of a sheet, its description, the hint if another one was wanted, a warning, and the columns
+/// that lack results.
+type SheetRows = (Box<dyn Read>, String, Option<String>, Option<String>, Vec<String>);
 
 #[cfg(feature = "workbooks")]
 fn workbook(mut source: impl Read, file: &str, sheet: Option<&str>) -> Result<SheetRows, CliError> {
     let mut whole = Vec::new();
     source.read_to_end(&mut whole).map_err(|error| unreadable(file, &error))?;
-    let ddb_ingest::Sheet { rows, told, others, warning } = ddb_ingest::sheet(whole, sheet)?;
-    Ok((rows, told, others, warning))
+    let ddb_ingest::Sheet { rows, told, others, warning, uncalculated } = ddb_ingest::sheet(whole, sheet)?;
+    Ok((rows, told, others, warning, uncalculated))
 }
 
 #[cfg(not(feature = "workbooks"))]
