@@ -7,7 +7,7 @@ use crate::arguments::moment;
 use crate::context::Context;
 use crate::error::{CliError, exit, usage};
 use crate::offline_backup::Rows as _;
-use crate::print::text;
+use crate::print::{Format, text};
 use ddb_client::Client;
 use ddb_model::SqlQuery;
 use ddb_protocol::Moment;
@@ -43,6 +43,10 @@ pub(super) async fn run(query: &SqlQuery, at: Option<&str>, mut databases: Match
             Err(error @ (CliError::Usage { .. } | CliError::Output(_) | CliError::ReaderGone)) => return Err(error),
             Err(error) => databases.fail(&name, error),
         }
+    }
+    // Without its end, the next program in a pipe notices that the result is incomplete.
+    if context.format != Format::Table {
+        databases.finish()?;
     }
     let count = result.shown.end()?;
     context.counted(count);

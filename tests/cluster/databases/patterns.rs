@@ -55,7 +55,7 @@ async fn a_query_gives_one_result_and_names_the_databases_that_fail() {
         cluster.run(&[&["sql", "-o", "csv", "--databases", pattern], more].concat(), exit)
     };
     let (stdout, stderr) = query("c-%", &["SELECT * FROM t"], 5);
-    assert_eq!(stdout, "database,v\nc-a,c-a\nc-d,c-d\n");
+    assert_eq!(stdout, "database,v\nc-a,c-a\nc-d,c-d\n\n\"error: these rows are incomplete\n");
     assert!(stderr.contains("\"c-b\": its columns are w, and not v") && stderr.contains("\"c-c\": "), "{stderr}");
     query("d%", &["SELECT 1"], 4);
     query("c-%", &["--at", "1", "SELECT 1"], 2);
