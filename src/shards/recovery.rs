@@ -2,7 +2,8 @@
 //!
 //! If main itself was recovered, every other shard first logs that it follows the new main, so that the former one cannot
 //! change its catalog any more. The newest of their copies then holds, without its moves. That copy may come from an older
-//! main that ran by mistake, so the databases that it has never heard of are added to it.
+//! main that ran by mistake, so the databases that it has never heard of are added to it. A shard stores no ancestry of
+//! its copy, so a database that is missing there may not have been purged. It is kept as dropped, and can be brought back.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -71,13 +72,16 @@ impl Candidates {
     }
 
     /// The newest one, with the databases of these shards that it has missed. A shard would take their absence for a purge.
-    fn merged(&self, shards: &[ShardId]) -> Result<Candidate, Failure> {
+    fn merged(&self, shards: &[ShardId], now_ms: u64) -> Result<Candidate, Failure> {
         let newest = self.newest();
         let mut list = DatabaseList::new(newest.databases.clone(), MAIN);
+        let may_have_forked = self.copies.iter().any(|(_, is_unknown)| *is_unknown);
         let all = self.copies.iter().map(|(copy, _)| copy).chain([&self.own]);
         for other in all.filter(|other| other.shard == MAIN || shards.contains(&other.shard)) {
             for database in other.databases.databases.iter().filter(|own| own.is_in(other.shard) && !own.is_draft()) {
-                if !list.keep(database, newest.databases.last_id) {
+                let is_kept = list.keep(database, newest.databases.last_id)
+                    && (!may_have_forked || list.keep_as_dropped(database, now_ms));
+                if !is_kept {
                     let message = format!(
                         "database \"{}\" of shard {} does not fit into the catalog of shard {}, as two copies of \
                          shard 0 have run; back up the databases of one of them, and give that shard up",
@@ -198,7 +202,7 @@ impl Shards {
             let is_new = |(id, nodes): &&(ShardId, ShardNodes)| asked.get(id).is_none_or(|(own, _)| own != nodes);
             let Some((id, nodes)) = needed.iter().find(is_new).cloned() else {
                 needed.iter().try_for_each(|(id, _)| asked[id].1.clone())?;
-                return candidates.merged(&Vec::from_iter(needed.iter().map(|(id, _)| *id)));
+                return candidates.merged(&Vec::from_iter(needed.iter().map(|(id, _)| *id)), self.group.now_ms());
             };
             let reply = self.call_group((id, &nodes), &call, deadline).await.and_then(|copy| {
                 if let Some((catalog, Trailing(catalog_id), Trailing(databases))) = copy {
@@ -288,16 +292,22 @@ mod tests {
             let databases = DatabaseRecords { last_id, databases: databases.iter().map(record).collect() };
             Candidate { shard, databases, ..Candidate::default() }
         };
+        let mut moved = candidate(1, 3, &[(3, "shop", 5)]);
+        moved.databases.databases[0].first_id = 2;
         for (case, newest, expected) in [
             ("never heard of", candidate(1, 1, &[(1, "first", 1)]), Some(vec!["first", "shop"])),
-            ("purged since", candidate(1, 3, &[(3, "late", 9)]), Some(vec!["late"])),
+            ("its id was freed", candidate(1, 3, &[(3, "late", 9)]), Some(vec!["dropped shop", "late"])),
+            ("its name too", candidate(1, 3, &[(3, "shop", 9)]), Some(vec!["dropped shop-recovered-2", "shop"])),
+            ("moved since", moved, Some(vec!["shop"])),
             ("its id is taken", candidate(1, 2, &[(2, "other", 9)]), None),
             ("its name is taken", candidate(1, 1, &[(1, "shop", 1)]), None),
         ] {
             let candidates = Candidates { own: candidate(MAIN, 2, &[(2, "shop", 5)]), copies: vec![(newest, true)] };
-            let merged = candidates.merged(&[1]).ok();
-            let names = merged.as_ref().map(|own| Vec::from_iter(own.databases.databases.iter().map(|own| &*own.name)));
-            assert_eq!(names, expected, "{case}");
+            let merged = candidates.merged(&[1], 20).ok();
+            let name =
+                |own: &ddb_model::NamedDatabase| format!("{}{}", if own.is_live() { "" } else { "dropped " }, own.name);
+            let names = merged.map(|own| Vec::from_iter(own.databases.databases.iter().map(name)).join(", "));
+            assert_eq!(names, expected.map(|names| names.join(", ")), "{case}");
         }
     }
 }

@@ -8,7 +8,7 @@ pub const DEFAULT_DATABASE: &str = "default";
 /// What precedes the name of a database in an address.
 pub const DATABASE_PREFIX: &str = "/db/";
 
-const MAX_NAME_BYTES: usize = 63;
+pub(super) const MAX_NAME_BYTES: usize = 63;
 
 /// Checks the name of a database.
 ///

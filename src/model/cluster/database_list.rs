@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use serde::{Deserialize, Serialize};
 
-use super::database::matches_database;
+use super::database::{MAX_NAME_BYTES, matches_database};
 use super::database_step::DatabaseStep;
 use crate::{MAIN, MAX_SHARD, Reason, ShardId, excerpt};
 
@@ -314,6 +314,29 @@ impl DatabaseList {
                 true
             }
         }
+    }
+
+    /// Adds as dropped a live database of another copy of the list, whose id this one has used and freed. That may have been its
+    /// purge, but after a fork of the history it was another database's. Returns false if no name is free for it.
+    pub fn keep_as_dropped(&mut self, database: &NamedDatabase, now_ms: u64) -> bool {
+        let identity = |own: &NamedDatabase| (own.first_id, own.created_ms);
+        let namesake = self.find(&database.name).ok();
+        let has_moved = namesake.is_some_and(|own| identity(own) == identity(database) && own.id > database.id);
+        if self.get(database.id).is_some() || !database.is_live() || has_moved {
+            return true;
+        }
+        let mut kept = NamedDatabase { dropped_ms: Some(now_ms), ..database.clone() };
+        if namesake.is_some() {
+            let suffix = format!("-recovered-{}", kept.id);
+            kept.name.truncate(MAX_NAME_BYTES - suffix.len());
+            kept.name += &suffix;
+            kept.first_id = kept.id;
+        }
+        let is_free = self.find(&kept.name).is_err();
+        if is_free {
+            self.insert(kept);
+        }
+        is_free
     }
 
     /// Whether `take_changed` has any.
