@@ -79,8 +79,8 @@ impl Cause {
             }
             Cause::Null => (format!("{row} has no value for column \"{column}\", which was NOT NULL"), CORRECT_OR_EDIT),
             Cause::Rekeyed => (
-                format!("the migration may have given {row} another key, and a later row has its old one"),
-                "give that later row another key, or edit the script that --sql prints",
+                format!("the migration may have given {row} another key, and a later write has used one of the two"),
+                "undo that write first, or edit the script that --sql prints",
             ),
         };
         refusal(Code::ConditionFailed, &why, hint)

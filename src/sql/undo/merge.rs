@@ -94,6 +94,18 @@ impl Merge<'_> {
         self.present.source() + &self.migrated.join_earlier(self.present) + &self.join_original()
     }
 
+    /// Each row after the migration, with the same one before it and now.
+    fn migrated_rows(&self) -> String {
+        self.migrated.source() + &self.join_original() + &self.present.join_later(self.migrated)
+    }
+
+    /// Whether one of those has other values now, or is gone.
+    fn is_changed_since(&self) -> String {
+        let (present, migrated) = (self.present, self.migrated);
+        let changes = stored(present.table).map(|place| differ(&present.column(place), &migrated.column(place)));
+        any([present.is_missing()].into_iter().chain(changes))
+    }
+
     /// The positions of the primary key after the migration and before it.
     fn reversed_key(&self) -> Vec<(usize, usize)> {
         self.key().unwrap_or_default().into_iter().map(|(old, new)| (new, old)).collect()
@@ -181,22 +193,20 @@ impl Merge<'_> {
         if !(self.pair.is_rebuilt() || self.pair.rows.has_key_changes) {
             return None;
         }
-        let (present, migrated, original) = (self.present, self.migrated, self.original);
+        let (migrated, original) = (self.migrated, self.original);
         let key = key_of(original.table);
         let others = stored(original.table).filter(|place| !key.contains(place));
         let differences: Vec<String> = others
             .filter_map(|place| Some(differ(&original.column(place), &migrated.column(self.counterpart(place)?))))
             .collect();
         let may_be_another = if differences.is_empty() { "1".into() } else { any(differences) };
-        let changes = stored(present.table).map(|place| differ(&present.column(place), &migrated.column(place)));
-        let is_written = any([present.is_missing()].into_iter().chain(changes));
-        let from = migrated.source() + &self.join_original() + &present.join_later(migrated);
         // Unless conflicts are skipped, a later write to a row with a new key is refused as one to an inserted row.
         let is_unknown = match self.options.skips_conflicts {
             true => format!("({} OR {may_be_another})", original.is_missing()),
             false => format!("{} AND {may_be_another}", original.exists()),
         };
-        let check = refuse_any(&from, &format!("{is_unknown} AND {is_written}"), Cause::Unmatched, migrated);
+        let condition = format!("{is_unknown} AND {}", self.is_changed_since());
+        let check = refuse_any(&self.migrated_rows(), &condition, Cause::Unmatched, migrated);
         let table = text(&original.name());
         Some(match self.pair.rows.has_key_changes {
             true => check,
@@ -371,21 +381,27 @@ impl Merge<'_> {
         count(self.original.table, &[("restored", "count(*)".into())], &from)
     }
 
-    /// Refuses to skip a deleted row that the migration may have given another key, as the row with that key would go too.
+    /// Refuses to skip one half of a row that the migration may have given another key, as that would lose or double it.
     fn check_skipped(&self) -> Option<String> {
         let has_key_changes = self.pair.rows.has_key_changes;
         if !(self.options.skips_conflicts && (has_key_changes || self.pair.is_rebuilt())) {
             return None;
         }
-        let mut condition = format!("{} AND {}", self.migrated.is_missing(), self.is_key_reused()?);
-        if !has_key_changes {
-            condition = format!("{condition} AND {}", self.is_copied_under_other_key());
-        }
+        let is_reused = self.is_key_reused()?;
+        let is_split = match has_key_changes {
+            true => is_reused,
+            false => {
+                let [is_copied, is_overwritten] = ["1".into(), self.is_changed_since()].map(|own| self.has_copy(&own));
+                format!("({is_reused} AND {is_copied} OR {is_overwritten})")
+            }
+        };
+        let condition = format!("{} AND {is_split}", self.migrated.is_missing());
         Some(refuse_any(&self.original_rows(), &condition, Cause::Rekeyed, self.deleted()))
     }
 
-    /// Whether the migration has inserted the values of a deleted row. Nothing else tells that a rebuild has changed its key.
-    fn is_copied_under_other_key(&self) -> String {
+    /// Whether the migration has inserted the values of a deleted row, in a row that meets the condition. Nothing else tells
+    /// that a rebuild has changed its key.
+    fn has_copy(&self, condition: &str) -> String {
         let deleted = self.deleted();
         let migrated = self.migrated;
         let key = key_of(self.original.table);
@@ -396,7 +412,7 @@ impl Merge<'_> {
             let terms = Vec::from_iter(columns.iter().map(|column| format!("quote({column})")).chain(["''".into()]));
             chain(&terms, " || ',' || ", |group| format!("({group})"))
         });
-        let inserted = format!("{}{}\n  WHERE {}", migrated.source(), self.join_original(), self.original.is_missing());
+        let inserted = format!("{}\n  WHERE {} AND {condition}", self.migrated_rows(), self.original.is_missing());
         format!("{old} IN (SELECT {new} FROM {inserted})")
     }
 

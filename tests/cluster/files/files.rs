@@ -255,7 +255,7 @@ async fn a_sheet_of_a_workbook_comes_as_it_shows() {
     assert_eq!(rows(&cluster, "hours"), wanted);
     cluster.pipe("update hours 1 pay=700", "").success();
     let update = format!("import hours {file} --sheet Hours --on-conflict update");
-    cluster.pipe(&update, "").code(8).stderr(predicate::str::contains("--map Pay="));
+    cluster.pipe(&update, "").code(8).stderr(predicate::str::contains("--map 'Pay='"));
     cluster.pipe(&format!("{update} --map Pay="), "").success();
     assert!(rows(&cluster, "hours")[0].contains("700"));
     cluster.pipe(&format!("import new {file} --sheet Hours --create"), "").success();
