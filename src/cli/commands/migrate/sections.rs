@@ -89,10 +89,11 @@ pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
     for (line, number) in text.split_inclusive('\n').zip(1..) {
         let found = marker(line).filter(|_| !ends_in_quote_or_comment(&forward));
         match (section, found) {
+            (None, Some(PlainUp | PlainDown)) if ends_in_statement(&forward) => {}
             (_, Some(Up | Down)) | (None | Some(PlainDown), Some(PlainUp)) | (Some(PlainUp), Some(PlainDown)) => {
                 section = found;
             }
-            (None, Some(PlainDown)) if !ends_in_statement(&forward) => stray_down = Some((number, forward.len())),
+            (None, Some(PlainDown)) => stray_down = Some((number, forward.len())),
             _ => {}
         }
         if found.is_some() || matches!(section, Some(Down | PlainDown)) {
@@ -123,8 +124,10 @@ fn doubtful_rollback(text: &str, forward: &str) -> Option<usize> {
     let mut headings = text.lines().enumerate().filter_map(|(index, line)| Some((index, heading(line)?)));
     headings.find(|(_, found)| matches!(found, Marker::Up | Marker::PlainUp))?;
     let (index, _) = headings.last().filter(|(_, found)| *found == Marker::PlainDown)?;
+    let comment = text.lines().nth(index)?;
     let (above, below) = forward.split_at(forward.split_inclusive('\n').take(index).map(str::len).sum());
-    (has_sql(above) && has_sql(below) && !ends_in_quote_or_comment(above)).then_some(index + 1)
+    let is_inside = ends_in_quote_or_comment(above) || ends_in_statement(above) && marker(comment).is_some();
+    (has_sql(above) && has_sql(below) && !is_inside).then_some(index + 1)
 }
 
 /// A marker, or a comment that resembles one: `-- Down: drop it`, `/* Rollback */`, `-- +tool Down`.

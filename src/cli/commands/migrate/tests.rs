@@ -62,6 +62,7 @@ fn rollback_sections_become_empty_lines() {
         ("-- Up\nA;\n--DOWN \nB;", "\nA;\n\n\n"),
         ("-- Up Migration\nA\n-- Down Migration\nB", "\nA\n\n\n"),
         ("# --- !Ups\nA;\n# --- !Downs\nB;", "\nA;\n\n\n"),
+        ("A (\n-- up\na,\n-- down\nb);", "A (\n\na,\n\nb);"),
         ("A;\n-- //@UNDO\nB;", "A;\n\n\n"),
         ("A;\n---- create above / drop below ----\nB;", "A;\n\n\n"),
     ] {
@@ -94,7 +95,9 @@ fn a_comment_that_resembles_a_rollback_marker_is_doubtful() {
     ] {
         assert_eq!(read("1.sql", &format!("{up}\nA;\n{down}\nB;"))[0].doubtful_line, line, "{down}");
     }
-    for (text, line) in [("-- Down\nA;\n-- Up\nB;", Some(1)), ("-- Down\nA;", None), ("A (a,\n-- down\nb);", None)] {
+    for (text, line) in
+        [("-- Down\nA;\n-- Up\nB;", Some(1)), ("-- Down\nA;", None), ("A (\n-- up\na,\n-- down\nb);", None)]
+    {
         assert_eq!(read("1.sql", text)[0].doubtful_line, line, "{text}");
     }
     assert_eq!(read("1.sql", "-- Up\nA;\n-- Rollback\n-- B;")[0].doubtful_line, None);
