@@ -1,28 +1,41 @@
-//! Tells from its text whether a trigger may leave out some of the rows that are inserted.
+//! Tells from its text whether a trigger may keep some inserted rows out of another table. In doubt, it may.
 
-use sqlite3_parser::dialect::TokenType::{TK_BEGIN, TK_DOT, TK_EQ, TK_RP, TK_SEMI, TK_WHEN, TK_WHERE};
+use std::ops::Range;
+
+use sqlite3_parser::dialect::TokenType::{
+    TK_BEGIN, TK_DOT, TK_EQ, TK_FROM, TK_JOIN, TK_ON, TK_SEMI, TK_WHEN, TK_WHERE,
+};
 
 use crate::limits::Budget;
-use crate::text::Tokens;
+use crate::text::{Tokens, alike};
 use ddb_model::{Trigger, TriggerEvent};
 
-/// Whether a trigger follows inserts, but may do nothing for some rows.
-pub fn is_conditional_insert(trigger: &Trigger) -> bool {
+/// Whether a trigger follows inserts and uses `target`, but may leave that alone for some rows.
+pub fn fills_conditionally(trigger: &Trigger, target: &str) -> bool {
     let has_condition = |tokens: Tokens<'_>| {
-        let mut head = tokens.indexes().map(|at| tokens.kind(at)).take_while(|kind| *kind != TK_BEGIN);
-        head.any(|kind| kind == TK_WHEN)
-            || tokens.indexes().any(|at| tokens.kind(at) == TK_WHERE && !is_lookup(&tokens, at + 1))
+        let find = |kind| tokens.indexes().find(|at| tokens.kind(*at) == kind);
+        let (table, body) = (find(TK_ON)? + 1, find(TK_BEGIN)?);
+        let is_condition = |at: usize| match tokens.kind(at) {
+            TK_WHERE => !looks_up_new_row(&tokens, at, &tokens.name(table)),
+            kind => matches!(kind, TK_WHEN | TK_JOIN),
+        };
+        let uses_target = |statement: &Range<usize>| statement.clone().any(|at| alike(&tokens.name(at), target));
+        let mut start = body;
+        let ends = (body..tokens.len()).filter(|at| tokens.kind(*at) == TK_SEMI);
+        let statements = ends.map(|end| std::mem::replace(&mut start, end)..end);
+        Some((0..body).chain(statements.filter(uses_target).flatten()).any(is_condition))
     };
-    trigger.event == TriggerEvent::Insert && Tokens::new(&trigger.sql, &Budget::default()).map_or(true, has_condition)
+    trigger.event == TriggerEvent::Insert
+        && trigger.uses(target)
+        && Tokens::new(&trigger.sql, &Budget::default()).ok().and_then(has_condition).unwrap_or(true)
 }
 
-/// Whether the condition at this token only finds the rows that belong to the new one, as `t.id = new.id` does.
-fn is_lookup(tokens: &Tokens<'_>, start: usize) -> bool {
-    let after_column = |at: usize| if tokens.kind(at + 1) == TK_DOT { at + 3 } else { at + 1 };
-    let is_new = |at: usize| tokens.is_any(at, &["new"]) && tokens.kind(at + 1) == TK_DOT;
-    let is_stored = |at: usize| tokens.is_word(at) && !is_new(at) && !tokens.is_any(at, &["true", "false"]);
-    let right = after_column(start) + 1;
-    tokens.kind(right - 1) == TK_EQ
-        && matches!(tokens.kind(after_column(right)), TK_SEMI | TK_RP)
-        && (is_stored(start) && is_new(right) || is_new(start) && is_stored(right))
+/// Whether the statement ends as `FROM table WHERE id = new.id;`, with its `WHERE` at this token.
+fn looks_up_new_row(tokens: &Tokens<'_>, at: usize, table: &str) -> bool {
+    let column = if tokens.kind(at + 2) == TK_DOT { at + 3 } else { at + 1 };
+    tokens.previous(at - 1) == TK_FROM
+        && alike(&tokens.name(at - 1), table)
+        && [1, 3, 5].map(|offset| tokens.kind(column + offset)) == [TK_EQ, TK_DOT, TK_SEMI]
+        && tokens.is_any(column + 2, &["new"])
+        && alike(&tokens.name(column), &tokens.name(column + 4))
 }

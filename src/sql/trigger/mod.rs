@@ -19,7 +19,7 @@ mod shared_connection;
 mod tests;
 
 pub use commands::{CommandOutput, run_with_triggers};
-pub use conditions::is_conditional_insert;
+pub use conditions::fills_conditionally;
 pub use privileges::has_raise;
 
 pub(crate) use declare::{alter_statements, alterations, binds_views, outline};

@@ -172,11 +172,16 @@ fn trigger_that_looks_its_row_up_indexes_all_rows() {
     let script = r#"
         write "CREATE TABLE p (id INTEGER PRIMARY KEY, body, junk);
             CREATE VIRTUAL TABLE f USING fts5(body, content=p, content_rowid=id);
-            CREATE TRIGGER i AFTER INSERT ON p BEGIN INSERT INTO f (rowid, body) SELECT id, body FROM p WHERE p.id = new.id; END;
+            CREATE TRIGGER i AFTER INSERT ON p BEGIN INSERT INTO f (rowid, body) SELECT id, body FROM p WHERE p.id = new.id;
+                UPDATE p SET junk = 0 WHERE junk > 0 AND id = new.id; END;
             INSERT INTO p VALUES (1, 'fox', 0)"
-        filled=$(write "ALTER TABLE p DROP junk; INSERT INTO p VALUES (3, 'fox')")
+        filled=$(write "ALTER TABLE p ADD more; INSERT INTO p (id, body) VALUES (3, 'fox')")
         ddb undo $filled --yes
         is 1 sql "SELECT rowid FROM f('fox')"
+        ddb backup saved
+        ddb restore saved --table p --replace --yes
+        write 'CREATE TRIGGER j AFTER INSERT ON p BEGIN INSERT INTO f (rowid, body) SELECT id, new.body FROM t WHERE id = new.id; END'
+        says 5 'only some rows' restore saved --table p --replace --yes
     "#;
     run("1", &[FUNCTIONS, script].concat());
 }

@@ -7,7 +7,7 @@ use super::restore_plan::Plan;
 use crate::bulk::documents::{RESTRICTED, depends_on, is_content, outdated_warning};
 use ddb_backup::Held;
 use ddb_model::{Code, Failure, RowKey, Table};
-use ddb_sql::{DocumentMapping, has_restricted_readers, is_conditional_insert};
+use ddb_sql::{DocumentMapping, fills_conditionally, has_restricted_readers};
 use ddb_store::View;
 
 /// The FTS5 tables that are not in a backup, and depend on one of its tables.
@@ -40,7 +40,7 @@ impl RestoredDocuments {
                 continue;
             }
             let mut triggers = existing.iter().chain(schemas).flat_map(|table| table.triggers());
-            if is_outdated && triggers.any(|own| own.uses(&documents.name) && is_conditional_insert(own)) {
+            if is_outdated && triggers.any(|own| fills_conditionally(own, &documents.name)) {
                 return Err(partial_index(&documents.name));
             }
             // A commit that replaces no table cannot replace the documents either.

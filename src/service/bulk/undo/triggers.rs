@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::bulk::documents::{RESTRICTED, depends_on, is_content, outdated_warning};
 use ddb_model::{Failure, Need, Table, TableRight};
-use ddb_sql::{DocumentMapping, has_raise, has_restricted_readers, is_conditional_insert};
+use ddb_sql::{DocumentMapping, fills_conditionally, has_raise, has_restricted_readers};
 use ddb_store::{DerivedTable, Reverts, UndoSample, View};
 
 /// Only who could drop these triggers may go round one with `RAISE`.
@@ -35,7 +35,7 @@ impl DocumentPlan {
         let (whole, mut plan) = (view.privileged(), DocumentPlan::default());
         for documents in whole.shown().filter(|table| table.full_text().is_some()) {
             let name = &documents.name;
-            let is_partial = whole.triggers().any(|(_, trigger)| trigger.uses(name) && is_conditional_insert(trigger));
+            let is_partial = whole.triggers().any(|(_, trigger)| fills_conditionally(trigger, name));
             let is_reverted = sample.tables.contains_key(name);
             // The reverted documents fit their rows, unless some of those stay, or have got other rowids. But nothing else
             // tells which rows a trigger would index.
