@@ -200,12 +200,7 @@ impl Merge<'_> {
             .filter_map(|place| Some(differ(&original.column(place), &migrated.column(self.counterpart(place)?))))
             .collect();
         let may_be_another = if differences.is_empty() { "1".into() } else { any(differences) };
-        // Unless conflicts are skipped, a later write to a row with a new key is refused as one to an inserted row.
-        let is_unknown = match self.options.skips_conflicts {
-            true => format!("({} OR {may_be_another})", original.is_missing()),
-            false => format!("{} AND {may_be_another}", original.exists()),
-        };
-        let condition = format!("{is_unknown} AND {}", self.is_changed_since());
+        let condition = format!("{} AND {may_be_another} AND {}", original.exists(), self.is_changed_since());
         let check = refuse_any(&self.migrated_rows(), &condition, Cause::Unmatched, migrated);
         let table = text(&original.name());
         Some(match self.pair.rows.has_key_changes {
@@ -382,38 +377,16 @@ impl Merge<'_> {
     }
 
     /// Refuses to skip one half of a row that the migration may have given another key, as that would lose or double it.
+    /// Any deleted row and any inserted one may be such halves.
     fn check_skipped(&self) -> Option<String> {
-        let has_key_changes = self.pair.rows.has_key_changes;
-        if !(self.options.skips_conflicts && (has_key_changes || self.pair.is_rebuilt())) {
+        if !(self.options.skips_conflicts && (self.pair.rows.has_key_changes || self.pair.is_rebuilt())) {
             return None;
         }
-        let is_reused = self.is_key_reused()?;
-        let is_split = match has_key_changes {
-            true => is_reused,
-            false => {
-                let [is_copied, is_overwritten] = ["1".into(), self.is_changed_since()].map(|own| self.has_copy(&own));
-                format!("({is_reused} AND {is_copied} OR {is_overwritten})")
-            }
-        };
-        let condition = format!("{} AND {is_split}", self.migrated.is_missing());
+        let inserted = format!("SELECT 1 FROM {}\n  WHERE {}", self.migrated_rows(), self.original.is_missing());
+        let is_lost = format!("{} AND EXISTS ({inserted})", self.is_key_reused()?);
+        let is_doubled = format!("EXISTS ({inserted} AND {})", self.is_changed_since());
+        let condition = format!("{} AND ({is_lost} OR {is_doubled})", self.migrated.is_missing());
         Some(refuse_any(&self.original_rows(), &condition, Cause::Rekeyed, self.deleted()))
-    }
-
-    /// Whether the migration has inserted the values of a deleted row, in a row that meets the condition. Nothing else tells
-    /// that a rebuild has changed its key.
-    fn has_copy(&self, condition: &str) -> String {
-        let deleted = self.deleted();
-        let migrated = self.migrated;
-        let key = key_of(self.original.table);
-        let others = stored(deleted.table).filter(|place| !key.contains(place));
-        let (old, new): (Vec<String>, Vec<String>) =
-            others.filter_map(|place| Some((deleted.column(place), migrated.column(self.counterpart(place)?)))).unzip();
-        let [old, new] = [old, new].map(|columns| {
-            let terms = Vec::from_iter(columns.iter().map(|column| format!("quote({column})")).chain(["''".into()]));
-            chain(&terms, " || ',' || ", |group| format!("({group})"))
-        });
-        let inserted = format!("{}\n  WHERE {} AND {condition}", self.migrated_rows(), self.original.is_missing());
-        format!("{old} IN (SELECT {new} FROM {inserted})")
     }
 
     /// The rowid of a later row. It gets a new one if its table has none, has made its key the rowid, or has used it again.
