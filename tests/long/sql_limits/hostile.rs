@@ -32,7 +32,10 @@ fn peak_mib(cluster: &Cluster) -> u64 {
 pub(crate) fn large_requests() -> Vec<(&'static str, u16, String)> {
     let (sum, text) = ("+1".repeat(900), "hex(zeroblob(50000))");
     let chain = |link: &str| format!("WITH c0 AS (SELECT a FROM t), {} SELECT * FROM c400", repeat(link, 400, ","));
-    let nested = format!("{}1{}", "(".repeat(1_500), format!("{})", "+1".repeat(1_500)).repeat(1_500));
+    let nested = |size: usize| {
+        let sums = format!("{})", "+1".repeat(size)).repeat(size);
+        format!("UPDATE t SET a = {}1{sums} WHERE id = 0", "(".repeat(size))
+    };
     let default = format!("ALTER TABLE t ADD d DEFAULT '{}'", "x".repeat(900_000));
     // SQLite materializes a WITH name inside of IN, so a LIMIT further out would not end the recursion.
     let million = NUMBERS.replace("FROM c)", "FROM c LIMIT 1000000)");
@@ -42,7 +45,8 @@ pub(crate) fn large_requests() -> Vec<(&'static str, u16, String)> {
         format!("CREATE VIEW v0 AS SELECT a FROM t; {chain}; UPDATE t SET a = (SELECT a FROM v{count})")
     };
     vec![
-        ("nested sums", 400, format!("UPDATE t SET a = {nested} WHERE id = 0")),
+        ("nested sums", 400, nested(500)),
+        ("more nested sums", 413, nested(1_500)),
         ("a chain of subqueries", 400, chain(&format!("c# AS (SELECT (SELECT a FROM c^){sum} a)"))),
         ("a chain that is flattened", 400, chain(&format!("c# AS (SELECT a{sum} a FROM c^)"))),
         ("five deep views", 400, views(5, &format!("a{sum}"))),

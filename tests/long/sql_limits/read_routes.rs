@@ -42,6 +42,7 @@ const READERS: &[(&str, &str, &str)] = &[
     ("sql", "", r#"{"query": "SELECT * FROM t ORDER BY n"}"#),
     ("pipeline2", "", PIPELINE),
     ("pipeline3", "", PIPELINE),
+    ("plainBatch", "", r#"{"statements": ["SELECT * FROM t"]}"#),
     ("cursor", "", r#"{"batch": {"steps": [{"stmt": {"sql": "SELECT * FROM t"}}]}}"#),
     ("verify", "", ""),
     ("backup", "", ""),
@@ -58,7 +59,7 @@ const OTHERS: &str = "
     status nodes changeNodes removeNode lead upgrade finish_upgrade reloadConfig peer
     listDatabases createDatabase dropDatabase undropDatabase
     listShards addShard removeShard moveTables cancelMove shardCall archivePoint confirmArchive forgetArchives
-    hrana2 hrana3 slow load logs livez health readyz version metrics openapi root asset
+    hrana2 hrana3 activity cancel statements slow load logs livez health readyz version metrics openapi root asset
     login logout whoami listUsers getUser putUser patchUser dropUser listTokens createToken revokeToken auth setAuth";
 
 /// The method and the path of each operation, after its name.
