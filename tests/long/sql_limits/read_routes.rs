@@ -141,7 +141,10 @@ impl LimitedNode {
             let body = fill_in(body);
             let statuses = BTreeSet::from_iter(join_all((0..CLIENTS).map(|_| self.send(method, &path, &body))).await);
             assert_eq!(self.cluster.ended(1), None, "{method} {path}");
-            let is_clear = |status: &Option<u16>| matches!(status, Some(200 | 410 | 413 | 429 | 503 | 504));
+            let too_large = if *operation == "plainBatch" { 400 } else { 413 };
+            let is_clear = |status: &Option<u16>| {
+                matches!(status, Some(200 | 410 | 429 | 503 | 504)) || *status == Some(too_large)
+            };
             assert!(statuses.iter().all(is_clear), "{method} {path}: {statuses:?}");
             eventually("the node has memory again", async || {
                 (self.cluster.get(1, "/v1/history").await.status == 200).then_some(())
