@@ -1,6 +1,7 @@
 # Runs the archiver, and restores a backup and the archive into new clusters.
 # shellcheck shell=bash
 : "${results:?}"
+declare -a node_pids
 
 # The memory limit is that of contrib/container/archive.yaml.
 start_archiver() {
