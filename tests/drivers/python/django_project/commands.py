@@ -41,9 +41,11 @@ assert Loan.objects.count() == 1
 ddb("insert library_copy shelf=3 id=7")
 assert Copy.objects.get().pk == (3, 7)
 
-signed = models.BooleanField(default=False)
-signed.contribute_to_class(Book, "signed")
+# An undo is refused across a rebuild that fills a column with anything but its declared default.
+signed = models.BooleanField(db_default=False)
+signed.set_attributes_from_name("signed")
 with connection.schema_editor() as editor:
     editor.add_field(Book, signed)
+signed.contribute_to_class(Book, "signed")
 ddb(f"undo {deletion['revision']} --yes")
 assert Book.objects.get(id=old.id, signed=False).published == old.published
