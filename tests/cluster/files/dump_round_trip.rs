@@ -262,3 +262,20 @@ async fn dump_loads_with_keys_to_hidden_row_ids_and_to_no_unique_column() {
     assert_eq!(target.type_in("get p a --columns n", 0), "7\n");
     target.type_in("delete p 7 --key", 5);
 }
+
+#[tokio::test]
+async fn booleans_and_json_in_untyped_columns_survive_a_dump() {
+    let (source, target) = tokio::join!(Cluster::start(1), Cluster::start(1));
+    source.type_in("table create t id:int v", 0);
+    let computed = "ALTER TABLE t ADD is_null BOOLEAN AS (v IS NULL)";
+    source.post(1, "/v1/sql", json!({"query": computed, "write": true})).await.expect(200);
+    let values = json!([true, false, 1, 0, [1], "[1]", {"it's": "1/*json*/\r"}, "/*json*/true"]);
+    for (id, value) in values.as_array().unwrap().iter().enumerate() {
+        source.post(1, "/v1/tables/t/rows", json!({"data": {"id": id, "v": value}})).await.expect(201);
+    }
+    let dump = source.type_in("dump", 0);
+    target.ddb(&["import", "--all", "-"]).write_stdin(dump.clone()).assert().success();
+    assert_eq!(target.type_in("export t", 0), source.type_in("export t", 0));
+    let sqlite = load_in_sqlite(&dump, &source.path().join("loaded.db"));
+    assert_eq!(texts(&sqlite, "SELECT quote(v) FROM t WHERE id < 5"), ["1", "0", "1", "0", "'[1]'"]);
+}

@@ -8,6 +8,7 @@ use sqlite3_parser::dialect::TokenType::TK_ON;
 use super::column_types::NO_AFFINITY;
 use super::documents::Origin;
 use super::stage::{Skip, StagedDump, TRIGGER, VIEW, VIRTUAL_TABLE, bad};
+use super::untyped_json::unmarked;
 use crate::catalog::{TableSetting, column_of};
 use crate::dml::ID_SEQUENCE;
 use crate::files::read_sqlite_file::prisma_warning;
@@ -252,6 +253,7 @@ impl StagedDump {
                         place.map_or(("id", ColumnType::Text), |place| (&columns[place], table.columns[place].kind));
                     let value = convert_value::own(row.get_ref(*at).map_err(|error| bad(&error))?)
                         .map_err(|failure| failure.at_line(line))?;
+                    let value = unmarked(kind, value);
                     convert_value::check_blob(name, kind, &value).map_err(|failure| failure.at_line(line))?;
                     bytes += value.size();
                     match place {

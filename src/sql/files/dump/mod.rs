@@ -14,6 +14,7 @@ mod shell_text;
 mod split;
 mod stage;
 mod unsupported;
+mod untyped_json;
 mod write;
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ use super::column_types::for_staging;
 use super::documents::Origin;
 use super::split::Splitter;
 use super::unsupported::{find_used, has_shadow, lost_writes, unsupported_trigger};
+use super::untyped_json::with_blobs;
 use crate::catalog::{Pragma, TableSetting};
 use crate::errors::said;
 use crate::full_text::{create_statement, is_fts5};
@@ -177,6 +178,7 @@ impl StagedDump {
             {
                 Ok(())
             }
+            [TK_INSERT, TK_INTO, ..] if self.overrides.is_in_dump() => self.run_statement(&with_blobs(text)),
             [TK_CREATE, TK_TABLE, ..] if is_internal(name(2)) => Ok(()),
             [TK_ALTER, TK_TABLE, ..] if let Some(at) = kinds.windows(2).position(|pair| pair == [TK_RENAME, TK_TO]) => {
                 let kind = self.kinds.remove(&name(2).to_ascii_lowercase());

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use super::references::References;
 use super::shell_text::{can_escape, escape};
-use crate::catalog::generate::{Layout, is_integer_key, is_reserved, literal, name_indexes, separate_indexes};
+use super::untyped_json::marked_literal;
+use crate::catalog::generate::{Layout, is_integer_key, is_reserved, name_indexes, separate_indexes};
 use crate::catalog::{TableSetting, generate};
 use crate::dml::ID_SEQUENCE;
 use crate::limits::Budget;
@@ -281,7 +282,7 @@ fn insert(table: &Table, settled: &Table, shows_row_id: bool, row: &Row) -> Stri
     let values = (shows_row_id || rowid.is_some())
         .then(|| sql_literal(&row.id))
         .into_iter()
-        .chain(cells.map(|(column, value)| literal(column.kind, value)));
+        .chain(cells.map(|(column, value)| marked_literal(column.kind, value)));
     format!(
         "INSERT INTO {}{} VALUES({});\n",
         quote_if_needed(&table.name),
