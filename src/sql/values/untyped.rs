@@ -44,6 +44,8 @@ pub(crate) enum Rule {
     NoCase,
     /// Integers as ddb prints them, which come before all other ids.
     Id,
+    /// None, and a number counts as its text. So an untyped value equals an untyped id.
+    Text,
 }
 
 impl Rule {
@@ -54,13 +56,14 @@ impl Rule {
 
     fn of(call: &Context<'_>) -> Rule {
         let is_named = |rule: &Rule| call.get_raw(0) == ValueRef::Integer(*rule as i64);
-        [Rule::NoCase, Rule::Id].into_iter().find(is_named).unwrap_or(Rule::Untyped)
+        [Rule::NoCase, Rule::Id, Rule::Text].into_iter().find(is_named).unwrap_or(Rule::Untyped)
     }
 
     fn number(self, value: ValueRef<'_>) -> Option<Value> {
         match value {
             ValueRef::Integer(number) => Some(Value::Int(number)),
             ValueRef::Real(number) => Some(Value::Float(number)),
+            _ if self == Rule::Text => None,
             _ if self == Rule::Id => integer_id(value.as_str().ok()?).map(Value::Int),
             _ => untyped_number(value.as_str().ok()?),
         }
@@ -76,6 +79,7 @@ impl Rule {
         let text = self.text(text);
         match (spelling, number) {
             _ if self == Rule::Id => NumericId::new(&text).cmp(&NumericId::Integer(0)),
+            _ if self == Rule::Text => text.as_ref().cmp(&number_text(number)),
             (ValueRef::Text(spelling), _) => text.cmp(&self.text(spelling)),
             (_, Value::Float(number)) if !number.is_finite() => Ordering::Greater,
             _ => compare_untyped(ddb_model::ValueRef::Text(&text), number.into()),
@@ -99,6 +103,7 @@ impl Rule {
 
     fn normalize(self, value: ValueRef<'_>) -> Output {
         match (self.number(value), value) {
+            (Some(number), _) if self == Rule::Text => Output::Text(number_text(&number).into()),
             (Some(number), _) => value::bound((&number).into()).into(),
             (None, ValueRef::Text(text)) if self == Rule::NoCase => Output::Text(text.to_ascii_lowercase()),
             (None, value) => value.into(),
@@ -122,6 +127,12 @@ impl Rule {
             (None, _) => original,
         })
     }
+}
+
+fn number_text(number: &Value) -> String {
+    let mut text = String::new();
+    number.write_json(&mut text);
+    text
 }
 
 const NUMBER_KEY_BYTES: usize = 10;

@@ -140,7 +140,7 @@ impl Analyzer<'_, '_> {
 
     /// The rule of an equality without an operator, which must agree with `=`.
     fn implicit_rule(&self, group: &Group<'_>) -> Option<Rule> {
-        self.untyped_rule(group, false).or_else(|| group.sides().any(|side| is_beside_id(&side)).then_some(Rule::Id))
+        self.untyped_rule(group, false).or_else(|| group.sides().any(|side| is_beside_id(&side)).then_some(Rule::Text))
     }
 
     /// Rewrites `CASE x WHEN` by its rule.

@@ -54,7 +54,7 @@ impl Analyzer<'_, '_> {
             }
             (Some(Rule::Untyped), None) => self.edits.wrap(&term.range, "", &format!(" COLLATE {UNTYPED_COLLATION}")),
             (Some(Rule::Id), None) => self.edits.wrap(&term.range, "", &format!(" COLLATE {ID_COLLATION}")),
-            (Some(Rule::NoCase) | None, _) => Ok(()),
+            (Some(Rule::NoCase | Rule::Text) | None, _) => Ok(()),
         }?;
         Ok(())
     }

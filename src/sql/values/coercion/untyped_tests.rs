@@ -228,3 +228,14 @@ fn a_write_to_an_exact_table_takes_no_row_for_a_parameter_that_is_no_number() {
     let output = tables.run_with("DELETE FROM o WHERE :p = '' OR price * qty < :p", named("")).unwrap();
     assert_eq!(output.results[0].changed, Some(2));
 }
+
+#[test]
+fn case_and_nullif_match_an_untyped_id_as_equality_does() {
+    let tables = Tables::with(
+        "CREATE TABLE s (id PRIMARY KEY); INSERT INTO s VALUES ('2'), ('2.5');
+         CREATE TABLE m (id PRIMARY KEY, student); INSERT INTO m VALUES (1, 2), (2, 2.0), (3, 2.5), (4, '2.50')",
+    );
+    for condition in ["student = s.id", "CASE student WHEN s.id THEN 1 END", "nullif(student, s.id) IS NULL"] {
+        assert_eq!(tables.line(&format!("SELECT m.id FROM s, m WHERE {condition} ORDER BY 1")), "1 3", "{condition}");
+    }
+}
